@@ -124,7 +124,16 @@ function openReports(paths: Paths, beat: Beat): Reports {
   return reports;
 }
 
+/**
+ * Resolves with the first signal that asks the agent to end. It may arrive while the agent is starting, when
+ * applications already run and a watchdog is armed: these must be stopped in an orderly way, too.
+ */
+function stopSignal(): Promise<string> {
+  return new Promise((resolve) => process.on('SIGTERM', resolve).on('SIGINT', resolve));
+}
+
 async function main(): Promise<void> {
+  const stopping = stopSignal();
   const paths = ownPaths();
   const beat = openBeat();
   const reports = openReports(paths, beat);
@@ -240,8 +249,7 @@ async function main(): Promise<void> {
     await Promise.allSettled([api, channel, journal, audit, logger].map((one) => one.close()));
     process.exit(status);
   }
-  process.on('SIGTERM', () => void end('SIGTERM', 0));
-  process.on('SIGINT', () => void end('SIGINT', 0));
+  await end(await stopping, 0);
 }
 
 /** Describes the socket of the console's process, without which the agent also works. */
