@@ -1,17 +1,14 @@
 /** Tests that services that are well are never restarted, however unusual their state looks. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { longestPromiseMs } from './healing/measure.ts';
 import { type Service, servicesHere } from './healing/services.ts';
+import { assertUnharmed } from './healing/unharmed.ts';
 import { Watched } from './healing/world.ts';
 import { lacksForSystemd } from './systemd-host.ts';
 
-const skip = lacksForSystemd('nginx', 'postgresql', 'postfix', 'bindfs', 'stress-ng');
+const skip = lacksForSystemd('nginx', 'postgresql', 'postfix', 'bindfs');
 /** Longer than `http` tolerates if it fails each time. */
 const slowStartS = 45;
-/** How long ten busy processes compete for each processor. */
-const loadSeconds = 60;
 
 describe('what is well is left alone', { skip, timeout: 900_000 }, () => {
   let world: Watched;
@@ -22,18 +19,7 @@ describe('what is well is left alone', { skip, timeout: 900_000 }, () => {
   });
   after(async () => world?.down());
 
-  /** Runs something, gives all monitors the time to fail, and checks that Holdfast restarted nothing. */
-  const unharmed = async (act: () => Promise<unknown>): Promise<void> => {
-    const counts = () =>
-      Promise.all(services.map(async ({ name }) => (await world.client.module(name)).loopCount));
-    const earlier = await counts();
-    await act();
-    const config = await world.config(nginx.name);
-    await sleep(longestPromiseMs(config, ['http', 'script', 'unit'], 1));
-    const events = await world.sh('holdfast events | tail -30');
-    assert.deepEqual(await counts(), earlier, events);
-    for (const service of services) assert.ok(await world.isWell(service), service.name);
-  };
+  const unharmed = (act: () => Promise<unknown>) => assertUnharmed(world, services, act);
   const mainPid = () => world.server.property(nginx.unit, 'MainPID');
 
   test('a program that its own update replaces', async () => {
@@ -77,16 +63,5 @@ describe('what is well is left alone', { skip, timeout: 900_000 }, () => {
       world.server.exec(['systemctl', 'restart', 'nginx'], { timeoutMs: 4 * slowStartS * 1000 }),
     );
     await world.sh('rm -r /etc/systemd/system/nginx.service.d && systemctl daemon-reload');
-  });
-
-  test('all services of a server under ten times its load', async () => {
-    const pids = () =>
-      Promise.all(services.map(({ unit }) => world.server.property(unit, 'MainPID')));
-    const before = await pids();
-    const busy = `stress-ng --cpu $((10 * $(nproc))) --timeout ${loadSeconds}s`;
-    await unharmed(() =>
-      world.server.exec(['sh', '-c', busy], { timeoutMs: 5 * loadSeconds * 1000 }),
-    );
-    assert.deepEqual(await pids(), before);
   });
 });

@@ -16,9 +16,9 @@ const timeoutMs = 20 * 60_000;
  * Tests that run alone, because they observe all labs of the machine, load it, or take
  * measurements.
  */
-const alone = /^lab\/(lab-cleanup|left-alone|pair-calm)|^bench\/planted/;
+const alone = /^lab\/(lab-cleanup|overload|pair-calm)|^bench\/planted/;
 /** Tests that check less on a busy machine. They leave two thirds of the processor time idle. */
-const calm = /^lab\/(fault-rows|healing|lab-faults|lab-cli)/;
+const calm = /^lab\/(fault-rows|healing|lab-faults|lab-cli|left-alone)/;
 /** Tests that run clusters in network namespaces. */
 const lab = /^(lab\/|console\/(failover|new|orders))/;
 
@@ -40,6 +40,7 @@ const groups = [
  */
 const longest = [
   'lab/healing',
+  'lab/left-alone',
   'replica/nemesis',
   'replica/prefix',
   'sim/sim',
