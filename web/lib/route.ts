@@ -39,5 +39,10 @@ addEventListener('hashchange', () => {
   place.value = parsePlace(location.hash);
   // A new page begins at its top, with its heading in focus for screen readers.
   scrollTo(0, 0);
-  requestAnimationFrame(() => document.querySelector<HTMLElement>('h1')?.focus());
+  const before = document.activeElement;
+  requestAnimationFrame(() => {
+    // Somebody who types quickly has already moved the focus on the new page.
+    const now = document.activeElement;
+    if (now === before || now === document.body) document.querySelector<HTMLElement>('h1')?.focus();
+  });
 });

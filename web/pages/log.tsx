@@ -43,10 +43,9 @@ function Log({
   const isOlder = (error: unknown): boolean => error instanceof Refusal && error.status === 404;
   const older = [...errors].filter(([, error]) => isOlder(error)).map(([one]) => one);
   useEffect(() => {
-    if (chosen !== null) return;
-    const first = firstChoice(runs, node, which);
-    if (first !== null) setChosen(first);
-    else if (older[0] !== undefined) setChosen({ node: older[0], id: 'all' });
+    const whole: Chosen | null = older[0] === undefined ? null : { node: older[0], id: 'all' };
+    // An effect runs some time after the page was drawn, and somebody may have chosen a run by then.
+    setChosen((former) => former ?? firstChoice(runs, node, which) ?? whole);
   }, [runs, older.length]);
   const choose = (next: Chosen): void => {
     setChosen(next);

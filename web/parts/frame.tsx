@@ -1,7 +1,7 @@
 /** What surrounds every page: navigation, search, warnings about old data, and running orders. */
 import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { allServers, answeredBy, moduleNames, names, silentSinceMs } from '../lib/live.ts';
 import { listenToKeys, shortcuts } from '../lib/keys.ts';
 import { link, place } from '../lib/route.ts';
@@ -86,7 +86,8 @@ function Silence() {
 export function Frame({ children }: { readonly children: ComponentChildren }) {
   const dialog = useSignal<'search' | 'help' | null>(null);
   const menu = useRef<HTMLDetailsElement>(null);
-  useEffect(
+  // The shortcuts work as soon as the page is shown.
+  useLayoutEffect(
     () =>
       listenToKeys({
         '/': () => {
@@ -98,7 +99,7 @@ export function Frame({ children }: { readonly children: ComponentChildren }) {
       }),
     [],
   );
-  useEffect(() => {
+  useLayoutEffect(() => {
     // On a narrow screen, the navigation covers the page that was chosen from it.
     if (menu.current !== null) menu.current.open = false;
   }, [place.value]);
