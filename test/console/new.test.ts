@@ -13,6 +13,7 @@ import type { Host } from '../../src/lab/host.ts';
 import { Lab } from '../../src/lab/lab.ts';
 import { skip } from '../lab/support.ts';
 import { until } from './fixture.ts';
+import { assertLooksWell } from './looks.ts';
 import { accept, Visitor } from './visitor.ts';
 
 const password = 'a horse that staples';
@@ -48,6 +49,9 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () 
     const link = await invite('anna');
     // The first invitation starts the console.
     await until(async () => (await page.goto(new URL('.', link).href)) !== null);
+    await page.goto(link);
+    await page.getByLabel('Choose a password').waitFor();
+    await assertLooksWell(page, 'invitation');
     await accept(page, link, password);
   });
 
@@ -90,13 +94,16 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () 
 
   test('is made with the keyboard alone', async () => {
     await tabTo('link', 'Add a module');
+    await assertLooksWell(page, 'empty');
     await page.keyboard.press('Enter');
     await tabTo('link', /^PostgreSQL/);
+    await assertLooksWell(page, 'new-choice');
     await page.keyboard.press('Enter');
     await type('Virtual IP', 'nowhere');
     await page.keyboard.press('Enter');
     await shows('This is not an IP address');
     assert.equal(await page.evaluate('document.activeElement.name'), 'VIP');
+    await assertLooksWell(page, 'new-settings');
 
     // What was typed is still there after a look at another page.
     await page.goto(new URL('#/alerts', page.url()).href);
@@ -111,19 +118,40 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () 
     const start = page.getByRole('button', { name: 'Start' });
     await start.or(anyway).first().waitFor();
     if (await anyway.isVisible()) {
+      await assertLooksWell(page, 'new-needs');
       await tabTo('checkbox', /^Install the module all the same/);
       await page.keyboard.press('Space');
       await page.keyboard.press('Enter');
     }
     await tabTo('button', 'Start');
+    await assertLooksWell(page, 'new-start');
     await page.keyboard.press('Enter');
     await tabTo('radio', /^s1 begins/);
+    await assertLooksWell(page, 'new-first-primary');
     await page.keyboard.press('Space');
     await page.keyboard.press('Enter');
     await page.getByRole('heading', { name: 'postgresql is running' }).waitFor({ timeout: 90_000 });
     await page.getByText(`Clients connect to ${lab.vip()}, port 5432`).waitFor();
     // The arbiter of this choice is one of the two servers.
     await page.getByText('If s1 fails, postgresql is away until s1 is back.').waitFor();
+    await assertLooksWell(page, 'new-running');
+  });
+
+  test('its settings, the dialogs and the login look well', async () => {
+    await page.goto(new URL('#/modules/postgresql/config', page.url()).href);
+    await page.getByLabel('Virtual IP').waitFor();
+    await assertLooksWell(page, 'config-easy');
+    for (const [name, key] of Object.entries({ search: '/', keys: '?' })) {
+      await page.keyboard.press(key);
+      await page.getByRole('dialog').waitFor();
+      await assertLooksWell(page, `dialog-${name}`);
+      await page.keyboard.press('Escape');
+    }
+    const stranger = await (await visitor.newPerson()).newPage();
+    await stranger.goto(page.url());
+    await stranger.getByLabel('Password').waitFor();
+    await assertLooksWell(stranger, 'login');
+    await stranger.close();
   });
 
   const open = async (one: Page): Promise<void> => {
@@ -147,6 +175,7 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () 
     assert.match(lines[Number(line) - 1] ?? '', /maxloop="many"/);
     await page.getByRole('complementary', { name: 'Help' }).getByText('<service>').waitFor();
     assert.ok(await page.getByRole('button', { name: 'Show the changes' }).isDisabled());
+    await assertLooksWell(page, 'config-detailed');
 
     // Tab belongs to the text until Escape has been pressed.
     await page.keyboard.press('End');
@@ -171,6 +200,7 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () 
     const theirs = other.getByRole('region', { name: 'What was changed in the meantime' });
     await theirs.getByText('maxloop="4"').waitFor();
     assert.match(await editor(other).inputValue(), /loop_interval="12h"/);
+    await assertLooksWell(other, 'config-conflict');
     for (const host of cluster.hosts) {
       assert.match(host.readFile('/etc/holdfast/modules/postgresql/conf/userconfig.xml'), /"4"/);
     }
@@ -188,6 +218,7 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () 
       .getByRole('region', { name: /^Difference/ })
       .getByText('maxloop="3"')
       .waitFor();
+    await assertLooksWell(page, 'config-changes');
   });
 
   test('a name that another module has is refused at its field', async () => {

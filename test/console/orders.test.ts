@@ -1,6 +1,5 @@
 /** Tests what people order in the console, on a mirror with real agents. */
 import assert from 'node:assert/strict';
-import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Page } from 'playwright-core';
 import { exchange } from '../../src/api/client.ts';
@@ -8,6 +7,7 @@ import type { Invitation } from '../../src/api/answers/people.ts';
 import type { Role } from '../../src/api/route.ts';
 import { module, Pair } from '../lab/pair-support.ts';
 import { skip } from '../lab/support.ts';
+import { assertLooksWell } from './looks.ts';
 import { accept, proof, Visitor } from './visitor.ts';
 
 const password = 'a horse that staples';
@@ -27,11 +27,6 @@ describe('orders in the console', { skip, timeout: 240_000 }, () => {
     const own = await (await visitor.newPerson()).newPage();
     await accept(own, `https://${pair.a.address()}:9443/#invite=${secret}`, password);
     return own;
-  };
-
-  const picture = async (name: string): Promise<void> => {
-    const folder = process.env['HOLDFAST_PICTURES'];
-    if (folder !== undefined) await page.screenshot({ path: join(folder, `orders-${name}.png`) });
   };
 
   const card = (host: string) => page.getByRole('article', { name: `${module} on ${host}` });
@@ -55,7 +50,6 @@ describe('orders in the console', { skip, timeout: 240_000 }, () => {
       await card(host.name).getByRole('button', { name: 'Start' }).click();
     }
     await card('s1').getByRole('button', { name: 'Begin on this server' }).click();
-    await picture('begin');
     const confirm = page.getByRole('dialog').getByRole('button', { name: 'Begin on this server' });
     await confirm.waitFor();
     // The dialog takes no confirmation in its first moment.
@@ -64,14 +58,13 @@ describe('orders in the console', { skip, timeout: 240_000 }, () => {
     await card('s1').getByText('PRIM', { exact: true }).waitFor();
     await card('s2').getByText('SECOND', { exact: true }).waitFor();
     await page.getByText('Runs on s1.').waitFor();
-    await picture('running');
   });
 
   test('a double click asks for nothing but a look at the consequence', async () => {
     await card('s1').getByRole('button', { name: 'Stop', exact: true }).dblclick();
     const dialog = page.getByRole('dialog');
     await dialog.getByText(/Clients|clients|users/).waitFor();
-    await picture('stop');
+    await assertLooksWell(page, 'dialog-stop');
     await page.keyboard.press('Escape');
     await dialog.waitFor({ state: 'detached' });
     assert.ok(await card('s1').getByText('PRIM', { exact: true }).isVisible());
@@ -81,7 +74,6 @@ describe('orders in the console', { skip, timeout: 240_000 }, () => {
     await card('s1').getByRole('button', { name: 'Move to the other server' }).click();
     const dialog = page.getByRole('dialog');
     await dialog.waitFor();
-    await picture('swap');
     await dialog.getByText(/acknowledged write is lost/).waitFor();
     // The dialog takes no confirmation in its first moment.
     await page.waitForTimeout(600);
@@ -101,7 +93,7 @@ describe('orders in the console', { skip, timeout: 240_000 }, () => {
     const dialog = page.getByRole('dialog');
     const confirm = dialog.getByRole('button', { name: 'Replace this copy' });
     await confirm.waitFor();
-    await picture('replace');
+    await assertLooksWell(page, 'dialog-replace');
     assert.ok(await confirm.isDisabled());
     await dialog.getByRole('textbox').fill(module);
     assert.ok(await confirm.isEnabled());

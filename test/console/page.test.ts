@@ -4,11 +4,11 @@
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { packageRoot } from '../../src/version.ts';
+import { assertLooksWell } from './looks.ts';
 import {
   largeOverview,
   moduleOf,
@@ -20,29 +20,18 @@ import {
 } from './sample.ts';
 import { openStand, type Stand } from './stand.ts';
 
-interface Finding {
-  readonly id: string;
-  readonly impact: string | null;
-  readonly nodes: readonly {
-    readonly target: readonly string[];
-    readonly failureSummary?: string;
-  }[];
-}
-
-const axe = createRequire(import.meta.url).resolve('axe-core/axe.min.js');
-
-/** Places that need nothing but the sample answers. */
-const places = [
-  '',
-  'modules/crm',
-  'servers/db2',
-  'alerts',
-  'cluster',
-  'detection',
-  'people',
-  'account',
-  'wall',
-];
+/** Places that need nothing but the sample answers, each with a text that appears when the last answer is there. */
+const places = {
+  '': null,
+  'modules/crm': null,
+  'servers/db2': 'Watched by',
+  alerts: null,
+  cluster: null,
+  detection: 'Most in a row',
+  people: null,
+  account: null,
+  wall: null,
+};
 
 describe('the page of the console', { timeout: 120_000 }, () => {
   let browser: Browser;
@@ -63,36 +52,15 @@ describe('the page of the console', { timeout: 120_000 }, () => {
     await page.locator('.loading').waitFor({ state: 'detached' });
   };
 
-  for (const colorScheme of ['light', 'dark'] as const) {
-    test(`has no serious fault for people who see or hear it differently, ${colorScheme}`, async () => {
-      const page = await browser.newPage({ colorScheme });
-      page.setDefaultTimeout(10_000);
-      const faults: string[] = [];
-      page.on('pageerror', (error) => faults.push(String(error)));
-      for (const place of places) {
-        for (const width of [1280, 390]) {
-          await page.setViewportSize({ width, height: 844 });
-          await page.goto('about:blank');
-          await open(page, place);
-          const wide = await page.evaluate<number>('document.documentElement.scrollWidth');
-          if (wide !== width)
-            faults.push(`#/${place} is ${wide} pixels wide on a screen of ${width}`);
-          // The rules depend on the colours much more than on the width.
-          if ((width === 1280) !== (colorScheme === 'light')) continue;
-          await page.addScriptTag({ path: axe });
-          const found = (await page.evaluate(
-            `axe.run().then(({ violations }) => violations)`,
-          )) as readonly Finding[];
-          for (const { id, impact, nodes } of found) {
-            if (impact !== 'serious' && impact !== 'critical') continue;
-            const [first] = nodes;
-            faults.push(
-              `#/${place} at ${width}: ${id}: ${first?.target.join()} ${first?.failureSummary}`,
-            );
-          }
-        }
-      }
-      assert.deepEqual(faults, []);
+  for (const [place, lastText] of Object.entries(places)) {
+    test(`#/${place} has no serious fault for people who see or hear it differently`, async () => {
+      const page = await browser.newPage();
+      const thrown: string[] = [];
+      page.on('pageerror', (error) => thrown.push(String(error)));
+      await open(page, place);
+      if (lastText !== null) await page.getByText(lastText).first().waitFor();
+      await assertLooksWell(page, place || 'overview');
+      assert.deepEqual(thrown, []);
       await page.close();
     });
   }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import type { EventRecord } from '../../src/host/face.ts';
+import { assertLooksWell } from './looks.ts';
 import { audit, eventsOf, newest, past, second } from './past.ts';
 import { smallOverview } from './sample.ts';
 import { openStand, type Stand } from './stand.ts';
@@ -59,6 +60,7 @@ describe('the past in the console', { timeout: 60_000 }, () => {
       times.toSorted((a, b) => b.localeCompare(a)),
     );
     assert.ok((await lines.allInnerTexts()).some((text) => text.includes('By anna from 10.0.0.7')));
+    await assertLooksWell(page, 'timeline');
     await page.getByRole('button', { name: 'Scripts' }).click();
     assert.equal(await page.getByText('start_prim failed').count(), 0);
     await page.getByLabel('Server').selectOption('db1');
@@ -110,6 +112,7 @@ describe('the past in the console', { timeout: 60_000 }, () => {
     await output.getByText('cannot open /srv/crm/data').waitFor();
     assert.match(await output.innerText(), /<img src=x onerror=.* null\u2400/);
     assert.match(page.url(), /log\/db2\/2$/);
+    await assertLooksWell(page, 'log');
     await assertSound();
     // The timeline only knows when a run ended.
     const [, , script] = second;
@@ -154,6 +157,7 @@ describe('the past in the console', { timeout: 60_000 }, () => {
     await chart.getByText('Show as a table').click();
     // A gap stays a gap.
     await chart.getByRole('cell', { name: 'no value' }).first().waitFor();
+    await assertLooksWell(page, 'charts');
     await page.getByRole('button', { name: 'Last 7 days' }).click();
     await page.getByRole('slider', { name: 'Share of all clients' }).waitFor();
     await assertSound();
@@ -169,6 +173,7 @@ describe('the past in the console', { timeout: 60_000 }, () => {
       await refused.innerText(),
       /anna, from 10\.0\.0\.7\s+db2 is not in sync.* HF-MIRROR-004/,
     );
+    await assertLooksWell(page, 'activity');
     await page.getByLabel('Person').selectOption('otto');
     assert.match(await lines.innerText(), /Start: crm\s+otto, on the command line/);
     await assertSound();

@@ -15,6 +15,7 @@ import { allServers } from '../lib/live.ts';
 import { may } from '../lib/session.ts';
 import { duration, list } from '../lib/text.ts';
 import { ErrorNotice, Notice } from '../parts/notice.tsx';
+import { Table } from '../parts/table.tsx';
 import '../styles/lists.css';
 import '../styles/detection.css';
 
@@ -293,38 +294,36 @@ function Networks({ nodes }: { readonly nodes: readonly DetectionStatus[] }) {
           <p>More than one heartbeat in 1,000 is lost from {list(bad)}.</p>
         </Notice>
       )}
-      <div class="scroll framed">
-        <table class="plain">
-          <thead>
-            <tr>
-              <th scope="col">From</th>
-              <th scope="col">To</th>
-              <th scope="col">Network</th>
-              <th scope="col" class="number">
-                Lost
-              </th>
-              <th scope="col" class="number">
-                Most in a row
-              </th>
-              <th scope="col" class="number">
-                Jitter
-              </th>
+      <Table label="Heartbeats on each network">
+        <thead>
+          <tr>
+            <th scope="col">From</th>
+            <th scope="col">To</th>
+            <th scope="col">Network</th>
+            <th scope="col" class="number">
+              Lost
+            </th>
+            <th scope="col" class="number">
+              Most in a row
+            </th>
+            <th scope="col" class="number">
+              Jitter
+            </th>
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map(({ from, to, name, part, longest, jitterUs }) => (
+            <tr key={`${from} ${to} ${name}`}>
+              <td>{from}</td>
+              <td>{to}</td>
+              <td>{name}</td>
+              <td class="number">{(part * 100).toFixed(part > 0 && part < 0.001 ? 3 : 1)} %</td>
+              <td class="number">{longest}</td>
+              <td class="number">{(jitterUs / 1000).toFixed(2)} ms</td>
             </tr>
-          </thead>
-          <tbody>
-            {rows.map(({ from, to, name, part, longest, jitterUs }) => (
-              <tr key={`${from} ${to} ${name}`}>
-                <td>{from}</td>
-                <td>{to}</td>
-                <td>{name}</td>
-                <td class="number">{(part * 100).toFixed(part > 0 && part < 0.001 ? 3 : 1)} %</td>
-                <td class="number">{longest}</td>
-                <td class="number">{(jitterUs / 1000).toFixed(2)} ms</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </div>
+          ))}
+        </tbody>
+      </Table>
     </section>
   );
 }

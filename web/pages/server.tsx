@@ -11,6 +11,7 @@ import { ErrorNotice, Notice, RecordText } from '../parts/notice.tsx';
 import { Mark, toneOf } from '../parts/state.tsx';
 import { Since, Time } from '../parts/time.tsx';
 import { meaning, readinessWords } from '../words.ts';
+import { Table } from '../parts/table.tsx';
 import '../styles/lists.css';
 
 export function ServerPage({
@@ -107,32 +108,30 @@ function Networks({ node }: { readonly node: string }) {
   return (
     <section aria-labelledby="networks">
       <h2 id="networks">What it hears from the others</h2>
-      <div class="scroll framed">
-        <table class="plain">
-          <thead>
-            <tr>
-              <th scope="col">Server</th>
-              {peers[0]?.lans.map(({ name }) => (
-                <th scope="col" key={name}>
-                  {name}
-                </th>
+      <Table label="Other servers on each network">
+        <thead>
+          <tr>
+            <th scope="col">Server</th>
+            {peers[0]?.lans.map(({ name }) => (
+              <th scope="col" key={name}>
+                {name}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {peers.map(({ node: name, lans }) => (
+            <tr key={name}>
+              <th scope="row">{name}</th>
+              {lans.map((lan) => (
+                <td key={lan.name}>
+                  {lan.up ? `heard, answers in ${(lan.rttUs / 1000).toFixed(2)} ms` : 'silent'}
+                </td>
               ))}
             </tr>
-          </thead>
-          <tbody>
-            {peers.map(({ node: name, lans }) => (
-              <tr key={name}>
-                <th scope="row">{name}</th>
-                {lans.map((lan) => (
-                  <td key={lan.name}>
-                    {lan.up ? `heard, answers in ${(lan.rttUs / 1000).toFixed(2)} ms` : 'silent'}
-                  </td>
-                ))}
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </div>
+          ))}
+        </tbody>
+      </Table>
     </section>
   );
 }
@@ -158,36 +157,34 @@ function Services({ node }: { readonly node: string }) {
         <p class="muted">Nothing but Holdfast and the parts of the operating system.</p>
       )}
       {services !== null && services.length > 0 && (
-        <div class="scroll framed">
-          <table class="plain">
-            <thead>
-              <tr>
-                <th scope="col">Service</th>
-                <th scope="col">Ports</th>
-                <th scope="col" class="number">
-                  Memory
-                </th>
-                <th scope="col">Watched by</th>
+        <Table label="Services">
+          <thead>
+            <tr>
+              <th scope="col">Service</th>
+              <th scope="col">Ports</th>
+              <th scope="col" class="number">
+                Memory
+              </th>
+              <th scope="col">Watched by</th>
+            </tr>
+          </thead>
+          <tbody>
+            {services.map((service) => (
+              <tr key={service.main.pid}>
+                <th scope="row">{service.unit ?? service.main.name}</th>
+                <td>{service.ports.map(({ port }) => port).join(', ')}</td>
+                <td class="number">{bytes(service.memoryBytes)}</td>
+                <td>
+                  {service.module === null ? (
+                    <span class="muted">nobody</span>
+                  ) : (
+                    <a href={link('modules', service.module)}>{service.module}</a>
+                  )}
+                </td>
               </tr>
-            </thead>
-            <tbody>
-              {services.map((service) => (
-                <tr key={service.main.pid}>
-                  <th scope="row">{service.unit ?? service.main.name}</th>
-                  <td>{service.ports.map(({ port }) => port).join(', ')}</td>
-                  <td class="number">{bytes(service.memoryBytes)}</td>
-                  <td>
-                    {service.module === null ? (
-                      <span class="muted">nobody</span>
-                    ) : (
-                      <a href={link('modules', service.module)}>{service.module}</a>
-                    )}
-                  </td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
+            ))}
+          </tbody>
+        </Table>
       )}
     </section>
   );

@@ -5,6 +5,7 @@ import uPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
 import { type Figure, type Figures, shownValue, type Values } from '../lib/figures.ts';
 import { exact } from '../lib/text.ts';
+import { Table } from './table.tsx';
 
 /** A moment at which the module changed its state. */
 export interface Change {
@@ -122,7 +123,7 @@ export function Chart(props: ChartProps) {
           cursor.value = next;
         }}
       />
-      <Table {...props} />
+      <AsTable {...props} />
     </figure>
   );
 }
@@ -245,7 +246,7 @@ function drawChanges(plot: uPlot, { changes }: ChartProps): void {
 /** Enough rows to see the course, and few enough to be read aloud. */
 const mostRows = 60;
 
-function Table({ figure, data, nodes }: ChartProps) {
+function AsTable({ figure, data, nodes }: ChartProps) {
   const [isOpen, setIsOpen] = useState(false);
   const every = Math.ceil(data.times.length / mostRows);
   const rows = data.times
@@ -256,33 +257,31 @@ function Table({ figure, data, nodes }: ChartProps) {
     <details onToggle={(event) => setIsOpen(event.currentTarget.open)}>
       <summary>Show as a table</summary>
       {isOpen && (
-        <div class="scroll framed">
-          <table class="plain">
-            <caption>{figure.title}, newest first</caption>
-            <thead>
-              <tr>
-                <th scope="col">Time</th>
+        <Table label={`${figure.title} as a table`}>
+          <caption>{figure.title}, newest first</caption>
+          <thead>
+            <tr>
+              <th scope="col">Time</th>
+              {nodes.map((node) => (
+                <th scope="col" key={node}>
+                  {node}
+                </th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {rows.map(({ ms, at }) => (
+              <tr key={ms}>
+                <th scope="row">{exact(ms).slice(0, 19)}</th>
                 {nodes.map((node) => (
-                  <th scope="col" key={node}>
-                    {node}
-                  </th>
+                  <td key={node} class="number">
+                    {shownValue(figure.values.get(node)?.[at] ?? null, figure.unit)}
+                  </td>
                 ))}
               </tr>
-            </thead>
-            <tbody>
-              {rows.map(({ ms, at }) => (
-                <tr key={ms}>
-                  <th scope="row">{exact(ms).slice(0, 19)}</th>
-                  {nodes.map((node) => (
-                    <td key={node} class="number">
-                      {shownValue(figure.values.get(node)?.[at] ?? null, figure.unit)}
-                    </td>
-                  ))}
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
+            ))}
+          </tbody>
+        </Table>
       )}
     </details>
   );

@@ -124,7 +124,7 @@ function Help({ place: { path, attribute } }: { readonly place: XmlPlace }) {
     (a, b) => Number(b.name === attribute) - Number(a.name === attribute),
   );
   return (
-    <aside class="element-help" aria-label="Help">
+    <aside class="element-help" tabIndex={0} aria-label="Help">
       <h3>
         <code>&lt;{name}&gt;</code>
       </h3>
