@@ -209,7 +209,7 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () 
 
   test('a former version comes back as a draft', async () => {
     await page
-      .getByRole('button', { name: /^Open version/ })
+      .getByRole('button', { name: /^Open as a draft/ })
       .first()
       .click();
     await until(async () => (await editor(page).inputValue()).includes('maxloop="3"'));

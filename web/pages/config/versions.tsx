@@ -41,7 +41,7 @@ export function Versions({
             {by !== '' && <span class="muted">applied by {by}</span>}
             <button
               type="button"
-              aria-label={`Open version ${id}`}
+              aria-label={`Open as a draft: version ${id}`}
               onClick={() => void restore(id)}
             >
               Open as a draft
