@@ -152,5 +152,5 @@ function needOf({ lans }: ClusterConfig, { kind }: Pick<MacroField, 'kind'>): st
   });
   if (first === undefined) return '';
   const where = [first, ...others].join(', or from ');
-  return `An address from the network ${where}. No machine may have it, not even one that is switched off; ask whoever assigns addresses there.`;
+  return `Choose it from ${where}. No machine may have it, not even one that is switched off; ask whoever assigns addresses there.`;
 }

@@ -47,6 +47,7 @@ export async function assertLooksWell(page: Page, name: string): Promise<void> {
       if (wide > width) faults.push(`${where}: the page is ${wide} pixels wide`);
       if (folder !== undefined) {
         const path = join(folder, `${name.replaceAll('/', '-')}.${colorScheme}.${width}.png`);
+        await page.evaluate('scrollTo(0, 0)');
         await page.screenshot({ path, fullPage: (await page.locator('dialog').count()) === 0 });
       }
       // Two of the four combinations cover both sets of colours and both layouts.

@@ -55,7 +55,9 @@ export async function followed(
   const own: Given = { key, title, beganMs: performance.now(), state: 'running', error: null };
   given.value = [...given.value, own];
   const end = (state: Given['state'], error: unknown = null): void => {
-    given.value = given.value.map((one) => (one.key === key ? { ...own, state, error } : one));
+    // A success takes the place of the previous one, so that they do not pile up over the page.
+    const kept = given.value.filter((one) => state !== 'done' || one.state !== 'done');
+    given.value = kept.map((one) => (one.key === key ? { ...own, state, error } : one));
     if (state === 'done') setTimeout(() => dismiss(key), doneMs);
   };
   try {

@@ -1,7 +1,7 @@
 /** The macros of a configuration as a form. Errors stand at the field that causes them. */
 import { useId, useState } from 'preact/hooks';
 import type { FormField } from '../../src/api/answers/configuration.ts';
-import { upper } from './notice.tsx';
+import { marked, upper } from './notice.tsx';
 import '../styles/form.css';
 
 export interface FormProps {
@@ -122,7 +122,7 @@ function Field({
           {shown.map(({ code, message, hint }) => (
             <p key={code + message}>
               {value.trim() === '' ? 'Enter a value.' : upper(plain(message))}{' '}
-              {value.trim() !== '' && hint !== '' && upper(hint)} <small>{code}</small>
+              {value.trim() !== '' && hint !== '' && marked(upper(hint))} <small>{code}</small>
             </p>
           ))}
         </div>

@@ -5,7 +5,7 @@ import type { ErrorRecord } from '../../../src/errors.ts';
 import { call } from '../../lib/api.ts';
 import { placeAt, type XmlPlace } from '../../lib/xml-place.ts';
 import { Editor, type EditorControl } from '../../parts/editor.tsx';
-import { upper } from '../../parts/notice.tsx';
+import { marked, upper } from '../../parts/notice.tsx';
 
 /** Every error once, in the order of the lines. */
 function recordsOf(filled: FilledForm | null, kind: 'errors' | 'warnings'): readonly ErrorRecord[] {
@@ -28,7 +28,7 @@ export function Detailed({
   const [position, setPosition] = useState(0);
   const errors = recordsOf(filled, 'errors');
   const warnings = recordsOf(filled, 'warnings');
-  const marked = [...new Set(errors.flatMap(({ line }) => line ?? []))];
+  const wrong = [...new Set(errors.flatMap(({ line }) => line ?? []))];
   return (
     <div class="editor-sides">
       <div>
@@ -36,7 +36,7 @@ export function Detailed({
           label="userconfig.xml"
           value={xml}
           onValue={onXml}
-          marked={marked}
+          marked={wrong}
           onCursor={setPosition}
           control={control}
         />
@@ -74,7 +74,7 @@ function Mistakes({
             </button>
           )}
           <span>
-            <span class={tone}>{sentence(message)}</span> {hint !== '' && upper(hint)}{' '}
+            <span class={tone}>{sentence(message)}</span> {hint !== '' && marked(upper(hint))}{' '}
             <small class="muted">{code}</small>
           </span>
         </li>
@@ -128,7 +128,7 @@ function Help({ place: { path, attribute } }: { readonly place: XmlPlace }) {
       <h3>
         <code>&lt;{name}&gt;</code>
       </h3>
-      <p>{text}</p>
+      <p>{marked(text)}</p>
       {sorted.length > 0 && (
         <dl>
           {sorted.map((one) => (
@@ -138,7 +138,7 @@ function Help({ place: { path, attribute } }: { readonly place: XmlPlace }) {
                 {one.required && <span class="muted"> (needed)</span>}
               </dt>
               <dd>
-                {one.text}{' '}
+                {marked(one.text)}{' '}
                 <span class="muted">
                   {one.values.length > 0 ? one.values.join(', ') : one.wanted}
                   {one.preset !== null && one.preset !== '' && `; ${one.preset} by default`}

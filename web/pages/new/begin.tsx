@@ -183,7 +183,8 @@ function Step({ name, answer, error, ask }: Next & { readonly name: string }) {
     for (const { node, verb, path } of chosen.orders) {
       const request = () =>
         send(`api/v1/${path}`, { method: 'POST', json: {}, headers: { prefer: 'respond-async' } });
-      const result = await followed(`${name} on ${node}: ${verb}`, node, request);
+      const what = verb === 'prim' ? 'begin on this server' : verb;
+      const result = await followed(`${name} on ${node}: ${what}`, node, request);
       if (result === null) break;
     }
     // Otherwise, the step that has just been done would be offered again for a moment.
