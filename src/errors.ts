@@ -1,5 +1,6 @@
 import { agentErrors } from './errors/agent.ts';
 import { arbiterErrors } from './errors/arbiter.ts';
+import { channelErrors } from './errors/channels.ts';
 import { cliErrors } from './errors/cli.ts';
 import { clusterErrors } from './errors/cluster.ts';
 import { configErrors } from './errors/config.ts';
@@ -29,6 +30,7 @@ export interface ErrorSpec {
 export const errorRegistry = {
   ...agentErrors,
   ...arbiterErrors,
+  ...channelErrors,
   ...cliErrors,
   ...clusterErrors,
   ...configErrors,

@@ -43,4 +43,61 @@ export interface ExecChannel extends Channel {
   readonly path: string;
 }
 
-export type ChannelConfig = ExecChannel;
+/** Its secret is the password of `user`. Both are null if there is no login. */
+export interface MailChannel extends Channel {
+  readonly kind: 'mail';
+  readonly host: string;
+  readonly port: number;
+  readonly tls: 'starttls' | 'implicit' | 'off';
+  /** The path of a PEM file, or null for the public authorities. */
+  readonly ca: string | null;
+  readonly from: string;
+  readonly to: readonly string[];
+  readonly user: string | null;
+}
+
+/**
+ * Its secret is the community (version 2c), or the passphrase (version 3). A second line, if there is one, is a separate
+ * passphrase for the encryption.
+ */
+export interface SnmpChannel extends Channel {
+  readonly kind: 'snmp';
+  readonly secret: string;
+  readonly host: string;
+  readonly port: number;
+  readonly type: 'inform' | 'trap';
+  /** The user of version 3, or null for version 2c. */
+  readonly user: SnmpUser | null;
+}
+
+export interface SnmpUser {
+  readonly name: string;
+  readonly auth: 'sha1' | 'sha256' | 'sha512';
+}
+
+export type WebhookFormat = 'json' | 'alertmanager' | 'slack' | 'teams' | 'pagerduty';
+
+/**
+ * Its secret is the URL. For `json`, the key of the signature may follow after a space or on a second line. For
+ * `pagerduty`, it is the routing key, which the URL of another endpoint may follow.
+ */
+export interface WebhookChannel extends Channel {
+  readonly kind: 'webhook';
+  readonly secret: string;
+  readonly format: WebhookFormat;
+  /** For `teams`: the card is attached to a message. */
+  readonly isWrapped: boolean;
+  /** The path of a PEM file, or null for the public authorities. */
+  readonly ca: string | null;
+}
+
+export interface JournaldChannel extends Channel {
+  readonly kind: 'journald';
+}
+
+export type ChannelConfig =
+  | MailChannel
+  | SnmpChannel
+  | WebhookChannel
+  | ExecChannel
+  | JournaldChannel;

@@ -1,6 +1,8 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { HoldfastError } from '../errors.ts';
+import { readAlerts, tidyAlerts } from './alerts.ts';
+import { alertsAttributes, alertsChildren } from './alerts-text.ts';
 import { arbiterAttributes, readArbiter } from './arbiter.ts';
 import { checkForm } from './check-form.ts';
 import { consoleAttributes, readConsole } from './console.ts';
@@ -36,6 +38,7 @@ export function parseClusterConfig(
   const config = withXml(xml, 'cluster', problems, (file) => {
     const schema = schemaOf('cluster');
     plainValues(file);
+    tidyAlerts(file, schema);
     const form = checkForm(schema, file, problems, new Set());
     if (form.broken) return null;
     const fields = new Fields(schema, problems, form.bad);
@@ -53,12 +56,17 @@ export function parseClusterConfig(
 
 /**
  * Adds the signature. It is the same for files with the same meaning, however they are written.
- * A file without an arbiter or a console has the same signature as in versions that do not know
- * these elements.
+ * A file without an arbiter, a console or alerts has the same signature as in versions that do not
+ * know these elements.
  */
 function withSignature(config: Omit<ClusterConfig, 'signature'>): ClusterConfig {
-  const { arbiter, console } = config;
-  const meaning = { ...config, arbiter: arbiter ?? undefined, console: console ?? undefined };
+  const { arbiter, console, alerts } = config;
+  const meaning = {
+    ...config,
+    arbiter: arbiter ?? undefined,
+    console: console ?? undefined,
+    alerts: alerts ?? undefined,
+  };
   const signature = createHash('sha256').update(JSON.stringify(meaning)).digest('hex');
   return { ...config, signature };
 }
@@ -115,6 +123,7 @@ class ClusterReader {
   read(root: Element, lans: Element): Omit<ClusterConfig, 'signature'> {
     const arbiter = childOf(root, 'arbiter');
     const console = childOf(root, 'console');
+    const alerts = childOf(root, 'alerts');
     const elements = childrenOf(lans, 'lan');
     this.#givenIds(elements);
     this.#ignored(lans, 'mlost_count', 'the reachable node with the lowest id leads');
@@ -135,6 +144,7 @@ class ClusterReader {
       ...this.#timing(lans),
       arbiter: arbiter === undefined ? null : this.#arbiter(arbiter, nodes),
       console: console === undefined ? null : readConsole(console, this.#fields),
+      alerts: alerts === undefined ? null : readAlerts(alerts, this.#fields),
     };
   }
 
@@ -365,7 +375,14 @@ export type ClusterSource = Pick<ClusterConfig, 'nodes' | 'lans'> &
   Partial<
     Pick<
       ClusterConfig,
-      'port' | 'heartbeatMs' | 'lostCount' | 'leaseMs' | 'agentDeadlineMs' | 'arbiter' | 'console'
+      | 'port'
+      | 'heartbeatMs'
+      | 'lostCount'
+      | 'leaseMs'
+      | 'agentDeadlineMs'
+      | 'arbiter'
+      | 'console'
+      | 'alerts'
     >
   >;
 
@@ -413,6 +430,13 @@ export function renderClusterXml(source: ClusterSource): string {
     lines.push(`  <arbiter${attributes(arbiterAttributes(source.arbiter, source.nodes))}/>`);
   }
   if (source.console) lines.push(`  <console${attributes(consoleAttributes(source.console))}/>`);
+  if (source.alerts) {
+    lines.push(`  <alerts${attributes(alertsAttributes(source.alerts))}>`);
+    for (const [name, pairs] of alertsChildren(source.alerts)) {
+      lines.push(`    <${name}${attributes(pairs)}/>`);
+    }
+    lines.push('  </alerts>');
+  }
   lines.push('</cluster>', '');
   return lines.join('\n');
 }

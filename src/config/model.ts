@@ -2,6 +2,7 @@
  * The typed model of cluster.xml and userconfig.xml. Durations are in ms, and the unit is the last
  * part of a name.
  */
+import type { AlertsConfig } from './alerts-model.ts';
 import type { MirrorPace, mirrorProfiles } from '../core/mirror-timing.ts';
 import type { DefaultPrim } from '../core/mirror-types.ts';
 import type { RebootLimits } from '../core/reboot.ts';
@@ -111,6 +112,8 @@ export interface ClusterConfig {
   readonly arbiter: ArbiterConfig | null;
   /** Null if the file does not mention the console; see `consoleOf` for the defaults. */
   readonly console: ConsoleConfig | null;
+  /** Null if the file does not mention alerts; nobody is told about them then. */
+  readonly alerts: AlertsConfig | null;
   /**
    * SHA-256 of the canonical content as hex. Nodes with the same configuration have the same
    * signature.

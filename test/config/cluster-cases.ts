@@ -25,6 +25,17 @@ const console = (attributes: string): readonly [string, string] => [
   '  </lans>\n',
   `  </lans>\n<console ${attributes}/>`,
 ];
+/** Inserts `<alerts>` on line 17, with one child on each of the following lines. */
+const alerts = (...children: readonly string[]): readonly [string, string] => [
+  '  </lans>\n',
+  `  </lans>\n<alerts>\n${children.join('\n')}</alerts>`,
+];
+const timing = (attributes: string): readonly [string, string] => [
+  '  </lans>\n',
+  `  </lans>\n<alerts ${attributes}/>`,
+];
+const mail = (attributes: string) => alerts(`<mail host="mx" from="a@b.example" ${attributes}/>`);
+const snmp = (attributes: string) => alerts(`<snmp host="noc" ${attributes}/>`);
 
 /** Errors in clusterXml of the fixtures. */
 export const clusterCases: readonly Case[] = [
@@ -204,4 +215,31 @@ export const clusterCases: readonly Case[] = [
   one('181:17', /"https:\/\/ha.example\/\?a=b"/, console('publicurl="https://ha.example/?a=b"')),
   one('181:17', /"ha.example"/, console('publicurl="ha.example"')),
   one('182:17', /"10.0.0.5 proxy"/, console('trustproxy="10.0.0.5 proxy"')),
+  // Errors of alerts.
+  one('016:17', /repeat="4" of <alerts>.*with the unit/, timing('repeat="4"')),
+  one('072:17', /holddown="2h" of <alerts> is not between 0 and 1h/, timing('holddown="2h"')),
+  one('072:17', /calm="999d"/, timing('calm="999d"')),
+  one('072:18', /interval="0" of <beat>/, alerts('<beat interval="0"/>')),
+  one('011:19', /<beat>.*only one is allowed, and line 18/, alerts('<beat/>', '<beat/>')),
+  one('010:18', /<email>/, alerts('<email/>')),
+  one('012:18', /"url"/, alerts('<webhook url="https://chat.example"/>')),
+  one('015:18', /format="discord"/, alerts('<webhook format="discord"/>')),
+  one('015:18', /version="1"/, snmp('version="1"')),
+  one('200:19', /"Journald".*line 18/, alerts('<journald/>', '<webhook name="Journald"/>')),
+  one('201:18', /"oncal".*oncall/, alerts('<route to="oncal"/>', '<webhook name="oncall"/>')),
+  one('202:18', /<route> names nothing/, alerts('<route to=" , "/>')),
+  one('202:18', /<mail> names nothing/, mail('to=";"')),
+  one('203:18', /host="mx:25" of <snmp>/, alerts('<snmp host="mx:25"/>')),
+  one('204:18', /"root" in to/, mail('to="a@b.example, root"')),
+  one('204:18', /"A <a@b>" in from/, alerts('<mail host="mx" from="A &lt;a@b>" to="a@b"/>')),
+  one('205:18', /path="lamp" of <exec>/, alerts('<exec path="lamp"/>')),
+  one('205:18', /ca="ca.pem" of <webhook>/, alerts('<webhook ca="ca.pem"/>')),
+  one('206:18', /"secret" of <mail>.*without user/, mail('to="a@b" secret="smtp"')),
+  one('206:18', /"ca" of <mail>.*tls="off"/, mail('to="a@b" tls="off" ca="/ca.pem"')),
+  one('206:18', /"user" of <snmp>.*version="2c"/, snmp('version="2c" user="u"')),
+  one('206:18', /"wrap" of <webhook>.*format="json"/, alerts('<webhook wrap="off"/>')),
+  one('207:18', /traps of SNMP version 3/, snmp('user="u" type="trap"')),
+  one('208:18', /needs a user/, snmp('version="3"')),
+  one('208:18', /at most 32 bytes/, snmp(`user="${'u'.repeat(33)}"`)),
+  one('209:18', /"a\/b"/, alerts('<route module="a/b" to="journald"/>', '<journald/>')),
 ];

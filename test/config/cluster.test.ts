@@ -50,6 +50,7 @@ describe('cluster.xml', () => {
       agentDeadlineMs: 5000,
       arbiter: null,
       console: null,
+      alerts: null,
     };
     assert.deepEqual(rest, expected);
   });

@@ -136,6 +136,8 @@ describe('the registry of configuration errors', () => {
       '116',
       '136',
       '145',
+      '210',
+      '211',
     ]);
     const untried = Object.keys(errorRegistry)
       .filter((code) => code.startsWith('HF-CONFIG-') && !tried.has(code))
