@@ -4,6 +4,7 @@
 // benchmarks, and schema/answers.json from the types of the API. A test checks that the files are up to date.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { mibText } from '../dist/src/alerts/channels/mib.js';
 import { errorRegistry } from '../dist/src/errors.js';
 import { refusalErrors } from '../dist/src/errors/refusal.js';
 import { schemaOf } from '../dist/src/config/schema.js';
@@ -216,6 +217,7 @@ export function renderDocs() {
     ['docs/reference/errors.md', errorReference()],
     ['docs/reference/refusals.md', refusalReference()],
     ['docs/reference/faults.md', faultReference(note)],
+    ['packaging/HOLDFAST-MIB.txt', mibText()],
     ['schema/answers.json', answerSchemas()],
     ['docs/reference/performance.md', performanceText(measured(), note)],
   ]);

@@ -49,4 +49,68 @@ export const channelErrors = {
     sentence: 'the channel "{name}" sends its password to {host} without encryption',
     hint: 'Remove tls="off", unless you trust the whole network between the servers and {host}.',
   },
+  'HF-CHANNEL-001': {
+    sentence: 'the secret cannot work: {problem}',
+    hint: 'Store it with `holdfast alert secret NAME`. docs/reference/alert-channels.md describes its form for each channel.',
+  },
+  'HF-CHANNEL-002': {
+    sentence: 'the receiver has not answered within {limit}',
+    hint: 'Check that the receiver runs, and that no firewall drops the packets of this server.',
+  },
+  'HF-CHANNEL-003': {
+    sentence: 'the connection to the receiver has failed: {reason}',
+    hint: 'Check the host and the port, that this server can resolve the name, and that the receiver runs.',
+  },
+  'HF-CHANNEL-004': {
+    sentence: 'the receiver does not speak TLS, so nothing was sent: {reason}',
+    hint: 'Check the port, or switch TLS on at the receiver. To send without encryption, write tls="off" in <mail>, or store a URL with http://.',
+  },
+  'HF-CHANNEL-005': {
+    sentence: 'the certificate authority in {path} cannot be read: {reason}',
+    hint: 'Put the PEM file at this path on every server, where every user may read it.',
+  },
+  'HF-CHANNEL-006': {
+    sentence: 'the certificate of the receiver is not trusted, so nothing was sent: {reason}',
+    hint: 'Use the host name that is in the certificate. If a private authority has issued it, name the file of that authority in ca="…".',
+  },
+  'HF-CHANNEL-007': {
+    sentence: 'the receiver refuses the credentials: {answer}',
+    hint: 'Check the user name in cluster.xml, and store the right secret with `holdfast alert secret NAME`.',
+  },
+  'HF-CHANNEL-008': {
+    sentence: 'the receiver refuses the content of the message: {answer}',
+    hint: 'The message is not sent again. Check that the format of the channel is the one that the receiver expects, and look at its filters and size limits.',
+  },
+  'HF-CHANNEL-009': {
+    sentence: 'the receiver has not accepted the message: {answer}',
+    hint: 'If this lasts, look at the log of the receiver, and check the URL or the mail addresses.',
+  },
+  'HF-CHANNEL-010': {
+    sentence: 'the receiver answers with a redirect (HTTP {status}), which is never followed',
+    hint: 'Store the final URL as the secret. Often it differs only by https:// or by a "/" at the end.',
+  },
+  'HF-CHANNEL-011': {
+    sentence: 'the mail server has put off the mail for {recipients}: {answer}',
+    hint: 'The other recipients have the mail. If this lasts, repair the mailbox, or remove the address from <mail>.',
+  },
+  'HF-CHANNEL-012': {
+    sentence: 'the receiver has not confirmed the inform within {limit}',
+    hint: 'A receiver is also silent if the community or a passphrase is wrong. Check the secret, the host and the UDP port.',
+  },
+  'HF-CHANNEL-020': {
+    sentence: '{path} cannot be started: {reason}',
+    hint: 'Put the program at this path on every server, where every user may execute it. Save a script with Unix line ends.',
+  },
+  'HF-CHANNEL-021': {
+    sentence: '{path} has failed with {end}',
+    hint: 'The program must exit with 0 once it has passed the message on. It runs without root.',
+  },
+  'HF-CHANNEL-022': {
+    sentence: '{path} was killed because it had not ended after {limit}',
+    hint: 'Give whatever the program waits for a shorter time limit.',
+  },
+  'HF-CHANNEL-023': {
+    sentence: 'journald is not running: {socket} does not exist',
+    hint: 'Start systemd-journald. On a server without systemd, use <exec> with a script that calls `logger`.',
+  },
 } as const;
