@@ -141,7 +141,10 @@ export function wrongDependencies(
  */
 export function unusedPackages(names: readonly string[], users: readonly Source[]): Finding[] {
   return names
-    .filter((name) => !users.some(({ text }) => text.includes(`'${name}'`)))
+    .filter(
+      (name) =>
+        !users.some(({ text }) => text.includes(`'${name}'`) || text.includes(`from '${name}/`)),
+    )
     .map((name) => `nothing uses ${name}`);
 }
 
