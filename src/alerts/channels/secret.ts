@@ -1,12 +1,12 @@
 /** Reads the value of a secret. Each function returns its parts, or throws a SecretProblem. */
 import type { WebhookFormat } from '../../config/alerts-model.ts';
 
-/** Says why a value cannot work, without showing any part of it. */
-export class SecretProblem extends Error {}
-
 const pagerDutyUrl = 'https://events.pagerduty.com/v2/enqueue';
 /** RFC 3414 requires this much, and receivers refuse shorter passphrases. */
 const passphraseMin = 8;
+
+/** Says why a value cannot work, without showing any part of it. */
+export class SecretProblem extends Error {}
 
 /** Editors add a byte order mark and line ends, which are not part of the value. Spaces may be. */
 function linesOf(secret: string | null): [string, ...string[]] {
