@@ -68,6 +68,14 @@ describe('packages of the machine', () => {
     assert.equal(await asked(), 'update -qq\ninstall -y -qq --no-install-recommends keepalived\n');
   });
 
+  test('root: services that the tests do not need are masked before their package is installed', async () => {
+    const there = (await packagesOf('test')).filter((name) => name !== 'snmpd');
+    await machine(there.map((name) => `${name} installed`));
+    await script('systemctl', `echo "$@" >>'${join(folder, 'asked')}'`);
+    assert.equal(tool("needPackages(['test'], true);").code, 0);
+    assert.match(await asked(), /^mask snmpd\.service\nupdate -qq\ninstall .* snmpd\n$/);
+  });
+
   test('not root: the exact line, and exit code 1', async () => {
     await machine([]);
     const { out, err, code } = tool("needPackages(['bench', 'test'], false);");

@@ -19,10 +19,21 @@ export function needNode(version = process.versions.node) {
   );
 }
 
+const readTable = () => JSON.parse(readFileSync(join(root, 'tools/packages.json'), 'utf8'));
+
 /** Returns the apt packages of some groups in tools/packages.json. */
 export function packagesOf(groups) {
-  const table = JSON.parse(readFileSync(join(root, 'tools/packages.json'), 'utf8'));
+  const table = readTable();
   return [...new Set(groups.flatMap((group) => table[group].apt))].sort();
+}
+
+/**
+ * Returns the units to mask before these packages are installed. Debian would start them, and they would listen on the
+ * network, although the tests need only their programs.
+ */
+function unitsToMask(packages) {
+  const masks = Object.assign({}, ...Object.values(readTable()).map((group) => group.masked));
+  return packages.flatMap((name) => masks[name] ?? []);
 }
 
 /**
@@ -62,11 +73,19 @@ export function needPackages(groups, isRoot = process.getuid() === 0) {
   }
   if (missing.length === 0) return;
   const line = `apt-get install --no-install-recommends ${missing.join(' ')}`;
+  const units = unitsToMask(missing);
+  const mask = units.length === 0 ? null : `systemctl mask ${units.join(' ')}`;
   if (!isRoot) {
     throw new StepError(
       `${missing.length} packages are missing and only root can install them. Run:\n` +
+        (mask === null ? '' : `  sudo ${mask}\n`) +
         `  sudo apt-get update && sudo ${line}`,
     );
+  }
+  if (mask !== null) {
+    say(mask);
+    // On a machine without systemd, this fails and leaves the decision to the machine's policy-rc.d.
+    spawnSync('systemctl', ['mask', ...units], { stdio: 'ignore' });
   }
   say(line);
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
