@@ -1,6 +1,7 @@
 /** The channel `<mail>`: one connection and one mail for each attempt. */
 import { once } from 'node:events';
-import { connect } from 'node:net';
+import { connect, type Socket } from 'node:net';
+import { hostname } from 'node:os';
 import SMTPConnection, { type SMTPConnectionSendInfo } from 'nodemailer/lib/smtp-connection';
 import type { MailChannel } from '../../config/alerts-model.ts';
 import { type Deliver, DeliveryError } from '../message.ts';
@@ -88,6 +89,7 @@ async function submit(
   await once(socket, 'connect');
   const smtp = new SMTPConnection({
     connection: socket,
+    name: ownNameOn(socket),
     host,
     port,
     secure: tls === 'implicit',
@@ -111,6 +113,12 @@ async function submit(
       else smtp.login({ ...login }, (refusal) => (refusal === null ? send() : reject(refusal)));
     });
   });
+}
+
+/** Returns the name for EHLO. Without a full host name, nodemailer would say [127.0.0.1], which strict servers refuse. */
+function ownNameOn({ localAddress, localFamily }: Socket): string {
+  if (hostname().includes('.')) return hostname();
+  return localFamily === 'IPv6' ? `[IPv6:${localAddress}]` : `[${localAddress}]`;
 }
 
 function failureOf(error: SmtpError, secrets: readonly string[]): DeliveryError {
