@@ -47,7 +47,9 @@ export function openSnmp(
     if (error.name !== 'ResponseInvalidError' && error.name !== 'RequestFailedError') {
       throw failure('HF-CHANNEL-003', { reason: codeOf(error) });
     }
-    throw failure('HF-CHANNEL-007', { answer: quote(error.message, secret?.split(/\r?\n/)) });
+    // The package names the community in one of its errors, but never a passphrase.
+    const secrets = config.user === null ? [passwordIn(secret)] : [];
+    throw failure('HF-CHANNEL-007', { answer: quote(error.message, secrets) });
   };
   return oneByOne((message) => within(limitMs, (over) => send(message, over), silence()));
 }
