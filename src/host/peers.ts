@@ -5,6 +5,7 @@
 import * as z from 'zod';
 import type { ClusterConfig } from '../config/model.ts';
 import type { BeatEvent, BeatStats, Reach } from '../native/beat.ts';
+import { version } from '../version.ts';
 import type { Alerts } from './alerts.ts';
 import type { PeerStatus } from './face.ts';
 import { macSchema, type MacFile, type NodeMacs } from './runtime.ts';
@@ -214,6 +215,8 @@ export class PeerTable {
     const peer = this.#peers.get(node);
     if (peer === undefined) return;
     peer.hello = hello;
+    const text = `${this.#name(node)} runs version ${hello.version} of Holdfast, but this server runs ${version}`;
+    this.#alerts.set(`peer.${node}.version`, hello.version !== version, 'warning', text);
     // The signature from the channel may be newer, because the two arrive over different
     // connections.
     this.onSignature(node, peer.signature ?? hello.signature);

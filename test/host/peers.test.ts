@@ -7,6 +7,7 @@ import { type ClusterConfig, parseClusterConfig } from '../../src/config/index.t
 import { Alerts } from '../../src/host/alerts.ts';
 import { PeerTable } from '../../src/host/peers.ts';
 import { MacFile } from '../../src/host/runtime.ts';
+import { version } from '../../src/version.ts';
 
 test('another configuration of a module on another server is an alert once it lasts', (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] });
@@ -23,7 +24,7 @@ test('another configuration of a module on another server is an alert once it la
   const table = new PeerTable(config, me.id, alerts, new MacFile(run));
   const { signature } = config;
   const says = (modules: Readonly<Record<string, string>>): void =>
-    table.onHello(other.id, { kind: 'hello', version: '1', signature, macs: {}, modules });
+    table.onHello(other.id, { kind: 'hello', version, signature, macs: {}, modules });
   const after = (ms: number): readonly string[] => {
     t.mock.timers.tick(ms);
     return alerts.list().map(({ message }) => message);
@@ -145,7 +146,7 @@ test('another cluster.xml is an alert once it lasts, until the peer shows the sa
   const former = clusterOf({ front: ['n1', 'n2'] });
   const next = clusterOf({ front: ['n1', 'n2'], back: ['n1', 'n2'] });
   const { table, said } = tableOf(t, former);
-  const hello = { kind: 'hello', version: '1', macs: {}, modules: {} } as const;
+  const hello = { kind: 'hello', version, macs: {}, modules: {} } as const;
   table.onHello(1, { ...hello, signature: former.signature });
   // The configuration changes on all servers, and the others soon report that they have it.
   table.setCluster(next);
@@ -163,6 +164,18 @@ test('another cluster.xml is an alert once it lasts, until the peer shows the sa
   table.onHello(1, { ...hello, signature: former.signature });
   assert.deepEqual(said(), []);
   assert.equal(table.status(null)[1]?.sameConfig, true);
+});
+
+test('another version on a peer is an alert, until that peer is updated or removed', (t) => {
+  const cluster = clusterOf({ front: ['n1', 'n2', 'n3'] });
+  const { table, said } = tableOf(t, cluster);
+  const hello = { kind: 'hello', signature: cluster.signature, macs: {}, modules: {} } as const;
+  for (const node of [1, 2]) table.onHello(node, { ...hello, version: '0.0.1' });
+  assert.deepEqual(said(), ['peer.1.version', 'peer.2.version']);
+  table.onHello(1, { ...hello, version });
+  assert.deepEqual(said(), ['peer.2.version']);
+  table.setCluster(clusterOf({ front: ['n1', 'n2'] }));
+  assert.deepEqual(said(), []);
 });
 
 test('what is said of a node or a module ends with it', (t) => {
