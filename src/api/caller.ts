@@ -6,6 +6,7 @@ import { HoldfastError } from '../errors.ts';
 import type { Agent } from '../host/face.ts';
 import { fromHeader, personHeader, roleHeader } from './caller-headers.ts';
 import { certificateNode } from './dial.ts';
+import { readerPaths, type Readers } from './readers.ts';
 import { type Caller, mayDo, type Role, type Route, roles } from './route.ts';
 
 /**
@@ -17,11 +18,14 @@ export type Place = 'root' | 'console' | 'https';
 /** What a request needs. A route without a role is for administrators. */
 export interface Need extends Pick<Route, 'open' | 'console'> {
   readonly role?: Role | undefined;
+  /** The path of the route. Without it, readers are refused. */
+  readonly path?: string;
 }
 
 export interface AdmissionOptions {
   readonly agent: Pick<Agent, 'cluster'>;
   readonly place: Place;
+  readonly readers: Pick<Readers, 'nameOf'>;
   /** Returns the most that anybody may do in the console. */
   readonly maxRole: () => Role;
 }
@@ -47,9 +51,13 @@ export class Admittance {
 
   /** Returns who sent a request. */
   caller({ headers, raw: { socket } }: Shown): Caller {
-    const { place, agent, maxRole } = this.#options;
+    const { place, agent, maxRole, readers } = this.#options;
     if (place === 'https' && !isNode(agent, socket)) {
-      return { person: '', from: socket.remoteAddress ?? '', role: null };
+      // Only nodes are believed when they name a person or a role.
+      const from = socket.remoteAddress ?? '';
+      const reader = readers.nameOf(socket);
+      if (reader === null) return { person: '', from, role: null };
+      return { person: `reader:${reader}`, from, role: 'monitor' };
     }
     const person = nameIn(headers[personHeader]);
     const address = headers[fromHeader];
@@ -65,7 +73,7 @@ export class Admittance {
     return { person, from, role: place === 'root' || named === undefined ? 'admin' : role };
   }
 
-  /** Returns who sent a request. Throws HF-API-002, -003 or -014 if they may not do what it asks for. */
+  /** Returns who sent a request. Throws HF-API-002, -003, -014 or -040 if they may not do what it asks for. */
   admit(request: Shown, need: Need): Caller {
     const { place } = this.#options;
     const caller = this.caller(request);
@@ -77,9 +85,13 @@ export class Admittance {
     // Strangers must not use even the open routes by way of the console.
     if (need.open === true && place !== 'console') return caller;
     const role = need.role ?? 'admin';
-    if (caller.role !== null && mayDo(caller.role, role)) return caller;
-    const isStranger = place === 'https' && !isNode(this.#options.agent, request.raw.socket);
-    throw isStranger ? new HoldfastError('HF-API-002') : new HoldfastError('HF-API-014', { role });
+    const isAllowed = caller.role !== null && mayDo(caller.role, role);
+    if (place === 'https' && !isNode(this.#options.agent, request.raw.socket)) {
+      if (isAllowed && readerPaths.has(need.path ?? '')) return caller;
+      throw new HoldfastError(caller.role === null ? 'HF-API-002' : 'HF-API-040');
+    }
+    if (isAllowed) return caller;
+    throw new HoldfastError('HF-API-014', { role });
   }
 }
 

@@ -123,7 +123,7 @@ export class ClusterService {
    */
   issueToken(ttlMs: number = tokenTtlMs, replaces: string | null = null): IssuedToken {
     const { agent, keys, tokens } = this.#options;
-    this.#ca();
+    this.authority();
     const { config } = agent.cluster();
     if (replaces === agent.node) {
       throw new HoldfastError('HF-CLUSTER-018', { node: replaces, name: 'another server now' });
@@ -143,7 +143,7 @@ export class ClusterService {
     const { agent, tokens, keys } = this.#options;
     const { secret, caFingerprint } = parseToken(request.token);
     const record = tokens.look(secret);
-    const ca = this.#ca();
+    const ca = this.authority();
     if (!sameBytes(caFingerprint, fingerprint(keys.caCert))) {
       throw new HoldfastError('HF-CLUSTER-004', { node: agent.node });
     }
@@ -170,7 +170,7 @@ export class ClusterService {
     const { name } = request;
     const { secret, caFingerprint } = parseToken(request.token);
     tokens.look(secret);
-    const ca = this.#ca();
+    const ca = this.authority();
     if (!sameBytes(caFingerprint, fingerprint(keys.caCert))) {
       throw new HoldfastError('HF-CLUSTER-004', { node: agent.node });
     }
@@ -223,7 +223,7 @@ export class ClusterService {
       await this.#exclusive(() => this.#take(this.#textOf(xml), setMs));
       return this.status();
     }
-    this.#ca();
+    this.authority();
     const [unchecked, unsent] = await this.#exclusive(async () => {
       const text = this.#numbered(this.#textOf(xml));
       const leaving = await this.#findLeaving(text, force);
@@ -377,7 +377,8 @@ export class ClusterService {
     return true;
   }
 
-  #ca(): KeyPair {
+  /** Returns the keys of the cluster CA. Throws HF-CLUSTER-010 if this node does not have them. */
+  authority(): KeyPair {
     const { ca, agent } = this.#options;
     if (ca === null) throw new HoldfastError('HF-CLUSTER-010', { node: agent.node });
     return ca;

@@ -77,6 +77,7 @@ const pathParameters: Readonly<Record<string, string>> = {
   modules: 'Name of the module',
   operations: '`id` of the operation',
   people: 'Name of the person',
+  readers: 'Name of the reader',
   runs: '`id` of the run',
   versions: '`id` of the version',
 };
@@ -119,7 +120,8 @@ const servers = [
 const securitySchemes = {
   node: {
     type: 'mutualTLS',
-    description: 'On port 9453: the certificate of a node of the cluster, which has all rights',
+    description:
+      'On port 9453: the certificate of a node of the cluster, which has all rights, or that of a reader, which may read states and figures',
   },
   session: {
     type: 'apiKey',

@@ -111,11 +111,30 @@ export async function makeCa(cluster: string): Promise<KeyPair> {
   return { cert: `${cert.toString('pem')}\n`, key: await exportKey(keys.privateKey) };
 }
 
-/** What a certificate is for. A witness's certificate gives no access to nodes, and vice versa. */
-export type Role = 'node' | 'witness';
+/**
+ * What a certificate is for. A witness's certificate gives no access to nodes, and vice versa. That of a reader is
+ * only good for reading from the API; see readers.ts.
+ */
+export type Role = 'node' | 'witness' | 'reader';
 
-const subjectOf = (name: string, role: Role): string =>
-  role === 'node' ? name : witnessSubject(name);
+/** No node can have a colon in its name. */
+function subjectOf(name: string, role: Role): string {
+  if (role === 'reader') return `reader:${name}`;
+  return role === 'node' ? name : witnessSubject(name);
+}
+
+const serverAuth = '1.3.6.1.5.5.7.3.1';
+const clientAuth = '1.3.6.1.5.5.7.3.2';
+const documentSigning = '1.3.6.1.5.5.7.3.36';
+
+/**
+ * Returns the extended key usages. A reader must have neither of those for TLS, because they alone open the
+ * replication stream and the witness. A certificate without any would be valid for everything, so it gets one for which
+ * nothing in a cluster has a use.
+ */
+function purposesOf(role: Role): string[] {
+  return role === 'reader' ? [documentSigning] : [serverAuth, clientAuth];
+}
 
 /** Creates a private key, and a request to the CA for its certificate. */
 export async function makeRequest(
@@ -217,12 +236,9 @@ export async function signRequest(
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-      new x509.ExtendedKeyUsageExtension([
-        x509.ExtendedKeyUsage.serverAuth,
-        x509.ExtendedKeyUsage.clientAuth,
-      ]),
+      new x509.ExtendedKeyUsageExtension(purposesOf(role)),
       new x509.SubjectAlternativeNameExtension([
-        { type: 'dns', value: node },
+        ...(role === 'reader' ? [] : [{ type: 'dns', value: node } as const]),
         { type: 'url', value: `holdfast:${role}:${node}` },
         ...addrs.map((addr) =>
           isIP(addr) === 0
@@ -235,6 +251,15 @@ export async function signRequest(
     ],
   });
   return `${cert.toString('pem')}\n`;
+}
+
+/** Issues the certificate of a reader. The agent does this in a process of its own (aside.ts). */
+export function signReader(order: {
+  readonly ca: KeyPair;
+  readonly name: string;
+  readonly request: string;
+}): Promise<string> {
+  return signRequest(order.ca, order.request, order.name, [], 'reader');
 }
 
 /** Returns a random positive serial number of 127 bits as hex. */

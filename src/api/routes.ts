@@ -11,6 +11,7 @@ import { nodeRoutes } from './routes/node.ts';
 import { overviewRoutes } from './routes/overview.ts';
 import { templateRoutes } from './routes/templates.ts';
 import { peopleRoutes } from './routes/people.ts';
+import { readerRoutes } from './routes/readers.ts';
 import { togetherRoutes } from './routes/together.ts';
 import { watchRoutes } from './routes/watch.ts';
 
@@ -21,6 +22,7 @@ export function routes(context: RouteContext): Route[] {
     ...moduleRoutes(context),
     ...watchRoutes(context),
     ...clusterRoutes(context),
+    ...readerRoutes(context),
     ...overviewRoutes(context),
     ...templateRoutes(context.agent),
     ...peopleRoutes(context),

@@ -1,8 +1,9 @@
 /**
  * Serves the API of the agent, from one table of routes, in three places: on the unix socket that
  * only root can open, which has full rights; on the socket of the console's process, where each person has
- * a role; and over HTTPS. There, a client certificate of a node in the cluster has full rights. Other clients can only
- * use the open routes: health, ready.txt, and joining as a server or a witness.
+ * a role; and over HTTPS. There, a client certificate of a node in the cluster has full rights, and that of a reader
+ * may read states and figures. Other clients can only use the open routes: health, ready.txt, and joining as a server
+ * or a witness.
  */
 import type { Readable } from 'node:stream';
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
@@ -164,7 +165,7 @@ export function buildApi(options: BuildOptions): FastifyInstance {
           https: {
             ...tlsIdentity(keys),
             requestCert: true,
-            // Callers without a certificate may still use the open routes.
+            // Callers without a certificate may still use the open routes, and readers.ts knows its own.
             rejectUnauthorized: false,
             handshakeTimeout: handshakeMs,
           },
@@ -184,7 +185,7 @@ export function buildApi(options: BuildOptions): FastifyInstance {
     return reply.status(status).send(body);
   });
   const maxRole = options.console?.maxRole ?? (() => 'admin' as const);
-  const admittance = new Admittance({ agent, place, maxRole });
+  const admittance = new Admittance({ agent, place, maxRole, readers: options.people.readers });
   const admit = (request: FastifyRequest, need: Need): Caller => {
     try {
       return admittance.admit(request, need);
@@ -193,7 +194,9 @@ export function buildApi(options: BuildOptions): FastifyInstance {
       const caller = admittance.caller(request);
       const path = routeOptions.url?.slice(prefix.length) ?? '';
       const order = { method, path, params: params as Record<string, string>, caller };
-      if (isChange(method) && caller.role !== null) writeAudit(audit, order, cause);
+      // Like strangers, readers must not be able to displace the orders of operators.
+      const isReader = cause instanceof HoldfastError && cause.code === 'HF-API-040';
+      if (isChange(method) && caller.role !== null && !isReader) writeAudit(audit, order, cause);
       throw cause;
     }
   };
@@ -222,7 +225,7 @@ export function buildApi(options: BuildOptions): FastifyInstance {
     views.overview.serve(reply);
   });
   app.get('/metrics', async (request, reply) => {
-    admit(request, { role: 'monitor' });
+    admit(request, { role: 'monitor', path: '/metrics' });
     return reply.type(metricsType).send(agent.metrics());
   });
   app.get<{ Params: { module: string } }>('/var/modules/:module/ready.txt', (request, reply) => {

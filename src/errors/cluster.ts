@@ -115,7 +115,7 @@ export const clusterErrors = {
   },
   'HF-API-002': {
     sentence: 'this request requires the client certificate of a node of the cluster',
-    hint: 'Run `holdfast` as root on a server of the cluster; it uses the local socket.',
+    hint: 'Run `holdfast` as root on a server of the cluster; it uses the local socket. For monitoring, `holdfast cluster reader add` issues a certificate that may only read.',
     http: 401,
   },
   'HF-API-003': {
@@ -177,6 +177,11 @@ export const clusterErrors = {
     hint: 'An administrator can give you another role (`holdfast console role`). `maxrole` of <console> in cluster.xml limits the roles of everybody.',
     http: 403,
   },
+  'HF-API-040': {
+    sentence: 'the certificate of a reader does not allow this request',
+    hint: 'A reader may read the metrics and states of the server that it calls; docs/operate/prometheus.md lists the routes. For anything else, use the console, or `holdfast` as root.',
+    http: 403,
+  },
   'HF-API-020': {
     sentence: 'there is no operation {id} on this server',
     hint: 'It ended long ago, or the agent has been restarted since. `holdfast status` shows what became of it.',
@@ -202,6 +207,30 @@ export const clusterErrors = {
     hint: 'The server may be off, or the network to it may be interrupted. Everything that is shown about it dates from before that.',
     exit: 69,
     http: 502,
+  },
+  'HF-CLUSTER-040': {
+    sentence: '"{name}" cannot be the name of a reader',
+    hint: 'Use up to 63 letters, digits, dots, hyphens and underscores, beginning with a letter or a digit.',
+    http: 400,
+  },
+  'HF-CLUSTER-041': {
+    sentence: 'the reader {name} already has a certificate',
+    hint: 'Choose another name, or withdraw the certificate first with `holdfast cluster reader remove {name}`.',
+    http: 409,
+  },
+  'HF-CLUSTER-042': {
+    sentence: 'there is no reader {name}',
+    hint: '`holdfast cluster reader list` shows the readers.',
+    http: 404,
+  },
+  'HF-CLUSTER-043': {
+    sentence: 'this cluster has already issued {max} certificates to readers, which is the limit',
+    hint: 'Withdrawn certificates count too. Several programs can share one that is still valid.',
+    http: 409,
+  },
+  'HF-CLUSTER-044': {
+    sentence: '{file} already exists',
+    hint: 'Nothing was changed. Name another folder with --out, or remove the files of the former certificate.',
   },
   'HF-CLUSTER-023': {
     sentence:

@@ -45,6 +45,7 @@ const state: fc.Arbitrary<ConsoleState> = fc.record({
   invitations: sorted(invitation),
   certificate: versioned(fc.option(fc.record({ cert: name, key: name }))),
   oidc: fc.constant(emptyState.oidc),
+  readers: sorted(fc.record({ key: name, name, issuedWallMs: low, isWithdrawn: fc.boolean() })),
 });
 
 const same = (a: ConsoleState, b: ConsoleState): void => assert.equal(textOf(a), textOf(b));

@@ -38,6 +38,7 @@ import type { History, QuarantineView, ScriptRun, Takeover } from './history.ts'
 import type { Operation, Preview } from './operation.ts';
 import type { Overview, ServerSummary, ServerView } from './overview.ts';
 import type { ConsoleCertificate, Invitation, Person, Spread } from './people.ts';
+import type { IssuedReader, Reader } from './readers.ts';
 import type { WatchedService } from './watched.ts';
 
 /** The agent answers. */
@@ -131,6 +132,7 @@ export interface JsonAnswers {
   readonly Health: Health;
   readonly History: History;
   readonly Invitation: Invitation;
+  readonly IssuedReader: IssuedReader;
   readonly IssuedToken: IssuedToken;
   readonly JoinAnswer: JoinAnswer;
   readonly ModuleConfiguration: ModuleConfiguration;
@@ -148,6 +150,7 @@ export interface JsonAnswers {
   readonly PrerequisitesAnswer: PrerequisitesAnswer;
   readonly Preview: Preview;
   readonly 'QuarantineView[]': readonly QuarantineView[];
+  readonly 'Reader[]': readonly Reader[];
   readonly ReplacedCertificate: ReplacedCertificate;
   readonly RestoredFiles: RestoredFiles;
   readonly 'RunningService[]': readonly RunningService[];

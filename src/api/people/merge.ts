@@ -10,6 +10,7 @@
  * - A removed person stays removed, whatever happened to them elsewhere. Only an invitation that was issued after
  *   the removal brings them back, and that begins another `life`.
  * - An invitation that was used on any server is used.
+ * - The certificate of a reader that was withdrawn on any server is withdrawn.
  */
 import type { OidcAccess } from '../answers/access.ts';
 import type { KeyPair } from '../pki.ts';
@@ -52,12 +53,22 @@ export interface InvitationEntry {
   readonly isUsed: boolean;
 }
 
+/** A certificate that may only read; see ../readers.ts. */
+export interface ReaderEntry {
+  /** SHA-256 of the certificate, as hex. */
+  readonly key: string;
+  readonly name: string;
+  readonly issuedWallMs: number;
+  readonly isWithdrawn: boolean;
+}
+
 /** The lists are sorted by key. */
 export interface ConsoleState {
   readonly people: readonly PersonEntry[];
   readonly invitations: readonly InvitationEntry[];
   readonly certificate: Versioned<KeyPair | null>;
   readonly oidc: Versioned<OidcAccess | null>;
+  readonly readers: readonly ReaderEntry[];
 }
 
 export const emptyState: ConsoleState = {
@@ -65,6 +76,7 @@ export const emptyState: ConsoleState = {
   invitations: [],
   certificate: { version: 0, value: null },
   oidc: { version: 0, value: null },
+  readers: [],
 };
 
 export function merge(a: ConsoleState, b: ConsoleState): ConsoleState {
@@ -73,6 +85,7 @@ export function merge(a: ConsoleState, b: ConsoleState): ConsoleState {
     invitations: mergeLists(a.invitations, b.invitations, mergeInvitations),
     certificate: newest(a.certificate, b.certificate),
     oidc: newest(a.oidc, b.oidc),
+    readers: mergeLists(a.readers, b.readers, mergeReaders),
   };
 }
 
@@ -111,6 +124,11 @@ function mergePeople(a: PersonEntry, b: PersonEntry): PersonEntry {
 function mergeInvitations(a: InvitationEntry, b: InvitationEntry): InvitationEntry {
   return newest({ version: Number(a.isUsed), value: a }, { version: Number(b.isUsed), value: b })
     .value;
+}
+
+function mergeReaders(a: ReaderEntry, b: ReaderEntry): ReaderEntry {
+  const versioned = (value: ReaderEntry) => ({ version: Number(value.isWithdrawn), value });
+  return newest(versioned(a), versioned(b)).value;
 }
 
 function mergeLists<T extends { readonly key: string }>(

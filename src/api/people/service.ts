@@ -13,6 +13,7 @@ import type { Paths } from '../../paths.ts';
 import { packageRoot, version } from '../../version.ts';
 import { otherNodes } from '../dial.ts';
 import { clusterKeys, type KeyPair, type NodeKeys } from '../pki.ts';
+import { Readers } from '../readers.ts';
 import { Access } from './access.ts';
 import { operatorsCertificate } from './certificate.ts';
 import { People } from './people.ts';
@@ -35,6 +36,7 @@ export class PeopleService {
   readonly store: ConsoleStore;
   readonly people: People;
   readonly access: Access;
+  readonly readers: Readers;
   readonly #spread: Spread;
   readonly #upkeep: NodeJS.Timeout;
 
@@ -51,6 +53,7 @@ export class PeopleService {
       operators: () => readOperators(paths.consoleCertificate, alerts),
       spread: () => this.#spread.all(),
     });
+    this.readers = new Readers({ store, spread: () => this.#spread.all() });
     const { sessionKey } = clusterKeys(keys.secret);
     this.access = new Access({ node, version, sessionKey, cluster, people: this.people, store });
     // A renewal that fails is tried again an hour later.

@@ -14,6 +14,9 @@ import { type ConsoleState, emptyState, merge, textOf } from './merge.ts';
 /** Used invitations are remembered for this long after they expire, because clocks may differ. */
 export const rememberMs = 24 * 3600_000;
 
+/** Withdrawn certificates count too: they are remembered, so that an old server cannot bring them back. */
+export const readersMax = 1000;
+
 const version = z.int().min(0);
 const versioned = <T extends z.ZodType>(value: T) => z.object({ version, value });
 const short = z.string().max(600);
@@ -61,6 +64,13 @@ export const StateSchema: z.ZodType<ConsoleState> = z.object({
     .max(10_000),
   certificate: versioned(z.object({ cert: pem, key: pem }).nullable()),
   oidc: versioned(Oidc.nullable()),
+  // Older versions neither send nor store this list.
+  readers: z
+    .array(
+      z.object({ key: short, name: short, issuedWallMs: z.number(), isWithdrawn: z.boolean() }),
+    )
+    .max(10_000)
+    .default([]),
 });
 
 interface Stored {
@@ -116,7 +126,7 @@ export class ConsoleStore {
     return this.#state;
   }
 
-  /** True on the servers of a cluster in which nobody has been invited yet. */
+  /** True on the servers of a cluster in which nobody has been invited yet, and no reader exists. */
   get isEmpty(): boolean {
     return this.#state === emptyState;
   }

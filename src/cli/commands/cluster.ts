@@ -18,6 +18,7 @@ import {
   withJson,
   withNodes,
 } from '../run.ts';
+import { readerCommands } from './reader.ts';
 
 interface InitOptions extends CommonOptions {
   readonly node: string;
@@ -73,6 +74,7 @@ export function clusterCommands(program: Command, run: Run): void {
   });
   tokenCommand(cluster, run);
   configCommand(cluster, run);
+  readerCommands(cluster, run);
 }
 
 /** Loaded only when needed, because it takes as long to load as all other commands together. */
