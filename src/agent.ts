@@ -26,6 +26,7 @@ import { Journal } from './host/journal.ts';
 import { lightAddresses } from './host/light.ts';
 import { takeLock } from './host/lock.ts';
 import { createLogger, type Logger } from './host/logger.ts';
+import { Lookout } from './host/lookout.ts';
 import { HostNode } from './host/node.ts';
 import { Past } from './host/past.ts';
 import { PeerTable } from './host/peers.ts';
@@ -185,6 +186,7 @@ async function main(): Promise<void> {
     secret: keys.secret,
     keyFiles: keyFiles(paths),
     engine: engineAccess,
+    moreMetrics: (page, status) => lookout.write(page, status),
     onCluster: (config, takesPart) => channel.setPeers(otherNodes(config, name, takesPart)),
     addressChange: {
       isTaken: (addr) => isClusterAt(addr, keys),
@@ -206,12 +208,9 @@ async function main(): Promise<void> {
     onConflict: (conflict) => tellConflict(alerts, conflict),
   });
   const clusterNow = (): ClusterConfig => node.cluster().config;
-  const past = new Past({
-    paths,
-    agent: node,
-    devices: () => fabric.devices(),
-    bootMs: () => beat.nowMs(),
-  });
+  const devices = () => fabric.devices();
+  const past = new Past({ paths, agent: node, devices, bootMs: () => beat.nowMs() });
+  const lookout = new Lookout({ paths, keys, alerts, beat, fabric, node, past, service });
   const starting = node.load().then(async () => {
     // Only the API and the console need these files, and the modules must not wait for them.
     const audit = await open('audit');
@@ -239,6 +238,7 @@ async function main(): Promise<void> {
   beat.ready();
   people.run(logger, alerts, clusterNow, node);
   void past.start();
+  void lookout.start();
 
   let ending = false;
   async function end(why: string, status: number): Promise<void> {

@@ -201,6 +201,8 @@ export interface LoadGroup {
 
 export interface VipConfig {
   readonly tcpreset: boolean;
+  /** The time without client packets that raises an alert; `auto` if it is learned. */
+  readonly idleMs: number | 'auto' | 'off';
   readonly interfaces: readonly VipInterface[];
   readonly groups: readonly LoadGroup[];
 }

@@ -16,6 +16,7 @@ import {
   edgeOfNetwork,
   isLoopback,
   parseAddress,
+  parseDuration,
   parseMac,
   parseNetmask,
   whyNotFarmMac,
@@ -46,6 +47,25 @@ export function readVip(
 ): VipConfig | null {
   if (element === undefined) return null;
   return new VipReader(mode, fields, cluster).read(element);
+}
+
+/** Packets are noted for each 5 minutes, and a silence must cover two of them. */
+const idleLeastMs = 10 * 60_000;
+const idleMostMs = 28 * 86_400_000;
+
+function readIdle(element: Element, mode: Mode, fields: Fields): VipConfig['idleMs'] {
+  const value = fields.text(element, 'idle');
+  const line = fields.line(element, 'idle');
+  if (value === 'off') return 'off';
+  if (mode === 'light') {
+    if (fields.given(element, 'idle')) fields.problems.warning('HF-CONFIG-231', line);
+    return 'off';
+  }
+  if (value === 'auto') return 'auto';
+  const duration = parseDuration(value, 'm');
+  if (duration.ok && duration.ms >= idleLeastMs && duration.ms <= idleMostMs) return duration.ms;
+  fields.problems.error('HF-CONFIG-230', line, { value });
+  return 'auto';
 }
 
 interface Vip {
@@ -94,7 +114,8 @@ class VipReader {
     }
     this.#overlaps();
     if (this.#mode === 'farm') this.#uncovered(groups.length);
-    return { tcpreset: fields.on(element, 'tcpreset'), interfaces, groups };
+    const idleMs = readIdle(element, this.#mode, fields);
+    return { tcpreset: fields.on(element, 'tcpreset'), idleMs, interfaces, groups };
   }
 
   #interface(element: Element): VipInterface {

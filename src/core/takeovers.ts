@@ -46,20 +46,34 @@ const number = (value: unknown): number | null =>
  * those of no module. Records of older versions lack some of the times, and the parts are then coarser.
  */
 export function takeoversOf(events: readonly PastEvent[], context: TakeoverContext): Takeover[] {
-  let reading = read(context, []);
-  let bootMs = 0;
-  for (const event of events) {
-    // The clock begins again when the server starts, and nothing from before is still under way.
-    if (event.bootMs < bootMs) {
-      settle(reading);
-      reading = read(context, reading.found);
-    }
-    ({ bootMs } = event);
-    if (event.module === null) onServerEvent(reading, event);
-    else if (event.module === context.module) onModuleEvent(reading, event);
+  return new TakeoverReader(context).read(events);
+}
+
+/** Reads a journal piece by piece. An interruption may begin in one piece and end in a later one. */
+export class TakeoverReader {
+  #reading: Reading;
+  #bootMs = 0;
+
+  constructor(context: TakeoverContext) {
+    this.#reading = read(context, []);
   }
-  settle(reading);
-  return reading.found;
+
+  /** Returns the takeovers that end within the next records. */
+  read(events: readonly PastEvent[]): Takeover[] {
+    const { context, found } = this.#reading;
+    for (const event of events) {
+      // The clock begins again when the server starts, and nothing from before is still under way.
+      if (event.bootMs < this.#bootMs) {
+        settle(this.#reading);
+        this.#reading = read(context, found);
+      }
+      this.#bootMs = event.bootMs;
+      if (event.module === null) onServerEvent(this.#reading, event);
+      else if (event.module === context.module) onModuleEvent(this.#reading, event);
+    }
+    settle(this.#reading);
+    return found.splice(0);
+  }
 }
 
 function read(context: TakeoverContext, found: Takeover[]): Reading {

@@ -377,6 +377,14 @@ export const configErrors = {
     sentence: 'network "{name}" does not contain {missing}, which <heart servers="…"> names',
     hint: 'Name a network of cluster.xml that contains both servers, or add them to this one.',
   },
+  'HF-CONFIG-230': {
+    sentence: 'idle="{value}" of <vip> is neither auto, off, nor a duration from 10m to 28d',
+    hint: 'Write a duration such as 30m, 2h or 3d, or leave the attribute out, so that the usual pauses are learned.',
+  },
+  'HF-CONFIG-231': {
+    sentence: 'idle of <vip> has no effect in a light module',
+    hint: 'Only farms and mirrors have the packet filter that counts the packets of clients. Remove the attribute.',
+  },
   'HF-CONFIG-169': {
     sentence: 'the value of {name} contains a character that no XML file can contain',
     hint: 'It is probably an invisible one that was copied along. Type the value again.',

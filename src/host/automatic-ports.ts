@@ -115,7 +115,9 @@ export function stopNeededFor(now: ModuleConfig, next: ModuleConfig): string | n
     return '<rfs>';
   }
   const addresses = (config: ModuleConfig): string =>
-    JSON.stringify(config.vip ?? null, (key, item: unknown) => (key === 'line' ? undefined : item));
+    JSON.stringify(config.vip ?? null, (key, item: unknown) =>
+      key === 'line' || key === 'idleMs' ? undefined : item,
+    );
   if (addresses(now) !== addresses(next)) return 'virtual interfaces and addresses';
   return null;
 }

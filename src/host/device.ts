@@ -82,6 +82,14 @@ export interface DeviceUpkeep {
   readonly failed: string;
 }
 
+/** The TCP and UDP packets that have arrived for a virtual IP, whichever server answered them. */
+export interface ClientPackets {
+  readonly addr: string;
+  /** The places of the rules that were counted. Counts from different places cannot be compared. */
+  readonly rules: string;
+  readonly packets: number;
+}
+
 export interface DeviceOptions {
   readonly device: string;
   readonly pinDir: string;
@@ -150,6 +158,25 @@ export class FarmDevice {
       accepted: own.reduce((sum, { accepted }) => sum + accepted, 0),
       dropped: own.reduce((sum, { dropped }) => sum + dropped, 0),
     };
+  }
+
+  /**
+   * Returns the packets for each virtual IP of a module that has a rule for TCP or UDP. The filter counts by rule, so
+   * addresses that share a rule share its packets. Pings do not count, because they come from monitoring.
+   */
+  clientPackets(module: string): readonly ClientPackets[] {
+    const part = this.#parts.get(module);
+    const first = this.#places.get(module)?.rule;
+    if (part === undefined || first === undefined) return [];
+    const counted = this.counters().rules;
+    return part.vips.flatMap(({ addr }, vip) => {
+      const places = part.rules.flatMap(({ vips, proto }, at) =>
+        proto !== 'icmp' && vips.includes(vip) ? [first + at] : [],
+      );
+      const own = places.flatMap((place) => counted[place] ?? []);
+      const packets = own.reduce((sum, { accepted, dropped }) => sum + accepted + dropped, 0);
+      return places.length === 0 ? [] : [{ addr, rules: places.join(), packets }];
+    });
   }
 
   modules(): readonly string[] {

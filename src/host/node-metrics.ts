@@ -3,6 +3,7 @@ import type { BeatStats } from '../native/beat.ts';
 import type { FarmDevice } from './device.ts';
 import { silencesBeyond } from '../core/detection.ts';
 import type {
+  Agent,
   DetectionStatus,
   DistantStatus,
   ModuleStatus,
@@ -11,6 +12,8 @@ import type {
   ReplicaStatus,
 } from './face.ts';
 import { MetricsPage } from './metrics.ts';
+import type { NodeParts } from './node-parts.ts';
+import { countsOf } from './sampling.ts';
 
 export interface NodeMetrics {
   readonly status: NodeStatus;
@@ -23,10 +26,19 @@ export interface NodeMetrics {
 /** The figures of the peer channel that can also decrease. */
 const channelGauges = new Set(['connected', 'incoming', 'queued_bytes']);
 
-/** Returns the metrics page of a node. Names have the form holdfast_<part>_<what>_<unit>. */
-export function writeNodeMetrics(node: NodeMetrics): string {
+/** Returns all metrics of a running agent. */
+export function agentMetrics(agent: Pick<Agent, 'status' | 'detection'>, parts: NodeParts): string {
+  const status = agent.status();
   const page = new MetricsPage();
-  page.gauge('holdfast_alerts', 'Open alerts.', node.status.alerts.length);
+  parts.moreMetrics(page, status);
+  const figures = { beat: parts.beat.stats(), channel: parts.channel.stats() };
+  const devices = parts.fabric.devices();
+  return writeNodeMetrics({ status, detection: agent.detection(), ...figures, devices }, page);
+}
+
+/** Returns the metrics page of a node. Names have the form holdfast_<part>_<what>_<unit>. */
+export function writeNodeMetrics(node: NodeMetrics, page = new MetricsPage()): string {
+  writeAgent(page, node);
   for (const module of node.status.modules) writeModule(page, module);
   writeBeat(page, node);
   writeDetection(page, node.detection);
@@ -65,6 +77,23 @@ export function writeNodeMetrics(node: NodeMetrics): string {
     }
   }
   return page.text();
+}
+
+function writeAgent(page: MetricsPage, { status, beat }: NodeMetrics): void {
+  page.gauge('holdfast_build_info', 'Always 1; the labels show the versions and the server.', 1, {
+    version: status.version,
+    nodejs: process.versions.node,
+    server: status.node,
+  });
+  page.gauge('holdfast_start_time_seconds', 'When the agent started.', status.startedWallMs / 1000);
+  const restarted = 'How often holdfastd has restarted the agent.';
+  page.counter('holdfast_agent_restarts_total', restarted, beat.agentRestarts);
+  page.gauge('holdfast_alerts', 'Open alerts.', status.alerts.length);
+  for (const { id, severity, sinceWallMs } of status.alerts) {
+    page.gauge('holdfast_alert_open', 'Always 1; one for each open alert.', 1, { id, severity });
+    const name = 'holdfast_alert_since_timestamp_seconds';
+    page.gauge(name, 'When the alert was raised.', sinceWallMs / 1000, { id, severity });
+  }
 }
 
 function writeModule(page: MetricsPage, module: ModuleStatus): void {
@@ -174,6 +203,7 @@ function writeReplica(page: MetricsPage, module: string, replica: ReplicaStatus)
     'sync_p99_us',
     1e-6,
   );
+  writeSyncTimes(page, module, engine);
   gauge('in_sync', '1 while the other copy has every acknowledged change.', 'insync');
   gauge('dirty_bytes', 'Data that the other copy lacks.', 'dirty_bytes');
   gauge('dirty_files', 'Files that are incomplete in the other copy.', 'dirty_files');
@@ -189,6 +219,30 @@ function writeReplica(page: MetricsPage, module: string, replica: ReplicaStatus)
   counter('sent_bytes', 'Bytes sent to the secondary.', 'bytes_sent');
   counter('worker_restarts', 'Restarts of the engine.', 'restarts');
   for (const copy of replica.distant) writeDistant(page, { module, node: copy.node }, copy);
+}
+
+/**
+ * The bounds of the histogram of synchronous writes are 2^16 ns (66 us) to 2^34 ns (17 s). The engine counts in four
+ * buckets for each power of two (native/common/times.h), so other bounds would not be exact.
+ */
+const syncPowers = Array.from({ length: 19 }, (_, at) => 16 + at);
+
+function writeSyncTimes(page: MetricsPage, module: string, engine: ReplicaStatus['engine']): void {
+  const totalUs = Number(engine['sync_total_us']);
+  if (Number.isNaN(totalUs)) return;
+  const counts = [...countsOf(engine['sync_counts'] ?? '')];
+  const below = (power: number): number =>
+    counts.reduce((sum, [bucket, count]) => (bucket < 4 * power ? sum + count : sum), 0);
+  page.histogram(
+    'holdfast_replica_sync_duration_seconds',
+    'Time that synchronous writes wait for the secondary.',
+    {
+      buckets: syncPowers.map((power) => [2 ** power / 1e9, below(power)]),
+      count: below(Infinity),
+      sum: totalUs / 1e6,
+    },
+    { module },
+  );
 }
 
 /** Writes the metrics of a distant copy, as reported by its primary. */

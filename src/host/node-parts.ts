@@ -5,10 +5,11 @@ import type { Paths } from '../paths.ts';
 import type { Alerts } from './alerts.ts';
 import type { LoadedCluster } from './cluster-file.ts';
 import type { Fabric } from './fabric.ts';
-import type { PeerChannel, RemoteAgent } from './face.ts';
+import type { NodeStatus, PeerChannel, RemoteAgent } from './face.ts';
 import type { Journal } from './journal.ts';
 import type { OpenAddresses } from './light.ts';
 import type { Logger } from './logger.ts';
+import type { MetricsPage } from './metrics.ts';
 import type { AddressChange } from './moving.ts';
 import type { PeerTable } from './peers.ts';
 import type { EngineAccess } from './replica.ts';
@@ -44,6 +45,8 @@ export interface NodeParts {
   readonly secret: Uint8Array;
   /** PEM files with this node's certificate and key, and with the CA certificate. */
   readonly keyFiles: { readonly cert: string; readonly key: string; readonly caCert: string };
+  /** Adds the metrics of the parts that the node does not know. */
+  readonly moreMetrics: (page: MetricsPage, status: NodeStatus) => void;
   /** Starts replication engines and connects to them. */
   readonly engine: EngineAccess;
 }

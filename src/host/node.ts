@@ -32,7 +32,7 @@ import { type Hosted, withoutConfig } from './hosted.ts';
 import { Installer } from './installer.ts';
 import { MaintenanceOrders } from './maintenance.ts';
 import type { NodeParts } from './node-parts.ts';
-import { writeNodeMetrics } from './node-metrics.ts';
+import { agentMetrics } from './node-metrics.ts';
 import { Mirrors } from './mirrors.ts';
 import { HostedModule, type ModulePorts } from './module.ts';
 import { freeNumber, RecordFile } from './record.ts';
@@ -277,11 +277,7 @@ export class HostNode implements Agent {
   }
 
   async processes(): Promise<readonly RunningService[]> {
-    const services = await runningServices();
-    return withModules(
-      services,
-      [...this.#hostedModules()].map(([, { config }]) => config),
-    );
+    return withModules(await runningServices(), this.configs());
   }
 
   readonly events: Agent['events'] = (options) => this.#parts.journal.query(options);
@@ -317,14 +313,11 @@ export class HostNode implements Agent {
     return detectionStatus(this.#cluster, this.#parts.me, this.#parts.beat);
   }
 
-  metrics(): string {
-    return writeNodeMetrics({
-      status: this.status(),
-      detection: this.detection(),
-      beat: this.#parts.beat.stats(),
-      channel: this.#parts.channel.stats(),
-      devices: this.#parts.fabric.devices(),
-    });
+  readonly metrics: Agent['metrics'] = () => agentMetrics(this, this.#parts);
+
+  /** Returns the configurations that are in force. */
+  configs(): readonly ModuleConfig[] {
+    return [...this.#hostedModules()].map(([, { config }]) => config);
   }
 
   cluster(): { readonly xml: string; readonly config: ClusterConfig } {

@@ -12,6 +12,7 @@ import { FiguresFile } from './figures-file.ts';
 import { checkPlace } from './quarantine-place.ts';
 import type { QuarantineView, restoreFiles, viewQuarantine } from './quarantine-view.ts';
 import { Sampling, type SamplingPorts, seriesNamed } from './sampling.ts';
+import { TrafficBook } from './traffic.ts';
 
 export interface PastPorts extends SamplingPorts {
   readonly paths: Paths;
@@ -25,6 +26,8 @@ const diskMs = 20_000;
 const restoreMs = 30 * 60_000;
 
 export class Past {
+  /** When clients reached the virtual IPs. idle.ts keeps it up to date. */
+  readonly traffic: TrafficBook;
   readonly #ports: PastPorts;
   readonly #figures = new Figures();
   readonly #file: FiguresFile;
@@ -34,6 +37,7 @@ export class Past {
   constructor(ports: PastPorts) {
     this.#ports = ports;
     this.#file = new FiguresFile(join(ports.paths.state, 'figures'));
+    this.traffic = new TrafficBook(join(ports.paths.state, 'traffic.json'));
   }
 
   /** Begins to collect figures, for as long as the process runs. */

@@ -138,6 +138,7 @@ describe('the registry of configuration errors', () => {
       '145',
       '210',
       '211',
+      '231',
     ]);
     const untried = Object.keys(errorRegistry)
       .filter((code) => code.startsWith('HF-CONFIG-') && !tried.has(code))

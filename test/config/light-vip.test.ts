@@ -6,14 +6,20 @@ import { parseModuleConfig } from '../../src/config/index.ts';
 import { checkReach, networkOf } from '../../src/config/reach.ts';
 import { cluster, config, places } from './fixtures.ts';
 
-function parse(name: string, addr = 'addr="10.0.0.100"', module = 'web') {
-  const vip = `<vip><interface_list><interface name="${name}"><real_interface>
+function parse(name: string, addr = 'addr="10.0.0.100"', module = 'web', attributes = '') {
+  const vip = `<vip${attributes}><interface_list><interface name="${name}"><real_interface>
     <virtual_addr ${addr}/></real_interface></interface></interface_list></vip>`;
   const xml = `<safe><service mode="light">${vip}<user/></service></safe>`;
   return parseModuleConfig(xml, { name: module, cluster });
 }
 
 describe('the virtual IP of a light module', () => {
+  it('is not watched for clients, and a warning says so if the file asks for it', () => {
+    assert.equal(config(parse('eth0')).vip?.idleMs, 'off');
+    const asked = parse('eth0', 'addr="10.0.0.100"', 'web', ' idle="1h"');
+    assert.deepEqual(places(asked.warnings), ['231:1']);
+  });
+
   const spellings = [
     'eth0 eth1',
     'eth0,eth1',

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { conflictsBetween, parseClusterConfig, parseModuleConfig } from '../../src/config/index.ts';
+import { stopNeededFor } from '../../src/host/automatic-ports.ts';
 import { config, edited, places } from './fixtures.ts';
 import { confXml, mirrorClusterXml, mirrorXml } from './mirror-cases.ts';
 
@@ -27,6 +28,16 @@ const real = (addrs: string, attributes = '') =>
 const addr = (value: string, attributes = '') => `<virtual_addr addr="${value}" ${attributes}/>`;
 
 describe('the virtual IP of a mirror', () => {
+  it('has a time without clients that can be changed while it runs', () => {
+    const [first, ...others] = ['', 'idle="off"', 'idle="2h"', 'idle="45"'].map((idle) =>
+      config(parse(real(addr('10.0.0.100')).replace('<vip', `<vip ${idle}`))),
+    );
+    assert.ok(first !== undefined);
+    const limits = [first, ...others].map(({ vip }) => vip?.idleMs);
+    assert.deepEqual(limits, ['auto', 'off', 7_200_000, 2_700_000]);
+    for (const next of others) assert.equal(stopNeededFor(first, next), null);
+  });
+
   it('becomes the model: on one side, with the MAC of the device', () => {
     const { vip } = config(
       parse(

@@ -33,6 +33,9 @@ export const moduleCases: readonly Case[] = [
     `${ready}\n<ready port="81"/>`,
   ]),
   one('011:10', /only one is allowed/, ['<farm>', '<vip/>\n<farm>'], ['</farm>', '</farm>']),
+  ...['9m', '29d', '30s', 'never'].map((value) =>
+    one('230:9', /neither auto, off, nor a duration/, ['<vip>', `<vip idle="${value}">`]),
+  ),
   one('011:26', /the order is <cluster>, <rule>/, [
     '<cluster>',
     '<rule port="79" proto="tcp" filter="on_port"/><cluster>',

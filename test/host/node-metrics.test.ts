@@ -83,6 +83,23 @@ test('a mirror says where its changes are', () => {
   assert.doesNotMatch(text, /NaN|holdfast_replica_journal_bytes/);
 });
 
+test("the histogram of synchronous writes has the engine's counts", () => {
+  // 3 writes took 2^17 ns or a little more, 2 took just under 2^18 ns, and 1 took 2^18 ns.
+  const lines = page({ engine: { sync_counts: '68:3,71:2,72:1', sync_total_us: '1200' } }).split(
+    '\n',
+  );
+  for (const line of [
+    '_bucket{module="db",le="0.000131072"} 0',
+    '_bucket{module="db",le="0.000262144"} 5',
+    '_bucket{module="db",le="0.000524288"} 6',
+    '_bucket{module="db",le="+Inf"} 6',
+    '_sum{module="db"} 0.0012',
+    '_count{module="db"} 6',
+  ]) {
+    assert.ok(lines.includes(`holdfast_replica_sync_duration_seconds${line}`), line);
+  }
+});
+
 test('a mirror that decides says what it may do, and by what', () => {
   const pair: AutomaticStatus = {
     role: 'primary',

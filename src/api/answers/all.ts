@@ -34,7 +34,7 @@ import type {
   Template,
   TogetherAnswer,
 } from './configuration.ts';
-import type { History, QuarantineView, ScriptRun, Takeover } from './history.ts';
+import type { AddressTraffic, History, QuarantineView, ScriptRun, Takeover } from './history.ts';
 import type { Operation, Preview } from './operation.ts';
 import type { Overview, ServerSummary, ServerView } from './overview.ts';
 import type { ConsoleCertificate, Invitation, Person, Spread } from './people.ts';
@@ -112,6 +112,7 @@ export interface OverviewStream {
 export interface JsonAnswers {
   readonly null: null;
   readonly 'string[]': readonly string[];
+  readonly 'AddressTraffic[]': readonly AddressTraffic[];
   readonly Alert: Alert;
   readonly ArbiterAnswer: ArbiterAnswer;
   readonly 'AuditRecord[]': readonly AuditRecord[];

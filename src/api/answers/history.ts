@@ -3,4 +3,5 @@ export type { Takeover, TakeoverPart } from '../../core/takeovers.ts';
 export type { History } from '../../host/figures.ts';
 export type { QuarantinedFile } from '../../host/quarantine.ts';
 export type { QuarantineView } from '../../host/quarantine-view.ts';
+export type { AddressTraffic } from '../../host/traffic.ts';
 export type { ScriptRun } from '../../module/runs.ts';

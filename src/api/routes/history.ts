@@ -1,10 +1,14 @@
 /** Routes for what happened in the past: takeovers, runs of scripts, figures, and quarantined files. */
 import * as z from 'zod';
+import { slotsKept } from '../../core/idle.ts';
 import type { Span } from '../../host/figures.ts';
-import { json, of, type Route, type RouteContext } from '../route.ts';
+import { count, json, of, type Route, type RouteContext } from '../route.ts';
 
 const HistoryQuery = z.strictObject({
   span: z.enum(['1h', '7d']).default('1h').describe('The last hour by 5 s, or 7 days by 5 min'),
+});
+const TrafficQuery = z.strictObject({
+  slots: count(1, slotsKept, slotsKept).describe('How many of the last 5 minutes are listed'),
 });
 const folder = z.string().min(1).max(64);
 const QuarantineQuery = z.strictObject({
@@ -28,6 +32,16 @@ export function historyRoutes({ past }: RouteContext): Route[] {
       answer: 'History',
       query: HistoryQuery,
       handle: ({ query }) => json(past.history(null, spanOf(query))),
+    },
+    {
+      method: 'GET',
+      path: '/traffic',
+      role: 'monitor',
+      summary:
+        'When client packets reached the virtual IPs, by 5 min; the servers of a module learn this from each other',
+      answer: 'AddressTraffic[]',
+      query: TrafficQuery,
+      handle: ({ query }) => json(past.traffic.list((query as z.infer<typeof TrafficQuery>).slots)),
     },
     {
       method: 'GET',
