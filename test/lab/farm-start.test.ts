@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
+import { assertMetrics } from '../support/prometheus.ts';
 import { eventually, Farm, onAll, skip, waysOf } from './support.ts';
 
 describe('neighbours that know a virtual IP from before', { skip, timeout: 120_000 }, () => {
@@ -38,6 +39,10 @@ describe('neighbours that know a virtual IP from before', { skip, timeout: 120_0
         return right.some((mac) => stdout.includes(`lladdr ${mac}`)) || null;
       });
     });
+
+  test('the metrics of a farm are valid, and have what the dashboard shows', async () => {
+    assertMetrics([await farm.cluster.client(farm.host('s3')).metrics()], 'farm');
+  });
 
   test('learn of a farm that starts with it', async () => {
     const former = farm.host('s3');

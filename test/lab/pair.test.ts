@@ -1,13 +1,19 @@
 /** Tests an automatic mirror: two servers, a register, and clients of its virtual IP. */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
+import { slotOf } from '../../src/core/idle.ts';
 import type { Takeover } from '../../src/core/takeovers.ts';
 import type { ModuleStatus } from '../../src/host/face.ts';
+import { type AddressTraffic, TrafficBook } from '../../src/host/traffic.ts';
 import type { LoadGenerator, LoadStats } from '../../src/lab/clients.ts';
 import type { LabCluster } from '../../src/lab/cluster.ts';
 import type { Host } from '../../src/lab/host.ts';
 import type { Lab } from '../../src/lab/lab.ts';
+import { assertMetrics } from '../support/prometheus.ts';
 import { dir, module as name, Pair } from './pair-support.ts';
+import { startPrometheus } from './prometheus.ts';
 import { agentCommand, eventually, skip } from './support.ts';
 
 /**
@@ -29,6 +35,9 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
   let a: Host;
   let b: Host;
   let load: LoadGenerator;
+  let query: (query: string) => Promise<string>;
+  /** The metrics of an agent that has an alert. */
+  let alerted = '';
 
   before(async () => {
     mirror = await Pair.up({ arbiter: 'directory' });
@@ -57,6 +66,29 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
     assert.deepEqual(pair?.record?.inSync, [a.name, b.name]);
     assert.equal(pair?.lease.rule, 'peer');
     assert.equal(pair?.lease.held, true);
+  });
+
+  test('an address that was busy for weeks and has no clients is an alert, until they come', async () => {
+    const isIdle = async (host: Host): Promise<boolean> =>
+      (await cluster.client(host).status()).alerts.some(({ id }) => id === `module.${name}.idle`);
+    const prepared = join(lab.dir, 'traffic.json');
+    const book = new TrafficBook(prepared);
+    await book.open();
+    const slot = slotOf(Date.now());
+    book.learn(
+      { module: name, addr: lab.vip(1), slot, marks: '2'.repeat(5000) + '1'.repeat(12) },
+      slot,
+    );
+    await book.save();
+    // The agent must not replace the file before it ends.
+    assert.equal(a.kill(agentCommand, 'SIGSTOP'), 1);
+    a.writeFile('/var/lib/holdfast/traffic.json', readFileSync(prepared));
+    assert.equal(a.kill(agentCommand), 1);
+    await eventually('the alert', async () => (await isIdle(a).catch(() => false)) || null);
+    assert.equal(await isIdle(b), false);
+    alerted = await cluster.client(a).metrics();
+    assert.match(alerted, /^holdfast_alert_open\{id="module.db.idle",severity="warning"\} 1$/m);
+    assert.match(alerted, /^holdfast_agent_restarts_total 1$/m);
     load = await lab.load({
       kind: 'tcp',
       server: lab.vip(1),
@@ -67,6 +99,10 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
     });
     const stats = await load.until(({ answers }) => answers > 50, 20_000);
     assert.deepEqual(answerers(stats), [a.name]);
+    await eventually('the end of the alert', async () => ((await isIdle(a)) ? null : true));
+    const call = { method: 'GET', path: '/traffic?slots=2' } as const;
+    const known = await cluster.client(a).ask<readonly AddressTraffic[]>(call);
+    assert.match(known.find(({ addr }) => addr === lab.vip(1))?.marks ?? '', /2/);
   });
 
   test('a primary whose agent is killed goes on, and its peer stays where it is', async () => {
@@ -123,6 +159,7 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
     await becomes(a, 'SECOND Ready');
     await becomes(b, 'PRIM Ready');
     assert.equal((await mirror.sh(a, `cat ${dir}/away`)).stdout, 'while\n');
+    query = await startPrometheus(cluster, a);
   });
 
   test('a swap moves the service in order', async () => {
@@ -167,6 +204,19 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
     const stats = await load.stop();
     assert.equal(stats.doubles, 0);
     console.log(`agent hung: ${Math.round(stats.longestGapUs / 1000)} ms without an answer`);
+  });
+
+  test('Prometheus reads both servers with a certificate of its own, and its rules see the takeover', async () => {
+    const tookOver = `ALERTS{alertname="HoldfastTookOver",instance="${b.address()}:9453"}`;
+    for (const wanted of ['sum(up) == 2', tookOver]) {
+      await eventually(wanted, async () => (await query(wanted)) || null);
+    }
+    const metrics = await cluster.client(b).metrics();
+    const failures = (await takeovers(b)).filter(({ kind }) => kind === 'failure').length;
+    assert.ok(
+      metrics.includes(`holdfast_takeovers_total{module="db",kind="failure"} ${failures}\n`),
+    );
+    assertMetrics([metrics, alerted], 'pair');
   });
 
   test('stopped, both have plain directories with the same files', async () => {

@@ -9,6 +9,7 @@ import type { DistantStatus, EventRecord, ModuleStatus } from '../../src/host/fa
 import { LabCluster, setMacros } from '../../src/lab/cluster.ts';
 import type { Host } from '../../src/lab/host.ts';
 import { Lab } from '../../src/lab/lab.ts';
+import { assertMetrics } from '../support/prometheus.ts';
 import { replicaTool } from './replica-support.ts';
 import { eventually, skip } from './support.ts';
 
@@ -244,7 +245,9 @@ describe('a mirror with a distant copy', { skip, timeout: 600_000 }, () => {
     await hasAll(a);
     await becomeEqual(a, c, dir);
     assert.match(await cli(a, 'status', '-m', name), /distant copy +s3 in sync; has all/);
-    assert.match(await cluster.client(a).metrics(), /_distant_insync\{module="db",node="s3"\} 1/);
+    const metrics = await cluster.client(a).metrics();
+    assert.match(metrics, /_distant_insync\{module="db",node="s3"\} 1/);
+    assertMetrics([metrics], 'distant');
     assert.match(await cli(a, 'verify', '-m', name), /db: equal/);
   });
 
