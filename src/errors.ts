@@ -4,6 +4,7 @@ import { channelErrors } from './errors/channels.ts';
 import { cliErrors } from './errors/cli.ts';
 import { clusterErrors } from './errors/cluster.ts';
 import { configErrors } from './errors/config.ts';
+import { dnsErrors } from './errors/dns.ts';
 import { labErrors } from './errors/lab.ts';
 import { loginErrors } from './errors/login.ts';
 import { mirrorErrors } from './errors/mirror.ts';
@@ -34,6 +35,7 @@ export const errorRegistry = {
   ...cliErrors,
   ...clusterErrors,
   ...configErrors,
+  ...dnsErrors,
   ...labErrors,
   ...loginErrors,
   ...mirrorErrors,

@@ -7,6 +7,7 @@ import type { MirrorPace, mirrorProfiles } from '../core/mirror-timing.ts';
 import type { DefaultPrim } from '../core/mirror-types.ts';
 import type { RebootLimits } from '../core/reboot.ts';
 import type { Rule } from '../core/rules.ts';
+import type { DnsConfig } from './dns-model.ts';
 import type { ServerCheckConfig } from './server-checks.ts';
 
 export type { DefaultPrim } from '../core/mirror-types.ts';
@@ -479,6 +480,8 @@ export interface ModuleConfig {
   readonly servers: readonly number[];
   /** Also null in a mirror without replication, where only the virtual IP moves. */
   readonly rfs: RfsConfig | null;
+  /** Null unless names in DNS follow the primary of a mirror. */
+  readonly dns: DnsConfig | null;
   readonly user: UserConfig | null;
   readonly checks: readonly CheckConfig[];
   readonly errd: ErrdConfig | null;

@@ -1,6 +1,7 @@
 import { checkForm } from './check-form.ts';
 import { readChecks } from './checks.ts';
 import type { Parsed } from './cluster.ts';
+import { readDns } from './dns.ts';
 import { readErrd, readFailover } from './errd.ts';
 import { actions, belowBin, childOf, childrenOf, Fields, signatureOf } from './fields.ts';
 import { hasArbiter, readDefaultPrim, readHeart } from './heart.ts';
@@ -120,6 +121,7 @@ function readService(
     fields,
   );
   checkReboots(element, failover, fields);
+  const copies = [...servers, ...(rfs?.distant ?? []).map(({ node }) => node)];
   return {
     name: options.name,
     service,
@@ -129,6 +131,7 @@ function readService(
     heart,
     servers,
     rfs,
+    dns: mode === 'mirror' ? readDns(element, copies, fields, cluster) : null,
     user: user === undefined ? null : readUser(user, fields),
     checks: readChecks(childOf(element, 'check'), fields),
     errd: errd === undefined ? null : readErrd(errd, fields),
@@ -148,6 +151,7 @@ function belongsElsewhere(service: Element, mode: Mode, byHand: boolean, fields:
   if (mode === 'mirror') wrong(childOf(service, 'farm'), 'farm');
   else {
     wrong(childOf(service, 'heart'), 'mirror');
+    wrong(childOf(service, 'dns'), 'mirror');
     if (mode !== 'light') wrong(childOf(service, 'rfs'), 'mirror');
     wrong(childOf(childOf(service, 'check'), 'splitbrain'), 'mirror');
   }

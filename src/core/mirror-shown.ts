@@ -1,6 +1,6 @@
 /** Names the state of a mirror, for people and scripts. */
 import { has, isAnswering, isPrimaryYet, isSecondaryYet, isWhole } from './mirror-state.ts';
-import type { MirrorState, Phase, Readiness, ShownState } from './mirror-types.ts';
+import type { MirrorAction, MirrorState, Phase, Readiness, ShownState } from './mirror-types.ts';
 
 export interface Shown {
   readonly state: ShownState;
@@ -10,6 +10,20 @@ export interface Shown {
 /** Returns state and readiness in SafeKit's terms. */
 export function shownOf(state: MirrorState): Shown {
   return { state: stateOf(state), readiness: readinessOf(state) };
+}
+
+/** What scripts are told about a state. Without a record, the numbers are 0. */
+export interface Moment extends Shown {
+  readonly action: MirrorAction;
+  readonly incarnation: number;
+  readonly epoch: number;
+}
+
+export function momentOf(state: MirrorState): Moment {
+  const { incarnation = 0, epoch = 0 } = state.durable.record ?? {};
+  // A secondary is promoted in the same way whether its primary is lost or hands the service over.
+  const isSwap = state.action === 'failover' && state.peer.status?.handOver === true;
+  return { ...shownOf(state), action: isSwap ? 'swap' : state.action, incarnation, epoch };
 }
 
 export function shownText(state: MirrorState): string {

@@ -1,9 +1,9 @@
 /** What this server reports about itself: in its heartbeats, to the agent of the other server, and to scripts. */
 import { mayNamePeer } from './mirror-arbiter.ts';
 import { refusesClaim } from './mirror-claim.ts';
-import { shownOf } from './mirror-shown.ts';
+import { momentOf, shownOf } from './mirror-shown.ts';
 import { isPrimaryYet, isSecondary, isSet, setTimer, type Work } from './mirror-state.ts';
-import type { MirrorEffect, ShownState, StatusMessage } from './mirror-types.ts';
+import type { MirrorEffect, StatusMessage } from './mirror-types.ts';
 
 function statusOf(work: Work): Omit<StatusMessage, 'hello'> {
   const { durable, phase, config } = work;
@@ -96,5 +96,5 @@ export function tellShown(work: Work): void {
   if (shown === before) return;
   work.told = { ...work.told, shown };
   if (before === '') return;
-  work.out.effects.push({ kind: 'transition', from: before as ShownState, to: shown });
+  work.out.effects.push({ kind: 'transition', ...momentOf(work) });
 }

@@ -6,10 +6,11 @@
  * Times are milliseconds of one local monotonic clock (CLOCK_BOOTTIME), and arrive with the events.
  */
 import type { LadderLimit, LadderOrder, Tries } from './ladder.ts';
+import type { Moment } from './mirror-shown.ts';
 import type { MirrorTiming } from './mirror-timing.ts';
 import type { HealthAction, ScriptAction } from './module-types.ts';
 
-export type { HealthAction, ScriptAction } from './module-types.ts';
+export type { HealthAction, ScriptAction };
 
 /** alone: the primary stays primary. lastprim: the server that an operator last made primary, or else the first one. */
 export type DefaultPrim = 'alone' | 'lastprim' | { readonly node: number };
@@ -148,9 +149,7 @@ export type MirrorVerb =
   | 'failoverOn'
   | 'failoverOff';
 
-/**
- * An order to the replication engine. An engine that gets a new role first closes its old one in an orderly way.
- */
+/** An order to the replication engine. An engine that gets a new role first closes its old one in an orderly way. */
 export type EngineOrder =
   /**
    * Mounts the directories, and acknowledges without the peer from the start, as `epoch` permits. Accepts no stream
@@ -316,8 +315,8 @@ export type MirrorEffect =
     }
   /** Ends the running script, which is still answered by scriptDone. */
   | { readonly kind: 'cancel' }
-  /** Runs the `transition` script alongside the others. It is not answered. */
-  | { readonly kind: 'transition'; readonly from: ShownState; readonly to: ShownState }
+  /** The shown state has changed, which the `transition` script is told. It is not answered. */
+  | ({ readonly kind: 'transition' } & Moment)
   /** Starts or stops checking whether the application answers. `health` events report the result. */
   | { readonly kind: 'watch'; readonly on: boolean }
   /** As for the other modules, see module-types.ts. */

@@ -1,8 +1,12 @@
 /** Translates the state of an automatic mirror's machine for the status output. */
 import { type MirrorEffect, type MirrorState, namesakeOf, type Phase } from '../core/mirror.ts';
-import { isPrimaryYet, isSecondaryYet } from '../core/mirror-state.ts';
+import { isPrimary, isPrimaryYet, isSecondaryYet } from '../core/mirror-state.ts';
+import { HoldfastError } from '../errors.ts';
+import { explainRefusal } from '../errors/explain.ts';
 import type { Alert, AutomaticStatus } from './face.ts';
 import type { MirrorAddress } from './automatic-ports.ts';
+import type { FollowRole } from './followers.ts';
+import type { MirrorPorts } from './mirror-ports.ts';
 
 type Announce = Extract<MirrorEffect, { kind: 'announce' }>;
 
@@ -44,6 +48,30 @@ export function followsPrimary({ phase, pendingDown, peer }: MirrorState): boole
 /** Returns true if the peer continues to serve, as if nothing had been asked of it. */
 export function serves({ peer }: MirrorState): boolean {
   return peer.status?.role === 'primary' && peer.status.readiness === 'Ready';
+}
+
+/** Returns whether clients are to be sent to this server. A restart of the application does not change that. */
+export function followRole(state: MirrorState): FollowRole {
+  const stays = isPrimary(state) || (isPrimaryYet(state) && state.after === 'restart');
+  if (!stays || state.durable.record?.primary !== state.config.me) return 'none';
+  return state.lapsed ? 'unsure' : 'primary';
+}
+
+/** Returns the registered error for a sentence of the core, or null if there is none. */
+export function refusalOf(text: string, module: string): HoldfastError | null {
+  const told = explainRefusal(text, module);
+  return told === null ? null : new HoldfastError(told.code, told.values);
+}
+
+/** Writes what the core says into the event journal, with its error code if it has one. */
+export function say(
+  { record, text, data }: Extract<MirrorEffect, { kind: 'record' }>,
+  module: string,
+  ports: Pick<MirrorPorts, 'record'>,
+): void {
+  const code = explainRefusal(text, module)?.code;
+  const all = code === undefined ? data : { code, ...data };
+  ports.record(record === 'arbiter' ? 'view' : record, text, all);
 }
 
 export function statusOf(

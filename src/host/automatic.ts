@@ -10,17 +10,17 @@ import type { MirrorDriver } from '../core/mirror-driver.ts';
 import { loopCount } from '../core/mirror-loops.ts';
 import {
   type Message,
-  type MirrorEffect,
   mirrorInit,
   type MirrorState,
   type MirrorVerb,
   mirrorWhy,
   shownOf,
 } from '../core/mirror.ts';
+import { momentOf } from '../core/mirror-shown.ts';
 import { runsMax } from '../core/mirror-writer.ts';
 import { HoldfastError } from '../errors.ts';
-import { explainRefusal } from '../errors/explain.ts';
 import type { ModuleStatus, ModuleVerb, SecondWay, VerifyStatus } from './face.ts';
+import { Followers } from './followers.ts';
 import { checkStopped, type Hosted } from './hosted.ts';
 import type { MirrorRecord } from './mirror-state.ts';
 import { askRegister, type Question } from './automatic-ask.ts';
@@ -39,8 +39,11 @@ import { Patience } from './patience.ts';
 import { ModuleScripts } from './module-scripts.ts';
 import {
   announced,
+  followRole,
   followsPrimary,
+  refusalOf,
   rests,
+  say,
   serves,
   statusOf,
   tellAlerts,
@@ -76,6 +79,7 @@ export class AutomaticMirror implements Hosted {
   readonly #runtime: MemoryFile;
   readonly #engine: AutomaticEngine;
   readonly #scripts: ModuleScripts;
+  readonly #followers: Followers;
   readonly #gate: PeerGate;
   readonly #loop: MirrorDriver;
   readonly #data: AutomaticData;
@@ -115,6 +119,7 @@ export class AutomaticMirror implements Hosted {
       this.#engine.endWaits(false);
       this.#loop.take(event);
     });
+    this.#followers = new Followers(current, mirror);
     this.#gate = new PeerGate({
       nowMs: mirror.nowMs,
       suspectMs: () => this.#loop.state.config.timing.suspectMs,
@@ -143,13 +148,14 @@ export class AutomaticMirror implements Hosted {
       vip: (vip) => this.#vip?.perform(vip),
       run: (effect) => {
         this.#engine.endWaits(effect.script === 'stop_prim' && effect.force);
-        this.#scripts.run(effect);
+        const variables = this.#followers.variables(momentOf(this.#loop.state));
+        this.#scripts.run({ ...effect, variables });
       },
       cancel: () => this.#scripts.cancel(),
-      transition: ({ from, to }) => this.#scripts.transition(from, to),
+      transition: (now) => this.#followers.pass(now),
       watch: (on) => this.#ready.watch(on ? this.#config : null),
       recover: (effect) => this.#checks.recover(effect),
-      record: (effect) => this.#say(effect),
+      record: (effect) => say(effect, this.name, mirror),
       poll: ports.poll,
       keep: (state) => this.#keep(state),
       changed: () => this.#changed(),
@@ -284,7 +290,7 @@ export class AutomaticMirror implements Hosted {
     if (phase.startsWith('prim')) return;
     const reason = refusal ?? why[0] ?? 'it was stopped';
     const values = { module: this.name, role: 'primary (prim)', reason };
-    throw this.#refusal(reason) ?? new HoldfastError('HF-MIRROR-015', values);
+    throw refusalOf(reason, this.name) ?? new HoldfastError('HF-MIRROR-015', values);
   }
 
   /** @see Agent.second */
@@ -397,6 +403,7 @@ export class AutomaticMirror implements Hosted {
   abandon(): void {
     this.#abandoned = true;
     this.#loop.end();
+    this.#followers.abandon();
     this.#data.end();
     this.#gate.end();
     this.#ready.watch(null);
@@ -430,13 +437,7 @@ export class AutomaticMirror implements Hosted {
     const [reason] = this.#loop.state.why;
     if (reason?.startsWith(refused) !== true) return;
     const values = { module: this.name, verb, reason };
-    throw this.#refusal(reason) ?? new HoldfastError('HF-MIRROR-040', values);
-  }
-
-  /** Returns the registered error for a sentence of the core, or null if there is none. */
-  #refusal(text: string): HoldfastError | null {
-    const told = explainRefusal(text, this.name);
-    return told === null ? null : new HoldfastError(told.code, told.values);
+    throw refusalOf(reason, this.name) ?? new HoldfastError('HF-MIRROR-040', values);
   }
 
   #impossible(verb: string): HoldfastError {
@@ -467,12 +468,6 @@ export class AutomaticMirror implements Hosted {
     });
   }
 
-  #say({ record, text, data }: Extract<MirrorEffect, { kind: 'record' }>): void {
-    const code = explainRefusal(text, this.name)?.code;
-    const all = code === undefined ? data : { code, ...data };
-    this.#ports.mirror.record(record === 'arbiter' ? 'view' : record, text, all);
-  }
-
   #changed(): void {
     // Stopping has already removed everything that belongs to the virtual IP.
     const isDown = this.stopped && this.#begins === 0 && this.#loop.idle;
@@ -480,9 +475,13 @@ export class AutomaticMirror implements Hosted {
       this.#vip.remove();
       this.#vip = null;
     }
-    if (!this.#abandoned) {
-      tellAlerts(this.name, this.#loop.state, this.stopped, this.#ports.mirror.alert);
-      if (this.#former === null) this.#checks.follow(checkedMirror(this.#loop.state));
+    const { state, idle } = this.#loop;
+    if (!this.#abandoned) tellAlerts(this.name, state, this.stopped, this.#ports.mirror.alert);
+    if (!this.#abandoned && this.#former === null) {
+      // Until the effects have been performed, a new epoch may not be durable.
+      if (idle) this.#followers.follow(momentOf(state), followRole(state));
+      else this.#followers.limit(followRole(state));
+      this.#checks.follow(checkedMirror(state));
     }
     this.#patience.changed();
   }

@@ -16,24 +16,12 @@
 import type { ModuleConfig } from '../config/model.ts';
 import { HoldfastError } from '../errors.ts';
 import type { ScriptState } from '../module/environment.ts';
-import {
-  failure,
-  runScript,
-  type ScriptName,
-  scriptTimeoutMs,
-  settleScript,
-  succeeded,
-} from '../module/scripts.ts';
-import type {
-  ModuleState,
-  ModuleStatus,
-  ModuleVerb,
-  Readiness,
-  SecondWay,
-  VerifyStatus,
-} from './face.ts';
+import { type ScriptName, scriptTimeoutMs, settleScript } from '../module/scripts.ts';
+import type { ModuleStatus, ModuleVerb, SecondWay, VerifyStatus } from './face.ts';
 import type { DistantVip } from './distant-vip.ts';
+import { Followers } from './followers.ts';
 import { checkStopped, type Hosted } from './hosted.ts';
+import { type Shown, shownOf } from './manual-shown.ts';
 import { MirrorEngine } from './mirror-engine.ts';
 import {
   fixedOf,
@@ -48,6 +36,7 @@ import {
   type MirrorRecord,
   type MirrorRole,
 } from './mirror-state.ts';
+import { executeScript } from './module-scripts.ts';
 import { Patience } from './patience.ts';
 import { keepForNext } from './runtime.ts';
 
@@ -69,6 +58,8 @@ export class ManualMirror implements Hosted {
   /** Null if the virtual IPs are not managed here. */
   readonly #vip: DistantVip | null;
   readonly #patience: Patience;
+  readonly #epochs: MirrorRecord;
+  readonly #followers: Followers;
   #config: ModuleConfig;
   #phase: MirrorPhase = 'stopped';
   #role: MirrorRole = 'prim';
@@ -94,6 +85,8 @@ export class ManualMirror implements Hosted {
     this.#ports = ports;
     this.#vip = vip;
     this.#patience = new Patience(ports.nowMs);
+    this.#epochs = record;
+    this.#followers = new Followers(() => this.#config, ports);
     this.#engine = new MirrorEngine(() => this.#config, record, ports, {
       changed: () => this.#onStatus(),
       gone: () => this.#onGone(),
@@ -112,7 +105,10 @@ export class ManualMirror implements Hosted {
 
   async findFormer(): Promise<boolean> {
     const former = this.#runtime.read();
-    if (former === null) return false;
+    if (former === null) {
+      this.#follow();
+      return false;
+    }
     this.#phase = former.phase;
     this.#role = former.role;
     this.#goal = former.goal;
@@ -145,6 +141,7 @@ export class ManualMirror implements Hosted {
     // If the directories were being unmounted, the engine may have ended as intended.
     if (needsEngine && !isThere && this.#phase !== 'unmounting') this.#onGone();
     this.#driving = false;
+    this.#follow();
     this.#drive();
   }
 
@@ -229,6 +226,7 @@ export class ManualMirror implements Hosted {
   setConfig(config: ModuleConfig): void {
     checkStopped(this, config);
     this.#config = config;
+    if (this.#phase === 'serving') this.#follow();
   }
 
   why(): readonly string[] {
@@ -272,6 +270,7 @@ export class ManualMirror implements Hosted {
 
   abandon(): void {
     this.#abandoned = true;
+    this.#followers.abandon();
     this.#engine.abandon();
     this.#vip?.abandon();
     this.#patience.end();
@@ -280,7 +279,20 @@ export class ManualMirror implements Hosted {
   #onStatus(): void {
     this.#engine.checkAlerts(this.#phase === 'serving');
     if (this.#phase === 'waiting') this.#drive();
+    if (this.#phase === 'serving') this.#follow();
     this.#patience.changed();
+  }
+
+  #follow(): void {
+    const now = {
+      ...this.#shown(),
+      action: this.#action,
+      incarnation: 0,
+      epoch: this.#epochs.epoch,
+    };
+    const isUp = this.#goal === 'restart' || ['starting', 'serving'].includes(this.#phase);
+    const role = this.#way.order === 'force' ? 'forced' : 'primary';
+    this.#followers.follow(now, this.#role === 'prim' && isUp ? role : 'none');
   }
 
   /** The application has lost its files, so there is nothing to wait for. */
@@ -295,6 +307,7 @@ export class ManualMirror implements Hosted {
     this.#role = role;
     this.#way = { order, heard };
     this.#why = [];
+    this.#follow();
     this.#action = 'start';
     this.#goal = 'up';
     this.#enter('prestart', role);
@@ -406,6 +419,7 @@ export class ManualMirror implements Hosted {
       phase,
     });
     this.#save();
+    this.#follow();
     this.#patience.changed();
   }
 
@@ -419,22 +433,8 @@ export class ManualMirror implements Hosted {
     });
   }
 
-  #shown(): { readonly state: ModuleState; readonly readiness: Readiness } {
-    const own = this.#role === 'second' ? 'SECOND' : this.#engine.alone ? 'ALONE' : 'PRIM';
-    switch (this.#phase) {
-      case 'stopped':
-        return { state: 'STOP', readiness: 'NotReady' };
-      case 'prestart':
-      case 'opening':
-        return { state: 'WAIT', readiness: 'Transient' };
-      case 'poststop':
-        return { state: 'STOP', readiness: 'Transient' };
-      case 'serving':
-        if (this.#engine.failed) return { state: own, readiness: 'NotReady' };
-        return { state: own, readiness: this.#engine.ready ? 'Ready' : 'Transient' };
-      default:
-        return { state: own, readiness: 'Transient' };
-    }
+  #shown(): Shown {
+    return shownOf(this.#phase, this.#role, this.#engine);
   }
 
   async #open(): Promise<boolean> {
@@ -461,31 +461,18 @@ export class ManualMirror implements Hosted {
     const current = script.startsWith('start_')
       ? 'WAIT'
       : (before[script as keyof typeof before] ?? own);
-    const { user } = this.#config;
-    const result = await runScript({
-      paths: this.#ports.paths,
-      module: { name: this.name, node: this.#ports.node, vars: user?.vars ?? {} },
+    const result = await executeScript(this.#config, this.#ports, {
       script,
       current,
       next: this.#action === 'stop' || script === 'poststop' ? 'STOP' : own,
       action: this.#action,
       force,
-      timeoutMs: scriptTimeoutMs(user, force),
-      log: { logging: user?.logging ?? 'userlog', userlogKib: user?.userlogKib ?? 2048 },
+      variables: this.#followers.variables({ incarnation: 0, epoch: this.#epochs.epoch }),
       signal: abort.signal,
     });
     this.#script = null;
-    const ok = succeeded(result);
-    const why = ok ? '' : failure(result);
-    if (!ok) this.#blame(`${result.script} failed: ${why}`);
-    if (!result.missing) {
-      this.#ports.record(
-        'script',
-        `${result.script}${force ? ' force' : ''} ${ok ? 'done' : `failed: ${why}`} after ${result.durationMs} ms`,
-        { script: result.script, force, exit: result.exit, log: result.log },
-      );
-    }
-    return ok;
+    if (!result.ok) this.#blame(`${result.script} failed: ${result.why}`);
+    return result.ok;
   }
 
   #impossible(verb: string): HoldfastError {

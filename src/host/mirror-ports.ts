@@ -28,6 +28,7 @@ export interface MirrorPortsOptions {
   readonly me: number;
   /** The number of the module on this server, from 1. */
   readonly number: number;
+  readonly clusterId: string;
   /** 32 bytes that all servers of the cluster share. */
   readonly secret: Uint8Array;
   readonly keyFiles: { readonly cert: string; readonly key: string; readonly caCert: string };
@@ -68,6 +69,7 @@ export interface Heard {
 export class MirrorPorts {
   readonly paths: Paths;
   readonly node: string;
+  readonly clusterId: string;
   readonly engine: EngineAccess;
   readonly nowMs: MirrorPortsOptions['nowMs'];
   readonly record: MirrorPortsOptions['record'];
@@ -79,11 +81,19 @@ export class MirrorPorts {
     this.#options = options;
     this.paths = options.paths;
     this.node = options.node;
+    this.clusterId = options.clusterId;
     this.engine = options.engine;
     this.nowMs = options.nowMs;
     this.record = options.record;
     this.alert = options.alert;
     this.whyNotListening = options.whyNotListening ?? whyNotListening;
+  }
+
+  /** Returns the address of this server in the network of cluster.xml that commands use. */
+  address(): string {
+    const { cluster, me } = this.#options;
+    const lan = cluster().lans.find(({ command }) => command);
+    return lan?.nodes.find(({ node }) => node === me)?.addr ?? '';
   }
 
   /** Returns the TCP port for replication, which is the same on all servers of the mirror. */

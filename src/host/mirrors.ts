@@ -17,7 +17,7 @@ import {
 } from './automatic-mirrors.ts';
 
 export interface MirrorsOptions
-  extends Omit<MirrorPortsOptions, 'number' | 'record'>,
+  extends Omit<MirrorPortsOptions, 'number' | 'clusterId' | 'record'>,
     Omit<AutomaticMirrorsOptions, keyof MirrorPortsOptions> {
   /** Returns a module. Throws HF-AGENT-003 or -004. */
   readonly hosted: (module: string) => Hosted;
@@ -46,6 +46,7 @@ export class Mirrors {
     const ports = new MirrorPorts({
       ...this.#options,
       number: module.value.number,
+      clusterId: this.#options.fabric.clusterId,
       isSilent: (...who) => this.#options.exchange.isSilent(...who),
       record: (...what) => record(name, ...what),
     });

@@ -1,12 +1,11 @@
-/** Runs the scripts of a module, one at a time. Only `transition` runs alongside them. */
+/** Runs the scripts of a module, one at a time. Those that run alongside them belong to followers.ts. */
 import type { ModuleConfig } from '../config/model.ts';
 import { failure, runScript, scriptTimeoutMs, settleScript, succeeded } from '../module/scripts.ts';
-import type { ScriptState } from '../module/environment.ts';
 import type { Paths } from '../paths.ts';
 import type { EventRecord } from './face.ts';
 
 type Options = Parameters<typeof runScript>[0];
-type Run = Pick<Options, 'script' | 'current' | 'next' | 'action' | 'force' | 'beside'>;
+type Run = Omit<Options, 'paths' | 'module' | 'timeoutMs' | 'log'>;
 
 export interface ScriptPorts {
   readonly paths: Paths;
@@ -33,7 +32,6 @@ export class ModuleScripts {
   readonly #former = new AbortController();
   /** Resolves when the scripts started so far have ended. */
   #end: Promise<void> = Promise.resolve();
-  #transitions: Promise<void> = Promise.resolve();
 
   constructor(config: () => ModuleConfig, ports: ScriptPorts, news: (event: ScriptNews) => void) {
     this.#config = config;
@@ -60,9 +58,9 @@ export class ModuleScripts {
     const abort = new AbortController();
     this.#running = abort;
     this.#end = this.#end.then(async () => {
-      const { current, next, action, script, force } = effect;
-      const result = await this.#execute({ script, current, next, action, force }, abort.signal);
-      this.#news({ kind: 'scriptDone', ...result });
+      const run = { ...effect, signal: abort.signal };
+      const { ok, why } = await executeScript(this.#config(), this.#ports, run);
+      this.#news({ kind: 'scriptDone', ok, why });
     });
   }
 
@@ -74,37 +72,37 @@ export class ModuleScripts {
     this.#former.abort();
     this.#running?.abort();
   }
+}
 
-  /** Runs `transition` for each change, in order. */
-  transition(from: ScriptState, to: ScriptState): void {
-    this.#transitions = this.#transitions.then(async () => {
-      const run = { script: 'transition', current: from, next: to, action: 'start' } as const;
-      await this.#execute({ ...run, force: false, beside: true });
-    });
-  }
+export interface ScriptOutcome {
+  /** The script that ran, which may be a substitute for the requested one. */
+  readonly script: string;
+  readonly ok: boolean;
+  /** Empty if it succeeded. */
+  readonly why: string;
+}
 
-  async #execute(
-    run: Run,
-    signal: AbortSignal | null = null,
-  ): Promise<{ readonly ok: boolean; readonly why: string }> {
-    const { name, user } = this.#config();
-    const { force } = run;
-    const result = await runScript({
-      ...run,
-      paths: this.#ports.paths,
-      module: { name, node: this.#ports.node, vars: user?.vars ?? {} },
-      timeoutMs: scriptTimeoutMs(user, force),
-      log: { logging: user?.logging ?? 'userlog', userlogKib: user?.userlogKib ?? 2048 },
-      ...(signal === null ? {} : { signal }),
-    });
-    const ok = succeeded(result);
-    const why = ok ? '' : failure(result);
-    const { script } = result;
-    if (!result.missing) {
-      const outcome = ok ? 'done' : `failed: ${why}`;
-      const text = `${script}${force ? ' force' : ''} ${outcome} after ${result.durationMs} ms`;
-      this.#ports.record('script', text, { script, force, exit: result.exit, log: result.log });
-    }
-    return { ok, why };
+/** Runs a script with the settings of its module, and records how it has ended. */
+export async function executeScript(
+  { name, user }: ModuleConfig,
+  ports: ScriptPorts,
+  run: Run,
+): Promise<ScriptOutcome> {
+  const { force } = run;
+  const result = await runScript({
+    ...run,
+    paths: ports.paths,
+    module: { name, node: ports.node, vars: user?.vars ?? {} },
+    timeoutMs: scriptTimeoutMs(user, force),
+    log: { logging: user?.logging ?? 'userlog', userlogKib: user?.userlogKib ?? 2048 },
+  });
+  const ok = succeeded(result);
+  const why = ok ? '' : failure(result);
+  const { script } = result;
+  if (!result.missing) {
+    const outcome = ok ? 'done' : `failed: ${why}`;
+    const text = `${script}${force ? ' force' : ''} ${outcome} after ${result.durationMs} ms`;
+    ports.record('script', text, { script, force, exit: result.exit, log: result.log });
   }
+  return { script, ok, why };
 }

@@ -20,6 +20,8 @@ export interface ModuleDirs {
   readonly history: string;
   /** Records which script is running. It is in /run because it means nothing after a reboot. */
   readonly running: string;
+  /** The same for a script that runs beside the others. */
+  beside(script: string): string;
   /** Records the process of a custom monitor, in /run for the same reason. */
   checker(ident: string): string;
   /** The user logs. */
@@ -55,6 +57,7 @@ export function moduleDirs(paths: Paths, name: string): ModuleDirs {
     userVar: join(state, 'var'),
     history: join(state, 'history'),
     running: join(paths.run, 'modules', `${name}.script`),
+    beside: (script) => join(paths.run, 'modules', `${name}.script.${script}`),
     checker: (ident) => join(paths.run, 'modules', `${name}.check.${encodeURIComponent(ident)}`),
     log: join(paths.log, 'modules', name),
   };

@@ -33,6 +33,7 @@ export const scriptNames = [
   'start_sec',
   'stop_sec',
   'transition',
+  'move_clients',
 ] as const;
 export type ScriptName = (typeof scriptNames)[number];
 
@@ -61,11 +62,10 @@ export interface ScriptRun {
   readonly timeoutMs: number;
   readonly log: Pick<UserConfig, 'logging' | 'userlogKib'>;
   readonly signal?: AbortSignal;
-  /**
-   * True if the script may run beside another one and a restarted agent does not wait for it
-   * (`transition`).
-   */
+  /** True if the script runs beside the others, which do not wait for it; see `settleBeside`. */
   readonly beside?: boolean;
+  /** Further variables of the product, which only some modules or scripts have. */
+  readonly variables?: Readonly<Record<string, string>>;
   /** Time between SIGTERM and SIGKILL; 5 s by default. */
   readonly graceMs?: number;
 }
@@ -210,7 +210,11 @@ async function execute(
   const { pid, ended } = spawnGroup(file, {
     args: run.force ? ['force', ...args] : args,
     cwd: dirs.bin,
-    env: scriptEnvironment(run.paths, run.module, run.current),
+    env: {
+      ...scriptEnvironment(run.paths, run.module, run.current),
+      HOLDFAST_ACTION: run.action,
+      ...run.variables,
+    },
     output: log?.fd ?? null,
   });
   const { script, force } = run;
@@ -220,7 +224,8 @@ async function execute(
     const values = { script: run.script, name: run.module.name, reason };
     return { id, exit: null, refused: new HoldfastError('HF-MODULE-030', values) };
   }
-  if (run.beside !== true) noteProcess(dirs.running, run.script, pid);
+  const note = run.beside === true ? dirs.beside(script) : dirs.running;
+  noteProcess(note, script, pid);
 
   // A `sync` that waits for the other server cannot be killed. It ends with the replication engine,
   // which is closed after this script.
@@ -252,7 +257,7 @@ async function execute(
     clearTimeout(timer);
     clearInterval(bound);
     run.signal?.removeEventListener('abort', onAbort);
-    if (run.beside !== true) forgetProcess(dirs.running);
+    forgetProcess(note);
     if (log !== null) boundQuietly(log.path, maxBytes);
   }
 }
@@ -282,24 +287,50 @@ export function leftRunning(paths: Paths, name: string): ProcessNote | null {
  * must not run at the same time. After `timeoutMs`, or if `signal` aborts, the script's group is
  * ended. Returns the script's name, or null if none was running.
  */
-export async function settleScript(
+export function settleScript(
   paths: Paths,
   name: string,
   timeoutMs: number,
   signal?: AbortSignal,
-): Promise<{ readonly script: string; readonly ended: boolean } | null> {
-  const left = leftRunning(paths, name);
+): Promise<Settled | null> {
+  return settle(moduleDirs(paths, name).running, timeoutMs, defaultGraceMs, signal);
+}
+
+/** Does the same for a script that runs beside the others. Only its own next run must wait for it. */
+export function settleBeside(
+  paths: Paths,
+  name: string,
+  script: ScriptName,
+  timeoutMs: number,
+  graceMs = defaultGraceMs,
+): Promise<Settled | null> {
+  return settle(moduleDirs(paths, name).beside(script), timeoutMs, graceMs);
+}
+
+interface Settled {
+  readonly script: string;
+  /** True if it had to be ended. */
+  readonly ended: boolean;
+}
+
+async function settle(
+  note: string,
+  timeoutMs: number,
+  graceMs: number,
+  signal?: AbortSignal,
+): Promise<Settled | null> {
+  const left = notedProcess(note);
   if (left === null) return null;
   const until = performance.now() + timeoutMs;
   let ended = false;
   while (startTicks(left.pid) === left.ticks) {
     if (performance.now() >= until || signal?.aborted === true) {
       ended = groupLives(left.pid);
-      await endGroup(left.pid, defaultGraceMs);
+      await endGroup(left.pid, graceMs);
       break;
     }
     await delay(50);
   }
-  forgetProcess(moduleDirs(paths, name).running);
+  forgetProcess(note);
   return { script: left.what, ended };
 }

@@ -8,6 +8,7 @@ import { errorRegistry } from '../../src/errors.ts';
 import { parseClusterConfig, parseModuleConfig } from '../../src/config/index.ts';
 import type { Case } from './case.ts';
 import { clusterCases } from './cluster-cases.ts';
+import { dnsCases, dnsCluster, dnsXml } from './dns-cases.ts';
 import { cluster, clusterXml, edited, lines, moduleXml, parseModule, places } from './fixtures.ts';
 import { mirrorCodes } from './mirror-cases.ts';
 import { many, moduleCases } from './module-cases.ts';
@@ -42,6 +43,14 @@ describe('errors of userconfig.xml', () => {
   for (const c of moduleCases) {
     it(`HF-CONFIG-${c.at.join(' ')} ${c.says.source}`, () => {
       check(parseModule(edited(moduleXml, ...c.edits)), c);
+    });
+  }
+});
+
+describe('errors of <dns>', () => {
+  for (const c of dnsCases) {
+    it(`HF-CONFIG-${c.at.join(' ')} ${c.says.source}`, () => {
+      check(parseModuleConfig(edited(dnsXml, ...c.edits), { name: 'db', cluster: dnsCluster }), c);
     });
   }
 });

@@ -189,6 +189,7 @@ export function world(t: TestContext, rfs = '', part: Part = first): World {
         node,
         me: cluster.nodes.find(({ name }) => name === node)?.id ?? -1,
         number: 3,
+        clusterId: '0123456789abcdef',
         secret: new Uint8Array(32),
         keyFiles: { cert: '/pki/node.crt', key: '/pki/node.key', caCert: '/pki/ca.crt' },
         engine,

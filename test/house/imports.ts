@@ -4,7 +4,7 @@ import { type Finding, numbered, type Source } from './source.ts';
 
 const leafs = ['errors', 'paths', 'starting', 'version'];
 const engines = ['native', 'config', ...leafs];
-const workers = ['arbiter', 'module', 'checkers', 'alerts', 'aside'];
+const workers = ['arbiter', 'module', 'checkers', 'alerts', 'dns', 'aside'];
 const belowHost = ['core', ...engines, ...workers];
 
 /**
@@ -26,6 +26,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   arbiter: ['core', 'config', ...leafs],
   checkers: ['core', 'module', ...engines],
   alerts: ['config', ...leafs],
+  dns: ['config', ...leafs],
   host: belowHost,
   api: ['host', ...belowHost],
   console: ['api', ...leafs],
