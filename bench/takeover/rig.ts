@@ -150,7 +150,7 @@ async function overOf(
 async function answerersOf(lab: Lab, vip: string): Promise<number> {
   const sniffer = await lab.sniff();
   // The next datagram of the clients then triggers a new ARP request.
-  await lab.clients[0]?.exec(['ip', 'neigh', 'flush', 'to', vip]);
+  await lab.clients[0]?.forgetNeighbours('to', vip);
   await delay(answersMs);
   const { arpByMac } = await sniffer.stop();
   return lab.hosts.filter((host) => (arpByMac[host.mac()] ?? 0) > 0).length;

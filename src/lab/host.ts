@@ -116,6 +116,14 @@ export class Host {
     return output;
   }
 
+  /** Removes neighbours that the arguments of `ip neigh flush` select. */
+  async forgetNeighbours(...which: readonly string[]): Promise<void> {
+    // Traffic brings an entry back at once. `ip` then gives up after ten rounds, each of which has removed it.
+    const script =
+      'said=$(ip neigh flush "$@" 2>&1) || echo "$said" | grep -q "not complete" || { echo "$said"; false; }';
+    await this.exec(['sh', '-c', script, 'sh', ...which]);
+  }
+
   /**
    * Starts a command. Resolves once it is running. The command ends with this process unless it is
    * detached.

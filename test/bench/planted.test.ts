@@ -80,7 +80,7 @@ class Puppet implements Rig, Contestant {
     await this.#address('del', host);
     await delay(this.takeoverMs);
     await this.#address('add', other);
-    await this.lab.clients[0]?.exec(['ip', 'neigh', 'flush', 'to', this.vip]);
+    await this.lab.clients[0]?.forgetNeighbours('to', this.vip);
   }
 
   /** Returns the server that has the address. "Cutting its power" only removes the address. */

@@ -139,7 +139,7 @@ describe('the virtual IP of a mirror', { skip, timeout: 240_000 }, () => {
     a = await Server.start(lab.host('s1'), lab.host('s2'), lab);
     b = await Server.start(lab.host('s2'), lab.host('s1'), lab);
     await Promise.all([a, b].map((one) => one.next(({ reach }) => reach === 'both')));
-    await client.exec(['ip', 'neigh', 'flush', 'all']);
+    await client.forgetNeighbours('all');
   });
   afterEach(async () => {
     for (const server of [a, b]) {
@@ -285,7 +285,7 @@ describe('the virtual IP of a mirror', { skip, timeout: 240_000 }, () => {
      */
     const held = async (text: string, meanwhile: () => Promise<void>) => {
       await arp('off');
-      await host.exec(['ip', 'neigh', 'flush', 'dev', 'eth0']);
+      await host.forgetNeighbours('dev', 'eth0');
       await says(vip, text);
       const { stdout } = await host.exec(['ip', 'neigh', 'show', client.address(), 'dev', 'eth0']);
       assert.match(stdout, /INCOMPLETE/);

@@ -40,7 +40,7 @@ describe('frames of a farm', { skip }, () => {
     await once(lines, 'line');
     lines.on('line', (line) => frames.push(JSON.parse(line) as Frame));
     // The clients' namespace has to ask for the virtual IPs and receive answers from both servers.
-    await clients.exec(['ip', 'neigh', 'flush', 'all']);
+    await clients.forgetNeighbours('all');
     for (const mode of farm.modes) {
       const load = await farm.lab.load({
         kind: 'tcp',

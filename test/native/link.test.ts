@@ -157,7 +157,7 @@ describe('link', { skip, timeout: 60_000 }, () => {
       const vip = lab.vip(7, family);
       const prefix = family === 4 ? 32 : 128;
       await link.call('addAddress', 'eth0', vip, prefix);
-      await b.exec(['ip', 'neigh', 'flush', 'all']);
+      await b.forgetNeighbours('all');
       assert.equal(await link.call('ask', 'eth0', vip, b.address(0, family), 2000), b.mac());
       assert.equal(await neighbour(b, vip), a.mac());
       assert.equal(await link.call('ask', 'eth0', vip, lab.vip(99, family), 100), null);

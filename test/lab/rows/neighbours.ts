@@ -135,7 +135,7 @@ async function forged(world: World): Promise<void> {
   await stranger.exec([process.execPath, attack, 'forge', address, clusterId]);
   world.undo(async () => {
     const hosts = [primary, secondary];
-    await Promise.all(hosts.map((host) => host.exec(['ip', 'neigh', 'flush', 'dev', 'eth0'])));
+    await Promise.all(hosts.map((host) => host.forgetNeighbours('dev', 'eth0')));
     await world.alerted(primary, duplicate(world), false);
   });
   await claims(stranger, [world.lab.vip(1), primary.address(), address]);
