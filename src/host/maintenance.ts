@@ -103,7 +103,6 @@ export class MaintenanceOrders {
   async #end(name: string, entry: Entry, why: string): Promise<void> {
     clearTimeout(this.#timers.get(name));
     this.#timers.delete(name);
-    this.#ports.alerts.set(alertId(name), false, 'warning', '');
     this.#ports.record(
       name,
       'check',
@@ -112,6 +111,9 @@ export class MaintenanceOrders {
     const stored = entry.record.change({ maintenance: null });
     entry.hosted?.maintain?.(false);
     await stored;
+    // Until then, a new agent would continue the maintenance.
+    if (entry.record.value.maintenance === null)
+      this.#ports.alerts.set(alertId(name), false, 'warning', '');
   }
 }
 
