@@ -20,7 +20,7 @@ import { withAddresses } from './config/moved.ts';
 import { HoldfastError } from './errors.ts';
 import { Alerts } from './host/alerts.ts';
 import { type LoadedCluster, loadCluster } from './host/cluster-file.ts';
-import { consoleAccount } from './host/console-user.ts';
+import { consoleAccount } from './host/accounts.ts';
 import { Fabric, type FabricOptions } from './host/fabric.ts';
 import { Journal } from './host/journal.ts';
 import { lightAddresses } from './host/light.ts';
@@ -28,6 +28,8 @@ import { takeLock } from './host/lock.ts';
 import { createLogger, type Logger } from './host/logger.ts';
 import { Lookout } from './host/lookout.ts';
 import { HostNode } from './host/node.ts';
+import { changeEntry } from './host/notify/records.ts';
+import { AlertService } from './host/notify/service.ts';
 import { Past } from './host/past.ts';
 import { PeerTable } from './host/peers.ts';
 import { engineAccess } from './host/replica.ts';
@@ -54,9 +56,11 @@ function idOf(cluster: ClusterConfig, name: string): number {
   return me;
 }
 
-/** Opens the journal of events, or that of orders. */
+type JournalName = 'journal' | 'audit' | 'deliveries';
+
+/** Opens the journal of events, that of orders, or that of the attempts to deliver alerts. */
 function openJournal(
-  what: 'journal' | 'audit',
+  what: JournalName,
   by: {
     readonly paths: Paths;
     readonly name: string;
@@ -111,11 +115,7 @@ function openReports(paths: Paths, beat: Beat): Reports {
   const alerts: Alerts = new Alerts(
     () => Date.now(),
     ({ raised, alert }) => {
-      reports.journal?.append({
-        kind: 'alert',
-        text: `${raised ? 'raised' : 'ended'}: ${alert.message}`,
-        data: { id: alert.id, severity: alert.severity, raised },
-      });
+      reports.journal?.append(changeEntry({ raised, alert }));
       logger[raised ? 'warn' : 'info'](`alert ${raised ? 'raised' : 'ended'}: ${alert.message}`, {
         id: alert.id,
       });
@@ -158,7 +158,7 @@ async function main(): Promise<void> {
   // The sign of life does not depend on anything else that the agent does.
   setInterval(() => beat.confirm(), lifeSignMs);
 
-  const open = (what: 'journal' | 'audit') => openJournal(what, { paths, name, beat, alerts });
+  const open = (what: JournalName) => openJournal(what, { paths, name, beat, alerts });
   const journal = await open('journal');
   reports.journal = journal;
   const peerTable = new PeerTable(cluster, me, alerts, new MacFile(paths.run));
@@ -170,6 +170,8 @@ async function main(): Promise<void> {
     admits: loadCa(paths) !== null,
     signature: () => node.cluster().config.signature,
   });
+  const { clusterId } = clusterKeys(keys.secret);
+  const sender = new AlertService({ paths, me, clusterId, alerts, journal, logger }, channel);
   const node: HostNode = new HostNode({
     paths,
     name,
@@ -181,6 +183,7 @@ async function main(): Promise<void> {
     peerTable,
     channel,
     alerts,
+    sendAlerts: (limitMs) => sender.drain(limitMs),
     journal,
     logger,
     secret: keys.secret,
@@ -212,8 +215,9 @@ async function main(): Promise<void> {
   const past = new Past({ paths, agent: node, devices, bootMs: () => beat.nowMs() });
   const lookout = new Lookout({ paths, keys, alerts, beat, fabric, node, past, service });
   const starting = node.load().then(async () => {
-    // Only the API and the console need these files, and the modules must not wait for them.
-    const audit = await open('audit');
+    // Only the API, the console and the alerts need these files, and the modules must not wait for them.
+    const [audit, deliveries] = await Promise.all([open('audit'), open('deliveries')]);
+    const alertDesk = await sender.open({ agent: node, deliveries });
     const people = await PeopleService.open({ paths, keys, cluster: clusterNow, channel, alerts });
     // The HTTP server takes as long to load as everything else together, and the farm must not wait
     // for it.
@@ -225,6 +229,7 @@ async function main(): Promise<void> {
       past,
       audit,
       alerts,
+      alertDesk,
       socketPath: paths.agentSocket,
       console: consoleSocket(paths, clusterNow, alerts),
     });
@@ -246,6 +251,7 @@ async function main(): Promise<void> {
     ending = true;
     logger.info('agent ends', { why });
     await node.stopAll();
+    await sender.close();
     await Promise.allSettled([api, channel, journal, audit, logger].map((one) => one.close()));
     process.exit(status);
   }

@@ -10,6 +10,7 @@ import { loginErrors } from './errors/login.ts';
 import { mirrorErrors } from './errors/mirror.ts';
 import { moduleErrors } from './errors/module.ts';
 import { nativeErrors } from './errors/native.ts';
+import { notifyErrors } from './errors/notify.ts';
 import { peopleErrors } from './errors/people.ts';
 import { reachErrors } from './errors/reach.ts';
 import { refusalErrors } from './errors/refusal.ts';
@@ -41,6 +42,7 @@ export const errorRegistry = {
   ...mirrorErrors,
   ...moduleErrors,
   ...nativeErrors,
+  ...notifyErrors,
   ...peopleErrors,
   ...reachErrors,
   ...refusalErrors,

@@ -1,5 +1,5 @@
 // `node tools/docs.mjs`, after `npm run build`: writes
-// docs/reference/{cluster.xml,userconfig.xml,errors,refusals,faults,performance}.md from the
+// docs/reference/{cluster.xml,userconfig.xml,errors,refusals,alerts,faults,performance}.md from the
 // annotations of the schemas, the error registry, the fault table and the results of the
 // benchmarks, and schema/answers.json from the types of the API. A test checks that the files are up to date.
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -10,6 +10,7 @@ import { refusalErrors } from '../dist/src/errors/refusal.js';
 import { schemaOf } from '../dist/src/config/schema.js';
 import { performanceText } from '../dist/bench/report/performance.js';
 import { parseResults } from '../dist/bench/suite/form.js';
+import { alertReference } from './docs-alerts.mjs';
 import { answerSchemas } from './docs-answers.mjs';
 import { faultReference } from './docs-faults.mjs';
 
@@ -216,6 +217,7 @@ export function renderDocs() {
     ],
     ['docs/reference/errors.md', errorReference()],
     ['docs/reference/refusals.md', refusalReference()],
+    ['docs/reference/alerts.md', alertReference(note)],
     ['docs/reference/faults.md', faultReference(note)],
     ['packaging/HOLDFAST-MIB.txt', mibText()],
     ['schema/answers.json', answerSchemas()],

@@ -58,6 +58,11 @@ export class DeliveryError extends Error {
   }
 }
 
+export function asDeliveryError(cause: unknown): DeliveryError {
+  if (cause instanceof DeliveryError) return cause;
+  return new DeliveryError(cause instanceof Error ? cause.message : String(cause));
+}
+
 /**
  * Makes one attempt to deliver messages, oldest first. Resolves with the answer of the receiver in a few words once
  * it has them all, or rejects with a DeliveryError. It ends within a time limit of its own, and never tries again.

@@ -3,7 +3,7 @@ import { chmodSync, chownSync, lstatSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { FastifyInstance } from 'fastify';
 import { HoldfastError } from '../errors.ts';
-import type { Account } from '../host/console-user.ts';
+import type { Account } from '../host/accounts.ts';
 import { makePrivateFolder } from './files.ts';
 
 /** Rejects with HF-API-013. */

@@ -4,6 +4,7 @@ import type { Alerts } from '../host/alerts.ts';
 import type { Agent } from '../host/face.ts';
 import type { Past } from '../host/past.ts';
 import type { Journal } from '../host/journal.ts';
+import type { AlertDesk } from '../host/notify/face.ts';
 import type { Orderer } from '../host/order.ts';
 import type { FileAnswers, JsonAnswers, PrivateAnswers, StreamAnswers } from './answers/all.ts';
 import type { ClusterService } from './cluster.ts';
@@ -96,6 +97,7 @@ export interface RouteContext {
   /** The orders that this server received through the API. */
   readonly audit: Journal;
   readonly alerts: Alerts;
+  readonly alertDesk: AlertDesk;
   /** Throws HF-CLUSTER-013 if an address sends too many requests. */
   readonly limitJoin: (from: string) => void;
 }

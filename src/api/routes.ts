@@ -3,6 +3,7 @@
  * generated.
  */
 import type { Route, RouteContext } from './route.ts';
+import { alertRoutes } from './routes/alerts.ts';
 import { clusterRoutes } from './routes/cluster.ts';
 import { consoleRoutes } from './routes/console.ts';
 import { historyRoutes } from './routes/history.ts';
@@ -29,5 +30,6 @@ export function routes(context: RouteContext): Route[] {
     ...consoleRoutes(context),
     ...togetherRoutes(context),
     ...historyRoutes(context),
+    ...alertRoutes(context),
   ];
 }

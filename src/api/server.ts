@@ -8,10 +8,11 @@
 import type { Readable } from 'node:stream';
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
 import { HoldfastError } from '../errors.ts';
-import type { Account } from '../host/console-user.ts';
+import type { Account } from '../host/accounts.ts';
 import type { Alerts } from '../host/alerts.ts';
 import type { Agent } from '../host/face.ts';
 import type { Journal } from '../host/journal.ts';
+import type { AlertDesk } from '../host/notify/face.ts';
 import type { Operation } from './answers/operation.ts';
 import type { Past } from '../host/past.ts';
 import { carryOut, isChange, writeAudit } from './audit.ts';
@@ -56,6 +57,8 @@ export interface ApiOptions {
   /** Where the orders that arrive are recorded. */
   readonly audit: Journal;
   readonly alerts: Alerts;
+  /** The delivery of alerts. */
+  readonly alertDesk: AlertDesk;
   /** Path of the unix socket for root, or null for none. */
   readonly socketPath: string | null;
   /** The socket for the console's process; none by default. */
@@ -151,7 +154,7 @@ export interface BuildOptions extends ApiOptions {
 
 /** Creates a server with all routes, which does not listen yet. */
 export function buildApi(options: BuildOptions): FastifyInstance {
-  const { agent, audit, cluster, keys, limit, place, streams, views } = options;
+  const { agent, audit, keys, limit, place, streams, views } = options;
   const app = Fastify({
     bodyLimit: maxJsonBytes,
     requestTimeout: requestTimeoutMs,
@@ -201,8 +204,7 @@ export function buildApi(options: BuildOptions): FastifyInstance {
     }
   };
   const limitJoin = (from: string): void => limit.take(from);
-  const { alerts, people, past } = options;
-  const table = routes({ agent, alerts, cluster, audit, people, views, past, limitJoin });
+  const table = routes({ ...options, limitJoin });
   const { operations } = views;
   for (const route of table) {
     if (place === 'console' || route.console !== true)

@@ -15,9 +15,9 @@ export interface Io {
   readonly canAsk: boolean;
   /**
    * Asks a question on stderr and returns the line that was entered, or an empty string at the end
-   * of the input.
+   * of the input. With `isSecret`, the terminal does not show what is typed.
    */
-  ask(question: string): Promise<string>;
+  ask(question: string, isSecret?: boolean): Promise<string>;
   readonly paths: Paths;
   /**
    * Returns a signal that aborts at Ctrl-C. After this call, Ctrl-C does not end the process by
@@ -68,8 +68,11 @@ function loginName(): string {
   }
 }
 
-async function ask(question: string): Promise<string> {
-  const lines = createInterface({ input: process.stdin, output: process.stderr });
+async function ask(question: string, isSecret = false): Promise<string> {
+  // On a terminal, readline echoes the keys itself, and without an output it has nowhere to do so.
+  const shown = isSecret ? { terminal: true } : { output: process.stderr };
+  const lines = createInterface({ input: process.stdin, ...shown });
+  if (isSecret) process.stderr.write(question);
   try {
     return await new Promise((resolve) => {
       lines.once('close', () => resolve(''));
@@ -77,6 +80,7 @@ async function ask(question: string): Promise<string> {
     });
   } finally {
     lines.close();
+    if (isSecret) process.stderr.write('\n');
   }
 }
 

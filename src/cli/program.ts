@@ -2,6 +2,7 @@
 import { Command } from 'commander';
 import { HoldfastError } from '../errors.ts';
 import { version } from '../version.ts';
+import { alertCommands } from './commands/alert.ts';
 import { benchCommand } from './commands/bench.ts';
 import { checkerCommand } from './commands/checker.ts';
 import { clusterCommands } from './commands/cluster.ts';
@@ -59,6 +60,7 @@ export async function buildProgram(run: Run, withLab: boolean, asJson = false): 
   clusterCommands(program, run);
   witnessCommands(program, run);
   consoleCommands(program, run);
+  alertCommands(program, run);
   benchCommand(program, run);
   if (withLab) await mountLab(program, run);
   else program.command('lab').description(labSummary);

@@ -50,6 +50,17 @@ export class Alerts {
     this.#onChange({ raised: false, alert });
   }
 
+  /** Corrects the begin of an alert that a former agent had raised already. */
+  backdate(id: string, sinceWallMs: number): void {
+    const alert = this.#open.get(id);
+    if (alert === undefined || alert.sinceWallMs <= sinceWallMs) return;
+    this.#open.set(id, { ...alert, sinceWallMs });
+  }
+
+  get(id: string): Alert | undefined {
+    return this.#open.get(id);
+  }
+
   /** Raises or clears an alert, depending on `on`. */
   set(id: string, on: boolean, severity: Alert['severity'], message: string): void {
     if (on) this.raise(id, severity, message);

@@ -3,12 +3,10 @@
  * ends when its standard input closes, so it never outlives the agent. The agent never waits for it.
  */
 import type { ChildProcess } from 'node:child_process';
-import { existsSync, writeFileSync } from 'node:fs';
-import { setPriority } from 'node:os';
-import { start } from '../starting.ts';
 import type { Alerts } from './alerts.ts';
-import type { Account } from './console-user.ts';
+import type { Account } from './accounts.ts';
 import type { Logger } from './logger.ts';
+import { startUnprivileged } from './unprivileged.ts';
 
 export interface ConsoleProcessOptions {
   /** The program, which Node.js runs. */
@@ -29,15 +27,7 @@ const steadyMs = 10_000;
 /** Time to end after the standard input has closed. */
 const endMs = 3000;
 const alertId = 'console';
-/** Without these limits, Node.js collects garbage so rarely that the process takes twice the memory. */
-export const memoryFlags = ['--max-old-space-size=48', '--max-semi-space-size=1'] as const;
-/** Lower than anything else that Holdfast starts, because a hash of a password takes half a second. */
-const niceness = 10;
-/** When memory is short, the kernel ends this process before applications. */
-const oomScore = '800';
 const maxSaidChars = 2000;
-/** Debian, then Red Hat. */
-const authorities = ['/etc/ssl/certs/ca-certificates.crt', '/etc/pki/tls/certs/ca-bundle.crt'];
 
 export class ConsoleProcess {
   readonly #options: ConsoleProcessOptions;
@@ -66,20 +56,11 @@ export class ConsoleProcess {
   #start(): void {
     this.#again = null;
     const { program, env, account, logger } = this.#options;
-    // Node.js also takes the process out of all supplementary groups.
-    const child = start(process.execPath, [...memoryFlags, program], {
-      cwd: '/',
-      env: { ...systemAuthorities(), ...env },
-      stdio: ['pipe', 'ignore', 'pipe'],
-      ...(process.getuid?.() === 0 ? account : {}),
-    });
+    const child = startUnprivileged(program, env, account, ['pipe', 'ignore', 'pipe']);
     this.#child = child;
     // The process may have ended already.
     child.stdin?.on('error', () => null);
-    if (child.pid !== undefined) {
-      yieldToOthers(child.pid);
-      logger.info('the console has been started', { pid: child.pid });
-    }
+    if (child.pid !== undefined) logger.info('the console has been started', { pid: child.pid });
     let said = '';
     child.stderr?.setEncoding('utf8').on('data', (text: string) => {
       said = (said + text).slice(-maxSaidChars);
@@ -124,21 +105,6 @@ export class ConsoleProcess {
     const kill = setTimeout(() => child.kill('SIGKILL'), endMs).unref();
     child.once('close', () => clearTimeout(kill));
     child.stdin?.end();
-  }
-}
-
-/** Returns the setting with which Node.js also trusts the authorities of this server, for OpenID Connect. */
-function systemAuthorities(): Readonly<Record<string, string>> {
-  const file = authorities.find((path) => existsSync(path));
-  return file === undefined ? {} : { NODE_EXTRA_CA_CERTS: file };
-}
-
-function yieldToOthers(pid: number): void {
-  try {
-    setPriority(pid, niceness);
-    writeFileSync(`/proc/${pid}/oom_score_adj`, oomScore);
-  } catch {
-    // The process has ended already, or this system does not allow it. Neither must stop the agent.
   }
 }
 

@@ -427,6 +427,7 @@ export class Exchange {
       macs: this.#ports.fabric.ownMacs(),
       modules: this.#signatures(),
       answers: true,
+      alerts: true,
     });
   }
 
@@ -449,6 +450,8 @@ export class Exchange {
       return;
     }
     const { kind, module, message: inner } = (message ?? {}) as Record<string, unknown>;
+    // The notifier listens for these itself.
+    if (kind === 'alerts') return;
     if (kind === 'register' && this.registers.onMessage(from, inner)) return;
     const inquiry = kind === 'inquiry' ? parseInquiry(inner) : null;
     if (inquiry !== null) {

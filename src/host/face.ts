@@ -290,6 +290,8 @@ export interface NodeStatus {
   readonly modules: readonly ModuleStatus[];
   readonly peers: readonly PeerStatus[];
   readonly alerts: readonly Alert[];
+  /** The channels to which alerts are sent. Servers with older versions do not report them. */
+  readonly alertChannels?: readonly string[];
 }
 
 /** A record of the event journal, such as a transition, a refusal, an alert or a command. */

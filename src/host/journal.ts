@@ -37,6 +37,8 @@ export interface JournalEntry {
   readonly module?: string | null;
   readonly text: string;
   readonly data?: EventRecord['data'];
+  /** The most characters that `data` may have as JSON, if it needs more than usual. */
+  readonly dataChars?: number;
 }
 
 export interface JournalStats {
@@ -76,6 +78,7 @@ export class Journal {
   readonly #listeners = new Set<(event: EventRecord) => void>();
   #ring: EventRecord[] = [];
   #lastSeq = 0;
+  #formerSeq = 0;
   #stats: JournalStats = { lost: 0, damaged: 0, tornBytes: 0 };
   /** The segments on disk by their first record numbers, oldest first. */
   #firstSeqs: number[] = [];
@@ -113,12 +116,18 @@ export class Journal {
           'until the agent is restarted',
       );
     }
+    journal.#formerSeq = journal.#lastSeq;
     return journal;
   }
 
   /** Number of the newest record, or 0 if there is none. */
   get lastSeq(): number {
     return this.#lastSeq;
+  }
+
+  /** Number of the newest record that was there when the journal was opened. */
+  get formerSeq(): number {
+    return this.#formerSeq;
   }
 
   /**
@@ -134,7 +143,7 @@ export class Journal {
       module: entry.module ?? null,
       kind: entry.kind,
       text: entry.text.slice(0, maxTextChars),
-      data: boundData(withOrderer(entry.kind, entry.data ?? {})),
+      data: boundData(withOrderer(entry.kind, entry.data ?? {}), entry.dataChars),
     };
     this.#remember(record);
     const json = JSON.stringify(record);
@@ -160,6 +169,23 @@ export class Journal {
       if (module === null || record.module === module) found.push(record);
     }
     return found.reverse();
+  }
+
+  /**
+   * Yields the records above `after` that are only on disk any more, one segment at a time. `query` has the rest.
+   * Segments that cannot be read are left out.
+   */
+  async *older(after: number): AsyncGenerator<readonly EventRecord[]> {
+    const firstSeqs = [...this.#firstSeqs];
+    let seen = after;
+    for (const [at, first] of firstSeqs.entries()) {
+      if (seen + 1 >= (this.#ring[0]?.seq ?? 0)) return;
+      if ((firstSeqs[at + 1] ?? Number.POSITIVE_INFINITY) <= seen + 1) continue;
+      const bytes = await readFile(this.#segmentPath(first)).catch(() => Buffer.alloc(0));
+      const records = readSegment(bytes).records.filter(({ seq }) => seq > seen);
+      seen = records.at(-1)?.seq ?? seen;
+      yield records;
+    }
   }
 
   /** Calls the listener for each new record until the returned function is called. */
@@ -308,9 +334,9 @@ function readLine(line: string): EventRecord | null {
 }
 
 /** Replaces data that is too large or cannot be expressed in JSON with the reason for that. */
-function boundData(data: EventRecord['data']): EventRecord['data'] {
+function boundData(data: EventRecord['data'], most = maxDataChars): EventRecord['data'] {
   try {
-    return JSON.stringify(data).length <= maxDataChars ? data : { left_out: 'too large' };
+    return JSON.stringify(data).length <= most ? data : { left_out: 'too large' };
   } catch {
     return { left_out: 'not expressible in JSON' };
   }

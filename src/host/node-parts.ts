@@ -26,6 +26,8 @@ export interface NodeParts {
   readonly peerTable: PeerTable;
   readonly channel: PeerChannel;
   readonly alerts: Alerts;
+  /** Resolves when the messages that are due have been delivered, or after this time. */
+  readonly sendAlerts: (limitMs: number) => Promise<void>;
   readonly journal: Journal;
   readonly logger: Logger;
   /**

@@ -208,10 +208,9 @@ export class HostNode implements Agent {
   }
 
   async #openReboots(): Promise<Reboots> {
-    const { paths, beat, alerts, journal, logger } = this.#parts;
+    const { beat, journal, logger } = this.#parts;
     this.#reboots = await Reboots.open({
-      paths,
-      alerts,
+      ...this.#parts,
       nowMs: () => beat.nowMs(),
       modules: () => this.#hostedModules(),
       cancelStarts: () => this.#starts.forgetAll(),
@@ -232,6 +231,7 @@ export class HostNode implements Agent {
       modules,
       peers: this.#parts.peerTable.status(this.#parts.beat.stats()),
       alerts: this.#parts.alerts.list(),
+      alertChannels: this.#cluster.alerts?.channels.map(({ name }) => name) ?? [],
     };
   }
 

@@ -58,7 +58,8 @@ interface Peer {
   /** The names of networks on which it is not heard. */
   readonly lansDown: Set<string>;
   /** Runs while the peer is heard but does not hear this server. */
-  oneWay: NodeJS.Timeout | null;
+  /** Raises the alert about its reach, if that does not change before. */
+  badReach: NodeJS.Timeout | null;
   /** Runs from when its cluster.xml is found to be different. */
   unlike: NodeJS.Timeout | undefined;
   readonly modules: Map<number, PeerModule>;
@@ -66,6 +67,10 @@ interface Peer {
 
 /** How long one direction may fail before there is an alert. */
 const oneWayMs = 1000;
+/** A shorter silence moves the clients of a farm and back, which nobody needs to know. */
+const silentMs = 1000;
+/** After a power failure, servers need different times to boot. */
+const unheardMs = 60_000;
 /** Two machines have the same identity until only one of them has been heard for this long. */
 const twinMs = 60_000;
 const formerBootsMax = 8;
@@ -112,10 +117,10 @@ export class PeerTable {
   setCluster(cluster: ClusterConfig): void {
     this.#cluster = cluster;
     const ids = new Set(cluster.nodes.map((node) => node.id));
-    for (const [id, { oneWay, unlike }] of this.#peers) {
+    for (const [id, { badReach, unlike }] of this.#peers) {
       if (ids.has(id)) continue;
       clearTimeout(unlike);
-      if (oneWay !== null) clearTimeout(oneWay);
+      if (badReach !== null) clearTimeout(badReach);
       this.#peers.delete(id);
       const { [id]: _gone, ...macs } = this.#macs;
       this.#macs = macs;
@@ -305,7 +310,7 @@ export class PeerTable {
   }
 
   /** Returns every peer with its state, for a module that is starting. */
-  *entries(): IterableIterator<readonly [number, Readonly<Omit<Peer, 'lansDown' | 'oneWay'>>]> {
+  *entries(): IterableIterator<readonly [number, Readonly<Omit<Peer, 'lansDown' | 'badReach'>>]> {
     yield* this.#peers;
   }
 
@@ -346,22 +351,28 @@ export class PeerTable {
 
   #checkReach(node: number, peer: Peer): void {
     const name = this.#name(node);
-    if (peer.oneWay !== null) clearTimeout(peer.oneWay);
-    peer.oneWay = null;
+    if (peer.badReach !== null) clearTimeout(peer.badReach);
+    peer.badReach = null;
     const id = `peer.${node}.oneway`;
     if (peer.reach === 'heard') {
       const text = `${name} is heard but does not hear this server: one direction of the network fails`;
       // A server that is starting is heard a moment before it hears the others, so only a lasting
       // problem is reported.
-      peer.oneWay = setTimeout(() => this.#alerts.raise(id, 'critical', text), oneWayMs);
-      peer.oneWay.unref();
+      peer.badReach = setTimeout(() => this.#alerts.raise(id, 'critical', text), oneWayMs);
+      peer.badReach.unref();
     } else this.#alerts.clear(id);
+    const silent = `peer.${node}.silent`;
+    if (peer.reach === 'silent') {
+      const raise = () =>
+        this.#alerts.raise(silent, 'critical', `${name} is silent on all networks`);
+      peer.badReach = setTimeout(raise, peer.heardMs < 0 ? unheardMs : silentMs).unref();
+    } else this.#alerts.clear(silent);
     this.#checkLans(node, peer);
   }
 
   /**
-   * Reports a failed network only if the peer is still heard on another one. If the peer is gone
-   * completely, the views of the modules show that.
+   * Reports a failed network only if the peer is still heard on another one. A peer that is gone
+   * completely has an alert of its own.
    */
   #checkLans(node: number, peer: Peer): void {
     const shared = this.#lansTo(node);
@@ -424,7 +435,7 @@ function newPeer(): Peer {
     hello: null,
     signature: null,
     lansDown: new Set(),
-    oneWay: null,
+    badReach: null,
     unlike: undefined,
     modules: new Map(),
   };

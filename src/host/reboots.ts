@@ -28,6 +28,8 @@ export interface RebootPorts {
   readonly paths: Paths;
   readonly nowMs: () => number;
   readonly alerts: Pick<Alerts, 'set' | 'clear'>;
+  /** Resolves when the messages that are due have been delivered, or after this time. */
+  readonly sendAlerts: (limitMs: number) => Promise<void>;
   readonly modules: () => Iterable<readonly [string, Hosted]>;
   /** Cancels starts that are still to come. */
   readonly cancelStarts: () => void;
@@ -71,6 +73,8 @@ const kind: StoreKind<RebootRecord> = {
 const lookMs = 1000;
 /** How long the end of the agent may wait for the disk. */
 const endMs = 2000;
+/** How long a reboot waits for its own alert to be delivered. */
+const sendMs = 5000;
 const timerMaxMs = 0x7fffffff;
 
 type Untimed<E> = E extends RebootEvent ? Omit<E, 'nowMs'> : never;
@@ -241,10 +245,13 @@ export class Reboots {
   }
 
   #leave(byMs: number): void {
-    const { modules, nowMs, cancelStarts } = this.#ports;
+    const { modules, nowMs, cancelStarts, sendAlerts } = this.#ports;
     cancelStarts();
     const all = [...modules()].map(([, hosted]) => hosted);
-    void leaveServer(all, nowMs(), byMs).then(() => this.#take({ kind: 'left' }));
+    const sent = sendAlerts(Math.min(sendMs, byMs - nowMs()));
+    void Promise.all([leaveServer(all, nowMs(), byMs), sent]).then(() =>
+      this.#take({ kind: 'left' }),
+    );
   }
 
   #reboot(way: Extract<RebootEffect, { kind: 'reboot' }>['way']): void {

@@ -30,6 +30,8 @@ import type {
   VerifyStatus,
 } from '../../src/host/face.ts';
 import { Alerts } from '../../src/host/alerts.ts';
+import type { AlertDesk } from '../../src/host/notify/face.ts';
+import { openNotifier } from '../alerts/notifier.ts';
 import { Past } from '../../src/host/past.ts';
 import { Journal } from '../../src/host/journal.ts';
 import { type Paths, pathsBelow } from '../../src/paths.ts';
@@ -313,6 +315,7 @@ export interface TestNode {
   readonly alerts: ReadonlyMap<string, string>;
   readonly api: Api;
   readonly audit: Journal;
+  readonly alertDesk: AlertDesk;
   readonly local: AgentClient;
   /** The reported conflicts with a cluster.xml that could not be applied. */
   readonly conflicts: readonly HoldfastError[];
@@ -324,9 +327,10 @@ export function pastOf(agent: FakeAgent, paths: Paths): Past {
 
 /** Returns what the table of routes needs, for tests that only read the table. */
 export function contextOf(node: TestNode): RouteContext {
-  const { agent, audit, cluster, keys, people, paths } = node;
+  const { agent, alertDesk, audit, cluster, keys, people, paths } = node;
   return {
     agent,
+    alertDesk,
     cluster,
     audit,
     alerts: new Alerts(
@@ -426,7 +430,10 @@ export class TestCluster {
     });
     this.#removals.push(() => people.close());
     const audit = await openAudit(paths, keys.node);
+    const told = await openNotifier(agent, paths.state);
+    this.#removals.push(told.close);
     const api = await startApi(agent, {
+      alertDesk: told.desk,
       keys,
       cluster,
       audit,
@@ -463,6 +470,7 @@ export class TestCluster {
       alerts,
       api,
       audit,
+      alertDesk: told.desk,
       local,
       conflicts,
     };

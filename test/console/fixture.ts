@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { ConsoleAccess, PersonAccess } from '../../src/api/answers/access.ts';
 import { makeConsoleCertificate } from '../../src/api/people/certificate.ts';
-import { memoryFlags } from '../../src/host/console-process.ts';
+import { memoryFlags } from '../../src/host/unprivileged.ts';
 import { proofOf } from '../../src/console/session.ts';
 import { packageRoot } from '../../src/version.ts';
 import { freePort, makeRoot } from '../api/fixture.ts';

@@ -10,14 +10,14 @@ const inCode = (text: string): string[] =>
   Array.from(text.matchAll(/`([^`]+)`/g), ([, code = '']) => code);
 
 /**
- * Returns the rows `| files | step |` of the six tables. Later files in a row, and all files in
+ * Returns the rows `| files | step |` of the seven tables. Later files in a row, and all files in
  * the engine's table, are given relative to a folder.
  */
 function steps(): { readonly files: readonly string[]; readonly names: readonly string[] }[] {
   const ways = read(page)
     .split(/^## /m)
     .filter((part) => part.includes('| file | step |'));
-  assert.equal(ways.length, 6);
+  assert.equal(ways.length, 7);
   return ways.flatMap((way) => {
     const base = way.includes('Paths are below `native/replica`') ? 'native/replica' : '';
     const rows = way.split('\n').filter((line) => line.startsWith('| `'));
@@ -54,7 +54,7 @@ test('the source tree: each folder that it names is there, and each that is ther
   );
 });
 
-test('the six ways can be followed, file by file', () => {
+test('the seven ways can be followed, file by file', () => {
   const lost = steps().flatMap(({ files, names }) => {
     const missing = files.filter((path) => !existsSync(join(root, path)));
     if (missing.length > 0) return missing;

@@ -157,6 +157,7 @@ function buildTypeScript() {
 /** Programs that are started often: the name in dist/programs/ and the file in dist/src/. */
 const programs = {
   agent: 'agent.js',
+  alerts: 'alerts/main.js',
   'aside-child': 'aside-child.js',
   console: 'console/main.js',
   'directory-child': 'arbiter/directory-child.js',

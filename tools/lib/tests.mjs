@@ -55,6 +55,7 @@ const longest = [
   'lab/fault-agent',
   'lab/replica-distant',
   'lab/farm-power',
+  'lab/alerts',
   'lab/fault-rows-network',
   'lab/fault-rows-processes',
 ];

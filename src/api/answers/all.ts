@@ -16,6 +16,7 @@ import type {
   TimingRow,
   VerifyStatus,
 } from '../../host/face.ts';
+import type { AlertList, Attempt, ChannelTest, SettingChanged } from '../../host/notify/face.ts';
 import type { Changed } from '../changed.ts';
 import type { ClusterCheck, ClusterStatus, IssuedToken } from '../client.ts';
 import type { JoinAnswer } from '../newcomer.ts';
@@ -114,6 +115,10 @@ export interface JsonAnswers {
   readonly 'string[]': readonly string[];
   readonly 'AddressTraffic[]': readonly AddressTraffic[];
   readonly Alert: Alert;
+  readonly AlertList: AlertList;
+  readonly 'Attempt[]': readonly Attempt[];
+  readonly 'ChannelTest[]': readonly ChannelTest[];
+  readonly SettingChanged: SettingChanged;
   readonly ArbiterAnswer: ArbiterAnswer;
   readonly 'AuditRecord[]': readonly AuditRecord[];
   readonly ChangedCluster: ChangedCluster;

@@ -6,7 +6,7 @@ import { HoldfastError } from '../../errors.ts';
 import { removedAlert } from '../../host/admission.ts';
 import type { Alerts } from '../../host/alerts.ts';
 import { ConsoleProcess } from '../../host/console-process.ts';
-import { consoleAccount } from '../../host/console-user.ts';
+import { consoleAccount } from '../../host/accounts.ts';
 import type { Agent, PeerChannel } from '../../host/face.ts';
 import type { Logger } from '../../host/logger.ts';
 import type { Paths } from '../../paths.ts';

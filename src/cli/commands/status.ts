@@ -5,14 +5,16 @@
 import type { Command } from 'commander';
 import type { AgentClient } from '../../api/client.ts';
 import type { ModuleStatus, NodeStatus } from '../../host/face.ts';
+import { noChannelText } from '../alert-text.ts';
 import { exitCodeOf, quietExitCodeOf, stateCodes } from '../exit.ts';
 import {
   act,
   chosenModule,
   type CommonOptions,
+  fromNodes,
   oneAgent,
-  onNodes,
   type Run,
+  tellAnswers,
   withModule,
 } from '../run.ts';
 import { moduleText, nodeText } from '../status-text.ts';
@@ -50,12 +52,13 @@ export function statusCommand(program: Command, run: Run): void {
 }
 
 async function showStatus(run: Run, options: StatusOptions): Promise<void> {
-  await onNodes(
-    run,
-    options,
-    (client) => read(client, options),
-    (value) => textOf(value, run, options),
+  const answers = await fromNodes(run, options, (client) => read(client, options));
+  tellAnswers(run, options, answers, (value) => textOf(value, run, options));
+  // All servers have the same channels, so this is said once.
+  const isUnheard = answers.some(
+    ({ result }) => result && 'modules' in result && result.alertChannels?.length === 0,
   );
+  if (isUnheard && options.json !== true) run.io.out(`\n${noChannelText}`);
 }
 
 function read(client: AgentClient, options: StatusOptions): Promise<NodeStatus | ModuleStatus> {

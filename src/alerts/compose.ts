@@ -1,0 +1,280 @@
+/**
+ * Decides which messages are due: hold-down, calm, flapping, repeats, silences, which of several servers speaks, and
+ * one message for all that follows from a lost server. It has no clock and does no I/O.
+ */
+import type { AlertsConfig } from '../config/alerts-model.ts';
+import { kindOf } from './catalogue.ts';
+import type { Envelope, Fact, Sent, Tracked, Word } from './forms.ts';
+import { flapWindowMs, type Ledger, partName } from './ledger.ts';
+import type { Message, MessageKind } from './message.ts';
+import { channelsFor, severities } from './routes.ts';
+
+/** Another server, with what it said last. */
+export interface Other {
+  readonly id: number;
+  /** True if it is silent, or its agent hangs. */
+  readonly isLost: boolean;
+  /** True if it is not in the cluster any more, and will therefore never end its own alerts. */
+  readonly isRemoved: boolean;
+  readonly word: Word;
+}
+
+export interface Situation {
+  readonly wallMs: number;
+  readonly config: AlertsConfig;
+  /** The number of this server. */
+  readonly me: number;
+  readonly sender: Pick<Message, 'cluster' | 'clusterId' | 'node' | 'link'>;
+  /** True while this server takes over a mirror. */
+  readonly isBusy: boolean;
+  readonly others: readonly Other[];
+  /** Returns the present sentence of an alert, or null if this agent has not raised it. */
+  textOf(id: string): string | null;
+  isSilenced(fact: Fact): boolean;
+  newId(): string;
+}
+
+/** Why an alert has not been sent. */
+export type Reason = 'hold-down' | 'silenced' | 'part of another' | 'another server' | 'no route';
+
+const shortHoldMs = 2000;
+/** The servers need this long to tell each other what they see. */
+const sharedHoldMs = 1000;
+/** How long a server waits for the one that should send, and a message about a lost server for a takeover. */
+export const patienceMs = 30_000;
+const flapRepeatMs = 3600_000;
+const storyMax = 20;
+const sentenceChars = 1000;
+
+/** Returns the keys of the alerts about a lost server. */
+export const storyKeys = (node: string): readonly string[] => [`${node}/silent`, `${node}/hung`];
+
+export class Composer {
+  readonly #ledger: Ledger;
+  readonly #now: Situation;
+  /** The other servers that can speak for themselves. */
+  readonly #present: readonly Other[];
+
+  constructor(ledger: Ledger, now: Situation) {
+    this.#ledger = ledger;
+    this.#now = now;
+    this.#present = now.others.filter(({ isLost }) => !isLost);
+  }
+
+  /** Yields what is due. The ledger must be told of each message before the next one is asked for. */
+  *due(): Generator<Envelope> {
+    this.#ledger.tidy(this.#now.wallMs);
+    yield* this.#inherited();
+    for (const one of this.#ledger.tracked.values()) {
+      const begin = one.sent === null ? this.#begin(one) : null;
+      if (begin !== null) yield begin;
+      const next = one.sent === null ? null : this.#next(one, one.sent);
+      if (next !== null) yield next;
+    }
+    for (const fact of this.#ledger.notices) {
+      const fate = this.#fateOf(fact);
+      const envelope = fate === 'send' ? this.#wrap('notice', fact, [fact], null) : null;
+      if (envelope !== null && envelope.to.length > 0) yield envelope;
+      else if (fate !== 'wait') this.#drop(fact);
+    }
+  }
+
+  /** Returns what this server would add to a message about a lost one. */
+  parts(): readonly Fact[] {
+    const lasting = [...this.#ledger.tracked.values()]
+      .filter(({ ids, sent }) => ids.length > 0 && sent === null)
+      .flatMap((one) => this.#current(one) ?? []);
+    const all = [...this.#ledger.notices, ...lasting];
+    return all.filter((fact) => fact.cause !== null && !this.#now.isSilenced(fact));
+  }
+
+  /** Returns why an alert is not sent, or null if only time has to pass. */
+  excuse({ fact }: Tracked): Exclude<Reason, 'hold-down'> | null {
+    if (this.#now.isSilenced(fact)) return 'silenced';
+    if (this.#isPart(fact)) return 'part of another';
+    if (this.#present.some(({ word }) => hasDelivered(word, fact.key))) return 'another server';
+    const facts = [fact, ...this.#partsOf(fact)];
+    return channelsFor(this.#now.config, facts).length === 0 ? 'no route' : null;
+  }
+
+  /** Takes over the shared alerts that a lost server has sent, because it cannot send their ends. */
+  *#inherited(): Generator<Envelope> {
+    if (this.#present.some(({ id }) => id < this.#now.me)) return;
+    const { tracked, inherited } = this.#ledger;
+    for (const { word, isRemoved } of this.#now.others.filter(({ isLost }) => isLost)) {
+      for (const sent of word.sent.filter((one) => !inherited.has(one))) {
+        const { id, key } = sent.fact;
+        if (kindOf(id).shared === undefined && !isRemoved) continue;
+        inherited.add(sent);
+        if (!hasDelivered(word, key) || (tracked.get(key)?.sent ?? null) !== null) continue;
+        const { to, covers } = sent;
+        yield { ...this.#wrap('repeat', sent.fact, [], sent), to, covers, origin: 'inherited' };
+      }
+    }
+  }
+
+  #begin(one: Tracked): Envelope | null {
+    const { wallMs } = this.#now;
+    const isOver = one.ids.length === 0;
+    const fact = isOver ? one.fact : this.#current(one);
+    if (fact === null || (isOver && one.isSettled)) return null;
+    const lastedMs = (isOver ? one.endedWallMs : wallMs) - fact.sinceWallMs;
+    const isFlapping = this.#isFlapping(one);
+    const waitMs = this.#waitMs(fact, isOver);
+    const isDue = lastedMs >= waitMs || (isFlapping && !this.#isSecond(fact));
+    if (isDue && this.excuse(one) === null) {
+      return this.#wrap(isFlapping ? 'flapping' : 'begin', fact, this.#partsOf(fact), null);
+    }
+    if (isOver) one.isSettled = true;
+    return null;
+  }
+
+  /** Returns the fact with its present sentence, or null if it is only known from a former agent. */
+  #current({ fact, ids }: Tracked): Fact | null {
+    const [text] = ids.flatMap((id) => this.#now.textOf(id) ?? []);
+    if (text !== undefined) return { ...fact, text };
+    return this.#holdMs(fact) === 0 ? fact : null;
+  }
+
+  #holdMs({ id }: Fact): number {
+    const { hold, shared } = kindOf(id);
+    const { holdDownMs } = this.#now.config;
+    // The alerts about a lost server always wait a little for what follows from them.
+    if (hold !== undefined) return hold === 'none' ? 0 : shortHoldMs;
+    return Math.max(holdDownMs, shared === undefined ? 0 : sharedHoldMs);
+  }
+
+  #waitMs(fact: Fact, isOver: boolean): number {
+    const isBusy = this.#now.isBusy || this.#present.some(({ word }) => word.isBusy);
+    const awaitsTakeover = isBusy && !isOver && isStory(fact);
+    const holdMs = awaitsTakeover ? patienceMs : this.#holdMs(fact);
+    return holdMs + (this.#isSecond(fact) ? patienceMs : 0);
+  }
+
+  /** Returns true if another server should send this alert. */
+  #isSecond({ key }: Fact): boolean {
+    return this.#present.some(
+      ({ id, word }) => (id < this.#now.me && word.seen.includes(key)) || sentIn(word, key),
+    );
+  }
+
+  #isFlapping({ fact, changesWallMs }: Tracked): boolean {
+    const { flapCount } = this.#now.config;
+    return flapCount > 0 && changesWallMs.length > flapCount && fact.id !== 'test';
+  }
+
+  /** Returns what follows the begin of an alert, if anything is due. */
+  #next(one: Tracked, sent: Sent): Envelope | null {
+    const { wallMs, config } = this.#now;
+    const isUnsteady = sent.isFlapping && one.changesWallMs.length > 0;
+    const calmMs = isUnsteady ? flapWindowMs : one.fact.id === 'test' ? 0 : config.calmMs;
+    if (one.ids.length === 0 && wallMs - one.endedWallMs >= calmMs) {
+      const end = this.#wrap('end', sent.fact, [], sent);
+      return { ...end, message: { ...end.message, wallMs: one.endedWallMs } };
+    }
+    if (this.#now.isSilenced(one.fact)) return null;
+    const isWorse = rankOf(one.fact) > rankOf(sent.fact);
+    const { severity } = isWorse ? one.fact : sent.fact;
+    const fact = { ...(this.#current(one) ?? one.fact), severity };
+    if (isWorse) return this.#wrap('repeat', fact, [], sent);
+    const quietMs = wallMs - sent.lastWallMs;
+    if (this.#isFlapping(one) && (!sent.isFlapping || quietMs >= flapRepeatMs)) {
+      return this.#wrap('flapping', fact, [], sent);
+    }
+    const repeats = config.repeatMs > 0 && fact.severity === 'critical' && one.ids.length > 0;
+    if (!repeats || isUnsteady || quietMs < config.repeatMs) return null;
+    return this.#wrap('repeat', fact, this.#partsOf(fact, false), sent);
+  }
+
+  /** Returns the alert about the lost server from which a fact follows, as long as that is not over. */
+  #storyOf({ cause }: Fact): { readonly own: Tracked; readonly sent: Sent | null } | null {
+    for (const key of cause === null ? [] : storyKeys(cause)) {
+      const own = this.#ledger.tracked.get(key);
+      if (own === undefined) continue;
+      const sent = own.sent ?? this.#present.flatMap(({ word }) => sentIn(word, key) ?? [])[0];
+      if (own.ids.length > 0 || sent !== undefined) return { own, sent: sent ?? null };
+    }
+    return null;
+  }
+
+  /** Returns true if the message about a lost server tells a fact, or is going to. */
+  #isPart(fact: Fact): boolean {
+    const story = this.#storyOf(fact);
+    if (story === null) return false;
+    if (kindOf(fact.id).follows === 'muted') return true;
+    if (story.sent === null) return !this.#now.isSilenced(story.own.fact);
+    return story.sent.covers.includes(partName(fact));
+  }
+
+  #partsOf(fact: Fact, withNotices = true): readonly Fact[] {
+    if (!isStory(fact)) return [];
+    const all = [...this.parts(), ...this.#present.flatMap(({ word }) => word.parts)];
+    return all.filter(
+      ({ id, cause }) =>
+        storyKeys(cause ?? '').includes(fact.key) && (withNotices || kindOf(id).isNotice !== true),
+    );
+  }
+
+  #fateOf(fact: Fact): 'send' | 'wait' | 'drop' {
+    if (this.#now.isSilenced(fact)) return 'drop';
+    const ageMs = this.#now.wallMs - fact.sinceWallMs;
+    const isMuted = kindOf(fact.id).follows === 'muted';
+    const story = this.#storyOf(fact);
+    // A takeover may be over before the silence of the other server counts as an alert.
+    const isEarly = fact.cause !== null && story === null && ageMs >= 0 && ageMs < shortHoldMs;
+    if (isEarly) return 'wait';
+    if (!this.#isPart(fact)) return isMuted ? 'drop' : 'send';
+    if (story?.sent !== null) return 'drop';
+    if (ageMs < 3 * patienceMs) return 'wait';
+    return isMuted ? 'drop' : 'send';
+  }
+
+  #drop(fact: Fact): void {
+    this.#ledger.notices = this.#ledger.notices.filter((other) => other !== fact);
+  }
+
+  /** @param parts what the message tells in addition to the fact; for a notice, the notice itself */
+  #wrap(kind: MessageKind, fact: Fact, parts: readonly Fact[], sent: Sent | null): Envelope {
+    const { config, sender, wallMs } = this.#now;
+    const leads = parts.filter(({ id }) => kindOf(id).follows === 'leads');
+    // What still needs an operator comes before what went well.
+    const head = leads.find(({ id }) => kindOf(id).isNotice !== true) ?? leads[0] ?? fact;
+    // Every server of a farm reports the same event in its own words.
+    const distinct = new Map([fact, ...parts].map((one) => [one.id, one]));
+    const others = [...distinct.values()].filter(({ id }) => id !== head.id);
+    const worst = Math.max(...[fact, ...parts].map(rankOf));
+    const id = this.#now.newId();
+    const message: Message = {
+      ...sender,
+      id,
+      beginId: sent?.beginId ?? id,
+      key: fact.key,
+      kind,
+      code: fact.code,
+      severity: severities[worst] ?? fact.severity,
+      module: (sent?.fact ?? head).module,
+      text: head.text.slice(0, sentenceChars),
+      story: others.slice(0, storyMax).map(({ text }) => text.slice(0, sentenceChars / 4)),
+      hint: kindOf(head.id).isNotice === true ? fact.hint : head.hint,
+      sinceWallMs: (sent?.fact ?? fact).sinceWallMs,
+      wallMs: kind === 'notice' ? fact.sinceWallMs : wallMs,
+      isTest: fact.id === 'test',
+    };
+    const routed = channelsFor(config, [fact, ...parts]);
+    // Whoever has heard of an alert must hear of its end, whatever the routes say by now.
+    const to = kind === 'end' && sent !== null ? sent.to : routed;
+    return { message, to, covers: parts.map(partName), origin: 'own' };
+  }
+}
+
+const rankOf = ({ severity }: Fact): number => severities.indexOf(severity);
+
+const isStory = ({ id }: Fact): boolean => /^peer\.\d+\.(?:silent|hung)$/.test(id);
+
+const sentIn = (word: Word, key: string): Sent | undefined =>
+  word.sent.find(({ fact }) => fact.key === key);
+
+function hasDelivered(word: Word, key: string): boolean {
+  const sent = sentIn(word, key);
+  return sent !== undefined && !word.waiting.some(({ message }) => message.id === sent.beginId);
+}

@@ -1,0 +1,130 @@
+/**
+ * What a server knows about its alerts and about the messages that it has written. Everything that must survive the
+ * agent follows from records of the journal, so a new agent reads those since the last checkpoint and knows the same.
+ */
+import type { Envelope, Fact, Memory, Sent, Tracked } from './forms.ts';
+
+/** Changes within this time count towards flapping, and a flapping alert must be steady for as long. */
+export const flapWindowMs = 10 * 60_000;
+const changesMax = 100;
+const noticesMax = 256;
+
+/** Names one occurrence of an alert or a notice. */
+export const partName = ({ key, sinceWallMs }: Fact): string => `${key}@${sinceWallMs}`;
+
+export class Ledger {
+  readonly tracked: Map<string, Tracked>;
+  /** Notices that have not been sent, oldest first. */
+  notices: Fact[];
+  /** The begins of lost servers that have been looked at. What such a server said last does not change. */
+  readonly inherited = new WeakSet<Sent>();
+
+  constructor({ tracked, notices }: Memory = { tracked: [], notices: [] }) {
+    this.tracked = new Map(tracked.map((one) => [one.fact.key, one]));
+    this.notices = notices;
+  }
+
+  memory(): Memory {
+    return structuredClone({ tracked: [...this.tracked.values()], notices: this.notices });
+  }
+
+  /** Returns the key to which a lasting alert belongs. */
+  holderOf(id: string): Tracked | undefined {
+    return [...this.tracked.values()].find(({ ids }) => ids.includes(id));
+  }
+
+  /** An alert that lasts already is not new: every agent raises what it finds. */
+  raise(fact: Fact): void {
+    const one = this.#track(fact);
+    if (one.ids.includes(fact.id)) return;
+    one.ids.push(fact.id);
+    if (one.ids.length > 1) return;
+    one.fact = fact;
+    one.isSettled = false;
+    change(one, fact.sinceWallMs);
+  }
+
+  /** @param isStale true if it ended at an unknown time, while no agent was running */
+  end(id: string, wallMs: number, isStale = false): void {
+    const one = this.holderOf(id);
+    if (one === undefined) return;
+    one.ids = one.ids.filter((other) => other !== id);
+    if (one.ids.length > 0) return;
+    one.endedWallMs = wallMs;
+    one.isSettled = isStale;
+    change(one, wallMs);
+  }
+
+  notice(fact: Fact): void {
+    this.notices = [...this.notices, fact].slice(-noticesMax);
+  }
+
+  /** A message has been written to the journal. */
+  wrote({ message, to, covers, origin }: Envelope): void {
+    if (origin === 'relayed') return;
+    const { key, kind, code, severity, module, text, hint, sinceWallMs, wallMs } = message;
+    this.notices = this.notices.filter((one) => !covers.includes(partName(one)));
+    if (kind === 'notice') return;
+    // Only an alert that was taken over from another server is not known here.
+    const one = this.#track({
+      id: '',
+      key,
+      code,
+      severity,
+      module,
+      text,
+      hint,
+      sinceWallMs,
+      cause: null,
+    });
+    const before = one.sent;
+    if (origin === 'inherited') one.endedWallMs = wallMs;
+    if (kind === 'end') {
+      one.sent = null;
+      one.isSettled = true;
+      return;
+    }
+    one.sent = {
+      fact: { ...(before?.fact ?? one.fact), severity, module, sinceWallMs },
+      beginId: message.beginId,
+      to: [...new Set([...(before?.to ?? []), ...to])],
+      covers: before?.covers ?? covers,
+      lastWallMs: wallMs,
+      isFlapping: kind === 'flapping',
+    };
+  }
+
+  /** Forgets what no longer matters, and corrects times that lie in the future because the clock was set back. */
+  tidy(wallMs: number): void {
+    for (const [key, one] of this.tracked) {
+      const recent = (atMs: number): boolean => atMs > wallMs - flapWindowMs && atMs <= wallMs;
+      one.changesWallMs = one.changesWallMs.filter(recent);
+      one.endedWallMs = Math.min(one.endedWallMs, wallMs);
+      if (one.fact.sinceWallMs > wallMs) one.fact = { ...one.fact, sinceWallMs: wallMs };
+      if (one.sent !== null && one.sent.lastWallMs > wallMs) {
+        one.sent = { ...one.sent, lastWallMs: wallMs };
+      }
+      const isOver = one.ids.length === 0 && one.sent === null && one.isSettled;
+      if (isOver && one.changesWallMs.length === 0) this.tracked.delete(key);
+    }
+  }
+
+  #track(fact: Fact): Tracked {
+    const known = this.tracked.get(fact.key);
+    if (known !== undefined) return known;
+    const one: Tracked = {
+      fact,
+      ids: [],
+      endedWallMs: fact.sinceWallMs,
+      isSettled: true,
+      changesWallMs: [],
+      sent: null,
+    };
+    this.tracked.set(fact.key, one);
+    return one;
+  }
+}
+
+function change(one: Tracked, wallMs: number): void {
+  one.changesWallMs = [...one.changesWallMs, wallMs].slice(-changesMax);
+}

@@ -1,0 +1,44 @@
+/** Decides which channels get a message, and which alerts a silence covers. */
+import type { AlertsConfig } from '../config/alerts-model.ts';
+import type { Fact } from './forms.ts';
+import type { Severity } from './message.ts';
+
+export const severities: readonly Severity[] = ['info', 'warning', 'critical'];
+
+export const failingAlert = (channel: string): string => `channel.${channel}.failing`;
+
+/** Returns the channels that want at least one of these facts. */
+export function channelsFor({ channels, routes }: AlertsConfig, facts: readonly Fact[]): string[] {
+  const wants = (name: string, { id, severity, module }: Fact): boolean => {
+    if (id === failingAlert(name)) return false;
+    // Whoever can still be reached must hear that another channel has failed.
+    if (routes.length === 0 || id === 'test' || id.startsWith('channel.')) return true;
+    return routes.some(
+      (route) =>
+        route.to.includes(name) &&
+        severities.indexOf(severity) >= severities.indexOf(route.severity) &&
+        (route.module === null || route.module === module),
+    );
+  };
+  return channels.map(({ name }) => name).filter((name) => facts.some((one) => wants(name, one)));
+}
+
+/** A pattern fits the key of an alert, the key without its server, or its code. `*` stands for any text. */
+export function fits(pattern: string, { key, code }: Pick<Fact, 'key' | 'code'>): boolean {
+  const pieces = pattern.toLowerCase().split('*');
+  const names = [key, key.slice(key.indexOf('/') + 1), code];
+  return names.some((name) => consistsOf(name.toLowerCase(), pieces));
+}
+
+function consistsOf(text: string, [first = '', ...others]: readonly string[]): boolean {
+  const last = others.pop();
+  if (last === undefined) return text === first;
+  if (!text.startsWith(first)) return false;
+  let at = first.length;
+  for (const piece of others) {
+    const found = text.indexOf(piece, at);
+    if (found < 0) return false;
+    at = found + piece.length;
+  }
+  return text.slice(at).endsWith(last);
+}

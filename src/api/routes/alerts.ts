@@ -1,0 +1,85 @@
+/** Routes for the delivery of alerts. */
+import * as z from 'zod';
+import { secretChars, silenceMaxMs } from '../../alerts/limits.ts';
+import { count, json, name, type Route, type RouteContext } from '../route.ts';
+
+const line = (most: number) =>
+  z
+    .string()
+    .max(most)
+    .regex(/^\P{Cc}*$/u, 'one line of text');
+const LogQuery = z.strictObject({
+  limit: count(1, 1000, 100).describe('The greatest number of attempts'),
+});
+const TestBody = z.strictObject({ channel: name.optional().describe('By default, all channels') });
+const SilenceBody = z.strictObject({
+  pattern: line(200)
+    .min(1)
+    .describe('A key, a key without its server, or a code; * stands for any text'),
+  forMs: z.int().min(0).max(silenceMaxMs).describe('How long it lasts; 0 ends it'),
+  reason: line(256).default(''),
+});
+const SecretBody = z.strictObject({
+  name: name.regex(/^[\w.-]+$/, 'letters, digits, "_", "-" and "."'),
+  value: z.string().min(1).max(secretChars).nullable().describe('Null removes the secret'),
+});
+
+export function alertRoutes({ alertDesk: desk }: RouteContext): Route[] {
+  return [
+    {
+      method: 'GET',
+      path: '/alerts',
+      role: 'monitor',
+      summary: 'The alerts of this server with their next steps, its channels, and the silences',
+      answer: 'AlertList',
+      handle: () => json(desk.list()),
+    },
+    {
+      method: 'GET',
+      path: '/alerts/log',
+      role: 'monitor',
+      summary: 'The newest attempts of this server to deliver messages, with the answers',
+      answer: 'Attempt[]',
+      query: LogQuery,
+      handle: ({ query }) => json(desk.log((query as z.infer<typeof LogQuery>).limit)),
+    },
+    {
+      method: 'POST',
+      path: '/alerts/channels/test',
+      role: 'control',
+      summary: 'Sends a begin and an end from this server, and reports what each receiver answers',
+      answer: 'ChannelTest[]',
+      body: TestBody,
+      shown: ['channel'],
+      handle: async ({ body, caller }) => {
+        const { channel } = body as z.infer<typeof TestBody>;
+        return json(await desk.test(channel ?? null, caller.person ?? ''));
+      },
+    },
+    {
+      method: 'PUT',
+      path: '/alerts/silence',
+      role: 'control',
+      summary: 'Keeps all servers from sending some alerts for a time, or ends such a silence',
+      answer: 'SettingChanged',
+      body: SilenceBody,
+      shown: ['pattern', 'forMs', 'reason'],
+      handle: async ({ body, caller }) => {
+        const { pattern, forMs, reason } = body as z.infer<typeof SilenceBody>;
+        return json(await desk.silence(pattern, forMs, reason, caller.person ?? ''));
+      },
+    },
+    {
+      method: 'PUT',
+      path: '/alerts/secret',
+      summary: 'Stores the secret of a channel on all servers, or removes it',
+      answer: 'SettingChanged',
+      body: SecretBody,
+      shown: ['name'],
+      handle: async ({ body, caller }) => {
+        const secret = body as z.infer<typeof SecretBody>;
+        return json(await desk.setSecret(secret.name, secret.value, caller.person ?? ''));
+      },
+    },
+  ];
+}
