@@ -33,7 +33,7 @@ export interface LooksState {
   readonly state: 'init' | 'up' | 'down';
   /** Consecutive failures. */
   readonly failed: number;
-  /** The last look could not tell yet, and the reason has been reported. */
+  /** The last check had no clear result yet, and the reason has been reported. */
   readonly isUnsure: boolean;
   /** When the look began. */
   readonly begunMs: number;

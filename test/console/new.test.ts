@@ -118,6 +118,11 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () 
     const start = page.getByRole('button', { name: 'Start' });
     await start.or(anyway).first().waitFor();
     if (await anyway.isVisible()) {
+      // What is missing is shown for the settings as they are now.
+      await page
+        .getByText('as soon as the settings are complete')
+        .first()
+        .waitFor({ state: 'detached' });
       await assertLooksWell(page, 'new-needs');
       await tabTo('checkbox', /^Install the module all the same/);
       await page.keyboard.press('Space');

@@ -79,7 +79,7 @@ export function smallOverview(isWell: boolean): Overview {
     }),
   ];
   const alert = {
-    id: 'peer.db1',
+    id: 'peer.0.silent',
     severity: 'critical' as const,
     message: 'db1 is silent on all networks',
     sinceWallMs: wallMs - 20_000,

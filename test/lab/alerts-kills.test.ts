@@ -29,7 +29,11 @@ function faultOf(messages: readonly Pick<Message, 'id' | 'kind'>[]): string | nu
 test('the check finds a lost message, a wrong order, and a stale repetition', () => {
   const whole = wanted.map((kind, at) => ({ id: `${at}`, kind }) as const);
   assert.equal(faultOf([...whole, ...whole.slice(-2)]), null);
-  for (const wrong of [whole.slice(1), whole.toReversed(), [...whole, ...whole.slice(0, 1)]]) {
+  for (const wrong of [
+    whole.slice(1),
+    [...whole.slice(0, 2).toReversed(), ...whole.slice(2)],
+    [...whole, ...whole.slice(0, 1)],
+  ]) {
     assert.notEqual(faultOf(wrong), null);
   }
 });

@@ -73,7 +73,7 @@ function begun(stepMs: number, times: readonly number[], all: readonly Figure[])
   return { stepMs, times: times.slice(from), figures: figures.map(cut) };
 }
 
-/** Returns whether nothing else than zero was measured, so that a chart would show an empty grid. */
+/** Returns whether only zeros were measured, so that a chart would show an empty grid. */
 export const isZero = ({ values }: Figure): boolean =>
   [...values.values()].every((own) => own.every((value) => value === null || value === 0));
 

@@ -52,7 +52,7 @@ async function readOnce(path: string, listener: Listener, signal: AbortSignal): 
   } finally {
     clearTimeout(timer);
     signal.removeEventListener('abort', stop);
-    // Ends the request if something else than its end has ended the loop.
+    // Ends the request if the loop was left for another reason than its end.
     stop();
   }
 }

@@ -13,8 +13,12 @@ export interface ServerAlert extends Alert {
 /** Several servers can report the same; it is shown once, with the time of the first report. */
 export function alertsOf(servers: readonly Server[]): readonly ServerAlert[] {
   const all = new Map<string, ServerAlert>();
-  for (const { node, error, summary, trueAtMs } of servers) {
-    if (error !== null) {
+  const reported = new Set(
+    servers.flatMap(({ summary }) => summary?.alerts.map(({ id }) => id) ?? []),
+  );
+  for (const { node, id, error, summary, trueAtMs } of servers) {
+    // The others report a server that is silent, but not one whose agent alone is away.
+    if (error !== null && !reported.has(`peer.${id}.silent`)) {
       all.set(node, {
         id: 'silent',
         severity: 'critical',

@@ -35,10 +35,13 @@ export function useNeeds(order: NeedsOrder): Needed {
   const [state, setState] = useState<Pick<Needed, 'found' | 'error'>>({ found: null, error: null });
   const [isChecking, setChecking] = useState(false);
   const round = useRef(0);
+  // `check` may be called from a function that began before the last change.
+  const latest = useRef(order);
+  latest.current = order;
   const check = async (): Promise<void> => {
     const own = (round.current += 1);
     setChecking(true);
-    const next = await needsOf(order).then(
+    const next = await needsOf(latest.current).then(
       (found) => ({ found, error: null }),
       (error: unknown) => ({ found: null, error }),
     );
@@ -66,7 +69,7 @@ export function Needs({
   check,
   hasArbiter,
 }: Needed & {
-  /** True if an arbiter has been chosen and is topic to be set. */
+  /** True if an arbiter has been chosen and is about to be set. */
   readonly hasArbiter: boolean;
 }) {
   if (found === null && error === null) return <p class="muted">Looking at the servers …</p>;
@@ -87,7 +90,7 @@ export function Needs({
                     ? 'Nothing is needed.'
                     : isChecking
                       ? 'Checking …'
-                      : 'Is checked as soon as the settings are complete.'}
+                      : 'It is checked as soon as the settings are complete.'}
                 </p>
               )}
             </section>

@@ -176,7 +176,7 @@ Result<Tail> take_back(Tree& tree, Ids& ids, Super& super, const std::string& fo
 Result<Tail> take_back(Tree& tree, Ids& ids, Super& super, Undo& undo, const std::string& folder,
                        uint64_t journal_bytes, Events& events);
 /**
- * Call this when a copy becomes the primary's. If the copy is not whole, moves the files that a
+ * Call this when this server becomes primary. If the copy is not whole, moves the files that a
  * resync had taken out of its directories to the quarantine (event `quarantined`), because nothing
  * will put them back.
  */
