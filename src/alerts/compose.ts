@@ -75,7 +75,7 @@ export class Composer {
       const fate = this.#fateOf(fact);
       const envelope = fate === 'send' ? this.#wrap('notice', fact, [fact], null) : null;
       if (envelope !== null && envelope.to.length > 0) yield envelope;
-      else if (fate !== 'wait') this.#drop(fact);
+      else if (fate !== 'wait') this.#ledger.drop(fact);
     }
   }
 
@@ -106,7 +106,10 @@ export class Composer {
         const { id, key } = sent.fact;
         if (kindOf(id).shared === undefined && !isRemoved) continue;
         inherited.add(sent);
-        if (!hasDelivered(word, key) || (tracked.get(key)?.sent ?? null) !== null) continue;
+        const own = tracked.get(key);
+        if (own?.sent) continue;
+        // This server sends a begin of its own for what it sees, and has relayed the others.
+        if (!hasDelivered(word, key) && own !== undefined && own.ids.length > 0) continue;
         const { to, covers } = sent;
         yield { ...this.#wrap('repeat', sent.fact, [], sent), to, covers, origin: 'inherited' };
       }
@@ -125,7 +128,7 @@ export class Composer {
     if (isDue && this.excuse(one) === null) {
       return this.#wrap(isFlapping ? 'flapping' : 'begin', fact, this.#partsOf(fact), null);
     }
-    if (isOver) one.isSettled = true;
+    if (isOver) this.#ledger.settle(one);
     return null;
   }
 
@@ -229,10 +232,6 @@ export class Composer {
     return isMuted ? 'drop' : 'send';
   }
 
-  #drop(fact: Fact): void {
-    this.#ledger.notices = this.#ledger.notices.filter((other) => other !== fact);
-  }
-
   /** @param parts what the message tells in addition to the fact; for a notice, the notice itself */
   #wrap(kind: MessageKind, fact: Fact, parts: readonly Fact[], sent: Sent | null): Envelope {
     const { config, sender, wallMs } = this.#now;
@@ -263,7 +262,9 @@ export class Composer {
     const routed = channelsFor(config, [fact, ...parts]);
     // Whoever has heard of an alert must hear of its end, whatever the routes say by now.
     const to = kind === 'end' && sent !== null ? sent.to : routed;
-    return { message, to, covers: parts.map(partName), origin: 'own' };
+    // What is muted is never sent beside the story, and a large farm has thousands of such parts.
+    const covers = parts.filter((one) => kindOf(one.id).follows !== 'muted').map(partName);
+    return { message, to, covers, origin: 'own' };
   }
 }
 
@@ -276,5 +277,5 @@ const sentIn = (word: Word, key: string): Sent | undefined =>
 
 function hasDelivered(word: Word, key: string): boolean {
   const sent = sentIn(word, key);
-  return sent !== undefined && !word.waiting.some(({ message }) => message.id === sent.beginId);
+  return sent !== undefined && !word.undelivered.includes(sent.beginId);
 }

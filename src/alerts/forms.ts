@@ -90,6 +90,8 @@ export const Word = z.object({
   /** The keys of the shared alerts that it sees. */
   seen: texts,
   sent: z.array(Sent).readonly(),
+  /** The ids of the begins among these that some channel still lacks. */
+  undelivered: texts,
   /** What it would add to a message about a silent server. */
   parts: z.array(Fact).readonly(),
   /** Its oldest messages that are not delivered, each with the channels that lack it. */

@@ -19,6 +19,9 @@ export class Ledger {
   /** The begins of lost servers that have been looked at. What such a server said last does not change. */
   readonly inherited = new WeakSet<Sent>();
 
+  /** Counts the decisions not to send something. They are no records, so a checkpoint must keep them. */
+  dismissed = 0;
+
   constructor({ tracked, notices }: Memory = { tracked: [], notices: [] }) {
     this.tracked = new Map(tracked.map((one) => [one.fact.key, one]));
     this.notices = notices;
@@ -36,6 +39,7 @@ export class Ledger {
   /** An alert that lasts already is not new: every agent raises what it finds. */
   raise(fact: Fact): void {
     const one = this.#track(fact);
+    if (fact.severity === 'critical') one.fact = { ...one.fact, severity: fact.severity };
     if (one.ids.includes(fact.id)) return;
     one.ids.push(fact.id);
     if (one.ids.length > 1) return;
@@ -57,6 +61,24 @@ export class Ledger {
 
   notice(fact: Fact): void {
     this.notices = [...this.notices, fact].slice(-noticesMax);
+  }
+
+  /** An alert that has ended unsent will not be sent. */
+  settle(one: Tracked): void {
+    one.isSettled = true;
+    this.dismissed += 1;
+  }
+
+  /** A notice will not be sent. */
+  drop(fact: Fact): void {
+    this.notices = this.notices.filter((other) => other !== fact);
+    this.dismissed += 1;
+  }
+
+  /** Returns true if an alert with this key lasts here, or its end is still to be sent from here. */
+  holds(key: string): boolean {
+    const one = this.tracked.get(key);
+    return one !== undefined && (one.ids.length > 0 || one.sent !== null);
   }
 
   /** A message has been written to the journal. */

@@ -9,10 +9,10 @@ export interface OutboxPorts {
   deliver(channel: string, messages: readonly Message[]): Promise<string>;
   /** Returns how many messages one delivery may contain. */
   batchOf(channel: string): number;
-  /** Resolves when the journal has stored what it contains, or has taken too long to. */
+  /** Resolves when the journal and the cursors are on disk, or when that has taken too long. */
   stored(): Promise<unknown>;
   /** Returns true if another server has delivered a message in the place of this one. */
-  isRelayed(message: Message): boolean;
+  readonly isRelayed: (message: Message) => boolean;
   /** Reports each attempt. `error` is null if it succeeded. */
   onAttempt(
     channel: string,
@@ -47,6 +47,8 @@ interface Line {
   entries: Entry[];
   failures: number;
   error: string | null;
+  /** The last message that was delivered from here. */
+  last: Message | null;
   isRunning: boolean;
   /** Ends the present pause. */
   wake: (() => void) | null;
@@ -78,6 +80,7 @@ export class Outbox {
         entries: [],
         failures: 0,
         error: null,
+        last: null,
         isRunning: false,
         wake: null,
       });
@@ -117,10 +120,17 @@ export class Outbox {
     return sorted.slice(0, most).map(([, envelope]) => envelope);
   }
 
+  /** Returns the ids of all messages that some channel still lacks. */
+  undelivered(): ReadonlySet<string> {
+    const all = [...this.#lines.values()].flatMap(({ entries }) => entries);
+    return new Set(all.map(({ envelope }) => envelope.message.id));
+  }
+
   /** Takes back messages that need not be sent from here any more. */
   withdraw(isMeant: (envelope: Envelope) => boolean): void {
     for (const line of this.#lines.values()) {
       line.entries = line.entries.filter(({ envelope }) => !isMeant(envelope));
+      if (line.entries.length === 0) line.wake?.();
     }
   }
 
@@ -138,16 +148,17 @@ export class Outbox {
   }
 
   async #run(name: string, line: Line): Promise<void> {
-    const { pausesMs = pauses, collectMs = collect } = this.#ports;
+    const { pausesMs = pauses, collectMs = collect, isRelayed } = this.#ports;
     line.isRunning = true;
     // After a refusal of several messages, they are sent singly, so that only the one at fault is given up.
     let singly = 0;
     while (line.entries.length > 0) {
       // A begin that has left must be in the journal, or no later agent would send its end.
       await this.#ports.stored();
-      line.entries = line.entries.filter(
-        ({ envelope }) => !this.#ports.isRelayed(envelope.message),
-      );
+      // Once this server has repeated what another has relayed, it repeats the rest too, so that the newest comes last.
+      if (line.last === null || !isRelayed(line.last)) {
+        line.entries = line.entries.filter(({ envelope }) => !isRelayed(envelope.message));
+      }
       const most = this.#ports.batchOf(name);
       const batch = line.entries.slice(0, singly > 0 ? 1 : most);
       const error = batch.length === 0 ? null : await this.#attempt(name, line, batch);
@@ -164,14 +175,18 @@ export class Outbox {
       }
     }
     line.isRunning = false;
+    // With nothing left to try, no attempt would ever show that the channel works again.
+    line.failures = 0;
+    line.error = null;
   }
 
   async #attempt(name: string, line: Line, batch: readonly Entry[]): Promise<DeliveryError | null> {
     const messages = batch.map(({ envelope }) => envelope.message);
     const outcome = await this.#ports.deliver(name, messages).catch(asDeliveryError);
     const error = typeof outcome === 'string' ? null : outcome;
-    line.failures = error === null ? 0 : line.failures + 1;
+    line.failures = error === null || error.isFinal ? 0 : line.failures + 1;
     line.error = error?.message ?? null;
+    if (error === null) line.last = messages.at(-1) ?? null;
     this.#ports.onAttempt(
       name,
       messages,

@@ -12,24 +12,27 @@ interface Taken {
   isReturned: boolean;
 }
 
-const takenMax = 500;
+/** Enough for all that 63 lost servers have said. */
+const takenMax = 63 * 40;
 
 export class Relay {
   /** By the id of the message. */
   readonly #taken = new Map<string, Taken>();
 
-  /** Returns the messages that this server has to take over now. That falls to the lowest number that is left. */
-  take(me: number, others: readonly Other[]): readonly Envelope[] {
+  /**
+   * Returns the messages that this server has to take over now. That falls to the lowest number that is left.
+   * @param isOwn returns true for the key of a shared alert about which this server speaks for itself
+   */
+  take(me: number, others: readonly Other[], isOwn: (key: string) => boolean): readonly Envelope[] {
     if (others.some(({ id, isLost }) => !isLost && id < me)) return [];
     const fresh: Envelope[] = [];
     for (const { id: from, word } of others.filter(({ isLost }) => isLost)) {
       for (const waiting of word.waiting) {
-        const { id, key, kind } = waiting.message;
-        // A shared alert that still lasts is sent by whoever sees it.
-        if (this.#taken.has(id) || (kind !== 'end' && word.seen.includes(key))) continue;
+        const { id, key } = waiting.message;
+        if (this.#taken.has(id)) continue;
         const envelope: Envelope = { ...waiting, origin: 'relayed' };
         this.#taken.set(id, { from, envelope, lacking: new Set(waiting.to), isReturned: false });
-        fresh.push(envelope);
+        if (!isOwn(key)) fresh.push(envelope);
       }
     }
     for (const id of [...this.#taken.keys()].slice(0, -takenMax)) this.#taken.delete(id);

@@ -32,7 +32,15 @@ class Server {
   /** True if nothing that it writes is delivered. */
   isBlocked = false;
   waiting: Envelope[] = [];
-  word: Word = { isBusy: false, seen: [], sent: [], parts: [], waiting: [], relayed: [] };
+  word: Word = {
+    isBusy: false,
+    seen: [],
+    sent: [],
+    undelivered: [],
+    parts: [],
+    waiting: [],
+    relayed: [],
+  };
 
   constructor(world: World, id: number) {
     this.world = world;
@@ -60,10 +68,16 @@ class Server {
   }
 
   get others(): Other[] {
-    const isLost = (id: number): boolean => this.texts.has(`peer.${id}.silent`);
+    const isLost = (id: number): boolean =>
+      this.texts.has(`peer.${id}.silent`) || this.world.removed.includes(id);
     return this.world.servers
       .filter((other) => other !== this)
-      .map(({ id, word }) => ({ id, word, isLost: isLost(id), isRemoved: false }));
+      .map(({ id, word }) => ({
+        id,
+        word,
+        isLost: isLost(id),
+        isRemoved: this.world.removed.includes(id),
+      }));
   }
 
   step(): void {
@@ -76,11 +90,11 @@ class Server {
       isSilenced: (fact) => world.silences.some((pattern) => fits(pattern, fact)),
       newId: () => `m${++world.count}`,
     });
+    this.waiting.push(...this.relay.take(this.id, this.others, (key) => ledger.holds(key)));
     for (const envelope of composer.due()) {
       ledger.wrote(envelope);
       if (envelope.origin !== 'inherited') this.waiting.push(envelope);
     }
-    this.waiting.push(...this.relay.take(this.id, this.others));
     for (const envelope of this.isBlocked ? [] : this.waiting.splice(0)) {
       world.arrived.push(envelope);
       for (const name of envelope.to) this.relay.delivered(name, envelope.message);
@@ -91,7 +105,8 @@ class Server {
       ...{ isBusy: this.isBusy, parts: composer.parts(), relayed: this.relay.done() },
       seen: seen.map(({ fact }) => fact.key),
       sent: all.flatMap(({ sent }) => sent ?? []),
-      waiting: [...this.waiting],
+      waiting: this.waiting.slice(0, 40),
+      undelivered: this.waiting.map(({ message }) => message.id),
     };
   }
 }
@@ -101,6 +116,7 @@ class World {
   count = 0;
   config: AlertsConfig;
   silences: string[] = [];
+  removed: number[] = [];
   readonly arrived: Envelope[] = [];
   readonly servers: readonly [Server, Server, Server];
 
@@ -319,6 +335,8 @@ describe('a lost server', () => {
     const world = new World();
     const [s0, , s2] = world.servers;
     s0.isBlocked = true;
+    for (let at = 0; at < 50; at++) s0.raise(`module.m${at}.local`);
+    world.pass(second);
     world.lose(s2);
     assert.deepEqual(world.pass(30 * second), []);
     assert.deepEqual(world.pass(5 * second), ['begin s2/silent by s1']);
@@ -334,6 +352,39 @@ describe('a lost server', () => {
     s1.clear('peer.2.silent');
     const [end, ...more] = world.messages(hour);
     assert.deepEqual([end?.kind, end?.node, end?.beginId, more], ['end', 's1', begin?.id, []]);
+  });
+
+  test('cannot end with an old message what the survivor still sees', () => {
+    const world = new World({ calmMs: 0 });
+    const [s0, s1, s2] = world.servers;
+    s0.isBlocked = true;
+    world.lose(s2);
+    world.pass(minute);
+    for (const server of [s0, s1]) server.clear('peer.2.silent');
+    world.pass(minute);
+    world.lose(s2);
+    assert.deepEqual(world.pass(minute), ['begin s2/silent by s1']);
+    world.lose(s0);
+    assert.deepEqual(world.pass(minute), ['begin s0/silent by s1']);
+  });
+
+  test('that is removed has its alerts ended, whoever has delivered their begins', () => {
+    const world = new World();
+    const [s0, s1, s2] = world.servers;
+    s0.raise('module.a.local');
+    world.pass(second);
+    s0.isBlocked = true;
+    s0.raise('module.b.local');
+    world.pass(second);
+    world.lose(s0);
+    world.pass(minute);
+    world.removed = [0];
+    for (const server of [s1, s2]) server.clear('peer.0.silent');
+    assert.deepEqual(world.pass(2 * minute).toSorted(), [
+      'end s0/module.a.local by s1',
+      'end s0/module.b.local by s1',
+      'end s0/silent by s1',
+    ]);
   });
 
   test('has its undelivered messages sent by one survivor, which repeats an end that it has overtaken', () => {

@@ -107,3 +107,30 @@ test('when too many wait, the oldest are dropped and counted', () => {
   for (let seq = 1; seq <= 12; seq++) outbox.add(seq, envelope(String(seq), 'a'));
   assert.deepEqual([lost, outbox.state('a').waiting, outbox.cursors(12)[0]], [[5], 7, ['a', 5]]);
 });
+
+test('a channel whose messages another server has delivered does not count as failing', async () => {
+  let isRelayed = false;
+  const outbox = open({
+    deliver: () => Promise.reject(new DeliveryError('refused')),
+    isRelayed: () => isRelayed,
+  });
+  outbox.add(1, envelope('m', 'a'));
+  outbox.pump();
+  await until(() => outbox.state('a').failures > 3);
+  isRelayed = true;
+  await until(() => outbox.state('a').failures === 0);
+  assert.deepEqual(outbox.state('a'), { waiting: 0, failures: 0, error: null });
+});
+
+test('whoever has repeated a relayed begin also repeats its end', async () => {
+  const arrived: string[] = [];
+  const outbox = open({
+    deliver: async (_channel, [message]) => String(arrived.push(message?.id ?? '')),
+    isRelayed: () => arrived.length > 0,
+  });
+  outbox.add(1, envelope('begin', 'a'));
+  outbox.add(2, envelope('end', 'a'));
+  outbox.pump();
+  await until(() => outbox.state('a').waiting === 0);
+  assert.deepEqual(arrived, ['begin', 'end']);
+});

@@ -126,6 +126,25 @@ describe('a new agent', { timeout: 60_000 }, () => {
     assert.deepEqual(told().slice(1).toSorted(), ['begin s1/audit', 'end s1/log']);
   });
 
+  test('does not send what the former one had rightly kept back', async () => {
+    await now.desk.silence('*', 60_000, '', '');
+    now.alerts.raise('log', 'warning', 'comes and goes in the silence');
+    now.alerts.clear('log');
+    now.notifier.step();
+    await now.desk.silence('*', 0, '', '');
+    await restart((alerts) => alerts.raise('audit', 'warning', 'is news'));
+    await delivered(1);
+    assert.deepEqual(told(), ['begin s1/audit']);
+  });
+
+  test('sends an alert again that has become critical in the meantime', async () => {
+    now.alerts.raise('certificate.node', 'warning', 'expires next month');
+    await delivered(1);
+    await restart((alerts) => alerts.raise('certificate.node', 'critical', 'expires tomorrow'));
+    await delivered(2);
+    assert.deepEqual([arrived[1]?.kind, arrived[1]?.text], ['repeat', 'expires tomorrow']);
+  });
+
   test('knows the silences, and a refused secret leaves the former one in force', async () => {
     await now.desk.silence('LOG', 60_000, 'a new disk', 'anna');
     await assert.rejects(now.desk.setSecret('url', 'no URL', ''), { code: 'HF-NOTIFY-004' });

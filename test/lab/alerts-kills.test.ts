@@ -83,9 +83,11 @@ describe('agents that are killed', { skip, timeout: 120_000 + rounds * 20_000 },
         const fault = faultOf(received.filter((one) => one.key === key));
         return fault === null ? [] : [`${key}: ${fault}`];
       });
-    await eventually('all messages', async () => (faults().length === 0 ? true : null)).catch(
-      () => null,
-    );
+    await eventually(
+      'all messages',
+      async () => (faults().length === 0 ? true : null),
+      30_000 + rounds * 4000,
+    ).catch(() => null);
     assert.deepEqual(faults(), []);
     const own = received.filter(({ key }) => keys.includes(key));
     const changes = keys.length * rounds;

@@ -4,7 +4,7 @@
  * waits for it.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { kindOf } from '../../alerts/catalogue.ts';
+import { describe, kindOf } from '../../alerts/catalogue.ts';
 import { Composer, type Other } from '../../alerts/compose.ts';
 import type { Word } from '../../alerts/forms.ts';
 import { asDeliveryError, type DeliveryError, type Message } from '../../alerts/message.ts';
@@ -17,7 +17,7 @@ import type { ClusterConfig } from '../../config/model.ts';
 import type { HoldfastError } from '../../errors.ts';
 import type { Paths } from '../../paths.ts';
 import type { Alerts } from '../alerts.ts';
-import type { Agent } from '../face.ts';
+import type { Agent, PeerStatus } from '../face.ts';
 import type { Journal } from '../journal.ts';
 import type { Logger } from '../logger.ts';
 import { Book } from './book.ts';
@@ -49,6 +49,8 @@ const diskMs = 1000;
 const failuresMax = 3;
 /** So much of what waits or lasts is told to the other servers. It has to fit into one frame. */
 const wordMax = 40;
+/** The rest is written in the next turn of the event loop, which a takeover may need in between. */
+const messagesAtOnce = 10;
 const beatAlert = failingAlert('beat');
 /** Without `<alerts>`, only the calm matters: it is the time in which a new agent finds the alerts again. */
 const unconfigured: AlertsConfig = {
@@ -96,7 +98,10 @@ export class Notifier {
     this.outbox = new Outbox({
       deliver: (channel, messages) => this.channels.deliver(channel, messages),
       batchOf: (channel) => this.channels.batchOf(channel),
-      stored: () => Promise.race([journal.flush(), delay(diskMs, null, { ref: false })]),
+      stored: () => {
+        const stored = Promise.all([journal.flush(), this.#book?.saved()]);
+        return Promise.race([stored, delay(diskMs, null, { ref: false })]);
+      },
       isRelayed: ({ id, node }) =>
         node === agent.node &&
         [...words.heard.values()].some(({ relayed }) => relayed.includes(id)),
@@ -218,11 +223,22 @@ export class Notifier {
     const { journal, me, words } = this.#ports;
     this.#configure();
     const { composer, book } = this.now();
-    for (const envelope of composer.due()) journal.append(messageEntry(envelope));
-    this.#endStale(book);
+    const { ledger } = book;
+    const { dismissed } = ledger;
     const others = this.#others();
-    for (const envelope of this.#relay.take(me, others)) journal.append(messageEntry(envelope));
+    const relayed = this.#relay.take(me, others, (key) => ledger.holds(key));
+    for (const envelope of relayed) journal.append(messageEntry(envelope));
     for (const other of others) this.#welcome(other);
+    let count = 0;
+    for (const envelope of composer.due()) {
+      journal.append(messageEntry(envelope));
+      if (++count < messagesAtOnce) continue;
+      this.#stepSoon();
+      break;
+    }
+    this.#endStale(book);
+    if (ledger.dismissed !== dismissed && this.config.channels.length > 0) book.save();
+    for (const { name } of this.config.channels) this.#judge(name);
     this.outbox.pump();
     words.say(this.#word(composer, book));
   }
@@ -238,6 +254,11 @@ export class Notifier {
         journal.append(changeEntry({ raised: true, alert }));
       backdate(alert.id);
     }
+    // The former agent may have relayed them for a server that is back, and has sent newer ones since.
+    this.outbox.withdraw(
+      ({ origin, message }) =>
+        origin === 'relayed' && (this.#reachOf(message.node) ?? 'silent') !== 'silent',
+    );
     journal.onEvent((record) => {
       if ('envelope' in record.data) return;
       if (record.data['raised'] === true) backdate(String(record.data['id']));
@@ -318,6 +339,9 @@ export class Notifier {
     const { alerts, journal } = this.#ports;
     for (const { ids, fact } of ledger.tracked.values()) {
       for (const id of ids.filter((one) => alerts.get(one) === undefined)) {
+        // After a boot, a server that has not been heard yet is given a minute before it counts as silent.
+        const { peer } = describe(id, this.around);
+        if (id.endsWith('.silent') && peer !== null && this.#reachOf(peer) === 'silent') continue;
         const severity = fact.severity === 'critical' ? 'critical' : 'warning';
         const alert = { id, severity, message: fact.text, sinceWallMs: fact.sinceWallMs } as const;
         journal.append(changeEntry({ raised: false, alert }, true));
@@ -344,10 +368,12 @@ export class Notifier {
       (one) => one.sent ?? [],
     );
     const isHeard = this.config.channels.length > 0;
+    const undelivered = this.outbox.undelivered();
     return {
       isBusy: isHeard && this.#noteworthy.isBusy,
       seen: isHeard ? shared.filter(({ ids }) => ids.length > 0).map(({ fact }) => fact.key) : [],
       sent: sent.slice(0, 2 * wordMax),
+      undelivered: sent.map(({ beginId }) => beginId).filter((id) => undelivered.has(id)),
       parts: isHeard ? composer.parts().slice(0, 2 * wordMax) : [],
       waiting: this.outbox.waiting(wordMax),
       relayed: this.#relay.done(),
@@ -361,12 +387,9 @@ export class Notifier {
     error: DeliveryError | null,
   ): void {
     this.channels.note(channel, messages, answer, error);
+    this.#stepSoon();
     if (!this.config.channels.some(({ name }) => name === channel)) return;
     if (error === null) for (const message of messages) this.#relay.delivered(channel, message);
-    const isFailing =
-      error?.isFinal === false && this.outbox.state(channel).failures >= failuresMax;
-    const text = `the channel ${channel} cannot deliver from ${this.around.node}: ${answer}`;
-    this.#ports.alerts.set(failingAlert(channel), isFailing, 'critical', text);
     const [first] = messages;
     // A refused notice about a refusal must not lead to the next one.
     if (
@@ -376,6 +399,12 @@ export class Notifier {
     ) {
       this.#lose(channel, `the receiver has refused the message about ${first.key} (${answer})`);
     }
+  }
+
+  #judge(channel: string): void {
+    const { failures, error } = this.outbox.state(channel);
+    const text = `the channel ${channel} cannot deliver from ${this.around.node}: ${error}`;
+    this.#ports.alerts.set(failingAlert(channel), failures >= failuresMax, 'critical', text);
   }
 
   #lose(channel: string, why: string): void {
@@ -388,6 +417,10 @@ export class Notifier {
 
   #notice(notice: Notice): void {
     this.#ports.journal.append(noticeEntry(notice, this.around));
+  }
+
+  #reachOf(name: string): PeerStatus['reach'] | undefined {
+    return this.#ports.agent.status().peers.find(({ node }) => node === name)?.reach;
   }
 
   #nodes(): ClusterConfig['nodes'] {
