@@ -3,6 +3,7 @@
  * one message for all that follows from a lost server. It has no clock and does no I/O.
  */
 import type { AlertsConfig } from '../config/alerts-model.ts';
+import { duration } from '../config/values.ts';
 import { kindOf } from './catalogue.ts';
 import type { Envelope, Fact, Sent, Tracked, Word } from './forms.ts';
 import { flapWindowMs, type Ledger, partName } from './ledger.ts';
@@ -30,7 +31,7 @@ export interface Situation {
   readonly others: readonly Other[];
   /** Returns the present sentence of an alert, or null if this agent has not raised it. */
   textOf(id: string): string | null;
-  isSilenced(fact: Fact): boolean;
+  readonly isSilenced: (fact: Pick<Fact, 'key' | 'code'>) => boolean;
   newId(): string;
 }
 
@@ -85,12 +86,12 @@ export class Composer {
       .filter(({ ids, sent }) => ids.length > 0 && sent === null)
       .flatMap((one) => this.#current(one) ?? []);
     const all = [...this.#ledger.notices, ...lasting];
-    return all.filter((fact) => fact.cause !== null && !this.#now.isSilenced(fact));
+    return all.filter((fact) => fact.cause !== null && !this.#isSilenced(fact));
   }
 
   /** Returns why an alert is not sent, or null if only time has to pass. */
   excuse({ fact }: Tracked): Exclude<Reason, 'hold-down'> | null {
-    if (this.#now.isSilenced(fact)) return 'silenced';
+    if (this.#isSilenced(fact)) return 'silenced';
     if (this.#isPart(fact)) return 'part of another';
     if (this.#present.some(({ word }) => hasDelivered(word, fact.key))) return 'another server';
     const facts = [fact, ...this.#partsOf(fact)];
@@ -122,11 +123,9 @@ export class Composer {
     const fact = isOver ? one.fact : this.#current(one);
     if (fact === null || (isOver && one.isSettled)) return null;
     const lastedMs = (isOver ? one.endedWallMs : wallMs) - fact.sinceWallMs;
-    const isFlapping = this.#isFlapping(one);
-    const waitMs = this.#waitMs(fact, isOver);
-    const isDue = lastedMs >= waitMs || (isFlapping && !this.#isSecond(fact));
-    if (isDue && this.excuse(one) === null) {
-      return this.#wrap(isFlapping ? 'flapping' : 'begin', fact, this.#partsOf(fact), null);
+    if (lastedMs >= this.#waitMs(fact, isOver) && this.excuse(one) === null) {
+      const kind = this.#isFlapping(one) ? 'flapping' : 'begin';
+      return this.#wrap(kind, fact, this.#partsOf(fact), null);
     }
     if (isOver) this.#ledger.settle(one);
     return null;
@@ -154,6 +153,14 @@ export class Composer {
     return holdMs + (this.#isSecond(fact) ? patienceMs : 0);
   }
 
+  /** A silence of a whole server also covers what its absence means for the others, unless a service suffers. */
+  #isSilenced(fact: Fact): boolean {
+    const { follows, isNotice } = kindOf(fact.id);
+    const isExpected = fact.cause !== null && (follows === 'muted' || isNotice === true);
+    const { isSilenced } = this.#now;
+    return isSilenced(fact) || (isExpected && isSilenced({ key: `${fact.cause}/`, code: '' }));
+  }
+
   /** Returns true if another server should send this alert. */
   #isSecond({ key }: Fact): boolean {
     return this.#present.some(
@@ -161,21 +168,28 @@ export class Composer {
     );
   }
 
-  #isFlapping({ fact, changesWallMs }: Tracked): boolean {
+  #isFlapping(one: Tracked): boolean {
     const { flapCount } = this.#now.config;
-    return flapCount > 0 && changesWallMs.length > flapCount && fact.id !== 'test';
+    return flapCount > 0 && this.#changes(one) > flapCount && one.fact.id !== 'test';
+  }
+
+  /** Counts the recent begins and ends. Those within the hold-down do not count: every swap has some. */
+  #changes({ fact, past }: Tracked): number {
+    const holdMs = this.#holdMs(fact);
+    return 2 * past.filter(([beganMs, endedMs]) => endedMs - beganMs >= holdMs).length;
   }
 
   /** Returns what follows the begin of an alert, if anything is due. */
   #next(one: Tracked, sent: Sent): Envelope | null {
     const { wallMs, config } = this.#now;
-    const isUnsteady = sent.isFlapping && one.changesWallMs.length > 0;
+    const isUnsteady = sent.isFlapping && this.#changes(one) > 0;
     const calmMs = isUnsteady ? flapWindowMs : one.fact.id === 'test' ? 0 : config.calmMs;
     if (one.ids.length === 0 && wallMs - one.endedWallMs >= calmMs) {
       const end = this.#wrap('end', sent.fact, [], sent);
-      return { ...end, message: { ...end.message, wallMs: one.endedWallMs } };
+      const story = [`It lasted ${duration(one.endedWallMs - sent.fact.sinceWallMs)}.`];
+      return { ...end, message: { ...end.message, story, hint: '', wallMs: one.endedWallMs } };
     }
-    if (this.#now.isSilenced(one.fact)) return null;
+    if (this.#isSilenced(one.fact)) return null;
     const isWorse = rankOf(one.fact) > rankOf(sent.fact);
     const { severity } = isWorse ? one.fact : sent.fact;
     const fact = { ...(this.#current(one) ?? one.fact), severity };
@@ -205,7 +219,7 @@ export class Composer {
     const story = this.#storyOf(fact);
     if (story === null) return false;
     if (kindOf(fact.id).follows === 'muted') return true;
-    if (story.sent === null) return !this.#now.isSilenced(story.own.fact);
+    if (story.sent === null) return !this.#isSilenced(story.own.fact);
     return story.sent.covers.includes(partName(fact));
   }
 
@@ -219,7 +233,7 @@ export class Composer {
   }
 
   #fateOf(fact: Fact): 'send' | 'wait' | 'drop' {
-    if (this.#now.isSilenced(fact)) return 'drop';
+    if (this.#isSilenced(fact)) return 'drop';
     const ageMs = this.#now.wallMs - fact.sinceWallMs;
     const isMuted = kindOf(fact.id).follows === 'muted';
     const story = this.#storyOf(fact);

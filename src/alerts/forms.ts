@@ -75,7 +75,8 @@ export const Tracked = z.object({
   endedWallMs: z.number(),
   /** True if it has ended unsent, and will not be sent. */
   isSettled: z.boolean(),
-  changesWallMs: z.array(z.number()),
+  /** The recent times that it lasted, each with its begin and its end. */
+  past: z.array(z.tuple([z.number(), z.number()])),
   sent: Sent.nullable(),
 });
 export type Tracked = z.infer<typeof Tracked>;

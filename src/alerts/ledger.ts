@@ -6,7 +6,7 @@ import type { Envelope, Fact, Memory, Sent, Tracked } from './forms.ts';
 
 /** Changes within this time count towards flapping, and a flapping alert must be steady for as long. */
 export const flapWindowMs = 10 * 60_000;
-const changesMax = 100;
+const pastMax = 100;
 const noticesMax = 256;
 
 /** Names one occurrence of an alert or a notice. */
@@ -45,7 +45,6 @@ export class Ledger {
     if (one.ids.length > 1) return;
     one.fact = fact;
     one.isSettled = false;
-    change(one, fact.sinceWallMs);
   }
 
   /** @param isStale true if it ended at an unknown time, while no agent was running */
@@ -56,7 +55,7 @@ export class Ledger {
     if (one.ids.length > 0) return;
     one.endedWallMs = wallMs;
     one.isSettled = isStale;
-    change(one, wallMs);
+    one.past = [...one.past.slice(1 - pastMax), [one.fact.sinceWallMs, wallMs]];
   }
 
   notice(fact: Fact): void {
@@ -120,14 +119,14 @@ export class Ledger {
   tidy(wallMs: number): void {
     for (const [key, one] of this.tracked) {
       const recent = (atMs: number): boolean => atMs > wallMs - flapWindowMs && atMs <= wallMs;
-      one.changesWallMs = one.changesWallMs.filter(recent);
+      one.past = one.past.filter(([, endedMs]) => recent(endedMs));
       one.endedWallMs = Math.min(one.endedWallMs, wallMs);
       if (one.fact.sinceWallMs > wallMs) one.fact = { ...one.fact, sinceWallMs: wallMs };
       if (one.sent !== null && one.sent.lastWallMs > wallMs) {
         one.sent = { ...one.sent, lastWallMs: wallMs };
       }
       const isOver = one.ids.length === 0 && one.sent === null && one.isSettled;
-      if (isOver && one.changesWallMs.length === 0) this.tracked.delete(key);
+      if (isOver && one.past.length === 0) this.tracked.delete(key);
     }
   }
 
@@ -139,14 +138,10 @@ export class Ledger {
       ids: [],
       endedWallMs: fact.sinceWallMs,
       isSettled: true,
-      changesWallMs: [],
+      past: [],
       sent: null,
     };
     this.tracked.set(fact.key, one);
     return one;
   }
-}
-
-function change(one: Tracked, wallMs: number): void {
-  one.changesWallMs = [...one.changesWallMs, wallMs].slice(-changesMax);
 }

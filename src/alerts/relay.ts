@@ -73,7 +73,14 @@ export class Relay {
       .map(
         ({ message, ...rest }): Envelope => ({
           ...rest,
-          message: { ...message, id: `${message.id}.end`, kind: 'end', story: [], wallMs },
+          message: {
+            ...message,
+            id: `${message.id}.end`,
+            kind: 'end',
+            story: [],
+            hint: '',
+            wallMs,
+          },
         }),
       );
     return { ids: own.map(({ envelope }) => envelope.message.id), ends };

@@ -1,6 +1,8 @@
 /** Decides which channels get a message, and which alerts a silence covers. */
 import type { AlertsConfig } from '../config/alerts-model.ts';
+import { codeOf } from './catalogue.ts';
 import type { Fact } from './forms.ts';
+import { kinds } from './kinds.ts';
 import type { Severity } from './message.ts';
 
 export const severities: readonly Severity[] = ['info', 'warning', 'critical'];
@@ -28,6 +30,29 @@ export function fits(pattern: string, { key, code }: Pick<Fact, 'key' | 'code'>)
   const pieces = pattern.toLowerCase().split('*');
   const names = [key, key.slice(key.indexOf('/') + 1), code];
   return names.some((name) => consistsOf(name.toLowerCase(), pieces));
+}
+
+/** Returns false if a pattern can fit no alert of these servers and modules. Names that are not known here fit anything. */
+export function canFit(
+  pattern: string,
+  nodes: readonly string[],
+  modules: readonly string[],
+): boolean {
+  const [, server = '*', id = ''] = /^(?:([^/]*)\/)?(.*)$/s.exec(pattern.toLowerCase()) ?? [];
+  const isServer = (name: string): boolean => consistsOf(name.toLowerCase(), server.split('*'));
+  if (![...nodes, 'cluster'].some(isServer)) return false;
+  const [start = ''] = id.split('*');
+  return kinds.some((kind) => {
+    const form = kind.shared?.replace(/^[^/]*\//, '') ?? kind.id;
+    const forms = form.includes('{module}')
+      ? modules.map((name) => form.replace('{module}', name))
+      : [form];
+    return [codeOf(kind), ...nodes.map((node) => `${node}/`), ...forms].some((one) => {
+      const [known = '', ...open] = one.toLowerCase().split('{');
+      if (open.length > 0 && start.startsWith(known)) return true;
+      return id.includes('*') ? known.startsWith(start) : known === id;
+    });
+  });
 }
 
 function consistsOf(text: string, [first = '', ...others]: readonly string[]): boolean {

@@ -2,6 +2,8 @@
 import { styleText } from 'node:util';
 import type { ModuleStatus, Readiness } from '../host/face.ts';
 
+export { duration } from '../config/values.ts';
+
 const stateColors: Readonly<Record<Readiness, 'red' | 'magenta' | 'green'>> = {
   NotReady: 'red',
   Transient: 'magenta',
@@ -60,27 +62,6 @@ export function moduleLine(
 ): string {
   const why = module.why.map((reason) => `  ${reason}\n`).join('');
   return `${module.name}  ${show(stateCell(module), color)}\n${why}`;
-}
-
-/** Formats a duration: `850 ms`, `12 s`, `3 min 20 s`, `5 h 10 min`, `12 d 4 h`. */
-export function duration(ms: number): string {
-  if (ms < 1000) return `${Math.max(0, Math.round(ms))} ms`;
-  const seconds = Math.floor(ms / 1000);
-  const units = [
-    ['d', 86_400],
-    ['h', 3600],
-    ['min', 60],
-    ['s', 1],
-  ] as const;
-  const first = units.findIndex(([, size]) => seconds >= size);
-  const parts: string[] = [];
-  let rest = seconds;
-  for (const [unit, size] of units.slice(first, first + 2)) {
-    const count = Math.floor(rest / size);
-    if (count > 0) parts.push(`${count} ${unit}`);
-    rest -= count * size;
-  }
-  return parts.join(' ');
 }
 
 /** Formats a round-trip time: `85 us`, `1.2 ms`. */

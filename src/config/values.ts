@@ -207,3 +207,24 @@ export function defaultFarmMac(address: Address): string {
   const bytes = [0x5a, 0xfe, ...address.bytes.slice(-4)];
   return bytes.map((byte) => byte.toString(16).padStart(2, '0')).join(':');
 }
+
+/** Formats a duration for people: `850 ms`, `12 s`, `3 min 20 s`, `5 h 10 min`, `12 d 4 h`. */
+export function duration(ms: number): string {
+  if (ms < 1000) return `${Math.max(0, Math.round(ms))} ms`;
+  const seconds = Math.floor(ms / 1000);
+  const units = [
+    ['d', 86_400],
+    ['h', 3600],
+    ['min', 60],
+    ['s', 1],
+  ] as const;
+  const first = units.findIndex(([, size]) => seconds >= size);
+  const parts: string[] = [];
+  let rest = seconds;
+  for (const [unit, size] of units.slice(first, first + 2)) {
+    const count = Math.floor(rest / size);
+    if (count > 0) parts.push(`${count} ${unit}`);
+    rest -= count * size;
+  }
+  return parts.join(' ');
+}

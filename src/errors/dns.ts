@@ -27,7 +27,7 @@ export const dnsErrors = {
   },
   'HF-DNS-001': {
     sentence: 'the key file {file} cannot be used: {reason}',
-    hint: 'Create the key with `tsig-keygen NAME`, and put the same file on each server of the mirror and on the DNS server.',
+    hint: 'Each server of the mirror and the DNS server need the same key file. Copy it from one that has it; `tsig-keygen NAME` creates a new one.',
   },
   'HF-DNS-002': {
     sentence: 'DNS server {server} does not answer: {reason}',

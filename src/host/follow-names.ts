@@ -54,7 +54,7 @@ export class FollowingNames {
       if (why === null) isUrgent = false;
       const what =
         claim === null
-          ? `this server could not move ${names} after a takeover`
+          ? `this server would not be able to move ${names} at a takeover`
           : `it is not confirmed that clients of ${names} are sent to this server`;
       alert(why === null ? null : `${what}: ${why}`, isUrgent ? 'critical' : 'warning');
       return why === null;

@@ -7,7 +7,7 @@ import type { Envelope, Word } from '../../src/alerts/forms.ts';
 import { Ledger } from '../../src/alerts/ledger.ts';
 import type { Message, Severity } from '../../src/alerts/message.ts';
 import { Relay } from '../../src/alerts/relay.ts';
-import { fits } from '../../src/alerts/routes.ts';
+import { canFit, fits } from '../../src/alerts/routes.ts';
 import type { AlertsConfig } from '../../src/config/alerts-model.ts';
 import { factOf } from '../../src/host/notify/records.ts';
 
@@ -216,13 +216,23 @@ describe('an alert of one server', () => {
     const told: string[] = [];
     for (let round = 0; round < 150; round++) {
       s0.raise('log');
-      told.push(...world.pass(2 * second));
+      told.push(...world.pass(12 * second));
       s0.clear('log');
-      told.push(...world.pass(58 * second));
+      told.push(...world.pass(48 * second));
     }
-    assert.deepEqual(told, Array(3).fill('flapping s0/log by s0'));
+    assert.deepEqual(told, ['begin s0/log by s0', ...Array(3).fill('flapping s0/log by s0')]);
     assert.deepEqual(world.pass(8 * minute), []);
     assert.deepEqual(world.pass(2 * minute), ['end s0/log by s0']);
+  });
+
+  test('does not flap by the moments for which every swap raises it', () => {
+    const world = new World();
+    for (let round = 0; round < 20; round++) {
+      world.servers[1].raise('module.db.peer');
+      assert.deepEqual(world.pass(250), []);
+      world.servers[1].clear('module.db.peer');
+      assert.deepEqual(world.pass(5 * second), []);
+    }
   });
 
   test('waits for the end of a silence, but an end is sent during one', () => {
@@ -321,6 +331,19 @@ describe('a lost server', () => {
       'notice s1/module.db.takeover by s1',
       'begin s1/module.crm.refused by s1',
     ]);
+  });
+
+  test('that is silenced causes no message, unless a service suffers', () => {
+    const world = new World();
+    const [s0, s1, s2] = world.servers;
+    world.silences = ['s0/*'];
+    world.lose(s0);
+    s1.notice('module.db.takeover', 's0');
+    s1.raise('module.db.alone');
+    s1.raise('module.crm.refused');
+    assert.deepEqual(world.pass(minute), ['begin s1/module.crm.refused by s1']);
+    for (const server of [s1, s2]) server.clear('peer.0.silent');
+    assert.deepEqual(world.pass(minute), []);
   });
 
   test('that returns at once is no news for a farm, but a takeover is', () => {
@@ -431,4 +454,23 @@ test('a pattern fits a key, a key without its server, or a code', () => {
   for (const pattern of ['db1', 'db2/*', 'module.crm', 'module?crm*', '*alone*alone']) {
     assert.ok(!fits(pattern, fact), pattern);
   }
+});
+
+test('a pattern with a typing error is recognised', () => {
+  const can = (pattern: string): boolean => canFit(pattern, ['db1', 'DB2'], ['crm']);
+  const right = [
+    '*',
+    'db*',
+    'db2/*',
+    'db1/silent',
+    'module.crm.*',
+    '*.alone',
+    'HF-ALERT-126',
+    'device.eth0.hook',
+  ];
+  assert.deepEqual(
+    right.filter((one) => !can(one)),
+    [],
+  );
+  assert.deepEqual(['bd1/*', 'bd1', 'db1/silnet', 'module.cmr.*', 'HF-ALERT-999'].filter(can), []);
 });

@@ -250,7 +250,7 @@ describe('<dns>', () => {
     const keyFile = join(w.paths.etc, 'dns.key');
     const module = { ...w.config, dns: named.config('standby', { keyFile }) };
     followers(t, w, module).follow(at('SECOND'), 'none');
-    await alerted(w, 'dns', /could not move standby.example.test after a takeover: .*HF-DNS-001/);
+    await alerted(w, 'dns', /not be able to move standby.example.test at a takeover: .*HF-DNS-001/);
     writeFileSync(keyFile, readFileSync(join(named.dir, 'holdfast.key')));
     await calm(w, 'dns');
     assert.deepEqual(await named.records('standby'), []);

@@ -90,7 +90,7 @@ describe('the alerts of a mirror', { skip, timeout: 240_000 }, () => {
     await pair.b.power();
     assert.equal((await arrives('begin', 's2/test')).node, 's2');
     const story = await arrives('begin', 's2/silent');
-    assert.match(story.text, /^db: .*(not taking over|Failover-off)/);
+    assert.match(story.text, /^db may be down.*(not taking over|Failover-off)/);
     assert.match(story.hint, /holdfast why db/);
   });
 });

@@ -102,7 +102,10 @@ function silenceCommand(alert: Command, run: Run): void {
   const command = withJson(
     alert.command('silence').description('keep all servers from sending some alerts for a time'),
   )
-    .argument('<pattern>', 'a key, a key without its server, or a code; "*" stands for any text')
+    .argument(
+      '<pattern>',
+      'a server, a key, a key without its server, or a code; "*" stands for any text',
+    )
     .option('--for <duration>', 'how long it lasts, such as 30m or 2h; 30d at most (default: 1h)')
     .option('--reason <text>', 'why, for `alert list`')
     .option('--end', 'end the silence with this pattern now');
@@ -166,6 +169,7 @@ function tellChanged(
 ): void {
   if (options.json === true) return printJson(io, changed);
   io.out(`${text}\n`);
+  if (changed.doubt !== null) io.err(`warning: ${changed.doubt}\n`);
   if (changed.later.length === 0) return;
   io.out(
     `Not reached: ${changed.later.join(', ')}. A server is told when it returns, or has been updated.\n`,

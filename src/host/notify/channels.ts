@@ -15,6 +15,8 @@ export class Channels {
   readonly #settings: Pick<AlertSettings, 'secret'>;
   readonly #log: Journal;
   readonly #courier = new Courier();
+  /** Why the last attempt of a channel has failed, be it a test. */
+  readonly errors = new Map<string, string>();
   #all: readonly ChannelConfig[] = [];
 
   constructor(settings: Pick<AlertSettings, 'secret'>, log: Journal) {
@@ -24,6 +26,7 @@ export class Channels {
 
   set(all: readonly ChannelConfig[], beat: BeatConfig | null): void {
     this.#all = all;
+    this.errors.clear();
     this.#courier.set(beat !== null || all.some(({ kind }) => kind !== 'exec'));
   }
 
@@ -62,6 +65,8 @@ export class Channels {
     error: DeliveryError | null,
   ): void {
     const outcome = error === null ? 'delivered' : error.isFinal ? 'refused' : 'failed';
+    if (outcome === 'failed') this.errors.set(channel, answer);
+    else this.errors.delete(channel);
     // One line says enough about messages that will be tried again.
     for (const { key, kind, text } of outcome === 'failed' ? messages.slice(0, 1) : messages) {
       const data = { channel, key, kind, outcome, answer: answer.slice(0, answerChars) };

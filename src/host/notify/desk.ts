@@ -1,4 +1,5 @@
 /** Answers the questions of people about the delivery of alerts, and carries out their orders. */
+import { canFit } from '../../alerts/routes.ts';
 import { secretProblem } from '../../alerts/channels/needs.ts';
 import type { Setting } from '../../alerts/forms.ts';
 import { asDeliveryError, type Message } from '../../alerts/message.ts';
@@ -37,7 +38,12 @@ export class NotifierDesk implements AlertDesk {
       channels: config.channels.map((channel) => {
         const { name, kind } = channel;
         const { waiting, error } = outbox.state(name);
-        return { name, kind, waiting, error: channels.lackOf(channel) ?? error };
+        return {
+          name,
+          kind,
+          waiting,
+          error: channels.lackOf(channel) ?? error ?? channels.errors.get(name) ?? null,
+        };
       }),
       silences: settings.inForce('silence').map(({ name, untilWallMs, value, by }) => ({
         ...{ pattern: name, untilWallMs, reason: value ?? '', by },
@@ -71,7 +77,10 @@ export class NotifierDesk implements AlertDesk {
     reason: string,
     by: string,
   ): Promise<SettingChanged> {
-    const name = pattern.toLowerCase();
+    const { agent } = this.#ports;
+    const nodes = agent.cluster().config.nodes.map((node) => node.name);
+    const isServer = nodes.some((node) => node.toLowerCase() === pattern.toLowerCase());
+    const name = `${pattern.toLowerCase()}${isServer ? '/*' : ''}`;
     const isKnown = this.#notifier.settings.inForce('silence').some((one) => one.name === name);
     if (forMs === 0 && !isKnown) throw new HoldfastError('HF-NOTIFY-005', { pattern });
     const value = forMs === 0 ? null : reason;
@@ -84,7 +93,10 @@ export class NotifierDesk implements AlertDesk {
     });
     const text = forMs === 0 ? `the silence of ${name} was ended` : `${name} was silenced`;
     this.#ports.journal.append({ kind: 'command', text, data: { pattern: name, forMs, reason } });
-    return changed;
+    const modules = agent.status().modules.map((module) => module.name);
+    const isIdle = forMs > 0 && !canFit(name, nodes, modules);
+    const doubt = `no alert seems to fit ${name}; \`holdfast alert list\` shows the keys`;
+    return { ...changed, doubt: isIdle ? doubt : null };
   }
 
   async setSecret(name: string, value: string | null, by: string): Promise<SettingChanged> {
@@ -95,10 +107,14 @@ export class NotifierDesk implements AlertDesk {
       const reason = value !== null && user?.secret === name ? secretProblem(user, value) : null;
       if (reason !== null) throw new HoldfastError('HF-NOTIFY-004', { name, reason });
     }
-    return await this.#set({ kind: 'secret', name, value, untilWallMs: 0, by });
+    const changed = await this.#set({ kind: 'secret', name, value, untilWallMs: 0, by });
+    const used = [...config.channels, config.beat].flatMap((user) => user?.secret ?? []);
+    const isUnused = value !== null && used.length > 0 && !used.includes(name);
+    const doubt = `no channel uses it yet; the channels use ${[...new Set(used)].join(', ')}`;
+    return { ...changed, doubt: isUnused ? doubt : null };
   }
 
-  async #set(change: Omit<Setting, 'setWallMs'>): Promise<SettingChanged> {
+  async #set(change: Omit<Setting, 'setWallMs'>): Promise<Pick<SettingChanged, 'later'>> {
     const { agent, words } = this.#ports;
     // It applies even if it cannot be stored.
     await this.#notifier.settings.set(change).finally(() => this.#notifier.onSettings());

@@ -66,6 +66,8 @@ export interface ChannelTest {
 export interface SettingChanged {
   /** The servers that could not be told. They learn of it when they return, or when they have been updated. */
   readonly later: readonly string[];
+  /** Says that it seems to apply to nothing, which usually means a typing error. Otherwise null. */
+  readonly doubt: string | null;
 }
 
 export interface AlertDesk {

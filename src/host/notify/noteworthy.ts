@@ -36,6 +36,7 @@ export class Noteworthy {
   /** For each mirror that has stopped running alone, when it had begun to. */
   readonly #aloneSince = new Map<string, number>();
   #modules: readonly ModuleStatus[] = [];
+  #found: Notice[] = [];
   /** True while this server takes over a mirror, or waits to see whether it has to. */
   isBusy = false;
 
@@ -45,6 +46,7 @@ export class Noteworthy {
 
   onEvent({ kind, module, data }: EventRecord): void {
     if (module !== null && (kind === 'transition' || kind === 'view')) this.#unread?.add(module);
+    if (module !== null && kind === 'check') this.#onCheck(module, data);
     const alone = kind === 'alert' ? /^module\.(.+)\.alone$/.exec(String(data['id'])) : null;
     if (alone?.[1] === undefined) return;
     if (data['raised'] === false) this.#aloneSince.set(alone[1], Number(data['sinceWallMs']));
@@ -60,6 +62,7 @@ export class Noteworthy {
   look(): void {
     this.#modules = this.#ports.agent.status().modules;
     const unread = (this.#unread ??= new Set(this.#modules.map(({ name }) => name)));
+    for (const notice of this.#found.splice(0)) this.#ports.notice(notice);
     this.isBusy = false;
     for (const status of this.#modules) {
       const { name, pair, state, readiness } = status;
@@ -69,7 +72,7 @@ export class Noteworthy {
         `module.${name}.refused`,
         refusal !== null,
         'critical',
-        `${name}: ${refusal}`,
+        `${name} may be down, and is not taken over: ${refusal}`,
       );
       const isOpening = pair?.role === 'primary' && pair.phase !== 'prim';
       if (isLeft && refusal === null && (isOpening || pair.role === 'secondary'))
@@ -79,6 +82,16 @@ export class Noteworthy {
         this.#tellTakeovers(status);
       this.#tellResync(status);
     }
+  }
+
+  /** The other server sees only an orderly handover, so the cause has to be reported from here. */
+  #onCheck(module: string, { action, by }: EventRecord['data']): void {
+    const isPrimary = this.#modules.find(({ name }) => name === module)?.pair?.role === 'primary';
+    if (!isPrimary || typeof by !== 'string' || action === 'restart' || !this.#ports.isHeard())
+      return;
+    const text = `${module}: ${this.#ports.agent.node} gives up the service after a failure (${by})`;
+    if (typeof action === 'string')
+      this.#found.push({ id: `module.${module}.failed`, severity: 'critical', text, cause: null });
   }
 
   /** Returns why a mirror without a primary does not get one here, or null. */
@@ -125,10 +138,13 @@ export class Noteworthy {
 }
 
 function noticeOf(
-  { kind, from, text }: Takeover,
+  { kind, from, node, text: own }: Takeover,
   module: string,
   mode: ModuleStatus['mode'],
 ): Notice {
+  // Each server of a farm knows only about its own share.
+  const text =
+    mode === 'farm' ? own.replace(`${node} took over`, 'the other servers took over the') : own;
   const notice = (what: string, severity: Severity, cause: string | null): Notice => ({
     ...{ id: `module.${module}.${what}`, text: `${module}: ${text}` },
     ...{ severity, cause },

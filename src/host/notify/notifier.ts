@@ -11,7 +11,7 @@ import { asDeliveryError, type DeliveryError, type Message } from '../../alerts/
 import { Outbox } from '../../alerts/outbox.ts';
 import { Relay } from '../../alerts/relay.ts';
 import { failingAlert, fits } from '../../alerts/routes.ts';
-import type { AlertsConfig } from '../../config/alerts-model.ts';
+import type { AlertsConfig, ChannelConfig } from '../../config/alerts-model.ts';
 import { consoleOf } from '../../config/console.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import type { HoldfastError } from '../../errors.ts';
@@ -238,7 +238,7 @@ export class Notifier {
     }
     this.#endStale(book);
     if (ledger.dismissed !== dismissed && this.config.channels.length > 0) book.save();
-    for (const { name } of this.config.channels) this.#judge(name);
+    for (const channel of this.config.channels) this.#judge(channel);
     this.outbox.pump();
     words.say(this.#word(composer, book));
   }
@@ -401,10 +401,11 @@ export class Notifier {
     }
   }
 
-  #judge(channel: string): void {
-    const { failures, error } = this.outbox.state(channel);
-    const text = `the channel ${channel} cannot deliver from ${this.around.node}: ${error}`;
-    this.#ports.alerts.set(failingAlert(channel), failures >= failuresMax, 'critical', text);
+  #judge(channel: ChannelConfig): void {
+    const { failures, error } = this.outbox.state(channel.name);
+    const why = this.channels.lackOf(channel) ?? (failures >= failuresMax ? error : null);
+    const text = `the channel ${channel.name} cannot deliver from ${this.around.node}: ${why}`;
+    this.#ports.alerts.set(failingAlert(channel.name), why !== null, 'critical', text);
   }
 
   #lose(channel: string, why: string): void {
