@@ -45,6 +45,8 @@ const sharedHoldMs = 1000;
 export const patienceMs = 30_000;
 const flapRepeatMs = 3600_000;
 const storyMax = 20;
+/** A word names at most so many alerts that have been sent. */
+export const sentMax = 80;
 const sentenceChars = 1000;
 
 /** Returns the keys of the alerts about a lost server. */
@@ -67,6 +69,8 @@ export class Composer {
     this.#ledger.tidy(this.#now.wallMs);
     yield* this.#inherited();
     for (const one of this.#ledger.tracked.values()) {
+      const isUnheard = one.sent?.to.every((name) => !this.#hasChannel(name)) === true;
+      if (isUnheard && one.ids.length > 0) this.#ledger.unsend(one);
       const begin = one.sent === null ? this.#begin(one) : null;
       if (begin !== null) yield begin;
       const next = one.sent === null ? null : this.#next(one, one.sent);
@@ -96,6 +100,24 @@ export class Composer {
     if (this.#present.some(({ word }) => hasDelivered(word, fact.key))) return 'another server';
     const facts = [fact, ...this.#partsOf(fact)];
     return channelsFor(this.#now.config, facts).length === 0 ? 'no route' : null;
+  }
+
+  /**
+   * Returns the ends of the alerts that a server had sent before it was lost, and knows nothing of now that it is
+   * back: it was replaced, or restored from a backup.
+   */
+  forgotten(from: number, before: Word, now: Word): readonly Envelope[] {
+    if (this.#present.some(({ id }) => id !== from && id < this.#now.me)) return [];
+    const known = [
+      ...now.sent.map(({ fact }) => fact),
+      ...now.waiting.map(({ message }) => message),
+    ];
+    return before.sent
+      .filter(
+        ({ fact }) => !known.some(({ key }) => key === fact.key) && !this.#ledger.holds(fact.key),
+      )
+      .filter(({ fact }) => kindOf(fact.id).shared === undefined && now.sent.length < sentMax)
+      .map((sent) => ({ ...this.#wrap('end', sent.fact, [], sent), origin: 'extra' }));
   }
 
   /** Takes over the shared alerts that a lost server has sent, because it cannot send their ends. */
@@ -159,6 +181,10 @@ export class Composer {
     const isExpected = fact.cause !== null && (follows === 'muted' || isNotice === true);
     const { isSilenced } = this.#now;
     return isSilenced(fact) || (isExpected && isSilenced({ key: `${fact.cause}/`, code: '' }));
+  }
+
+  #hasChannel(name: string): boolean {
+    return this.#now.config.channels.some((channel) => channel.name === name);
   }
 
   /** Returns true if another server should send this alert. */
@@ -251,7 +277,7 @@ export class Composer {
     const { config, sender, wallMs } = this.#now;
     const leads = parts.filter(({ id }) => kindOf(id).follows === 'leads');
     // What still needs an operator comes before what went well.
-    const head = leads.find(({ id }) => kindOf(id).isNotice !== true) ?? leads[0] ?? fact;
+    const head = leads.toSorted((one, other) => urgencyOf(one) - urgencyOf(other))[0] ?? fact;
     // Every server of a farm reports the same event in its own words.
     const distinct = new Map([fact, ...parts].map((one) => [one.id, one]));
     const others = [...distinct.values()].filter(({ id }) => id !== head.id);
@@ -274,8 +300,13 @@ export class Composer {
       isTest: fact.id === 'test',
     };
     const routed = channelsFor(config, [fact, ...parts]);
-    // Whoever has heard of an alert must hear of its end, whatever the routes say by now.
-    const to = kind === 'end' && sent !== null ? sent.to : routed;
+    // Whoever has heard of an alert must hear of its end, whatever the routes say by now. A channel that is gone
+    // may only have been renamed.
+    const heard = kind === 'end' ? (sent?.to ?? []) : [];
+    const isSame = heard.length > 0 && heard.every((name) => this.#hasChannel(name));
+    const to = isSame
+      ? heard
+      : [...new Set([...heard.filter((name) => this.#hasChannel(name)), ...routed])];
     // What is muted is never sent beside the story, and a large farm has thousands of such parts.
     const covers = parts.filter((one) => kindOf(one.id).follows !== 'muted').map(partName);
     return { message, to, covers, origin: 'own' };
@@ -283,6 +314,12 @@ export class Composer {
 }
 
 const rankOf = ({ severity }: Fact): number => severities.indexOf(severity);
+
+/** Lower comes first. */
+function urgencyOf({ id }: Fact): number {
+  const { isNotice, number } = kindOf(id);
+  return isNotice === true ? 1000 : number;
+}
 
 const isStory = ({ id }: Fact): boolean => /^peer\.\d+\.(?:silent|hung)$/.test(id);
 

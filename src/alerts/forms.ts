@@ -48,9 +48,9 @@ export const Envelope = z.object({
   covers: texts,
   /**
    * `relayed`: this server sends it in the place of a lost one. `inherited`: a lost server has sent it, and it is
-   * not sent again; this server sends what follows.
+   * not sent again; this server sends what follows. `extra`: it changes nothing in what this server remembers.
    */
-  origin: z.enum(['own', 'relayed', 'inherited']),
+  origin: z.enum(['own', 'relayed', 'inherited', 'extra']),
 });
 export type Envelope = Readonly<z.infer<typeof Envelope>>;
 

@@ -68,6 +68,12 @@ export class Ledger {
     this.dismissed += 1;
   }
 
+  /** An alert counts as unsent again, because none of the channels that were told is left. */
+  unsend(one: Tracked): void {
+    one.sent = null;
+    this.dismissed += 1;
+  }
+
   /** A notice will not be sent. */
   drop(fact: Fact): void {
     this.notices = this.notices.filter((other) => other !== fact);
@@ -82,7 +88,7 @@ export class Ledger {
 
   /** A message has been written to the journal. */
   wrote({ message, to, covers, origin }: Envelope): void {
-    if (origin === 'relayed') return;
+    if (origin === 'relayed' || origin === 'extra') return;
     const { key, kind, code, severity, module, text, hint, sinceWallMs, wallMs } = message;
     this.notices = this.notices.filter((one) => !covers.includes(partName(one)));
     if (kind === 'notice') return;

@@ -67,11 +67,15 @@ export class Outbox {
     this.#ports = ports;
   }
 
-  /** A new channel begins with the next message. The messages of a removed one are dropped. */
-  setChannels(names: readonly string[]): void {
+  /** A new channel begins with the next message. Returns what the removed ones had not delivered, by their names. */
+  setChannels(names: readonly string[]): ReadonlyMap<string, readonly Envelope[]> {
+    const left = new Map<string, readonly Envelope[]>();
     for (const [name, line] of this.#lines) {
       if (names.includes(name)) continue;
-      line.entries = [];
+      left.set(
+        name,
+        line.entries.splice(0).map(({ envelope }) => envelope),
+      );
       this.#lines.delete(name);
     }
     for (const name of names) {
@@ -85,6 +89,7 @@ export class Outbox {
         wake: null,
       });
     }
+    return left;
   }
 
   /** Adds a record of the journal for those of its channels whose cursor lies before it. */

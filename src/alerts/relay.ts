@@ -73,6 +73,7 @@ export class Relay {
       .map(
         ({ message, ...rest }): Envelope => ({
           ...rest,
+          origin: 'extra',
           message: {
             ...message,
             id: `${message.id}.end`,

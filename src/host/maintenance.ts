@@ -93,8 +93,9 @@ export class MaintenanceOrders {
     this.#ports.alerts.set(alertId(name), true, 'warning', text);
     const again = (): void => {
       const now = entry.record.value.maintenance;
+      const isInstalled = this.#ports.modules.get(name) === entry;
       // Written without waiting: the timer must not depend on the disk.
-      if (now !== null) void entry.record.change({ maintenance: this.#at(now) });
+      if (now !== null && isInstalled) void entry.record.change({ maintenance: this.#at(now) });
       this.#follow(name, entry);
     };
     this.#timers.set(name, setTimeout(again, Math.min(leftMs, maintenanceStoreMs)).unref());

@@ -474,3 +474,30 @@ test('a pattern with a typing error is recognised', () => {
   );
   assert.deepEqual(['bd1/*', 'bd1', 'db1/silnet', 'module.cmr.*', 'HF-ALERT-999'].filter(can), []);
 });
+
+test('an alert that lasts is sent to a renamed channel, and so is its end', () => {
+  const world = new World();
+  const [s0] = world.servers;
+  s0.raise('log');
+  world.pass(minute);
+  world.config = { ...usual, channels: [channel('post')] };
+  world.pass(second);
+  s0.clear('log');
+  world.pass(2 * minute);
+  assert.deepEqual(
+    world.arrived.map(({ message, to }) => `${message.kind} ${to.join()}`),
+    ['begin mail', 'begin post', 'end post'],
+  );
+});
+
+test('a refused takeover is the headline, whatever came first', () => {
+  const world = new World();
+  const [s0, s1] = world.servers;
+  world.lose(s0);
+  s1.raise('module.db.peer');
+  s1.raise('module.db.refused');
+  assert.deepEqual(
+    world.messages(minute).map(({ text }) => text),
+    ['module.db.refused'],
+  );
+});

@@ -1,7 +1,7 @@
 /** What a new agent makes of the journal and the checkpoint of the former one. The receiver is a real web server. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, statSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -16,10 +16,14 @@ import { type Opened, openNotifier } from './notifier.ts';
 
 const xml = `<cluster><lans><lan name="n"><node name="s1" addr="10.0.0.1"/></lan></lans>
   <alerts holddown="0s" calm="0s"><webhook name="hook" secret="url"/></alerts></cluster>`;
-const { config, errors } = parseClusterConfig(xml);
-assert.ok(config !== null, errors.join());
+function clusterOf(text: string) {
+  const { config, errors } = parseClusterConfig(text);
+  assert.ok(config !== null, errors.join());
+  return { xml: text, config };
+}
+let cluster = clusterOf(xml);
 const agent = {
-  ...{ node: 's1', events: () => [], why: () => [], cluster: () => ({ xml, config }) },
+  ...{ node: 's1', events: () => [], why: () => [], cluster: () => cluster },
   status: () => ({ modules: [], peers: [] }) as unknown as NodeStatus,
 };
 
@@ -61,6 +65,7 @@ describe('a new agent', { timeout: 60_000 }, () => {
 
   beforeEach(async () => {
     state = mkdtempSync(join(tmpdir(), 'holdfast-alerts-'));
+    cluster = clusterOf(xml);
     status = 200;
     arrived = [];
     await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -143,6 +148,29 @@ describe('a new agent', { timeout: 60_000 }, () => {
     await restart((alerts) => alerts.raise('certificate.node', 'critical', 'expires tomorrow'));
     await delivered(2);
     assert.deepEqual([arrived[1]?.kind, arrived[1]?.text], ['repeat', 'expires tomorrow']);
+  });
+
+  test('delivers what waited for a channel that has been renamed', async () => {
+    status = 503;
+    now.alerts.raise('log', 'warning', 'waits');
+    now.notifier.step();
+    now.alerts.clear('log');
+    await until(() => now.desk.log(1)[0]?.outcome === 'failed');
+    cluster = clusterOf(xml.replace('name="hook"', 'name="tickets"'));
+    now.notifier.step();
+    await restart();
+    status = 200;
+    await until(() => told().includes('end s1/log'));
+    assert.equal(told()[0], 'begin s1/log');
+  });
+
+  test('finds no trace of a secret that has been removed', async () => {
+    await now.desk.setSecret('url', null, '');
+    const files = readdirSync(state).filter((name) => name.startsWith('alert-settings'));
+    assert.deepEqual(
+      files.filter((name) => readFileSync(join(state, name), 'utf8').includes('http')),
+      [],
+    );
   });
 
   test('knows the silences, and a refused secret leaves the former one in force', async () => {

@@ -82,6 +82,17 @@ test('a running agent ends it in time; an order ends it at once', async (t) => {
   assert.equal(one.orders.status(one.entry), null);
 });
 
+test('the record of a module that was removed is not written again', async (t) => {
+  const { orders, entry, modules } = await agent(t, temporaryPaths(t), () => performance.now());
+  await orders.order('web', entry, { forMs: hour, reason: '' });
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  orders.resume();
+  const stored = entry.record.value;
+  modules.clear();
+  t.mock.timers.tick(hour);
+  assert.equal(entry.record.value, stored);
+});
+
 test('a mirror without an arbiter has no checks to switch off', async (t) => {
   const { orders, entry } = await agent(t, temporaryPaths(t), () => 0);
   entry.hosted = {} as Hosted;

@@ -93,4 +93,12 @@ describe('the alerts of a mirror', { skip, timeout: 240_000 }, () => {
     assert.match(story.text, /^db may be down.*(not taking over|Failover-off)/);
     assert.match(story.hint, /holdfast why db/);
   });
+
+  test('the alerts of a server that has lost its state are ended by the other one', async () => {
+    await pair.b.boot();
+    await pair.mountData(pair.b);
+    await pair.sh(pair.b, 'cd /var/lib/holdfast && rm -r journal alerts.json*');
+    await pair.cluster.startAgent(pair.b);
+    await arrives('end', 's2/test');
+  });
 });

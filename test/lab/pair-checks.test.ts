@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { Host } from '../../src/lab/host.ts';
+import { type Received, receiveAlerts } from './alerts-support.ts';
 import { module as name, Pair } from './pair-support.ts';
 import { eventually, skip } from './support.ts';
 
@@ -27,6 +28,7 @@ const elements = (witness: string): string => `
 
 describe('checkers of a mirror', { skip, timeout: 400_000 }, () => {
   let mirror: Pair;
+  let received: Received[];
   let a: Host;
   let b: Host;
 
@@ -38,6 +40,7 @@ describe('checkers of a mirror', { skip, timeout: 400_000 }, () => {
     for (const host of [a, b]) {
       await host.exec(['sh', '-c', `cat >${bin}/look && chmod 755 ${bin}/look`], { input: script });
     }
+    received = await receiveAlerts(mirror.cluster, '');
     await mirror.ready();
   });
   after(async () => mirror?.down());
@@ -82,6 +85,12 @@ describe('checkers of a mirror', { skip, timeout: 400_000 }, () => {
     assert.match(texts, /Action swap called by disk: custom.disk is down, as found/);
     assert.equal((await mirror.status(a)).loopCount, 1);
     await sees(b, 'custom.disk', 'up');
+    // To the other server, this looks like any other swap.
+    const failed = await eventually(
+      'the notice',
+      async () => received.find(({ key }) => key === `s1/module.${name}.failed`) ?? null,
+    );
+    assert.match(failed.text, /s1 gives up the service after a failure .*disk/);
   });
 
   test('a server that cannot ping its witness does not take over until it can', async () => {

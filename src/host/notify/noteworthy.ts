@@ -95,7 +95,10 @@ export class Noteworthy {
   }
 
   /** Returns why a mirror without a primary does not get one here, or null. */
-  #refusalOf({ name, pair, state }: ModuleStatus, isLeft: boolean): string | null {
+  #refusalOf({ name, pair, replica, state }: ModuleStatus, isLeft: boolean): string | null {
+    const isManual = pair === null && replica?.role === 'second' && replica.behind === null;
+    if (isManual && this.#ports.isLost(replica.peer))
+      return `without an arbiter, an operator decides; if ${replica.peer} is really off, see docs/operate/mirror-by-hand.md`;
     if (pair === null || pair.role === 'primary' || state === 'STOP') return null;
     const refuses = (text: string): boolean => {
       const code = explainRefusal(text, name)?.code ?? '';

@@ -5,8 +5,8 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { describe, kindOf } from '../../alerts/catalogue.ts';
-import { Composer, type Other } from '../../alerts/compose.ts';
-import type { Word } from '../../alerts/forms.ts';
+import { Composer, type Other, sentMax } from '../../alerts/compose.ts';
+import type { Envelope, Word } from '../../alerts/forms.ts';
 import { asDeliveryError, type DeliveryError, type Message } from '../../alerts/message.ts';
 import { Outbox } from '../../alerts/outbox.ts';
 import { Relay } from '../../alerts/relay.ts';
@@ -77,6 +77,8 @@ export class Notifier {
   #beating: NodeJS.Timeout | undefined;
   #ticking: NodeJS.Timeout | undefined;
   #isClosed = false;
+  /** Without channels, nothing is worth a write to the disk. */
+  #hasHadChannels = false;
   #count = 0;
 
   private constructor(ports: NotifierPorts, settings: AlertSettings) {
@@ -176,6 +178,7 @@ export class Notifier {
   /** A secret or a silence has changed. */
   onSettings(): void {
     this.#ports.words.touchSettings();
+    if (this.#ports.alerts.get(beatAlert) !== undefined) void this.#beat();
     this.step();
     this.outbox.pump(true);
   }
@@ -228,7 +231,7 @@ export class Notifier {
     const others = this.#others();
     const relayed = this.#relay.take(me, others, (key) => ledger.holds(key));
     for (const envelope of relayed) journal.append(messageEntry(envelope));
-    for (const other of others) this.#welcome(other);
+    for (const other of others) this.#welcome(other, composer);
     let count = 0;
     for (const envelope of composer.due()) {
       journal.append(messageEntry(envelope));
@@ -237,7 +240,7 @@ export class Notifier {
       break;
     }
     this.#endStale(book);
-    if (ledger.dismissed !== dismissed && this.config.channels.length > 0) book.save();
+    if (ledger.dismissed !== dismissed && this.#hasHadChannels) book.save();
     for (const channel of this.config.channels) this.#judge(channel);
     this.outbox.pump();
     words.say(this.#word(composer, book));
@@ -305,11 +308,14 @@ export class Notifier {
     const { agent, alerts } = this.#ports;
     const cluster = agent.cluster().config;
     if (cluster === this.#cluster) return;
+    const before = this.#cluster?.alerts?.channels.map(({ name }) => name) ?? [];
     this.#cluster = cluster;
     const { channels, beat } = this.config;
     const names = channels.map(({ name }) => name);
+    this.#hasHadChannels ||= channels.length > 0;
     this.channels.set(channels, beat);
-    this.outbox.setChannels(names);
+    const added = names.filter((name) => !before.includes(name));
+    for (const [name, left] of this.outbox.setChannels(names)) this.#pass(name, left, added);
     const kept = [...names.map(failingAlert), ...(beat === null ? [] : [beatAlert])];
     for (const { id } of alerts.list()) {
       if (id.startsWith('channel.') && !kept.includes(id)) alerts.clear(id);
@@ -321,6 +327,15 @@ export class Notifier {
     if (this.#book === null) return;
     this.#book.save();
     this.outbox.pump(true);
+  }
+
+  /** Channels that were added when another one was removed get what it had not delivered: it may have been renamed. */
+  #pass(removed: string, left: readonly Envelope[], to: readonly string[]): void {
+    if (left.length === 0) return;
+    if (to.length === 0)
+      return this.#lose(removed, `it was removed while ${left.length} messages waited`);
+    for (const envelope of left)
+      this.#ports.journal.append(messageEntry({ ...envelope, to, origin: 'extra' }));
   }
 
   /** The watcher hears nothing while a channel fails, because it may be the only one left who can tell somebody. */
@@ -350,14 +365,16 @@ export class Notifier {
   }
 
   /** Leaves its messages to a server again that was lost. */
-  #welcome(other: Other): void {
+  #welcome(other: Other, composer: Composer): void {
     const last = this.#lastWords.get(other.id);
     if (other.isLost) this.#lastWords.set(other.id, other.word);
     if (other.isLost || last === undefined || last === other.word) return;
     this.#lastWords.delete(other.id);
     const { ids, ends } = this.#relay.giveBack(other, Date.now());
     this.outbox.withdraw(({ message, origin }) => origin === 'relayed' && ids.includes(message.id));
-    for (const envelope of ends) this.#ports.journal.append(messageEntry(envelope));
+    const forgotten = composer.forgotten(other.id, last, other.word);
+    const all = new Map([...forgotten, ...ends].map((one) => [one.message.key, one]));
+    for (const envelope of all.values()) this.#ports.journal.append(messageEntry(envelope));
   }
 
   #word(composer: Composer, { ledger }: Book): Word {
@@ -372,7 +389,7 @@ export class Notifier {
     return {
       isBusy: isHeard && this.#noteworthy.isBusy,
       seen: isHeard ? shared.filter(({ ids }) => ids.length > 0).map(({ fact }) => fact.key) : [],
-      sent: sent.slice(0, 2 * wordMax),
+      sent: sent.slice(0, sentMax),
       undelivered: sent.map(({ beginId }) => beginId).filter((id) => undelivered.has(id)),
       parts: isHeard ? composer.parts().slice(0, 2 * wordMax) : [],
       waiting: this.outbox.waiting(wordMax),

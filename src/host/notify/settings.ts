@@ -19,6 +19,7 @@ const stored: StoreKind<readonly Setting[]> = {
 
 /** Of each kind. All of them must fit into one message to another server. */
 const mostOfKind = 100;
+const againMs = 5000;
 
 const nameOf = ({ kind, name }: Pick<Setting, 'kind' | 'name'>): string => `${kind} ${name}`;
 
@@ -26,6 +27,7 @@ export class AlertSettings {
   readonly #file: DurableFile<readonly Setting[]>;
   readonly #all = new Map<string, Setting>();
   readonly #onTrouble: (error: HoldfastError | null) => void;
+  #again: NodeJS.Timeout | undefined;
 
   private constructor(
     file: DurableFile<readonly Setting[]>,
@@ -84,7 +86,11 @@ export class AlertSettings {
 
   async #store(): Promise<HoldfastError | null> {
     for (const [name, one] of this.#all) if (!isKept(one)) this.#all.delete(name);
+    clearTimeout(this.#again);
+    await this.#file.write(this.all());
+    // The file keeps its previous content as a spare, in which a replaced secret must not live on.
     const outcome = await this.#file.write(this.all());
+    if (!outcome.ok) this.#again = setTimeout(() => void this.#store(), againMs).unref();
     const error = outcome.ok ? null : outcome.error;
     this.#onTrouble(error);
     return error;
