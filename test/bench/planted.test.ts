@@ -179,6 +179,13 @@ test('filter: a program that takes 2 us longer', { skip }, () => {
   const rig = makeRig(addon);
   const frame = frameOf(farmMac, 'udp');
   const cost = (name: string) =>
-    median(measurePackets(rig, { name, frame, start: bare(addon, name) }));
-  isPlanted(cost('bench_slow_drop') - cost('bench_drop'), 2000);
+    Math.min(...measurePackets(rig, { name, frame, start: bare(addon, name) }));
+  // Sending a packet costs about as much as the delay, and more while the machine is disturbed. The programs take
+  // turns, and the fastest chunk of each is the one that nothing has disturbed.
+  const rounds = Array.from(
+    { length: 5 },
+    () => [cost('bench_slow_drop'), cost('bench_drop')] as const,
+  );
+  const slow = Math.min(...rounds.map(([one]) => one));
+  isPlanted(slow - Math.min(...rounds.map(([, other]) => other)), 2000);
 });
