@@ -119,10 +119,8 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () 
     await start.or(anyway).first().waitFor();
     if (await anyway.isVisible()) {
       // What is missing is shown for the settings as they are now.
-      await page
-        .getByText('as soon as the settings are complete')
-        .first()
-        .waitFor({ state: 'detached' });
+      await page.getByRole('button', { name: 'Check again' }).waitFor();
+      assert.equal(await page.getByText('as soon as the settings are complete').count(), 0);
       await assertLooksWell(page, 'new-needs');
       await tabTo('checkbox', /^Install the module all the same/);
       await page.keyboard.press('Space');

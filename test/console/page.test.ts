@@ -25,6 +25,7 @@ const places = {
   '': null,
   'modules/crm': null,
   'servers/db2': 'Watched by',
+  'new/watch': 'port 25',
   alerts: null,
   cluster: null,
   detection: 'Most in a row',

@@ -141,6 +141,13 @@ describe('the past in the console', { timeout: 60_000 }, () => {
     await assertSound();
   });
 
+  test('the log of an agent is shown like that of a module', async () => {
+    await open('servers/db2/log');
+    await page.getByRole('log').getByText('line 9999 of').waitFor();
+    await assertLooksWell(page, 'server-log');
+    await assertSound();
+  });
+
   test('charts can be read by keyboard, with the same time in all of them', async () => {
     await open('modules/crm/charts');
     const share = page.getByRole('slider', { name: 'Share of all clients' });

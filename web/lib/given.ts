@@ -85,6 +85,11 @@ const others: Readonly<Record<string, string>> = {
   'POST /cluster/tokens': 'Allow a server to join',
   'POST /cluster/join': 'Join the cluster',
   'PUT /console/password': 'Set a password',
+  'POST /alerts/test': 'Raise a test alert',
+  'POST /alerts/channels/test': 'Test the channels for alerts',
+  'PUT /alerts/silence': 'Silence alerts',
+  'PUT /alerts/secret': 'Change the secret of a channel',
+  'POST /cluster/readers': 'Issue a certificate that may only read',
   'POST /shutdown': 'Stop the agent',
 };
 

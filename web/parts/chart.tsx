@@ -263,7 +263,7 @@ function AsTable({ figure, data, nodes }: ChartProps) {
             <tr>
               <th scope="col">Time</th>
               {nodes.map((node) => (
-                <th scope="col" key={node}>
+                <th scope="col" class="number" key={node}>
                   {node}
                 </th>
               ))}
