@@ -177,8 +177,15 @@ export class Host {
 
   /** Sends a signal to the processes whose command line matches. Returns their number. */
   kill(match: RegExp, name: NodeJS.Signals = 'SIGKILL'): number {
-    return this.processes().filter(({ id, command }) => match.test(command) && signal(id, name))
-      .length;
+    const found = this.processes().filter(({ command }) => match.test(command));
+    // While Node.js starts a program, the child has the command line of its parent. It does not count.
+    const starting = found.filter(({ id, command }) => {
+      if (!/^\S*node /.test(command)) return false;
+      const parent = parentOf(pidOf(id));
+      if (parent === null) return true;
+      return found.some((other) => other.command === command && pidOf(other.id) === parent);
+    });
+    return found.filter((one) => signal(one.id, name) && !starting.includes(one)).length;
   }
 
   /** Stops every process, repeatedly, to catch those that were started in the meantime. */
@@ -292,4 +299,13 @@ function accepts(path: string): Promise<boolean> {
     socket.once('connect', () => end(true));
     socket.once('error', () => end(false));
   });
+}
+
+/** Returns null if the process has ended. */
+function parentOf(pid: number): number | null {
+  try {
+    return Number(/^PPid:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);
+  } catch {
+    return null;
+  }
 }
