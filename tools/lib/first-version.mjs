@@ -1,0 +1,82 @@
+/** Builds the first version of Holdfast from the history, for the tests that run it beside this one. */
+import { spawnSync } from 'node:child_process';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { quietly, root, say, StepError } from './step.mjs';
+
+/** The commit that is version 1 of every format (docs/internals/formats.md). */
+export const firstCommit = '7f0991c';
+
+/** The environment variable that names the folder of the build. The tests find it there, too. */
+export const firstVersionVariable = 'HOLDFAST_FIRST_VERSION';
+
+const stampName = '.holdfast-first-version';
+
+/**
+ * Says why the first version cannot be built from this clone.
+ * @returns {string | undefined} the reason for skipping its tests, or undefined if it can be built
+ */
+export function whyNoFirstVersion() {
+  const found = spawnSync('git', ['cat-file', '-e', `${firstCommit}^{commit}`], { cwd: root });
+  if (found.status === 0) return undefined;
+  return `the history of this clone lacks commit ${firstCommit} ("git fetch --unshallow" gets it)`;
+}
+
+/**
+ * Unpacks the commit into `folder` and runs `npm run build` there, as its README says. The native
+ * programs that only its own tests use are left out.
+ * @param {string} folder
+ */
+function buildInto(folder) {
+  const archive = join(folder, 'sources.tar');
+  quietly('first version: sources', 'git', ['archive', `--output=${archive}`, firstCommit]);
+  quietly('first version: unpack', 'tar', ['-xf', archive, '-C', folder]);
+  rmSync(archive);
+  const targets = join(folder, 'binding.gyp');
+  const forTests = /^.*(replica_tool|test\/tools\/tools)\.gypi.*\n/gm;
+  writeFileSync(targets, readFileSync(targets, 'utf8').replace(forTests, ''));
+  quietly('first version: build', process.execPath, [join(folder, 'tools/build.mjs')]);
+}
+
+/**
+ * Returns the folder with a built checkout of the first version, and builds it if it is not there
+ * yet. The folder is `build/first-version`, unless HOLDFAST_FIRST_VERSION names another one.
+ * @returns {string | undefined} undefined if this clone lacks the commit: see `whyNoFirstVersion`
+ */
+export function firstVersion() {
+  const folder = resolve(process.env[firstVersionVariable] || join(root, 'build/first-version'));
+  const stamp = join(folder, stampName);
+  // Some of its packages fit only the version of Node.js for which they were compiled.
+  const wanted = `${firstCommit} ${process.version}\n`;
+  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted) return folder;
+  if (whyNoFirstVersion() !== undefined) return undefined;
+  if (existsSync(folder) && !existsSync(stamp) && readdirSync(folder).length > 0) {
+    throw new StepError(
+      `${folder} contains something else. Let ${firstVersionVariable} name a new folder.`,
+    );
+  }
+  say(`first version: building ${firstCommit} into ${folder}, which takes a few minutes`);
+  mkdirSync(dirname(folder), { recursive: true });
+  // The folder appears only when it is complete, so an interrupted build is never taken for one.
+  const scratch = mkdtempSync(`${folder}.`);
+  try {
+    const tree = join(scratch, 'tree');
+    mkdirSync(tree);
+    buildInto(tree);
+    writeFileSync(join(tree, stampName), wanted);
+    rmSync(folder, { recursive: true, force: true });
+    renameSync(tree, folder);
+  } finally {
+    rmSync(scratch, { recursive: true, force: true });
+  }
+  return folder;
+}
