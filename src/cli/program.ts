@@ -17,6 +17,7 @@ import { observeCommands } from './commands/observe.ts';
 import { pairCommands } from './commands/pair.ts';
 import { quarantineCommands } from './commands/quarantine.ts';
 import { statusCommand } from './commands/status.ts';
+import { upgradeCommands } from './commands/upgrade.ts';
 import { watchCommands } from './commands/watch.ts';
 import { witnessCommands } from './commands/witness.ts';
 import { exitCodeOf, exitCodes, reportError } from './exit.ts';
@@ -58,6 +59,7 @@ export async function buildProgram(run: Run, withLab: boolean, asJson = false): 
   quarantineCommands(program, run);
   checkerCommand(program, run);
   clusterCommands(program, run);
+  upgradeCommands(program, run);
   witnessCommands(program, run);
   consoleCommands(program, run);
   alertCommands(program, run);
