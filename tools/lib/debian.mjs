@@ -1,0 +1,132 @@
+/** Builds the Debian packages from a built checkout: lays out their files, and leaves the rest to debhelper. */
+import { spawnSync } from 'node:child_process';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { checkNode, copy, copyLicenses, layOutRelease, write } from './release.mjs';
+import { quietly, root, StepError } from './step.mjs';
+
+const names = ['holdfast', 'holdfast-witness'];
+const current = '/usr/lib/holdfast/current';
+const read = (path) => readFileSync(join(root, path), 'utf8');
+
+/** The time of all files in the packages, in seconds: SOURCE_DATE_EPOCH, or else the time of the last commit. */
+export function sourceDate() {
+  const log = spawnSync('git', ['log', '-1', '--format=%ct'], { cwd: root, encoding: 'utf8' });
+  const given = process.env['SOURCE_DATE_EPOCH'] ?? (log.status === 0 ? log.stdout.trim() : null);
+  if (given === null) return Math.floor(statSync(join(root, 'package.json')).mtimeMs / 1000);
+  if (!/^\d+$/.test(given))
+    throw new StepError(`SOURCE_DATE_EPOCH is not a number of seconds: ${given}`);
+  return Number(given);
+}
+
+/** Returns a unit of packaging/ with the paths of the package, and without the comment on how to install it. */
+function unit(name, program) {
+  const text = read(`packaging/${name}.service`)
+    .replace(/^(#.*\n)+/, '')
+    .replaceAll('file:/opt/holdfast/', `file:/usr/share/doc/${name}/`)
+    .replaceAll('/opt/holdfast/build/Release/holdfast-witness', program)
+    .replaceAll('/usr/bin/node', `${current}/bin/node`)
+    .replaceAll('/opt/holdfast', current);
+  return text;
+}
+
+function layOutServer(folder, scratch, version, node) {
+  layOutRelease(join(folder, 'usr/lib/holdfast/installed'), { version, node: node.program });
+  const doc = 'usr/share/doc/holdfast';
+  const files = {
+    'packaging/holdfast.sh': 'usr/bin/holdfast',
+    'packaging/needrestart.conf': 'etc/needrestart/conf.d/holdfast.conf',
+    'packaging/HOLDFAST-MIB.txt': 'usr/share/snmp/mibs/HOLDFAST-MIB.txt',
+    'packaging/prometheus': 'usr/share/holdfast/prometheus',
+    'packaging/grafana': 'usr/share/holdfast/grafana',
+    'README.md': `${doc}/README.md`,
+    'CHANGELOG.md': `${doc}/CHANGELOG.md`,
+    docs: `${doc}/docs`,
+  };
+  for (const [from, to] of Object.entries(files)) copy(from, join(folder, to));
+  write(join(folder, 'lib/systemd/system/holdfast.service'), unit('holdfast'));
+  write(join(folder, doc, 'licenses/node.txt'), readFileSync(node.license));
+  copyLicenses(join(folder, doc, 'licenses'));
+  if (!existsSync(join(root, 'tools/manuals.mjs'))) return;
+  const manuals = join(scratch, 'manuals');
+  quietly('manuals', process.execPath, ['tools/manuals.mjs', manuals]);
+  renameSync(join(manuals, 'man'), join(folder, 'usr/share/man'));
+  mkdirSync(join(folder, 'usr/share/bash-completion'));
+  renameSync(
+    join(manuals, 'bash-completion'),
+    join(folder, 'usr/share/bash-completion/completions'),
+  );
+}
+
+function layOutWitness(folder) {
+  const program = '/usr/bin/holdfast-witness';
+  const manual = 'docs/operate/arbiter.md';
+  copy('build/Release/holdfast-witness', join(folder, program));
+  copy(manual, join(folder, 'usr/share/doc/holdfast-witness', manual));
+  write(
+    join(folder, 'lib/systemd/system/holdfast-witness.service'),
+    unit('holdfast-witness', program),
+  );
+}
+
+function changelog(version, seconds) {
+  const maintainer = /^Maintainer: (.*)$/m.exec(read('packaging/debian/control'))[1];
+  const date = new Date(seconds * 1000).toUTCString().replace('GMT', '+0000');
+  return `holdfast (${version}) stable; urgency=medium
+
+  * CHANGELOG.md in the package holdfast describes this version.
+
+ -- ${maintainer}  ${date}
+`;
+}
+
+/** Returns the name of the file of a package. */
+export const debName = (name, version) => `${name}_${version}_amd64.deb`;
+
+/** Builds both packages into the folder `out`, and returns their paths. */
+export function buildPackages({ version, node, out }) {
+  const checked = checkNode(node);
+  const seconds = sourceDate();
+  const scratch = mkdtempSync(join(root, 'build/package-'));
+  const umask = process.umask(0o022);
+  try {
+    const source = join(scratch, 'source');
+    copy('packaging/debian', join(source, 'debian'));
+    write(join(source, 'debian/changelog'), changelog(version, seconds));
+    layOutServer(join(source, 'holdfast'), scratch, version, checked);
+    layOutWitness(join(source, 'holdfast-witness'));
+    // Nothing of the caller's environment may find its way into the packages.
+    quietly('debhelper', 'env', [
+      ...[
+        '--ignore-environment',
+        `--chdir=${source}`,
+        'PATH=/usr/bin:/bin:/usr/sbin:/sbin',
+        'LC_ALL=C.UTF-8',
+      ],
+      ...[
+        `SOURCE_DATE_EPOCH=${seconds}`,
+        `HOLDFAST_VERSION=${version}`,
+        'DEB_RULES_REQUIRES_ROOT=no',
+      ],
+      ...['debian/rules', 'binary'],
+    ]);
+    mkdirSync(out, { recursive: true });
+    return names.map((name) => {
+      const file = debName(name, version);
+      copyFileSync(join(scratch, file), join(out, file));
+      return join(out, file);
+    });
+  } finally {
+    process.umask(umask);
+    rmSync(scratch, { recursive: true, force: true });
+  }
+}

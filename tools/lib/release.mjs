@@ -1,0 +1,155 @@
+/** Lays out a release: the files of a built checkout that a server needs, with a Node.js of their own. */
+import { spawnSync } from 'node:child_process';
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { needNode } from './machine.mjs';
+import { root, StepError } from './step.mjs';
+
+const engines = [
+  ...['beat.node', 'filter.node', 'link.node', 'farm.bpf.o', 'filter_bench.bpf.o'],
+  ...['holdfastd', 'holdfast-probe', 'holdfast-replica', 'holdfast-witness'],
+  ...['lab_tool', 'replica_tool'],
+];
+const folders = ['dist/programs', 'dist/page', 'modules', 'schema'];
+/** The addons that load in only one major version of Node.js. */
+const boundAddons = ['fs-ext', 'raw-socket'];
+/** The packages that the programs load at run time. All others are in the bundles. */
+const unbundled = [...boundAddons, '@peculiar/x509'];
+
+const readJson = (path) => JSON.parse(readFileSync(join(root, path), 'utf8'));
+
+/** Writes a file, and creates its folder first. */
+export function write(path, content, mode = 0o644) {
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, content);
+  chmodSync(path, mode);
+}
+
+/** Copies a file or a folder of the checkout, without hidden files. */
+export function copy(from, to, isWanted = () => true) {
+  const filter = (path) => !basename(path).startsWith('.') && isWanted(path);
+  cpSync(join(root, from), to, { recursive: true, dereference: true, filter });
+}
+
+/** Returns the folders of these packages and of all that they need, as package-lock.json names them. */
+function withDependencies(names) {
+  const { packages } = readJson('package-lock.json');
+  const found = new Set();
+  const add = (name, from) => {
+    const folder = join(from, 'node_modules', name);
+    if (packages[folder] === undefined) {
+      if (from !== '.') add(name, dirname(from));
+      return;
+    }
+    // nan contains only headers for the compiler.
+    if (name === 'nan' || found.has(folder)) return;
+    found.add(folder);
+    for (const next of Object.keys(packages[folder].dependencies ?? {})) add(next, folder);
+  };
+  for (const name of names) add(name, '.');
+  return [...found].sort();
+}
+
+/** Returns whether Node.js may load this file of a package, or has to look into this folder. */
+function isLoaded(path) {
+  if (statSync(path).isDirectory()) {
+    return !/\/(tests?|examples?|obj\.target|es2015|esm5|esm2015|types|typings)$/.test(path);
+  }
+  return /\.([cm]?js|json|node)$/.test(path);
+}
+
+/** Throws unless this program is a Node.js that can run the release. Returns the file with its license. */
+export function checkNode(node) {
+  const ask = (script) =>
+    spawnSync(node, ['-p', script], { cwd: root, encoding: 'utf8', timeout: 60_000 });
+  const answer = ask(
+    '[process.versions.node, process.versions.modules, process.execPath].join("\\n")',
+  );
+  const [version, abi, program] = (answer.stdout ?? '').trim().split('\n');
+  if (answer.status !== 0 || program === undefined) {
+    throw new StepError(`${node} is not a Node.js that runs on this machine`);
+  }
+  needNode(version);
+  const loads = ask(boundAddons.map((name) => `require('${name}')`).join());
+  if (abi !== process.versions.modules || loads.status !== 0) {
+    throw new StepError(
+      `${node} is Node.js ${version}, but the addons were built for ${process.versions.node}. ` +
+        `Build with that Node.js instead: PATH=${dirname(program)}:$PATH npm run package`,
+    );
+  }
+  if (/libnode\b/.test(spawnSync('ldd', [program], { encoding: 'utf8' }).stdout ?? '')) {
+    throw new StepError(
+      `${node} needs the library libnode of its distribution, so it cannot be part of the package. ` +
+        'Name a build from https://nodejs.org/en/download with --node',
+    );
+  }
+  const places = ['LICENSE', 'share/doc/nodejs/LICENSE', 'share/doc/nodejs/copyright'];
+  const paths = places.map((place) => join(dirname(dirname(program)), place));
+  const license = paths.find((path) => existsSync(path));
+  if (license === undefined) {
+    throw new StepError(
+      `the license of ${node} must be shipped with it, but ${paths[0]} is missing`,
+    );
+  }
+  return { program, license };
+}
+
+/** Copies the licenses of all packages whose code is in a release. */
+export function copyLicenses(folder) {
+  const names = [
+    ...Object.keys(readJson('package.json').dependencies),
+    'preact',
+    '@preact/signals',
+  ];
+  for (const from of withDependencies(names)) {
+    const files = readdirSync(join(root, from)).sort();
+    // A package without such a file states its license in its README.
+    const file = [/^licen[cs]e/i, /^readme/i].flatMap((name) =>
+      files.filter((one) => name.test(one)),
+    )[0];
+    const name = from.replaceAll(/node_modules\/|@/g, '').replaceAll('/', '-');
+    if (file !== undefined)
+      write(join(folder, `${name}.txt`), readFileSync(join(root, from, file)));
+  }
+}
+
+/**
+ * Returns a command that both the shell and Node.js can run. The shell hands it to the Node.js beside it, so that
+ * another Node.js on the PATH does not matter.
+ */
+const launcher = (name) => `#!/bin/sh
+':' //; exec "$(dirname "$(readlink -f "$0")")/node" "$0" "$@"
+import './${name}.js';
+`;
+
+/** Writes a release into a new folder. Its id is added when the package is built. */
+export function layOutRelease(folder, { version, node }) {
+  const { name, description, license, type } = readJson('package.json');
+  const manifest = { name, version, description, license, type };
+  write(join(folder, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
+  for (const path of [...folders, ...engines.map((engine) => `build/Release/${engine}`)]) {
+    copy(path, join(folder, path));
+  }
+  for (const path of withDependencies(unbundled)) copy(path, join(folder, path), isLoaded);
+  if (existsSync(join(root, 'packaging/libexec')))
+    copy('packaging/libexec', join(folder, 'libexec'));
+  for (const file of readdirSync(join(root, 'bin'))) {
+    const text = readFileSync(join(root, 'bin', file), 'utf8');
+    if (text.startsWith('#!/usr/bin/env node\n')) {
+      write(join(folder, 'bin', `${file}.js`), text.replace(/^#!.*\n/, ''));
+      write(join(folder, 'bin', file), launcher(file), 0o755);
+    } else {
+      copy(`bin/${file}`, join(folder, 'bin', file));
+    }
+  }
+  cpSync(node, join(folder, 'bin/node'));
+}
