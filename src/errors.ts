@@ -14,6 +14,7 @@ import { notifyErrors } from './errors/notify.ts';
 import { peopleErrors } from './errors/people.ts';
 import { reachErrors } from './errors/reach.ts';
 import { refusalErrors } from './errors/refusal.ts';
+import { setupErrors } from './errors/setup.ts';
 import { vipErrors } from './errors/vip.ts';
 
 /**
@@ -46,6 +47,7 @@ export const errorRegistry = {
   ...peopleErrors,
   ...reachErrors,
   ...refusalErrors,
+  ...setupErrors,
   ...vipErrors,
 } as const satisfies Record<string, ErrorSpec>;
 

@@ -1,12 +1,9 @@
 /** Prepares a server that belongs to no cluster for `holdfast watch`: a cluster of its own, and the agent. */
-import { execFile } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { hostname, networkInterfaces } from 'node:os';
-import { promisify } from 'node:util';
 import { HoldfastError } from '../errors.ts';
+import { agentRuns, startAgentUnit } from './agent-unit.ts';
 import type { Io } from './io.ts';
-
-const startMs = 120_000;
 
 /**
  * Makes this server the only one of a new cluster and starts the agent, unless it belongs to a cluster already.
@@ -20,7 +17,8 @@ export async function prepareServer(io: Io): Promise<readonly string[]> {
     const addr = mainAddress();
     await clusterInit({ node, lans: [{ name: 'default', addr }], paths: io.paths });
     done.push(`this server is ${node} (${addr}), the only one of a new cluster`);
-    if (await startUnit()) done.push('the agent is running, and starts with the server');
+    // If it does not start, the error below says so.
+    if (await startAgentUnit(io).catch(() => false)) done.push(agentRuns);
   }
   try {
     await io.connect().status();
@@ -30,16 +28,6 @@ export async function prepareServer(io: Io): Promise<readonly string[]> {
     throw new HoldfastError('HF-CLI-033', { reason: error.message }, null, error);
   }
   return done;
-}
-
-/** Returns false if systemd does not run or has no unit for Holdfast; the error about the agent then says more. */
-async function startUnit(): Promise<boolean> {
-  if (!existsSync('/run/systemd/system')) return false;
-  const args = ['enable', '--now', 'holdfast.service'];
-  return promisify(execFile)('systemctl', args, { timeout: startMs }).then(
-    () => true,
-    () => false,
-  );
 }
 
 /** Returns the address at which another server would reach this one: that of the device with the default route. */

@@ -124,11 +124,10 @@ function Join({ cluster: { nodes } }: { readonly cluster: ClusterStatus }) {
       ) : (
         <>
           <p class="lead">
-            Run this as root on the other server within {duration(token.expiresInMs)}, then start
-            its agent:
+            Run this as root on the other server within {duration(token.expiresInMs)}. It also
+            starts the agent there.
           </p>
           <Copy text={token.joinLine} label="command to join" />
-          <Copy text="systemctl enable --now holdfast" label="command to start the agent" />
           <p class="muted">The server appears in the list above as soon as it answers.</p>
         </>
       )}

@@ -4,7 +4,8 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { ClusterStatus } from '../../api/client.ts';
 import type { LanAddress } from '../../api/join.ts';
 import { parseDuration } from '../../config/values.ts';
-import { HoldfastError } from '../../errors.ts';
+import { type ErrorRecord, HoldfastError } from '../../errors.ts';
+import { agentRuns, startAgentUnit } from '../agent-unit.ts';
 import { warningLines } from '../exit.ts';
 import { readText } from '../files.ts';
 import { duration, plural, table } from '../format.ts';
@@ -20,13 +21,17 @@ import {
 } from '../run.ts';
 import { readerCommands } from './reader.ts';
 
-interface InitOptions extends CommonOptions {
+interface StartOptions extends CommonOptions {
+  readonly start: boolean;
+}
+
+interface InitOptions extends StartOptions {
   readonly node: string;
   readonly name?: string;
   readonly lan: readonly LanAddress[];
 }
 
-interface JoinOptions extends CommonOptions {
+interface JoinOptions extends StartOptions {
   readonly node: string;
   readonly on?: string;
   readonly token: string;
@@ -56,7 +61,8 @@ function withLans(command: Command, text: string): Command {
   const node = new Option('--node <name>', 'the name of this server in the cluster');
   return command
     .addOption(node.default(hostname().replace(/\..*/, ''), 'the host name'))
-    .addOption(new Option('--lan <name=addr>', text).argParser(lanOption).default([], 'none'));
+    .addOption(new Option('--lan <name=addr>', text).argParser(lanOption).default([], 'none'))
+    .option('--no-start', 'do not enable and start the agent (holdfast.service)');
 }
 
 /** Adds `cluster …`. */
@@ -84,12 +90,34 @@ function certificates() {
 
 const nextStep = 'next: start the agent here (`systemctl enable --now holdfast`)';
 
+/**
+ * Starts the agent, and then prints the result, even if that has failed: the cluster exists by then. After a warning
+ * about an address, which may be mistyped, the agent is not started.
+ */
+async function startAndReport(
+  run: Run,
+  options: StartOptions,
+  result: { readonly warnings: readonly ErrorRecord[] },
+  text: (started: boolean) => string,
+): Promise<void> {
+  let started = false;
+  try {
+    started = options.start && result.warnings.length === 0 && (await startAgentUnit(run.io));
+  } finally {
+    if (options.json === true) printJson(run.io, { ...result, started });
+    else {
+      run.io.out(text(started));
+      run.io.err(result.warnings.map(warningLines).join(''));
+    }
+  }
+}
+
 function initCommand(cluster: Command, run: Run): void {
   const command = withJson(
     cluster
       .command('init')
       .description(
-        'create a cluster with this server, and print the join command for the next one',
+        'create a cluster with this server, start its agent, and print the join command for the next one',
       ),
   ).option('--name <cluster>', 'a name for the cluster, shown in its certificates');
   withLans(
@@ -102,23 +130,21 @@ function initCommand(cluster: Command, run: Run): void {
     const named = name === undefined ? {} : { name };
     const result = await clusterInit({ node, lans, paths: run.io.paths, ...named });
     const warnings = (await missingAddresses(lans)).map((one) => one.toRecord());
-    if (options.json === true) {
-      printJson(run.io, { node, ...result, warnings });
-      return;
-    }
-    run.io.out(
+    const text = (started: boolean): string =>
       `this server is ${node}, the first of a new cluster; its configuration is ${run.io.paths.clusterXml}\n` +
-        `${nextStep}, then run this on the next server:\n\n  ${result.joinLine}\n\n` +
-        'the token admits only one server; `holdfast cluster token` prints more join commands\n' +
-        'for the web console: `holdfast console invite NAME` here, once the agent is running\n',
-    );
-    run.io.err(warnings.map(warningLines).join(''));
+      `${started ? `${agentRuns}\nnext:` : `${nextStep}, then`} run this on the next server:\n\n  ${result.joinLine}\n\n` +
+      'the token admits only one server; `holdfast cluster token` prints more join commands\n' +
+      `for the web console: \`holdfast console invite NAME\` here${started ? '' : ', once the agent is running'}\n`;
+    const report = { node, ...result, warnings };
+    await startAndReport(run, options, report, text);
   });
 }
 
 function joinCommand(cluster: Command, run: Run): void {
   const command = withJson(
-    cluster.command('join').description('add this server to an existing cluster'),
+    cluster
+      .command('join')
+      .description('add this server to an existing cluster, and start its agent'),
   )
     .argument(
       '<address>',
@@ -150,18 +176,13 @@ function joinCommand(cluster: Command, run: Run): void {
       ...wanted,
     });
     const warnings = (await missingAddresses(lans)).map((one) => one.toRecord());
-    if (options.json === true) {
-      printJson(run.io, { ...result, warnings });
-      return;
-    }
     const away =
       result.pending.length === 0
         ? ''
         : `${result.pending.join(', ')} did not answer, and will be informed later\n`;
-    run.io.out(
-      `this server is ${node}, on ${result.lans.join(' and ')}; the cluster is ${result.nodes.join(', ')}\n${away}${nextStep}\n`,
-    );
-    run.io.err(warnings.map(warningLines).join(''));
+    const text = (started: boolean): string =>
+      `this server is ${node}, on ${result.lans.join(' and ')}; the cluster is ${result.nodes.join(', ')}\n${away}${started ? agentRuns : nextStep}\n`;
+    await startAndReport(run, options, { ...result, warnings }, text);
   });
 }
 

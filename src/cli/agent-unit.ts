@@ -1,0 +1,106 @@
+/** Starts the agent's unit on a server that has just got its cluster. */
+import { execFile } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { writeDurable } from '../api/files.ts';
+import { HoldfastError } from '../errors.ts';
+import { type Paths, pathsBelow } from '../paths.ts';
+import { packageRoot } from '../version.ts';
+import type { Io } from './io.ts';
+
+const unit = 'holdfast.service';
+const ownUnit = join('/etc/systemd/system', unit);
+/** Longer than systemd waits for a unit, so that its own verdict is the one that is reported. */
+const startMs = 120_000;
+const answerMs = 30_000;
+
+export const agentRuns = 'the agent is running, and starts with the server';
+
+/**
+ * Enables and starts the unit, and waits until the agent answers. An installation that brought no unit, such as one
+ * by npm, gets one first. Returns false, and changes nothing, if systemd is not in charge of these paths or the unit
+ * is masked. Throws HF-SETUP-001 if the agent does not come up.
+ */
+export async function startAgentUnit(io: Io): Promise<boolean> {
+  if (!isManaged(io.paths)) return false;
+  const sinceMs = io.nowMs();
+  try {
+    const state = await systemctl('show', '--value', '--property=LoadState', unit);
+    if (state === 'masked') return false;
+    if (state === 'not-found' && !existsSync(ownUnit)) writeUnit();
+    // This also makes systemd read the unit files again.
+    await systemctl('enable', unit);
+    // An agent that is left over from a former cluster has the wrong keys.
+    await systemctl('restart', unit);
+    await untilAnswer(io);
+    return true;
+  } catch (cause) {
+    const reason = (await loggedError(sinceMs)) ?? reasonOf(cause);
+    throw new HoldfastError('HF-SETUP-001', { reason }, null, cause);
+  }
+}
+
+/**
+ * The unit uses the real paths of the server, so it has nothing to do with a cluster below HOLDFAST_ROOT. The servers
+ * of a lab have these paths, but their own /run, in which they do not see the systemd of the machine.
+ */
+function isManaged(paths: Paths): boolean {
+  return paths.clusterXml === pathsBelow('/').clusterXml && existsSync('/run/systemd/system');
+}
+
+function writeUnit(): void {
+  const shipped = readFileSync(join(packageRoot, 'packaging', unit), 'utf8');
+  const text = unitFor(shipped, packageRoot, process.execPath);
+  writeDurable(ownUnit, text, 0o644);
+}
+
+/** Adapts a shipped unit, which is written for /opt/holdfast and /usr/bin/node, to an installation. */
+export function unitFor(shipped: string, root: string, node: string): string {
+  const adapted = (word: string): string =>
+    word === '/usr/bin/node' ? node : word.replace(/^\/opt\/holdfast/, () => root);
+  const quoted = (word: string): string =>
+    /^[\w@+=:,./-]+$/.test(word) ? word : JSON.stringify(word).replaceAll('%', '%%');
+  return shipped
+    .replace(/^(#.*\n)+/, '# Written by Holdfast for an installation that brought no unit.\n')
+    .replace(/(?<=^Documentation=file:)\S+/gm, (path) =>
+      encodeURI(adapted(path)).replaceAll('%', '%%'),
+    )
+    .replace(/^Exec\w+=.*/gm, (line) =>
+      line.replace(/(?<=[= ])\/(opt\/holdfast|usr\/bin\/node)\S*/g, (at) => quoted(adapted(at))),
+    );
+}
+
+async function systemctl(...args: readonly string[]): Promise<string> {
+  const { stdout } = await promisify(execFile)('systemctl', args, { timeout: startMs });
+  return stdout.trim();
+}
+
+async function untilAnswer(io: Io): Promise<void> {
+  const end = performance.now() + answerMs;
+  for (;;) {
+    try {
+      await io.connect().status();
+      return;
+    } catch (error) {
+      if (performance.now() > end) throw error;
+      await sleep(100);
+    }
+  }
+}
+
+/** Returns the last error with which the agent has ended since a time, which says more than systemctl does. */
+async function loggedError(sinceMs: number): Promise<string | null> {
+  const args = [`--unit=${unit}`, `--since=@${Math.floor(sinceMs / 1000)}`, '--output=cat'];
+  const log = await promisify(execFile)('journalctl', [...args, '--lines=200'], {
+    timeout: answerMs,
+  }).catch(() => null);
+  const line = log?.stdout.split('\n').findLast((text) => /^(error\[|\w*Error\b)/.test(text));
+  return line?.replace(/^error\[(.*?)\] (.*)/, '$2 ($1)') ?? null;
+}
+
+function reasonOf(cause: unknown): string {
+  const { stderr = '', message } = cause as { readonly stderr?: string; readonly message: string };
+  return (stderr.trim() || message).split('\n')[0]?.replace(/\.$/, '') ?? '';
+}
