@@ -5,6 +5,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { mibText } from '../dist/src/alerts/channels/mib.js';
+import { configFiles, occurrence } from '../dist/src/cli/manual/file-texts.js';
 import { errorRegistry } from '../dist/src/errors.js';
 import { refusalErrors } from '../dist/src/errors/refusal.js';
 import { schemaOf } from '../dist/src/config/schema.js';
@@ -16,49 +17,6 @@ import { faultReference } from './docs-faults.mjs';
 
 const root = new URL('../', import.meta.url);
 const note = '<!-- Written by tools/docs.mjs; change the source, not this file. -->';
-
-const clusterExample = `<cluster>
-  <lans pulse="50ms" slost_count="4">
-    <lan name="office" command="on">
-      <node name="web1" addr="10.0.0.1"/>
-      <node name="web2" addr="10.0.0.2"/>
-    </lan>
-    <lan name="private">
-      <node name="web1" addr="192.168.7.1"/>
-      <node name="web2" addr="192.168.7.2"/>
-    </lan>
-  </lans>
-</cluster>`;
-
-const moduleExample = `<safe>
-  <macro name="VIP" value="10.0.0.100"/>
-  <service mode="farm" maxloop="3">
-    <farm>
-      <lan name="office"/>
-      <ready kind="http" port="80" path="/health"/>
-    </farm>
-    <vip>
-      <interface_list>
-        <interface>
-          <virtual_interface type="vmac_invisible">
-            <virtual_addr addr="%VIP%"/>
-          </virtual_interface>
-        </interface>
-      </interface_list>
-      <loadbalancing_list>
-        <group name="Web">
-          <cluster>
-            <host name="web1" power="2"/>
-            <host name="web2" power="1"/>
-          </cluster>
-          <rule port="80" proto="tcp" filter="on_port"/>
-          <rule port="443" proto="tcp" filter="on_addr"/>
-        </group>
-      </loadbalancing_list>
-    </vip>
-    <user/>
-  </service>
-</safe>`;
 
 const durations = `Write a time as a whole number with a unit: d, h, m, s or ms. Without a unit, the number is in the unit of the
 attribute, as in SafeKit. A smaller unit is refused; the column "values" lists the units that an attribute accepts. With
@@ -90,11 +48,6 @@ function attributeRow(attribute) {
   return `| \`${attribute.name}\` | ${values} | ${preset} | ${cell(attribute.text)} |`;
 }
 
-function occurrence(rule) {
-  if (rule.max === 1) return rule.min === 0 ? 'Optional.' : 'Once.';
-  return rule.min === 0 ? 'Any number of times.' : 'Once or more.';
-}
-
 function elementSections(rule, path) {
   const here = [...path, rule.name];
   const heading = here.map((name) => `&lt;${name}&gt;`).join(' ');
@@ -109,11 +62,11 @@ function elementSections(rule, path) {
   return lines;
 }
 
-function fileReference(name, title, where, example) {
+function fileReference({ schema: name, where, example }) {
   const schema = schemaOf(name);
   return [
     note,
-    `# ${title}`,
+    `# ${name}.xml`,
     '',
     schema.text,
     '',
@@ -197,24 +150,7 @@ function measured() {
 /** Returns the generated files: a map from the path in the repository to the text. */
 export function renderDocs() {
   return new Map([
-    [
-      'docs/reference/cluster.xml.md',
-      fileReference(
-        'cluster',
-        'cluster.xml',
-        '`/etc/holdfast/cluster.xml`, the same on every node.',
-        clusterExample,
-      ),
-    ],
-    [
-      'docs/reference/userconfig.xml.md',
-      fileReference(
-        'userconfig',
-        'userconfig.xml',
-        '`conf/userconfig.xml` of a module. `holdfast confcheck MODULE` checks it, `holdfast config MODULE` applies it.',
-        moduleExample,
-      ),
-    ],
+    ...configFiles.map((file) => [`docs/reference/${file.schema}.xml.md`, fileReference(file)]),
     ['docs/reference/errors.md', errorReference()],
     ['docs/reference/refusals.md', refusalReference()],
     ['docs/reference/alerts.md', alertReference(note)],

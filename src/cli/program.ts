@@ -13,6 +13,7 @@ import { detectionCommand } from './commands/detection.ts';
 import { farmCommands } from './commands/farm.ts';
 import { mirrorCommands } from './commands/mirror.ts';
 import { moduleCommands } from './commands/module.ts';
+import { namesCommand } from './commands/names.ts';
 import { observeCommands } from './commands/observe.ts';
 import { pairCommands } from './commands/pair.ts';
 import { quarantineCommands } from './commands/quarantine.ts';
@@ -21,6 +22,7 @@ import { upgradeCommands } from './commands/upgrade.ts';
 import { watchCommands } from './commands/watch.ts';
 import { witnessCommands } from './commands/witness.ts';
 import { exitCodeOf, exitCodes, reportError } from './exit.ts';
+import { arrangeHelp } from './help.ts';
 import type { Io } from './io.ts';
 import type { Run } from './run.ts';
 import { copiedText } from './typography.ts';
@@ -33,7 +35,9 @@ const labSummary = 'run a whole cluster on this machine, to try and to test Hold
  */
 export async function buildProgram(run: Run, withLab: boolean, asJson = false): Promise<Command> {
   const program = new Command('holdfast')
-    .description('High availability for Linux servers: farms that balance in the kernel.')
+    .description(
+      'High availability for Linux servers: farms that balance in the kernel, and mirrors that never lose an acknowledged write.',
+    )
     .version(version, '-V, --version', 'print the version')
     .configureOutput({
       writeOut: (text) => run.io.out(text),
@@ -64,9 +68,11 @@ export async function buildProgram(run: Run, withLab: boolean, asJson = false): 
   consoleCommands(program, run);
   alertCommands(program, run);
   benchCommand(program, run);
+  namesCommand(program, run);
   if (withLab) await mountLab(program, run);
   else program.command('lab').description(labSummary);
   inheritSettings(program);
+  arrangeHelp(program);
   return program;
 }
 

@@ -38,6 +38,8 @@ const advice: ReadonlyMap<string, string> = new Map([
   ['module', 'Use `holdfast module`.'],
   ['cluster', 'Use `holdfast cluster`.'],
 ]);
+/** The tables above, for the manual page. */
+export const safekitCommands = { orders, same: sameName, renamed, advice } as const;
 /** SafeKit options whose value has no meaning here: the caller and the destination. */
 const dropped = new Set(['-i', '-E']);
 

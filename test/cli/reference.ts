@@ -1,6 +1,7 @@
 /** Generates docs/reference/cli.md from the tree of commands. */
 import type { Command } from 'commander';
 import { exitMeanings, stateCodes } from '../../src/cli/exit.ts';
+import { childrenOf } from '../../src/cli/manual/tree.ts';
 
 const intro = `# The command \`holdfast\`
 
@@ -54,7 +55,7 @@ function rowsOf(command: Command): string {
 
 function section(command: Command): string {
   const help = command.createHelp();
-  const leafs = command.commands.filter((child) => child.name() !== 'help');
+  const leafs = childrenOf(command);
   if (leafs.length > 0) return leafs.map(section).join('');
   const usage = help.commandUsage(command);
   const examples = help.commandDescription(command);

@@ -117,7 +117,9 @@ describe('packages of the machine', () => {
 });
 
 test('the tools import nothing that is not there before npm ci', () => {
-  const tools = sources(['tools'], ['.mjs']).filter(({ path }) => !path.startsWith('tools/docs'));
+  const tools = sources(['tools'], ['.mjs']).filter(
+    ({ path }) => !/^tools\/(docs|manuals)/.test(path),
+  );
   assert.ok(tools.length > 5);
   for (const { path, text } of tools) {
     for (const [line, code] of numbered(text)) {

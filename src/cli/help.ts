@@ -1,0 +1,61 @@
+/** The first page of `holdfast --help`: the commands in groups, and where to begin. */
+import { type Command, Help } from 'commander';
+
+/** The headings in their order, each with its commands in their order. */
+const groups: readonly (readonly [string, readonly string[]])[] = [
+  ['Set up', ['cluster', 'module', 'config', 'confcheck', 'watch', 'unwatch', 'witness']],
+  ['See what happens', ['status', 'why', 'events', 'log', 'alert', 'console']],
+  ['Start and stop modules', ['start', 'stop', 'restart', 'stopstart', 'forcestop']],
+  ['Farms', ['farm']],
+  ['Mirrors', ['swap', 'failover', 'verify', 'prim', 'second', 'primforce', 'quarantine']],
+  ['Maintain and tune', ['upgrade', 'checker', 'set', 'timing', 'detection']],
+  ['Try and measure', ['lab', 'bench']],
+];
+/** The heading of the commands that no group names. */
+const others = 'Other commands';
+
+/** The commands with which a newcomer begins, each with what it does. */
+export const firstSteps: readonly (readonly [string, string])[] = [
+  ['holdfast cluster init', 'on the first server; it prints the command for the others'],
+  ['holdfast module list --templates', 'the ready-made farms and mirrors'],
+  ['holdfast status', 'what runs where'],
+  ['holdfast why', 'what happened last, and what a module waits for'],
+];
+
+/** Returns the visible subcommands of the program below their headings. */
+export function groupedCommands(program: Command): Map<string, Command[]> {
+  const visible = new Help().visibleCommands(program);
+  const named = (name: string): Command[] => visible.filter((one) => one.name() === name);
+  const grouped = new Map(groups.map(([heading, names]) => [heading, names.flatMap(named)]));
+  const placed = new Set([...grouped.values()].flat());
+  return grouped.set(
+    others,
+    visible.filter((one) => !placed.has(one)),
+  );
+}
+
+/** Arranges the help of the program. Call it last, so that the subcommands do not inherit it. */
+export function arrangeHelp(program: Command): void {
+  const headings = new Map<unknown, string>();
+  for (const [heading, commands] of groupedCommands(program)) {
+    for (const command of commands) headings.set(command, `${heading}:`);
+  }
+  program.configureHelp({
+    subcommandTerm: (command) => command.name(),
+    visibleCommands: (command) => [...groupedCommands(command).values()].flat(),
+    groupItems: (_all, visible, groupOf) => {
+      const grouped = new Map<string, typeof visible>();
+      for (const item of visible) {
+        const heading = headings.get(item) ?? groupOf(item);
+        grouped.set(heading, [...(grouped.get(heading) ?? []), item]);
+      }
+      return grouped;
+    },
+  });
+  const width = Math.max(...firstSteps.map(([line]) => line.length));
+  const steps = firstSteps.map(([line, text]) => `  ${line.padEnd(width)}  ${text}\n`).join('');
+  program.addHelpText(
+    'after',
+    `\nWhere to begin:\n${steps}\n\`holdfast COMMAND --help\` explains a command, and \`man holdfast\` all of them.`,
+  );
+}
