@@ -1,4 +1,7 @@
 /** Runs a benchmark: `npm run bench -- NAME [options]` or `holdfast bench NAME [options]`. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { packageRoot } from '../src/version.ts';
 import { runAll } from './suite/all.ts';
 import { type Bench, runBench } from './suite/bench.ts';
 import { report } from './report/report.ts';
@@ -77,6 +80,12 @@ async function main([name, ...args]: readonly string[]): Promise<number> {
   const entry = benches[name];
   if (entry === undefined) {
     process.stderr.write(`there is no bench "${name}"; there are:\n${list()}`);
+    return 2;
+  }
+  if (name === 'faults' && !existsSync(join(packageRoot, 'dist/test'))) {
+    process.stderr.write(
+      'the bench "faults" is made of tests, so it needs a checkout of the sources\n',
+    );
     return 2;
   }
   const { bench } = await entry.load();

@@ -3,7 +3,7 @@
  * format, and runs the tests of dist/test/ and of the native engines. `npm run test:long` runs the
  * tests that take minutes each: random runs, series of faults, sanitizers and fuzzers. `npm test --
  * PATTERN …` builds and then runs only the test files whose path contains one of the patterns, long
- * or not.
+ * or not. The tests in test/package are left to `npm run test:package`.
  */
 import { join, relative } from 'node:path';
 import { build, filesBelow } from './lib/build.mjs';
@@ -33,7 +33,9 @@ const long = new RegExp(
 
 function testFiles(patterns, isLong) {
   return filesBelow(join(root, 'dist/test'))
-    .filter((file) => file.endsWith('.test.js'))
+    .filter(
+      (file) => file.endsWith('.test.js') && !file.startsWith(join(root, 'dist/test/package/')),
+    )
     .filter((file) => {
       const path = relative(root, file).replace(/\.js$/, '.ts');
       if (patterns.length > 0) return patterns.some((pattern) => path.includes(pattern));

@@ -34,28 +34,27 @@ export function lacksForSystemd(...needed: readonly (keyof typeof programs)[]): 
   return `needs packages that are not installed: apt-get install ${missing.join(' ')}`;
 }
 
+/** What the root directory of a server is made of. */
+export interface Root {
+  /** The folder below the overlay. */
+  readonly lower: string;
+  readonly mounts: readonly (readonly [outside: string, inside: string, mode: 'rw' | 'ro'])[];
+}
+
 export class SystemdHost extends Host {
   private readonly group: string;
   private init: ProcessId | null = null;
   private launcher: HostProcess | null = null;
 
-  private constructor({ lab, name }: Host) {
+  protected constructor({ lab, name }: Host) {
     super(lab, name);
     const owner = processId(process.pid) ?? '';
     this.group = join(cgroupRoot(), `${cgroupPrefix}${owner}.${basename(lab.dir)}.${name}`);
   }
 
   /** Boots systemd on a server of a lab that has power, and waits until all its units have started. */
-  static async boot(host: Host): Promise<SystemdHost> {
-    removeOldGroups();
-    const server = new SystemdHost(host);
-    try {
-      await server.start();
-    } catch (error) {
-      await server.stop();
-      throw error;
-    }
-    return server;
+  static boot(host: Host): Promise<SystemdHost> {
+    return new SystemdHost(host).firstBoot();
   }
 
   /** Boots systemd in a lab of its own, which has one server unless the options say otherwise. */
@@ -79,10 +78,30 @@ export class SystemdHost extends Host {
     return join(this.lab.dir, `${this.name}.console.log`);
   }
 
+  protected root(): Root {
+    // The directories of Holdfast are those that every server of the lab has.
+    const own = ['/etc/holdfast', '/var/lib/holdfast', '/var/log/holdfast', '/srv'];
+    // These may be on another file system than the root directory.
+    const ours = [dirname(dirname(process.execPath)), packageRoot];
+    const folders = [...own, ...ours.filter((folder) => folder !== '/usr')];
+    return { lower: '/', mounts: folders.map((folder) => [folder, folder, 'rw']) };
+  }
+
+  protected async firstBoot(): Promise<this> {
+    removeOldGroups();
+    try {
+      await this.start();
+    } catch (error) {
+      await this.stop();
+      throw error;
+    }
+    return this;
+  }
+
   private async start(): Promise<void> {
     const disk = join(this.lab.dir, 'disks', this.name, 'systemd');
-    const node = dirname(dirname(process.execPath));
-    const args = [disk, this.group, this.name, packageRoot, node];
+    const { lower, mounts } = this.root();
+    const args = [disk, this.group, this.name, lower, ...mounts.flat()];
     this.launcher = await this.lab.host(this.name).spawn(['sh', '-c', systemdInit, 'sh', ...args], {
       stdio: 'ignore',
       out: this.console,

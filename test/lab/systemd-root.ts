@@ -18,19 +18,18 @@ const wanted = [
 /** Runs in the namespaces that `systemdInit` makes, and becomes systemd. */
 const inner = `
 set -e
-disk=$1 name=$2 package=$3 node=$4 root=$1/root
+disk=$1 name=$2 lower=$3 root=$1/root
+shift 3
 mkdir -p "$disk/changes" "$disk/work" "$root"
-mount -t overlay -o "lowerdir=/,upperdir=$disk/changes,workdir=$disk/work" overlay "$root"
+mount -t overlay -o "lowerdir=$lower,upperdir=$disk/changes,workdir=$disk/work" overlay "$root"
 cd "$root"
 
-# The directories of Holdfast are those that every server of the lab has.
-for folder in etc/holdfast var/lib/holdfast var/log/holdfast srv; do mount --bind "/$folder" "$folder"; done
 mount -t tmpfs -o mode=1777 tmpfs tmp
 mount -t tmpfs -o mode=0755 tmpfs run
-# They may be on another file system than the root directory.
-for folder in "$node" "$package"; do
-  mkdir -p ".$folder"
-  [ "$folder" = /usr ] || mount --bind "$folder" ".$folder"
+while [ $# -gt 0 ]; do
+  if [ -d "$1" ]; then mkdir -p ".$2"; else [ -e ".$2" ] || touch ".$2"; fi
+  mount --bind -o "$3" "$1" ".$2"
+  shift 3
 done
 
 mount -t proc -o nosuid,nodev,noexec proc proc
@@ -78,7 +77,8 @@ exec env -i container=lab PATH=/usr/sbin:/usr/bin:/sbin:/bin ${systemdPath} --lo
 
 /**
  * A shell script that boots systemd on a server of the lab, and ends when systemd does. Its arguments are the folder
- * of the disk, a control group, the host name, and the folders of Holdfast and of Node.
+ * of the disk, a control group, the host name, and the root directory to start from. Three more follow for each file or
+ * folder to mount: its path outside, its path on the server, and `rw` or `ro`.
  */
 export const systemdInit = `
 set -e

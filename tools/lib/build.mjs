@@ -32,7 +32,7 @@ export function filesBelow(folder) {
     .sort();
 }
 
-function hashOf(files, salt = '') {
+export function hashOf(files, salt = '') {
   const hash = createHash('sha256').update(salt);
   for (const file of files) {
     hash.update(`\0${relative(root, file)}\0`).update(readFileSync(file));
@@ -165,23 +165,26 @@ const programs = {
   safekit: 'cli/safekit-main.js',
 };
 
+/** The options of esbuild for a program that runs in Node.js. */
+export const bundleOptions = [
+  ...['--bundle', '--splitting', '--format=esm', '--platform=node', '--target=node20'],
+  '--log-level=warning',
+  // CommonJS packages load the modules of Node with require().
+  "--banner:js=import { createRequire as from } from 'node:module'; const require = from(import.meta.url);",
+  // Loaded only when a server joins. It is not bundled, because import() of a bundled CommonJS
+  // module has no named exports.
+  '--external:@peculiar/x509',
+];
+
 /**
  * Builds dist/programs/: each program with its packages in a few files instead of some 600, which
  * Node.js loads in two fifths of the processor time. Unused code is left out. For zod, which
  * contains messages in many languages, this works only if it is imported as `* as z`.
  */
 function buildPrograms() {
-  // CommonJS packages load the modules of Node with require().
-  const require =
-    "import { createRequire as from } from 'node:module'; const require = from(import.meta.url);";
   const args = [
     ...Object.entries(programs).map(([name, file]) => `${name}=dist/src/${file}`),
-    ...['--bundle', '--splitting', '--format=esm', '--platform=node', '--target=node20'],
-    ...['--outdir=dist/programs', '--sourcemap', '--sources-content=false', '--log-level=warning'],
-    `--banner:js=${require}`,
-    // Loaded only when a server joins. It is not bundled, because import() of a bundled CommonJS
-    // module has no named exports.
-    '--external:@peculiar/x509',
+    ...[...bundleOptions, '--outdir=dist/programs', '--sourcemap', '--sources-content=false'],
   ];
   const sources = filesBelow(join(root, 'dist/src')).filter((file) => file.endsWith('.js'));
   const hash = hashOf([...sources, join(root, 'package-lock.json')], args.join('\n'));

@@ -2,7 +2,6 @@
 import { spawnSync } from 'node:child_process';
 import {
   copyFileSync,
-  existsSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -14,7 +13,7 @@ import { join } from 'node:path';
 import { checkNode, copy, copyLicenses, layOutRelease, write } from './release.mjs';
 import { quietly, root, StepError } from './step.mjs';
 
-const names = ['holdfast', 'holdfast-witness'];
+export const packageNames = ['holdfast', 'holdfast-witness'];
 const current = '/usr/lib/holdfast/current';
 const read = (path) => readFileSync(join(root, path), 'utf8');
 
@@ -44,7 +43,7 @@ function layOutServer(folder, scratch, version, node) {
   const doc = 'usr/share/doc/holdfast';
   const files = {
     'packaging/holdfast.sh': 'usr/bin/holdfast',
-    'packaging/needrestart.conf': 'etc/needrestart/conf.d/holdfast.conf',
+    'packaging/needrestart.conf': 'etc/needrestart/conf.d/holdfast-package.conf',
     'packaging/HOLDFAST-MIB.txt': 'usr/share/snmp/mibs/HOLDFAST-MIB.txt',
     'packaging/prometheus': 'usr/share/holdfast/prometheus',
     'packaging/grafana': 'usr/share/holdfast/grafana',
@@ -56,7 +55,6 @@ function layOutServer(folder, scratch, version, node) {
   write(join(folder, 'lib/systemd/system/holdfast.service'), unit('holdfast'));
   write(join(folder, doc, 'licenses/node.txt'), readFileSync(node.license));
   copyLicenses(join(folder, doc, 'licenses'));
-  if (!existsSync(join(root, 'tools/manuals.mjs'))) return;
   const manuals = join(scratch, 'manuals');
   quietly('manuals', process.execPath, ['tools/manuals.mjs', manuals]);
   renameSync(join(manuals, 'man'), join(folder, 'usr/share/man'));
@@ -120,7 +118,7 @@ export function buildPackages({ version, node, out }) {
       ...['debian/rules', 'binary'],
     ]);
     mkdirSync(out, { recursive: true });
-    return names.map((name) => {
+    return packageNames.map((name) => {
       const file = debName(name, version);
       copyFileSync(join(scratch, file), join(out, file));
       return join(out, file);

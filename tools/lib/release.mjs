@@ -11,8 +11,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { bundleOptions } from './build.mjs';
 import { needNode } from './machine.mjs';
-import { root, StepError } from './step.mjs';
+import { quietly, root, StepError } from './step.mjs';
 
 const engines = [
   ...['beat.node', 'filter.node', 'link.node', 'farm.bpf.o', 'filter_bench.bpf.o'],
@@ -20,10 +21,12 @@ const engines = [
   ...['lab_tool', 'replica_tool'],
 ];
 const folders = ['dist/programs', 'dist/page', 'modules', 'schema'];
+/** The benchmarks read these. */
+const benchFolders = ['bench/report/assets', 'test/fixtures/modules'];
 /** The addons that load in only one major version of Node.js. */
 const boundAddons = ['fs-ext', 'raw-socket'];
 /** The packages that the programs load at run time. All others are in the bundles. */
-const unbundled = [...boundAddons, '@peculiar/x509'];
+const unbundled = [...boundAddons, '@peculiar/x509', 'benchmark', 'uplot'];
 
 const readJson = (path) => JSON.parse(readFileSync(join(root, path), 'utf8'));
 
@@ -62,9 +65,10 @@ function withDependencies(names) {
 /** Returns whether Node.js may load this file of a package, or has to look into this folder. */
 function isLoaded(path) {
   if (statSync(path).isDirectory()) {
-    return !/\/(tests?|examples?|obj\.target|es2015|esm5|esm2015|types|typings)$/.test(path);
+    return !/\/(tests?|examples?|obj\.target|es2015|esm5|esm2015|lodash\/fp)$/.test(path);
   }
-  return /\.([cm]?js|json|node)$/.test(path);
+  if (path.includes('/lodash/')) return /\/(lodash\.js|package\.json)$/.test(path);
+  return /\.([cm]?js|css|json|node)$/.test(path);
 }
 
 /** Throws unless this program is a Node.js that can run the release. Returns the file with its license. */
@@ -131,17 +135,31 @@ const launcher = (name) => `#!/bin/sh
 import './${name}.js';
 `;
 
+/** Bundles the benchmarks, which a checkout runs with all of node_modules. `faults` is made of tests, and stays out. */
+function bundleBenchmarks(folder) {
+  const scripts = readdirSync(join(root, 'dist/bench/resync')).filter((file) =>
+    file.endsWith('.js'),
+  );
+  quietly('benchmarks', join(root, 'node_modules/.bin/esbuild'), [
+    ...['dist/bench/main.js', ...scripts.map((file) => `dist/bench/resync/${file}`)],
+    ...[...bundleOptions, '--external:./dist/bench/faults.js', `--outdir=${folder}`],
+  ]);
+}
+
 /** Writes a release into a new folder. Its id is added when the package is built. */
 export function layOutRelease(folder, { version, node }) {
   const { name, description, license, type } = readJson('package.json');
   const manifest = { name, version, description, license, type };
   write(join(folder, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
-  for (const path of [...folders, ...engines.map((engine) => `build/Release/${engine}`)]) {
+  for (const path of [
+    ...folders,
+    ...benchFolders,
+    ...engines.map((engine) => `build/Release/${engine}`),
+  ]) {
     copy(path, join(folder, path));
   }
   for (const path of withDependencies(unbundled)) copy(path, join(folder, path), isLoaded);
-  if (existsSync(join(root, 'packaging/libexec')))
-    copy('packaging/libexec', join(folder, 'libexec'));
+  copy('packaging/libexec', join(folder, 'libexec'));
   for (const file of readdirSync(join(root, 'bin'))) {
     const text = readFileSync(join(root, 'bin', file), 'utf8');
     if (text.startsWith('#!/usr/bin/env node\n')) {
@@ -152,4 +170,5 @@ export function layOutRelease(folder, { version, node }) {
     }
   }
   cpSync(node, join(folder, 'bin/node'));
+  bundleBenchmarks(join(folder, 'dist/bench'));
 }

@@ -1,0 +1,199 @@
+/**
+ * Bare Debian 12 servers with systemd, on which the packages are installed as a user would do it. They have no
+ * compiler, no Node.js, and nothing else of this machine. `npm run test:package` makes what they need.
+ */
+import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { setMacros } from '../../src/lab/cluster.ts';
+import type { ExecOptions, Host, HostProcess } from '../../src/lab/host.ts';
+import { Lab, type LabOptions } from '../../src/lab/lab.ts';
+import type { Output, SpawnOptions } from '../../src/lab/tool.ts';
+import { packageRoot, version } from '../../src/version.ts';
+import { type Root, SystemdHost } from '../lab/systemd-host.ts';
+
+export { skip } from '../lab/support.ts';
+
+/** The versions of which there are packages. The next one has the same programs under a higher number. */
+export const thisVersion = version;
+export const nextVersion = version.replace(/\d+$/, (patch) => String(Number(patch) + 1));
+
+export type PackageName = 'holdfast' | 'holdfast-witness';
+
+/** The folder of this machine that the servers see as /packages. */
+export const packagesFolder = join(packageRoot, 'build/test-packages');
+const roots = resolve(
+  process.env['HOLDFAST_DEBIAN_ROOTS'] || join(packageRoot, 'build/debian-roots'),
+);
+
+/** Returns the path of a package on the servers. */
+export const deb = (of = thisVersion, name: PackageName = 'holdfast'): string =>
+  `/packages/${name}_${of}_amd64.deb`;
+
+export interface ServerOptions {
+  /** Whether nginx, PostgreSQL and needrestart are installed. None of them is enabled. */
+  readonly applications?: boolean;
+  /** Files and folders of this machine to mount read-only, by their path on the server. */
+  readonly mounts?: Readonly<Record<string, string>>;
+}
+
+/** Returns the mounts that put a built checkout into /opt/holdfast, with the Node.js that it needs. */
+export const fromSource = (checkout: string): Record<string, string> => ({
+  '/opt/holdfast': checkout,
+  '/usr/bin/node': process.execPath,
+});
+
+const environment = {
+  PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
+  HOME: '/root',
+  LANG: 'C.UTF-8',
+};
+
+/** Returns a command that inherits nothing from the environment of this machine. */
+function clean(argv: readonly string[], own: ExecOptions['env']): string[] {
+  const variables = Object.entries({ ...environment, ...own }).map((pair) => pair.join('='));
+  return ['/usr/bin/env', '-i', ...variables, ...argv];
+}
+
+const commandMs = 180_000;
+
+/** /srv is a file system that can be replicated. Like the rest of the disk, it survives a power cut. */
+export class DebianServer extends SystemdHost {
+  readonly #options: ServerOptions;
+
+  private constructor(host: Host, options: ServerOptions) {
+    super(host);
+    this.#options = options;
+  }
+
+  /** Boots a fresh Debian on a server of a lab. */
+  static override boot(host: Host, options: ServerOptions = {}): Promise<DebianServer> {
+    assert.ok(existsSync(join(roots, 'made')), 'run these tests with `npm run test:package`');
+    return new DebianServer(host, options).firstBoot();
+  }
+
+  protected override root(): Root {
+    const { applications = false, mounts = {} } = this.#options;
+    const readOnly = Object.entries({ '/packages': packagesFolder, ...mounts });
+    return {
+      lower: join(roots, applications ? 'applications' : 'bare'),
+      mounts: [
+        ['/srv', '/srv', 'rw'],
+        ...readOnly.map(([inside, outside]) => [outside, inside, 'ro'] as const),
+      ],
+    };
+  }
+
+  override exec(argv: readonly string[], options: ExecOptions = {}): Promise<Output> {
+    return super.exec(clean(argv, options.env), { timeoutMs: commandMs, ...options });
+  }
+
+  override spawn(argv: readonly string[], options: SpawnOptions = {}): Promise<HostProcess> {
+    return super.spawn(clean(argv, options.env), options);
+  }
+
+  /** Runs a line of the shell, and returns its output. Rejects if it fails. */
+  async sh(line: string): Promise<string> {
+    return (await this.exec(['sh', '-ec', line])).stdout.trim();
+  }
+
+  /** Runs a line of the shell that may fail. `said` is what it wrote to both streams. */
+  async attempt(line: string): Promise<{ code: number; said: string }> {
+    const { code, stdout } = await this.exec(['sh', '-c', `exec 2>&1; ${line}`], { check: false });
+    return { code, said: stdout };
+  }
+
+  /** Runs the `holdfast` command, and returns its output. Rejects if it fails. */
+  async holdfast(...words: readonly string[]): Promise<string> {
+    return (await this.exec(['holdfast', ...words])).stdout;
+  }
+
+  /** Installs a package with apt, which has nobody to ask. Returns what apt said, and rejects if it fails. */
+  install(of = thisVersion, name: PackageName = 'holdfast'): Promise<string> {
+    return this.sh(
+      `apt-get install -y -o Dpkg::Use-Pty=0 --allow-downgrades ${deb(of, name)} 2>&1`,
+    );
+  }
+}
+
+/** A lab whose servers have booted a fresh Debian. */
+export class DebianLab {
+  readonly lab: Lab;
+  readonly servers: readonly DebianServer[];
+
+  private constructor(lab: Lab, servers: readonly DebianServer[]) {
+    this.lab = lab;
+    this.servers = servers;
+  }
+
+  /** Boots one server for each entry. */
+  static async up(each: readonly ServerOptions[], options: LabOptions = {}): Promise<DebianLab> {
+    const lab = await Lab.up({ ...options, hosts: each.length });
+    const boots = await Promise.allSettled(
+      lab.hosts.map((host, at) => DebianServer.boot(host, each[at])),
+    );
+    const servers = boots.flatMap((boot) => (boot.status === 'fulfilled' ? [boot.value] : []));
+    const world = new DebianLab(lab, servers);
+    const failed = boots.find((boot) => boot.status === 'rejected');
+    if (failed === undefined) return world;
+    await world.down();
+    throw failed.reason;
+  }
+
+  /** Returns a server by its place, from 0. */
+  server(at: number): DebianServer {
+    const server = this.servers[at];
+    assert.ok(server !== undefined);
+    return server;
+  }
+
+  async down(): Promise<void> {
+    await Promise.all(this.servers.map((server) => server.stop()));
+    await this.lab.down();
+  }
+}
+
+/** Runs `cluster init` on the first server and `cluster join` on the others. The networks are net1, net2 and so on. */
+export async function formCluster(
+  first: DebianServer,
+  ...others: readonly DebianServer[]
+): Promise<void> {
+  const place = (server: DebianServer): string[] => [
+    ...['--node', server.name],
+    ...Array.from({ length: server.lab.summary().lans }, (_, lan) => [
+      '--lan',
+      `net${lan + 1}=${server.address(lan)}`,
+    ]).flat(),
+  ];
+  await first.holdfast('cluster', 'init', ...place(first));
+  for (const server of others) {
+    await server.holdfast(
+      'cluster',
+      'join',
+      first.address(),
+      '--token',
+      await token(first),
+      ...place(server),
+    );
+  }
+}
+
+/** Returns a token with which a server or a witness can join. */
+export async function token(first: DebianServer): Promise<string> {
+  const found = /hf1\.\S+/.exec(await first.holdfast('cluster', 'token'));
+  assert.ok(found !== null);
+  return found[0];
+}
+
+/** Installs a ready-made module on all servers, and configures it with these values of its macros. */
+export async function installModule(
+  server: DebianServer,
+  template: string,
+  name: string,
+  macros: Readonly<Record<string, string>>,
+): Promise<void> {
+  await server.holdfast('module', 'install', template, '-m', name, '-H', '*');
+  const file = `/etc/holdfast/modules/${name}/conf/userconfig.xml`;
+  server.writeFile(file, setMacros(server.readFile(file), macros));
+  await server.holdfast('config', name, '-f', file, '-H', '*');
+}

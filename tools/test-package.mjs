@@ -1,0 +1,83 @@
+/**
+ * `npm run test:package`: builds the Debian packages, and runs the tests of test/package, which install them on bare
+ * servers. Meanwhile it has lintian check them, and builds them again in another folder to compare the two.
+ * `npm run test:package -- PATTERN …` runs only the test files whose path contains one of the patterns; `lintian` and
+ * `reproducible` name those two checks. What has been built is kept below build/.
+ */
+import { existsSync, readFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
+import { beside } from './lib/beside.mjs';
+import { build, filesBelow } from './lib/build.mjs';
+import { inMemory } from './lib/memory.mjs';
+import { root, runMain, say, StepError } from './lib/step.mjs';
+
+/** Runs a function of a file in tools/lib in a process of its own. Resolves with whether it has succeeded. */
+async function job(nice, file, name) {
+  const script = `import { runMain } from './tools/lib/step.mjs';
+    import { ${name} } from './tools/lib/${file}';
+    await runMain(() => void ${name}());`;
+  const { code, said } = await beside(nice, process.execPath, [
+    '--input-type=module',
+    '-e',
+    script,
+  ]);
+  process.stdout.write(said);
+  return code === 0;
+}
+
+/** Returns whether a test file, or a file beside it that it imports, mentions something. */
+function mentions(file, pattern, seen = new Set()) {
+  if (seen.has(file) || !existsSync(file)) return false;
+  seen.add(file);
+  const text = readFileSync(file, 'utf8');
+  const imports = [...text.matchAll(/from '(\.\/[^']+)'/g)].map(([, path]) =>
+    join(dirname(file), path),
+  );
+  return pattern.test(text) || imports.some((next) => mentions(next, pattern, seen));
+}
+
+async function runTests(files) {
+  if (files.length === 0) return true;
+  const runner = ['--enable-source-maps', join(root, 'tools/lib/tests.mjs')];
+  return (await inMemory(process.execPath, [...runner, ...files])) === 0;
+}
+
+await runMain(async () => {
+  if (process.getuid() !== 0)
+    throw new StepError('these tests boot servers, which only root can do');
+  const patterns = process.argv.slice(2);
+  const isWanted = (name) =>
+    patterns.length === 0 || patterns.some((pattern) => name.includes(pattern));
+  await build(['build', 'lab', 'package', 'package-test', 'test']);
+  const files = filesBelow(join(root, 'dist/test/package')).filter(
+    (file) => file.endsWith('.test.js') && isWanted(relative(root, file).replace(/\.js$/, '.ts')),
+  );
+  const checks = ['lintian', 'reproducible'].filter(isWanted);
+  if (files.length + checks.length === 0)
+    throw new StepError(`no test file matches ${patterns.join(' ')}`);
+  say(`${files.length} test files`);
+
+  // The tests that do without the first version begin while that is still being compiled.
+  const late = files.filter((file) => mentions(file, /first-version\.mjs/));
+  const early = files.filter((file) => !late.includes(file));
+  const needsServers = files.some((file) => mentions(file, /\/servers\.js'/));
+  const firstVersion = late.length === 0 || job(10, 'first-version.mjs', 'firstVersion');
+  const roots = !needsServers || job(0, 'debian-roots.mjs', 'debianRoots');
+  const packages =
+    (!needsServers && checks.length === 0) || job(0, 'test-packages.mjs', 'testPackages');
+  if (!(await packages) || !(await roots)) process.exit(1);
+
+  // One check after the other, and only when the first version is built: the tests need processor time, too.
+  const checked = (async () => {
+    await firstVersion;
+    const results = [];
+    for (const name of checks) results.push(await job(19, 'test-packages.mjs', name));
+    return results;
+  })();
+  const results = [
+    await runTests(early),
+    (await firstVersion) && (await runTests(late)),
+    ...(await checked),
+  ];
+  if (results.includes(false)) throw new StepError('the tests of the packages failed: see above');
+});
