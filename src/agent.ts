@@ -33,6 +33,7 @@ import { AlertService } from './host/notify/service.ts';
 import { Past } from './host/past.ts';
 import { PeerTable } from './host/peers.ts';
 import { engineAccess } from './host/replica.ts';
+import { openRestart } from './host/rolling/open.ts';
 import { MacFile } from './host/runtime.ts';
 import { linkSafekit } from './module/environment.ts';
 import { type Beat, openBeat } from './native/beat.ts';
@@ -230,6 +231,7 @@ async function main(): Promise<void> {
       audit,
       alerts,
       alertDesk,
+      upgrade: openRestart({ paths, node, beat, service, alertDesk, journal }),
       socketPath: paths.agentSocket,
       console: consoleSocket(paths, clusterNow, alerts),
     });

@@ -14,6 +14,7 @@ import { notifyErrors } from './errors/notify.ts';
 import { peopleErrors } from './errors/people.ts';
 import { reachErrors } from './errors/reach.ts';
 import { refusalErrors } from './errors/refusal.ts';
+import { rollingErrors } from './errors/rolling.ts';
 import { setupErrors } from './errors/setup.ts';
 import { vipErrors } from './errors/vip.ts';
 
@@ -47,6 +48,7 @@ export const errorRegistry = {
   ...peopleErrors,
   ...reachErrors,
   ...refusalErrors,
+  ...rollingErrors,
   ...setupErrors,
   ...vipErrors,
 } as const satisfies Record<string, ErrorSpec>;

@@ -6,6 +6,7 @@ import type { Past } from '../host/past.ts';
 import type { Journal } from '../host/journal.ts';
 import type { AlertDesk } from '../host/notify/face.ts';
 import type { Orderer } from '../host/order.ts';
+import type { UpgradeDesk } from '../host/rolling/face.ts';
 import type { FileAnswers, JsonAnswers, PrivateAnswers, StreamAnswers } from './answers/all.ts';
 import type { ClusterService } from './cluster.ts';
 import type { Views } from './views.ts';
@@ -98,6 +99,7 @@ export interface RouteContext {
   readonly audit: Journal;
   readonly alerts: Alerts;
   readonly alertDesk: AlertDesk;
+  readonly upgrade: UpgradeDesk;
   /** Throws HF-CLUSTER-013 if an address sends too many requests. */
   readonly limitJoin: (from: string) => void;
 }

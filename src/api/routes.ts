@@ -14,6 +14,7 @@ import { templateRoutes } from './routes/templates.ts';
 import { peopleRoutes } from './routes/people.ts';
 import { readerRoutes } from './routes/readers.ts';
 import { togetherRoutes } from './routes/together.ts';
+import { upgradeRoutes } from './routes/upgrade.ts';
 import { watchRoutes } from './routes/watch.ts';
 
 /** Returns all routes except the node proxy and the event streams, which are handled separately. */
@@ -31,5 +32,6 @@ export function routes(context: RouteContext): Route[] {
     ...togetherRoutes(context),
     ...historyRoutes(context),
     ...alertRoutes(context),
+    ...upgradeRoutes(context),
   ];
 }

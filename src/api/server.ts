@@ -13,6 +13,7 @@ import type { Alerts } from '../host/alerts.ts';
 import type { Agent } from '../host/face.ts';
 import type { Journal } from '../host/journal.ts';
 import type { AlertDesk } from '../host/notify/face.ts';
+import type { UpgradeDesk } from '../host/rolling/face.ts';
 import type { Operation } from './answers/operation.ts';
 import type { Past } from '../host/past.ts';
 import { carryOut, isChange, writeAudit } from './audit.ts';
@@ -59,6 +60,8 @@ export interface ApiOptions {
   readonly alerts: Alerts;
   /** The delivery of alerts. */
   readonly alertDesk: AlertDesk;
+  /** The planned restart of this server. */
+  readonly upgrade: UpgradeDesk;
   /** Path of the unix socket for root, or null for none. */
   readonly socketPath: string | null;
   /** The socket for the console's process; none by default. */

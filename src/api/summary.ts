@@ -23,8 +23,10 @@ export function summarise(
   since: (module: string) => number | null,
   operations: readonly Operation[],
 ): ServerSummary {
+  const { runs = '', installed = '', next = null } = status.release ?? {};
   return {
     version: status.version,
+    ...(next === null ? {} : { outdated: { runs, installed } }),
     startedWallMs: status.startedWallMs,
     modules: status.modules.map((module) => moduleSummary(module, since(module.name))),
     alerts: status.alerts,

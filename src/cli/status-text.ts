@@ -14,6 +14,7 @@ import type {
 import { bucketCount } from '../core/farm-types.ts';
 import { bytesText } from '../config/values.ts';
 import { pairRows } from './pair-text.ts';
+import { releaseText } from './release-text.ts';
 import { type Cell, duration, microseconds, plural, stateCell, table } from './format.ts';
 
 /**
@@ -166,7 +167,7 @@ export function nodeText(status: NodeStatus, nowMs: number, color: boolean): str
     color,
   );
   return parts(
-    head,
+    head + releaseText(status.node, status.release),
     modules === '' ? 'no module is installed\n' : modules,
     titled('why:', whyText(status.modules)),
     peers,

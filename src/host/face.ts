@@ -3,6 +3,7 @@ import type { ClusterConfig } from '../config/model.ts';
 import type { ErrorRecord } from '../errors.ts';
 import type { ModuleLoss } from './configured.ts';
 import type { DetectionStatus } from './detection.ts';
+import type { ReleaseStatus } from './rolling/face.ts';
 import type { TimingQuery, TimingRow } from './timing.ts';
 
 import type { Service } from '../core/services.ts';
@@ -292,6 +293,8 @@ export interface NodeStatus {
   readonly alerts: readonly Alert[];
   /** The channels to which alerts are sent. Servers with older versions do not report them. */
   readonly alertChannels?: readonly string[];
+  /** What runs, and what is installed. Servers with older versions do not report it. */
+  readonly release?: ReleaseStatus;
 }
 
 /** A record of the event journal, such as a transition, a refusal, an alert or a command. */

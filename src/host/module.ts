@@ -29,6 +29,7 @@ import type { LightAddresses, OpenAddresses } from './light.ts';
 import { settingsOf, stopNeededFor } from './module-settings.ts';
 import { ModuleScripts } from './module-scripts.ts';
 import { Patience } from './patience.ts';
+import { ordersBeforeRestart } from './rolling/note.ts';
 import type { RecordFile } from './record.ts';
 import { keepForNext, type ModuleRuntime, RuntimeFile } from './runtime.ts';
 
@@ -385,6 +386,7 @@ export class HostedModule implements Hosted {
     // nothing.
     const ready = this.#state.phase === 'serving';
     this.#farm.dispatch({ kind: 'start', ready, adopt, epochMax: adopt?.epochMax ?? 0 });
+    if (adopt === null) this.#orders ??= ordersBeforeRestart(this.#ports.paths.run, this.name);
     if (this.#orders !== null) this.#farm.obey(this.#orders);
     this.#orders = null;
     this.#ports.replayPeers(this.#farm);

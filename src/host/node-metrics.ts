@@ -13,6 +13,7 @@ import type {
 } from './face.ts';
 import { MetricsPage } from './metrics.ts';
 import type { NodeParts } from './node-parts.ts';
+import { writeRelease } from './release.ts';
 import { countsOf } from './sampling.ts';
 
 export interface NodeMetrics {
@@ -85,6 +86,7 @@ function writeAgent(page: MetricsPage, { status, beat }: NodeMetrics): void {
     nodejs: process.versions.node,
     server: status.node,
   });
+  writeRelease(page, status.release);
   page.gauge('holdfast_start_time_seconds', 'When the agent started.', status.startedWallMs / 1000);
   const restarted = 'How often holdfastd has restarted the agent.';
   page.counter('holdfast_agent_restarts_total', restarted, beat.agentRestarts);

@@ -37,6 +37,7 @@ import { Mirrors } from './mirrors.ts';
 import { HostedModule, type ModulePorts } from './module.ts';
 import { freeNumber, RecordFile } from './record.ts';
 import { Reboots } from './reboots.ts';
+import { ReleaseWatch } from './release.ts';
 import { RuntimeFile } from './runtime.ts';
 import { timingChains, type TimingQuery, type TimingRow } from './timing.ts';
 import { runningServices, withModules } from './services.ts';
@@ -50,6 +51,7 @@ const refusedAlert = 'cluster.refused';
 
 export class HostNode implements Agent {
   readonly node: string;
+  readonly release: ReleaseWatch = new ReleaseWatch(() => this.status().modules);
   readonly #parts: NodeParts;
   readonly #modules = new Map<string, Entry>();
   readonly #configured: Configured;
@@ -232,6 +234,7 @@ export class HostNode implements Agent {
       peers: this.#parts.peerTable.status(this.#parts.beat.stats()),
       alerts: this.#parts.alerts.list(),
       alertChannels: this.#cluster.alerts?.channels.map(({ name }) => name) ?? [],
+      ...(this.release.last === null ? {} : { release: this.release.last }),
     };
   }
 

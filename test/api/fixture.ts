@@ -325,12 +325,20 @@ export function pastOf(agent: FakeAgent, paths: Paths): Past {
   return new Past({ agent, paths, devices: () => [], bootMs: () => performance.now() });
 }
 
+/** For an agent that is never restarted. */
+export const noUpgrade: RouteContext['upgrade'] = {
+  look: () => Promise.resolve(),
+  status: () => Promise.resolve({ isLeading: false, obstacle: null, step: null }),
+  begin: () => noUpgrade.status(),
+};
+
 /** Returns what the table of routes needs, for tests that only read the table. */
 export function contextOf(node: TestNode): RouteContext {
   const { agent, alertDesk, audit, cluster, keys, people, paths } = node;
   return {
     agent,
     alertDesk,
+    upgrade: noUpgrade,
     cluster,
     audit,
     alerts: new Alerts(
@@ -434,6 +442,7 @@ export class TestCluster {
     this.#removals.push(told.close);
     const api = await startApi(agent, {
       alertDesk: told.desk,
+      upgrade: noUpgrade,
       keys,
       cluster,
       audit,

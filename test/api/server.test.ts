@@ -19,6 +19,7 @@ import {
   FakeAgent,
   makeRoot,
   moduleStatus,
+  noUpgrade,
   pastOf,
   tableOf,
   TestCluster,
@@ -523,6 +524,7 @@ describe('starting', () => {
     const start = startApi(other, {
       past: pastOf(other, paths),
       alertDesk,
+      upgrade: noUpgrade,
       keys,
       cluster: service,
       people,

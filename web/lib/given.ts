@@ -90,6 +90,7 @@ const others: Readonly<Record<string, string>> = {
   'PUT /alerts/silence': 'Silence alerts',
   'PUT /alerts/secret': 'Change the secret of a channel',
   'POST /cluster/readers': 'Issue a certificate that may only read',
+  'POST /upgrade': 'Restart for an upgrade',
   'POST /shutdown': 'Stop the agent',
 };
 

@@ -249,7 +249,10 @@ function ServerCard({ node }: { readonly node: string }) {
         ) : (
           <>
             {plural(modules.length, 'module')}
-            {bad > 0 && `, ${bad} not working`} · version {summary?.version}
+            {bad > 0 && `, ${bad} not working`} ·{' '}
+            {summary?.outdated === undefined
+              ? `version ${summary?.version}`
+              : `runs ${summary.outdated.runs}, installed ${summary.outdated.installed}`}
           </>
         )}
       </p>

@@ -17,6 +17,7 @@ import type {
   VerifyStatus,
 } from '../../host/face.ts';
 import type { AlertList, Attempt, ChannelTest, SettingChanged } from '../../host/notify/face.ts';
+import type { UpgradeStatus } from '../../host/rolling/face.ts';
 import type { Changed } from '../changed.ts';
 import type { ClusterCheck, ClusterStatus, IssuedToken } from '../client.ts';
 import type { JoinAnswer } from '../newcomer.ts';
@@ -169,6 +170,7 @@ export interface JsonAnswers {
   readonly 'Template[]': readonly Template[];
   readonly 'TimingRow[]': readonly TimingRow[];
   readonly TogetherAnswer: TogetherAnswer;
+  readonly UpgradeStatus: UpgradeStatus;
   readonly VerifyStatus: VerifyStatus;
   readonly WatchedService: WatchedService;
   readonly WitnessAnswer: WitnessAnswer;

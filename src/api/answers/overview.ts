@@ -35,6 +35,8 @@ export interface ServerView {
 /** The state of a server in few words. */
 export interface ServerSummary {
   readonly version: string;
+  /** Missing unless the server runs another release than the installed one. */
+  readonly outdated?: { readonly runs: string; readonly installed: string };
   /** When the agent was started. */
   readonly startedWallMs: number;
   readonly modules: readonly ModuleSummary[];

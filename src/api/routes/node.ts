@@ -60,7 +60,10 @@ export function nodeRoutes(context: RouteContext): Route[] {
       role: 'monitor',
       summary: 'The state of this server, its modules and its peers',
       answer: 'NodeStatus',
-      handle: () => json(agent.status()),
+      handle: async () => {
+        await context.upgrade.look();
+        return json(agent.status());
+      },
     },
     {
       method: 'GET',

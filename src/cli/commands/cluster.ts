@@ -9,6 +9,7 @@ import { agentRuns, startAgentUnit } from '../agent-unit.ts';
 import { warningLines } from '../exit.ts';
 import { readText } from '../files.ts';
 import { duration, plural, table } from '../format.ts';
+import { releasesText, withReleases } from '../release-text.ts';
 import {
   act,
   type CommonOptions,
@@ -76,7 +77,12 @@ export function clusterCommands(program: Command, run: Run): void {
     .command('status')
     .description('show the nodes and whether this server reaches them');
   act(run, withNodes(status), async (options: CommonOptions) => {
-    await onNodes(run, options, (client) => client.clusterStatus(), clusterText);
+    await onNodes(
+      run,
+      options,
+      async (client) => withReleases(client, await client.clusterStatus()),
+      (found) => clusterText(found) + releasesText(found),
+    );
   });
   tokenCommand(cluster, run);
   configCommand(cluster, run);
