@@ -15,7 +15,9 @@ int usage() {
       "usage: holdfastd [--stop-timeout SECONDS] -- COMMAND [ARGUMENT...]\n"
       "Sends the heartbeats of this server and keeps COMMAND, the agent, running.\n"
       "The agent gets a socket as fd 3 and shared memory as fd 4. Exit code 64 of the agent\n"
-      "ends holdfastd with the same code; any other end starts the agent again.\n",
+      "ends holdfastd with the same code; any other end starts the agent again.\n"
+      "If COMMAND is below a link named current and does not come up, the same command\n"
+      "below the link former is run instead.\n",
       stderr);
   return exit_usage;
 }

@@ -14,6 +14,7 @@
 #include <cstdio>
 #include <cstring>
 #include <new>
+#include <utility>
 
 #include "beat/notify.h"
 #include "beat/process.h"
@@ -25,7 +26,15 @@ namespace {
 // The agent exits with this code if it refuses to run here, for example because another agent is
 // using the state directory. Do not restart it.
 constexpr int exit_refused = 64;
+// The agent exits with this code to be replaced with that of the current release.
+constexpr int exit_replace = 75;
 constexpr int exit_failed = 1;
+// How long a planned replacement may take: enough for a new agent that hangs, and then the former.
+constexpr int64_t replacement_ns = 12 * ns_per_s;
+// Short in comparison with the shortest lease.
+constexpr int64_t watch_interval_ns = 25 * ns_per_ms;
+// After this many quick deaths, a release that has been installed meanwhile is tried unasked.
+constexpr uint32_t crash_loop = 3;
 // If an agent has run for this long, its end has nothing to do with earlier ones: restart it at
 // once.
 constexpr int64_t settled_ns = 10 * ns_per_s;
@@ -110,6 +119,7 @@ int Keeper::run() {
   watchdog_ns_ = watchdog_interval_ns();
   log("info", "heartbeat thread runs", "\"pid\":%d,\"realtime\":%s,\"locked\":%s", getpid(),
       thread_->realtime() ? "true" : "false", locked_ ? "true" : "false");
+  releases_.want_current();
   start();
   while (!done_) turn();
   thread_->stop();
@@ -135,10 +145,17 @@ void Keeper::start() {
   // The first agent has the full deadline to start. A later one has only what remains of it: only
   // the agent itself may confirm that it is alive, or else a crash loop would look like a living
   // agent.
-  if (restarts_ == 0) {
+  if (!std::exchange(has_started_, true)) {
     shared_->agent_alive_ns.store(static_cast<uint64_t>(started_at_), std::memory_order_relaxed);
   }
-  agent_ = start_agent(options_.command, theirs.get(), shm_.get());
+  if (trial_.start(releases_.find_former())) {
+    log("error", "the former agent is started instead", "\"release\":\"%s\",\"why\":\"%s\"",
+        releases_.wanted_id(), name_of(trial_.verdict()));
+  }
+  watched_at_ = started_at_;
+  used_ns_ = 0;
+  hung_ = false;
+  agent_ = start_agent(releases_.command(trial_.verdict()), theirs.get(), shm_.get());
   if (agent_ < 0) {
     agent_ = 0;
     log("error", "agent cannot be forked", "\"error\":\"%s\"", strerror(errno));
@@ -154,6 +171,9 @@ int64_t Keeper::next_due(int64_t now) const {
     if (at > 0) due = std::min(due, at);
   }
   if (control_->wants_retry()) due = std::min(due, retry_at_);
+  if (stands_in(now) || (agent_ > 0 && trial_.watches())) {
+    due = std::min(due, now + watch_interval_ns);
+  }
   return due;
 }
 
@@ -173,7 +193,7 @@ void Keeper::turn() {
     }
     if (outcome != Control::Outcome::more) connected_ = false;
   }
-  if (control_->take_ready()) notify_service_manager("READY=1");
+  if (control_->take_ready()) agent_ready();
   control_->sweep();
   now = boot_ns();
   if (now >= retry_at_) {
@@ -186,7 +206,39 @@ void Keeper::turn() {
     kill_at_ = 0;
     if (agent_ > 0) kill(agent_, SIGKILL);
   }
+  if (stands_in(now)) {
+    shared_->agent_alive_ns.store(static_cast<uint64_t>(now), std::memory_order_relaxed);
+  }
+  watch_agent(now);
   feed_watchdog(now);
+}
+
+void Keeper::agent_ready() {
+  notify_service_manager("READY=1");
+  // The signal asks the agent to have itself replaced at a good moment.
+  if (trial_.ready() && agent_ > 0) kill(agent_, SIGUSR2);
+}
+
+/** Whether this process gives the sign of life, because a planned replacement is under way. */
+bool Keeper::stands_in(int64_t now) const {
+  return now < stand_in_until_ && !stopping_ && (agent_ == 0 || !trial_.is_ready());
+}
+
+/** Kills an agent that is on trial and hangs. */
+void Keeper::watch_agent(int64_t now) {
+  if (agent_ == 0 || stopping_ || hung_ || !trial_.watches()) return;
+  if (now - watched_at_ < watch_interval_ns) return;
+  // If this turn is late, the whole machine has stood still.
+  const int64_t elapsed = std::min(now - std::exchange(watched_at_, now), 4 * watch_interval_ns);
+  const int64_t used = processor_ns(agent_);
+  const int64_t newly_used = used - std::exchange(used_ns_, used);
+  // Waiting for a processor or a disk counts little, but it must not go on for ever.
+  const int64_t own = is_working(agent_) ? std::clamp(newly_used, elapsed / 8, elapsed) : elapsed;
+  const uint64_t sign = shared_->agent_alive_ns.load(std::memory_order_relaxed);
+  if (!trial_.pass(elapsed, own, std::exchange(confirmed_, sign) != sign)) return;
+  log("error", "agent hangs", "\"pid\":%d", agent_);
+  hung_ = true;
+  kill(agent_, SIGKILL);
 }
 
 void Keeper::take_signal(const signalfd_siginfo& signal) {
@@ -228,23 +280,50 @@ void Keeper::agent_ended(int status) {
   const int signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
   const int64_t now = boot_ns();
   const int64_t lived = now - started_at_;
-  const bool refused = code == exit_refused;
-  log(stopping_ ? "info" : "warn", "agent ended",
+  const bool planned = code == exit_replace && trial_.is_ready();
+  log(stopping_ || planned ? "info" : "warn", "agent ended",
       "\"pid\":%d,\"code\":%d,\"signal\":%d,\"lived_ms\":%lld", agent_, code, signal,
       static_cast<long long>(lived / ns_per_ms));
   agent_ = 0;
   connected_ = false;
-  if (stopping_ || refused) {
+  if (stopping_ || (!planned && !goes_on(code))) {
     done_ = true;
-    exit_code_ = refused ? exit_refused : std::max(code, 0);
+    exit_code_ = planned ? 0 : std::max(code, 0);
     // An agent that SIGTERM killed before it could install its handler has stopped as requested.
     if (signal != 0 && signal != SIGTERM) exit_code_ = exit_failed;
     return;
   }
+  if (planned) return begin_replacement(now);
   restarts_++;
   thread_->set_agent_restarts(restarts_);
   quick_deaths_ = lived < settled_ns ? quick_deaths_ + 1 : 0;
   restart_at_ = now + backoff_ns(quick_deaths_);
+  if (quick_deaths_ >= crash_loop && releases_.want_current()) {
+    trial_.change_release();
+    trial_.begin(false);
+  }
+}
+
+/** Returns whether another agent is started after one has ended with this code. */
+bool Keeper::goes_on(int code) {
+  if (hung_) return trial_.ended(Ending::hung);
+  if (code == exit_refused) return has_cluster() && trial_.ended(Ending::refused);
+  return trial_.ended(code == exit_not_executable ? Ending::unexecutable : Ending::failed);
+}
+
+void Keeper::begin_replacement(int64_t now) {
+  if (releases_.want_current()) trial_.change_release();
+  trial_.begin(true);
+  quick_deaths_ = 0;
+  restart_at_ = now;
+  // Servers that hear only the agent of this one rely on its leases ending with agent_deadline.
+  Announcement announced;
+  bool may_stand_in = shared_->announcement.read(announced) && announced.count <= max_modules;
+  for (uint32_t i = 0; may_stand_in && i < announced.count; i++) {
+    const ModuleConfig& module = announced.modules[i];
+    may_stand_in = module.rule != LeaseRule::view || module.spoken == 0;
+  }
+  stand_in_until_ = may_stand_in ? now + replacement_ns : 0;
 }
 
 /** Notifies the service manager's watchdog, but only while the heartbeat thread is running. */

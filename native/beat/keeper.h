@@ -5,8 +5,10 @@
 #include <cstdint>
 
 #include "beat/control.h"
+#include "beat/releases.h"
 #include "beat/shm.h"
 #include "beat/thread.h"
+#include "beat/trial.h"
 #include "common/fd.h"
 
 namespace holdfast::beat {
@@ -22,7 +24,7 @@ struct KeeperOptions {
  */
 class Keeper {
  public:
-  explicit Keeper(const KeeperOptions& options) : options_(options) {}
+  explicit Keeper(const KeeperOptions& options) : options_(options), releases_(options.command) {}
   ~Keeper();
   Keeper(const Keeper&) = delete;
   Keeper& operator=(const Keeper&) = delete;
@@ -40,12 +42,19 @@ class Keeper {
   void stop_agent();
   void reap();
   void agent_ended(int status);
+  void agent_ready();
+  void begin_replacement(int64_t now);
+  bool goes_on(int code);
+  bool stands_in(int64_t now) const;
+  void watch_agent(int64_t now);
   void feed_watchdog(int64_t now);
   int64_t next_due(int64_t now) const;
   void log(const char* level, const char* what, const char* format, ...) const
       __attribute__((format(printf, 4, 5)));
 
   const KeeperOptions options_;
+  Releases releases_;
+  Trial trial_;
   Fd signals_;
   Fd shm_;
   Fd doorbell_;  // our end of the agent's socket; the fd number stays the same for every agent
@@ -61,6 +70,12 @@ class Keeper {
   int64_t retry_at_ = 0;
   int64_t watchdog_at_ = 0;
   int64_t watchdog_ns_ = 0;
+  int64_t stand_in_until_ = 0;  // end of the time that a planned replacement may take
+  int64_t watched_at_ = 0;
+  int64_t used_ns_ = 0;     // the agent's processor time at watched_at_
+  uint64_t confirmed_ = 0;  // its sign of life at watched_at_
+  bool hung_ = false;       // it has been killed because it hangs
+  bool has_started_ = false;
   uint32_t restarts_ = 0;
   uint32_t quick_deaths_ = 0;
   bool stopping_ = false;

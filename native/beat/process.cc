@@ -6,6 +6,12 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdio>
+#include <cstring>
+#include <ctime>
+
+#include "common/clock.h"
+#include "common/fd.h"
 
 namespace holdfast::beat {
 namespace {
@@ -40,6 +46,24 @@ pid_t start_agent(char* const* command, int socket, int shm) {
   const pid_t child = fork();
   if (child == 0) become_agent(command, socket, shm, parent);
   return child;
+}
+
+int64_t processor_ns(pid_t pid) {
+  clockid_t clock;
+  timespec used;
+  if (clock_getcpuclockid(pid, &clock) != 0 || clock_gettime(clock, &used) != 0) return 0;
+  return used.tv_sec * ns_per_s + used.tv_nsec;
+}
+
+bool is_working(pid_t pid) {
+  char path[32];
+  snprintf(path, sizeof path, "/proc/%d/stat", pid);
+  const Fd file(open(path, O_RDONLY | O_CLOEXEC));
+  char text[64] = {};
+  if (!file.valid() || read(file.get(), text, sizeof text - 1) <= 0) return false;
+  // The state follows the name, which may itself contain parentheses.
+  const char* const name_end = std::strrchr(text, ')');
+  return name_end != nullptr && (name_end[2] == 'R' || name_end[2] == 'D');
 }
 
 }  // namespace holdfast::beat

@@ -1,6 +1,8 @@
 #pragma once
 #include <sys/types.h>
 
+#include <cstdint>
+
 namespace holdfast::beat {
 
 /**
@@ -10,6 +12,12 @@ namespace holdfast::beat {
  * the pid, or -1 with errno set.
  */
 pid_t start_agent(char* const* command, int socket, int shm);
+
+/** Returns the processor time that a process has used, or 0 if it is gone. */
+int64_t processor_ns(pid_t pid);
+
+/** Whether a process is running, or is waiting for a processor or a disk. */
+bool is_working(pid_t pid);
 
 /** Exit code of a child whose command could not be executed, as in shells. */
 inline constexpr int exit_not_executable = 127;
