@@ -35,6 +35,7 @@ import { PeerTable } from './host/peers.ts';
 import { engineAccess } from './host/replica.ts';
 import { openRestart } from './host/rolling/open.ts';
 import { MacFile } from './host/runtime.ts';
+import { Replacement } from './host/succession/replacement.ts';
 import { linkSafekit } from './module/environment.ts';
 import { type Beat, openBeat } from './native/beat.ts';
 import { openFilter } from './native/filter.ts';
@@ -215,9 +216,20 @@ async function main(): Promise<void> {
   const devices = () => fabric.devices();
   const past = new Past({ paths, agent: node, devices, bootMs: () => beat.nowMs() });
   const lookout = new Lookout({ paths, keys, alerts, beat, fabric, node, past, service });
+  let ending = false;
+  const journals = [journal];
+  const replacement = new Replacement({
+    paths,
+    alerts,
+    status: () => node.status(),
+    record: (text) => journal.append({ module: null, kind: 'transition', text, data: {} }),
+    isEnding: () => ending,
+    flush: () => Promise.allSettled([...journals, logger].map((one) => one.flush())),
+  });
   const starting = node.load().then(async () => {
     // Only the API, the console and the alerts need these files, and the modules must not wait for them.
     const [audit, deliveries] = await Promise.all([open('audit'), open('deliveries')]);
+    journals.push(audit, deliveries);
     const alertDesk = await sender.open({ agent: node, deliveries });
     const people = await PeopleService.open({ paths, keys, cluster: clusterNow, channel, alerts });
     // The HTTP server takes as long to load as everything else together, and the farm must not wait
@@ -232,6 +244,7 @@ async function main(): Promise<void> {
       alerts,
       alertDesk,
       upgrade: openRestart({ paths, node, beat, service, alertDesk, journal }),
+      replacement,
       socketPath: paths.agentSocket,
       console: consoleSocket(paths, clusterNow, alerts),
     });
@@ -242,12 +255,12 @@ async function main(): Promise<void> {
   channel.onSignature((...shown) => void starting.then(() => service.onSignature(...shown)));
   const { api, audit, people } = await starting;
   logger.info('agent started', { node: name, id: me, pid: process.pid });
+  replacement.start();
   beat.ready();
   people.run(logger, alerts, clusterNow, node);
   void past.start();
   void lookout.start();
 
-  let ending = false;
   async function end(why: string, status: number): Promise<void> {
     if (ending) return;
     ending = true;
@@ -258,6 +271,14 @@ async function main(): Promise<void> {
     process.exit(status);
   }
   await end(await stopping, 0);
+}
+
+/** Finds out whether this agent could take over from the running one, and changes nothing. */
+async function check(modules: readonly string[]): Promise<void> {
+  const paths = ownPaths();
+  const { checkSelf } = await import('./host/succession/self-check.ts');
+  await checkSelf(paths, loadKeys(paths).node, modules);
+  await import('./api/server.ts');
 }
 
 /** Describes the socket of the console's process, without which the agent also works. */
@@ -307,7 +328,8 @@ async function fail(logger: Logger, error: unknown): Promise<void> {
   process.exit(1);
 }
 
-main().catch((error: unknown) => {
+const [mode, ...operands] = process.argv.slice(2);
+(mode === '--check' ? check(operands) : main()).catch((error: unknown) => {
   const isFinal = error instanceof HoldfastError && error.exit === exitFinal;
   const text =
     error instanceof HoldfastError

@@ -228,6 +228,12 @@ const servers: readonly AlertKind[] = [
     meaning: 'The log of deliveries cannot be written.',
     hint: disk,
   },
+  {
+    number: 140,
+    id: 'agent.update',
+    meaning: 'The agent of the installed version does not come up, and the former one continues.',
+    hint: '`journalctl -u holdfast` shows the cause. Install a corrected version, or try again with `holdfast upgrade agent`.',
+  },
   { number: 199, id: 'test', meaning: 'This is a test.', hint: 'Nothing is wrong.', hold: 'none' },
 ];
 

@@ -7,6 +7,7 @@ import type { Journal } from '../host/journal.ts';
 import type { AlertDesk } from '../host/notify/face.ts';
 import type { Orderer } from '../host/order.ts';
 import type { UpgradeDesk } from '../host/rolling/face.ts';
+import type { Replacement } from '../host/succession/replacement.ts';
 import type { FileAnswers, JsonAnswers, PrivateAnswers, StreamAnswers } from './answers/all.ts';
 import type { ClusterService } from './cluster.ts';
 import type { Views } from './views.ts';
@@ -100,6 +101,8 @@ export interface RouteContext {
   readonly alerts: Alerts;
   readonly alertDesk: AlertDesk;
   readonly upgrade: UpgradeDesk;
+  /** Missing where no holdfastd would start another agent. */
+  readonly replacement?: Replacement;
   /** Throws HF-CLUSTER-013 if an address sends too many requests. */
   readonly limitJoin: (from: string) => void;
 }

@@ -13,6 +13,7 @@ import { overviewRoutes } from './routes/overview.ts';
 import { templateRoutes } from './routes/templates.ts';
 import { peopleRoutes } from './routes/people.ts';
 import { readerRoutes } from './routes/readers.ts';
+import { successionRoutes } from './routes/succession.ts';
 import { togetherRoutes } from './routes/together.ts';
 import { upgradeRoutes } from './routes/upgrade.ts';
 import { watchRoutes } from './routes/watch.ts';
@@ -21,6 +22,7 @@ import { watchRoutes } from './routes/watch.ts';
 export function routes(context: RouteContext): Route[] {
   return [
     ...nodeRoutes(context),
+    ...successionRoutes(context),
     ...moduleRoutes(context),
     ...watchRoutes(context),
     ...clusterRoutes(context),

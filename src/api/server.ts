@@ -43,12 +43,13 @@ import {
   metricsType,
   type Role,
   type Route,
+  type RouteContext,
 } from './route.ts';
 import { routes } from './routes.ts';
 import { EventStreams } from './stream.ts';
 import { openViews, type Views } from './views.ts';
 
-export interface ApiOptions {
+export interface ApiOptions extends Pick<RouteContext, 'replacement'> {
   readonly keys: NodeKeys;
   readonly cluster: ClusterService;
   /** Who may use the console. */

@@ -165,6 +165,32 @@ export const agentErrors = {
     hint: 'Nothing happens automatically there. Stop and start the application as needed.',
     http: 409,
   },
+  'HF-AGENT-060': {
+    sentence: 'the installed agent could not take over, so that of {running} continues: {reason}',
+    hint: 'Nothing has been stopped. Remove the cause and run `holdfast upgrade agent`, or install another version.',
+    http: 409,
+  },
+  'HF-AGENT-061': {
+    sentence:
+      'the agent of {installed} did not come up, and that of {running} has taken over again',
+    hint: '`journalctl -u holdfast` shows the cause. Install a corrected version, or try again with `holdfast upgrade agent`.',
+  },
+  'HF-AGENT-062': {
+    sentence: 'the agent has not been replaced yet, because {reason}',
+    hint: 'It is replaced by itself when that is over. `holdfast upgrade agent --now` does not wait.',
+  },
+  'HF-AGENT-063': {
+    sentence: 'the former agent has ended, but no other one has come up',
+    hint: '`journalctl -u holdfast` shows the cause. holdfastd keeps trying; install or build the version that you had before.',
+  },
+  'HF-AGENT-064': {
+    sentence: 'this version cannot read the state of the running module {module} in {file}',
+    hint: 'Stop the module on this server first, or restart the server with `holdfast upgrade`.',
+  },
+  'HF-AGENT-065': {
+    sentence: 'the agent has not been replaced, because {reason}',
+    hint: 'Run `holdfast upgrade agent` when that is over. With --now, it does not wait.',
+  },
   'HF-AGENT-100': {
     sentence: 'cannot write {file}: {reason}',
     hint: 'The agent continues with the state that it has in memory. Check that the disk has free space and that the directory is writable.',

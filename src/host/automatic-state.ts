@@ -25,7 +25,7 @@ const durableSchema: z.ZodType<Durable> = z.object({
   home: node.nullable(),
 });
 
-const kind: StoreKind<Durable> = {
+export const pairKind: StoreKind<Durable> = {
   kind: 'pair',
   version: 1,
   parse: (content) => durableSchema.parse(content),
@@ -48,7 +48,7 @@ export class AutomaticRecord {
     failover: boolean,
     onTrouble: (error: HoldfastError | null) => void,
   ): Promise<AutomaticRecord> {
-    const { file, stored } = await DurableFile.open(join(stateFolder, 'pair.json'), kind);
+    const { file, stored } = await DurableFile.open(join(stateFolder, 'pair.json'), pairKind);
     onTrouble(stored.damage);
     return new AutomaticRecord(file, stored.value ?? { ...blankDurable, failover });
   }

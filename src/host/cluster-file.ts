@@ -50,6 +50,15 @@ export async function loadCluster(
   return { config: parseClusterConfig(xml).config ?? config, xml, refusal: null };
 }
 
+/** Returns what `loadCluster` would put in force, without storing anything. Throws HF-CONFIG-…. */
+export function clusterInForce(paths: Paths): ClusterConfig {
+  const read = readCluster(paths.clusterXml);
+  if (!(read instanceof HoldfastError)) return read.config;
+  const former = formerCluster(paths);
+  if (former === null) throw read;
+  return former.config;
+}
+
 /** Returns the text and content of the file, or an error if it cannot be read or has errors. */
 function readCluster(file: string): { text: string; config: ClusterConfig } | HoldfastError {
   try {

@@ -48,7 +48,7 @@ interface Stored {
   readonly epoch: number;
 }
 
-const kind: StoreKind<Stored> = {
+export const mirrorKind: StoreKind<Stored> = {
   kind: 'mirror',
   version: 1,
   parse: (content) => z.object({ epoch: z.int().min(0) }).parse(content),
@@ -69,7 +69,7 @@ export class MirrorRecord {
     stateFolder: string,
     onTrouble: (error: HoldfastError | null) => void,
   ): Promise<MirrorRecord> {
-    const { file, stored } = await DurableFile.open(join(stateFolder, 'mirror.json'), kind);
+    const { file, stored } = await DurableFile.open(join(stateFolder, 'mirror.json'), mirrorKind);
     onTrouble(stored.damage);
     return new MirrorRecord(file, stored.value?.epoch ?? 0);
   }

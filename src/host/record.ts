@@ -36,7 +36,7 @@ const maintenanceSchema: z.ZodType<Maintenance> = z.object({
   boot: z.string(),
 });
 
-const recordKind: StoreKind<ModuleRecord> = {
+export const recordKind: StoreKind<ModuleRecord> = {
   kind: 'module',
   version: 2,
   // Version 1 had no numbers.

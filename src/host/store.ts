@@ -60,6 +60,13 @@ export class DurableFile<T> {
     return { file, stored: await file.#read() };
   }
 
+  /** Returns the content, or null without a file, and changes nothing. Throws HF-AGENT-101, -102. */
+  static async inspect<T>(path: string, kind: StoreKind<T>): Promise<T | null> {
+    const { value, damage } = await new DurableFile(path, kind).#readCopy(path);
+    if (damage !== null) throw damage;
+    return value;
+  }
+
   /**
    * Replaces the content. Resolves when this value or a later one is durable, or when that has
    * failed and the previous content stays. Never rejects.

@@ -1,7 +1,7 @@
 import { lstatSync, readlinkSync, symlinkSync, unlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Paths } from '../paths.ts';
-import { packageRoot } from '../version.ts';
+import { packageBase, packageRoot } from '../version.ts';
 import { moduleDirs } from './name.ts';
 
 /** States of a module as its scripts see them. */
@@ -16,8 +16,9 @@ export interface ScriptModule {
   readonly vars: Readonly<Record<string, string>>;
 }
 
-/** Programs of the product, such as `holdfast`. */
-const productBin = join(packageRoot, 'bin');
+/** Programs of the product, such as `holdfast`. An application may outlive the release that started it. */
+const productBin = join(packageBase === null ? packageRoot : join(packageBase, 'current'), 'bin');
+const nodeBin = packageBase === null ? dirname(process.execPath) : productBin;
 const systemPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 /**
@@ -55,7 +56,7 @@ export function scriptEnvironment(
     ...module.vars,
     // The agent's own Node.js comes last in PATH. It runs JavaScript scripts on servers without
     // another Node.js.
-    PATH: `${systemPath}:${productBin}:${dirname(process.execPath)}`,
+    PATH: `${systemPath}:${productBin}:${nodeBin}`,
     LANG: process.env['LANG'] ?? 'C.UTF-8',
     HOME: '/root',
     SAFE: paths.etc,

@@ -48,6 +48,12 @@ export interface Health {
   readonly ok: true;
 }
 
+/** The answer to the order to replace the agent. */
+export interface AgentReplacement {
+  /** False if the installed agent is running already. Otherwise, this one ends at the next good moment. */
+  readonly replaces: boolean;
+}
+
 /** A module after an order. */
 export interface ChangedModule extends ModuleStatus, Changed {}
 
@@ -115,6 +121,7 @@ export interface JsonAnswers {
   readonly null: null;
   readonly 'string[]': readonly string[];
   readonly 'AddressTraffic[]': readonly AddressTraffic[];
+  readonly AgentReplacement: AgentReplacement;
   readonly Alert: Alert;
   readonly AlertList: AlertList;
   readonly 'Attempt[]': readonly Attempt[];

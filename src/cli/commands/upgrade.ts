@@ -4,6 +4,7 @@ import { parseDuration } from '../../config/values.ts';
 import { HoldfastError } from '../../errors.ts';
 import { Roll } from '../rolling.ts';
 import { act, type CommonOptions, printJson, type Run, withJson } from '../run.ts';
+import { upgradeAgentCommand } from './upgrade-agent.ts';
 
 interface UpgradeOptions extends CommonOptions {
   readonly force?: boolean;
@@ -38,6 +39,7 @@ export function upgradeCommands(program: Command, run: Run): Command {
       if (options.json === true) printJson(run.io, { servers: roll.servers });
     }
   });
+  upgradeAgentCommand(upgrade, run);
   return upgrade;
 }
 

@@ -1,0 +1,26 @@
+/** The route that replaces the agent with the installed one. */
+import * as z from 'zod';
+import { json, type Route, type RouteContext } from '../route.ts';
+
+const Order = z.strictObject({
+  now: z.boolean().default(false).describe('Does not wait for scripts and changes of roles to end'),
+});
+
+export function successionRoutes({ replacement, views }: RouteContext): Route[] {
+  const isOrdered = (): boolean => views.operations.list().some(({ state }) => state === 'running');
+  return [
+    {
+      method: 'POST',
+      path: '/agent/replace',
+      summary:
+        'Checks the installed agent, which then replaces the running one without stopping anything',
+      answer: 'AgentReplacement',
+      body: Order,
+      shown: ['now'],
+      handle: async ({ body }) => {
+        const { now } = body as z.infer<typeof Order>;
+        return json({ replaces: (await replacement?.order({ now, isOrdered })) ?? false });
+      },
+    },
+  ];
+}
