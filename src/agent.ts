@@ -61,22 +61,25 @@ function idOf(cluster: ClusterConfig, name: string): number {
 type JournalName = 'journal' | 'audit' | 'deliveries';
 
 /** Opens the journal of events, that of orders, or that of the attempts to deliver alerts. */
-function openJournal(
+async function openJournal(
   what: JournalName,
   by: {
     readonly paths: Paths;
     readonly name: string;
     readonly beat: Beat;
-    readonly alerts: Alerts;
+    readonly reports: Reports;
   },
 ): Promise<Journal> {
-  return Journal.open({
+  const { alerts, journals } = by.reports;
+  const journal = await Journal.open({
     folder: join(by.paths.state, what),
     node: by.name,
     wallMs: () => Date.now(),
     bootMs: () => by.beat.nowMs(),
-    onTrouble: (message) => by.alerts.set(what, message !== null, 'critical', message ?? ''),
+    onTrouble: (message) => alerts.set(what, message !== null, 'critical', message ?? ''),
   });
+  journals.push(journal);
+  return journal;
 }
 
 /** Opens the packet filter and the connections to the network. */
@@ -101,6 +104,8 @@ interface Reports {
   readonly alerts: Alerts;
   /** Null until it is open. Alerts are also events of the journal. */
   journal: Journal | null;
+  /** All journals that have been opened. */
+  readonly journals: Journal[];
 }
 
 /** Opens the log and the list of alerts. */
@@ -123,7 +128,7 @@ function openReports(paths: Paths, beat: Beat): Reports {
       });
     },
   );
-  const reports: Reports = { logger, alerts, journal: null };
+  const reports: Reports = { logger, alerts, journal: null, journals: [] };
   return reports;
 }
 
@@ -135,14 +140,39 @@ function stopSignal(): Promise<string> {
   return new Promise((resolve) => process.on('SIGTERM', resolve).on('SIGINT', resolve));
 }
 
+function failOnErrors(logger: Logger): void {
+  process.on('uncaughtException', (error) => void fail(logger, error));
+  process.on('unhandledRejection', (error) => void fail(logger, error));
+}
+
+/** Gives holdfastd the sign of life from now on, and ends with it. */
+function liveWith(beat: Beat): void {
+  // Without heartbeats, the leases expire and other servers take over, so this agent must not make
+  // any more decisions.
+  beat.onLost(() => process.exit(1));
+  // The sign of life does not depend on anything else that the agent does.
+  setInterval(() => beat.confirm(), lifeSignMs);
+}
+
+function openReplacement(paths: Paths, node: HostNode, reports: Reports, isEnding: () => boolean) {
+  const { alerts, logger, journal, journals } = reports;
+  return new Replacement({
+    paths,
+    alerts,
+    isEnding,
+    status: () => node.status(),
+    record: (text) => journal?.append({ module: null, kind: 'transition', text, data: {} }),
+    flush: () => Promise.allSettled([...journals, logger].map((one) => one.flush())),
+  });
+}
+
 async function main(): Promise<void> {
   const stopping = stopSignal();
   const paths = ownPaths();
   const beat = openBeat();
   const reports = openReports(paths, beat);
   const { logger, alerts } = reports;
-  process.on('uncaughtException', (error) => void fail(logger, error));
-  process.on('unhandledRejection', (error) => void fail(logger, error));
+  failOnErrors(logger);
 
   takeLock(paths.state);
   // Without a new name, the server keeps working under the former one.
@@ -154,13 +184,9 @@ async function main(): Promise<void> {
   linkSafekit(paths);
   const me = idOf(cluster, name);
   if (formerName !== null) logger.info(`this server is called ${name} instead of ${formerName}`);
-  // Without heartbeats, the leases expire and other servers take over, so this agent must not make
-  // any more decisions.
-  beat.onLost(() => process.exit(1));
-  // The sign of life does not depend on anything else that the agent does.
-  setInterval(() => beat.confirm(), lifeSignMs);
+  liveWith(beat);
 
-  const open = (what: JournalName) => openJournal(what, { paths, name, beat, alerts });
+  const open = (what: JournalName) => openJournal(what, { paths, name, beat, reports });
   const journal = await open('journal');
   reports.journal = journal;
   const peerTable = new PeerTable(cluster, me, alerts, new MacFile(paths.run));
@@ -195,10 +221,8 @@ async function main(): Promise<void> {
     onCluster: (config, takesPart) => channel.setPeers(otherNodes(config, name, takesPart)),
     addressChange: {
       isTaken: (addr) => isClusterAt(addr, keys),
-      apply: (moved) => {
-        const xml = withAddresses(node.cluster().xml, moved);
-        return service.apply(xml, 'node', false, service.nextMs);
-      },
+      apply: (moved) =>
+        service.apply(withAddresses(node.cluster().xml, moved), 'node', false, service.nextMs),
     },
     // An agent that was shut down by a command must not be started again.
     onShutdown: (again) => void end('shutdown', again ? 1 : exitFinal),
@@ -217,19 +241,10 @@ async function main(): Promise<void> {
   const past = new Past({ paths, agent: node, devices, bootMs: () => beat.nowMs() });
   const lookout = new Lookout({ paths, keys, alerts, beat, fabric, node, past, service });
   let ending = false;
-  const journals = [journal];
-  const replacement = new Replacement({
-    paths,
-    alerts,
-    status: () => node.status(),
-    record: (text) => journal.append({ module: null, kind: 'transition', text, data: {} }),
-    isEnding: () => ending,
-    flush: () => Promise.allSettled([...journals, logger].map((one) => one.flush())),
-  });
+  const replacement = openReplacement(paths, node, reports, () => ending);
   const starting = node.load().then(async () => {
     // Only the API, the console and the alerts need these files, and the modules must not wait for them.
     const [audit, deliveries] = await Promise.all([open('audit'), open('deliveries')]);
-    journals.push(audit, deliveries);
     const alertDesk = await sender.open({ agent: node, deliveries });
     const people = await PeopleService.open({ paths, keys, cluster: clusterNow, channel, alerts });
     // The HTTP server takes as long to load as everything else together, and the farm must not wait

@@ -1,5 +1,5 @@
 /** upgrade agent: replaces the agent of this server with the installed one, while everything else keeps running. */
-import { readFileSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
@@ -63,7 +63,7 @@ async function runningAgent(io: Io, client: AgentClient): Promise<NodeStatus | n
     } catch (error) {
       const isAway = hasCode(error, 'HF-API-010') && lackOfRight(error, io.paths) === null;
       if (!isAway || performance.now() > untilMs) throw error;
-      if (keptAgent(io.paths) === null) return null;
+      if (!isKept()) return null;
       await delay(lookMs);
     }
   }
@@ -154,6 +154,19 @@ async function endFirstVersion(
   // Without this file, packaging/libexec/forward-agent.js gives the current release a new chance.
   rmSync(join(io.paths.run, 'forwarded.json'), { force: true });
   if (keptAgent(io.paths)?.pid === agent.pid) process.kill(agent.pid, 'SIGKILL');
+}
+
+/** Returns whether a holdfastd runs on this server. Those of a lab have other network namespaces. */
+function isKept(): boolean {
+  const network = (pid: string): string => readlinkSync(`/proc/${pid}/ns/net`);
+  return readdirSync('/proc').some((pid) => {
+    try {
+      const isKeeper = readFileSync(`/proc/${pid}/comm`, 'utf8') === 'holdfastd\n';
+      return isKeeper && network(pid) === network('self');
+    } catch {
+      return false;
+    }
+  });
 }
 
 /** Returns the agent that has the lock, with the command that its holdfastd runs, or null if there is none. */
