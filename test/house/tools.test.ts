@@ -76,6 +76,35 @@ describe('packages of the machine', () => {
     assert.match(await asked(), /^mask snmpd\.service\nupdate -qq\ninstall .* snmpd\n$/);
   });
 
+  /** Creates a systemctl that lists these unit files, and records its orders. */
+  const systemd = (units: string): Promise<void> =>
+    script(
+      'systemctl',
+      `case $1 in list-unit-files) echo '${units}' ;; is-active) ;; *) echo "$@" >>'${join(folder, 'asked')}' ;; esac`,
+    );
+
+  test('root: a new PostgreSQL does not start and is left disabled, even if apt fails', async () => {
+    for (const aptExit of [0, 100]) {
+      await rm(join(folder, 'asked'), { force: true });
+      await Promise.all([machine([], aptExit), systemd('')]);
+      assert.match(tool("needPackages(['demo'], true);").out, /enable --now postgresql/);
+      assert.match(
+        await asked(),
+        /^mask --runtime (postgresql\.service)\nupdate -qq\n(install .*\n)?unmask --runtime \1\ndisable \1\n$/,
+      );
+    }
+    assert.match(
+      tool("needPackages(['demo'], false);").err,
+      /\n {2}sudo systemctl disable --now postgresql\.service\n/,
+    );
+  });
+
+  test('root: a service that another package has brought before is not touched', async () => {
+    await Promise.all([machine([]), systemd('postgresql.service enabled enabled')]);
+    assert.equal(tool("needPackages(['demo'], true);").code, 0);
+    assert.match(await asked(), /^update -qq\ninstall .* postgresql\n$/);
+  });
+
   test('not root: the exact line, and exit code 1', async () => {
     await machine([]);
     const { out, err, code } = tool("needPackages(['bench', 'test'], false);");

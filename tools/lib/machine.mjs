@@ -28,12 +28,47 @@ export function packagesOf(groups) {
 }
 
 /**
- * Returns the units to mask before these packages are installed. Debian would start them, and they would listen on the
- * network, although the tests need only their programs.
+ * Returns the units of these packages that are to be `masked` or `disabled`. Debian would start them, and they would
+ * listen on the network, although the demo and the tests need only their programs.
  */
-function unitsToMask(packages) {
-  const masks = Object.assign({}, ...Object.values(readTable()).map((group) => group.masked));
-  return packages.flatMap((name) => masks[name] ?? []);
+function unitsOf(packages, treatment) {
+  const units = Object.assign({}, ...Object.values(readTable()).map((group) => group[treatment]));
+  return packages.flatMap((name) => units[name] ?? []);
+}
+
+const systemctl = (...args) => spawnSync('systemctl', args, { encoding: 'utf8' });
+
+/**
+ * Returns whether systemd does not have this service yet. It may have it although the package is missing: nginx-full
+ * and postgresql-14 bring the same units. An init script that a removed package has left behind does not count.
+ */
+function isNew(unit) {
+  const listed = systemctl('list-unit-files', '--no-legend', unit);
+  if (listed.error !== undefined) return false;
+  const [, state = 'generated'] = listed.stdout.trim().split(/\s+/);
+  return state === 'generated' && systemctl('is-active', unit).stdout.trim() !== 'active';
+}
+
+/**
+ * Runs `install` so that these services do not start, and leaves them disabled, also if it fails or is interrupted.
+ * They are masked only meanwhile, so `systemctl enable --now` is all that somebody who wants them needs.
+ */
+function withoutStarting(units, install) {
+  if (units.length === 0) return install();
+  // Ctrl-C then ends apt-get alone, which counts as a failure.
+  const ignore = () => {};
+  process.on('SIGINT', ignore);
+  systemctl('mask', '--runtime', ...units);
+  try {
+    install();
+  } finally {
+    systemctl('unmask', '--runtime', ...units);
+    for (const unit of units) {
+      if (systemctl('disable', unit).status !== 0) continue;
+      say(`${unit} is disabled; if you want it, run: systemctl enable --now ${unit}`);
+    }
+    process.off('SIGINT', ignore);
+  }
 }
 
 /**
@@ -73,21 +108,27 @@ export function needPackages(groups, isRoot = process.getuid() === 0) {
   }
   if (missing.length === 0) return;
   const line = `apt-get install --no-install-recommends ${missing.join(' ')}`;
-  const units = unitsToMask(missing);
+  const units = unitsOf(missing, 'masked');
+  const unwanted = unitsOf(missing, 'disabled').filter(isNew);
   const mask = units.length === 0 ? null : `systemctl mask ${units.join(' ')}`;
   if (!isRoot) {
     throw new StepError(
       `${missing.length} packages are missing and only root can install them. Run:\n` +
         (mask === null ? '' : `  sudo ${mask}\n`) +
-        `  sudo apt-get update && sudo ${line}`,
+        `  sudo apt-get update && sudo ${line}` +
+        (unwanted.length === 0 ? '' : `\n  sudo systemctl disable --now ${unwanted.join(' ')}`),
     );
   }
   if (mask !== null) {
     say(mask);
     // On a machine without systemd, this fails and leaves the decision to the machine's policy-rc.d.
-    spawnSync('systemctl', ['mask', ...units], { stdio: 'ignore' });
+    systemctl('mask', ...units);
   }
   say(line);
+  withoutStarting(unwanted, () => aptInstall(missing, line));
+}
+
+function aptInstall(missing, line) {
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
   for (const args of [
     ['update', '-qq'],
