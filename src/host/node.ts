@@ -37,6 +37,7 @@ import { Mirrors } from './mirrors.ts';
 import { HostedModule, type ModulePorts } from './module.ts';
 import { freeNumber, RecordFile } from './record.ts';
 import { Reboots } from './reboots.ts';
+import { withoutOldRefusals } from './refused.ts';
 import { ReleaseWatch } from './release.ts';
 import { RuntimeFile } from './runtime.ts';
 import { timingChains, type TimingQuery, type TimingRow } from './timing.ts';
@@ -303,7 +304,7 @@ export class HostNode implements Agent {
     return [
       ...this.#maintenance.why(entry),
       ...this.#starts.why(hosted),
-      ...hosted.why(),
+      ...withoutOldRefusals(hosted.why(), module, this.#parts),
       ...restarted,
     ];
   }
@@ -473,7 +474,8 @@ export class HostNode implements Agent {
     const { hosted, installed } = entry;
     if (hosted === null) return withoutConfig(name, this.why(name), installed);
     const status = hosted.status();
-    const why = [...this.#maintenance.why(entry), ...this.#starts.why(hosted), ...status.why];
+    const own = withoutOldRefusals(status.why, name, this.#parts);
+    const why = [...this.#maintenance.why(entry), ...this.#starts.why(hosted), ...own];
     return { ...status, why, maintenance: this.#maintenance.status(entry) };
   }
 

@@ -1,5 +1,6 @@
 /** Answers questions about the past of this server: takeovers, runs of scripts, figures, and quarantined files. */
 import { join } from 'node:path';
+import { lastChangeOf, type RoleChange } from '../core/role-change.ts';
 import { type Takeover, takeoversOf } from '../core/takeovers.ts';
 import { aside } from '../aside.ts';
 import { HoldfastError } from '../errors.ts';
@@ -24,6 +25,15 @@ const allRecords = 100_000;
 /** How long the disk of a mirror may take to answer, and how long files may take to be copied back. */
 const diskMs = 20_000;
 const restoreMs = 30 * 60_000;
+
+/** Returns the time of day, and the date unless it is today: "23:00:57 on 2026-12-24". */
+function timeAndDay(wallMs: number): string {
+  const then = new Date(wallMs);
+  const time = then.toTimeString().slice(0, 8);
+  if (then.toDateString() === new Date().toDateString()) return time;
+  const local = new Date(wallMs - then.getTimezoneOffset() * 60_000);
+  return `${time} on ${local.toISOString().slice(0, 10)}`;
+}
 
 export class Past {
   /** When clients reached the virtual IPs. idle.ts keeps it up to date. */
@@ -74,6 +84,14 @@ export class Past {
     const events = agent.events({ after: 0, limit: allRecords, module: null });
     const clock = (wallMs: number): string => new Date(wallMs).toTimeString().slice(0, 8);
     return takeoversOf(events, { module, mode, node: agent.node, clock }).toReversed();
+  }
+
+  /** Returns the last change of roles that the journal of this server contains. Throws HF-MODULE-002. */
+  lastChange(module: string): RoleChange | null {
+    const { agent } = this.#ports;
+    const { mode } = this.#module(module);
+    const events = agent.events({ after: 0, limit: allRecords, module: null });
+    return lastChangeOf(events, { module, mode, node: agent.node, clock: timeAndDay });
   }
 
   /** Returns the last runs of the module's scripts, newest first. Throws HF-MODULE-002. */

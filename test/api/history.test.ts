@@ -16,6 +16,7 @@ import type { ReplicaStatus } from '../../src/host/face.ts';
 import type { History } from '../../src/host/figures.ts';
 import { moduleDirs } from '../../src/module/name.ts';
 import { beginRun, endRun } from '../../src/module/runs.ts';
+import { eventually } from '../lab/support.ts';
 import { coded, moduleStatus, TestCluster } from './fixture.ts';
 
 const folder = '20260131-120000-epoch5';
@@ -93,7 +94,11 @@ describe('the past of a server', () => {
     const dirs = moduleDirs(cluster.node(0).paths, 'web');
     const id = beginRun(dirs, { script: 'prestart', force: false, log: null, pid: null });
     await endRun(dirs, id, { ms: 12, code: 0, note: '' });
-    const [run] = await get<ScriptRun[]>('/modules/web/runs');
+    // `endRun` does not wait for a slow disk.
+    const run = await eventually('the end of the run', async () => {
+      const [found] = await get<ScriptRun[]>('/modules/web/runs');
+      return found?.ms === 12 ? found : null;
+    });
     assert.deepEqual([run?.id, run?.script, run?.ms], [1, 'prestart', 12]);
     assert.equal((await get<ScriptRun>('/modules/web/runs/1')).output, '');
     for (const other of ['2', 'x', '..%2f1']) {
@@ -103,10 +108,11 @@ describe('the past of a server', () => {
 
   test('figures and takeovers, of modules that exist', async () => {
     assert.deepEqual(await get('/modules/db/takeovers'), []);
+    assert.equal(await get('/modules/db/last-change'), null);
     assert.equal((await get<History>('/modules/db/history')).stepMs, 5000);
     assert.equal((await get<History>('/history?span=7d')).stepMs, 300_000);
     await assert.rejects(get('/history?span=1y'), coded('HF-API-001'));
-    for (const what of ['takeovers', 'runs', 'runs/1', 'history', 'quarantine']) {
+    for (const what of ['takeovers', 'last-change', 'runs', 'runs/1', 'history', 'quarantine']) {
       await assert.rejects(get(`/modules/none/${what}`), coded('HF-MODULE-002'), what);
     }
   });

@@ -389,6 +389,7 @@ describe('log, events, why, timing', () => {
       state: 'UP',
       readiness: 'Ready',
       why: ['not serving because start_both failed'],
+      lastChange: null,
       explained: [null],
       pair: null,
     });

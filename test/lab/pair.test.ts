@@ -49,6 +49,17 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
   const becomes = (host: Host, wanted: string): Promise<void> => mirror.becomes(host, wanted);
   const takeovers = (host: Host): Promise<readonly Takeover[]> =>
     cluster.client(host).ask({ method: 'GET', path: `/modules/${name}/takeovers` });
+  /** Waits until `holdfast why` on each of these servers tells this as the last change of roles. */
+  async function tells(hosts: readonly Host[], sentence: string): Promise<void> {
+    const wanted = new RegExp(`^  last change: ${sentence}$`, 'm');
+    for (const host of hosts) {
+      await eventually(`${host.name} to say "${sentence}"`, async () =>
+        wanted.exec(await cluster.cli(host, ['why', name])),
+      );
+    }
+  }
+  const takeover = (): string =>
+    `${b.name} took over from ${a.name} at [^;]+: ${a.name} was silent for [\\d.]+ s; clients waited [\\d.]+ s`;
   const answerers = ({ servers }: LoadStats): string[] =>
     Object.keys(servers).filter((server) => (servers[server] ?? 0) > 0);
 
@@ -159,6 +170,7 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
     await becomes(a, 'SECOND Ready');
     await becomes(b, 'PRIM Ready');
     assert.equal((await mirror.sh(a, `cat ${dir}/away`)).stdout, 'while\n');
+    await tells([a, b], takeover());
     query = await startPrometheus(cluster, a);
   });
 
@@ -170,6 +182,8 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
     const stats = await load.until(({ clientsByServer }) => clientsByServer[a.name] === 10, 20_000);
     console.log(`swap: ${Math.round(stats.longestGapUs / 1000)} ms without an answer`);
     await mirror.assertWritten(a, 10);
+    const handed = `${b.name} handed the service over to ${a.name} at [^;]+: .*\`swap\`.*; clients waited .+ s`;
+    await tells([a, b], handed);
   });
 
   test('a cut between the servers moves nothing: the primary goes on alone', async (t) => {

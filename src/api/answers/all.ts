@@ -36,7 +36,14 @@ import type {
   Template,
   TogetherAnswer,
 } from './configuration.ts';
-import type { AddressTraffic, History, QuarantineView, ScriptRun, Takeover } from './history.ts';
+import type {
+  AddressTraffic,
+  History,
+  QuarantineView,
+  RoleChange,
+  ScriptRun,
+  Takeover,
+} from './history.ts';
 import type { Operation, Preview } from './operation.ts';
 import type { Overview, ServerSummary, ServerView } from './overview.ts';
 import type { ConsoleCertificate, Invitation, Person, Spread } from './people.ts';
@@ -167,6 +174,7 @@ export interface JsonAnswers {
   readonly 'Reader[]': readonly Reader[];
   readonly ReplacedCertificate: ReplacedCertificate;
   readonly RestoredFiles: RestoredFiles;
+  readonly 'RoleChange | null': RoleChange | null;
   readonly 'RunningService[]': readonly RunningService[];
   readonly SchemaElement: SchemaElement;
   readonly ScriptRun: ScriptRun;

@@ -1,4 +1,5 @@
 /** What happened: takeovers with their parts, runs of scripts, figures over time, and quarantined files. */
+export type { RoleChange } from '../../core/role-change.ts';
 export type { Takeover, TakeoverPart } from '../../core/takeovers.ts';
 export type { History } from '../../host/figures.ts';
 export type { QuarantinedFile } from '../../host/quarantine.ts';

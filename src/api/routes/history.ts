@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { slotsKept } from '../../core/idle.ts';
 import type { Span } from '../../host/figures.ts';
+import { lastChange } from '../last-change.ts';
 import { count, json, of, type Route, type RouteContext } from '../route.ts';
 
 const HistoryQuery = z.strictObject({
@@ -9,6 +10,14 @@ const HistoryQuery = z.strictObject({
 });
 const TrafficQuery = z.strictObject({
   slots: count(1, slotsKept, slotsKept).describe('How many of the last 5 minutes are listed'),
+});
+const ChangeQuery = z.strictObject({
+  from: z
+    .enum(['all', 'own'])
+    .default('all')
+    .describe(
+      'Whether the other server that was involved is asked, or only the journal of this one',
+    ),
 });
 const folder = z.string().min(1).max(64);
 const QuarantineQuery = z.strictObject({
@@ -21,7 +30,8 @@ const RestoreBody = z.strictObject({
 
 const spanOf = (query: unknown): Span => (query as z.infer<typeof HistoryQuery>).span;
 
-export function historyRoutes({ past }: RouteContext): Route[] {
+export function historyRoutes(context: RouteContext): Route[] {
+  const { past } = context;
   return [
     {
       method: 'GET',
@@ -51,6 +61,19 @@ export function historyRoutes({ past }: RouteContext): Route[] {
         'When the service moved to this server or returned on it, newest first, with the parts of the time that clients waited',
       answer: 'Takeover[]',
       handle: ({ params }) => json(past.takeovers(of(params))),
+    },
+    {
+      method: 'GET',
+      path: '/modules/:module/last-change',
+      role: 'monitor',
+      summary:
+        'The last change of roles in one sentence, with its cause and times; null if none is known',
+      answer: 'RoleChange | null',
+      query: ChangeQuery,
+      handle: async ({ params, query }) => {
+        const isOwn = (query as z.infer<typeof ChangeQuery>).from === 'own';
+        return json(isOwn ? past.lastChange(of(params)) : await lastChange(context, of(params)));
+      },
     },
     {
       method: 'GET',

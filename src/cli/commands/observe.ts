@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { AgentClient } from '../../api/client.ts';
 import { mirrorProfiles } from '../../core/mirror-timing.ts';
+import type { RoleChange } from '../../core/role-change.ts';
 import { HoldfastError } from '../../errors.ts';
 import { type Explained, explainRefusal } from '../../errors/explain.ts';
 import type { EventRecord, AutomaticStatus, TimingRow } from '../../host/face.ts';
@@ -43,28 +44,38 @@ export function observeCommands(program: Command, run: Run): void {
   eventsCommand(program, run);
   const why = program
     .command('why')
-    .description('explain why a module is in its state: refusals and conditions, newest first');
+    .description(
+      'explain why a module is in its state: refusals and conditions, newest first, and the last change of roles',
+    );
   act(run, withModule(why), async (options: CommonOptions, argument) => {
     await onNodes(
       run,
       options,
       async (client) => {
         const name = await chosenModule(client, 'why', options.module ?? argument);
-        const [{ state, readiness, pair }, reasons] = await Promise.all([
+        const [{ state, readiness, pair }, reasons, lastChange] = await Promise.all([
           client.module(name),
           client.why(name),
+          lastChangeOf(client, name),
         ]);
         const explained = reasons.map((text) => explainRefusal(text, name));
-        return { name, state, readiness, why: reasons, explained, pair };
+        return { name, state, readiness, why: reasons, explained, pair, lastChange };
       },
       (module) =>
         moduleLine({ ...module, why: [] }, run.io.color) +
         module.why.map((text, at) => reasonText(text, module.explained[at] ?? null)).join('') +
+        (module.lastChange === null ? '' : `  last change: ${module.lastChange.text}\n`) +
         factsText(module.pair),
     );
   });
   timingCommand(program, run);
   versionCommand(program, run);
+}
+
+/** An agent of an older version does not know the question, and its reasons are still worth printing. */
+function lastChangeOf(client: AgentClient, module: string): Promise<RoleChange | null> {
+  const path = `/modules/${encodeURIComponent(module)}/last-change`;
+  return client.ask<RoleChange | null>({ method: 'GET', path }).catch(() => null);
 }
 
 /** Formats one reason, with its code and a hint if they are known. */
