@@ -15,6 +15,7 @@ import { peopleErrors } from './errors/people.ts';
 import { reachErrors } from './errors/reach.ts';
 import { refusalErrors } from './errors/refusal.ts';
 import { rollingErrors } from './errors/rolling.ts';
+import { packageErrors } from './errors/package.ts';
 import { setupErrors } from './errors/setup.ts';
 import { vipErrors } from './errors/vip.ts';
 
@@ -50,6 +51,7 @@ export const errorRegistry = {
   ...refusalErrors,
   ...rollingErrors,
   ...setupErrors,
+  ...packageErrors,
   ...vipErrors,
 } as const satisfies Record<string, ErrorSpec>;
 

@@ -107,7 +107,7 @@ export function makeNative(what, ...targets) {
   const header = 'common/precompiled.h';
   const flags = "$(filter-out '-DNODE_GYP%,$(DEFS_Release)) $(CFLAGS_Release) $(CFLAGS_CC_Release)";
   const rule =
-    `${header}.gch: ../native/${header}; ` +
+    `${header}.gch: ../native/${header} ../native/common.gypi; ` +
     `mkdir -p $(@D) && $(CXX.target) ${flags} -x c++-header $< -o $@`;
   const make = ['-s', '-C', 'build', 'BUILDTYPE=Release', `-j${os.availableParallelism()}`];
   quietly('native headers', 'make', [...make, `--eval=${rule}`, `${header}.gch`]);
@@ -162,6 +162,7 @@ const programs = {
   console: 'console/main.js',
   'directory-child': 'arbiter/directory-child.js',
   holdfast: 'cli/main.js',
+  'may-remove': 'cli/may-remove-main.js',
   safekit: 'cli/safekit-main.js',
 };
 

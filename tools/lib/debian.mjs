@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import {
   copyFileSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -15,6 +16,7 @@ import { quietly, root, StepError } from './step.mjs';
 
 export const packageNames = ['holdfast', 'holdfast-witness'];
 const current = '/usr/lib/holdfast/current';
+const witnessProgram = '/usr/bin/holdfast-witness';
 const read = (path) => readFileSync(join(root, path), 'utf8');
 
 /** The time of all files in the packages, in seconds: SOURCE_DATE_EPOCH, or else the time of the last commit. */
@@ -27,15 +29,35 @@ export function sourceDate() {
   return Number(given);
 }
 
-/** Returns a unit of packaging/ with the paths of the package, and without the comment on how to install it. */
-function unit(name, program) {
-  const text = read(`packaging/${name}.service`)
+/**
+ * What keeps each unit idle until its machine belongs to a cluster, although it is enabled. The agent is skipped only
+ * during a boot: whoever starts it by hand is told by the agent itself what to do first.
+ */
+const conditions = {
+  holdfast: [
+    'Service',
+    '# Without a cluster, a boot skips this unit.',
+    "ExecCondition=/bin/sh -c 'test -e /etc/holdfast/cluster.xml || test -e /var/lib/holdfast/cluster.xml || " +
+      '! systemctl is-system-running | grep -qxE "initializing|starting"\'',
+  ],
+  'holdfast-witness': [
+    'Unit',
+    '# It is idle until `holdfast-witness join` has run.',
+    'ConditionDirectoryNotEmpty=/var/lib/holdfast-witness',
+  ],
+};
+
+/** Returns a unit of packaging/ with the paths of the package, and without the comments about other installations. */
+function unit(name) {
+  const [section, ...lines] = conditions[name];
+  return read(`packaging/${name}.service`)
     .replace(/^(#.*\n)+/, '')
+    .replace(/^# The package .*\n(#.*\n)*/m, '')
+    .replace(`[${section}]\n`, (heading) => `${heading}${lines.join('\n')}\n`)
     .replaceAll('file:/opt/holdfast/', `file:/usr/share/doc/${name}/`)
-    .replaceAll('/opt/holdfast/build/Release/holdfast-witness', program)
+    .replaceAll('/opt/holdfast/build/Release/holdfast-witness', witnessProgram)
     .replaceAll('/usr/bin/node', `${current}/bin/node`)
     .replaceAll('/opt/holdfast', current);
-  return text;
 }
 
 function layOutServer(folder, scratch, version, node) {
@@ -66,14 +88,12 @@ function layOutServer(folder, scratch, version, node) {
 }
 
 function layOutWitness(folder) {
-  const program = '/usr/bin/holdfast-witness';
   const manual = 'docs/operate/arbiter.md';
-  copy('build/Release/holdfast-witness', join(folder, program));
+  copy('build/Release/holdfast-witness', join(folder, witnessProgram));
+  if (existsSync(join(root, 'packaging/holdfast-witness.8')))
+    copy('packaging/holdfast-witness.8', join(folder, 'usr/share/man/man8/holdfast-witness.8'));
   copy(manual, join(folder, 'usr/share/doc/holdfast-witness', manual));
-  write(
-    join(folder, 'lib/systemd/system/holdfast-witness.service'),
-    unit('holdfast-witness', program),
-  );
+  write(join(folder, 'lib/systemd/system/holdfast-witness.service'), unit('holdfast-witness'));
 }
 
 function changelog(version, seconds) {
