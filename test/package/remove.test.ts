@@ -76,7 +76,8 @@ describe('the packages on the servers of a mirror', { skip }, () => {
   test('a mirror runs', async () => {
     await Promise.all([one.install(), other.install()]);
     await formCluster(one, other);
-    await third.sh(`holdfast-witness join ${one.address()} --token ${await token(one)} --name w1`);
+    await third.sh(`holdfast witness join ${one.address()} --token ${await token(one)} --name w1`);
+    await third.sh('systemctl start holdfast-witness');
     const arbiter = `<arbiter type="witness" name="w1" addr="${third.address()}"/>`;
     await editCluster(one, (xml) => xml.replace('</lans>', `$&${arbiter}`));
     await Promise.all([one, other].map((server) => server.sh('mkdir /srv/postgresql')));
