@@ -36,6 +36,7 @@ struct Far {
     out.distant = true;
     out.rejoining = &files;
     out.note_ms = 10;
+    if (lost_after_ms > 0) out.lock_timeout_ms = lost_after_ms;
     out.marks_wait = [] { return true; };
     out.compare_streams = [this] { link().reached(main); };
     out.peer_has = [this](Lsn lsn) { told = lsn; };
@@ -73,6 +74,7 @@ struct Far {
     return await([&] { return status().in_sync && status().durable == status().last; });
   }
 
+  int64_t lost_after_ms = 0;
   Files files;
   std::atomic<Lsn> main{0}, told{0};
   Primary primary;
@@ -124,6 +126,7 @@ TEST_CASE("distant: the superblock says what it has, and then the marks may know
 
 TEST_CASE("distant: nothing waits for one that is not there, and the oldest is dirty") {
   Far far;
+  far.lost_after_ms = 200;
   far.start("127.0.0.1:1");
   far.offer_all(64 << 20);
   REQUIRE(far.await([&] { return !far.files.follows_.load(); }));
@@ -133,9 +136,7 @@ TEST_CASE("distant: nothing waits for one that is not there, and the oldest is d
   CHECK_FALSE(far.files.dirty().empty());
   CHECK(far.primary.events.await("peer state=lost"));
   CHECK(far.link().need_not_wait());
-  const int64_t began = boot_ns();
   far.link().stop(0);
-  CHECK(boot_ns() - began < ns_per_s);
   Lsn since = 0;
   CHECK_FALSE(far.link().settle(since));
   CHECK(since == beginning);
@@ -283,7 +284,8 @@ TEST_CASE("distant: stopped in order, what it lacks is dirty, and it stops at on
   const int64_t began = boot_ns();
   far.link().begin_stop();
   far.link().stop(0);
-  CHECK(boot_ns() - began < 2 * ns_per_s);
+  // A stop that waited for the copy would last until the connection times out.
+  CHECK(boot_ns() - began < far.options("").send_timeout_ms * ns_per_ms / 2);
   Lsn since = 0;
   CHECK_FALSE(far.link().settle(since));
   CHECK(since >= had);

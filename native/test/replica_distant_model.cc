@@ -18,7 +18,10 @@ using holdfast::ns_per_s;
 
 namespace {
 
-constexpr size_t files = 48;
+/** The files below this number change all the time. */
+constexpr size_t busy_files = 48;
+/** Each of the others changes only once, so no later change makes up for one that was lost. */
+constexpr size_t files = busy_files + 1500;
 constexpr size_t payload = 8192;
 constexpr Lsn beginning = Lsn{1} << 41;
 
@@ -223,14 +226,14 @@ Outcome run(uint64_t seed, int rounds, bool planted = false) {
   primary.link.serving();
   // Exceed the capacity of the ring at least once.
   peer.deaf = true;
-  for (int n = 0; n < 1500; n++) numbers.change(1 + random() % (files - 1));
+  for (FileId file = busy_files; file < files; file++) numbers.change(file);
   for (int round = 0; round < rounds; round++) {
     const auto what = random() % 8;
     if (what == 0) primary.link.cut(static_cast<int64_t>(random() % 20));
     if (what == 1) peer.crash();
     peer.deaf = what == 2 || what == 3;
     if (what == 4) REQUIRE(primary.link.begin_epoch(1 + static_cast<uint64_t>(round)) == 0);
-    for (auto n = random() % 900; n > 0; n--) numbers.change(1 + random() % (files - 1));
+    for (auto n = random() % 900; n > 0; n--) numbers.change(1 + random() % (busy_files - 1));
     std::this_thread::sleep_for(std::chrono::milliseconds(random() % 12));
   }
   peer.deaf = false;
@@ -271,8 +274,7 @@ TEST_CASE("distant model: whatever happens, a copy that follows has each change,
 }
 
 TEST_CASE("distant model: a planted bug that forgets what is diverted is found") {
-  // A diverted file may be changed again before the missing change is noticed, so try several
-  // seeds.
+  // A resync that compares everything hides the bug, so try several seeds.
   bool found = false;
   for (uint64_t seed = 1; seed <= 20 && !found; seed++) {
     const Outcome out = run(seed, 30, true);

@@ -98,6 +98,13 @@ Outcome storm(Peer& peer, Primary& primary, int writes) {
   return {early.load(), failed.load()};
 }
 
+/** Returns the options of a primary that reports a missing peer after 200 ms. */
+LinkOptions impatient(const Primary& primary, const std::string& peer) {
+  LinkOptions options = primary.options(peer);
+  options.lock_timeout_ms = 200;
+  return options;
+}
+
 }  // namespace
 
 TEST_CASE("link: order and completeness over cuts and crashes, from several threads") {
@@ -218,7 +225,7 @@ TEST_CASE("link: policies: received is enough for second and for a receipt, not 
 
 TEST_CASE("link: without a connection everything waits; alone is by the superblock only") {
   Primary primary;
-  REQUIRE(primary.link.start(primary.options("127.0.0.1:1")).ok());
+  REQUIRE(primary.link.start(impatient(primary, "127.0.0.1:1")).ok());
   const Lsn lsn = primary.add(100);
   Call sync, receipt;
   // The superblock must already say this at the moment of the acknowledgement.
@@ -310,19 +317,20 @@ TEST_CASE("link: a peer that failed is left behind, one that only stopped is wai
   Peer peer;
   peer.acks = Peer::Acks::none;
   Primary primary;
-  REQUIRE(primary.link.start(primary.options(peer.address())).ok());
-  REQUIRE(peer.await_connection(1));
+  REQUIRE(primary.link.start(impatient(primary, peer.address())).ok());
+  REQUIRE(primary.events.await("peer state=connected"));
+  const size_t lost = primary.events.count("peer state=lost");
   const Lsn lsn = primary.add(100);
   Call sync;
   REQUIRE_FALSE(primary.link.sync(lsn, sync.waiter()));
   const LeaveBody stop{0, static_cast<uint32_t>(Leave::stop), 0};
   peer.say(Frame::leave, &stop, sizeof stop);
   CHECK(primary.events.await("peer state=left reason=stop"));
-  CHECK(primary.events.await("peer state=lost"));
+  CHECK(primary.events.await("peer state=lost", lost + 1));
   CHECK_FALSE(sync.called());
   CHECK(primary.super.state().required_peer == 1);
 
-  REQUIRE(peer.await_connection(2));
+  REQUIRE(primary.events.await("peer state=connected", 2));
   const LeaveBody failed{ENOSPC, static_cast<uint32_t>(Leave::journal), 0};
   peer.say(Frame::leave, &failed, sizeof failed);
   CHECK(primary.events.await("peer state=left reason=journal errno=28"));
@@ -355,14 +363,16 @@ TEST_CASE("link: a peer with another history, or that refuses, gets nothing") {
 TEST_CASE("link: a cut lasts as long as was asked, and loses nothing") {
   Peer peer;
   Primary primary;
-  REQUIRE(primary.link.start(primary.options(peer.address())).ok());
+  REQUIRE(primary.link.start(impatient(primary, peer.address())).ok());
   REQUIRE(primary.events.await("peer state=connected"));
+  // A slow first handshake counts as a loss, too.
+  const size_t lost = primary.events.count("peer state=lost");
   const int64_t start = boot_ns();
   primary.link.cut(300);
   const Lsn lsn = primary.add(10);
   CHECK(primary.sync(lsn) == 0);
   CHECK(boot_ns() - start >= 300 * ns_per_ms);
-  CHECK(primary.events.count("peer state=lost") == 1);
+  CHECK(primary.events.count("peer state=lost") == lost + 1);
   CHECK(peer.durable() == lsn);
 }
 

@@ -27,6 +27,7 @@ struct Returning {
   void start(const Peer& peer) {
     LinkOptions options = primary.options(peer.address());
     options.rejoining = &files;
+    if (impatient) options.lock_timeout_ms = 1000;
     REQUIRE(primary.link.start(options).ok());
     primary.link.serving();
   }
@@ -59,6 +60,7 @@ struct Returning {
   }
   bool await_sync() { return primary.events.await("insync"); }
 
+  bool impatient = false;  // soon gives up a peer that accepts nothing
   Files files;
   Primary primary;
 };
@@ -406,6 +408,7 @@ TEST_CASE("rejoin: not alone, nothing is acknowledged until the peer is whole") 
 TEST_CASE("rejoin: a peer that takes nothing does not hold up a primary that is alone") {
   Peer peer;
   Returning one(min_ring * 2);
+  one.impatient = true;
   one.begin_run(peer);
   peer.deaf.store(true);
   one.write(16 << 20);

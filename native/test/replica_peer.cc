@@ -76,13 +76,12 @@ size_t EventList::count(const std::string& text) {
   return found;
 }
 
-bool EventList::await(const std::string& text) {
+bool EventList::await(const std::string& text, size_t times) {
   std::unique_lock lock(mutex_);
   return changed_.wait_for(lock, patience, [&] {
-    for (const std::string& one : list_) {
-      if (one.starts_with(text)) return true;
-    }
-    return false;
+    size_t found = 0;
+    for (const std::string& one : list_) found += one.starts_with(text) ? 1 : 0;
+    return found >= times;
   });
 }
 
@@ -377,8 +376,10 @@ LinkOptions Primary::options(const std::string& peer) const {
   LinkOptions out;
   out.peer = peer;
   out.tls = Certificates::get().of("a");
-  out.send_timeout_ms = 3000;
-  out.lock_timeout_ms = 200;
+  // These also limit the first handshake, which can take long on a busy machine. A test that waits
+  // for one of them sets a shorter time itself.
+  out.send_timeout_ms = 15'000;
+  out.lock_timeout_ms = 15'000;
   out.node = 1;
   out.epoch = 1;
   return out;

@@ -63,10 +63,10 @@ class EventList final : public Events {
   using Events::event;
   void event(std::string_view name, std::span<const Field> fields) override;
   /**
-   * Returns true if an event with that text ("peer state=lost") has occurred or occurs within a
-   * minute.
+   * Returns true once an event with that text ("peer state=lost") has occurred so many times, or
+   * false after a minute.
    */
-  bool await(const std::string& text);
+  bool await(const std::string& text, size_t times = 1);
   size_t count(const std::string& text);
 
  private:

@@ -6,7 +6,6 @@
 #include <sys/xattr.h>
 
 #include <algorithm>
-#include <thread>
 
 #include "replica/state/marks.h"
 #include "replica/state/marks_file.h"
@@ -45,11 +44,10 @@ struct MarkedWorld {
   void age() {
     marks->peer_has(w.log->last());
     // The server releases a guard only after the answer.
-    for (int i = 0; i == 0 || !read().marks.empty(); i++) {
-      REQUIRE(i < 1000);
+    REQUIRE(eventually([&] {
       REQUIRE(marks->settle() == 0);
-      std::this_thread::yield();
-    }
+      return read().marks.empty();
+    }));
     records = 0;
     uncovered = 0;
   }

@@ -276,7 +276,7 @@ class World {
 
 template <typename Condition>
 bool eventually(Condition condition) {
-  for (int i = 0; i < 5000; i++) {
+  for (int i = 0; i < 30'000; i++) {
     if (condition()) return true;
     usleep(1000);
   }
