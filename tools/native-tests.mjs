@@ -13,7 +13,7 @@
  *
  * `--fuzz SECONDS [NAME …]` runs the fuzzers instead, each for that long (tools/lib/fuzz.mjs).
  * Without any arguments, both run, and the fuzzers try a fixed number of inputs, which are the same
- * every time.
+ * every time. `--sanitized` does the same, but leaves out the suites without sanitizers.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
@@ -190,7 +190,8 @@ async function runBinary(binary, what, filter) {
 
 await runMain(async () => {
   const suites = JSON.parse(readFileSync(join(native, 'test/suites.json'), 'utf8'));
-  const args = process.argv.slice(2);
+  const isSanitized = process.argv[2] === '--sanitized';
+  const args = process.argv.slice(isSanitized ? 3 : 2);
   const everything = args.length === 0;
   const fuzzAt = args.indexOf('--fuzz');
   if (fuzzAt >= 0) {
@@ -198,7 +199,8 @@ await runMain(async () => {
     return fuzz(args, Number(seconds));
   }
   const at = args.indexOf('--variant');
-  const only = at < 0 ? Object.keys(variants) : args.splice(at, 2).slice(1);
+  const usual = Object.keys(variants).filter((variant) => !isSanitized || variant !== 'plain');
+  const only = at < 0 ? usual : args.splice(at, 2).slice(1);
   const names = args.length > 0 ? args : Object.keys(suites);
   if (only.includes('plain') && existsSync(join(root, 'build/Makefile'))) {
     makeNative('the engine that ships', 'replica_engine');

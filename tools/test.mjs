@@ -52,7 +52,7 @@ await runMain(async () => {
   const files = testFiles(patterns, isLong);
   if (files.length === 0) throw new StepError(`no test file matches ${patterns.join(' ')}`);
   say(`${files.length} test files${process.getuid() === 0 ? '' : ', without those for root'}`);
-  const native = isWhole ? ['--native', isLong ? 'all' : 'plain'] : [];
+  const native = isWhole ? ['--native', isLong ? 'sanitized' : 'plain'] : [];
   // Passed as an option, it applies to the runner and all test files, but not to the agents that
   // they start.
   const runner = ['--enable-source-maps', join(root, 'tools/lib/tests.mjs')];

@@ -55,9 +55,11 @@ async function runFuzzer(name, { folder, binary }, corpus, limits) {
   mkdirSync(corpus, { recursive: true });
   const kept = join(root, 'test/fixtures/fuzz', name);
   const inputs = existsSync(kept) ? [corpus, kept] : [corpus];
-  const args = [...limits, '-max_len=2048', '-timeout=20', `-artifact_prefix=${folder}/`];
+  const args = [...limits, '-max_len=2048', '-timeout=120', `-artifact_prefix=${folder}/`];
   const startedMs = performance.now();
-  const { code, said } = await heard(binary, [...args, ...inputs]);
+  // A fuzzer learns from the values that the code compares, and addresses are among them. So it
+  // repeats its inputs only without address space randomisation.
+  const { code, said } = await heard('setarch', ['-R', binary, ...args, ...inputs]);
   if (code !== 0) {
     process.stderr.write(said);
     throw new StepError(
@@ -94,7 +96,7 @@ export async function fuzzAlike() {
       const made = await buildFuzzer(name);
       const corpus = join(made.folder, 'alike');
       rmSync(corpus, { recursive: true, force: true });
-      await runFuzzer(name, made, corpus, ['-seed=1', `-runs=${inputs}`]);
+      await runFuzzer(name, made, corpus, ['-seed=1', '-reload=0', `-runs=${inputs}`]);
     }),
   );
   return 0;

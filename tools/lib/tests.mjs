@@ -1,9 +1,10 @@
 /**
- * `node tools/lib/tests.mjs [--native plain|all] FILE …`: runs the compiled test files that
+ * `node tools/lib/tests.mjs [--native plain|sanitized] FILE …`: runs the compiled test files that
  * tools/test.mjs has selected, in the environment that it has prepared. With --native, it also runs
- * the tests of the native engines: either without sanitizers, or with sanitizers and fuzzers as
- * well.
+ * the tests of the native engines: either without sanitizers, or with sanitizers and fuzzers.
+ * What has failed is also appended to the file that HOLDFAST_FAILURES names, if it is set.
  */
+import { appendFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { run } from 'node:test';
 import { spec as SpecReporter } from 'node:test/reporters';
@@ -11,6 +12,11 @@ import { beside } from './beside.mjs';
 import { runMain, StepError } from './step.mjs';
 
 const timeoutMs = 20 * 60_000;
+/** How much is repeated of what a failure said. */
+const failureChars = 2500;
+/** Tests that start this program themselves do not inherit it. */
+const failuresFile = process.env['HOLDFAST_FAILURES'];
+delete process.env['HOLDFAST_FAILURES'];
 
 /**
  * Tests that run alone, because they observe all labs of the machine, load it, or take
@@ -79,6 +85,17 @@ function slowestText(seconds) {
   return slowest.map(([name, each]) => `${name} ${each.toFixed(0)} s`).join(', ');
 }
 
+function noteFailure(what, said) {
+  if (failuresFile !== undefined) appendFileSync(failuresFile, `✖ ${what}\n${said}\n`);
+}
+
+/** Notes a failed test, unless it is a suite that only repeats the failure of one of its tests. */
+function noteFailedTest({ name, file = '', details: { error } }) {
+  if (error?.failureType === 'subtestsFailed') return;
+  const cause = error?.cause ?? error;
+  noteFailure(`${nameOf(file)}: ${name}`, String(cause?.stack ?? cause).slice(0, failureChars));
+}
+
 /**
  * Runs the tests of the native engines. They compile for minutes, with a low priority. `engine` is
  * ready first: it is the engine with sanitizers, which some of the test files run.
@@ -87,11 +104,14 @@ function nativeTests(kind, verdict) {
   const step = async (...names) => {
     const { code, said } = await beside(19, process.execPath, ['tools/native-tests.mjs', ...names]);
     process.stdout.write(said);
-    if (code !== 0) verdict.native = false;
+    if (code === 0) return;
+    // The lines of the suites that passed do not help.
+    verdict.native = said.replace(/^holdfast: .*( in [\d.]+ s)\n/gm, '').slice(-failureChars);
+    noteFailure('the native tests', verdict.native);
   };
   if (kind === 'plain') return { tests: step('--variant', 'plain') };
   const engine = step('holdfast-replica');
-  return { engine, tests: engine.then(() => step()) };
+  return { engine, tests: engine.then(() => step('--sanitized')) };
 }
 
 /**
@@ -106,7 +126,10 @@ async function* inTurn(runs, native, verdict) {
     for await (const event of run({ ...options, timeout: timeoutMs })) {
       // A test marked as todo is a known problem, and its failure is counted as such.
       const isOpen = event.data?.todo !== undefined && event.data.todo !== false;
-      if (event.type === 'test:fail' && !isOpen) verdict.failed = true;
+      if (event.type === 'test:fail' && !isOpen) {
+        verdict.failed = true;
+        noteFailedTest(event.data);
+      }
       if (/^test:(pass|fail)$/.test(event.type) && event.data.nesting === 0 && event.data.file) {
         const name = nameOf(event.data.file);
         const ms = event.data.details.duration_ms;
@@ -143,10 +166,10 @@ await runMain(async () => {
       after,
     }))
     .filter((each) => each.files.length > 0);
-  const verdict = { failed: false, native: true };
+  const verdict = { failed: false, native: null };
   const native = kind === null ? null : nativeTests(kind, verdict);
   const report = Readable.from(inTurn(runs, native, verdict)).compose(new SpecReporter());
   for await (const text of report) process.stdout.write(text);
-  if (!verdict.native) throw new StepError('the native tests failed: see above');
+  if (verdict.native !== null) throw new StepError(`the native tests failed:\n${verdict.native}`);
   return verdict.failed ? 1 : 0;
 });
