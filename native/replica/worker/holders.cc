@@ -181,10 +181,14 @@ class Search {
   std::vector<Holder> all_;
 };
 
+/**
+ * Returns the name of a process's program without its folder: after an update, the running engines
+ * are still those of the former release.
+ */
 std::string Search::program_of(const std::string& process) {
   std::string path = read_link("/proc/" + process + "/exe");
   if (path.ends_with(removed)) path.resize(path.size() - removed.size());
-  return path;
+  return path.substr(path.rfind('/') + 1);
 }
 
 /** Returns a directory in which `path` may be, according to the mounts of that namespace. */
