@@ -69,12 +69,23 @@ export class LabCluster {
       await cluster.cli(host, [...words, ...cluster.#lans(host)]);
       await cluster.startAgent(host);
     }
-    await cluster.until('all nodes to reach each other', (statuses) =>
+    await cluster.connected();
+    return cluster;
+  }
+
+  /** Stands for a cluster that the caller sets up on these hosts. */
+  static of(lab: Lab, hosts: readonly Host[]): LabCluster {
+    LabCluster.newest = new LabCluster(lab, hosts, {});
+    return LabCluster.newest;
+  }
+
+  /** Resolves when all nodes hear each other, and their agents are connected. */
+  connected(): Promise<void> {
+    return this.until('all nodes to reach each other', (statuses) =>
       statuses.every(({ peers }) =>
         peers.every((peer) => peer.connected && (peer.reach === 'both' || peer.reach === 'self')),
       ),
     );
-    return cluster;
   }
 
   async startAgent(host: Host): Promise<void> {

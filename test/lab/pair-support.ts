@@ -102,6 +102,11 @@ export class Pair {
     this.b = b;
   }
 
+  /** Stands for the mirror in a cluster that the caller has set up. */
+  static of(lab: Lab, cluster: LabCluster): Pair {
+    return new Pair(lab, cluster, undefined);
+  }
+
   /** Builds the lab and installs the module, without starting it. */
   static async up(options: PairOptions = {}): Promise<Pair> {
     const servers = ['s1', 's2'];
