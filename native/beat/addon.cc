@@ -45,6 +45,7 @@ class BeatClient : public Napi::ObjectWrap<BeatClient> {
          InstanceMethod<&BeatClient::announce>("announce"),
          InstanceMethod<&BeatClient::is_announced>("isAnnounced"),
          InstanceMethod<&BeatClient::stats>("stats"), InstanceMethod<&BeatClient::tally>("tally"),
+         InstanceMethod<&BeatClient::versions>("versions"),
          InstanceMethod<&BeatClient::close>("close")});
   }
 
@@ -60,7 +61,7 @@ class BeatClient : public Napi::ObjectWrap<BeatClient> {
       system_error(env, "fcntl").ThrowAsJavaScriptException();
       return;
     }
-    if (fstat(shm, &status) != 0 || status.st_size != sizeof(Shared)) {
+    if (fstat(shm, &status) != 0 || status.st_size < off_t{sizeof(Shared)}) {
       errno = EPROTO;
       system_error(env, "fstat").ThrowAsJavaScriptException();
       return;
@@ -71,7 +72,8 @@ class BeatClient : public Napi::ObjectWrap<BeatClient> {
       return;
     }
     shared_ = static_cast<Shared*>(memory);
-    if (shared_->magic == holdfast::beat::shm_magic && shared_->size == sizeof(Shared)) return;
+    // A later holdfastd may have appended something, which this agent does not map.
+    if (shared_->magic == holdfast::beat::shm_magic && shared_->size == status.st_size) return;
     unmap();
     errno = EPROTO;
     system_error(env, "mmap").ThrowAsJavaScriptException();
@@ -181,6 +183,24 @@ class BeatClient : public Napi::ObjectWrap<BeatClient> {
       std::memcpy(buffer.Data() + i * 8, &word, 8);
     }
     return Napi::Boolean::New(info.Env(), fits);
+  }
+
+  /**
+   * versions(): returns {serves, heartbeats}, each as [lowest, highest], of the holdfastd that is
+   * running. Returns undefined after close().
+   */
+  Napi::Value versions(const Napi::CallbackInfo& info) {
+    if (shared_ == nullptr) return info.Env().Undefined();
+    const auto pair = [&](holdfast::Versions named) {
+      Napi::Array both = Napi::Array::New(info.Env(), 2);
+      both.Set(0U, std::max(named.lowest, 1U));
+      both.Set(1U, std::max(named.highest, 1U));
+      return both;
+    };
+    Napi::Object result = Napi::Object::New(info.Env());
+    result.Set("serves", pair(shared_->serves));
+    result.Set("heartbeats", pair(shared_->heartbeats));
+    return result;
   }
 
   Napi::Value close(const Napi::CallbackInfo& info) {

@@ -18,6 +18,7 @@
 
 #include "beat/notify.h"
 #include "beat/process.h"
+#include "beat/wire.h"
 #include "common/clock.h"
 
 namespace holdfast::beat {
@@ -93,6 +94,8 @@ int Keeper::prepare() {
   shared_ = static_cast<Shared*>(memory);  // all-zero memory is its initial state
   shared_->magic = shm_magic;
   shared_->size = sizeof(Shared);
+  shared_->serves = keeper_versions;
+  shared_->heartbeats = wire_versions;
   uint64_t boot = 0;
   while (boot == 0) {
     if (getrandom(&boot, sizeof boot, 0) != sizeof boot) return errno;

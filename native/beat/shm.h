@@ -8,6 +8,7 @@
 #include "beat/tally.h"
 #include "common/seqlock.h"
 #include "common/spsc_ring.h"
+#include "common/versions.h"
 
 /**
  * The memory that holdfastd shares with its agent: a memfd of sizeof(Shared) bytes, which holdfastd
@@ -17,6 +18,13 @@
 namespace holdfast::beat {
 
 inline constexpr uint32_t shm_magic = 0x48464d32;
+/**
+ * The versions of this memory and of the commands (command.h) that holdfastd serves. The agent
+ * chooses among them, and uses nothing that its choice lacks. Version 2 adds the keys of networks,
+ * and `spoken` in the lease of a farm. A later version may append to Shared but must not move
+ * anything. The agent of commit 7f0991c, however, accepts only the present size.
+ */
+inline constexpr Versions keeper_versions{1, 2};
 inline constexpr uint32_t ring_capacity = 4096;
 
 enum class EventKind : uint8_t { peer = 1, module = 2, lan = 3, lease = 4, fault = 5 };
@@ -91,6 +99,10 @@ inline constexpr size_t stats_bytes(uint32_t row_count) {
 struct Shared {
   uint32_t magic;
   uint32_t size;
+  /** keeper_versions and wire_versions of holdfastd. Commit 7f0991c leaves 0, which stands for 1.
+   */
+  Versions serves;
+  Versions heartbeats;
   /** Boot time of the agent's last sign of life. Written by the agent. */
   alignas(64) std::atomic<uint64_t> agent_alive_ns;
   /**
@@ -110,6 +122,7 @@ struct Shared {
   Seqlock<Stats> stats;
   Tally tally;
 };
+static_assert(offsetof(Shared, serves) == 8 && offsetof(Shared, agent_alive_ns) == 64);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);
 
 }  // namespace holdfast::beat

@@ -8,7 +8,7 @@ size_t encode(const Heartbeat& beat, const HmacSha256& key, uint8_t* out) {
   WireHeader header = beat.header;
   header.magic = wire_magic;
   header.version = wire_version;
-  header.zero = 0;
+  header.highest = wire_versions.highest;
   const size_t echoes = header.lan_count * sizeof(WireEcho);
   const size_t modules = header.module_count * sizeof(WireModule);
   uint8_t* at = out;
@@ -28,7 +28,7 @@ WireFault decode(const uint8_t* data, size_t size, uint64_t cluster, const HmacS
   if (size < wire_min_size || size > wire_max_size) return WireFault::malformed;
   WireHeader& header = out.header;
   std::memcpy(&header, data, sizeof header);
-  if (header.magic != wire_magic || header.version != wire_version) return WireFault::malformed;
+  if (header.magic != wire_magic || !wire_versions.has(header.version)) return WireFault::malformed;
   if (header.cluster != cluster) return WireFault::foreign;
   if (header.lan_count == 0 || header.lan_count > max_lans || header.module_count > max_modules) {
     return WireFault::malformed;

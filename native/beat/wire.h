@@ -5,6 +5,7 @@
 
 #include "beat/limits.h"
 #include "common/sha256.h"
+#include "common/versions.h"
 
 /**
  * Heartbeat protocol, version 1. One datagram consists of
@@ -22,6 +23,10 @@
  * name, so the receiver can identify the network even while the two nodes have different versions
  * of cluster.xml. Software as of commit 7f0991c sends its own numbers and no keys. It accepts this
  * format as its own.
+ *
+ * `version` is the version of this datagram, and `highest` the highest one that its sender speaks.
+ * A sender uses its lowest version until the accepted boot of the receiver has named a higher one.
+ * So a later holdfastd speaks version 1 with this one, and this one has nothing to choose.
  */
 namespace holdfast::beat {
 
@@ -29,6 +34,7 @@ static_assert(std::endian::native == std::endian::little, "the wire is little en
 
 inline constexpr uint32_t wire_magic = 0x31424648;  // "HFB1"
 inline constexpr uint8_t wire_version = 1;
+inline constexpr Versions wire_versions{wire_version, wire_version};
 inline constexpr uint8_t wire_flag_hung = 1;
 inline constexpr size_t wire_tag_size = 16;
 
@@ -41,8 +47,8 @@ struct WireHeader {
   uint64_t cluster;
   uint8_t from;
   uint8_t to;
-  uint8_t lan;  // the network of this datagram, as an index into the echoes
-  uint8_t zero;
+  uint8_t lan;      // the network of this datagram, as an index into the echoes
+  uint8_t highest;  // commit 7f0991c sends 0, which stands for `version`, and ignores this field
   uint32_t lateness_us;         // worst lateness of the sender's timer in the last minute
   uint64_t boot;                // random number that the sender's holdfastd chose when it started
   uint64_t sequence;            // number of the heartbeat, the same on all networks
@@ -93,8 +99,8 @@ struct Heartbeat {
 enum class WireFault : uint8_t { none, malformed, foreign, bad_mac };
 
 /**
- * Writes the datagram (at most wire_max_size bytes) and returns its size. Fills in `magic` and
- * `version`. lan_count and module_count must be within their limits.
+ * Writes the datagram (at most wire_max_size bytes) and returns its size. Fills in `magic`,
+ * `version` and `highest`. lan_count and module_count must be within their limits.
  */
 size_t encode(const Heartbeat& beat, const HmacSha256& key, uint8_t* out);
 

@@ -62,6 +62,7 @@ TEST_CASE("wire: what is written is read, for all counts") {
       Heartbeat expected = beat;
       expected.header.magic = wire_magic;
       expected.header.version = wire_version;
+      expected.header.highest = wire_versions.highest;
       CHECK(std::memcmp(&back.header, &expected.header, sizeof(WireHeader)) == 0);
       CHECK(std::memcmp(back.echoes, beat.echoes, lans * sizeof(WireEcho)) == 0);
       CHECK(std::memcmp(back.modules, beat.modules, modules * sizeof(WireModule)) == 0);

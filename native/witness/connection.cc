@@ -21,7 +21,13 @@ Answer answer_to(Store& store, const Question& question) {
   const bool is_whole = question.module_size <= module_size_max && question.has_from <= 1 &&
                         std::all_of(question.module + size, question.module + module_size_max,
                                     [](char c) { return c == 0; });
-  if (is_whole && question.ask == static_cast<uint8_t>(Ask::read)) {
+  const uint8_t version = std::max(question.version, uint8_t{1});
+  if (protocol_versions.has(version)) answer.version = version;
+  if (answer.version != version) {
+    reply.text = version > protocol_versions.highest
+                     ? "the witness is too old for this server: update the witness"
+                     : "this server is too old for the witness: update the server";
+  } else if (is_whole && question.ask == static_cast<uint8_t>(Ask::read)) {
     reply = store.read(module);
   } else if (is_whole && question.ask == static_cast<uint8_t>(Ask::swap)) {
     std::optional<Record> from;

@@ -3,17 +3,26 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "common/versions.h"
+
 /**
  * The protocol between clients and the witness, inside TLS 1.3. Clients send questions, and the
  * witness sends answers in the same order. Questions and answers each have a fixed size and are
  * little-endian. src/arbiter/witness-wire.ts implements the same protocol, and a test compares the
  * two by running the real program.
+ *
+ * Each question and answer names the `version` in which it is written, and the `highest` one that
+ * its sender speaks. On each connection, a client asks in its lowest version until an answer has
+ * named a higher one. The witness answers in the version of the question. If it does not speak that
+ * version, it does nothing, and answers `unreachable` in its lowest one. Commit 7f0991c sends 0 in
+ * both fields, which stands for 1, and ignores them.
  */
 namespace holdfast::witness {
 
 static_assert(std::endian::native == std::endian::little);
 
-/** "HFW1" stands for the first version. */
+inline constexpr Versions protocol_versions{1, 1};
+/** "HFW1" and "HFa1", in all versions. */
 inline constexpr uint32_t question_magic = 0x31574648;
 inline constexpr uint32_t answer_magic = 0x31614648;
 inline constexpr size_t module_size_max = 32;
@@ -44,7 +53,9 @@ struct Question {
   uint8_t ask = 0;
   uint8_t has_from = 0;
   uint8_t module_size = 0;
-  uint8_t zero[5] = {};
+  uint8_t version = protocol_versions.lowest;
+  uint8_t highest = protocol_versions.highest;
+  uint8_t zero[3] = {};
   char module[module_size_max] = {};
   Record from;  // for a swap, if has_from
   Record to;    // for a swap
@@ -65,7 +76,9 @@ struct Answer {
   uint8_t outcome = 0;
   uint8_t has_record = 0;  // for `record` and `lost`; 0 = the register is empty
   uint8_t text_size = 0;
-  uint8_t zero[5] = {};
+  uint8_t version = protocol_versions.lowest;
+  uint8_t highest = protocol_versions.highest;
+  uint8_t zero[3] = {};
   Record record;
   char text[112] = {};
 };

@@ -17,6 +17,7 @@
 namespace holdfast::witness {
 namespace {
 
+// The last character is the version of the file.
 constexpr uint64_t file_magic = 0x3154494e54574648;  // "HFWTNIT1"
 constexpr char temporary[] = ".new";
 
@@ -80,6 +81,13 @@ bool read_all(int fd, void* data, size_t size) {
   struct stat about {};
   if (fstat(fd, &about) != 0 || about.st_size != static_cast<off_t>(size)) return false;
   return pread(fd, data, size, 0) == static_cast<ssize_t>(size);
+}
+
+/** Returns true if a file begins with the magic number of a later version. */
+bool is_newer(int fd) {
+  uint64_t magic = 0;
+  return pread(fd, &magic, sizeof magic, 0) == sizeof magic && magic << 8 == file_magic << 8 &&
+         magic > file_magic && magic >> 56 <= '9';
 }
 
 int kernel_rename(int folder, const char* from, const char* to) {
@@ -148,7 +156,7 @@ Result<bool> Store::load(const std::string& name) {
       is_valid(content.record);
   if (!is_whole) {
     damaged_++;
-    records_[name] = {};
+    records_[name] = {std::nullopt, is_newer(fd.get())};
     return Result<bool>::success(false);
   }
   if (content.inode != here.inode || content.born_s != here.born_s ||
@@ -173,6 +181,9 @@ Reply Store::read(std::string_view module) const {
   if (!is_module(module)) return refused("no name of a module");
   const auto found = records_.find(module);
   if (found == records_.end()) return {Outcome::record, std::nullopt, ""};
+  if (found->second.is_newer) {
+    return refused("a newer version of the witness wrote the record: install that version again");
+  }
   if (!found->second.record) return refused("the record is damaged");
   return {Outcome::record, found->second.record, ""};
 }

@@ -64,7 +64,8 @@ class Store {
 
  private:
   struct Held {
-    std::optional<Record> record;  // none if the file is damaged
+    std::optional<Record> record;  // none if the file is damaged or newer
+    bool is_newer = false;         // a later version has written the file
   };
 
   Result<bool> load(const std::string& name);

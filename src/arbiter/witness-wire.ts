@@ -3,9 +3,11 @@
  * of a fixed size.
  */
 import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror-types.ts';
+import { agree, tooFarApart, type Versions } from '../speaks.ts';
 import type { RegisterQuestion } from './record.ts';
 import { parseAnswer } from './record.ts';
 
+const versions: Versions = [1, 1];
 const questionMagic = 0x31574648;
 const answerMagic = 0x31614648;
 export const questionSize = 112;
@@ -17,6 +19,9 @@ const at = { id: 4, ask: 8, hasFrom: 9, moduleSize: 10, module: 16, from: 48, to
 /** Offsets in Answer. */
 const of = { id: 4, outcome: 8, hasRecord: 9, textSize: 10, record: 16, text: 48 } as const;
 
+/** Offsets in both. */
+const both = { version: 11, highest: 12 } as const;
+
 const asks = { read: 1, swap: 2 } as const;
 const outcomes = [null, 'record', 'won', 'lost', 'unknown', 'unreachable'] as const;
 
@@ -27,6 +32,8 @@ export function encodeQuestion(id: number, question: RegisterQuestion): Buffer {
   bytes.writeUInt32LE(id, at.id);
   bytes.writeUInt8(asks[question.kind], at.ask);
   bytes.writeUInt8(bytes.write(question.module, at.module, moduleSize, 'latin1'), at.moduleSize);
+  bytes.writeUInt8(versions[0], both.version);
+  bytes.writeUInt8(versions[1], both.highest);
   if (question.kind === 'read') return bytes;
   if (question.from !== null) {
     bytes.writeUInt8(1, at.hasFrom);
@@ -42,6 +49,11 @@ export function decodeAnswer(bytes: Buffer): {
   readonly answer: ArbiterAnswer;
 } {
   if (bytes.readUInt32LE(0) !== answerMagic) throw new Error('this is not the answer of a witness');
+  const version = Math.max(bytes.readUInt8(both.version), 1);
+  if (agree(versions, [version, version]) === null) {
+    const theirs = [version, Math.max(bytes.readUInt8(both.highest), version)] as const;
+    throw tooFarApart('the witness', 'requests', versions, theirs);
+  }
   const id = bytes.readUInt32LE(of.id);
   const outcome = outcomes[bytes.readUInt8(of.outcome)] ?? null;
   const record = bytes.readUInt8(of.hasRecord) === 1 ? readRecord(bytes, of.record) : null;

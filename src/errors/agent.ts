@@ -206,4 +206,10 @@ export const agentErrors = {
     hint: 'A newer version of Holdfast wrote the file. Install that version again.',
     http: 500,
   },
+  'HF-AGENT-103': {
+    sentence:
+      '{other} is too {age} for this server: it speaks {theirs} of the {protocol}, and this server speaks {ours}',
+    hint: 'Neighbouring versions of Holdfast work together. Update the older side one version at a time, or return the newer side to its former version.',
+    http: 409,
+  },
 } as const;

@@ -182,4 +182,10 @@ export const mirrorErrors = {
     hint: 'What is written there bypasses the mirror and would exist only on this server. Stop the process or the container, start {module}, then start the other one again. `holdfast primforce -m {module}` starts the module anyway, with an alert.',
     http: 409,
   },
+  'HF-MIRROR-043': {
+    sentence:
+      'a newer version of Holdfast wrote the state of the copy of {module}, which this version cannot read',
+    hint: 'Nothing was changed. Install the newer version on this server again.',
+    http: 409,
+  },
 } as const;

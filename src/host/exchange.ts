@@ -7,7 +7,6 @@ import type { FarmNews, FarmTiming } from '../core/farm-types.ts';
 import { systemErrorText } from '../errors/words.ts';
 import type { Beat, BeatEvent } from '../native/beat.ts';
 import type { FilterInfo } from '../native/filter.ts';
-import { version } from '../version.ts';
 import type { Alerts } from './alerts.ts';
 import type { Message as PairMessage } from '../core/mirror-types.ts';
 import { parseFarmMessage } from './codec.ts';
@@ -18,12 +17,13 @@ import type { AutomaticIntake } from './hosted.ts';
 import { type Heard, Inquiries, parseInquiry } from './inquiries.ts';
 import type { Logger } from './logger.ts';
 import { FarmLinks } from './farm-links.ts';
+import { helloSchema, ownHello, standsIn } from './greeting.ts';
 import { LostHeartbeats } from './lost-heartbeats.ts';
 import type { FarmHooks } from './module.ts';
 import { RegisterCalls } from './register-calls.ts';
 import type { PeerNews } from './automatic-peer.ts';
 import { parsePairMessage } from './automatic-wire.ts';
-import { helloSchema, lansOf, type PeerTable } from './peers.ts';
+import { lansOf, type PeerTable } from './peers.ts';
 import { suspectMs } from './timing.ts';
 
 export interface ExchangePorts {
@@ -128,7 +128,7 @@ export class Exchange {
       channel: ports.channel,
       nowMs: () => ports.beat.nowMs(),
       timing: () => timingOf(ports.cluster(), 0),
-      understands: (node) => ports.peerTable.answers(node),
+      understands: (node) => standsIn(ports.beat) && ports.peerTable.answers(node),
       boot: () => ports.beat.stats().boot,
       announced: () => ports.fabric.announced(),
       beating: () => ports.fabric.beating(),
@@ -420,15 +420,10 @@ export class Exchange {
 
   /** Introduces this server to one peer. */
   #greet(node: number): void {
-    this.#ports.channel.send(node, {
-      kind: 'hello',
-      version,
-      signature: this.#ports.cluster().signature,
-      macs: this.#ports.fabric.ownMacs(),
-      modules: this.#signatures(),
-      answers: true,
-      alerts: true,
-    });
+    const { beat, channel, fabric } = this.#ports;
+    const { signature } = this.#ports.cluster();
+    const about = { signature, macs: fabric.ownMacs(), modules: this.#signatures() };
+    channel.send(node, ownHello(beat, about));
   }
 
   /** Introduces this server to all peers again after a change. */
@@ -445,10 +440,12 @@ export class Exchange {
   #onMessage(from: number, message: unknown): void {
     const hello = helloSchema.safeParse(message);
     if (hello.success) {
-      this.#ports.peerTable.onHello(from, hello.data);
+      this.#ports.peerTable.onHello(from, hello.data, this.#ports.beat.heartbeats);
       this.#ports.fabric.updateMacs();
       return;
     }
+    // An alert says that the versions are too far apart. Such messages could be misread.
+    if (this.#ports.peerTable.callVersion(from) === null) return;
     const { kind, module, message: inner } = (message ?? {}) as Record<string, unknown>;
     // The notifier listens for these itself.
     if (kind === 'alerts') return;

@@ -69,7 +69,7 @@ function resyncText(values: EngineAnswer): string {
 /** The engines' reasons for not being connected, in words for the operators of both servers. */
 const reasons: Readonly<Record<string, string>> = {
   set: 'it belongs to another mirror or cluster',
-  version: 'its engine has a different version',
+  version: 'the versions of the two engines are too far apart, so update the older server',
   epoch: 'the copy has data of a newer epoch',
   role: 'it is not a secondary',
   history: 'the copy lacks changes that the primary no longer keeps',

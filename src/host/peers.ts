@@ -2,38 +2,14 @@
  * What this node knows about the others: their reachability from the heartbeats, and what they report over the
  * peer channel. Modules, status and alerts all use this one source, so they agree.
  */
-import * as z from 'zod';
 import type { ClusterConfig } from '../config/model.ts';
 import type { BeatEvent, BeatStats, Reach } from '../native/beat.ts';
+import { firstOnly, type Versions } from '../speaks.ts';
 import { version } from '../version.ts';
 import type { Alerts } from './alerts.ts';
 import type { PeerStatus } from './face.ts';
-import { macSchema, type MacFile, type NodeMacs } from './runtime.ts';
-
-/**
- * Introduces an agent to its peer on each new connection. Anything in it may have changed after a
- * restart.
- */
-export interface Hello {
-  readonly kind: 'hello';
-  readonly version: string;
-  readonly signature: string;
-  /** MAC address of the sender's device on each network, by the network's name. */
-  readonly macs: Readonly<Record<string, string>>;
-  /** The signature of each module's userconfig.xml, by the module's name. */
-  readonly modules: Readonly<Record<string, string>>;
-  /** True if the sender answers questions that replace heartbeats (see inquiries.ts). */
-  readonly answers?: boolean | undefined;
-}
-
-export const helloSchema = z.object({
-  kind: z.literal('hello'),
-  version: z.string().max(64),
-  signature: z.string().max(128),
-  macs: z.record(z.string().max(64), macSchema),
-  modules: z.record(z.string().max(32), z.string().max(64)),
-  answers: z.boolean().optional(),
-});
+import { callVersionOf, type Hello, whyApart } from './greeting.ts';
+import type { MacFile, NodeMacs } from './runtime.ts';
 
 /** What a peer's heartbeats announce about a module. */
 export interface PeerModule {
@@ -216,12 +192,18 @@ export class PeerTable {
     this.#checkReach(node, peer);
   }
 
-  onHello(node: number, hello: Hello): void {
+  /** `heartbeats` are the versions that the holdfastd of this server speaks. */
+  onHello(node: number, hello: Hello, heartbeats: Versions = firstOnly): void {
     const peer = this.#peers.get(node);
     if (peer === undefined) return;
     peer.hello = hello;
     const text = `${this.#name(node)} runs version ${hello.version} of Holdfast, but this server runs ${version}`;
-    this.#alerts.set(`peer.${node}.version`, hello.version !== version, 'warning', text);
+    const id = `peer.${node}.version`;
+    const apart = whyApart(this.#name(node), hello, heartbeats);
+    const severity = apart === null ? 'warning' : 'critical';
+    if (this.#alerts.get(id)?.severity !== severity) this.#alerts.clear(id);
+    if (apart === null) this.#alerts.set(id, hello.version !== version, severity, text);
+    else this.#alerts.raise(id, severity, `${apart.line()}. ${apart.hint}`);
     // The signature from the channel may be newer, because the two arrive over different
     // connections.
     this.onSignature(node, peer.signature ?? hello.signature);
@@ -297,6 +279,11 @@ export class PeerTable {
       ([, peer]) => (peer.connected || peer.reach !== 'silent') && this.#sameConfig(peer) !== true,
     );
     return found === undefined ? null : this.#name(found[0]);
+  }
+
+  /** Returns the version of the calls to speak with this node, or null if there is none. */
+  callVersion(node: number): number | null {
+    return callVersionOf(this.#peers.get(node)?.hello ?? null);
   }
 
   /** Returns whether the agent of this node answers questions that replace heartbeats. */

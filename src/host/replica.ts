@@ -18,6 +18,7 @@ import {
   startReplica,
 } from '../native/replica.ts';
 import type { Paths } from '../paths.ts';
+import { agree, tooFarApart, type Versions } from '../speaks.ts';
 
 /** Keys and values of a line on the control socket, in order. A key may occur more than once. */
 export type EngineValues = readonly (readonly [string, string])[];
@@ -77,6 +78,11 @@ const staleMs = 1000;
 const settleMs = 60_000;
 /** Phases that an engine leaves by itself. */
 const underWay: readonly string[] = ['opening', 'closing', 'resuming'];
+
+/** The versions of the control socket that this agent speaks (native/replica/worker/worker.cc). */
+const controlVersions: Versions = [1, 2];
+/** Verbs that mean the same in all versions, so that any engine can be watched and ended. */
+const lastingVerbs: readonly string[] = ['status', 'close', 'quit'];
 
 export class Replica {
   readonly #options: ReplicaOptions;
@@ -156,13 +162,19 @@ export class Replica {
   }
 
   /**
-   * Throws HF-MIRROR-002 while the engine does not answer, and HF-MIRROR-003 if it refuses the
-   * request.
+   * Throws HF-MIRROR-002 while the engine does not answer, HF-MIRROR-003 if it refuses the
+   * request, and HF-AGENT-103 if it might misunderstand it.
    */
   async request(verb: string, values: EngineValues = []): Promise<EngineAnswer> {
     const client = this.#client;
     if (client === null) {
       throw new HoldfastError('HF-MIRROR-002', { module: this.#options.module });
+    }
+    const { control_lowest: lowest = 1, control_highest: highest = 1 } = this.#status;
+    const theirs = [Number(lowest), Number(highest)] as const;
+    if (agree(controlVersions, theirs) === null && !lastingVerbs.includes(verb)) {
+      const engine = `the running engine of ${this.#options.module}`;
+      throw tooFarApart(engine, 'control socket', controlVersions, theirs);
     }
     const answer = await client.request(verb, values);
     if (verb !== 'status' && !this.#ended) await this.#refresh();

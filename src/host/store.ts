@@ -42,6 +42,8 @@ export class DurableFile<T> {
   readonly #kind: StoreKind<T>;
   /** True if the current file is intact. Only then may it become the previous one. */
   #currentWhole = false;
+  /** HF-AGENT-102 if a newer version wrote the file. It is then never replaced. */
+  #newer: HoldfastError | null = null;
   #writing: Promise<WriteOutcome> | null = null;
   /** The next write. A newer value replaces one whose write has not begun. */
   #next: { value: T; outcome: Promise<WriteOutcome> } | null = null;
@@ -72,6 +74,9 @@ export class DurableFile<T> {
    * failed and the previous content stays. Never rejects.
    */
   write(value: T): Promise<WriteOutcome> {
+    if (this.#newer !== null) {
+      return Promise.resolve({ ok: false, noSpace: false, error: this.#newer });
+    }
     if (this.#next !== null) {
       this.#next.value = value;
       return this.#next.outcome;
@@ -101,6 +106,7 @@ export class DurableFile<T> {
         await rm(`${this.#path}${suffix}`, { force: true });
       }
       this.#currentWhole = false;
+      this.#newer = null;
       return { ok: true };
     } catch (error) {
       return this.#failed(error);
@@ -118,11 +124,12 @@ export class DurableFile<T> {
     }
     if (current.damage?.code === 'HF-AGENT-102') {
       // A file that a newer version wrote must not be replaced with an even older copy.
-      this.#currentWhole = true;
+      this.#newer = current.damage;
       return { value: null, from: 'nothing', damage: current.damage };
     }
     const previous = await this.#readCopy(`${this.#path}.previous`);
-    const damage = current.damage ?? previous.damage;
+    if (previous.damage?.code === 'HF-AGENT-102') this.#newer = previous.damage;
+    const damage = this.#newer ?? current.damage ?? previous.damage;
     if (previous.value === null) return { value: null, from: 'nothing', damage };
     return { value: previous.value, from: 'previous', damage: damage ?? this.#damaged('missing') };
   }

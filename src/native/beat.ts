@@ -7,6 +7,7 @@
 import assert from 'node:assert';
 import { Socket } from 'node:net';
 import { HoldfastError } from '../errors.ts';
+import { agree, tooFarApart, type Versions } from '../speaks.ts';
 import { encodeConfigure, encodeModules, encodeSignal } from './beat-commands.ts';
 import { decodeEvents, decodeStats, layout } from './beat-records.ts';
 import { type BeatTally, decodeTally } from './beat-tally.ts';
@@ -198,7 +199,14 @@ export interface BeatStats {
   }[];
 }
 
+/** The versions of the commands and of the shared memory that this agent speaks (native/beat/shm.h). */
+const keeperVersions: Versions = [1, 2];
+
 export interface Beat {
+  /** The version in which this agent and the running holdfastd speak. An update leaves holdfastd running. */
+  readonly version: number;
+  /** The versions of the heartbeats that the running holdfastd speaks. */
+  readonly heartbeats: Versions;
   configure(config: BeatConfig): void;
   /**
    * Sets the module part of the heartbeats and the leases to renew, and sends it at once. After it returns, no
@@ -247,6 +255,7 @@ interface BeatClient {
   isAnnounced(): boolean;
   stats(buffer: Uint8Array): boolean;
   tally(buffer: Uint8Array): boolean;
+  versions(): { readonly serves: Versions; readonly heartbeats: Versions };
   close(): void;
 }
 
@@ -256,13 +265,15 @@ const batchSize = 256;
 /**
  * Opens the agent's side of holdfastd, with the descriptors that it passed (socket 3, shared memory 4). Events that
  * a previous agent has left are dropped, and everything that is known is sent again. Throws HF-NATIVE-001 if the
- * addon or the descriptors do not fit.
+ * addon or the descriptors do not fit, and HF-AGENT-103 if holdfastd is too old or too new.
  */
 export function openBeat(fds: { socket: number; shm: number } = { socket: 3, shm: 4 }): Beat {
   return new BeatOverShm(fds);
 }
 
 class BeatOverShm implements Beat {
+  readonly version: number;
+  readonly heartbeats: Versions;
   readonly #addon: BeatAddon;
   readonly #client: BeatClient;
   readonly #socket: Socket;
@@ -284,6 +295,14 @@ class BeatOverShm implements Beat {
       const reason = error instanceof Error ? error.message : String(error);
       throw new HoldfastError('HF-NATIVE-001', { engine: 'beat', reason }, null, error);
     }
+    const { serves, heartbeats } = this.#client.versions();
+    const version = agree(keeperVersions, serves);
+    if (version === null) {
+      this.#client.close();
+      throw tooFarApart('the running holdfastd', 'commands', keeperVersions, serves);
+    }
+    this.version = version;
+    this.heartbeats = heartbeats;
     this.#client.restart();
     this.#eventsLost = this.#client.lost();
     this.#client.confirm();

@@ -101,6 +101,7 @@ const refusals: Readonly<Record<string, ErrorCode>> = {
   PEER: 'HF-MIRROR-030',
   VOLUME: 'HF-MIRROR-029',
   CONTENT: 'HF-MIRROR-031',
+  EMEDIUMTYPE: 'HF-MIRROR-043',
 };
 
 export interface ReplicaClientOptions {

@@ -71,8 +71,10 @@ test('a lower version is read, a higher one is refused and left in place', async
   await (await DurableFile.open(path, old)).file.write({ epoch: 5 });
   assert.deepEqual((await DurableFile.open(path, kind)).stored.value, { epoch: 105 });
   await (await DurableFile.open(path, kind)).file.write({ epoch: 6 });
-  const { stored } = await DurableFile.open(path, old);
+  const { file, stored } = await DurableFile.open(path, old);
   assert.deepEqual([stored.value, stored.damage?.code], [null, 'HF-AGENT-102']);
+  const outcome = await file.write({ epoch: 1 });
+  assert.equal(outcome.ok ? 'written' : outcome.error.code, 'HF-AGENT-102');
   assert.deepEqual((await DurableFile.open(path, kind)).stored.value, { epoch: 6 });
 });
 

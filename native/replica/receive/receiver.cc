@@ -9,6 +9,7 @@
 #include <cstring>
 
 #include "common/clock.h"
+#include "replica/wire/stream_versions.h"
 
 namespace holdfast::replica {
 namespace {
@@ -176,12 +177,11 @@ void Receiver::hear(Fd socket) {
       head.type != static_cast<uint32_t>(Frame::hello)) {
     return;
   }
-  // The first two fields tell whether this version understands the rest.
   const auto bytes = channel->control();
   if (bytes.size() < 2 * sizeof(uint32_t)) return;
   std::memcpy(&hello, bytes.data(), std::min(bytes.size(), sizeof hello));
   if (hello.magic != stream_magic) return;
-  if (hello.version != stream_version) return refuse(*channel, Refusal::version);
+  if (version_for(hello) == 0) return refuse(*channel, Refusal::version);
   if (hello.history > max_history ||
       bytes.size() != sizeof hello + hello.history * sizeof(EpochStart)) {
     return;

@@ -4,6 +4,7 @@
 
 #include "common/clock.h"
 #include "replica/receive/receiver.h"
+#include "replica/wire/stream_versions.h"
 
 /**
  * The target's side of a resync: how it identifies itself, how the resync begins, what it reports
@@ -57,6 +58,8 @@ void Receiver::say_welcome(const Tail& tail) {
   if (was_primary(state)) welcome.flags |= welcome_was_primary;
   if (marks_lost_) welcome.flags |= welcome_marks_lost;
   if (changed_ && !marks_lost_) welcome.flags |= welcome_marks_lost | welcome_changed;
+  const uint32_t version = version_for(hello_);
+  if (version != hello_.version) welcome.flags |= version << version_shift;
   welcome.history = state.history_size;
   std::vector<uint8_t> body(sizeof welcome + welcome.history * sizeof(EpochStart));
   std::memcpy(body.data(), &welcome, sizeof welcome);

@@ -5,6 +5,7 @@
 
 #include "common/clock.h"
 #include "replica/send/link.h"
+#include "replica/wire/stream_versions.h"
 
 // Connecting, and finding out what the peer needs.
 
@@ -125,7 +126,7 @@ bool Link::greet(Channel& channel, Greeting& greeting, int64_t deadline_ns) {
   std::vector<uint8_t> bytes(sizeof(HelloBody));
   HelloBody hello{};
   hello.magic = stream_magic;
-  hello.version = stream_version;
+  hello.version = stream_versions.lowest;
   std::copy(std::begin(options_.set), std::end(options_.set), hello.set);
   hello.node = options_.node;
   hello.volumes = options_.volumes;
@@ -134,6 +135,7 @@ bool Link::greet(Channel& channel, Greeting& greeting, int64_t deadline_ns) {
   hello.last = last();
   hello.applied = applied_.load();
   hello.flags = options_.strict || options_.second ? uint32_t{hello_receipts} : 0;
+  hello.flags |= stream_versions.highest << version_shift;
   {
     const std::lock_guard lock(super_mutex_);
     const SuperState& state = super_.state();
@@ -163,7 +165,10 @@ bool Link::await_welcome(Channel& channel, Lineage& peer, WelcomeBody& welcome,
   }
   if (head.type == static_cast<uint32_t>(Frame::welcome) &&
       read_welcome(channel.control(), welcome, peer)) {
-    return true;
+    if (stream_versions.has(version_in(welcome))) return true;
+    channel.post(Frame::refuse, RefuseBody{static_cast<uint32_t>(Refusal::version), 0});
+    refused(name_of(Refusal::version));
+    return false;
   }
   channel.shut(EPROTO);
   return false;

@@ -10,7 +10,10 @@
 namespace holdfast::replica {
 namespace {
 
+// The two digits are the version of the whole state folder, because the superblock is opened before
+// its other files. All versions keep the size of a slot and the places of `magic` and `crc`.
 constexpr uint64_t slot_magic = 0x3130'5055'5346'4448;  // "HDFSUP01"
+constexpr size_t magic_letters = 6;
 constexpr uint64_t slots = 2;
 static_assert(std::endian::native == std::endian::little);
 
@@ -73,6 +76,12 @@ bool whole(const Slot& slot, uint64_t index) {
          slot.base_state <= static_cast<uint32_t>(DiskState::inconsistent);
 }
 
+/** Returns true for an intact slot that a later version has written. */
+bool is_newer(const Slot& slot) {
+  return std::memcmp(&slot.magic, &slot_magic, magic_letters) == 0 &&
+         std::memcmp(&slot.magic, &slot_magic, sizeof slot_magic) > 0 && slot.crc == crc_of(slot);
+}
+
 SuperState decode(const Slot& slot) {
   SuperState state;
   state.node = slot.node;
@@ -106,13 +115,17 @@ Result<bool> Super::open(const std::string& path) {
   const int error = read_at(file.value.fd.get(), buffer.data(), buffer.size(), 0);
   if (error != 0) return Result<bool>::failure(error, "pread");
   uint64_t newest = 0;
+  SuperState found;
   for (uint64_t index = 0; index < slots; index++) {
     std::memcpy(&slot, buffer.data() + index * disk_block, sizeof slot);
+    // The other slot may still have our format, but what it says is not true any more.
+    if (is_newer(slot)) return Result<bool>::failure(EMEDIUMTYPE, "read");
     if (!whole(slot, index) || slot.sequence <= newest) continue;
     newest = slot.sequence;
-    state_ = decode(slot);
+    found = decode(slot);
   }
   if (newest == 0) return Result<bool>::failure(EBADMSG, "read");
+  state_ = found;
   sequence_ = newest;
   fd_ = std::move(file.value.fd);
   return Result<bool>::success(file.value.made);

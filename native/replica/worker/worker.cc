@@ -17,6 +17,7 @@
 #include <cstring>
 
 #include "common/clock.h"
+#include "common/versions.h"
 #include "replica/worker/control.h"
 #include "replica/worker/role.h"
 
@@ -79,6 +80,13 @@ bool lock_shared() {
     if (errno != EINTR) return false;
   return true;
 }
+
+/**
+ * The versions of the control socket that this engine serves, which `status` names. The agent
+ * chooses among them. `status`, `watch`, `close` and `quit` work in all versions. Version 2 adds
+ * `close follows=1`.
+ */
+constexpr Versions control_versions{1, 2};
 
 class Worker final : public ControlHandler {
  public:
@@ -180,6 +188,8 @@ std::string Worker::status() {
     role = role_;
     line.add("phase", phase_);
   }
+  line.add("control_lowest", control_versions.lowest);
+  line.add("control_highest", control_versions.highest);
   line.add("name", options_.name).add("worker", uint64_t(getpid()));
   line.add("holder", uint64_t(holder_pid_.load()));
   line.add("restarts", options_.restarts).add("holders_started", holders_started_.load());

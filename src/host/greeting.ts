@@ -1,0 +1,75 @@
+/** The greeting between agents. It has the same form in all versions, and only gains fields. */
+import * as z from 'zod';
+import type { HoldfastError } from '../errors.ts';
+import type { Beat } from '../native/beat.ts';
+import { agree, firstOnly, tooFarApart, type Versions } from '../speaks.ts';
+import { version } from '../version.ts';
+import { macSchema } from './runtime.ts';
+
+/** The versions of the calls between agents that this agent speaks (docs/internals/formats.md). */
+const callVersions: Versions = [1, 4];
+
+/**
+ * Introduces an agent to its peer on each new connection. Anything in it may have changed after a
+ * restart.
+ */
+export interface Hello {
+  readonly kind: 'hello';
+  readonly version: string;
+  readonly signature: string;
+  /** MAC address of the sender's device on each network, by the network's name. */
+  readonly macs: Readonly<Record<string, string>>;
+  /** The signature of each module's userconfig.xml, by the module's name. */
+  readonly modules: Readonly<Record<string, string>>;
+  /** True if the sender answers questions that replace heartbeats (see inquiries.ts). */
+  readonly answers?: boolean | undefined;
+  /** The versions of the calls that the sender speaks. Absent means version 1. */
+  readonly calls?: Versions | undefined;
+  /** The versions of the heartbeats that its running holdfastd speaks. Absent means version 1. */
+  readonly heartbeats?: Versions | undefined;
+}
+
+const versionsSchema = z.tuple([z.int().min(0), z.int().min(0)]).optional();
+
+export const helloSchema = z.object({
+  kind: z.literal('hello'),
+  version: z.string().max(64),
+  signature: z.string().max(128),
+  macs: z.record(z.string().max(64), macSchema),
+  modules: z.record(z.string().max(32), z.string().max(64)),
+  answers: z.boolean().optional(),
+  calls: versionsSchema,
+  heartbeats: versionsSchema,
+});
+
+/**
+ * Returns whether the agent may stand in for lost heartbeats. Version 1 of holdfastd lets the lease
+ * expire nevertheless, so a peer that believed the agent would leave its clients to a silent server.
+ */
+export function standsIn(beat: Pick<Beat, 'version'>): boolean {
+  return beat.version >= 2;
+}
+
+/** Returns the greeting of this agent. */
+export function ownHello(
+  beat: Pick<Beat, 'version' | 'heartbeats'>,
+  about: Pick<Hello, 'signature' | 'macs' | 'modules'>,
+): Hello & { readonly alerts: true } {
+  const speaks = { calls: callVersions, heartbeats: beat.heartbeats };
+  return { kind: 'hello', version, ...about, answers: standsIn(beat), alerts: true, ...speaks };
+}
+
+/** Returns the version of the calls to speak with the sender of a greeting, or null if there is none. */
+export function callVersionOf(hello: Hello | null): number | null {
+  return agree(callVersions, hello?.calls ?? firstOnly);
+}
+
+/** Returns why this server cannot work with the one that sent a greeting, or null if it can. */
+export function whyApart(name: string, hello: Hello, heartbeats: Versions): HoldfastError | null {
+  if (callVersionOf(hello) === null) {
+    return tooFarApart(name, 'calls between agents', callVersions, hello.calls ?? firstOnly);
+  }
+  const theirs = hello.heartbeats ?? firstOnly;
+  if (agree(heartbeats, theirs) !== null) return null;
+  return tooFarApart(name, 'heartbeats', heartbeats, theirs);
+}
