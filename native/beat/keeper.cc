@@ -30,8 +30,8 @@ constexpr int exit_refused = 64;
 // The agent exits with this code to be replaced with that of the current release.
 constexpr int exit_replace = 75;
 constexpr int exit_failed = 1;
-// How long a planned replacement may take: enough for a new agent that hangs, and then the former.
-constexpr int64_t replacement_ns = 12 * ns_per_s;
+// How long a planned replacement may take: enough for two starts on an overloaded machine.
+constexpr int64_t replacement_ns = 30 * ns_per_s;
 // Short in comparison with the shortest lease.
 constexpr int64_t watch_interval_ns = 25 * ns_per_ms;
 // After this many quick deaths, a release that has been installed meanwhile is tried unasked.

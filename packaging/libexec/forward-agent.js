@@ -28,7 +28,7 @@ const turnMs = 25;
 const askMs = 100;
 const patienceMs = 4000;
 const probationMs = 30_000;
-const replacementS = 12;
+const replacementS = 30;
 
 /** Returns the folder of the release that a link names, or an empty string. @param {string} link */
 function releaseOf(link) {

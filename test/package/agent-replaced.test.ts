@@ -3,16 +3,17 @@ import assert from 'node:assert/strict';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
+import { LoadGenerator } from '../../src/lab/clients.ts';
 import type { Host } from '../../src/lab/host.ts';
 import { builtFile } from '../../src/native/load.ts';
 import { packageRoot } from '../../src/version.ts';
 import { module, Pair } from '../lab/pair-support.ts';
-import { eventually, skip } from '../lab/support.ts';
+import { eventually, everybody, skip } from '../lab/support.ts';
 
 const program = (name: string): string => join(packageRoot, `dist/programs/${name}.js`);
 const command = [process.execPath, program('holdfast'), 'upgrade', 'agent'];
-/** While the file exists, an agent takes longer to start than a lease lasts without it. */
-const slowStart = `[ ! -e /run/slow ] || sleep 4; exec "$0" "$@"`;
+/** While /run/slow exists, no agent starts. /run/late appears when a lease would have expired without one. */
+const slowStart = `while [ -e /run/slow ]; do sleep 4; touch /run/late; done; exec "$0" "$@"`;
 const argv = [
   builtFile('holdfastd'),
   '--',
@@ -88,11 +89,23 @@ describe('holdfast upgrade agent', { skip, timeout: 300_000 }, () => {
 
   test('a primary that runs alone keeps its lease, even if the new agent starts slowly', async () => {
     await pair.becomes(pair.a, 'ALONE Ready');
-    const former = await counted(pair.a, 'leases_lapsed');
-    assert.ok(former !== undefined);
+    const [space] = pair.lab.clients;
+    assert.ok(space !== undefined);
+    const load = await LoadGenerator.start(space, {
+      kind: 'icmp',
+      server: pair.lab.vip(1),
+      count: 1,
+    });
+    await everybody(load);
     pair.a.writeFile('/run/slow', '');
-    const { stdout, stderr } = await upgrade(pair.a);
+    const upgrading = upgrade(pair.a);
+    await pair.a.exec(['sh', '-c', 'until [ -e /run/late ]; do sleep 0.1; done'], {
+      timeoutMs: 90_000,
+    });
+    await everybody(load);
+    await load.stop();
+    rmSync(pair.a.path('/run/slow'));
+    const { stdout, stderr } = await upgrading;
     assert.match(stdout, /has taken over/, stderr);
-    assert.equal(await counted(pair.a, 'leases_lapsed'), former);
   });
 });
