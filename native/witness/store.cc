@@ -90,6 +90,14 @@ bool is_newer(int fd) {
          magic > file_magic && magic >> 56 <= '9';
 }
 
+/** Reads the file of a module. Returns false if it is damaged. */
+bool read_whole(int fd, std::string_view module, File& file) {
+  const FileContent& content = file.content;
+  return read_all(fd, &file, sizeof file) && content.magic == file_magic && is_sealed(file) &&
+         module == std::string_view(content.module, strnlen(content.module, module_size_max)) &&
+         is_valid(content.record);
+}
+
 int kernel_rename(int folder, const char* from, const char* to) {
   return renameat(folder, from, folder, to);
 }
@@ -111,6 +119,12 @@ bool is_module(std::string_view name) {
   if (name.empty() || name.size() > module_size_max || !is_alnum(name[0])) return false;
   return std::all_of(name.begin(), name.end(),
                      [&](char c) { return is_alnum(c) || c == '_' || c == '-' || c == '.'; });
+}
+
+std::optional<Record> peek_record(int fd, std::string_view module) {
+  File file;
+  if (!read_whole(fd, module, file)) return std::nullopt;
+  return file.content.record;
 }
 
 Result<bool> Store::open(const std::string& folder, const StoreCalls& calls) {
@@ -150,11 +164,7 @@ Result<bool> Store::load(const std::string& name) {
   FileContent here;
   if (!birth_of(fd.get(), here)) return Result<bool>::failure(errno, "statx");
   const FileContent& content = file.content;
-  const bool is_whole =
-      read_all(fd.get(), &file, sizeof file) && content.magic == file_magic && is_sealed(file) &&
-      name == std::string_view(content.module, strnlen(content.module, module_size_max)) &&
-      is_valid(content.record);
-  if (!is_whole) {
+  if (!read_whole(fd.get(), name, file)) {
     damaged_++;
     records_[name] = {std::nullopt, is_newer(fd.get())};
     return Result<bool>::success(false);

@@ -87,4 +87,7 @@ class Store {
  */
 bool is_module(std::string_view name);
 
+/** Returns the record in the open file of a module, or none if the file is damaged. */
+std::optional<Record> peek_record(int fd, std::string_view module);
+
 }  // namespace holdfast::witness

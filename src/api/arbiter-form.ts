@@ -24,7 +24,7 @@ const kinds: readonly Kind[] = [
     type: 'witness',
     effect: 'If either server fails, the other one takes over.',
     needs:
-      'A third machine, which can be very small. Install Holdfast there, and take the address and the token from the command that "Add a server" on the page "Cluster" shows. Run `holdfast witness join ADDRESS --token TOKEN --name NAME`, copy `packaging/holdfast-witness.service` to `/etc/systemd/system/`, and run `systemctl enable --now holdfast-witness`.',
+      'A third machine, which can be very small. Install the package holdfast-witness there, and take the address and the token from the command that "Add a server" on the page "Cluster" shows. Run `holdfast-witness join ADDRESS --token TOKEN --name NAME`, which also starts the witness.',
     required: ['name', 'addr'],
     optional: ['port'],
   },

@@ -396,7 +396,7 @@ function asHoldfastError(cause: unknown, target: AgentTarget): HoldfastError {
  * Recreates the error that the agent sent. If this version does not know its code, the text is
  * kept.
  */
-function errorOf(body: Buffer, status: number): HoldfastError {
+export function errorOf(body: Buffer, status: number): HoldfastError {
   let record: Partial<ErrorRecord> = {};
   try {
     const parsed: unknown = JSON.parse(body.toString('utf8'));

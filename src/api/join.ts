@@ -193,7 +193,7 @@ function accepted(xml: string): ClusterConfig {
 }
 
 /** Splits `a`, `a:1`, `[v6]:1` or a bare IPv6 address. */
-export function splitAddr(text: string): { readonly host: string; readonly port: number } {
+function splitAddr(text: string): { readonly host: string; readonly port: number } {
   if (isIP(text) !== 0) return { host: text, port: apiPort };
   const parts = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5}))?$/.exec(text);
   const host = parts?.[1] ?? parts?.[2];
@@ -208,7 +208,7 @@ export function splitAddr(text: string): { readonly host: string; readonly port:
 }
 
 /** Opens a TLS connection. Without a CA, the other side is not authenticated. */
-export function open(host: string, port: number, caCert: string | null): Promise<TLSSocket> {
+function open(host: string, port: number, caCert: string | null): Promise<TLSSocket> {
   return new Promise((resolve, reject) => {
     const socket = connect({
       host,
@@ -241,7 +241,7 @@ export function open(host: string, port: number, caCert: string | null): Promise
  * first check: the request itself uses a second connection, on which TLS verifies the server with
  * this CA.
  */
-export async function fetchCa(host: string, port: number, expected: Uint8Array): Promise<string> {
+async function fetchCa(host: string, port: number, expected: Uint8Array): Promise<string> {
   const socket = await open(host, port, null);
   socket.on('error', () => undefined);
   const leaf = socket.getPeerCertificate(true);
@@ -255,7 +255,7 @@ export async function fetchCa(host: string, port: number, expected: Uint8Array):
 }
 
 /** Returns this server's addresses that others can use, with their prefix lengths. */
-export function ownAddresses(): { addr: string; prefix: number }[] {
+function ownAddresses(): { addr: string; prefix: number }[] {
   return Object.values(networkInterfaces())
     .flatMap((list) => list ?? [])
     .filter(({ internal, address }) => !internal && !address.toLowerCase().startsWith('fe80:'))

@@ -1,14 +1,9 @@
-/** `holdfast witness join`, which runs on the machine of a witness and connects it to a cluster. */
-import { join } from 'node:path';
+/** How a witness joins a cluster: what it exchanges with a server, and the call of its own program, which does it. */
 import * as z from 'zod';
-import { witnessSubject } from '../arbiter/witness.ts';
 import { HoldfastError } from '../errors.ts';
-import { exchange } from './client.ts';
-import { hostPort } from './dial.ts';
-import { makePrivateFolder, writeDurable } from './files.ts';
-import { fetchCa, open, ownAddresses, splitAddr } from './join.ts';
-import { checkNodeName, checkPair, makeRequest } from './pki.ts';
-import { parseToken } from './token.ts';
+import { builtFile } from '../native/load.ts';
+import { execute } from '../starting.ts';
+import { errorOf } from './client.ts';
 
 /** What a machine sends to become a witness. */
 export const WitnessRequest = z.strictObject({
@@ -38,45 +33,30 @@ export interface WitnessJoinOptions {
   readonly name: string;
   /** The folder of the witness. */
   readonly state: string;
+  /** Whether to enable and start the unit, if `state` is its folder. */
+  readonly start?: boolean;
 }
 
-const timeoutMs = 60_000;
+const Joined = z.object({ clusterId: z.string(), started: z.boolean() });
+export type Joined = z.infer<typeof Joined>;
 
 /**
- * Makes this machine a witness of the cluster that issued the token, and returns the cluster's id.
- * The private key is created here and never leaves this machine. A witness that is already running
- * serves the cluster from then on. Rejects with HF-CLUSTER-003, -006, -008, -015, -016, -017, or an
- * error from the other server.
+ * Makes this machine a witness of the cluster that issued the token (native/witness/join.cc). A witness that is already
+ * running serves the cluster from then on. Rejects with the error of the program, or of the other server. `onJoined` is
+ * called as soon as the machine has its keys, even if its unit then fails to start. Resolves with the cluster's id.
  */
-export async function witnessJoin(options: WitnessJoinOptions): Promise<string> {
-  const { name, token, state } = options;
-  checkNodeName(name);
-  const { caFingerprint } = parseToken(token);
-  const { host, port } = splitAddr(options.addr);
-  const where = hostPort(host, port);
-  const caCert = await fetchCa(host, port, caFingerprint);
-  const { key, request } = await makeRequest(name, 'witness');
-  const addrs = ownAddresses().map(({ addr }) => addr);
-  const body: WitnessRequest = { token, name, request, addrs };
-  const bytes = await exchange(
-    { dial: () => open(host, port, caCert), where },
-    { method: 'POST', path: '/api/v1/cluster/witness', json: body, timeoutMs },
-  );
-  let answer: WitnessAnswer;
-  try {
-    answer = WitnessAnswer.parse(JSON.parse(bytes.toString('utf8')));
-    const subject = checkPair({ cert: answer.cert, key }, caCert);
-    if (subject !== witnessSubject(name))
-      throw new Error('the certificate belongs to another machine');
-  } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new HoldfastError('HF-CLUSTER-017', { addr: where, reason }, null, cause);
-  }
-  const folder = join(state, answer.clusterId);
-  makePrivateFolder(folder);
-  writeDurable(join(folder, 'ca.crt'), caCert);
-  writeDurable(join(folder, 'witness.key'), key);
-  // This file is written last, because the witness looks for it.
-  writeDurable(join(folder, 'witness.crt'), answer.cert);
-  return answer.clusterId;
+export async function witnessJoin(
+  { addr, token, name, state, start = false }: WitnessJoinOptions,
+  onJoined: (joined: Joined) => void = () => undefined,
+): Promise<string> {
+  const args = ['join', addr, `--token=${token}`, `--name=${name}`, `--state=${state}`, '--json'];
+  const program = builtFile('holdfast-witness');
+  const { error, stdout, stderr } = await execute(program, start ? args : [...args, '--no-start']);
+  const joined = stdout === '' ? null : Joined.parse(JSON.parse(stdout));
+  if (joined !== null) onJoined(joined);
+  if (joined !== null && error === null) return joined.clusterId;
+  if (stderr.startsWith('{"error":')) throw errorOf(Buffer.from(stderr), 400);
+  // The message of the error would contain the token.
+  const reason = stderr.trim() || `${program}: ${error?.signal ?? error?.code}`;
+  throw new HoldfastError('HF-ARBITER-001', { reason });
 }

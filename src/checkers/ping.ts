@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import type { EventEmitter } from 'node:events';
-import { createRequire } from 'node:module';
 import { isIPv6 } from 'node:net';
 import { errnoOf } from '../module/durable.ts';
+import { loadBound } from '../native/bound.ts';
 
 /*
  * ICMP echo through the `raw-socket` package. The package must be loaded on the main thread only.
@@ -114,7 +114,7 @@ export class Pinger {
   #open(family: Family): RawSocket {
     const open = this.#sockets[family];
     if (open !== null) return open;
-    const raw = createRequire(import.meta.url)('raw-socket') as RawModule;
+    const raw = loadBound('raw-socket') as RawModule;
     const { protocol, filter } = wires[family];
     const addressFamily = family === 6 ? raw.AddressFamily.IPv6 : raw.AddressFamily.IPv4;
     const socket = raw.createSocket({ protocol, addressFamily });

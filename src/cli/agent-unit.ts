@@ -1,4 +1,4 @@
-/** Starts the agent's unit on a server that has just got its cluster. */
+/** Starts the agent's unit on a server that has just got its cluster, and writes the units that an installation lacks. */
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { packageRoot } from '../version.ts';
 import type { Io } from './io.ts';
 
 const unit = 'holdfast.service';
-const ownUnit = join('/etc/systemd/system', unit);
+const witnessUnit = 'holdfast-witness.service';
 /** Longer than systemd waits for a unit, so that its own verdict is the one that is reported. */
 const startMs = 120_000;
 const answerMs = 30_000;
@@ -27,9 +27,7 @@ export async function startAgentUnit(io: Io): Promise<boolean> {
   if (!isManaged(io.paths)) return false;
   const sinceMs = io.nowMs();
   try {
-    const state = await systemctl('show', '--value', '--property=LoadState', unit);
-    if (state === 'masked') return false;
-    if (state === 'not-found' && !existsSync(ownUnit)) writeUnit();
+    if ((await provideUnit(unit)) === 'masked') return false;
     // This also makes systemd read the unit files again.
     await systemctl('enable', unit);
     // An agent that is left over from a former cluster has the wrong keys.
@@ -50,10 +48,22 @@ function isManaged(paths: Paths): boolean {
   return paths.clusterXml === pathsBelow('/').clusterXml && existsSync('/run/systemd/system');
 }
 
-function writeUnit(): void {
-  const shipped = readFileSync(join(packageRoot, 'packaging', unit), 'utf8');
-  const text = unitFor(shipped, packageRoot, process.execPath);
-  writeDurable(ownUnit, text, 0o644);
+/** Writes the unit of the witness if this installation brought none. The witness's own program starts it. */
+export async function provideWitnessUnit(paths: Paths): Promise<void> {
+  // The folder of a Debian package's release changes with each update. The package holdfast-witness has the unit.
+  const isShipped = existsSync(join(packageRoot, 'packaging', witnessUnit));
+  if (isShipped && isManaged(paths) && process.getuid?.() === 0) await provideUnit(witnessUnit);
+}
+
+/** Writes a unit unless systemd has one of that name. Returns the state in which systemd had it before. */
+async function provideUnit(name: string): Promise<string> {
+  const state = await systemctl('show', '--value', '--property=LoadState', name);
+  const file = join('/etc/systemd/system', name);
+  if (state !== 'not-found' || existsSync(file)) return state;
+  const shipped = readFileSync(join(packageRoot, 'packaging', name), 'utf8');
+  writeDurable(file, unitFor(shipped, packageRoot, process.execPath), 0o644);
+  await systemctl('daemon-reload');
+  return state;
 }
 
 /** Adapts a shipped unit, which is written for /opt/holdfast and /usr/bin/node, to an installation. */
@@ -62,7 +72,10 @@ export function unitFor(shipped: string, root: string, node: string): string {
     word === '/usr/bin/node' ? node : word.replace(/^\/opt\/holdfast/, () => root);
   const quoted = (word: string): string =>
     /^[\w@+=:,./-]+$/.test(word) ? word : JSON.stringify(word).replaceAll('%', '%%');
+  // Version managers such as nvm keep npm's packages in the home directory.
+  const home = /^\/(root|home)\//.test(root) ? 'read-only' : 'yes';
   return shipped
+    .replace('ProtectHome=yes', `ProtectHome=${home}`)
     .replace(/^(#.*\n)+/, '# Written by Holdfast for an installation that brought no unit.\n')
     .replace(/(?<=^Documentation=file:)\S+/gm, (path) =>
       encodeURI(adapted(path)).replaceAll('%', '%%'),

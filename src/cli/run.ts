@@ -7,6 +7,7 @@ import type { Command } from 'commander';
 import type { AgentClient } from '../api/client.ts';
 import type { NodeAnswer } from '../api/together.ts';
 import { HoldfastError } from '../errors.ts';
+import { nodeMismatch } from '../native/bound.ts';
 import { errorLines, exitCodeOf, jsonOf, recordsOf, reportError } from './exit.ts';
 import type { Io } from './io.ts';
 import { lackOfRight } from './rights.ts';
@@ -206,6 +207,9 @@ function explained(io: Io, error: unknown): unknown {
   const refusal = lackOfRight(error, io.paths);
   if (refusal !== null) return refusal;
   const isAway = error instanceof HoldfastError && error.code === 'HF-API-010';
+  // With this Node.js, the agent could not have started.
+  const mismatch = isAway && error.message.includes(io.paths.agentSocket) ? nodeMismatch() : null;
+  if (mismatch !== null) return mismatch;
   const file = io.paths.clusterXml;
   return isAway && !existsSync(file) ? new HoldfastError('HF-CLUSTER-002', { file }) : error;
 }

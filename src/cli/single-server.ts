@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { hostname, networkInterfaces } from 'node:os';
 import { HoldfastError } from '../errors.ts';
+import { needFittingNode } from '../native/bound.ts';
 import { agentRuns, startAgentUnit } from './agent-unit.ts';
 import type { Io } from './io.ts';
 
@@ -12,6 +13,7 @@ import type { Io } from './io.ts';
 export async function prepareServer(io: Io): Promise<readonly string[]> {
   const done: string[] = [];
   if (!existsSync(io.paths.clusterXml)) {
+    needFittingNode();
     const { clusterInit } = await import('../api/join.ts');
     const node = hostname().replace(/\..*/, '');
     const addr = mainAddress();

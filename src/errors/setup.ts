@@ -5,4 +5,19 @@ export const setupErrors = {
     hint: '`journalctl -u holdfast` shows more. Remove the cause, and run `systemctl restart holdfast`. Do not repeat this command.',
     exit: 69,
   },
+  'HF-SETUP-002': {
+    sentence: 'this machine is now a witness of the cluster, but its unit did not start: {reason}',
+    hint: '`journalctl -u holdfast-witness` shows more. Remove the cause, and run `systemctl restart holdfast-witness`. Do not repeat this command.',
+    exit: 69,
+  },
+  'HF-SETUP-003': {
+    sentence: 'invalid command line: {reason}',
+    hint: 'See `holdfast-witness --help`.',
+    exit: 64,
+  },
+  'HF-SETUP-004': {
+    sentence: 'this Holdfast was built for Node.js {built}, but {node} is Node.js {running}',
+    hint: 'Use Node.js {built}, or take the .deb, which brings its own. To keep Node.js {running} (at least 20.17), run `apt install g++ make python3` and install Holdfast again; in a checkout, run `npm run build`.',
+    exit: 64,
+  },
 } as const;

@@ -3,7 +3,7 @@
  * leaves none behind.
  */
 import { closeSync, openSync } from 'node:fs';
-import { createRequire } from 'node:module';
+import { loadBound } from './bound.ts';
 
 interface FsExt {
   flockSync(fd: number, mode: 'exnb'): void;
@@ -15,7 +15,7 @@ interface FsExt {
  */
 export function tryLock(file: string): number | null {
   // fs-ext is CommonJS, and must stay on the main thread because it has static data for the whole process.
-  const fsExt = createRequire(import.meta.url)('fs-ext') as FsExt;
+  const fsExt = loadBound('fs-ext') as FsExt;
   const fd = openSync(file, 'a', 0o600);
   try {
     fsExt.flockSync(fd, 'exnb');

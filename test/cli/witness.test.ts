@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { main } from '../../src/cli/program.ts';
+import { builtFile } from '../../src/native/load.ts';
 import { first } from '../arbiter/contract.ts';
 import { clusterId, WitnessWorld } from '../arbiter/witness-world.ts';
 import { root } from '../house/source.ts';
@@ -65,6 +66,10 @@ describe('holdfast witness list', () => {
   const list = async (...words: string[]) => {
     const { io, text } = fakeIo(new FakeNode('n1'));
     const code = await main(['witness', 'list', ...words], io);
+    // The program of the witness has the same command, for machines without Node.js.
+    const own = spawnSync(builtFile('holdfast-witness'), ['list', ...words], { encoding: 'utf8' });
+    const read = (out: string): unknown => (words.includes('--json') ? JSON.parse(out) : out);
+    assert.deepEqual([own.status, read(own.stdout)], [code, read(text.out)]);
     return { code, ...text };
   };
 

@@ -134,10 +134,10 @@ describe('errors', () => {
   test('codes are well-formed, unique and used', () => {
     const registry = product.filter(({ path }) => path.startsWith('src/errors/'));
     none(
-      wrongErrorCodes(
-        registry,
-        product.filter(({ path }) => !path.startsWith('src/errors/')),
-      ),
+      wrongErrorCodes(registry, [
+        ...product.filter(({ path }) => !path.startsWith('src/errors/')),
+        ...engines,
+      ]),
     );
   });
 });
@@ -176,7 +176,9 @@ describe('dependencies', () => {
     const lock = JSON.parse(read('package-lock.json')) as {
       packages: Record<string, { hasInstallScript?: boolean; dev?: boolean }>;
     };
-    const scripts = Object.entries(lock.packages).filter(([, entry]) => entry.hasInstallScript);
+    const scripts = Object.entries(lock.packages)
+      .filter(([, entry]) => entry.hasInstallScript)
+      .filter(([path]) => path !== '');
     const names = scripts.map(([path]) => path.replace(/^.*node_modules\//, ''));
     none(names.filter((name) => packageJson.allowScripts?.[name] === undefined));
   });

@@ -6,6 +6,7 @@ import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import {
+  cpSync,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -44,6 +45,22 @@ function stampIs(path, value) {
   return existsSync(path) && readFileSync(path, 'utf8') === value;
 }
 
+/** The packages with an addon that the product loads: name, addon, main file, and the file with the license. */
+const addons = [
+  ['fs-ext', 'build/Release/fs_ext.node', 'fs-ext.js', 'LICENSE.txt'],
+  ['raw-socket', 'build/Release/raw.node', 'index.js', 'README.md'],
+];
+const addonPath = (name, file) => join(root, 'node_modules', name, file);
+
+/** Returns whether npm's record of node_modules has exactly the packages of the lock file, apart from optional ones. */
+function hasSamePackages(...files) {
+  const [wanted, present] = files.map((file) => JSON.parse(readFileSync(file, 'utf8')).packages);
+  return (
+    Object.entries(present).every(([path, { version }]) => wanted[path]?.version === version) &&
+    Object.entries(wanted).every(([path, { optional }]) => path in present || optional || !path)
+  );
+}
+
 /**
  * Runs `npm ci` if node_modules was not installed from this package-lock.json, or was built for
  * another version of Node. A stamp file contains the hash of the lock file. Without a stamp, npm's
@@ -55,16 +72,43 @@ function installModules() {
   const stamp = join(root, 'node_modules/.holdfast-lock');
   const record = join(root, 'node_modules/.package-lock.json');
   const wanted = `${process.version} ${hashOf([lock])}`;
-  if (stampIs(stamp, wanted)) return;
+  // npm leaves out the addons if it ran before the compiler was installed.
+  const hasAddons = () => addons.every(([name, file]) => existsSync(addonPath(name, file)));
+  if (stampIs(stamp, wanted) && hasAddons()) return;
   const otherNode =
     existsSync(stamp) && !readFileSync(stamp, 'utf8').startsWith(`${process.version} `);
-  const byHand = existsSync(record) && statSync(record).mtimeMs >= statSync(lock).mtimeMs;
-  if (otherNode || !byHand) {
+  const byHand =
+    existsSync(record) &&
+    (statSync(record).mtimeMs >= statSync(lock).mtimeMs || hasSamePackages(lock, record));
+  if (otherNode || !byHand || !hasAddons()) {
     const args = ['ci', '--no-audit', '--no-fund', '--no-progress', '--loglevel=error'];
     say('npm ci: packages of node_modules');
     quietly('npm ci', 'npm', args);
   }
+  if (!hasAddons()) {
+    throw new StepError(
+      'npm did not compile fs-ext and raw-socket; `npm ci --foreground-scripts` shows why',
+    );
+  }
   writeFileSync(stamp, wanted);
+}
+
+/** Copies the compiled addons to dist/addons/, which npm packs. src/native/bound.ts loads them. */
+function copyAddons() {
+  const files = addons.flatMap(([name, ...own]) =>
+    [...own, 'package.json'].map((file) => [name, file]),
+  );
+  const folder = join(root, 'dist/addons');
+  const stamp = join(folder, '.holdfast-sources');
+  const hash = hashOf(
+    files.map(([name, file]) => addonPath(name, file)),
+    process.version,
+  );
+  if (stampIs(stamp, hash)) return;
+  rmSync(folder, { recursive: true, force: true });
+  for (const [name, file] of files) cpSync(addonPath(name, file), join(folder, name, file));
+  writeFileSync(join(folder, 'node-version'), `${process.versions.node}\n`);
+  writeFileSync(stamp, hash);
 }
 
 /**
@@ -85,7 +129,9 @@ function headerArgs() {
 function buildNative() {
   const sources = [...filesBelow(join(root, 'native')), join(root, 'binding.gyp')];
   const wrapper = join(root, 'node_modules/node-addon-api/package.json');
-  const hash = hashOf([...sources, wrapper], process.version);
+  // The witness contains the version.
+  const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  const hash = hashOf([...sources, wrapper], `${process.version} ${version}`);
   const stamp = join(root, 'build/.holdfast-sources');
   if (stampIs(stamp, hash)) return;
   // Without the stamp, an interrupted or failed build cannot pass for an up-to-date one.
@@ -223,6 +269,7 @@ export async function build(groups) {
   installModules();
   buildTypeScript();
   buildPrograms();
+  copyAddons();
   buildConsolePage();
   buildNative();
   await others;

@@ -87,9 +87,19 @@ function layOutServer(folder, scratch, version, node) {
   );
 }
 
-function layOutWitness(folder) {
+/** Returns the witness with the version of the package in the 96 bytes that native/witness/main.cc keeps for it. */
+function witnessOf(version) {
+  const program = readFileSync(join(root, 'build/Release/holdfast-witness'));
+  const line = (of) => Buffer.from(`holdfast-witness ${of}\n`.padEnd(96, '\0'));
+  const at = program.indexOf(line(JSON.parse(read('package.json')).version));
+  if (at === -1) throw new StepError('the witness is not of this version: run `npm run build`');
+  line(version).copy(program, at, 0, 95);
+  return program;
+}
+
+function layOutWitness(folder, version) {
   const manual = 'docs/operate/arbiter.md';
-  copy('build/Release/holdfast-witness', join(folder, witnessProgram));
+  write(join(folder, witnessProgram), witnessOf(version), 0o755);
   if (existsSync(join(root, 'packaging/holdfast-witness.8')))
     copy('packaging/holdfast-witness.8', join(folder, 'usr/share/man/man8/holdfast-witness.8'));
   copy(manual, join(folder, 'usr/share/doc/holdfast-witness', manual));
@@ -121,7 +131,7 @@ export function buildPackages({ version, node, out }) {
     copy('packaging/debian', join(source, 'debian'));
     write(join(source, 'debian/changelog'), changelog(version, seconds));
     layOutServer(join(source, 'holdfast'), scratch, version, checked);
-    layOutWitness(join(source, 'holdfast-witness'));
+    layOutWitness(join(source, 'holdfast-witness'), version);
     // Nothing of the caller's environment may find its way into the packages.
     quietly('debhelper', 'env', [
       ...[

@@ -95,6 +95,22 @@ export function lackPackages(groups) {
 }
 
 /**
+ * Throws one sentence unless this machine can compile Holdfast. It installs nothing, because npm runs it unasked. On a
+ * machine without dpkg, only the programs are looked for.
+ */
+export function needCompiler() {
+  const packages = packagesOf(['build']);
+  const isAbsent = (name) => spawnSync(name, ['--version']).error !== undefined;
+  const lacksProgram = () => ['g++', 'clang', 'make', 'python3'].some(isAbsent);
+  const missing = missingOf(packages) ?? (lacksProgram() ? packages : []);
+  if (missing.length === 0) return;
+  throw new StepError(
+    `Holdfast must be compiled here: run \`apt install ${missing.join(' ')}\` and try again, ` +
+      'or take the .deb, which needs no compiler',
+  );
+}
+
+/**
  * Installs the missing packages of these groups. Without root, it throws an error that contains the
  * command to run. On a machine without dpkg, it prints the names of the packages and continues,
  * because they may be installed under other names.

@@ -111,6 +111,7 @@ export function checkNode(node) {
 export function copyLicenses(folder) {
   const names = [
     ...Object.keys(readJson('package.json').dependencies),
+    ...boundAddons,
     'preact',
     '@preact/signals',
   ];

@@ -5,6 +5,7 @@ import type { ClusterStatus } from '../../api/client.ts';
 import type { LanAddress } from '../../api/join.ts';
 import { parseDuration } from '../../config/values.ts';
 import { type ErrorRecord, HoldfastError } from '../../errors.ts';
+import { needFittingNode } from '../../native/bound.ts';
 import { agentRuns, startAgentUnit } from '../agent-unit.ts';
 import { warningLines } from '../exit.ts';
 import { readText } from '../files.ts';
@@ -131,6 +132,7 @@ function initCommand(cluster: Command, run: Run): void {
     'a network, and the address of this server on it; repeat the option for each network',
   );
   act(run, command, async (options: InitOptions) => {
+    needFittingNode();
     const { clusterInit, missingAddresses } = await certificates();
     const { node, name, lan: lans } = options;
     const named = name === undefined ? {} : { name };
@@ -169,6 +171,7 @@ function joinCommand(cluster: Command, run: Run): void {
     'the address of this server on a network, if it does not follow from the subnet',
   );
   act(run, command, async (options: JoinOptions, addr = '') => {
+    needFittingNode();
     const { clusterJoin, missingAddresses } = await certificates();
     const { node, token, lan: lans } = options;
     const on = options.on?.split(',').map((name) => name.trim());
@@ -194,7 +197,9 @@ function joinCommand(cluster: Command, run: Run): void {
 
 function tokenCommand(cluster: Command, run: Run): void {
   const command = withNodes(
-    cluster.command('token').description('print a join command for another server'),
+    cluster
+      .command('token')
+      .description('print a join command for another server, or for a witness'),
   )
     .option('--ttl <duration>', 'how long the token is valid, such as 10m or 2h')
     .option('--replace <node>', 'let the joining server replace this node');
@@ -202,11 +207,15 @@ function tokenCommand(cluster: Command, run: Run): void {
     const ttlMs = options.ttl === undefined ? {} : { ttlMs: durationOption(options.ttl) };
     const client = oneAgent(run, options, 'cluster token');
     const issued = await client.issueToken({ ...ttlMs, replaces: options.replace ?? null });
-    if (options.json === true) printJson(run.io, issued);
-    else
-      run.io.out(
-        `${issued.joinLine}\n(valid for one server and ${duration(issued.expiresInMs)})\n`,
-      );
+    const witnessLine = issued.joinLine.replace('holdfast cluster join', 'holdfast-witness join');
+    const isForWitness = options.replace === undefined;
+    if (options.json === true) {
+      printJson(run.io, isForWitness ? { ...issued, witnessLine } : issued);
+      return;
+    }
+    run.io.out(`${issued.joinLine}\n(valid for one server and ${duration(issued.expiresInMs)})\n`);
+    // Scripts take the token from standard output, where it must therefore appear only once.
+    if (isForWitness) run.io.err(`\nor, on a machine that is to be the witness:\n${witnessLine}\n`);
   });
 }
 

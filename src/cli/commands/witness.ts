@@ -7,12 +7,14 @@ import { type Command, Option } from 'commander';
 import { type KeptRecord, keptRecords } from '../../arbiter/witness-records.ts';
 import { HoldfastError } from '../../errors.ts';
 import { builtFile } from '../../native/load.ts';
+import { provideWitnessUnit } from '../agent-unit.ts';
 import { table } from '../format.ts';
 import { act, type CommonOptions, printJson, type Run, withJson } from '../run.ts';
 
 interface JoinOptions extends CommonOptions {
   readonly token: string;
   readonly name: string;
+  readonly start: boolean;
   readonly state: string;
 }
 
@@ -56,21 +58,25 @@ function joinCommand(witness: Command, run: Run): void {
     )
     .requiredOption('--token <token>', 'the token that `cluster token` printed there')
     .addOption(new Option('--name <name>', 'the name of the witness').default(own, 'the host name'))
-    .addOption(stateOption(run));
-  act(run, command, async (options: JoinOptions, addr = '') => {
+    .addOption(stateOption(run))
+    .option('--no-start', 'do not enable and start the witness (holdfast-witness.service)');
+  act(run, command, async ({ token, name, state, start, json }: JoinOptions, addr = '') => {
     const { witnessJoin } = await import('../../api/witness.ts');
-    const { token, name, state } = options;
-    const clusterId = await witnessJoin({ addr, token, name, state });
-    if (options.json === true) {
-      printJson(run.io, { name, clusterId, state });
-      return;
-    }
-    run.io.out(
-      `this machine is the witness ${name} of cluster ${clusterId}\n` +
-        'next: start it here (`systemctl enable --now holdfast-witness`), then add to cluster.xml,\n' +
-        'after </lans>, with the address at which the servers reach this machine:\n\n' +
-        `  <arbiter type="witness" name="${name}" addr="ADDRESS"/>\n`,
-    );
+    if (start && state === run.io.paths.witness) await provideWitnessUnit(run.io.paths);
+    await witnessJoin({ addr, token, name, state, start }, ({ clusterId, started }) => {
+      if (json === true) {
+        printJson(run.io, { name, clusterId, state, started });
+        return;
+      }
+      const next = started
+        ? 'the witness is running, and starts with the machine\nnext:'
+        : 'next: start it here (`systemctl enable --now holdfast-witness`), then';
+      run.io.out(
+        `this machine is the witness ${name} of cluster ${clusterId}\n${next} add to cluster.xml,\n` +
+          'after </lans>, with the address at which the servers reach this machine:\n\n' +
+          `  <arbiter type="witness" name="${name}" addr="ADDRESS"/>\n`,
+      );
+    });
   });
 }
 

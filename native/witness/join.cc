@@ -1,0 +1,233 @@
+#include <fcntl.h>
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <netdb.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <filesystem>
+
+#include "common/fd.h"
+#include "witness/commands.h"
+#include "witness/https.h"
+#include "witness/json.h"
+#include "witness/unit.h"
+
+namespace holdfast::witness {
+namespace {
+
+namespace fs = std::filesystem;
+using Key = Owned<EVP_PKEY, EVP_PKEY_free>;
+using Memory = Owned<BIO, BIO_free>;
+
+constexpr size_t addresses_max = 64;
+
+/** What the cluster has given this machine. */
+struct Admission {
+  std::string cluster_id;
+  std::string ca;
+  std::string key;
+  std::string certificate;
+  std::string own_address;
+};
+
+/** Returns what a PEM_write_bio function writes, or an empty text if it fails. */
+template <typename... Values>
+std::string pem(auto write, Values... values) {
+  const Memory memory(BIO_new(BIO_s_mem()));
+  if (!memory || write(memory.get(), values...) != 1) return "";
+  char* text = nullptr;
+  const long size = BIO_get_mem_data(memory.get(), &text);
+  return {text, static_cast<size_t>(size)};
+}
+
+/** Returns a certificate request in PEM format, or an empty text if OpenSSL fails. */
+std::string make_request(EVP_PKEY* key, const std::string& subject) {
+  const Owned<X509_REQ, X509_REQ_free> request(X509_REQ_new());
+  const auto* name = reinterpret_cast<const unsigned char*>(subject.c_str());
+  // Unlike MBSTRING_UTF8, this type allows more than 64 characters, which a long name needs.
+  const bool is_made =
+      request && key != nullptr &&
+      X509_NAME_add_entry_by_NID(X509_REQ_get_subject_name(request.get()), NID_commonName,
+                                 V_ASN1_UTF8STRING, name, -1, -1, 0) == 1 &&
+      X509_REQ_set_pubkey(request.get(), key) == 1 &&
+      X509_REQ_sign(request.get(), key, EVP_sha256()) > 0;
+  return is_made ? pem(PEM_write_bio_X509_REQ, request.get()) : "";
+}
+
+/** Returns the addresses of this machine that others can use, as a JSON array. */
+std::string own_addresses() {
+  ifaddrs* first = nullptr;
+  if (getifaddrs(&first) != 0) return "[]";
+  const Owned<ifaddrs, freeifaddrs> all(first);
+  std::string list;
+  size_t count = 0;
+  for (const ifaddrs* at = first; at != nullptr && count < addresses_max; at = at->ifa_next) {
+    if (at->ifa_addr == nullptr || (at->ifa_flags & (IFF_UP | IFF_LOOPBACK)) != IFF_UP) continue;
+    const int family = at->ifa_addr->sa_family;
+    if (family != AF_INET && family != AF_INET6) continue;
+    const socklen_t size = family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
+    char text[NI_MAXHOST];
+    if (getnameinfo(at->ifa_addr, size, text, sizeof text, nullptr, 0, NI_NUMERICHOST) != 0)
+      continue;
+    if (std::string_view(text).starts_with("fe80:")) continue;
+    if (count++ > 0) list += ',';
+    list += json_string(text);
+  }
+  return "[" + list + "]";
+}
+
+/** Returns what is wrong with the certificate that the server has sent, or null. */
+const char* fault_of(const std::string& text, X509* ca, EVP_PKEY* key, const std::string& subject) {
+  const Memory memory(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
+  const Certificate own(PEM_read_bio_X509(memory.get(), nullptr, nullptr, nullptr));
+  if (!own) return "it contains no certificate";
+  if (X509_check_issued(ca, own.get()) != X509_V_OK ||
+      X509_verify(own.get(), X509_get0_pubkey(ca)) != 1) {
+    return "the certificate was not issued by the CA of the cluster";
+  }
+  if (X509_check_private_key(own.get(), key) != 1) {
+    return "the certificate does not belong to the private key";
+  }
+  char name[128] = {};
+  X509_NAME_get_text_by_NID(X509_get_subject_name(own.get()), NID_commonName, name, sizeof name);
+  return subject == name ? nullptr : "the certificate belongs to another machine";
+}
+
+Failure refusal_of(const Response& response) {
+  const auto field = [&](const char* key) { return json_field(response.body, {"error", key}); };
+  if (!field("code").empty()) return {field("code"), field("message"), field("hint")};
+  return failure("HF-API-009", {{"message", "HTTP status " + std::to_string(response.status)}});
+}
+
+Trouble ask_admission(const Endpoint& server, const Token& token, const Arguments& arguments,
+                      Admission& admission) {
+  Certificate ca;
+  if (auto trouble = fetch_ca(server, token.ca, ca)) return trouble;
+  const std::string subject = "witness:" + arguments.name;
+  const Key key(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"));
+  const std::string request = make_request(key.get(), subject);
+  if (request.empty()) {
+    return failure("HF-CLUSTER-015", {{"file", "witness.key"}, {"reason", "OpenSSL made no key"}});
+  }
+  const std::string body =
+      "{\"token\":" + json_string(token.text) + ",\"name\":" + json_string(arguments.name) +
+      ",\"request\":" + json_string(request) + ",\"addrs\":" + own_addresses() + "}";
+  Response response;
+  if (auto trouble = post(server, ca.get(), "/api/v1/cluster/witness", body, response)) {
+    return trouble;
+  }
+  if (response.status >= 400) return refusal_of(response);
+  admission = {json_field(response.body, {"clusterId"}), pem(PEM_write_bio_X509, ca.get()),
+               pem(PEM_write_bio_PrivateKey, key.get(), nullptr, nullptr, 0, nullptr, nullptr),
+               json_field(response.body, {"cert"}), response.own_address};
+  const char* fault = is_cluster_id(admission.cluster_id)
+                          ? fault_of(admission.certificate, ca.get(), key.get(), subject)
+                          : "it contains no id of a cluster";
+  if (fault == nullptr) return {};
+  return failure("HF-CLUSTER-017", {{"addr", server.text()}, {"reason", fault}});
+}
+
+Failure unwritable(const fs::path& path, int error) {
+  if (error == EACCES && geteuid() != 0) {
+    return failure("HF-CLI-017", {{"what", "use " + path.string()}});
+  }
+  return failure("HF-CLUSTER-015", {{"file", path.string()}, {"reason", strerror(error)}});
+}
+
+/** Finds out early that the keys could not be stored, so that the token is not used up in vain. */
+Trouble check_writable(const fs::path& state) {
+  // The "." makes a file in the place of a directory an error.
+  for (fs::path at = state; access((at / ".").c_str(), W_OK | X_OK) != 0; at = at.parent_path()) {
+    if (errno != ENOENT || at == at.parent_path()) return unwritable(state, errno);
+  }
+  return {};
+}
+
+bool sync_folder(const fs::path& folder) {
+  const Fd fd(open((folder / ".").c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  return fd.valid() && fsync(fd.get()) == 0;
+}
+
+/** Creates a folder and those above it, durably and only for this user. */
+bool make_folder(const fs::path& folder) {
+  if (access((folder / ".").c_str(), F_OK) == 0) return true;
+  return folder != folder.parent_path() && make_folder(folder.parent_path()) &&
+         (mkdir(folder.c_str(), 0700) == 0 || errno == EEXIST) && sync_folder(folder.parent_path());
+}
+
+/** Replaces a file. After a crash, it has either the old or the new content. */
+Trouble write_durable(const fs::path& file, const std::string& text) {
+  std::string temporary = file.string() + ".XXXXXX";
+  const Fd fd(mkostemp(temporary.data(), O_CLOEXEC));
+  if (!fd.valid()) return unwritable(file, errno);
+  errno = ENOSPC;  // A write that ends early sets no errno.
+  if (write(fd.get(), text.data(), text.size()) == std::ssize(text) && fsync(fd.get()) == 0 &&
+      rename(temporary.c_str(), file.c_str()) == 0 && sync_folder(file.parent_path())) {
+    return {};
+  }
+  const int error = errno;
+  unlink(temporary.c_str());
+  return unwritable(file, error);
+}
+
+Trouble store_keys(const fs::path& folder, const Admission& admission) {
+  if (!make_folder(folder)) return unwritable(folder, errno);
+  if (auto trouble = write_durable(folder / "ca.crt", admission.ca)) return trouble;
+  if (auto trouble = write_durable(folder / "witness.key", admission.key)) return trouble;
+  // This file is written last, because the witness looks for it.
+  return write_durable(folder / "witness.crt", admission.certificate);
+}
+
+void print_result(const Arguments& arguments, const Admission& admission, bool started) {
+  const char* id = admission.cluster_id.c_str();
+  const char* name = arguments.name.c_str();
+  if (arguments.json) {
+    printf("{\"name\":\"%s\",\"clusterId\":\"%s\",\"state\":%s,\"addr\":%s,\"started\":%s}\n", name,
+           id, json_string(arguments.state).c_str(), json_string(admission.own_address).c_str(),
+           started ? "true" : "false");
+    return;
+  }
+  printf("this machine is the witness %s of cluster %s\n", name, id);
+  if (started) {
+    printf("the witness is running, and starts with the machine\nnext: ");
+  } else if (arguments.state == unit_state) {
+    printf("next: start it here (`systemctl enable --now holdfast-witness`)\nthen ");
+  } else {
+    printf("next: start it here (`holdfast-witness --state %s`)\nthen ", arguments.state.c_str());
+  }
+  printf(
+      "on the first server, add this line to cluster.xml after </lans>,\n"
+      "and apply the file with `holdfast cluster config FILE`:\n\n"
+      "  <arbiter type=\"witness\" name=\"%s\" addr=\"%s\"/>\n\n"
+      "all servers must be able to reach port 9530/tcp at that address\n",
+      name, admission.own_address.c_str());
+}
+
+}  // namespace
+
+Trouble join(const Arguments& arguments) {
+  Token token;
+  Endpoint server;
+  Admission admission;
+  if (auto trouble = check_name(arguments.name)) return trouble;
+  if (auto trouble = parse_token(arguments.token, token)) return trouble;
+  if (auto trouble = parse_endpoint(arguments.address, server)) return trouble;
+  if (auto trouble = check_writable(arguments.state)) return trouble;
+  if (auto trouble = ask_admission(server, token, arguments, admission)) return trouble;
+  const fs::path folder = fs::path(arguments.state) / admission.cluster_id;
+  const bool keys_replaced = access((folder / "witness.crt").c_str(), F_OK) == 0;
+  if (auto trouble = store_keys(folder, admission)) return trouble;
+  bool started = false;
+  Trouble trouble;
+  if (arguments.start) trouble = start_unit(arguments.state, keys_replaced, started);
+  print_result(arguments, admission, started);
+  return trouble;
+}
+
+}  // namespace holdfast::witness

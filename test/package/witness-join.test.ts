@@ -1,0 +1,28 @@
+/** A witness of this version joins a server of the first one, commit 7f0991c. */
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { clusterKeys } from '../../src/api/pki.ts';
+import { witnessJoin } from '../../src/api/witness.ts';
+import { packageRoot } from '../../src/version.ts';
+import type * as Fixture from '../api/fixture.ts';
+
+const load = (path: string): Promise<unknown> => import(pathToFileURL(path).href);
+const builder = (await load(join(packageRoot, 'tools/lib/first-version.mjs'))) as {
+  firstVersion(): string;
+  whyNoFirstVersion(): string | undefined;
+};
+const skip = builder.whyNoFirstVersion() ?? false;
+
+test('holdfast-witness joins a server of the first version', { skip }, async (t) => {
+  const file = join(builder.firstVersion(), 'dist/test/api/fixture.js');
+  const cluster = await ((await load(file)) as typeof Fixture).TestCluster.make(['a']);
+  t.after(() => cluster.close());
+  const { cluster: service, keys } = cluster.node(0);
+  const { token } = service.issueToken();
+  const state = cluster.root().witness;
+  const order = { addr: `127.0.0.1:${cluster.port}`, token, name: 'w1', state };
+  assert.equal(await witnessJoin(order), clusterKeys(keys.secret).clusterId);
+  await assert.rejects(witnessJoin(order), { code: 'HF-CLUSTER-004' });
+});
