@@ -7,6 +7,7 @@
  */
 import { existsSync, lstatSync, mkdirSync, realpathSync, unlinkSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { needCompiler, needNode } from './lib/machine.mjs';
 import { root, runMain, StepError } from './lib/step.mjs';
 
@@ -17,7 +18,8 @@ async function postinstall() {
     if (!existsSync(join(root, 'node_modules/fs-ext/build/Release/fs_ext.node'))) needCompiler();
     return;
   }
-  const { nodeMismatch } = await import('../dist/src/native/bound.js');
+  // An installed archive, which is built.
+  const { nodeMismatch } = await import(pathToFileURL(join(root, 'dist/src/native/bound.js')).href);
   const mismatch = nodeMismatch();
   if (mismatch !== null) throw new StepError(`${mismatch.message}. ${mismatch.hint}`);
 }

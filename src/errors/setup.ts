@@ -17,7 +17,12 @@ export const setupErrors = {
   },
   'HF-SETUP-004': {
     sentence: 'this Holdfast was built for Node.js {built}, but {node} is Node.js {running}',
-    hint: 'Use Node.js {built}, or take the .deb, which brings its own. To keep Node.js {running} (at least 20.17), run `apt install g++ make python3` and install Holdfast again; in a checkout, run `npm run build`.',
+    hint: 'Use Node.js {built}, or take the .deb, which brings its own. To keep Node.js {running}, run `apt install g++ make python3` and install Holdfast again; in a checkout, run `npm run build`.',
+    exit: 64,
+  },
+  'HF-SETUP-005': {
+    sentence: 'Holdfast needs Node.js 20.17 or newer, but {node} is Node.js {running}',
+    hint: 'Use the Node.js with which Holdfast was built, or take the .deb, which brings its own.',
     exit: 64,
   },
 } as const;

@@ -1,5 +1,6 @@
 /** `holdfast lab …`: uses a lab from the shell. */
 import type { Command } from 'commander';
+import { needFittingNode } from '../native/bound.ts';
 import { faultCommands } from './cli-faults.ts';
 import { countOf, type LabChoice, onLab, openLab, write } from './cli-options.ts';
 import { LabCluster } from './cluster.ts';
@@ -50,6 +51,7 @@ function upCommand(lab: Command): void {
     .option('--clients <number>', 'client namespaces of 1000 addresses', '1')
     .option('--bare', 'start only the hosts, without a cluster and agents')
     .action(async (options: UpOptions, command: Command) => {
+      needFittingNode();
       const made = await Lab.up({
         name: options.name,
         hosts: countOf(options.hosts, 1, 64),

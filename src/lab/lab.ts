@@ -1,7 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { HoldfastError } from '../errors.ts';
-import { needFittingNode } from '../native/bound.ts';
 import { buildSwitch, plug, startHolder, switchOf } from './build.ts';
 import { type LoadOptions, LoadGenerator, Sniffer } from './clients.ts';
 import { applyRules, type Direction, type Fault, type FaultKind } from './faults.ts';
@@ -50,7 +49,6 @@ export class Lab {
   /** Builds a lab, or throws and leaves nothing behind. Also removes labs of dead owners. */
   static async up(options: LabOptions = {}): Promise<Lab> {
     if (process.getuid?.() !== 0) throw new HoldfastError('HF-LAB-002');
-    needFittingNode();
     ensureLabsFolder();
     await sweep();
     const state = newState(options);

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import { createServer } from 'node:tls';
 import { type KeyPair, makeCa } from '../../src/api/pki.ts';
-import { type ErrorSpec, errorRegistry } from '../../src/errors.ts';
+import { type ErrorCode, type ErrorSpec, errorRegistry } from '../../src/errors.ts';
 import { builtFile } from '../../src/native/load.ts';
 import { execute } from '../../src/starting.ts';
 import { packageRoot, version } from '../../src/version.ts';
@@ -125,7 +125,7 @@ test('the errors of holdfast-witness are those of the registry', () => {
   const entries = [...source.replace(/"\n\s*"/g, '').matchAll(entry)];
   assert.equal(entries.length, source.match(/"HF-/g)?.length);
   for (const [, code = '', ...own] of entries) {
-    const { sentence, hint, exit = 1 }: ErrorSpec = errorRegistry[code as 'HF-SETUP-002'];
+    const { sentence, hint, exit = 1 }: ErrorSpec = errorRegistry[code as ErrorCode];
     const values = own.map((value): unknown => JSON.parse(value));
     assert.deepEqual(values, [sentence, hint, exit], code);
   }

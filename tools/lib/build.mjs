@@ -18,7 +18,7 @@ import {
 } from 'node:fs';
 import os from 'node:os';
 import { dirname, join, relative } from 'node:path';
-import { lackPackages, needNode, needPackages } from './machine.mjs';
+import { lackPackages, needNode, needPackages, nodeFloor } from './machine.mjs';
 import { buildPage, pageSources } from './page.mjs';
 import { quietly, root, say, StepError } from './step.mjs';
 
@@ -202,15 +202,22 @@ function buildTypeScript() {
 
 /** Programs that are started often: the name in dist/programs/ and the file in dist/src/. */
 const programs = {
-  agent: 'agent.js',
+  'agent-main': 'agent.js',
   alerts: 'alerts/main.js',
   'aside-child': 'aside-child.js',
   console: 'console/main.js',
   'directory-child': 'arbiter/directory-child.js',
-  holdfast: 'cli/main.js',
+  'holdfast-main': 'cli/main.js',
   'may-remove': 'cli/may-remove-main.js',
+  'old-node': 'native/old-node.js',
   safekit: 'cli/safekit-main.js',
 };
+
+/** Returns a program that looks at the version of Node.js first. An old one would fail on the imports of the real one. */
+const guarded = (name) => `const [major, minor] = process.versions.node.split('.').map(Number);
+const isOld = major < ${nodeFloor[0]} || (major === ${nodeFloor[0]} && minor < ${nodeFloor[1]});
+await import(isOld ? './old-node.js' : './${name}-main.js');
+`;
 
 /** The options of esbuild for a program that runs in Node.js. */
 export const bundleOptions = [
@@ -240,6 +247,8 @@ function buildPrograms() {
   if (stampIs(stamp, hash)) return;
   rmSync(folder, { recursive: true, force: true });
   quietly('programs', join(root, 'node_modules/.bin/esbuild'), args);
+  for (const name of ['agent', 'holdfast'])
+    writeFileSync(join(folder, `${name}.js`), guarded(name));
   writeFileSync(stamp, hash);
 }
 

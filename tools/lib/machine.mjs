@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root, say, StepError } from './step.mjs';
 
-const nodeFloor = [20, 17];
+export const nodeFloor = [20, 17];
 
 /** Throws if this Node is older than `engines` in package.json requires. */
 export function needNode(version = process.versions.node) {
