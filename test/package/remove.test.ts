@@ -121,10 +121,11 @@ describe('the packages on the servers of a mirror', { skip }, () => {
 
   test('a purge leaves the data and nothing else, even if the unit was killed instead of stopped', async () => {
     await one.sh(`mkdir -p '${ownData}/.holdfast-quarantine'; echo mine > '${ownData}/file'`);
-    await one.sh('pkill -STOP -x holdfastd; systemctl stop --no-block holdfast');
-    await one.untilProperty('holdfast', 'ActiveState', 'deactivating');
-    await one.sh('pkill -KILL -x holdfastd');
+    const dropIn = '/run/systemd/system/holdfast.service.d';
+    one.writeFile(`${dropIn}/once.conf`, '[Service]\nRestart=no\n');
+    await one.sh('systemctl daemon-reload; pkill -KILL -x holdfastd');
     await one.untilProperty('holdfast', 'ActiveState', 'failed');
+    await one.sh(`rm -r ${dropIn}; systemctl daemon-reload`);
     const left = (await traces(one)).join('\n');
     assert.match(left, /^holdfast-replic/m);
     assert.match(left, /^\/srv\/postgresql /m);
