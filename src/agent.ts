@@ -6,13 +6,15 @@ import './host/heap.ts';
 import { join } from 'node:path';
 import type { AgentClient } from './api/client.ts';
 import { ClusterAge } from './api/cluster-age.ts';
-import { ClusterService } from './api/cluster.ts';
 import { connectNode, isClusterAt, type NodeAddress, otherNodes } from './api/dial.ts';
 import { followHostName } from './api/host-name.ts';
 import { openPeers } from './api/peers.ts';
 import { PeopleService } from './api/people/service.ts';
 import type { ConsoleSocket } from './api/server.ts';
-import { clusterKeys, keyFiles, loadCa, loadKeys, type NodeKeys } from './api/pki.ts';
+import { clusterKeys, keyFiles, loadKeys, type NodeKeys } from './api/pki.ts';
+import { Authority } from './api/servers/authority.ts';
+import { followRename } from './api/servers/rename-files.ts';
+import { ServerService } from './api/servers/service.ts';
 import { TokenStore } from './api/token.ts';
 import type { ClusterConfig } from './config/model.ts';
 import { consoleOf } from './config/console.ts';
@@ -44,6 +46,8 @@ import { type Paths, paths as ownPaths } from './paths.ts';
 
 /** With this exit code, holdfastd does not start the agent again. */
 const exitFinal = 64;
+/** With this one, it starts the next agent at once, and does not count that as a failure. */
+const exitReplace = 75;
 
 /**
  * Short in comparison with the lease of a mirror that runs alone. That lease ends when the agent
@@ -175,6 +179,7 @@ async function main(): Promise<void> {
   failOnErrors(logger);
 
   takeLock(paths.state);
+  await followRename(paths);
   // Without a new name, the server keeps working under the former one.
   const formerName = await followHostName(paths).catch(() => null);
   const { loaded, age } = await loadAged(paths);
@@ -191,13 +196,9 @@ async function main(): Promise<void> {
   reports.journal = journal;
   const peerTable = new PeerTable(cluster, me, alerts, new MacFile(paths.run));
   const fabric = openFabric(cluster, { me, beat, peers: peerTable, pinDir: paths.bpf }, keys);
-  const channel = await openPeers({
-    keys,
-    // The peers are contacted once this server takes part in the cluster.
-    peers: otherNodes(cluster, name, false),
-    admits: loadCa(paths) !== null,
-    signature: () => node.cluster().config.signature,
-  });
+  const authority = new Authority(paths);
+  const signature = (): string => node.cluster().config.signature;
+  const channel = await openChannel(cluster, keys, authority, signature);
   const { clusterId } = clusterKeys(keys.secret);
   const sender = new AlertService({ paths, me, clusterId, alerts, journal, logger }, channel);
   const node: HostNode = new HostNode({
@@ -228,14 +229,14 @@ async function main(): Promise<void> {
     onShutdown: (again) => void end('shutdown', again ? 1 : exitFinal),
     remote: (other) => remoteAgent(otherNodes(node.cluster().config, name), other, keys),
   });
-  const service = new ClusterService({
-    agent: node,
-    keys,
-    ca: loadCa(paths),
+  const servers = new ServerService({
+    ...{ agent: node, paths, keys, authority },
+    ...serverEvents(journal, logger),
     tokens: new TokenStore(keyFiles(paths).tokens, name),
     age,
     onConflict: (conflict) => tellConflict(alerts, conflict),
   });
+  const service = servers.cluster;
   const clusterNow = (): ClusterConfig => node.cluster().config;
   const devices = () => fabric.devices();
   const past = new Past({ paths, agent: node, devices, bootMs: () => beat.nowMs() });
@@ -253,6 +254,7 @@ async function main(): Promise<void> {
     const api = await startApi(node, {
       keys,
       cluster: service,
+      servers,
       people,
       past,
       audit,
@@ -267,7 +269,7 @@ async function main(): Promise<void> {
   });
   // This may apply another cluster.xml and therefore end this agent, and `end` needs everything
   // that is still starting.
-  channel.onSignature((...shown) => void starting.then(() => service.onSignature(...shown)));
+  channel.onSignature((...shown) => void starting.then(() => servers.onSignature(...shown)));
   const { api, audit, people } = await starting;
   logger.info('agent started', { node: name, id: me, pid: process.pid });
   replacement.start();
@@ -294,6 +296,38 @@ async function check(modules: readonly string[]): Promise<void> {
   const { checkSelf } = await import('./host/succession/self-check.ts');
   await checkSelf(paths, loadKeys(paths).node, modules);
   await import('./api/server.ts');
+}
+
+/** Opens the port for calls between agents. */
+function openChannel(
+  cluster: ClusterConfig,
+  keys: NodeKeys,
+  authority: Authority,
+  signature: () => string,
+) {
+  return openPeers({
+    keys,
+    // The peers are contacted once this server takes part in the cluster.
+    peers: otherNodes(cluster, keys.node, false),
+    get admits() {
+      return authority.ca !== null;
+    },
+    signature,
+  });
+}
+
+/** Reports changes of the servers, and ends this agent for those that need a new one. The modules keep running. */
+function serverEvents(journal: Journal, logger: Logger) {
+  const record = (text: string): void => {
+    journal.append({ module: null, kind: 'config', text, data: {} });
+    logger.info(text);
+  };
+  const restart = async (why: string): Promise<void> => {
+    record(`${why}, so the agent is replaced`);
+    await Promise.allSettled([journal.flush(), logger.flush()]);
+    process.exit(exitReplace);
+  };
+  return { record, restart };
 }
 
 /** Describes the socket of the console's process, without which the agent also works. */

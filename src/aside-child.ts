@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
 import { signCertificate } from './api/people/self-signed.ts';
-import { signReader } from './api/pki.ts';
+import { signReader, signRenamed } from './api/pki.ts';
 import type { Answer, Task, TaskName } from './aside.ts';
 import { HoldfastError } from './errors.ts';
 import { lookAtDirectories } from './host/directories.ts';
@@ -13,6 +13,7 @@ const tasks: Readonly<Record<TaskName, Task>> = {
   directories: lookAtDirectories,
   quarantine: viewQuarantine,
   reader: signReader,
+  rename: signRenamed,
   restore: restoreFiles,
 };
 

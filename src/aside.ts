@@ -8,7 +8,13 @@ import { type ErrorCode, HoldfastError } from './errors.ts';
 import { start } from './starting.ts';
 
 /** The tasks in aside-child.ts. */
-export type TaskName = 'certificate' | 'directories' | 'quarantine' | 'reader' | 'restore';
+export type TaskName =
+  | 'certificate'
+  | 'directories'
+  | 'quarantine'
+  | 'reader'
+  | 'rename'
+  | 'restore';
 export type Task = (input: never) => Promise<unknown>;
 
 export interface Answer {

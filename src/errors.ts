@@ -17,6 +17,7 @@ import { refusalErrors } from './errors/refusal.ts';
 import { rollingErrors } from './errors/rolling.ts';
 import { packageErrors } from './errors/package.ts';
 import { setupErrors } from './errors/setup.ts';
+import { serverErrors } from './errors/servers.ts';
 import { vipErrors } from './errors/vip.ts';
 
 /**
@@ -52,6 +53,7 @@ export const errorRegistry = {
   ...rollingErrors,
   ...setupErrors,
   ...packageErrors,
+  ...serverErrors,
   ...vipErrors,
 } as const satisfies Record<string, ErrorSpec>;
 

@@ -5,7 +5,7 @@ import type { TLSSocket } from 'node:tls';
 import { HoldfastError } from '../errors.ts';
 import type { Agent } from '../host/face.ts';
 import { fromHeader, personHeader, roleHeader } from './caller-headers.ts';
-import { certificateNode } from './dial.ts';
+import { nodeWith } from './dial.ts';
 import { readerPaths, type Readers } from './readers.ts';
 import { type Caller, mayDo, type Role, type Route, roles } from './route.ts';
 
@@ -112,6 +112,6 @@ function nameIn(header: string | string[] | undefined): string {
 function isNode(agent: Pick<Agent, 'cluster'>, socket: Socket): boolean {
   const { authorized, getPeerCertificate } = socket as Partial<TLSSocket>;
   if (authorized !== true || getPeerCertificate === undefined) return false;
-  const name = certificateNode((socket as TLSSocket).getPeerCertificate());
-  return agent.cluster().config.nodes.some((node) => node.name === name);
+  const cert = (socket as TLSSocket).getPeerCertificate();
+  return nodeWith(cert, agent.cluster().config.nodes) !== undefined;
 }

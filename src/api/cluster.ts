@@ -47,6 +47,11 @@ export interface ClusterOptions {
    * and with null when this is over.
    */
   readonly onConflict?: (conflict: HoldfastError | null) => void;
+  /** A cluster.xml that renames a server needs a new agent; see servers/rename.ts. */
+  readonly renamer?: {
+    intercept(xml: string, setMs: number): Promise<void>;
+    awaitReturn(client: AgentClient): Promise<void>;
+  };
 }
 
 /**
@@ -254,6 +259,7 @@ export class ClusterService {
     if (signature !== now && this.#age.isOlder(signature, setMs)) {
       throw new HoldfastError('HF-CLUSTER-024', { node: agent.node });
     }
+    await this.#options.renamer?.intercept(xml, setMs ?? 0);
     await this.#set(xml, setMs ?? (signature === now ? this.#age.setMs : 0));
   }
 
@@ -364,6 +370,7 @@ export class ClusterService {
     if (setMs <= this.#age.setMs || signature === former.signature) return false;
     try {
       const xml = await client.clusterXml();
+      await this.#options.renamer?.intercept(xml, setMs);
       refuseLosses(agent.checkCluster(xml).map((loss) => ({ node: agent.node, ...loss })));
       await this.#set(xml, setMs);
     } catch (error) {
@@ -423,7 +430,10 @@ export class ClusterService {
         await this.#age.set(config, this.#age.next(there));
       }
       const setMs = there === undefined ? null : this.#age.setMs;
-      await client.applyClusterXml(xml, 'node', false, setMs);
+      await client.applyClusterXml(xml, 'node', false, setMs).catch(async (error: unknown) => {
+        await this.#options.renamer?.awaitReturn(client);
+        throw error;
+      });
       return true;
     } catch {
       // The configuration is sent again when the node next reports its signature.

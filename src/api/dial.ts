@@ -62,6 +62,21 @@ export function certificateNode(cert: Partial<PeerCertificate> | null | undefine
   return typeof name === 'string' && name !== '' ? name : null;
 }
 
+/** Returns whether a verified certificate is that of a node. While a server is being renamed, it has two names. */
+function isCertificateOf(cert: Partial<PeerCertificate> | null | undefined, node: string): boolean {
+  const others = cert?.subjectaltname?.split(', ') ?? [];
+  return certificateNode(cert) === node || others.includes(`URI:holdfast:former:${node}`);
+}
+
+/** Returns the node to which a verified certificate belongs. Its present name comes before a former one. */
+export function nodeWith<Node extends { readonly name: string }>(
+  cert: Partial<PeerCertificate> | null,
+  nodes: readonly Node[],
+): Node | undefined {
+  const named = nodes.find(({ name }) => name === certificateNode(cert));
+  return named ?? nodes.find(({ name }) => isCertificateOf(cert, name));
+}
+
 /**
  * Returns a function for checkServerIdentity. The certificate must be that of `node`, whatever the
  * address.
@@ -70,8 +85,8 @@ export function identityOf(
   node: string,
 ): (host: string, cert: PeerCertificate) => Error | undefined {
   return (_host, cert) => {
-    const name = certificateNode(cert);
-    return name === node ? undefined : new Error(`${name ?? 'a nameless node'} answered there`);
+    if (isCertificateOf(cert, node)) return undefined;
+    return new Error(`${certificateNode(cert) ?? 'a nameless node'} answered there`);
   };
 }
 

@@ -22,6 +22,7 @@ import {
   certificateNode,
   handshakeMs,
   identityOf,
+  nodeWith,
   type NodeAddress,
   peerPort,
   tlsIdentity,
@@ -395,8 +396,10 @@ export class PeerLinks implements PeerChannel {
 
   #accept(socket: TLSSocket): void {
     socket.on('error', () => undefined);
-    const name = socket.authorized ? certificateNode(socket.getPeerCertificate()) : null;
-    const peer = [...this.#links.values()].find((link) => link.peer.name === name)?.peer;
+    const cert = socket.authorized ? socket.getPeerCertificate() : null;
+    const name = certificateNode(cert);
+    const peers = [...this.#links.values()].map((link) => link.peer);
+    const peer = nodeWith(cert, peers);
     if (peer === undefined || socket.alpnProtocol !== protocol || this.#closed) {
       this.#count('refused_unknown');
       // It may not know that it was removed from cluster.xml, and would keep serving alongside the

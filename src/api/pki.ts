@@ -20,7 +20,7 @@ import {
 import { readFileSync, statSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
-import type { Pkcs10CertificateRequest } from '@peculiar/x509';
+import type { Pkcs10CertificateRequest, PublicKey } from '@peculiar/x509';
 import { witnessSubject } from '../arbiter/witness.ts';
 import { HoldfastError } from '../errors.ts';
 import type { Paths } from '../paths.ts';
@@ -214,7 +214,38 @@ export async function signRequest(
   addrs: readonly string[],
   role: Role = 'node',
 ): Promise<string> {
-  const checked = await checkRequest(request, node, role);
+  const { publicKey } = await checkRequest(request, node, role);
+  return issue(ca, publicKey, { node, addrs, role, formerNames: [] });
+}
+
+/**
+ * Issues the certificates of a server that is renamed, for the key in its present one. `both` also has the former name,
+ * for servers that do not know the new one yet. The agent does this in a process of its own (aside.ts).
+ */
+export async function signRenamed(order: {
+  readonly ca: KeyPair;
+  readonly cert: string;
+  readonly from: string;
+  readonly to: string;
+  readonly addrs: readonly string[];
+}): Promise<{ both: string; final: string }> {
+  const { publicKey } = new (await loadX509()).X509Certificate(order.cert);
+  const holder = { node: order.to, addrs: order.addrs, role: 'node' } as const;
+  return {
+    both: await issue(order.ca, publicKey, { ...holder, formerNames: [order.from] }),
+    final: await issue(order.ca, publicKey, { ...holder, formerNames: [] }),
+  };
+}
+
+interface Holder {
+  readonly node: string;
+  readonly addrs: readonly string[];
+  readonly role: Role;
+  readonly formerNames: readonly string[];
+}
+
+async function issue(ca: KeyPair, publicKey: PublicKey, holder: Holder): Promise<string> {
+  const { node, addrs, role, formerNames } = holder;
   const x509 = await loadX509();
   const caCert = new x509.X509Certificate(ca.cert);
   const signingKey = await webcrypto.subtle.importKey(
@@ -228,7 +259,7 @@ export async function signRequest(
     serialNumber: serial(),
     issuer: caCert.subjectName,
     subject: [{ CN: [subjectOf(node, role)] }],
-    publicKey: checked.publicKey,
+    publicKey,
     signingKey,
     signingAlgorithm: algorithm,
     notBefore,
@@ -240,13 +271,14 @@ export async function signRequest(
       new x509.SubjectAlternativeNameExtension([
         ...(role === 'reader' ? [] : [{ type: 'dns', value: node } as const]),
         { type: 'url', value: `holdfast:${role}:${node}` },
+        ...formerNames.map((name) => ({ type: 'url', value: `holdfast:former:${name}` }) as const),
         ...addrs.map((addr) =>
           isIP(addr) === 0
             ? ({ type: 'dns', value: addr } as const)
             : ({ type: 'ip', value: addr } as const),
         ),
       ]),
-      await x509.SubjectKeyIdentifierExtension.create(checked.publicKey),
+      await x509.SubjectKeyIdentifierExtension.create(publicKey),
       await x509.AuthorityKeyIdentifierExtension.create(caCert),
     ],
   });

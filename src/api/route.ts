@@ -13,6 +13,7 @@ import type { ClusterService } from './cluster.ts';
 import type { Views } from './views.ts';
 import type { PeopleService } from './people/service.ts';
 import type { Role } from './role.ts';
+import type { ServerService } from './servers/service.ts';
 
 export { mayDo, type Role, roles } from './role.ts';
 
@@ -93,6 +94,7 @@ export type Route = { readonly [Name in AnswerName]: RouteOf<Name> }[AnswerName]
 export interface RouteContext {
   readonly agent: Agent;
   readonly cluster: ClusterService;
+  readonly servers: ServerService;
   readonly views: Views;
   readonly people: PeopleService;
   readonly past: Past;

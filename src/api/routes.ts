@@ -14,6 +14,7 @@ import { templateRoutes } from './routes/templates.ts';
 import { peopleRoutes } from './routes/people.ts';
 import { readerRoutes } from './routes/readers.ts';
 import { successionRoutes } from './routes/succession.ts';
+import { serverRoutes } from './routes/servers.ts';
 import { togetherRoutes } from './routes/together.ts';
 import { upgradeRoutes } from './routes/upgrade.ts';
 import { watchRoutes } from './routes/watch.ts';
@@ -26,6 +27,7 @@ export function routes(context: RouteContext): Route[] {
     ...moduleRoutes(context),
     ...watchRoutes(context),
     ...clusterRoutes(context),
+    ...serverRoutes(context),
     ...readerRoutes(context),
     ...overviewRoutes(context),
     ...templateRoutes(context.agent),

@@ -20,6 +20,7 @@ import { carryOut, isChange, writeAudit } from './audit.ts';
 import { Admittance, type Need, type Place } from './caller.ts';
 import { checked, errorAnswer } from './check.ts';
 import type { ClusterService } from './cluster.ts';
+import type { ServerService } from './servers/service.ts';
 import { apiPort, handshakeMs, tlsIdentity } from './dial.ts';
 import { innerBody, type InnerRoute, innerRoute } from './inner.ts';
 import { JoinLimit } from './limit.ts';
@@ -52,6 +53,7 @@ import { openViews, type Views } from './views.ts';
 export interface ApiOptions extends Pick<RouteContext, 'replacement'> {
   readonly keys: NodeKeys;
   readonly cluster: ClusterService;
+  readonly servers: ServerService;
   /** Who may use the console. */
   readonly people: PeopleService;
   /** Answers questions about the past of this server. */

@@ -80,7 +80,7 @@ export const agentErrors = {
   },
   'HF-AGENT-016': {
     sentence: 'this server was removed from the cluster: the cluster.xml of {by} does not list it',
-    hint: 'Its modules were stopped, because the other servers now serve all clients. Stop its agent with `systemctl disable --now holdfast`. To let it join again afterwards, remove /etc/holdfast/cluster.xml and /etc/holdfast/pki, and run `holdfast cluster join`.',
+    hint: 'Its modules were stopped, because the other servers now serve all clients. Run `holdfast cluster remove NAME` here with the name of this server, which drops its keys and ends its agent. It can then join a cluster again.',
     http: 409,
   },
   'HF-AGENT-017': {

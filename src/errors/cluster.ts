@@ -2,7 +2,7 @@
 export const clusterErrors = {
   'HF-CLUSTER-001': {
     sentence: 'this server already belongs to a cluster ({file} exists)',
-    hint: '`holdfast cluster status` shows the cluster. To start over, run `systemctl stop holdfast`, and remove that file and the directory pki beside it.',
+    hint: '`holdfast cluster status` shows the cluster. To leave it, run `holdfast cluster remove NAME` with the name of this server.',
     http: 409,
   },
   'HF-CLUSTER-002': {
@@ -44,7 +44,7 @@ export const clusterErrors = {
   'HF-CLUSTER-010': {
     sentence:
       'node {node} cannot change the cluster, because it does not have the key of the cluster CA',
-    hint: 'Run the command on the server where `holdfast cluster init` was run.',
+    hint: 'Run the command on the server where `holdfast cluster init` was run, or on the one that has received its key since. If that server is lost, `holdfast cluster restore` gives the key to this one.',
     http: 409,
   },
   'HF-CLUSTER-011': {
@@ -99,8 +99,8 @@ export const clusterErrors = {
   },
   'HF-CLUSTER-021': {
     sentence:
-      'node {node} would be renamed to {name}, but a server must keep its name, because its certificate contains it',
-    hint: 'To rename a server, stop its modules, remove it from cluster.xml, remove /etc/holdfast/pki and /etc/holdfast/cluster.xml on it, and let it join again with --node {name}.',
+      'node {node} would be renamed to {name}, but cluster.xml alone cannot do that, because the certificate of the server contains its name',
+    hint: 'Use `holdfast cluster rename {node} {name}`, which also issues a new certificate.',
     http: 409,
   },
   'HF-CLUSTER-022': {

@@ -9,12 +9,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type AgentClient, connectAgent } from '../../src/api/client.ts';
 import { ClusterAge } from '../../src/api/cluster-age.ts';
-import { ClusterService } from '../../src/api/cluster.ts';
+import type { ClusterService } from '../../src/api/cluster.ts';
 import { clusterInit, clusterJoin } from '../../src/api/join.ts';
-import { keyFiles, loadCa, loadKeys, type NodeKeys } from '../../src/api/pki.ts';
+import { keyFiles, loadKeys, type NodeKeys } from '../../src/api/pki.ts';
 import { PeopleService } from '../../src/api/people/service.ts';
 import type { Role, Route, RouteContext } from '../../src/api/route.ts';
 import { routes } from '../../src/api/routes.ts';
+import { Authority } from '../../src/api/servers/authority.ts';
+import { ServerService } from '../../src/api/servers/service.ts';
 import { type Api, startApi } from '../../src/api/server.ts';
 import { type BootClock, bootClock, TokenStore } from '../../src/api/token.ts';
 import { openViews } from '../../src/api/views.ts';
@@ -309,6 +311,7 @@ export interface TestNode {
   readonly agent: FakeAgent;
   readonly keys: NodeKeys;
   readonly cluster: ClusterService;
+  readonly servers: ServerService;
   readonly tokens: TokenStore;
   readonly people: PeopleService;
   /** The alerts about the console that are open, by their ids. */
@@ -340,6 +343,7 @@ export function contextOf(node: TestNode): RouteContext {
     alertDesk,
     upgrade: noUpgrade,
     cluster,
+    servers: node.servers,
     audit,
     alerts: new Alerts(
       () => Date.now(),
@@ -410,17 +414,17 @@ export class TestCluster {
     const keys = loadKeys(paths);
     const agent = new FakeAgent(keys.node, readFileSync(paths.clusterXml, 'utf8'));
     const tokens = new TokenStore(keyFiles(paths).tokens, keys.node, clock);
-    const ca = loadCa(paths);
     const conflicts: HoldfastError[] = [];
-    const cluster = new ClusterService({
-      agent,
-      keys,
-      ca,
+    const servers = new ServerService({
+      ...{ agent, paths, keys, authority: new Authority(paths) },
+      record: (text) => agent.emit(text),
+      restart: () => Promise.reject(new Error('the agent ends')),
       tokens,
       port: this.port,
       age: await this.#age(paths, agent),
       onConflict: (conflict) => conflicts.splice(0, 1, ...(conflict === null ? [] : [conflict])),
     });
+    const { cluster } = servers;
     const socketPath = paths.agentSocket;
     const alerts = new Map<string, string>();
     const people = await PeopleService.open({
@@ -445,6 +449,7 @@ export class TestCluster {
       upgrade: noUpgrade,
       keys,
       cluster,
+      servers,
       audit,
       alerts: new Alerts(
         () => Date.now(),
@@ -474,6 +479,7 @@ export class TestCluster {
       agent,
       keys,
       cluster,
+      servers,
       tokens,
       people,
       alerts,

@@ -527,6 +527,7 @@ describe('starting', () => {
       upgrade: noUpgrade,
       keys,
       cluster: service,
+      servers: cluster.node(0).servers,
       people,
       audit,
       alerts: new Alerts(

@@ -91,6 +91,12 @@ const others: Readonly<Record<string, string>> = {
   'PUT /alerts/secret': 'Change the secret of a channel',
   'POST /cluster/readers': 'Issue a certificate that may only read',
   'POST /upgrade': 'Restart for an upgrade',
+  'POST /cluster/remove': 'Remove a server',
+  'POST /cluster/leave': 'Leave the cluster',
+  'POST /cluster/rename': 'Rename a server',
+  'PUT /cluster/rename/step': 'Take part in renaming a server',
+  'PUT /cluster/authority': 'Receive the key of the cluster CA',
+  'POST /cluster/authority/move': 'Hand over the key of the cluster CA',
   'POST /shutdown': 'Stop the agent',
 };
 

@@ -48,6 +48,7 @@ import type { Operation, Preview } from './operation.ts';
 import type { Overview, ServerSummary, ServerView } from './overview.ts';
 import type { ConsoleCertificate, Invitation, Person, Spread } from './people.ts';
 import type { IssuedReader, Reader } from './readers.ts';
+import type { AuthorityStatus, Removal, RenameView, Renaming } from './servers.ts';
 import type { WatchedService } from './watched.ts';
 
 /** The agent answers. */
@@ -136,6 +137,10 @@ export interface JsonAnswers {
   readonly SettingChanged: SettingChanged;
   readonly ArbiterAnswer: ArbiterAnswer;
   readonly 'AuditRecord[]': readonly AuditRecord[];
+  readonly AuthorityStatus: AuthorityStatus;
+  readonly Removal: Removal;
+  readonly RenameView: RenameView;
+  readonly Renaming: Renaming;
   readonly ChangedCluster: ChangedCluster;
   readonly ChangedDrain: ChangedDrain;
   readonly ChangedModule: ChangedModule;

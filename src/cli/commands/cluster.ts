@@ -21,6 +21,10 @@ import {
   withJson,
   withNodes,
 } from '../run.ts';
+import { backupCommand, restoreCommand } from './cluster-backup.ts';
+import { readdressCommand } from './cluster-readdress.ts';
+import { removeCommand } from './cluster-remove.ts';
+import { renameCommand } from './cluster-rename.ts';
 import { readerCommands } from './reader.ts';
 
 interface StartOptions extends CommonOptions {
@@ -87,6 +91,11 @@ export function clusterCommands(program: Command, run: Run): void {
   });
   tokenCommand(cluster, run);
   configCommand(cluster, run);
+  removeCommand(cluster, run);
+  renameCommand(cluster, run);
+  readdressCommand(cluster, run);
+  backupCommand(cluster, run);
+  restoreCommand(cluster, run);
   readerCommands(cluster, run);
 }
 

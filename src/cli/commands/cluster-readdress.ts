@@ -1,0 +1,87 @@
+/** cluster readdress: changes the address of a server in cluster.xml, after making sure that it answers there. */
+import { isIP } from 'node:net';
+import type { Command } from 'commander';
+import type { AgentClient, ClusterNodeStatus } from '../../api/client.ts';
+import { withAddress } from '../../config/renamed.ts';
+import { HoldfastError } from '../../errors.ts';
+import type { Paths } from '../../paths.ts';
+import { act, type CommonOptions, printJson, type Run, withJson } from '../run.ts';
+import { authorityOf, nodeNamed } from '../servers.ts';
+
+interface ReaddressOptions extends CommonOptions {
+  readonly lan?: string;
+}
+
+export function readdressCommand(cluster: Command, run: Run): void {
+  const command = withJson(
+    cluster
+      .command('readdress')
+      .description('let the cluster use another address that a server already has'),
+  )
+    .argument('<node>', 'the server')
+    .argument('<address>', 'its new address')
+    .option('--lan <name>', 'the network; optional if the server is on only one');
+  act(run, command, async (options: ReaddressOptions, typed = '', given = '') => {
+    const client = run.io.connect();
+    const status = await client.clusterStatus();
+    const node = nodeNamed(status, typed);
+    const addr = given.trim().replace(/\/\d+$/, '');
+    const refusal = (reason: string) => new HoldfastError('HF-CLUSTER-065', { node, addr, reason });
+    const { id = 0, addrs = [] } = status.nodes.find((one) => one.node === node) ?? {};
+    if (isIP(addr) === 0) throw refusal('this is not an IP address');
+    const { lan, addr: former } = chosenLan(addrs, options.lan?.trim(), refusal);
+    const trouble = await whyNotAt(run.io.paths, { id, name: node, addrs: [addr] });
+    if (trouble !== null) throw refusal(trouble);
+    const writer = await authorityOf(client);
+    const xml = withAddress(await writer.clusterXml(), node, lan, addr);
+    const { unchecked: pending = [] } = await writer.applyClusterXml(xml);
+    const mirrors = former === addr ? [] : await mirrorsOn(client.onNode(node));
+    if (options.json === true)
+      return printJson(run.io, { node, lan, addr, former, mirrors, pending });
+    const lines = [
+      `${node} has the address ${addr} on ${lan}`,
+      ...pending.map((name) => `${name} did not answer, and will be informed later`),
+      ...mirrors.map(
+        (mirror) =>
+          `${mirror} may still replicate through ${former}: run \`holdfast swap ${mirror}\` before you remove that address`,
+      ),
+      ...(former === addr || mirrors.length > 0
+        ? []
+        : [`${former} is no longer used, and can be removed`]),
+    ];
+    run.io.out(`${lines.join('\n')}\n`);
+  });
+}
+
+function chosenLan(
+  addrs: ClusterNodeStatus['addrs'],
+  wanted: string | undefined,
+  refusal: (reason: string) => HoldfastError,
+): ClusterNodeStatus['addrs'][number] {
+  const [first, second] = addrs.filter(({ lan }) => wanted === undefined || lan === wanted);
+  if (first === undefined) throw refusal(`it is not on a network ${wanted}`);
+  if (second !== undefined)
+    throw refusal(`it is on several networks (${addrs.map(({ lan }) => lan).join(', ')})`);
+  return first;
+}
+
+/** Returns why the agent of a server does not answer at an address, or null if it does. */
+async function whyNotAt(
+  paths: Paths,
+  node: { readonly id: number; readonly name: string; readonly addrs: readonly string[] },
+): Promise<string | null> {
+  const [{ connectNode }, { loadKeys }] = await Promise.all([
+    import('../../api/dial.ts'),
+    import('../../api/pki.ts'),
+  ]);
+  const asked = connectNode(node, loadKeys(paths)).clusterStatus();
+  return asked.then(
+    () => null,
+    (error: Error) => `its agent does not answer there (${error.message})`,
+  );
+}
+
+/** Returns the mirrors whose engine is running on a server. An engine keeps the addresses with which it was opened. */
+async function mirrorsOn(client: AgentClient): Promise<string[]> {
+  return (await client.modules()).filter(({ replica }) => replica !== null).map(({ name }) => name);
+}
