@@ -18,6 +18,8 @@ export interface RollOptions {
   /** The value of `-H`. */
   readonly host: string | undefined;
   readonly force: boolean;
+  /** Restarts also the servers that run the installed release. */
+  readonly always: boolean;
   readonly isDryRun: boolean;
   /** How long a server may take from the end of its drain until its modules are ready. */
   readonly timeoutMs: number;
@@ -126,8 +128,10 @@ export class Roll {
         throw new HoldfastError('HF-UPGRADE-103', { node, version: status.version });
       }
       const { runs, installed, next } = status.release;
-      if (next === 'upgrade agent') throw new HoldfastError('HF-UPGRADE-105', { node, installed });
-      if (next === null) {
+      if (next === 'upgrade agent' && !this.#options.force) {
+        throw new HoldfastError('HF-UPGRADE-105', { node, installed });
+      }
+      if (next === null && !this.#options.always) {
         const nothing = { drains: [], swaps: [], risks: [] };
         current.push({ node, ...nothing, runs, installed, outcome: 'upToDate' });
       } else if (upgrade.obstacle !== null) throw new HoldfastError('HF-UPGRADE-101', { node });

@@ -235,9 +235,9 @@ export function account(told: readonly number[], found: readonly number[], sent:
 }
 
 /** Creates a user with a password and a table, and allows the clients' networks in pg_hba.conf. */
-async function makeTable(primary: Host, vip: string): Promise<Database> {
+export async function makeTable(primary: Host, vip: string, folder = dir): Promise<Database> {
   const database = { addr: vip, user: 'demo', password: randomBytes(12).toString('hex') };
-  const hba = `${dir}/data/pg_hba.conf`;
+  const hba = `${folder}/data/pg_hba.conf`;
   await primary.exec(['sh', '-c', `echo 'host demo demo 10.0.0.0/8 scram-sha-256' >>${hba}`]);
   const user = ['setpriv', '--reuid=postgres', '--regid=postgres', '--init-groups'];
   const psql = [...user, `${postgresBin()}/psql`, '-XAtq', '-v', 'ON_ERROR_STOP=1'];

@@ -22,7 +22,7 @@ export const rollingErrors = {
   },
   'HF-UPGRADE-105': {
     sentence: 'the agent of {node} is not that of the installed release {installed}',
-    hint: 'Run `holdfast upgrade agent` on {node} first. It shows that the new agent comes up, before anything is stopped.',
+    hint: 'Run `holdfast upgrade agent` on {node} first. It shows that the new agent comes up, before anything is stopped. With --force, the server is restarted without that.',
   },
   'HF-UPGRADE-106': {
     sentence: '{node} has not come back: {reason}',

@@ -8,6 +8,7 @@ import { upgradeAgentCommand } from './upgrade-agent.ts';
 
 interface UpgradeOptions extends CommonOptions {
   readonly force?: boolean;
+  readonly always?: boolean;
   readonly dryRun?: boolean;
   readonly timeout: string;
 }
@@ -24,11 +25,23 @@ export function upgradeCommands(program: Command, run: Run): Command {
     )
     .option('-n, --dry-run', 'show the plan, and change nothing')
     .option('--force', 'accept the interruptions of services that the plan shows')
+    .option('--always', 'also restart servers that are up to date, as after an update of libraries')
     .option('--timeout <duration>', 'how long a server may take to come back', '10m');
+  // Otherwise, `upgrade --dry-run agent` would replace the agent, and `upgrade -H db2 agent` the wrong one.
+  upgrade.hook('preSubcommand', (_upgrade, child) => {
+    const given = upgrade.options.find(
+      (option) =>
+        option.long !== '--json' && upgrade.getOptionValueSource(option.attributeName()) === 'cli',
+    );
+    if (given === undefined) return;
+    const reason = `\`upgrade ${child.name()}\` has no option ${given.long}`;
+    throw new HoldfastError('HF-CLI-018', { reason });
+  });
   act(run, upgrade, async (options: UpgradeOptions) => {
     const roll = new Roll(run.io, {
       host: options.host,
       force: options.force === true,
+      always: options.always === true,
       isDryRun: options.dryRun === true,
       timeoutMs: timeoutOf(options.timeout),
       say: (text) => (options.json === true ? undefined : run.io.out(text)),

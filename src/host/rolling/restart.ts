@@ -24,12 +24,12 @@ export interface RestartPorts {
     'node' | 'status' | 'onEvent' | 'command' | 'drain' | 'swap' | 'prim' | 'second'
   >;
   readonly unit: OwnUnit;
-  nowMs(): number;
+  readonly nowMs: () => number;
   /** Returns a client for the API of another server. */
   other(node: string): Asked;
   look(): Promise<void>;
   silence(forMs: number, by: string): Promise<void>;
-  record(text: string): void;
+  readonly record: (text: string) => void;
 }
 
 const lookMs = 200;
