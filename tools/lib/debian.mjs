@@ -2,7 +2,6 @@
 import { spawnSync } from 'node:child_process';
 import {
   copyFileSync,
-  existsSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -100,8 +99,7 @@ function witnessOf(version) {
 function layOutWitness(folder, version) {
   const manual = 'docs/operate/arbiter.md';
   write(join(folder, witnessProgram), witnessOf(version), 0o755);
-  if (existsSync(join(root, 'packaging/holdfast-witness.8')))
-    copy('packaging/holdfast-witness.8', join(folder, 'usr/share/man/man8/holdfast-witness.8'));
+  copy('packaging/holdfast-witness.8', join(folder, 'usr/share/man/man8/holdfast-witness.8'));
   copy(manual, join(folder, 'usr/share/doc/holdfast-witness', manual));
   write(join(folder, 'lib/systemd/system/holdfast-witness.service'), unit('holdfast-witness'));
 }
