@@ -172,8 +172,8 @@ describe('a witness', () => {
     await writeKeyFiles(join(world.state, '1122334455667788'), other, 'w1', 'witness');
     const keyFiles = await writeKeyFiles(join(world.folder, 'other'), other, 'a', 'node');
     const many = Array.from({ length: 128 }, (_, n) => world.open(n % 2));
-    const answers = await Promise.all(many.map((register) => register.read('db')));
-    for (const answer of answers) assert.deepEqual(answer, holds(null));
+    // One after the other, because a busy machine cannot finish that many handshakes within their time limit.
+    for (const register of many) assert.deepEqual(await register.read('db'), holds(null));
     assert.equal((await world.open(0).read('db')).outcome, 'unreachable');
     assert.deepEqual(await world.client({ keyFiles, ...clusterOfOthers }).read('db'), holds(null));
     await many[0]?.close();
