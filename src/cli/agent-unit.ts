@@ -41,6 +41,16 @@ export async function startAgentUnit(io: Io): Promise<boolean> {
 }
 
 /**
+ * Returns true if the server has a unit that is not enabled. Whoever has copied or disabled it starts it, too, and
+ * may want to edit cluster.xml before.
+ */
+export async function isStartedByHand(paths: Paths): Promise<boolean> {
+  if (!isManaged(paths)) return false;
+  const state = systemctl('show', '--value', '--property=UnitFileState', unit);
+  return (await state.catch(() => '')) === 'disabled';
+}
+
+/**
  * The unit uses the real paths of the server, so it has nothing to do with a cluster below HOLDFAST_ROOT. The servers
  * of a lab have these paths, but their own /run, in which they do not see the systemd of the machine.
  */

@@ -131,6 +131,13 @@ describe('the archive of npm', { skip, timeout: 600_000 }, () => {
       assert.equal(await server.property('holdfast', 'MainPID'), pid);
     });
 
+    test('cluster init does not start a unit that is there but not enabled', async () => {
+      await server.sh('systemctl disable --now holdfast; rm -r /etc/holdfast /var/lib/holdfast');
+      assert.match(await server.sh(init()), /next: start the agent here/);
+      assert.equal(await server.property('holdfast', 'ActiveState'), 'inactive');
+      await server.sh('systemctl enable --now holdfast');
+    });
+
     test('a machine without Node.js becomes its witness with the line of cluster token', async () => {
       const joinAs = async (name: string): Promise<string> => {
         const { said } = await server.attempt('holdfast cluster token');

@@ -6,7 +6,7 @@ import type { LanAddress } from '../../api/join.ts';
 import { parseDuration } from '../../config/values.ts';
 import { type ErrorRecord, HoldfastError } from '../../errors.ts';
 import { needFittingNode } from '../../native/bound.ts';
-import { agentRuns, startAgentUnit } from '../agent-unit.ts';
+import { agentRuns, isStartedByHand, startAgentUnit } from '../agent-unit.ts';
 import { warningLines } from '../exit.ts';
 import { readText } from '../files.ts';
 import { duration, plural, table } from '../format.ts';
@@ -118,7 +118,8 @@ async function startAndReport(
 ): Promise<void> {
   let started = false;
   try {
-    started = options.start && result.warnings.length === 0 && (await startAgentUnit(run.io));
+    const isWanted = options.start && result.warnings.length === 0;
+    started = isWanted && !(await isStartedByHand(run.io.paths)) && (await startAgentUnit(run.io));
   } finally {
     if (options.json === true) printJson(run.io, { ...result, started });
     else {
