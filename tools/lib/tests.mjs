@@ -106,7 +106,8 @@ function nativeTests(kind, verdict) {
     process.stdout.write(said);
     if (code === 0) return;
     // The lines of the suites that passed do not help.
-    verdict.native = said.replace(/^holdfast: .*( in [\d.]+ s)\n/gm, '').slice(-failureChars);
+    const rest = said.replace(/^holdfast: .* in [\d.]+ s\n/gm, '').slice(-failureChars);
+    verdict.native = `${rest}(exit code ${code})`;
     noteFailure('the native tests', verdict.native);
   };
   if (kind === 'plain') return { tests: step('--variant', 'plain') };
@@ -166,10 +167,10 @@ await runMain(async () => {
       after,
     }))
     .filter((each) => each.files.length > 0);
-  const verdict = { failed: false, native: null };
+  const verdict = { failed: false, native: '' };
   const native = kind === null ? null : nativeTests(kind, verdict);
   const report = Readable.from(inTurn(runs, native, verdict)).compose(new SpecReporter());
   for await (const text of report) process.stdout.write(text);
-  if (verdict.native !== null) throw new StepError(`the native tests failed:\n${verdict.native}`);
+  if (verdict.native !== '') throw new StepError(`the native tests failed:\n${verdict.native}`);
   return verdict.failed ? 1 : 0;
 });
