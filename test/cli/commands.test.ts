@@ -377,6 +377,12 @@ describe('log, events, why, timing', () => {
     assert.deepEqual(seqs, [2, 3]);
   });
 
+  test('why without a module explains each of them', async () => {
+    const node = new FakeNode('n1');
+    node.modulesHere = [moduleStatus(), moduleStatus({ name: 'db' })];
+    assert.equal((await cli(node, ['why'])).out, 'web  UP (Ready)\ndb  UP (Ready)\n');
+  });
+
   test('why', async () => {
     const node = new FakeNode('n1');
     assert.equal((await cli(node, ['why'])).out, 'web  UP (Ready)\n');

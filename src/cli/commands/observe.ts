@@ -45,31 +45,50 @@ export function observeCommands(program: Command, run: Run): void {
   const why = program
     .command('why')
     .description(
-      'explain why a module is in its state: refusals and conditions, newest first, and the last change of roles',
+      'explain why a module, or each one, is in its state: refusals and conditions, newest first, and the last change of roles',
     );
   act(run, withModule(why), async (options: CommonOptions, argument) => {
-    await onNodes(
-      run,
-      options,
-      async (client) => {
-        const name = await chosenModule(client, 'why', options.module ?? argument);
-        const [{ state, readiness, pair }, reasons, lastChange] = await Promise.all([
-          client.module(name),
-          client.why(name),
-          lastChangeOf(client, name),
-        ]);
-        const explained = reasons.map((text) => explainRefusal(text, name));
-        return { name, state, readiness, why: reasons, explained, pair, lastChange };
-      },
-      (module) =>
-        moduleLine({ ...module, why: [] }, run.io.color) +
-        module.why.map((text, at) => reasonText(text, module.explained[at] ?? null)).join('') +
-        (module.lastChange === null ? '' : `  last change: ${module.lastChange.text}\n`) +
-        factsText(module.pair),
-    );
+    const given = options.module ?? argument;
+    if (options.json === true || given !== undefined) {
+      const explain = async (client: AgentClient) =>
+        explanationOf(client, await chosenModule(client, 'why', given));
+      await onNodes(run, options, explain, (one) => explanationText(one, run.io.color));
+      return;
+    }
+    const text = (all: readonly Explanation[]): string =>
+      all.map((one) => explanationText(one, run.io.color)).join('');
+    await onNodes(run, options, explanationsOf, text);
   });
   timingCommand(program, run);
   versionCommand(program, run);
+}
+
+async function explanationOf(client: AgentClient, name: string) {
+  const [{ state, readiness, pair }, reasons, lastChange] = await Promise.all([
+    client.module(name),
+    client.why(name),
+    lastChangeOf(client, name),
+  ]);
+  const explained = reasons.map((text) => explainRefusal(text, name));
+  return { name, state, readiness, why: reasons, explained, pair, lastChange };
+}
+
+type Explanation = Awaited<ReturnType<typeof explanationOf>>;
+
+/** Explains every module of a server. Throws HF-CLI-002 if it has none. */
+async function explanationsOf(client: AgentClient): Promise<readonly Explanation[]> {
+  const modules = await client.modules();
+  if (modules.length === 0) throw new HoldfastError('HF-CLI-002');
+  return Promise.all(modules.map(({ name }) => explanationOf(client, name)));
+}
+
+function explanationText(module: Explanation, color: boolean): string {
+  return (
+    moduleLine({ ...module, why: [] }, color) +
+    module.why.map((text, at) => reasonText(text, module.explained[at] ?? null)).join('') +
+    (module.lastChange === null ? '' : `  last change: ${module.lastChange.text}\n`) +
+    factsText(module.pair)
+  );
 }
 
 /** An agent of an older version does not know the question, and its reasons are still worth printing. */
