@@ -30,7 +30,7 @@ function mentions(file, pattern, seen = new Set()) {
   if (seen.has(file) || !existsSync(file)) return false;
   seen.add(file);
   const text = readFileSync(file, 'utf8');
-  const imports = [...text.matchAll(/from '(\.\/[^']+)'/g)].map(([, path]) =>
+  const imports = [...text.matchAll(/\bfrom\s'(\.\/[^']+)'/g)].map(([, path]) =>
     join(dirname(file), path),
   );
   return pattern.test(text) || imports.some((next) => mentions(next, pattern, seen));

@@ -28,7 +28,8 @@ export function planText(server: ServerReport): string {
 }
 
 export const phaseTexts: Readonly<Partial<Record<UpgradeStep['phase'], string>>> = {
-  draining: 'draining its farms, if any; connections that outlast drain_timeout (5 minutes by default) are cut',
+  draining:
+    'draining its farms, if any; connections that outlast drain_timeout (5 minutes by default) are cut',
   swapping: 'moving its mirrors away',
   restarting: 'restarting',
   starting: 'waiting for its modules',
