@@ -255,7 +255,7 @@ async function fetchCa(host: string, port: number, expected: Uint8Array): Promis
 }
 
 /** Returns this server's addresses that others can use, with their prefix lengths. */
-function ownAddresses(): { addr: string; prefix: number }[] {
+export function ownAddresses(): { addr: string; prefix: number }[] {
   return Object.values(networkInterfaces())
     .flatMap((list) => list ?? [])
     .filter(({ internal, address }) => !internal && !address.toLowerCase().startsWith('fe80:'))

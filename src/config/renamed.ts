@@ -34,16 +34,20 @@ export function renamedModule(xml: string, from: string, to: string): string {
   return text;
 }
 
-/** Returns a cluster.xml without a server, and without the networks that had no other one. */
+/** Returns a cluster.xml without a server, and without the networks that no longer connect any servers. */
 export function withoutNode(xml: string, name: string): string {
   const node = /<!--[^]*?-->|[ \t]*<node\b(?:[^>"']|"[^"]*"|'[^']*')*>(?:\s*<\/node>)?[ \t\r]*\n?/g;
   const lan = /<!--[^]*?-->|[ \t]*<lan\s[^]*?<\/lan>[ \t\r]*\n?/g;
   const isComment = (found: string): boolean => found.startsWith('<!--');
   const nameIn = (tag: string) => /\sname\s*=\s*["']\s*([^"']*?)\s*["']/.exec(tag)?.[1];
-  const hasNodes = (text: string): boolean => /<node\b/.test(text.replace(/<!--[^]*?-->/g, ''));
-  return xml
-    .replace(node, (found) => (isComment(found) || nameIn(found) !== name ? found : ''))
-    .replace(lan, (found) => (isComment(found) || hasNodes(found) ? found : ''));
+  const serversIn = (text: string): number =>
+    new Set((text.match(node) ?? []).filter((found) => !isComment(found)).map(nameIn)).size;
+  const left = xml.replace(node, (found) =>
+    isComment(found) || nameIn(found) !== name ? found : '',
+  );
+  // A network with one server is valid only in a cluster of one.
+  const least = serversIn(left) > 1 ? 2 : 1;
+  return left.replace(lan, (found) => (isComment(found) || serversIn(found) >= least ? found : ''));
 }
 
 /** Returns a cluster.xml in which a server has another address on one network. */

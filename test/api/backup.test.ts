@@ -120,6 +120,7 @@ test('a cluster with a backup', async (t) => {
       assert.equal(statSync(file).mode & 0o777, 0o600);
       assert.match(out, /with ca.key.*does not contain the applications, their data/s);
       assert.match((await on(b, 'backup', file)).err, /^error\[HF-CLUSTER-070\]/);
+      assert.match((await on(b, 'backup', `${file}.d/x`)).err, /there is no directory/);
       const other = `${file}.b`;
       assert.match((await on(b, 'backup', other)).err, /^warning\[HF-CLUSTER-075\]/);
       assert.match((await on(b, 'restore', other)).err, /^error\[HF-CLUSTER-075\]/);

@@ -6,7 +6,9 @@ import { describe, type TestContext, test } from 'node:test';
 import { keyFiles, loadCa, loadKeys } from '../../src/api/pki.ts';
 import { Authority } from '../../src/api/servers/authority.ts';
 import { followRename } from '../../src/api/servers/rename-files.ts';
+import { chosenLan } from '../../src/cli/commands/cluster-readdress.ts';
 import { renamedCluster } from '../../src/config/renamed.ts';
+import { HoldfastError } from '../../src/errors.ts';
 import type { FarmStatus, ReplicaStatus } from '../../src/host/face.ts';
 import { AlertSettings } from '../../src/host/notify/settings.ts';
 import { cli } from '../cli/fake.ts';
@@ -95,10 +97,25 @@ test('cluster remove', async (t) => {
     await c.api.close();
     await refused('HF-CLUSTER-060', b, 'rename', 'b', 'd');
     await refused('HF-CLUSTER-054', b, 'remove', 'c');
+    assert.match((await on(b, 'token', '--replace', 'C')).out, /cluster join/);
     assert.match((await on(b, 'remove', 'c', '--force')).out, /it still has its keys/);
     assert.deepEqual(names(b), ['b']);
     await refused('HF-CLUSTER-057', b, 'remove', 'b');
   });
+});
+
+test('cluster readdress takes the network of the subnet, and refuses another one', () => {
+  const [front, back] = [
+    { lan: 'front', addr: '10.0.0.2' },
+    { lan: 'back', addr: '10.1.0.2' },
+  ];
+  const refusal = (reason: string) =>
+    new HoldfastError('HF-CLUSTER-065', { node: 'b', addr: '10.1.0.22', reason });
+  const both = [front, back];
+  assert.equal(chosenLan(both, [back], undefined, refusal), back);
+  assert.equal(chosenLan(both, [], 'Front', refusal), front);
+  assert.throws(() => chosenLan(both, [back], 'front', refusal), /subnet of back, not of front/);
+  assert.throws(() => chosenLan(both, [], undefined, refusal), /several networks/);
 });
 
 describe('cluster rename', () => {

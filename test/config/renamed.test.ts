@@ -40,6 +40,16 @@ test('a server is removed together with a network that has no other one', () => 
   assert.match(left, /<!-- <node name="a".*<node name="a" addr="10.0.0.1"\/>\n {2}<\/lan>/s);
 });
 
+test('a network that is left with one of several servers is removed, too', () => {
+  const lan = (name: string, ...nodes: string[]): string =>
+    `<lan name="${name}">${nodes.map((node) => `<node name="${node}"/>`).join('')}</lan>`;
+  const three = lan('front', 'a', 'b', 'c') + lan('back', 'a', 'b');
+  assert.equal(withoutNode(three, 'b'), lan('front', 'a', 'c'));
+  const two = withoutNode(three, 'c');
+  assert.equal(two, lan('front', 'a', 'b') + lan('back', 'a', 'b'));
+  assert.equal(withoutNode(two, 'b'), lan('front', 'a') + lan('back', 'a'));
+});
+
 test('an address is changed on one network only', () => {
   assert.equal(
     withAddress(cluster, 'a2', 'back', 'fd00::2'),

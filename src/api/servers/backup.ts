@@ -1,6 +1,6 @@
 /** Writes a backup of this server's part of the cluster. It reads the files itself, so no agent is needed. */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { parseClusterConfig, readConfigText } from '../../config/cluster.ts';
 import { parseModuleConfig } from '../../config/module.ts';
 import { HoldfastError } from '../../errors.ts';
@@ -41,6 +41,10 @@ export async function writeBackup(
   const found = statSync(file, { throwIfNoEntry: false });
   if (found?.isFile() === false) {
     throw new HoldfastError('HF-CLI-004', { file, reason: 'it is not an ordinary file' });
+  }
+  const folder = dirname(resolve(file));
+  if (!existsSync(folder)) {
+    throw new HoldfastError('HF-CLI-004', { file, reason: `there is no directory ${folder}` });
   }
   if (found !== undefined && !replace) throw new HoldfastError('HF-CLUSTER-070', { file });
   // The agent keeps the file that is in force, which an edit by hand does not change.

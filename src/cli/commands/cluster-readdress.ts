@@ -2,6 +2,7 @@
 import { isIP } from 'node:net';
 import type { Command } from 'commander';
 import type { AgentClient, ClusterNodeStatus } from '../../api/client.ts';
+import { isNear } from '../../config/reach.ts';
 import { withAddress } from '../../config/renamed.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { Paths } from '../../paths.ts';
@@ -20,7 +21,7 @@ export function readdressCommand(cluster: Command, run: Run): void {
   )
     .argument('<node>', 'the server')
     .argument('<address>', 'its new address')
-    .option('--lan <name>', 'the network; optional if the server is on only one');
+    .option('--lan <name>', 'the network; by default the one in whose subnet the address is');
   act(run, command, async (options: ReaddressOptions, typed = '', given = '') => {
     const client = run.io.connect();
     const status = await client.clusterStatus();
@@ -29,22 +30,22 @@ export function readdressCommand(cluster: Command, run: Run): void {
     const refusal = (reason: string) => new HoldfastError('HF-CLUSTER-065', { node, addr, reason });
     const { id = 0, addrs = [] } = status.nodes.find((one) => one.node === node) ?? {};
     if (isIP(addr) === 0) throw refusal('this is not an IP address');
-    const { lan, addr: former } = chosenLan(addrs, options.lan?.trim(), refusal);
+    const { ownAddresses } = await import('../../api/join.ts');
+    const subnets = ownAddresses().filter((own) => isNear(own, addr));
+    const near = addrs.filter((one) => subnets.some((own) => isNear(own, one.addr)));
+    const { lan, addr: former } = chosenLan(addrs, near, options.lan?.trim(), refusal);
     const trouble = await whyNotAt(run.io.paths, { id, name: node, addrs: [addr] });
     if (trouble !== null) throw refusal(trouble);
     const writer = await authorityOf(client);
     const xml = withAddress(await writer.clusterXml(), node, lan, addr);
     const { unchecked: pending = [] } = await writer.applyClusterXml(xml);
-    const mirrors = former === addr ? [] : await mirrorsOn(client.onNode(node));
+    const mirrors = await mirrorsOn(client.onNode(node));
     if (options.json === true)
       return printJson(run.io, { node, lan, addr, former, mirrors, pending });
     const lines = [
-      `${node} has the address ${addr} on ${lan}`,
+      `${node} ${former === addr ? 'already has' : 'has'} the address ${addr} on ${lan}`,
       ...pending.map((name) => `${name} did not answer, and will be informed later`),
-      ...mirrors.map(
-        (mirror) =>
-          `${mirror} may still replicate through ${former}: run \`holdfast swap ${mirror}\` before you remove that address`,
-      ),
+      ...(mirrors.length === 0 ? [] : mirrorSteps(node, addr, mirrors)),
       ...(former === addr || mirrors.length > 0
         ? []
         : [`${former} is no longer used, and can be removed`]),
@@ -53,16 +54,38 @@ export function readdressCommand(cluster: Command, run: Run): void {
   });
 }
 
-function chosenLan(
-  addrs: ClusterNodeStatus['addrs'],
+/** A primary connects from the address that Linux chooses, which is the former one for as long as that exists. */
+function mirrorSteps(node: string, addr: string, mirrors: readonly string[]): string[] {
+  return [
+    `if a mirror replicates over this network, do this before you remove the former address, or its writes wait for 30 s:`,
+    `  ip route replace SUBNET dev DEVICE src ${addr}   # on ${node}`,
+    ...mirrors.map((mirror) => `  holdfast swap ${mirror}`),
+  ];
+}
+
+type Places = ClusterNodeStatus['addrs'];
+
+/** `near` are those addresses of the server that are known to be in the subnet of its new one. */
+export function chosenLan(
+  addrs: Places,
+  near: Places,
   wanted: string | undefined,
   refusal: (reason: string) => HoldfastError,
-): ClusterNodeStatus['addrs'][number] {
-  const [first, second] = addrs.filter(({ lan }) => wanted === undefined || lan === wanted);
-  if (first === undefined) throw refusal(`it is not on a network ${wanted}`);
-  if (second !== undefined)
-    throw refusal(`it is on several networks (${addrs.map(({ lan }) => lan).join(', ')})`);
-  return first;
+): Places[number] {
+  const names = (places: Places): string => places.map(({ lan }) => lan).join(', ');
+  const likely = near.length > 0 ? near : addrs;
+  if (wanted === undefined) {
+    const [only, second] = likely;
+    if (only !== undefined && second === undefined) return only;
+    throw refusal(`it is on several networks (${names(likely)})`);
+  }
+  const named =
+    addrs.find(({ lan }) => lan === wanted) ??
+    addrs.find(({ lan }) => lan.toLowerCase() === wanted.toLowerCase());
+  if (named === undefined) throw refusal(`its networks are ${names(addrs)}, not ${wanted}`);
+  if (!likely.includes(named))
+    throw refusal(`this address is in the subnet of ${names(near)}, not of ${named.lan}`);
+  return named;
 }
 
 /** Returns why the agent of a server does not answer at an address, or null if it does. */

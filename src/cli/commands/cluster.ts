@@ -21,6 +21,7 @@ import {
   withJson,
   withNodes,
 } from '../run.ts';
+import { spelled } from '../servers.ts';
 import { backupCommand, restoreCommand } from './cluster-backup.ts';
 import { readdressCommand } from './cluster-readdress.ts';
 import { removeCommand } from './cluster-remove.ts';
@@ -216,7 +217,10 @@ function tokenCommand(cluster: Command, run: Run): void {
   act(run, command, async (options: TokenOptions) => {
     const ttlMs = options.ttl === undefined ? {} : { ttlMs: durationOption(options.ttl) };
     const client = oneAgent(run, options, 'cluster token');
-    const issued = await client.issueToken({ ...ttlMs, replaces: options.replace ?? null });
+    const { replace } = options;
+    const replaces =
+      replace === undefined ? null : (spelled(await client.clusterStatus(), replace) ?? replace);
+    const issued = await client.issueToken({ ...ttlMs, replaces });
     const witnessLine = issued.joinLine.replace('holdfast cluster join', 'holdfast-witness join');
     const isForWitness = options.replace === undefined;
     if (options.json === true) {
