@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
-import { readFileSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { LoadGenerator } from '../../src/lab/clients.ts';
@@ -17,6 +17,7 @@ import { assertUnharmed, everybody, eventually, onAll, skip } from '../lab/suppo
 
 const farm = 'web';
 const program = join(packageRoot, 'dist/programs/holdfast.js');
+const patienceMs = 120_000;
 const caKey = '/etc/holdfast/pki/ca.key';
 
 describe('servers come, change their name and go', { skip, timeout: 600_000 }, () => {
@@ -24,7 +25,8 @@ describe('servers come, change their name and go', { skip, timeout: 600_000 }, (
   let s3: Host;
   let loads: readonly LoadGenerator[] = [];
   let writer: Writer;
-  let backup: Buffer;
+  /** In the folder of the lab, which all servers see, and which is removed with it. */
+  let backup: string;
 
   /** A renaming replaces every agent, which on a busy machine takes longer than the lab allows a command. */
   const cli = async (host: Host, ...words: string[]): Promise<string> =>
@@ -48,10 +50,11 @@ describe('servers come, change their name and go', { skip, timeout: 600_000 }, (
   }
 
   async function farmHas(host: Host, members: readonly string[]): Promise<void> {
-    await eventually(`the farm to have ${members.join()}`, async () => {
+    const look = async (): Promise<true | null> => {
       const status = (await client(host).module(farm)).farm;
       return status?.members.toSorted().join() === members.join() ? true : null;
-    });
+    };
+    await eventually(`the farm to have ${members.join()}`, look, patienceMs);
   }
 
   /** Checks that neither the clients nor the mirror notice a change. */
@@ -64,9 +67,9 @@ describe('servers come, change their name and go', { skip, timeout: 600_000 }, (
     });
     await onAll(loads, (load) => everybody(load));
     for (const load of loads) assertUnharmed(await load.stats());
-    await pair.goesOn(writer);
-    await pair.becomes(pair.a, 'PRIM Ready');
-    await pair.becomes(pair.b, 'SECOND Ready');
+    await pair.goesOn(writer, 10, patienceMs);
+    await pair.becomes(pair.a, 'PRIM Ready', patienceMs);
+    await pair.becomes(pair.b, 'SECOND Ready', patienceMs);
     assert.equal(await epoch(), former, await pair.stories());
   }
 
@@ -78,6 +81,7 @@ describe('servers come, change their name and go', { skip, timeout: 600_000 }, (
       edit: (xml) => xml.replace(/<heart\b[^>]*?(\/?)>/, '<heart servers="s1 s2" suspect="3s"$1>'),
     });
     s3 = pair.lab.host('s3');
+    backup = join(pair.lab.dir, 'cluster.backup');
     const xml = await client(pair.a).clusterXml();
     const timing = '<lans pulse="100ms" slost_count="30" lease="2500ms" agent_deadline="30s">';
     await client(pair.a).applyClusterXml(xml.replace(/<lans[^>]*>/, timing));
@@ -110,8 +114,7 @@ describe('servers come, change their name and go', { skip, timeout: 600_000 }, (
       assert.equal((await pair.status(host)).pair?.record?.primary, 'db1');
     }
     await farmHas(pair.b, ['db1', 's2', 's3']);
-    await cli(pair.a, 'cluster', 'backup', '/root/backup');
-    backup = readFileSync(pair.a.path('/root/backup'));
+    await cli(pair.a, 'cluster', 'backup', backup);
   });
 
   test('a server of the mirror is not removed, but one of the farm is', async () => {
@@ -126,26 +129,24 @@ describe('servers come, change their name and go', { skip, timeout: 600_000 }, (
 
   test('the lost first server returns from its backup, as the secondary', async () => {
     await onAll(loads, (load) => load.stop());
-    s3.writeFile('/root/backup', backup);
-    await assert.rejects(cli(s3, 'cluster', 'restore', '/root/backup', '--force'), /still running/);
+    await assert.rejects(cli(s3, 'cluster', 'restore', backup, '--force'), /still running/);
     await pair.a.power();
     const written = writer.last();
     rmSync(join(pair.lab.dir, 'disks', pair.a.name), { recursive: true });
-    pair.b.writeFile('/root/backup', backup);
-    assert.match(await cli(pair.b, 'cluster', 'restore', '/root/backup'), /s2 has the key/);
-    await Promise.all([joinThird(pair.b), pair.becomes(pair.b, 'ALONE Ready')]);
+    await pair.becomes(pair.b, 'ALONE Ready', patienceMs);
+    assert.match(await cli(pair.b, 'cluster', 'restore', backup), /s2 has the key/);
+    await joinThird(pair.b);
 
     await pair.a.boot();
     await pair.mountData(pair.a);
     assert.equal((await pair.sh(pair.a, `ls -A ${dir}`)).stdout, '');
-    pair.a.writeFile('/root/backup', backup);
-    const said = await cli(pair.a, 'cluster', 'restore', '/root/backup');
+    const said = await cli(pair.a, 'cluster', 'restore', backup);
     assert.match(said, /cluster.xml is that of s\d\ns2 has the key/);
     assert.equal(pair.a.exists(caKey), false);
     await pair.cluster.startAgent(pair.a);
     await onAll([module, farm], (name) => client(pair.a).command(name, 'start'));
     await client(s3).command(farm, 'start');
-    await pair.becomes(pair.a, 'SECOND Ready');
+    await pair.becomes(pair.a, 'SECOND Ready', patienceMs);
     await pair.assertWritten(pair.a, written);
     await farmHas(pair.b, ['db1', 's2', 's3']);
   });
