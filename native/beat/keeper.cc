@@ -209,7 +209,7 @@ void Keeper::turn() {
     kill_at_ = 0;
     if (agent_ > 0) kill(agent_, SIGKILL);
   }
-  if (stands_in(now)) {
+  if (stands_in(now) && !needs_own_sign()) {
     shared_->agent_alive_ns.store(static_cast<uint64_t>(now), std::memory_order_relaxed);
   }
   watch_agent(now);
@@ -225,6 +225,19 @@ void Keeper::agent_ready() {
 /** Whether this process gives the sign of life, because a planned replacement is under way. */
 bool Keeper::stands_in(int64_t now) const {
   return now < stand_in_until_ && !stopping_ && (agent_ == 0 || !trial_.is_ready());
+}
+
+/**
+ * Whether another server hears only the agent of this one, and so relies on the leases ending with
+ * agent_deadline. Each agent that runs during a replacement may change the answer.
+ */
+bool Keeper::needs_own_sign() const {
+  Announcement announced;
+  if (!shared_->announcement.read(announced) || announced.count > max_modules) return true;
+  return std::any_of(announced.modules, announced.modules + announced.count,
+                     [](const ModuleConfig& module) {
+                       return module.rule == LeaseRule::view && module.spoken != 0;
+                     });
 }
 
 /** Kills an agent that is on trial and hangs. */
@@ -319,14 +332,7 @@ void Keeper::begin_replacement(int64_t now) {
   trial_.begin(true);
   quick_deaths_ = 0;
   restart_at_ = now;
-  // Servers that hear only the agent of this one rely on its leases ending with agent_deadline.
-  Announcement announced;
-  bool may_stand_in = shared_->announcement.read(announced) && announced.count <= max_modules;
-  for (uint32_t i = 0; may_stand_in && i < announced.count; i++) {
-    const ModuleConfig& module = announced.modules[i];
-    may_stand_in = module.rule != LeaseRule::view || module.spoken == 0;
-  }
-  stand_in_until_ = may_stand_in ? now + replacement_ns : 0;
+  stand_in_until_ = now + replacement_ns;
 }
 
 /** Notifies the service manager's watchdog, but only while the heartbeat thread is running. */

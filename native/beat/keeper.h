@@ -46,6 +46,7 @@ class Keeper {
   void begin_replacement(int64_t now);
   bool goes_on(int code);
   bool stands_in(int64_t now) const;
+  bool needs_own_sign() const;
   void watch_agent(int64_t now);
   void feed_watchdog(int64_t now);
   int64_t next_due(int64_t now) const;

@@ -15,7 +15,11 @@ export type AgentCommand =
   | { readonly op: 'exit'; readonly code: number };
 
 /** BeatModule and BeatConfig in a form that JSON can represent. */
-export type AgentModule = Omit<BeatModule, 'viewMembers'> & { readonly viewMembers: string };
+export type AgentModule = Omit<BeatModule, 'viewMembers'> & {
+  readonly viewMembers: string;
+  /** Replaces the lease with that of a farm which does without the echoes of these nodes. */
+  readonly spoken?: string;
+};
 export type AgentConfig = Omit<BeatConfig, 'key'> & { readonly key: string };
 
 function say(record: unknown): void {
@@ -28,6 +32,12 @@ function say(record: unknown): void {
 const configOf = (config: AgentConfig): BeatConfig => ({
   ...config,
   key: Buffer.from(config.key, 'hex'),
+});
+
+const moduleOf = ({ spoken, ...module }: AgentModule): BeatModule => ({
+  ...module,
+  viewMembers: BigInt(module.viewMembers),
+  lease: spoken === undefined ? module.lease : { rule: 'view', spoken: BigInt(spoken) },
 });
 
 process.on('SIGTERM', () => {
@@ -46,7 +56,7 @@ createInterface({ input: process.stdin }).on('line', (line) => {
   const command = JSON.parse(line) as AgentCommand;
   switch (command.op) {
     case 'announce':
-      beat.announce(command.modules.map((m) => ({ ...m, viewMembers: BigInt(m.viewMembers) })));
+      beat.announce(command.modules.map(moduleOf));
       break;
     case 'announced':
       void beat.announced().then(() => say({ kind: 'announced' }));

@@ -44,6 +44,23 @@ describe('holdfastd', { skip, ...slow }, () => {
     await Promise.all([a.stop(), b.stop()]);
   });
 
+  it('stops standing in for a replaced agent when a peer relies on that agent alone', async () => {
+    let pid = 0;
+    // The exit is a planned one only if holdfastd has heard before that the agent is ready.
+    for (let isPlanned = false; !isPlanned; ) {
+      a.send({ op: 'ready' });
+      await a.stats();
+      a.send({ op: 'exit', code: 75 });
+      isPlanned = (await a.next({ msg: 'agent ended' }))['level'] === 'info';
+      pid = Number((await a.next({ kind: 'started' }))['pid']);
+    }
+    a.announce({ spoken: '2' });
+    // This ends before the 30 s for which holdfastd may stand in.
+    a.send({ op: 'block', ms: 20_000 });
+    await b.next(isPeer('both', true));
+    process.kill(pid, 'SIGKILL');
+  });
+
   it('reaches its peer over IPv4 and IPv6 and counts', async () => {
     const up = (line: Line): boolean => line['kind'] === 'stats' && upLans(line) === 2;
     a.send({ op: 'stats' });
