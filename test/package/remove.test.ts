@@ -14,6 +14,7 @@ import {
 
 /** This one is among the directories that a purge deletes. */
 const ownData = '/var/lib/holdfast/kept data [1]';
+const mounted = '/var/lib/holdfast/mounted';
 
 /** Returns what Holdfast can leave on a server, one thing in each line. */
 async function traces(server: DebianServer): Promise<string[]> {
@@ -121,6 +122,8 @@ describe('the packages on the servers of a mirror', { skip }, () => {
 
   test('a purge leaves the data and nothing else, even if the unit was killed instead of stopped', async () => {
     await one.sh(`mkdir -p '${ownData}/.holdfast-quarantine'; echo mine > '${ownData}/file'`);
+    await one.sh(`mkdir /srv/bound ${mounted}; echo mine > /srv/bound/file`);
+    await one.sh(`mount --bind /srv/bound ${mounted}`);
     const dropIn = '/run/systemd/system/holdfast.service.d';
     one.writeFile(`${dropIn}/once.conf`, '[Service]\nRestart=no\n');
     await one.sh('systemctl daemon-reload; pkill -KILL -x holdfastd');
@@ -130,6 +133,8 @@ describe('the packages on the servers of a mirror', { skip }, () => {
     assert.match(left, /^holdfast-replic/m);
     assert.match(left, /^\/srv\/postgresql /m);
     await one.sh('apt-get purge -y holdfast');
+    assert.ok(one.exists('/srv/bound/file'));
+    await one.sh(`umount ${mounted}; rmdir ${mounted}`);
     const data = [
       '/var/lib/holdfast',
       ownData,
