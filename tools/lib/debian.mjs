@@ -77,7 +77,8 @@ function layOutServer(folder, scratch, version, node) {
   write(join(folder, doc, 'licenses/node.txt'), readFileSync(node.license));
   copyLicenses(join(folder, doc, 'licenses'));
   const manuals = join(scratch, 'manuals');
-  quietly('manuals', process.execPath, ['tools/manuals.mjs', manuals]);
+  const date = `SOURCE_DATE_EPOCH=${sourceDate()}`;
+  quietly('manuals', 'env', [date, process.execPath, 'tools/manuals.mjs', manuals]);
   renameSync(join(manuals, 'man'), join(folder, 'usr/share/man'));
   mkdirSync(join(folder, 'usr/share/bash-completion'));
   renameSync(
