@@ -279,10 +279,10 @@ TEST_CASE("open: the whole line is read") {
   CHECK(line.ring == 8388608);
   CHECK(line.threads == 5);
   CHECK(line.skip == std::vector<std::string>{"x y"});
-  CHECK(line.distant.empty());
+  CHECK(line.addresses.distant.empty());
   const std::string more = whole_line + std::string(" distant=10.0.0.3:7000 distant=10.0.0.4:7000");
   CHECK_FALSE(parse_open(request_of(more), line).failed());
-  CHECK(line.distant == std::vector<std::string>{"10.0.0.3:7000", "10.0.0.4:7000"});
+  CHECK(line.addresses.distant == std::vector<std::string>{"10.0.0.3:7000", "10.0.0.4:7000"});
 }
 
 TEST_CASE("open: what cannot be is refused") {

@@ -2,11 +2,10 @@
  * The replication engine of a mirror and its messages: events become journal records and alerts, and its status
  * becomes the status of the module. This file makes no decisions.
  */
-import { lstat } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { ModuleConfig, RfsConfig } from '../config/model.ts';
+import type { ModuleConfig } from '../config/model.ts';
 import { HoldfastError } from '../errors.ts';
 import type { ReplicaStatus, VerifyStatus } from './face.ts';
 import { DistantCopies } from './mirror-distant.ts';
@@ -14,6 +13,7 @@ import { apartError, errnoText, eventText, peerText, toldText } from './mirror-e
 import { untilListening } from './listening.ts';
 import { MirrorHolders } from './mirror-holders.ts';
 import { MirrorLag } from './mirror-lag.ts';
+import { checkPaths, rfsOf } from './mirror-paths.ts';
 import {
   engineFigures,
   engineFolder,
@@ -21,9 +21,10 @@ import {
   openValues,
   type OpenWay,
 } from './mirror-ports.ts';
+import { Readdresser, sourceValues } from './mirror-readdress.ts';
 import type { MirrorRecord, MirrorRole } from './mirror-state.ts';
 import { readSuperblock, type Superblock } from './mirror-super.ts';
-import { type EngineAnswer, Replica } from './replica.ts';
+import { type EngineAnswer, type EngineValues, Replica } from './replica.ts';
 import { Verification } from './verification.ts';
 
 /** The connection of a secondary is cut for this long before its role ends. */
@@ -51,6 +52,7 @@ export class MirrorEngine {
   readonly #ports: MirrorPorts;
   readonly #distant: DistantCopies;
   readonly #holders: MirrorHolders;
+  readonly #readdresser: Readdresser;
   readonly #record: MirrorRecord;
   readonly #hooks: MirrorEngineHooks;
   readonly #config: () => ModuleConfig;
@@ -76,6 +78,7 @@ export class MirrorEngine {
     this.#hooks = hooks;
     this.#distant = new DistantCopies(config, ports);
     this.#holders = new MirrorHolders(config, ports);
+    this.#readdresser = new Readdresser(config, ports);
     this.lag = new MirrorLag(config, ports);
   }
 
@@ -165,7 +168,6 @@ export class MirrorEngine {
 
   /** Starts the engine if necessary, and gives it its role. The directories can be used then. */
   async open(role: MirrorRole, way: OpenWay): Promise<void> {
-    const config = this.#config();
     await this.#begin(role, way);
     // The engine may have learned of a newer epoch after its last status, and uses that one.
     await this.#record.raise(this.superblock().epoch);
@@ -175,7 +177,7 @@ export class MirrorEngine {
     await this.#replica.start();
     await this.#replica.whenSettled();
     if (this.values['role'] === role) return;
-    await this.#replica.request('open', openValues(this.#ports, config, role, epoch, way));
+    await this.#replica.request('open', this.#openValues(role, epoch, way));
     this.#holders.watch();
   }
 
@@ -249,9 +251,14 @@ export class MirrorEngine {
     if (former === 'second') await replica.request('cut', [['ms', String(cutMs)]]);
     // The directories stay protected in between, so that the next role need not scan them.
     if (former !== 'none') await replica.request('close', [['follows', '1']]);
-    const values = openValues(this.#ports, this.#config(), role, epoch, way);
-    await replica.request('open', [...values, ['decided', '1']]);
+    await replica.request('open', [...this.#openValues(role, epoch, way), ['decided', '1']]);
     this.#holders.watch();
+  }
+
+  #openValues(role: MirrorRole, epoch: number, way: OpenWay): EngineValues {
+    const config = this.#config();
+    const from = role === 'prim' ? sourceValues(this.#ports.places(config, null), this.values) : [];
+    return [...openValues(this.#ports, config, role, epoch, way), ...from];
   }
 
   /** Tells a primary's engine to stop waiting for the peer, or just to use a new epoch. */
@@ -442,6 +449,7 @@ export class MirrorEngine {
     // This is only a record. The engine stores the epoch itself, and acts on that.
     if (epoch > this.#record.epoch) this.#record.raise(epoch).catch(() => undefined);
     if (this.#role === 'second') this.lag.look();
+    if (this.#replica !== null) void this.#readdresser.follow(this.#replica);
     this.#hooks.changed();
   }
 
@@ -480,21 +488,4 @@ export class MirrorEngine {
 
 function pauseText({ pause_us: pauseUs }: EngineAnswer): string {
   return pauseUs === undefined ? '' : `after ${Math.round(Number(pauseUs) / 1000)} ms`;
-}
-
-function rfsOf(config: ModuleConfig): RfsConfig {
-  if (config.rfs === null) throw new Error(`mirror ${config.name} without <rfs>`);
-  return config.rfs;
-}
-
-/** Throws HF-MIRROR-010 if a required path is missing. */
-async function checkPaths(rfs: RfsConfig): Promise<void> {
-  for (const { dir, toCheck } of rfs.directories) {
-    for (const path of toCheck) {
-      const whole = join(dir, path);
-      await lstat(whole).catch((cause: unknown) => {
-        throw new HoldfastError('HF-MIRROR-010', { path: whole, dir }, null, cause);
-      });
-    }
-  }
 }

@@ -9,6 +9,8 @@ export interface Places {
   readonly peer: string;
   /** The distant copies that this server supplies if it is primary, in the engine's order. */
   readonly distant: readonly string[];
+  /** The addresses from which a primary calls the peer, and then each distant copy. */
+  readonly from: readonly string[];
 }
 
 /** Returns the ids of all servers of a mirror: its own two, then those of the distant copies. */
@@ -56,7 +58,9 @@ export function placesOf(
   if (listen === undefined || peer === undefined) return null;
   const known = distant.flatMap((place) => place?.addr ?? []);
   if (known.length < distant.length) return null;
-  return { listen: listen.laddr, peer: peer.addr, distant: known };
+  const lans = [own, ...distantOf(config, me).map((node) => lanOf(rfs, node, own))];
+  const from = lans.map((lan) => (at(lan, me) ?? listen).laddr);
+  return { listen: listen.laddr, peer: peer.addr, distant: known, from };
 }
 
 /**

@@ -156,6 +156,11 @@ export class MirrorPorts {
     throw new HoldfastError('HF-MIRROR-009', values);
   }
 
+  /** The current cluster.xml. Each change makes it another object. */
+  get cluster(): ClusterConfig {
+    return this.#options.cluster();
+  }
+
   /**
    * Returns 128 bits as hex, which all servers of a mirror give to their engines. An engine refuses
    * those of other mirrors.
@@ -298,7 +303,7 @@ function mountedNow(): Mounted[] {
     });
 }
 
-function hostPort(addr: string, port: number): string {
+export function hostPort(addr: string, port: number): string {
   return isIPv6(addr) ? `[${addr}]:${port}` : `${addr}:${port}`;
 }
 

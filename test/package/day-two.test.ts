@@ -1,6 +1,6 @@
 /**
  * Follows docs/operate/servers.md and backup.md on real agents, while a farm and a mirror serve clients: one server is
- * renamed, one is removed and joins again, and the first one is lost and comes back from its backup.
+ * renamed, one gets other addresses, one is removed and joins again, and the first one is lost and comes back from its backup.
  */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
@@ -42,9 +42,9 @@ describe('servers come, change their name and go', { skip, timeout: 600_000 }, (
       TOOL: toolPath(),
     });
 
-  async function joinThird(through: Host): Promise<void> {
+  async function joinThird(through: Host, at = through.address()): Promise<void> {
     const { token } = await client(through).issueToken();
-    const words = [through.address(), '--token', token, '--node', 's3'];
+    const words = [at, '--token', token, '--node', 's3'];
     await cli(s3, 'cluster', 'join', ...words, '--lan', `net1=${s3.address()}`);
     await pair.cluster.startAgent(s3);
   }
@@ -72,6 +72,21 @@ describe('servers come, change their name and go', { skip, timeout: 600_000 }, (
     await pair.becomes(pair.b, 'SECOND Ready', patienceMs);
     assert.equal(await epoch(), former, await pair.stories());
   }
+
+  /** Moves s2 from one address to another, and takes the first one away at once. */
+  async function readdress(former: string, addr: string): Promise<void> {
+    const { b } = pair;
+    await b.exec(['sysctl', '-qw', 'net.ipv4.conf.all.promote_secondaries=1']);
+    await b.exec(['ip', 'addr', 'add', `${addr}/16`, 'dev', b.device()]);
+    assert.match(await cli(b, 'cluster', 'readdress', 's2', addr), /no longer used/);
+    await eventually('replication to have left the former address', async () => {
+      const port = (await pair.status(b)).replica?.port;
+      const filter = `src ${former} and ( sport = ${port} or dport = ${port} )`;
+      return (await b.exec(['ss', '-Htn', 'state', 'established', filter])).stdout === '' || null;
+    });
+    await b.exec(['ip', 'addr', 'del', `${former}/16`, 'dev', b.device()]);
+  }
+  const otherAddress = (): string => pair.b.address().replace(/\d+$/, '22');
 
   before(async () => {
     pair = await Pair.up({
@@ -114,6 +129,22 @@ describe('servers come, change their name and go', { skip, timeout: 600_000 }, (
       assert.equal((await pair.status(host)).pair?.record?.primary, 'db1');
     }
     await farmHas(pair.b, ['db1', 's2', 's3']);
+  });
+
+  test('the secondary gets another address, which a new worker of its engine keeps', async () => {
+    await unnoticed(async () => {
+      await readdress(pair.b.address(), otherAddress());
+      for (const host of [pair.b, pair.a]) {
+        const engine = async () => (await pair.status(host)).replica?.engine ?? {};
+        const { worker, addr_listen: listen, addr_peer: peer } = await engine();
+        await host.exec(['kill', '-9', String(worker)]);
+        const resumed = await eventually('the next worker', async () => {
+          const now = await engine();
+          return now['worker'] !== worker && now['peer'] === 'connected' ? now : null;
+        });
+        assert.deepEqual([resumed['addr_listen'], resumed['addr_peer']], [listen, peer]);
+      }
+    });
     await cli(pair.a, 'cluster', 'backup', backup);
   });
 
@@ -135,7 +166,7 @@ describe('servers come, change their name and go', { skip, timeout: 600_000 }, (
     rmSync(join(pair.lab.dir, 'disks', pair.a.name), { recursive: true });
     await pair.becomes(pair.b, 'ALONE Ready', patienceMs);
     assert.match(await cli(pair.b, 'cluster', 'restore', backup), /s2 has the key/);
-    await joinThird(pair.b);
+    await joinThird(pair.b, otherAddress());
 
     await pair.a.boot();
     await pair.mountData(pair.a);
@@ -149,5 +180,13 @@ describe('servers come, change their name and go', { skip, timeout: 600_000 }, (
     await pair.becomes(pair.a, 'SECOND Ready', patienceMs);
     await pair.assertWritten(pair.a, written);
     await farmHas(pair.b, ['db1', 's2', 's3']);
+  });
+
+  test('the primary gets another address, and calls its secondary from there', async () => {
+    const writing = await pair.writer(pair.b);
+    await readdress(otherAddress(), pair.b.address());
+    await pair.goesOn(writing);
+    await pair.becomes(pair.b, 'PRIM Ready');
+    await pair.becomes(pair.a, 'SECOND Ready');
   });
 });

@@ -61,7 +61,8 @@ Result<bool> Receiver::start(const ReceiverOptions& options) {
   if (!tls.ok()) return tls;
   wake_.reset(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   end_.reset(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
-  if (!wake_.valid() || !end_.valid()) return Outcome::failure(errno, "eventfd");
+  moved_.reset(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+  if (!wake_.valid() || !end_.valid() || !moved_.valid()) return Outcome::failure(errno, "eventfd");
   const Result<bool> recovered = recover(options);
   if (!recovered.ok()) return recovered;
   Result<Fd> listener = listen_on(options.listen);
@@ -140,11 +141,27 @@ void Receiver::wake() {
   if (wake_.valid()) ring_bell(wake_);
 }
 
+int Receiver::listen_at(const std::string& address) {
+  Result<Fd> listener = listen_on(address);
+  if (!listener.ok()) return listener.error;
+  const std::lock_guard lock(caller_mutex_);
+  next_listener_ = std::move(listener.value);
+  ring_bell(moved_);
+  return 0;
+}
+
 void Receiver::accept_loop() {
   for (;;) {
-    pollfd wait[2] = {{listener_.get(), POLLIN, 0}, {end_.get(), POLLIN, 0}};
-    if (poll(wait, 2, -1) < 0 && errno != EINTR) return;
+    pollfd wait[3] = {
+        {listener_.get(), POLLIN, 0}, {end_.get(), POLLIN, 0}, {moved_.get(), POLLIN, 0}};
+    if (poll(wait, 3, -1) < 0 && errno != EINTR) return;
     if (wait[1].revents != 0) return;
+    if (wait[2].revents != 0) {
+      const std::lock_guard lock(caller_mutex_);
+      eventfd_t rung;
+      if (eventfd_read(moved_.get(), &rung) == 0) listener_ = std::move(next_listener_);
+      continue;
+    }
     if (wait[0].revents == 0) continue;
     Fd socket(accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
     if (!socket.valid()) {
@@ -228,6 +245,7 @@ Result<Tail> Receiver::end() {
   if (acceptor_.joinable()) acceptor_.join();
   if (thread_.joinable()) thread_.join();
   listener_.reset();
+  next_listener_.reset();
   const Result<JournalPoint> point = feed_.finish();
   if (error_ != 0) return Outcome::failure(error_, "receive");
   if (!point.ok()) return Outcome::failure(point.error, point.call);

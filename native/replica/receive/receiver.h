@@ -98,6 +98,8 @@ class Receiver {
   Result<Tail> promote();
   /** Does the same, and the superblock then says `clean`. */
   Result<Tail> stop();
+  /** Listens on another address from now on, and keeps the connection. Returns 0 or errno. */
+  int listen_at(const std::string& address);
   /** Drops the connection and accepts none for `ms`. */
   void cut(int64_t ms);
   /**
@@ -206,6 +208,8 @@ class Receiver {
 
   std::mutex caller_mutex_;
   Caller caller_;
+  Fd next_listener_;  // for the accepting thread; guarded by caller_mutex_
+  Fd moved_;          // eventfd: there is a next_listener_
   std::mutex channel_mutex_;
   std::shared_ptr<Channel> channel_;  // set only by the receiving thread, with channel_mutex_ held
 

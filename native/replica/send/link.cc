@@ -30,6 +30,7 @@ Link::~Link() {
 
 Result<bool> Link::start(const LinkOptions& options) {
   options_ = options;
+  route_.set({options.peer, options.from});
   if (!ring_.intact() || options.volumes > max_root) return Result<bool>::failure(EINVAL, "ring");
   const Result<bool> identity = identity_.open(options.tls);
   if (!identity.ok()) return identity;
@@ -126,6 +127,12 @@ void Link::give_up(int64_t ms) {
     received_waits_.take_old(since, old);
   }
   for (const Waiter& waiter : old) waiter.done(waiter.context, waiter.argument, EIO);
+}
+
+void Link::readdress(const Route::Ends& ends) {
+  if (!route_.set(ends)) return;
+  at_once_.store(true);
+  wake();
 }
 
 void Link::cut(int64_t ms) {

@@ -10,6 +10,7 @@
 #include "common/attention.h"
 #include "replica/send/lag.h"
 #include "replica/send/rejoin.h"
+#include "replica/send/route.h"
 #include "replica/send/waits.h"
 #include "replica/state/lineage.h"
 #include "replica/state/ring.h"
@@ -39,6 +40,7 @@ namespace holdfast::replica {
 
 struct LinkOptions {
   std::string peer;  // "ADDR:PORT"
+  std::string from;  // the source address as "ADDR:0", or empty if the kernel chooses
   TlsFiles tls;
   bool strict = false;              // each change waits until the peer has received it
   bool second = false;              // async="second": a sync needs only the peer's receipt
@@ -161,6 +163,8 @@ class Link final : public Log {
    * is the LSN after which all changes are dirty.
    */
   bool settle(Lsn& since);
+  /** Connects again at once if these are not the present ends. Writes wait for that long. */
+  void readdress(const Route::Ends& ends);
   /** Drops the connection and does not reconnect for `ms`. */
   void cut(int64_t ms);
   /**
@@ -318,6 +322,7 @@ class Link final : public Log {
   const Faults* faults_;
   LinkOptions options_;
   TlsIdentity identity_;
+  Route route_;
   std::thread thread_;
   Fd wake_;   // eventfd: wakes the link's thread
   Fd abort_;  // eventfd: the same, and cancels an attempt to connect

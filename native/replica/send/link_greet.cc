@@ -94,7 +94,8 @@ void Link::connect(int64_t now_ns) {
     deadline = std::min(deadline, std::max(lost_at, now_ns + first_backoff));
   }
 
-  Result<Fd> socket = connect_to(options_.peer, deadline, abort_.get());
+  const Route::Ends ends = route_.take();
+  Result<Fd> socket = connect_to(ends.to, deadline, abort_.get(), ends.from);
   auto channel = std::make_unique<Channel>();
   Greeting greeting;
   bool good = false;

@@ -152,7 +152,7 @@ void Link::serve() {
   bool good = take_frames();
   while (good && !stopping_.load() && channel_->error() == 0) {
     const int64_t now = boot_ns();
-    if (cut_until_ns_.load() > now || now - heard_ns_ >= silence) break;
+    if (cut_until_ns_.load() > now || now - heard_ns_ >= silence || route_.changed()) break;
     notice_alone();
     try_end(now);
     ask_applied(now);

@@ -50,7 +50,7 @@ struct Shared {
   uint32_t fuse_max_write;
   uint32_t resume_used;
   RingState ring;
-  alignas(4096) char resume[resume_size];  // the last `open` command, as received (control.h)
+  alignas(4096) char resume[resume_size];  // the last `open` and `readdress`, as received
   Intent intents[intent_slots];
   // The ring itself follows at sizeof(Shared), aligned to 4096 bytes.
 };

@@ -341,14 +341,25 @@ int parse_address(const std::string& text, bool listen, sockaddr_storage& out, s
   return 0;
 }
 
+/** A connection from another address is better than none, so a failure is not reported. */
+void prefer_source(int fd, const std::string& address) {
+  sockaddr_storage from{};
+  socklen_t size = 0;
+  if (parse_address(address, true, from, size) != 0) return;
+  set_option(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1);
+  (void)bind(fd, reinterpret_cast<sockaddr*>(&from), size);
+}
+
 }  // namespace
 
-Result<Fd> connect_to(const std::string& address, int64_t deadline_ns, int cancel) {
+Result<Fd> connect_to(const std::string& address, int64_t deadline_ns, int cancel,
+                      const std::string& from) {
   sockaddr_storage to{};
   socklen_t size = 0;
   if (parse_address(address, false, to, size) != 0) return Result<Fd>::failure(EINVAL, "address");
   Fd fd(socket(to.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!fd.valid()) return Result<Fd>::failure(errno, "socket");
+  prefer_source(fd.get(), from);
   if (connect(fd.get(), reinterpret_cast<sockaddr*>(&to), size) != 0) {
     if (errno != EINPROGRESS) return Result<Fd>::failure(errno, "connect");
     int error = wait_for(fd.get(), POLLOUT, deadline_ns, cancel);

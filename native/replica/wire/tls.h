@@ -123,8 +123,12 @@ class TlsStream {
   bool drained_ = false;  // the last recv emptied the socket's buffer
 };
 
-/** Connects to "ADDR:PORT" or "[ADDR6]:PORT" (numeric only) before `deadline_ns`. */
-Result<Fd> connect_to(const std::string& address, int64_t deadline_ns, int cancel);
+/**
+ * Connects to "ADDR:PORT" or "[ADDR6]:PORT" (numeric only) before `deadline_ns`. `from` is the
+ * source address in the same form. If it is empty or this server lacks it, the kernel chooses one.
+ */
+Result<Fd> connect_to(const std::string& address, int64_t deadline_ns, int cancel,
+                      const std::string& from = {});
 /** Listens on such an address with a non-blocking socket. Port 0 means any free port. */
 Result<Fd> listen_on(const std::string& address);
 

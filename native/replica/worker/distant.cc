@@ -171,7 +171,8 @@ Failure Distant::start(const LinkOptions& like, Fanout& fanout, Marks& marks) {
   const uint32_t copy = index_ + 1;
   rejoiner_.set_marks(&marks, copy);
   LinkOptions options = like;
-  options.peer = line_.distant[index_];
+  options.peer = line_.addresses.distant[index_];
+  options.from = line_.addresses.to_distant(index_).from;
   options.distant = true;
   options.strict = options.second = false;
   options.epoch = super_.state().epoch;
@@ -224,7 +225,7 @@ void Distant::status(Line& line) const {
 }
 
 DistantCopies::DistantCopies(const OpenLine& line, Front& front, Events& events) : events_(events) {
-  for (uint32_t i = 0; i < line.distant.size(); i++)
+  for (uint32_t i = 0; i < line.addresses.distant.size(); i++)
     all_.push_back(std::make_unique<Distant>(i, line, front, events));
 }
 
@@ -264,6 +265,10 @@ void DistantCopies::begin_epoch(uint64_t epoch) {
     const int error = each->link().begin_epoch(epoch);
     if (error != 0) events_.warning("the superblock of a distant copy cannot be written", error);
   }
+}
+
+void DistantCopies::readdress(const Addresses& addresses) {
+  for (size_t i = 0; i < all_.size(); i++) all_[i]->link().readdress(addresses.to_distant(i));
 }
 
 void DistantCopies::stop(int64_t drain_ms) {

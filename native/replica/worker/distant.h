@@ -97,6 +97,7 @@ class DistantCopies {
   Log& log() { return *fanout_; }
   void attach(Locks& locks);
   void begin_epoch(uint64_t epoch);
+  void readdress(const Addresses& addresses);
   /** Ends the links, after waiting up to `drain_ms` for the copies that follow. */
   void stop(int64_t drain_ms);
   /** Calls Distant::save_end for each copy, and warns if it fails. */

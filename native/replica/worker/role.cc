@@ -57,7 +57,7 @@ bool known_key(std::string_view key) {
       "role",     "set",     "node",        "epoch",       "state",   "dir",     "peer",
       "listen",   "cert",    "key",         "ca",          "async",   "ack",     "ring",
       "journal",  "skip",    "sendtimeout", "locktimeout", "threads", "tocheck", "resyncrate",
-      "fullsync", "discard", "force",       "marks",       "distant", "decided"};
+      "fullsync", "discard", "force",       "marks",       "distant", "decided", "from"};
   for (const auto& known : keys)
     if (key == known) return true;
   return false;
@@ -89,19 +89,24 @@ Failure check_paths(const OpenLine& line) {
   return {};
 }
 
+Failure check_addresses(RoleKind role, const Addresses& addresses) {
+  if (!addresses.distant.empty() && role != RoleKind::prim)
+    return Failure::of(EINVAL, "distant= is of role=prim");
+  if (addresses.distant.size() > max_distant)
+    return Failure::of(EINVAL, "there are at most 4 distant=");
+  if (role == RoleKind::prim && addresses.peer.empty())
+    return Failure::of(EINVAL, "peer= is needed by role=prim");
+  if (role == RoleKind::second && addresses.listen.empty())
+    return Failure::of(EINVAL, "listen= is needed by role=second");
+  return {};
+}
+
 Failure check_needed(const Request& request, const OpenLine& line) {
   if (line.role == RoleKind::mount) return {};
   for (const char* key : {"set", "node", "epoch", "cert", "key", "ca"})
     if (request.get(key).empty())
       return Failure::of(EINVAL, std::string(key) + "= is needed for this role");
-  if (!line.distant.empty() && line.role != RoleKind::prim)
-    return Failure::of(EINVAL, "distant= is of role=prim");
-  if (line.distant.size() > max_distant) return Failure::of(EINVAL, "there are at most 4 distant=");
-  if (line.role == RoleKind::prim && line.peer.empty())
-    return Failure::of(EINVAL, "peer= is needed by role=prim");
-  if (line.role == RoleKind::second && line.listen.empty())
-    return Failure::of(EINVAL, "listen= is needed by role=second");
-  return {};
+  return check_addresses(line.role, line.addresses);
 }
 
 }  // namespace
@@ -127,14 +132,12 @@ Failure parse_open(const Request& request, OpenLine& out) {
     return Failure::of(EINVAL, "set= is 32 hexadecimal digits");
   out.state = request.get("state");
   out.dirs = request.all("dir");
-  out.peer = request.get("peer");
-  out.listen = request.get("listen");
+  out.addresses = Addresses::of(request);
   out.cert = request.get("cert");
   out.key = request.get("key");
   out.ca = request.get("ca");
   out.skip = request.all("skip");
   out.tocheck = request.all("tocheck");
-  out.distant = request.all("distant");
   constexpr uint64_t gib = 1u << 30;
   const Failure checks[] = {
       read_number(request, "node", 0, UINT32_MAX, out.node),
@@ -160,6 +163,16 @@ Failure parse_open(const Request& request, OpenLine& out) {
   return {};
 }
 
+Failure parse_readdress(const Request& request, const OpenLine& open, Addresses& out) {
+  for (const auto& [key, value] : request.values)
+    if (key != "listen" && key != "peer" && key != "distant" && key != "from")
+      return Failure::of(EINVAL, "readdress has no key " + key);
+  out = Addresses::of(request);
+  if (out.distant.size() != open.addresses.distant.size())
+    return Failure::of(EINVAL, "the number of distant= cannot change");
+  return check_addresses(open.role, out);
+}
+
 Failure Role::alone(uint64_t) {
   return Failure::of("ROLE", "only the primary goes on alone");
 }
@@ -170,6 +183,10 @@ Failure Role::joined(uint64_t) {
 
 Failure Role::verify() {
   return Failure::of("ROLE", "a comparison begins on the primary");
+}
+
+Failure Role::readdress(const Addresses&) {
+  return Failure::of("ROLE", "this role has no connection");
 }
 
 Failure Role::cut(uint32_t) {

@@ -6,6 +6,7 @@
 
 #include "replica/state/shared.h"
 #include "replica/wire/events.h"
+#include "replica/worker/addresses.h"
 #include "replica/worker/control.h"
 #include "replica/worker/store.h"
 
@@ -35,15 +36,14 @@ struct OpenLine {
   uint8_t set[16] = {};
   uint32_t node = 0;
   uint64_t epoch = 0;
-  std::string state;                 // folder with super, journal and ids
-  std::vector<std::string> dirs;     // real paths
-  std::string peer, listen;          // ADDR:PORT
-  std::vector<std::string> distant;  // prim: ADDR:PORT of each distant copy
-  std::string cert, key, ca;         // PEM files
-  bool async_second = false;         // async="second": received is enough
-  bool strict = false;               // ack="strict"
-  uint64_t ring = 0;                 // bytes, 0 = the size that the holder was started with
-  uint64_t journal = 256u << 20;     // bytes
+  std::string state;              // folder with super, journal and ids
+  std::vector<std::string> dirs;  // real paths
+  Addresses addresses;
+  std::string cert, key, ca;      // PEM files
+  bool async_second = false;      // async="second": received is enough
+  bool strict = false;            // ack="strict"
+  uint64_t ring = 0;              // bytes, 0 = the size that the holder was started with
+  uint64_t journal = 256u << 20;  // bytes
   uint32_t sendtimeout_ms = 30'000;
   uint32_t locktimeout_ms = 3'000;
   uint32_t threads = 8;       // for each directory, to read requests
@@ -59,6 +59,9 @@ struct OpenLine {
 
 /** Reads the values of the line. Fails with EINVAL and a text that says what is wrong. */
 Failure parse_open(const Request& request, OpenLine& out);
+
+/** Reads a `readdress` line for the role that `open` began. Fails like `parse_open`. */
+Failure parse_readdress(const Request& request, const OpenLine& open, Addresses& out);
 
 /** What a role works with. All of it must outlive the role. */
 struct RoleContext {
@@ -89,6 +92,8 @@ class Role {
   virtual Failure alone(uint64_t epoch);
   virtual Failure joined(uint64_t epoch);
   virtual Failure verify();
+  /** Uses other addresses from now on. After a failure it keeps the present ones. */
+  virtual Failure readdress(const Addresses& addresses);
   virtual Failure cut(uint32_t ms);
   virtual Failure give_up(uint32_t ms);
 };

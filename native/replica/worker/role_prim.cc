@@ -12,6 +12,7 @@
 #include "replica/worker/copy_mark.h"
 #include "replica/worker/distant.h"
 #include "replica/worker/front.h"
+#include "replica/worker/link_status.h"
 #include "replica/worker/mirror.h"
 #include "replica/worker/rejoining.h"
 #include "replica/worker/returning.h"
@@ -53,6 +54,11 @@ class PrimRole final : public Role {
   Failure alone(uint64_t epoch) override;
   Failure joined(uint64_t epoch) override;
   Failure verify() override;
+  Failure readdress(const Addresses& addresses) override {
+    link_->readdress(addresses.to_peer());
+    distant_.readdress(addresses);
+    return {};
+  }
   Failure cut(uint32_t ms) override {
     link_->cut(ms);
     return {};
@@ -317,7 +323,8 @@ Failure PrimRole::open_marks() {
 
 Failure PrimRole::start_link() {
   LinkOptions options;
-  options.peer = line_.peer;
+  options.peer = line_.addresses.peer;
+  options.from = line_.addresses.to_peer().from;
   options.tls = {line_.cert, line_.key, line_.ca};
   options.strict = line_.strict;
   options.second = line_.async_second;
@@ -462,32 +469,13 @@ void PrimRole::status(Line& line) const {
   const Link* link = linked_.load();
   if (link == nullptr) return;
   comparison_->status(line);
-  const LinkStatus now = link->status();
-  line.add("peer", now.connected ? "connected" : "lost");
-  line.add("alone", uint64_t(now.alone)).add("epoch", now.epoch);
-  line.add("insync", uint64_t(now.in_sync)).add("resync", now.run);
-  line.add("peer_copy", now.peer_copy).add("permit", now.permit);
-  line.add("own_failed", uint64_t(now.own_failed));
-  line.add("resync_kind", now.run == 0 ? "" : now.kind).add("history", now.history);
+  show(link->status(), line);
   rejoiner_->status(line);
   distant_.status(line);
-  line.add("peer_node", uint64_t(now.peer_node));
-  line.add("last", now.last).add("sent", now.sent).add("received", now.received);
-  line.add("durable", now.durable).add("applied", now.applied);
-  line.add("ring_used", now.ring_used).add("ring_size", now.ring_size);
-  line.add("ring_full", now.ring_full).add("waiters", now.waiters);
-  line.add("reservers", now.reservers).add("overflows", now.overflows);
-  line.add("bytes_sent", now.bytes_sent).add("records_sent", now.records_sent);
-  line.add("sends", now.sends).add("barriers", now.barriers).add("acks", now.acks);
-  line.add("connects", now.connects).add("failed_connects", now.failed_connects);
-  line.add("refusals", now.refusals).add("protocol_errors", now.protocol_errors);
   const MarksStatus marks = marks_->status();
   line.add("marks", marks.marks).add("mark_writes", marks.writes);
   line.add("mark_generations", marks.generations);
   line.add("marks_everything", uint64_t(marks.everything));
-  line.add("syncs", now.syncs).add("sync_p50_us", uint64_t(now.sync_p50_ns / 1000));
-  line.add("sync_p99_us", uint64_t(now.sync_p99_ns / 1000));
-  line.add("sync_total_us", now.sync_total_us).add("sync_counts", now.sync_counts);
 }
 
 }  // namespace

@@ -53,7 +53,8 @@ class SecondRole final : public Role {
         line_(line),
         volumes_(context_, line_),
         returning_(context_, line_, volumes_),
-        tree_(ids_, max_open_files) {}
+        tree_(ids_, max_open_files),
+        listen_(line.addresses.listen) {}
   ~SecondRole() override {
     stop_looking();
     (void)stop_receiving();
@@ -62,6 +63,7 @@ class SecondRole final : public Role {
   Failure open() override;
   Failure close(bool follows) override;
   void status(Line& line) const override;
+  Failure readdress(const Addresses& addresses) override;
   Failure cut(uint32_t ms) override {
     const std::lock_guard lock(mutex_);
     if (receiver_ && !beginning_) receiver_->cut(ms);
@@ -87,6 +89,7 @@ class SecondRole final : public Role {
   Returning returning_;
   Ids ids_;
   Tree tree_;
+  std::string listen_;  // changed with mutex_ held, and never while beginning_
   Super super_;
   bool fresh_ = false;
   Tail fresh_tail_;
@@ -276,7 +279,7 @@ Failure SecondRole::start_receiving() {
   files_->on_no_way_back([this] { return receiver_->no_way_back(); });
   receiver_ = std::make_unique<Receiver>(super_, context_.events, *applying_, planted_faults());
   ReceiverOptions options;
-  options.listen = line_.listen;
+  options.listen = listen_;
   options.tls = {line_.cert, line_.key, line_.ca};
   memcpy(options.set, line_.set, sizeof options.set);
   options.node = line_.node;
@@ -342,6 +345,16 @@ Failure SecondRole::open() {
   if (begun.failed()) wait_for_room(begun);
   looking_ = std::thread([this] { look_for_room(); });
   context_.events.event("role", {{"role", "second"}, {"epoch", super_.state().epoch}});
+  return {};
+}
+
+Failure SecondRole::readdress(const Addresses& addresses) {
+  const std::lock_guard lock(mutex_);
+  if (addresses.listen == listen_) return {};
+  if (beginning_) return Failure::of(EBUSY, "the copy is being opened again");
+  const int error = receiving_ ? receiver_->listen_at(addresses.listen) : 0;
+  if (error != 0) return Failure::of(error, "listening on " + addresses.listen);
+  listen_ = addresses.listen;
   return {};
 }
 

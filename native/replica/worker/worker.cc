@@ -84,9 +84,21 @@ bool lock_shared() {
 /**
  * The versions of the control socket that this engine serves, which `status` names. The agent
  * chooses among them. `status`, `watch`, `close` and `quit` work in all versions. Version 2 adds
- * `close follows=1`.
+ * `close follows=1`, and version 3 adds `readdress` and `open from=`.
  */
-constexpr Versions control_versions{1, 2};
+constexpr Versions control_versions{1, 3};
+
+/** Reads what a previous worker noted: its `open` line, and perhaps a `readdress` line. */
+Failure read_noted(std::string_view noted, Request& open, OpenLine& line) {
+  const size_t end = noted.find('\n');
+  Request readdress;
+  std::string wrong = parse_request(noted.substr(0, end), open);
+  if (wrong.empty() && end != noted.npos) wrong = parse_request(noted.substr(end + 1), readdress);
+  if (!wrong.empty()) return Failure::of(EINVAL, "resume: " + wrong);
+  const Failure failure = parse_open(open, line);
+  if (end != noted.npos) line.addresses = Addresses::of(readdress);
+  return failure;
+}
 
 class Worker final : public ControlHandler {
  public:
@@ -102,7 +114,8 @@ class Worker final : public ControlHandler {
   void serve();
   void serve_one(Job& job);
   void resume();
-  Failure open_role(const Request& request, bool resumed);
+  Failure open_role(const Request& request, const OpenLine& line, bool resumed);
+  Failure readdress(const Request& request);
   Failure close_role(bool follows = false);
   Failure for_role(const Request& request);
   std::string status();
@@ -125,8 +138,9 @@ class Worker final : public ControlHandler {
   std::condition_variable jobs_ready_;
   std::deque<Job> jobs_;
 
-  mutable std::mutex role_mutex_;  // guards role_ and phase_, which the control thread reads
+  mutable std::mutex role_mutex_;  // guards the next three, which the control thread reads
   std::shared_ptr<Role> role_;
+  OpenLine line_;               // of role_, with its present addresses
   const char* phase_ = "none";  // none, opening, open, closing, resuming
   bool quit_ = false;
 };
@@ -187,6 +201,7 @@ std::string Worker::status() {
     std::lock_guard lock(role_mutex_);
     role = role_;
     line.add("phase", phase_);
+    if (role) line_.addresses.show(line);
   }
   line.add("control_lowest", control_versions.lowest);
   line.add("control_highest", control_versions.highest);
@@ -261,10 +276,7 @@ void Worker::watch_holder() {
   }
 }
 
-Failure Worker::open_role(const Request& request, bool resumed) {
-  if (role_) return Failure::of(EBUSY, "a role is open: close it first");
-  OpenLine line;
-  if (Failure wrong = parse_open(request, line); wrong.failed()) return wrong;
+Failure Worker::open_role(const Request& request, const OpenLine& line, bool resumed) {
   if (!resumed) {
     for (const std::string& path : line.tocheck)
       if (access(path.c_str(), F_OK) != 0) return Failure::of(errno, "tocheck=" + path);
@@ -276,6 +288,7 @@ Failure Worker::open_role(const Request& request, bool resumed) {
   {
     std::lock_guard lock(role_mutex_);
     role_ = role;
+    line_ = line;
     phase_ = resumed ? "resuming" : "opening";
   }
   // If this worker dies from here on, the next one has to clean up after it.
@@ -298,6 +311,26 @@ Failure Worker::open_role(const Request& request, bool resumed) {
   return {};
 }
 
+/** Changes the addresses of the role, and notes them for the next worker after the `open` line. */
+Failure Worker::readdress(const Request& request) {
+  Addresses addresses;
+  if (Failure wrong = parse_readdress(request, line_, addresses); wrong.failed()) return wrong;
+  const std::string note = "\n" + request.line;
+  const std::string_view noted(shared_->resume, shared_->resume_used);
+  const size_t open_size = std::min(noted.find('\n'), noted.size());
+  if (open_size + note.size() > resume_size) return Failure::of(EINVAL, "the line is too long");
+  if (Failure failure = role_->readdress(addresses); failure.failed()) return failure;
+  // Wherever this worker dies, the next one finds only whole lines.
+  shared_->resume_used = uint32_t(open_size);
+  std::atomic_signal_fence(std::memory_order_seq_cst);
+  memcpy(shared_->resume + open_size, note.data(), note.size());
+  std::atomic_signal_fence(std::memory_order_seq_cst);
+  shared_->resume_used = uint32_t(open_size + note.size());
+  const std::lock_guard lock(role_mutex_);
+  line_.addresses = addresses;
+  return {};
+}
+
 Failure Worker::close_role(bool follows) {
   if (!role_) return {};
   {
@@ -316,6 +349,7 @@ Failure Worker::close_role(bool follows) {
 /** Handles the requests that need a role. */
 Failure Worker::for_role(const Request& request) {
   if (!role_) return Failure::of("ROLE", "no role is open");
+  if (request.verb == "readdress") return readdress(request);
   char* end = nullptr;
   const bool is_time = request.verb == "cut" || request.verb == "giveup";
   const std::string text(request.get(is_time ? "ms" : "epoch", "0"));
@@ -333,9 +367,12 @@ Failure Worker::for_role(const Request& request) {
 void Worker::serve_one(Job& job) {
   const Request& request = job.request;
   Failure failure;
-  if (request.verb == "open")
-    failure = open_role(request, false);
-  else if (request.verb == "close")
+  if (request.verb == "open") {
+    OpenLine line;
+    failure =
+        role_ ? Failure::of(EBUSY, "a role is open: close it first") : parse_open(request, line);
+    if (!failure.failed()) failure = open_role(request, line, false);
+  } else if (request.verb == "close")
     failure = close_role(request.get("follows") == "1");
   else if (request.verb == "quit") {
     failure = close_role();
@@ -351,10 +388,11 @@ void Worker::serve_one(Job& job) {
 void Worker::resume() {
   if (shared_->resume_used == 0) return;
   Request request;
-  const std::string wrong = parse_request(
-      std::string_view(shared_->resume, std::min<size_t>(shared_->resume_used, max_line)), request);
-  const Failure failure =
-      wrong.empty() ? open_role(request, true) : Failure::of(EINVAL, "resume: " + wrong);
+  OpenLine line;
+  const std::string_view noted(shared_->resume,
+                               std::min<size_t>(shared_->resume_used, resume_size));
+  Failure failure = read_noted(noted, request, line);
+  if (!failure.failed()) failure = open_role(request, line, true);
   if (failure.failed()) {
     control_.event("warning",
                    {{"text", "the role is lost: " + failure.text}, {"code", failure.code}});

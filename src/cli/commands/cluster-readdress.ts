@@ -1,10 +1,12 @@
 /** cluster readdress: changes the address of a server in cluster.xml, after making sure that it answers there. */
 import { isIP } from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { AgentClient, ClusterNodeStatus } from '../../api/client.ts';
 import { isNear } from '../../config/reach.ts';
 import { withAddress } from '../../config/renamed.ts';
 import { HoldfastError } from '../../errors.ts';
+import { addressesInUse } from '../../host/mirror-readdress.ts';
 import type { Paths } from '../../paths.ts';
 import { act, type CommonOptions, printJson, type Run, withJson } from '../run.ts';
 import { authorityOf, nodeNamed } from '../servers.ts';
@@ -12,6 +14,10 @@ import { authorityOf, nodeNamed } from '../servers.ts';
 interface ReaddressOptions extends CommonOptions {
   readonly lan?: string;
 }
+
+/** How long the mirrors get to move their connections. They usually need 2 s. */
+const followMs = 15_000;
+const lookEveryMs = 200;
 
 export function readdressCommand(cluster: Command, run: Run): void {
   const command = withJson(
@@ -39,13 +45,14 @@ export function readdressCommand(cluster: Command, run: Run): void {
     const writer = await authorityOf(client);
     const xml = withAddress(await writer.clusterXml(), node, lan, addr);
     const { unchecked: pending = [] } = await writer.applyClusterXml(xml);
-    const mirrors = await mirrorsOn(client.onNode(node));
+    const others = status.nodes.map((one) => one.node).filter((name) => !pending.includes(name));
+    const mirrors = former === addr ? [] : await mirrorsLeftOn(former, node, others, client);
     if (options.json === true)
       return printJson(run.io, { node, lan, addr, former, mirrors, pending });
     const lines = [
       `${node} ${former === addr ? 'already has' : 'has'} the address ${addr} on ${lan}`,
       ...pending.map((name) => `${name} did not answer, and will be informed later`),
-      ...(mirrors.length === 0 ? [] : mirrorSteps(node, addr, mirrors)),
+      ...(mirrors.length === 0 ? [] : mirrorSteps(node, addr, former, mirrors)),
       ...(former === addr || mirrors.length > 0
         ? []
         : [`${former} is no longer used, and can be removed`]),
@@ -54,10 +61,16 @@ export function readdressCommand(cluster: Command, run: Run): void {
   });
 }
 
-/** A primary connects from the address that Linux chooses, which is the former one for as long as that exists. */
-function mirrorSteps(node: string, addr: string, mirrors: readonly string[]): string[] {
+function mirrorSteps(
+  node: string,
+  addr: string,
+  former: string,
+  mirrors: readonly string[],
+): string[] {
   return [
-    `if a mirror replicates over this network, do this before you remove the former address, or its writes wait for 30 s:`,
+    `keep ${former} for now, because replication may still use it: ${mirrors.join(', ')}`,
+    `a firewall must let the replication port through at ${addr}; \`holdfast log\` shows when a mirror has moved`,
+    `an engine from before an update cannot move, and needs these steps:`,
     `  ip route replace SUBNET dev DEVICE src ${addr}   # on ${node}`,
     ...mirrors.map((mirror) => `  holdfast swap ${mirror}`),
   ];
@@ -104,7 +117,26 @@ async function whyNotAt(
   );
 }
 
-/** Returns the mirrors whose engine is running on a server. An engine keeps the addresses with which it was opened. */
-async function mirrorsOn(client: AgentClient): Promise<string[]> {
-  return (await client.modules()).filter(({ replica }) => replica !== null).map(({ name }) => name);
+/** Waits for the engines on these servers to give up an address of `node`. Returns the mirrors that have not. */
+async function mirrorsLeftOn(
+  former: string,
+  node: string,
+  servers: readonly string[],
+  client: AgentClient,
+): Promise<string[]> {
+  const untilMs = performance.now() + followMs;
+  for (;;) {
+    const all = await Promise.all(servers.map((name) => client.onNode(name).modules()));
+    const left = all.flatMap((modules, index) =>
+      modules.flatMap(({ name, replica }) => {
+        if (replica === null) return [];
+        const used = addressesInUse(replica.engine);
+        const isConcerned = servers[index] === node || replica.peer === node;
+        return (used?.includes(former) ?? isConcerned) ? [{ name, mayMove: used !== null }] : [];
+      }),
+    );
+    if (!left.some(({ mayMove }) => mayMove) || performance.now() > untilMs)
+      return [...new Set(left.map(({ name }) => name))];
+    await delay(lookEveryMs);
+  }
 }
