@@ -121,6 +121,15 @@ function given(
   }
   const [here, elsewhere] = [epochOf(own), epochOf(there)];
   if (Math.max(here, elsewhere) > record.epoch) return olderThanCopies(node, peer, here, elsewhere);
+  // The record still names a server that has lost its disk.
+  if (own.pair?.copy === 'none' && (record.inSync.includes(node) || there?.pair?.copy === 'none')) {
+    return [
+      `DISCARDED: every acknowledged change that the directories on ${node} lack.`,
+      there?.pair?.copy === 'none'
+        ? `  ${peer} has no copy either.`
+        : `  If ${peer} still has its copy, start the module there instead.`,
+    ];
+  }
   if (record.inSync.includes(node)) {
     return [
       `No acknowledged change is discarded: ${node} is up to date in epoch ${record.epoch}. \`holdfast prim\` does the same.`,

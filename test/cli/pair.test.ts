@@ -201,6 +201,16 @@ describe('primforce', () => {
     assert.match(err, /No acknowledged change is discarded: n1 is up to date in epoch 7/);
   });
 
+  test('a server without a copy is not up to date, whatever the record says', async () => {
+    const empty = () => mirror({ role: 'none', copy: 'none' }, { state: 'WAIT' });
+    const { err } = await cli(servers(empty(), empty()).n1, ['primforce', '--yes']);
+    assert.match(
+      err,
+      /DISCARDED: every acknowledged change .* n1 lack.\n {2}n2 has no copy either/,
+    );
+    assert.doesNotMatch(err, /No acknowledged change/);
+  });
+
   test('a record from before a time by hand does not count', async () => {
     const ask = async (here: number, there: number): Promise<string> => {
       const { n1 } = servers(
