@@ -43,6 +43,12 @@ export const serverErrors = {
       '{node} has the key of the cluster CA, and no server that could take it answers ({nodes})',
     hint: 'Nothing was changed. Start one of them. If they are lost, remove them instead, with --force.',
   },
+  'HF-CLUSTER-059': {
+    sentence:
+      '{node} has what may be the only key of the cluster CA, and would delete it by leaving',
+    hint: 'Nothing was changed. `holdfast cluster remove {node}` hands the key to another server first. If {node} has already been removed, make sure that another server or a backup has the key, and add --force.',
+    http: 409,
+  },
   'HF-CLUSTER-060': {
     sentence:
       'a server can be renamed only while all servers are ready for it, and {node} {reason}',
@@ -105,5 +111,9 @@ export const serverErrors = {
   'HF-CLUSTER-076': {
     sentence: 'this machine cannot become {node}: {reason}',
     hint: 'Nothing was changed. A backup brings back a server that is off, at its former addresses. For a machine with other addresses, use `holdfast cluster token --replace {node}`; if the key of the cluster CA is lost, first restore this backup on a server that is left.',
+  },
+  'HF-CLUSTER-077': {
+    sentence: '{folder} contains keys that are not in the backup ({files})',
+    hint: 'Nothing was changed. This machine has been in a cluster, and these keys may exist nowhere else. If it has only lost its cluster.xml, copy that file from another server. Otherwise, move {folder} to a safe place, and repeat the command.',
   },
 } as const;

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { connect } from 'node:tls';
@@ -56,6 +56,7 @@ describe('the file', () => {
     const backup = openBackup(sample, readFileSync(sample));
     const result = await restoreServer(backup, { paths, force: true, ...(await nobody()) });
     assert.deepEqual([result.node, result.authority, result.silent], ['one', 'one', ['two']]);
+    assert.deepEqual(result.withoutData, ['db']);
     assert.notEqual(loadCa(paths), null);
     const { number, wanted, xml } = (await recordOf(paths, 'db')).value;
     assert.deepEqual([number, wanted], [3, false]);
@@ -76,6 +77,23 @@ describe('the file', () => {
       ['prometheus'],
     );
     assert.equal((await ClusterAge.open(paths)).setMs, 1_000_000);
+  });
+
+  test('keys that it lacks are never replaced, but an interrupted restore is repeated', async (t) => {
+    const paths = fresh(t);
+    const backup = openBackup(sample, readFileSync(sample));
+    const options = { paths, force: true, ...(await nobody()) };
+    await restoreServer(backup, options);
+    rmSync(paths.clusterXml);
+    for (const name of ['ca.key', 'ca.key.leaving', 'node.key']) {
+      const file = join(paths.pki, name);
+      writeFileSync(file, 'the key of another cluster');
+      await assert.rejects(restoreServer(backup, options), coded('HF-CLUSTER-077'));
+      assert.equal(readFileSync(file, 'utf8'), 'the key of another cluster');
+      rmSync(file);
+    }
+    await restoreServer(backup, options);
+    assert.notEqual(loadCa(paths), null);
   });
 
   test('a damaged, changed or newer one is refused before anything changes', async (t) => {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
+import type { AgentClient } from '../../src/api/client.ts';
 import { keyFiles, loadCa, loadKeys } from '../../src/api/pki.ts';
 import { Authority } from '../../src/api/servers/authority.ts';
 import { followRename } from '../../src/api/servers/rename-files.ts';
@@ -25,6 +26,8 @@ async function three(t: TestContext) {
 
 const on = (node: TestNode, ...words: string[]) =>
   cli(node.local, ['cluster', ...words], { root: join(node.paths.etc, '../..') });
+const leave = ({ local }: TestNode) =>
+  local.ask({ method: 'POST', path: '/cluster/leave', json: {} });
 const names = ({ agent }: TestNode) => agent.cluster().config.nodes.map(({ name }) => name);
 
 async function refused(code: string, node: TestNode, ...words: string[]): Promise<void> {
@@ -55,6 +58,24 @@ test('cluster remove', async (t) => {
     a.agent.xml = xml;
   });
 
+  await t.test('a server refuses by itself to leave a mirror or to delete the key', async () => {
+    await assert.rejects(leave(a), coded('HF-CLUSTER-059'));
+    const web = c.agent.modules;
+    c.agent.modules = [moduleStatus('db', { mode: 'mirror', state: 'PRIM' })];
+    await assert.rejects(leave(c), coded('HF-CLUSTER-050'));
+    c.agent.modules = web;
+    const replica = { peer: 'c', distant: [] } as unknown as ReplicaStatus;
+    b.agent.modules = [moduleStatus('db', { mode: 'mirror', replica })];
+    await assert.rejects(leave(c), coded('HF-CLUSTER-050'));
+    b.agent.modules = web;
+    const { xml } = c.agent;
+    c.agent.xml = xml.replace('</cluster>', '<arbiter type="static" node="c"/></cluster>');
+    await assert.rejects(leave(c), coded('HF-CLUSTER-051'));
+    c.agent.xml = xml;
+    assert.notEqual(loadCa(a.paths), null);
+    for (const { agent } of [a, c]) assert.ok(!agent.calls.some(([name]) => name === 'command'));
+  });
+
   await t.test('a handover of the key that fails leaves nobody with it', async () => {
     await a.api.close();
     const broken = { ...b.local, ask: () => Promise.reject(new Error('the cable is cut')) };
@@ -67,7 +88,9 @@ test('cluster remove', async (t) => {
     'the key goes to the same server next time; the farm is drained, and data stays',
     async () => {
       writeFileSync(a.paths.clusterXml, a.agent.xml);
-      const { agent } = await cluster.serve(a.paths, a.addr);
+      const again = await cluster.serve(a.paths, a.addr);
+      await assert.rejects(leave(again), coded('HF-CLUSTER-059'));
+      const { agent } = again;
       agent.modules = b.agent.modules;
       const data = join(a.paths.state, 'modules/web/var/data');
       mkdirSync(join(data, '..'), { recursive: true });
@@ -101,6 +124,21 @@ test('cluster remove', async (t) => {
     assert.match((await on(b, 'remove', 'c', '--force')).out, /it still has its keys/);
     assert.deepEqual(names(b), ['b']);
     await refused('HF-CLUSTER-057', b, 'remove', 'b');
+    await assert.rejects(leave(b), coded('HF-CLUSTER-057'));
+    assert.equal((await on(b, 'remove', 'b', '--force')).code, 0);
+    assert.ok(!existsSync(b.paths.pki));
+  });
+
+  await t.test('an agent that does not know `force` is told to leave without it', async () => {
+    const bodies: unknown[] = [];
+    const ask: AgentClient['ask'] = async <T>({ json }: { json?: unknown }) => {
+      bodies.push(json);
+      if (bodies.length > 1) return null as T;
+      throw new HoldfastError('HF-API-001', { where: 'body', problem: 'unknown key' });
+    };
+    const older = { ...b.local, ask };
+    assert.equal((await cli(older, ['cluster', 'remove', 'b', '--force'])).code, 0);
+    assert.deepEqual(bodies, [{ force: true }, {}]);
   });
 });
 

@@ -1,6 +1,6 @@
 /** Routes that remove and rename servers, and that move the key of the cluster CA. */
 import * as z from 'zod';
-import { Empty, json, name, type Route, type RouteContext } from '../route.ts';
+import { json, name, type Route, type RouteContext } from '../route.ts';
 import { RenameStep } from '../servers/rename.ts';
 
 const isTrial = z.boolean().default(false).describe('Only check it, and change nothing');
@@ -9,6 +9,12 @@ const RemoveBody = z.strictObject({
   force: z.boolean().default(false).describe('Remove the server even if it does not answer'),
   isTrial,
   tell: z.boolean().default(true).describe('Tell the server to drop its keys and end its agent'),
+});
+const LeaveBody = z.strictObject({
+  force: z
+    .boolean()
+    .default(false)
+    .describe('Leave even if a mirror or the key of the cluster CA is lost'),
 });
 const RenameBody = z.strictObject({ from: name, to: z.string().max(80), isTrial });
 const KeyBody = z.strictObject({
@@ -38,11 +44,12 @@ function changeRoutes({ servers }: RouteContext): Route[] {
       method: 'POST',
       path: '/cluster/leave',
       summary:
-        'Stops the modules of this server, removes its keys and cluster.xml, and ends its agent',
+        'Stops the modules of this server, removes its keys and cluster.xml, and ends its agent; needs force if a mirror depends on it or it has the key of the cluster CA',
       answer: 'null',
-      body: Empty,
-      handle: async () => {
-        await servers.leave();
+      body: LeaveBody,
+      shown: ['force'],
+      handle: async ({ body }) => {
+        await servers.leave((body as z.infer<typeof LeaveBody>).force);
         return json(null);
       },
     },

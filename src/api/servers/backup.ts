@@ -98,7 +98,8 @@ function collect(etc: string, folder: string, own: string, entries: BackupEntry[
   });
 }
 
-function replicatedBy(
+/** Returns the directories that a module replicates. */
+export function replicatedBy(
   { name, xml }: { readonly name: string; readonly xml: string | null },
   clusterXml: string,
   node: string,

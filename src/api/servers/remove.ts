@@ -6,6 +6,7 @@ import { withIdsOf } from '../../config/ids.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { withoutNode } from '../../config/renamed.ts';
 import { HoldfastError } from '../../errors.ts';
+import { removedAlert } from '../../host/admission.ts';
 import type { ModuleStatus } from '../../host/face.ts';
 import type { Removal } from '../answers/servers.ts';
 import { onEach } from '../cluster-modules.ts';
@@ -53,11 +54,7 @@ async function checkRemoval(ports: ServerPorts, { node, force }: RemoveOrder): P
   const { agent } = ports;
   const cluster = ports.cluster();
   const { xml, config } = agent.cluster();
-  const { arbiter } = config;
-  const id = config.nodes.find(({ name }) => name === node)?.id;
-  if (arbiter?.type === 'fence' || (arbiter?.type === 'static' && arbiter.node === id)) {
-    throw new HoldfastError('HF-CLUSTER-051', { node, type: arbiter.type });
-  }
+  refuseArbiter(config, node);
   const answers = await onEach({ agent, cluster }, null, (server) => server.modules());
   const own = answers.find((one) => one.node === node)?.result;
   const others = answers.filter((one) => one.node !== node).flatMap(({ result }) => result ?? []);
@@ -84,6 +81,14 @@ async function checkRemoval(ports: ServerPorts, { node, force }: RemoveOrder): P
   return { node, answers: own !== undefined, farms, hasLeft: false, pending: unchecked };
 }
 
+/** Throws HF-CLUSTER-051 if the arbiter needs the server. */
+function refuseArbiter({ arbiter, nodes }: ClusterConfig, node: string): void {
+  const id = nodes.find(({ name }) => name === node)?.id;
+  if (arbiter?.type === 'fence' || (arbiter?.type === 'static' && arbiter.node === id)) {
+    throw new HoldfastError('HF-CLUSTER-051', { node, type: arbiter.type });
+  }
+}
+
 /** Returns the cluster.xml without a server. The others keep their ids, although their positions change. */
 function remaining(xml: string, former: ClusterConfig, node: string): string {
   const text = withoutNode(xml, node);
@@ -100,10 +105,40 @@ const isRunning = ({ state }: ModuleStatus): boolean => state !== 'STOP';
 const takesClients = ({ farm }: ModuleStatus): boolean => farm?.serving === true && !farm.draining;
 
 /**
- * Stops the modules, removes the keys and cluster.xml, and ends the agent. The modules stay installed, and their data
- * and state are not touched.
+ * Rejects if a mirror needs this server, or if the key of the cluster CA could be lost with it. A server that
+ * `removeServer` has taken out passes, so the versions that send no `force` can still tell it to leave.
  */
-export async function leaveCluster({ agent, paths, record }: ServerPorts): Promise<void> {
+async function checkLeaving(ports: ServerPorts): Promise<void> {
+  const { agent, authority } = ports;
+  const { node } = agent;
+  const { config } = agent.cluster();
+  if (config.nodes.length === 1) throw new HoldfastError('HF-CLUSTER-057', { node });
+  const { admits, heir } = authority.status();
+  if (admits) throw new HoldfastError('HF-CLUSTER-059', { node });
+  const { alerts, modules } = agent.status();
+  if (alerts.some(({ id }) => id === removedAlert)) return;
+  const answers = await onEach({ agent, cluster: ports.cluster() }, null, (one) => one.modules());
+  // Only a server with the key can have removed this one, so an unfinished handover has arrived.
+  const isRemoved = answers.some(
+    ({ failure }) => failure?.cause instanceof HoldfastError && failure.cause.code === 'HF-API-002',
+  );
+  if (heir !== null && !isRemoved) throw new HoldfastError('HF-CLUSTER-059', { node });
+  if (!isRemoved) refuseArbiter(config, node);
+  const others = answers.filter((one) => one.node !== node).flatMap(({ result }) => result ?? []);
+  const mirror =
+    modules.find((one) => one.mode === 'mirror' && isRunning(one)) ??
+    others.find((one) => partnersOf(one).includes(node));
+  if (mirror !== undefined)
+    throw new HoldfastError('HF-CLUSTER-050', { node, module: mirror.name });
+}
+
+/**
+ * Stops the modules, removes the keys and cluster.xml, and ends the agent. The modules stay installed, and their data
+ * and state are not touched. Without `force`, rejects with HF-CLUSTER-050, -051, -057 or -059.
+ */
+export async function leaveCluster(ports: ServerPorts, force: boolean): Promise<void> {
+  if (!force) await checkLeaving(ports);
+  const { agent, paths, record } = ports;
   const running = agent.status().modules.filter(isRunning);
   await Promise.all(running.map(({ name }) => agent.command(name, 'stop')));
   record('this server leaves the cluster');

@@ -3,7 +3,7 @@
  * the backup: their cluster.xml applies, and if one of them has the key of the cluster CA, this machine does not get it.
  * The backup has nothing about the data or the roles of mirrors, so the machine counts as a server without a copy.
  */
-import { existsSync, mkdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parseClusterConfig } from '../../config/cluster.ts';
 import type { ClusterConfig } from '../../config/model.ts';
@@ -18,6 +18,7 @@ import { makePrivateFolder, writeDurable } from '../files.ts';
 import { missingAddresses } from '../join.ts';
 import { keyFiles } from '../pki.ts';
 import { type Backup, stateFiles } from './backup-file.ts';
+import { replicatedBy } from './backup.ts';
 import { firstCaller } from './callers.ts';
 import { isSilence } from './ports.ts';
 import { recordOf } from './rename-files.ts';
@@ -43,6 +44,8 @@ export interface RestoreResult {
   readonly authority: string | null;
   readonly silent: readonly string[];
   readonly modules: readonly string[];
+  /** The modules that are mirrors, and whose data no server that answers has. */
+  readonly withoutData: readonly string[];
   /** Modules that this machine already had, and that were left as they are. */
   readonly kept: readonly string[];
   /** Modules that another server has in another form, or that the backup lacks. */
@@ -54,11 +57,12 @@ interface Survivor {
   readonly status: ClusterStatus;
 }
 
-/** Rejects with HF-CLUSTER-074 or -076 before anything changes. cluster.xml is written last, so it can be repeated. */
+/** Rejects with HF-CLUSTER-074, -076 or -077 before anything changes. It can be repeated: cluster.xml is written last. */
 export async function restoreServer(
   backup: Backup,
   options: RestoreOptions,
 ): Promise<RestoreResult> {
+  refuseOtherKeys(backup, options.paths);
   const { node } = backup.keys;
   const port = options.port ?? apiPort;
   let { config, clusterXml: xml, setMs } = backup;
@@ -89,6 +93,7 @@ export async function restoreServer(
   }
   const holder = survivors.find(({ status }) => status.nodes.some(({ admits }) => admits));
   const differing = await differingModules(backup, survivors);
+  const withoutData = await mirrorsWithoutData(backup, survivors);
   const { paths } = options;
   writeFiles(backup, paths, holder === undefined);
   const kept = await writeModules(backup, paths);
@@ -97,7 +102,14 @@ export async function restoreServer(
   await (await ClusterAge.open(paths)).set(config, setMs);
   writeDurable(paths.clusterXml, xml, 0o644);
   return {
-    ...{ node, silent, kept, differing, modules: backup.modules.map(({ name }) => name) },
+    ...{
+      node,
+      silent,
+      kept,
+      differing,
+      withoutData,
+      modules: backup.modules.map(({ name }) => name),
+    },
     clusterFrom: isTaken ? newest.status.node : null,
     authority: holder?.status.node ?? (backup.caKey === null ? null : node),
   };
@@ -105,6 +117,21 @@ export async function restoreServer(
 
 const refusal = ({ keys }: Backup, reason: string): HoldfastError =>
   new HoldfastError('HF-CLUSTER-076', { node: keys.node, reason });
+
+/** The secret files in the folder of the keys. The key of the CA has another name while it is not in use. */
+const secretFiles = ['ca.key', 'ca.key.leaving', 'ca.key.former', 'node.key', 'cluster.secret'];
+
+/** Throws HF-CLUSTER-077 if this machine has a key that the backup lacks. Those of an interrupted restore are its own. */
+function refuseOtherKeys({ entries }: Backup, { pki }: Paths): void {
+  const others = secretFiles.filter((name) => {
+    const path = join(pki, name);
+    if (!existsSync(path)) return false;
+    const saved = entries.get(`etc/pki/${name.replace(/\.(leaving|former)$/, '')}`)?.data;
+    return saved === undefined || !readFileSync(path).equals(saved);
+  });
+  if (others.length > 0)
+    throw new HoldfastError('HF-CLUSTER-077', { folder: pki, files: others.join(', ') });
+}
 
 /** Returns the servers that answer. Rejects if one of them does not know the server of the backup. */
 async function ask(
@@ -170,6 +197,20 @@ async function differingModules(backup: Backup, survivors: readonly Survivor[]):
     }
   }
   return [...found];
+}
+
+async function mirrorsWithoutData(
+  backup: Backup,
+  survivors: readonly Survivor[],
+): Promise<string[]> {
+  const theirs = (await Promise.all(survivors.map(({ client }) => client.modules()))).flat();
+  // A manual mirror does not report its copy in this way, so it may have one.
+  const mayHaveData = (name: string): boolean =>
+    theirs.some((one) => one.name === name && one.pair?.copy !== 'none');
+  return backup.modules
+    .filter((module) => replicatedBy(module, backup.clusterXml, backup.keys.node).length > 0)
+    .map(({ name }) => name)
+    .filter((name) => !mayHaveData(name));
 }
 
 function writeFiles({ entries }: Backup, paths: Paths, withCaKey: boolean): void {

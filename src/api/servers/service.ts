@@ -38,8 +38,8 @@ export class ServerService {
     return removeServer(this.#ports, order);
   }
 
-  leave(): Promise<void> {
-    return leaveCluster(this.#ports);
+  leave(force: boolean): Promise<void> {
+    return leaveCluster(this.#ports, force);
   }
 
   authority(): AuthorityStatus {

@@ -134,7 +134,7 @@ async function restoreMachine(run: Run, options: RestoreOptions, backup: Backup)
 }
 
 function restoreText(result: RestoreResult, { createdWallMs }: Backup, started: boolean): string {
-  const { node, clusterFrom, authority, silent, modules, kept, differing } = result;
+  const { node, clusterFrom, authority, silent, kept, differing } = result;
   const made = new Date(createdWallMs).toISOString().slice(0, 16).replace('T', ' ');
   return text([
     `this server is ${node}, restored from the backup of ${made} UTC`,
@@ -152,10 +152,25 @@ function restoreText(result: RestoreResult, { createdWallMs }: Backup, started: 
         `${name} is different on another server; to take it from there, run \`holdfast module copy ${name} --replace -H ${node}\` on that one`,
     ),
     started ? agentRuns : 'next: start the agent here (`systemctl enable --now holdfast`)',
-    ...(modules.length === 0
-      ? []
-      : [
-          `next: install the applications, create the directories of mirrors, and run \`holdfast start\` for ${modules.join(', ')}`,
-        ]),
+    ...nextSteps(result),
   ]);
+}
+
+/** A mirror that is started before its data is back could become primary with the first file that arrives. */
+function nextSteps({ modules, withoutData }: RestoreResult): string[] {
+  if (modules.length === 0) return [];
+  const ready = modules.filter((name) => !withoutData.includes(name));
+  return [
+    ready.length === 0
+      ? 'next: install the applications, and create the directories of mirrors'
+      : `next: install the applications, create the directories of mirrors, and run \`holdfast start\` for ${ready.join(', ')}`,
+    ...withoutData.map(
+      (name) =>
+        `no server that answers has the data of ${name}; if one that is off has it, start that server and then ${name}`,
+    ),
+    ...withoutData.map(
+      (name) =>
+        `if all copies of ${name} are lost, leave it stopped until its data is restored on one server, run \`holdfast primforce ${name}\` there, and then \`holdfast start ${name}\` on the other one`,
+    ),
+  ];
 }

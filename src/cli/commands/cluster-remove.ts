@@ -49,8 +49,8 @@ async function remove(
   const status = await client.clusterStatus();
   const node = nodeNamed(status, typed);
   const isSelf = node === status.node;
-  const leave = async (removal: Removal): Promise<Removal> => {
-    await clusterOrder(client, 'leave', {});
+  const leave = async (removal: Removal, isForced = false): Promise<Removal> => {
+    await orderToLeave(client, isForced);
     return { ...removal, hasLeft: true };
   };
   if (isSelf) {
@@ -58,7 +58,7 @@ async function remove(
     const isOnly = status.nodes.length === 1;
     if (isOnly && !force) throw new HoldfastError('HF-CLUSTER-057', { node });
     if (isOut || isOnly)
-      return leave({ node, answers: true, farms: [], hasLeft: false, pending: [] });
+      return leave({ node, answers: true, farms: [], hasLeft: false, pending: [] }, force);
   }
   const { nodes, holder } = await answering(client);
   // If a handover of the key was interrupted, nobody uses it, and it must go to the same server.
@@ -89,6 +89,16 @@ async function remove(
   );
   const removal = await order(false);
   return isSelf ? leave(removal) : removal;
+}
+
+async function orderToLeave(client: AgentClient, force: boolean): Promise<void> {
+  try {
+    await clusterOrder(client, 'leave', force ? { force } : {});
+  } catch (error) {
+    // Agents of older versions do not support this field, and leave without it.
+    if (!(force && error instanceof HoldfastError && error.code === 'HF-API-001')) throw error;
+    await clusterOrder(client, 'leave', {});
+  }
 }
 
 async function heirOf(client: AgentClient): Promise<string | null> {
