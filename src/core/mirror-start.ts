@@ -107,6 +107,12 @@ function decideFirst(work: Work): void {
   }
 }
 
+/** Files that appear after the start decide nothing, because they may still be being copied. */
+export function onFiles(work: Work, files: boolean | null): void {
+  const isLate = files === true && work.files !== true && work.phase !== 'stopped';
+  work.files = isLate ? null : files;
+}
+
 /**
  * Returns true if this server has the only data there is: files in its directories, while those of
  * the other server, which waits as well, are empty. This is how an application that ran on one
@@ -143,6 +149,9 @@ function obstacle(work: Work, record: ArbiterRecord): string | null {
       : `has a copy that is ${work.copy}`;
   if (!has(record, work.config.peer)) {
     return `waiting for \`primforce\`: only this server had the data of epoch ${record.epoch}, and it ${copy}`;
+  }
+  if (work.copy === 'none' && work.peer.status?.copy === 'none') {
+    return 'waiting for `primforce`: neither server has a copy of the data';
   }
   return `waiting for ${waitsFor(work, record)}: this server ${copy}${force}`;
 }

@@ -64,7 +64,7 @@ import {
 import { mirrorRules, type MirrorRules } from './mirror-rules.ts';
 import { shownOf } from './mirror-shown.ts';
 import { decideSecond } from './mirror-second.ts';
-import { decideWaiting } from './mirror-start.ts';
+import { decideWaiting, onFiles } from './mirror-start.ts';
 import {
   blame,
   clearTimer,
@@ -174,8 +174,7 @@ function perform(work: Work, event: MirrorEvent): void {
     case 'peerCopy':
       return onPeerCopy(work, event);
     case 'files':
-      work.files = event.files;
-      return;
+      return onFiles(work, event.files);
     case 'copy':
       return onCopy(work, event.copy);
     case 'engineGone':

@@ -95,6 +95,11 @@ export const refusalErrors = {
     hint: 'The disk failed while this copy was the only one. Repair the disk, restore damaged files from a backup, then run `holdfast primforce -m {module}` here.',
     http: 409,
   },
+  'HF-MIRROR-175': {
+    sentence: 'waiting for `primforce`: neither server has a copy of the data',
+    hint: 'Restore the data from a backup on one server, then run `holdfast primforce -m {module}` there.',
+    http: 409,
+  },
   'HF-MIRROR-122': {
     sentence: 'not becoming primary: its copy is {copy}',
     hint: 'Start the other server. If this copy is the only one, run `holdfast primforce -m {module}`.',

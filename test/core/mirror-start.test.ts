@@ -30,6 +30,20 @@ describe('mirror: start', () => {
     }
   });
 
+  it('files that arrive while both servers wait do not start the mirror on half of the data', () => {
+    const pair = new Pair();
+    for (const id of [0, 1]) pair.event(id, { kind: 'files', files: false });
+    for (const id of [0, 1]) pair.order(id, 'start');
+    for (let look = 0; look < 3; look++) {
+      pair.event(0, { kind: 'files', files: true });
+      pair.pass(20_000);
+    }
+    assert.equal(pair.both, 'WAIT NotReady, WAIT NotReady');
+    pair.order(0, 'prim');
+    pair.pass(60_000);
+    assert.equal(pair.both, 'PRIM Ready, SECOND Ready');
+  });
+
   it('files decide nothing if both servers have some, if one does not know, or after a first copy', () => {
     const begins = (
       first: boolean | null,
@@ -184,6 +198,13 @@ describe('mirror: start', () => {
     pair.pass(60_000);
     assert.equal(pair.shown(1), 'WAIT NotReady');
     assert.match(pair.refusals(1).join(), /this server has no copy/);
+    pair.at(0).copy = 'none';
+    pair.boot(0);
+    pair.meet();
+    pair.order(0, 'start');
+    pair.pass(60_000);
+    assert.equal(pair.both, 'WAIT NotReady, WAIT NotReady');
+    for (const id of [0, 1]) assert.match(pair.refusals(id).join(), /neither server has a copy/);
   });
 
   it('the promised epoch is durable before the engine opens under it', () => {

@@ -156,7 +156,6 @@ function restoreText(result: RestoreResult, { createdWallMs }: Backup, started: 
   ]);
 }
 
-/** A mirror that is started before its data is back could become primary with the first file that arrives. */
 function nextSteps({ modules, withoutData }: RestoreResult): string[] {
   if (modules.length === 0) return [];
   const ready = modules.filter((name) => !withoutData.includes(name));
