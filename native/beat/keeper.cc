@@ -170,7 +170,7 @@ void Keeper::start() {
 
 int64_t Keeper::next_due(int64_t now) const {
   int64_t due = now + 60 * ns_per_s;
-  for (const int64_t at : {restart_at_, kill_at_, watchdog_ns_ > 0 ? watchdog_at_ : 0}) {
+  for (const int64_t at : {restart_at_, ask_at_, kill_at_, watchdog_ns_ > 0 ? watchdog_at_ : 0}) {
     if (at > 0) due = std::min(due, at);
   }
   if (control_->wants_retry()) due = std::min(due, retry_at_);
@@ -204,6 +204,7 @@ void Keeper::turn() {
     retry_at_ = now + retry_interval_ns;
   }
   if (restart_at_ > 0 && now >= restart_at_ && !stopping_) start();
+  if (ask_at_ > 0 && now >= ask_at_ && agent_ > 0) ask_to_stop();
   if (kill_at_ > 0 && now >= kill_at_) {
     log("error", "agent did not end in time", "\"pid\":%d", agent_);
     kill_at_ = 0;
@@ -217,6 +218,11 @@ void Keeper::turn() {
 }
 
 void Keeper::agent_ready() {
+  was_ready_ = true;
+  if (is_last_) {
+    if (ask_at_ > 0 && agent_ > 0) ask_to_stop();
+    return;
+  }
   notify_service_manager("READY=1");
   // The signal asks the agent to have itself replaced at a good moment.
   if (trial_.ready() && agent_ > 0) kill(agent_, SIGUSR2);
@@ -271,16 +277,30 @@ void Keeper::take_signal(const signalfd_siginfo& signal) {
 }
 
 void Keeper::stop_agent() {
-  if (stopping_) return;
+  if (stopping_ || done_) return;
   stopping_ = true;
   notify_service_manager("STOPPING=1");
-  if (agent_ == 0) {
-    done_ = true;
-    return;
-  }
+  if (agent_ > 0) return ask_to_stop();
+  done_ = !start_last_agent();
+}
+
+void Keeper::ask_to_stop() {
   log("info", "stopping", "\"pid\":%d", agent_);
+  ask_at_ = 0;
   kill_at_ = boot_ns() + options_.stop_timeout_ns;
   kill(agent_, SIGTERM);
+}
+
+/**
+ * Only an agent can stop the applications, so one more is started if the order to stop has reached
+ * none. It gets the order once it is ready. Returns false if no agent is started.
+ */
+bool Keeper::start_last_agent() {
+  if (!was_ready_ || std::exchange(is_last_, true)) return false;
+  kill_at_ = 0;
+  start();
+  ask_at_ = started_at_ + replacement_ns;
+  return agent_ > 0;
 }
 
 void Keeper::reap() {
@@ -302,9 +322,11 @@ void Keeper::agent_ended(int status) {
       static_cast<long long>(lived / ns_per_ms));
   agent_ = 0;
   connected_ = false;
+  // The agent was already leaving for its successor, or had not installed its handler yet.
+  if (stopping_ && (planned || signal == SIGTERM) && start_last_agent()) return;
   if (stopping_ || (!planned && !goes_on(code))) {
     done_ = true;
-    exit_code_ = planned ? 0 : std::max(code, 0);
+    exit_code_ = planned || ask_at_ > 0 ? 0 : std::max(code, 0);
     // An agent that SIGTERM killed before it could install its handler has stopped as requested.
     if (signal != 0 && signal != SIGTERM) exit_code_ = exit_failed;
     return;

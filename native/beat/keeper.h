@@ -40,6 +40,8 @@ class Keeper {
   void turn();
   void take_signal(const signalfd_siginfo& signal);
   void stop_agent();
+  void ask_to_stop();
+  bool start_last_agent();
   void reap();
   void agent_ended(int status);
   void agent_ready();
@@ -68,6 +70,7 @@ class Keeper {
   int64_t started_at_ = 0;
   int64_t restart_at_ = 0;
   int64_t kill_at_ = 0;  // when to kill an agent that is still stopping; 0 = not stopping
+  int64_t ask_at_ = 0;   // when to ask the last agent to stop even if it is not ready
   int64_t retry_at_ = 0;
   int64_t watchdog_at_ = 0;
   int64_t watchdog_ns_ = 0;
@@ -79,6 +82,8 @@ class Keeper {
   bool has_started_ = false;
   uint32_t restarts_ = 0;
   uint32_t quick_deaths_ = 0;
+  bool was_ready_ = false;  // some agent has been ready, so applications may be running
+  bool is_last_ = false;    // the agent was started only to stop them
   bool stopping_ = false;
   bool done_ = false;
   int exit_code_ = 0;

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { after, afterEach, before, beforeEach, describe, it } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { configOf, addAddress, Host, ip, makeNetwork, port, timing } from './beat-hosts.ts';
 import type { Line, Network } from './beat-hosts.ts';
 
@@ -345,6 +346,25 @@ describe('holdfastd and the end of its agent', { skip, ...slow }, () => {
     await host.next({ kind: 'started' });
     assert.equal(await host.stop(), 0);
     assert.ok(host.lines.some((line) => line['kind'] === 'stopping'));
+  });
+
+  it('SIGTERM that reaches no agent: one more is started to stop the applications', async () => {
+    const host = new Host(network.names[0], configOf(0));
+    const { pid } = await host.next({ kind: 'started' });
+    host.send({ op: 'ready' });
+    host.announce();
+    host.send({ op: 'announced' });
+    await host.next({ kind: 'announced' });
+    host.signal('SIGSTOP');
+    host.send({ op: 'exit', code: 75 });
+    // oxlint-disable-next-line no-await-in-loop
+    while (alive(Number(pid))) await delay(10);
+    host.signal('SIGTERM');
+    host.signal('SIGCONT');
+    assert.ok(await Promise.race([host.next({ kind: 'started' }), host.exited.then(() => null)]));
+    host.send({ op: 'ready' });
+    await host.next({ kind: 'stopping' });
+    assert.equal(await host.exited, 0);
   });
 
   it('exit code 64: it does not try again', async () => {
