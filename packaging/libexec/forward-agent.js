@@ -48,6 +48,14 @@ function readTrial() {
   return { release, sinceS: uptime(), step: 0, strikes: 0, verdict: '' };
 }
 
+function keepTrial() {
+  try {
+    writeFileSync(trialFile, JSON.stringify(trial));
+  } catch (error) {
+    console.error(`${trialFile} cannot be written: ${error}`);
+  }
+}
+
 /** Returns the commands of all agents, in the order in which they are tried. */
 function agents() {
   const releases = new Set([releaseOf('current'), releaseOf('former')].filter((one) => one !== ''));
@@ -70,9 +78,19 @@ function activityOf(pid) {
 const trial = readTrial();
 const commands = agents();
 const isCheck = process.argv[2] === '--check';
+// Otherwise each run would begin the time for a replacement anew, and a crash loop would look alive.
+if (!isCheck) keepTrial();
 const step = isCheck ? 0 : Math.min(trial.step, commands.length - 1);
 const isLast = step === commands.length - 1;
 const gaveWay = step === 0 ? '' : `${trial.verdict} ${basename(trial.release)}`;
+// The handlers come first, so that no signal ends this process while its agent runs.
+process.on('SIGHUP', () => child.kill('SIGHUP'));
+process.on('SIGTERM', () => {
+  seen.isStopping = true;
+  // An agent that is still starting may have no handler yet, and would leave the applications running.
+  if (seen.isReady || isCheck) child.kill('SIGTERM');
+  else setTimeout(() => child.kill('SIGTERM'), replacementS * 1000);
+});
 // If holdfastd or this process is killed, the agent must end too.
 const words = ['--pdeathsig', 'KILL', ...(commands[step] ?? []), ...process.argv.slice(2)];
 const child = spawn('/usr/bin/setpriv', words, {
@@ -87,6 +105,7 @@ function ask() {
   const request = { socketPath: '/run/holdfast/agent.sock', path: '/api/v1/health', agent: false };
   get(request, (answer) => {
     answer.resume();
+    if (seen.isStopping && !seen.isReady) child.kill('SIGTERM');
     seen.isReady = true;
     seen.waitedMs = 0;
     again();
@@ -133,7 +152,7 @@ function blame(code) {
     trial.strikes = 0;
     console.error(`The agent ${commands[step]?.[1]} does not come up. An earlier one is started.`);
   }
-  writeFileSync(trialFile, JSON.stringify(trial));
+  keepTrial();
 }
 
 child.on('exit', (code, signal) => {
@@ -145,11 +164,6 @@ child.on('exit', (code, signal) => {
     process.exit(1);
   }
   process.exit(code ?? (signal === 'SIGTERM' ? 0 : 1));
-});
-process.on('SIGHUP', () => child.kill('SIGHUP'));
-process.on('SIGTERM', () => {
-  seen.isStopping = true;
-  child.kill('SIGTERM');
 });
 if (!isCheck) {
   ask();
