@@ -51,6 +51,8 @@ describe('the packages on the servers of a mirror', { skip }, () => {
     assert.equal(await third.sh('find / -xdev -type f -name node -o -name cc -o -name npm'), '');
     assert.equal(await third.property('holdfast-witness', 'UnitFileState'), 'enabled');
     assert.equal(await third.property('holdfast-witness', 'ActiveState'), 'inactive');
+    const told = 'journalctl --sync; journalctl -u holdfast-witness';
+    assert.match(await third.sh(`systemctl start holdfast-witness; ${told}`), /not a witness yet/);
     assert.equal(await third.sh('systemctl is-system-running'), 'running');
   });
 

@@ -40,9 +40,10 @@ const conditions = {
       '! systemctl is-system-running | grep -qxE "initializing|starting"\'',
   ],
   'holdfast-witness': [
-    'Unit',
-    '# It is idle until `holdfast-witness join` has run.',
-    'ConditionDirectoryNotEmpty=/var/lib/holdfast-witness',
+    'Service',
+    '# It is idle until `holdfast-witness join` has run, and says so.',
+    "ExecCondition=/bin/sh -c 'ls -A /var/lib/holdfast-witness | grep -q . || " +
+      '{ echo "This machine is not a witness yet. Run holdfast-witness join, which also starts it."; exit 1; }\'',
   ],
 };
 
