@@ -91,6 +91,8 @@ test('Tab completes commands, options, choices and files without an agent', asyn
     'holdfast failover --host=n1 of': 'f ',
     'holdfast swap no': 'sync ',
     'holdfast cluster config bash-c': 'ompletion/',
+    'holdfast module install postg': 'resql ',
+    'holdfast module install bash-c': 'ompletion/',
     'holdfast nam': '',
     'holdfast start ': '',
   };

@@ -1,7 +1,10 @@
 /** Generates the completion for bash: tables from the tree of commands, and the code that reads them. */
 import { type Argument, type Command, Help, type Option } from 'commander';
 import { mirrorProfiles } from '../../core/mirror-timing.ts';
+import { templateNames } from '../../module/templates.ts';
 import { childrenOf, everyCommand, wordsOf } from './tree.ts';
+
+const readyMade = await templateNames();
 
 /**
  * What is offered for a value that declares no choices, by its name, or by its command and its name.
@@ -17,6 +20,7 @@ const offers: ReadonlyMap<string, readonly string[]> = new Map([
   ['source', ['@files']],
   ['directory', ['@folders']],
   ['switch', ['on', 'off']],
+  ['holdfast module install source', [...readyMade, '@files']],
   ['holdfast second way', ['fullsync', 'discard', '@modules']],
   ['holdfast swap way', ['nosync', '@modules']],
   ['holdfast set --value', ['up', 'down']],
