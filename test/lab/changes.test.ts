@@ -150,8 +150,8 @@ describe('changes of a running cluster', { skip, timeout: 600_000 }, () => {
     const xml = await cli(pair.a, 'cluster', 'config');
     const changed = change(xml);
     assert.notEqual(changed, xml);
-    pair.a.writeFile('/root/new.xml', changed);
-    return cli(pair.a, 'cluster', 'config', '/root/new.xml', ...words);
+    pair.a.writeFile('/run/new.xml', changed);
+    return cli(pair.a, 'cluster', 'config', '/run/new.xml', ...words);
   }
 
   test('add a server', async () => {
@@ -218,8 +218,8 @@ describe('changes of a running cluster', { skip, timeout: 600_000 }, () => {
   async function unnoticedRefusal(change: (xml: string) => string): Promise<string> {
     let said = '';
     await unnoticed(async () => {
-      pair.a.writeFile('/root/new.xml', change(await cli(pair.a, 'cluster', 'config')));
-      said = await refusal(pair.a, 'cluster', 'config', '/root/new.xml');
+      pair.a.writeFile('/run/new.xml', change(await cli(pair.a, 'cluster', 'config')));
+      said = await refusal(pair.a, 'cluster', 'config', '/run/new.xml');
     });
     return said;
   }
@@ -261,7 +261,7 @@ describe('changes of a running cluster', { skip, timeout: 600_000 }, () => {
     // A backup from last night, restored with its old modification time as `cp -p` does.
     await pair.sh(
       pair.b,
-      `touch -r ${dir}/orders /root/t && echo one >${dir}/orders && touch -r /root/t ${dir}/orders`,
+      `touch -r ${dir}/orders /run/t && echo one >${dir}/orders && touch -r /run/t ${dir}/orders`,
     );
     await cli(pair.b, 'start', module);
     await assertData('one\ntwo\n');
@@ -301,8 +301,8 @@ describe('changes of a running cluster', { skip, timeout: 600_000 }, () => {
   test('change the virtual IP of a module', async () => {
     const xml = farmXml(readFileSync(join(packageRoot, farmFolder, 'conf/userconfig.xml'), 'utf8'));
     const changed = xml.replaceAll(pair.lab.vip(2), pair.lab.vip(3));
-    pair.a.writeFile('/root/userconfig.xml', changed);
-    const apply = ['config', farm, '-f', '/root/userconfig.xml', '-H', '*'];
+    pair.a.writeFile('/run/userconfig.xml', changed);
+    const apply = ['config', farm, '-f', '/run/userconfig.xml', '-H', '*'];
     assert.match(await refusal(pair.a, ...apply), /must be stopped/);
     await cli(pair.a, 'stop', farm, '-H', '*');
     await cli(pair.a, ...apply);
@@ -349,8 +349,8 @@ describe('changes of a running cluster', { skip, timeout: 600_000 }, () => {
       for (const name of [module, farm]) {
         const path = `/etc/holdfast/modules/${name}/conf/userconfig.xml`;
         await cli(host, 'stop', name);
-        host.writeFile('/root/userconfig.xml', host.readFile(path).replaceAll('"net1"', '"front"'));
-        await cli(host, 'config', name, '-f', '/root/userconfig.xml');
+        host.writeFile('/run/userconfig.xml', host.readFile(path).replaceAll('"net1"', '"front"'));
+        await cli(host, 'config', name, '-f', '/run/userconfig.xml');
         await cli(host, 'start', name);
       }
       await isMirrorReady(other, host);

@@ -54,8 +54,8 @@ describe('a mirror run by hand that gets an arbiter', { skip, timeout: 300_000 }
   }
   async function arbiter(text: string): Promise<void> {
     const xml = (await cli(a, 'cluster', 'config')).replace(/\n *<arbiter [^]*?\/>/, '');
-    a.writeFile('/root/new.xml', xml.replace('</lans>', `</lans>${text}`));
-    await cli(a, 'cluster', 'config', '/root/new.xml');
+    a.writeFile('/run/new.xml', xml.replace('</lans>', `</lans>${text}`));
+    await cli(a, 'cluster', 'config', '/run/new.xml');
     await eventually('both to have it', async () => {
       const nodes = (await cluster.client(a).clusterStatus()).nodes;
       return nodes.every(({ sameConfig }) => sameConfig !== false) ? true : null;
@@ -111,8 +111,8 @@ describe('a mirror run by hand that gets an arbiter', { skip, timeout: 300_000 }
     const [, device = '', length = ''] = own.exec(await sh(b, 'ip -o addr')) ?? [];
     await sh(b, `ip addr add ${moved}${length} dev ${device}`);
     const xml = await cli(a, 'cluster', 'config');
-    a.writeFile('/root/new.xml', xml.replace(`"${former}"`, `"${moved}"`));
-    await cli(a, 'cluster', 'config', '/root/new.xml');
+    a.writeFile('/run/new.xml', xml.replace(`"${former}"`, `"${moved}"`));
+    await cli(a, 'cluster', 'config', '/run/new.xml');
     // By default, removing the first address of a network also removes the new one, which must
     // stay.
     await sh(b, `sysctl -qw net.ipv4.conf.${device}.promote_secondaries=1`);

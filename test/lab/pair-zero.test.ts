@@ -60,8 +60,8 @@ describe('a mirror from nothing', { skip: absent, timeout: 400_000 }, () => {
       ),
     );
     const xml = await cli(db1, 'cluster', 'config');
-    db1.writeFile('/root/new.xml', xml.replace('</lans>', `</lans>\n  ${line}`));
-    await cli(db1, 'cluster', 'config', '/root/new.xml');
+    db1.writeFile('/run/new.xml', xml.replace('</lans>', `</lans>\n  ${line}`));
+    await cli(db1, 'cluster', 'config', '/run/new.xml');
     assert.ok((await cli(db2, 'cluster', 'config')).includes('name="w1"'));
   });
 

@@ -50,14 +50,14 @@ describe('holders of a directory', { skip: cannotRun, timeout: 60_000 }, () => {
       .sort();
   }
   const volume = (options: string): string =>
-    `exec 9<&0; unshare -m --propagation private bash -c 'mkdir -p /tmp/volume-$$;
-      mount --bind ${engine.dir} /tmp/volume-$$${options}; echo; read end <&9;
-      umount /tmp/volume-$$; rmdir /tmp/volume-$$'`;
+    `exec 9<&0; unshare -m --propagation private bash -c 'mkdir -p ${engine.dir}-volume-$$;
+      mount --bind ${engine.dir} ${engine.dir}-volume-$$${options}; echo; read end <&9;
+      umount ${engine.dir}-volume-$$; rmdir ${engine.dir}-volume-$$'`;
 
   test('those that may write are named before the start, and after it', async () => {
     assert.deepEqual(await found(), []);
     await hold(`exec 3<${engine.dir}/file`); // reads only
-    await hold(volume('; mount -o remount,ro,bind /tmp/volume-$$'));
+    await hold(volume('; mount -o remount,ro,bind ${engine.dir}-volume-$$'));
     assert.deepEqual(await found(), []);
     await hold(`exec 3>>${engine.dir}/file`);
     await hold(`cd ${engine.dir}/sub`);
@@ -68,7 +68,7 @@ describe('holders of a directory', { skip: cannotRun, timeout: 60_000 }, () => {
       held.filter((line) => !line.startsWith('mount')),
       ['inside DIR/sub', 'writes DIR/file'],
     );
-    assert.match(held.join(), /mount \/tmp\/volume-/);
+    assert.match(held.join(), /mount DIR-volume-/);
 
     await engine.open({ role: 'mount' });
     // These processes use the mount, so what they write is replicated.
@@ -79,10 +79,10 @@ describe('holders of a directory', { skip: cannotRun, timeout: 60_000 }, () => {
 
   test('a bind mount of the server itself leads past the mirror, too', async () => {
     await engine.run(
-      `umount -l ${engine.dir}; mkdir -p /tmp/alias; mount --bind ${engine.dir} /tmp/alias`,
+      `umount -l ${engine.dir}; mkdir -p ${engine.dir}-alias; mount --bind ${engine.dir} ${engine.dir}-alias`,
     );
-    assert.ok((await found()).includes('mount /tmp/alias'));
-    await engine.run('umount /tmp/alias; rmdir /tmp/alias');
+    assert.ok((await found()).includes('mount DIR-alias'));
+    await engine.run(`umount ${engine.dir}-alias; rmdir ${engine.dir}-alias`);
   });
 
   test('a file that is closed, but mapped to be written, counts as open', async () => {
