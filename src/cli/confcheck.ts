@@ -18,7 +18,7 @@ import { checkReach, type OwnAddress, type ReachProblems } from '../config/reach
 import { type ErrorRecord, HoldfastError } from '../errors.ts';
 import { isModuleName, moduleDirs } from '../module/name.ts';
 import { listModules } from '../module/package.ts';
-import { brokenScripts } from '../module/script-check.ts';
+import { scriptWarnings } from '../module/script-check.ts';
 import type { Paths } from '../paths.ts';
 import { unresolvedNames } from './names.ts';
 
@@ -90,7 +90,8 @@ export async function confcheck(options: ConfcheckOptions): Promise<readonly Fil
       // A file in the conf/ directory of a module has the scripts of the module beside it.
       if (nameOf(file) !== null) {
         const bin = join(dirname(dirname(file)), 'bin');
-        found.push({ errors: [], warnings: brokenScripts(bin, module) });
+        const mode = config?.service.mode ?? null;
+        found.push({ errors: [], warnings: scriptWarnings(bin, module, mode) });
       }
       const errors = [...parsed.errors, ...found.flatMap((one) => one.errors)];
       const warnings = [...parsed.warnings, ...found.flatMap((one) => one.warnings)];

@@ -80,4 +80,8 @@ export const moduleErrors = {
     hint: 'Only the last 50 runs are kept. `GET /api/v1/modules/{name}/runs` lists them.',
     http: 404,
   },
+  'HF-MODULE-035': {
+    sentence: 'module {name} starts no application, because mode="{mode}" does not run its {found}',
+    hint: 'Name the scripts that start and stop the application {start} and {stop}, or correct the mode.',
+  },
 } as const;

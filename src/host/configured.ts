@@ -38,7 +38,10 @@ export interface ConfiguredPorts {
   /** Returns the addresses of this server's devices. */
   readonly addresses: () => readonly OwnAddress[];
   /** Returns what is wrong with the scripts of a module. */
-  readonly scripts: (module: string) => readonly HoldfastError[];
+  readonly scripts: (
+    module: string,
+    mode: ModuleConfig['service']['mode'],
+  ) => readonly HoldfastError[];
   /** Stores a text as the userconfig.xml of a module. */
   readonly store: (module: string, xml: string) => Promise<void>;
   readonly alerts: Pick<Alerts, 'set' | 'clear'>;
@@ -112,7 +115,12 @@ export class Configured {
     const running =
       what === null ? [] : [new HoldfastError('HF-AGENT-006', { module: name, what })];
     const all = [...errors, ...reach.errors, ...running];
-    const noted = [...warnings, ...reach.warnings, ...beside, ...scripts(name)];
+    const noted = [
+      ...warnings,
+      ...reach.warnings,
+      ...beside,
+      ...scripts(name, config.service.mode),
+    ];
     return { config: all.length === 0 ? config : null, errors: all, warnings: noted };
   }
 

@@ -17,6 +17,7 @@ import type { AutomaticIntake } from './hosted.ts';
 import { type Heard, Inquiries, parseInquiry } from './inquiries.ts';
 import type { Logger } from './logger.ts';
 import { FarmLinks } from './farm-links.ts';
+import type { ModuleNumbers } from './module-numbers.ts';
 import { helloSchema, ownHello, standsIn } from './greeting.ts';
 import { LostHeartbeats } from './lost-heartbeats.ts';
 import type { FarmHooks } from './module.ts';
@@ -49,6 +50,7 @@ export interface ExchangePorts {
    */
   readonly modules: () => Iterable<readonly [string, Listener]>;
   readonly module: (module: string) => Listener | null;
+  readonly numbers: () => ModuleNumbers;
   readonly record: (
     module: string | null,
     kind: EventRecord['kind'],
@@ -423,12 +425,12 @@ export class Exchange {
     const { beat, channel, fabric } = this.#ports;
     const { signature } = this.#ports.cluster();
     const about = { signature, macs: fabric.ownMacs(), modules: this.#signatures() };
-    channel.send(node, ownHello(beat, about));
+    channel.send(node, ownHello(beat, { ...about, numbers: this.#ports.numbers() }));
   }
 
   /** Introduces this server to all peers again after a change. */
   greetAll(): void {
-    this.#ports.peerTable.setModules(this.#signatures());
+    this.#ports.peerTable.setModules(this.#signatures(), this.#ports.numbers());
     for (const { id } of this.#ports.cluster().nodes) if (id !== this.#ports.me) this.#greet(id);
   }
 

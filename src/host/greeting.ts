@@ -4,6 +4,7 @@ import type { HoldfastError } from '../errors.ts';
 import type { Beat } from '../native/beat.ts';
 import { agree, firstOnly, tooFarApart, type Versions } from '../speaks.ts';
 import { version } from '../version.ts';
+import type { ModuleNumbers } from './module-numbers.ts';
 import { macSchema } from './runtime.ts';
 
 /** The versions of the calls between agents that this agent speaks (docs/internals/formats.md). */
@@ -21,6 +22,8 @@ export interface Hello {
   readonly macs: Readonly<Record<string, string>>;
   /** The signature of each module's userconfig.xml, by the module's name. */
   readonly modules: Readonly<Record<string, string>>;
+  /** The numbers and ports of the sender's modules. Older agents do not send them. */
+  readonly numbers?: ModuleNumbers | undefined;
   /** True if the sender answers questions that replace heartbeats (see inquiries.ts). */
   readonly answers?: boolean | undefined;
   /** The versions of the calls that the sender speaks. Absent means version 1. */
@@ -30,6 +33,7 @@ export interface Hello {
 }
 
 const versionsSchema = z.tuple([z.int().min(0), z.int().min(0)]).optional();
+const numberSchema = z.object({ number: z.int().min(0), port: z.int().nullable() });
 
 export const helloSchema = z.object({
   kind: z.literal('hello'),
@@ -37,6 +41,7 @@ export const helloSchema = z.object({
   signature: z.string().max(128),
   macs: z.record(z.string().max(64), macSchema),
   modules: z.record(z.string().max(32), z.string().max(64)),
+  numbers: z.record(z.string().max(32), numberSchema).optional(),
   answers: z.boolean().optional(),
   calls: versionsSchema,
   heartbeats: versionsSchema,
@@ -53,7 +58,7 @@ export function standsIn(beat: Pick<Beat, 'version'>): boolean {
 /** Returns the greeting of this agent. */
 export function ownHello(
   beat: Pick<Beat, 'version' | 'heartbeats'>,
-  about: Pick<Hello, 'signature' | 'macs' | 'modules'>,
+  about: Pick<Hello, 'signature' | 'macs' | 'modules' | 'numbers'>,
 ): Hello & { readonly alerts: true } {
   const speaks = { calls: callVersions, heartbeats: beat.heartbeats };
   return { kind: 'hello', version, ...about, answers: standsIn(beat), alerts: true, ...speaks };

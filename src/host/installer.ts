@@ -63,6 +63,7 @@ export class Installer {
     if ((await this.review(name, null)).errors.length === 0) return this.apply(name, null);
     entry.hosted = null;
     entry.installed = xml;
+    this.#ports.greetAll();
     return this.#ports.status(name);
   }
 

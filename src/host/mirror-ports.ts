@@ -14,11 +14,9 @@ import { execute } from '../starting.ts';
 import type { Alert, EventRecord, ModuleStatus, RemoteAgent, ReplicaStatus } from './face.ts';
 import { whyNotListening } from './listening.ts';
 import { distantOf, isDistant, type Places, placesOf, serversOf } from './mirror-places.ts';
+import { replicationPort } from './module-numbers.ts';
 import type { EngineAccess, EngineAnswer, EngineValues } from './replica.ts';
 
-/** The port of the first module, as in SafeKit. Each module has four ports. */
-const firstPort = 5600;
-const portsEach = 4;
 /** A peer that does not answer within this time counts as unreachable. */
 const askMs = 3000;
 
@@ -98,7 +96,7 @@ export class MirrorPorts {
 
   /** Returns the TCP port for replication, which is the same on all servers of the mirror. */
   port(config: ModuleConfig): number {
-    return config.rfs?.port ?? firstPort + (this.#options.number - 1) * portsEach;
+    return replicationPort(config, this.#options.number);
   }
 
   /**

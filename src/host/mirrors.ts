@@ -7,6 +7,7 @@ import type { Hosted } from './hosted.ts';
 import { ManualMirror } from './manual.ts';
 import { MirrorPorts, type MirrorPortsOptions } from './mirror-ports.ts';
 import { MirrorRecord } from './mirror-state.ts';
+import type { PeerTable } from './peers.ts';
 import type { RecordFile } from './record.ts';
 import { AutomaticMirror } from './automatic.ts';
 import { peerOf } from './automatic-ports.ts';
@@ -19,6 +20,7 @@ import {
 export interface MirrorsOptions
   extends Omit<MirrorPortsOptions, 'number' | 'clusterId' | 'record'>,
     Omit<AutomaticMirrorsOptions, keyof MirrorPortsOptions> {
+  readonly peerTable: Pick<PeerTable, 'checkPort'>;
   /** Returns a module. Throws HF-AGENT-003 or -004. */
   readonly hosted: (module: string) => Hosted;
   readonly record: (module: string, ...what: Parameters<MirrorPortsOptions['record']>) => void;
@@ -80,9 +82,16 @@ export class Mirrors {
     throw new HoldfastError('HF-AGENT-006', { module: hosted.name, what });
   }
 
-  /** Checks an operator's order to start. Throws HF-MIRROR-042. */
+  /** Checks an operator's order to start. Throws HF-MIRROR-014 or -042. */
   async checkStart(hosted: Hosted): Promise<void> {
+    this.#checkPort(hosted);
     if (hosted instanceof AutomaticMirror) await hosted.refuseHeld();
+  }
+
+  /** A manual mirror compares the ports itself, when it asks the other servers for their roles. */
+  #checkPort(hosted: Hosted): void {
+    if (!(hosted instanceof AutomaticMirror) || !hosted.stopped) return;
+    this.#options.peerTable.checkPort(hosted.peer, hosted.name);
   }
 
   async prim(module: string, alone: boolean, force: boolean): Promise<ModuleStatus> {
@@ -90,6 +99,7 @@ export class Mirrors {
     this.#options.mustTakePart();
     const order = `prim${alone ? ' alone' : ''}${force ? ' force' : ''}`;
     this.#options.record(module, 'command', order, { alone, force });
+    if (!force) this.#checkPort(mirror);
     if (!force) await mirror.refuseHeld();
     if (mirror instanceof AutomaticMirror) {
       await this.#options.want(module);
@@ -102,6 +112,7 @@ export class Mirrors {
     const mirror = this.#mirror(module, 'second');
     this.#options.mustTakePart();
     this.#options.record(module, 'command', way === 'plain' ? 'second' : `second ${way}`, { way });
+    this.#checkPort(mirror);
     await mirror.refuseHeld();
     if (mirror instanceof AutomaticMirror) await this.#options.want(module);
     await mirror.second(way);

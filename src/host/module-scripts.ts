@@ -84,7 +84,7 @@ export interface ScriptOutcome {
 
 /** Runs a script with the settings of its module, and records how it has ended. */
 export async function executeScript(
-  { name, user }: ModuleConfig,
+  { name, user, service }: ModuleConfig,
   ports: ScriptPorts,
   run: Run,
 ): Promise<ScriptOutcome> {
@@ -92,6 +92,7 @@ export async function executeScript(
   const result = await runScript({
     ...run,
     paths: ports.paths,
+    isLight: service.mode === 'light',
     module: { name, node: ports.node, vars: user?.vars ?? {} },
     timeoutMs: scriptTimeoutMs(user, force),
     log: { logging: user?.logging ?? 'userlog', userlogKib: user?.userlogKib ?? 2048 },

@@ -8,7 +8,7 @@ import type { ClusterConfig, ModuleConfig } from '../config/model.ts';
 import { HoldfastError } from '../errors.ts';
 import { moduleDirs } from '../module/name.ts';
 import { listModules, readUserconfig, recoverModules, writeUserconfig } from '../module/package.ts';
-import { brokenScripts } from '../module/script-check.ts';
+import { scriptWarnings } from '../module/script-check.ts';
 import { readUserlogs } from '../module/userlog.ts';
 import { version } from '../version.ts';
 import { Admission } from './admission.ts';
@@ -35,7 +35,8 @@ import type { NodeParts } from './node-parts.ts';
 import { agentMetrics } from './node-metrics.ts';
 import { Mirrors } from './mirrors.ts';
 import { HostedModule, type ModulePorts } from './module.ts';
-import { freeNumber, RecordFile } from './record.ts';
+import { chooseNumber, numbersOf } from './module-numbers.ts';
+import { RecordFile } from './record.ts';
 import { Reboots } from './reboots.ts';
 import { withoutOldRefusals } from './refused.ts';
 import { ReleaseWatch } from './release.ts';
@@ -94,6 +95,7 @@ export class HostNode implements Agent {
       clusterOf: (module) => this.#configured.clusterOf(module),
       modules: () => this.#hostedModules(),
       module: (module) => this.#modules.get(module)?.hosted ?? null,
+      numbers: () => numbersOf(this.#modules, parts.me),
       record: (module, kind, text, data) => this.#record(module, kind, text, data),
     });
     this.#mirrors = new Mirrors({
@@ -136,7 +138,7 @@ export class HostNode implements Agent {
       modules: this.#modules,
       cluster: () => this.cluster(),
       addresses: () => parts.fabric.link.addresses(),
-      scripts: (name) => brokenScripts(moduleDirs(parts.paths, name).bin, name),
+      scripts: (name, mode) => scriptWarnings(moduleDirs(parts.paths, name).bin, name, mode),
       store: (name, xml) => writeUserconfig(parts.paths, name, xml),
       alerts: parts.alerts,
       host: async (config, record) => {
@@ -418,8 +420,8 @@ export class HostNode implements Agent {
     const entry: Entry = { record, hosted: null, installed };
     this.#modules.set(name, entry);
     if (record.value.number === 0) {
-      const others = [...this.#modules.values()].map((other) => other.record.value.number);
-      await record.change({ number: freeNumber(others) });
+      const own = numbersOf(this.#modules, this.#parts.me);
+      await record.change({ number: chooseNumber(name, own, this.#parts.peerTable.numbers()) });
     }
     return entry;
   }

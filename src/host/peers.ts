@@ -2,6 +2,7 @@
  * What this node knows about the others: their reachability from the heartbeats, and what they report over the
  * peer channel. Modules, status and alerts all use this one source, so they agree.
  */
+import type { HoldfastError } from '../errors.ts';
 import type { ClusterConfig } from '../config/model.ts';
 import type { BeatEvent, BeatStats, Reach } from '../native/beat.ts';
 import { firstOnly, type Versions } from '../speaks.ts';
@@ -9,6 +10,7 @@ import { version } from '../version.ts';
 import type { Alerts } from './alerts.ts';
 import type { PeerStatus } from './face.ts';
 import { callVersionOf, type Hello, whyApart } from './greeting.ts';
+import { type ModuleNumbers, portsDiffer } from './module-numbers.ts';
 import type { MacFile, NodeMacs } from './runtime.ts';
 
 /** What a peer's heartbeats announce about a module. */
@@ -74,6 +76,7 @@ export class PeerTable {
   #macs: NodeMacs;
   #cluster: ClusterConfig;
   #modules: Hello['modules'] = {};
+  #numbers: ModuleNumbers = {};
   #modulesTimer: NodeJS.Timeout | undefined;
   readonly #twinTimers = new Map<number, NodeJS.Timeout>();
 
@@ -222,10 +225,28 @@ export class PeerTable {
     this.#checkConfig(node);
   }
 
-  /** Sets the signatures of this node's modules, as reported to the others. */
-  setModules(modules: Hello['modules']): void {
+  /** Sets the signatures and numbers of this node's modules, as reported to the others. */
+  setModules(modules: Hello['modules'], numbers: ModuleNumbers = {}): void {
     this.#modules = modules;
+    this.#numbers = numbers;
     this.#compareModules();
+  }
+
+  /** Returns the numbers of the modules that each of the other nodes has reported. */
+  numbers(): readonly ModuleNumbers[] {
+    return [...this.#peers.values()].map(({ hello }) => hello?.numbers ?? {});
+  }
+
+  /** Throws HF-MIRROR-014 if this node is connected, and replicates the module through another port. */
+  checkPort(node: number, module: string): void {
+    const error =
+      this.#peers.get(node)?.connected === true ? this.#portsDiffer(node, module) : null;
+    if (error !== null) throw error;
+  }
+
+  #portsDiffer(node: number, module: string): HoldfastError | null {
+    const there = this.#peers.get(node)?.hello?.numbers;
+    return portsDiffer(module, this.#numbers, there, this.#name(node));
   }
 
   #compareModules(): void {
@@ -234,9 +255,12 @@ export class PeerTable {
       const differing = new Map<string, string>();
       for (const [node, { hello }] of this.#peers) {
         for (const [module, own] of Object.entries(this.#modules)) {
-          if ((hello?.modules[module] ?? own) === own) continue;
+          const id = `peer.${node}.module.${module}`;
+          const apart = this.#portsDiffer(node, module);
+          if (apart !== null) differing.set(id, `${apart.line()}. ${apart.hint}`);
+          if (apart !== null || (hello?.modules[module] ?? own) === own) continue;
           const text = `${this.#name(node)} has a different configuration of ${module} than this server`;
-          differing.set(`peer.${node}.module.${module}`, text);
+          differing.set(id, text);
         }
       }
       for (const { id } of this.#alerts.list())

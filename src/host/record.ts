@@ -15,8 +15,8 @@ export interface ModuleRecord {
   /** True if an administrator has started the module and not stopped it since. */
   readonly wanted: boolean;
   /**
-   * The lowest number from 1 that was free at installation, or 0 if there is none yet. Ports are
-   * derived from it.
+   * The number from 1 that was chosen at installation (module-numbers.ts), or 0 if there is none
+   * yet. Ports are derived from it.
    */
   readonly number: number;
   /** Null unless the module is in maintenance. */

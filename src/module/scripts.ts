@@ -62,6 +62,8 @@ export interface ScriptRun {
   readonly timeoutMs: number;
   readonly log: Pick<UserConfig, 'logging' | 'userlogKib'>;
   readonly signal?: AbortSignal;
+  /** True for a light module, which may use the scripts of a mirror; see `scriptFor`. */
+  readonly isLight?: boolean;
   /** True if the script runs beside the others, which do not wait for it; see `settleBeside`. */
   readonly beside?: boolean;
   /** Further variables of the product, which only some modules or scripts have. */
@@ -108,18 +110,22 @@ export function failure(result: ScriptResult): string {
   return result.exit === null ? `signal ${result.signal ?? '?'}` : `exit status ${result.exit}`;
 }
 
-/** The scripts of a light module, which a mirror uses if it has none of its own. */
-const substitutes = { start_prim: 'start_both', stop_prim: 'stop_both' } as const;
+type Scripts = Pick<ModuleDirs, 'bin'>;
 
-const has = ({ bin }: ModuleDirs, script: ScriptName): boolean => existsSync(join(bin, script));
+export const has = ({ bin }: Scripts, script: ScriptName): boolean => existsSync(join(bin, script));
 
 /**
  * Returns the script that the module has for a purpose. A light module can thus become a mirror
- * with the scripts that it has.
+ * with the scripts that it has, and a mirror a light module. A farm never uses those of a mirror,
+ * which expect to run on one server only.
  */
-function scriptFor(dirs: ModuleDirs, script: ScriptName): ScriptName {
-  if (script !== 'start_prim' && script !== 'stop_prim') return script;
-  return has(dirs, 'start_prim') || has(dirs, 'stop_prim') ? script : substitutes[script];
+export function scriptFor(dirs: Scripts, script: ScriptName, isLight = false): ScriptName {
+  const hasPrim = (): boolean => has(dirs, 'start_prim') || has(dirs, 'stop_prim');
+  if (script === 'start_prim') return hasPrim() ? script : 'start_both';
+  if (script === 'stop_prim') return hasPrim() ? script : 'stop_both';
+  if (!isLight || (script !== 'start_both' && script !== 'stop_both')) return script;
+  if (has(dirs, 'start_both') || has(dirs, 'stop_both') || !hasPrim()) return script;
+  return script === 'start_both' ? 'start_prim' : 'stop_prim';
 }
 
 /**
@@ -148,7 +154,7 @@ export async function runScript(order: ScriptRun): Promise<ScriptResult> {
     await runScript({ ...order, script: 'stop_both' });
     return runScript({ ...order, script: 'stop_both', force: true });
   }
-  const script = scriptFor(dirs, order.script);
+  const script = scriptFor(dirs, order.script, order.isLight);
   const run = { ...order, script };
   const file = join(dirs.bin, script);
   const no = { missing: false, timedOut: false, cancelled: false };

@@ -102,6 +102,18 @@ describe('confcheck', () => {
     assert.equal(code, 0);
   });
 
+  test('start scripts that the mode does not run', async () => {
+    await install('web', farm());
+    const bin = at('etc/holdfast/modules/web/bin');
+    await rm(bin, { recursive: true, force: true });
+    await mkdir(bin);
+    await writeFile(join(bin, 'start_prim'), '#!/bin/sh\n', { mode: 0o755 });
+    const { code, err } = await cli(agent, ['confcheck', 'web'], { root });
+    assert.match(err, /warning\[HF-MODULE-035\] .*mode="farm" does not run its start_prim/);
+    assert.equal(code, 0);
+    await rm(bin, { recursive: true });
+  });
+
   test('a virtual IP that another module has, with its line', async () => {
     await install('web', farm());
     await install('wiki', farm());

@@ -113,7 +113,8 @@ describe('two mirrors with one backup server', { skip, timeout: 300_000 }, () =>
   });
   after(async () => lab?.down());
 
-  test('ports that differ, since one server has more modules, are refused with what to do', async () => {
+  test('ports that differ are refused with what to do', async () => {
+    await install('two', 'right', 'port="5700"', [b]);
     await cli(c, 'second', '-m', 'two');
     await assert.rejects(cli(b, 'prim', '-m', 'two'), /HF-MIRROR-014[^]*Set <rfs port=/);
     await cli(c, 'stop', '-m', 'two');

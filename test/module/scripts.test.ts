@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { moduleDirs } from '../../src/module/name.ts';
 import { endGroup, groupLives, signalGroup, startTicks } from '../../src/module/process.ts';
+import { scriptWarnings } from '../../src/module/script-check.ts';
 import {
   leftRunning,
   runScript,
@@ -93,6 +94,35 @@ test('a mirror uses the scripts of a light module, unless it has its own', async
   assert.equal(await ran('start_second'), 'start_second');
   handMade(paths, 'web', { stop_prim: 'true' });
   assert.equal(await ran('start_prim'), 'start_prim');
+});
+
+test('a light module uses the scripts of a mirror, unless it has its own', async (t) => {
+  const paths = temporaryPaths(t);
+  const ran = async (script: ScriptName, isLight = true) =>
+    (await runScript({ ...scriptRun(paths, { script }), isLight })).script;
+  handMade(paths, 'web', { start_prim: 'true', stop_prim: 'true' });
+  assert.equal(await ran('start_both'), 'start_prim');
+  assert.equal(await ran('stop_both'), 'stop_prim');
+  // A farm would run the application on all of its servers.
+  assert.equal(await ran('start_both', false), 'start_both');
+  handMade(paths, 'web', { stop_both: 'true' });
+  assert.equal(await ran('start_both'), 'start_both');
+});
+
+test('start scripts of which none runs in the mode of the module get a warning', (t) => {
+  const paths = temporaryPaths(t);
+  const warned = (name: string, ...scripts: ScriptName[]): string[] => {
+    handMade(paths, name, Object.fromEntries(scripts.map((script) => [script, 'true'])));
+    const { bin } = moduleDirs(paths, name);
+    const modes = ['farm', 'light', 'mirror'] as const;
+    return modes.filter((mode) => scriptWarnings(bin, name, mode).length > 0);
+  };
+  assert.deepEqual(warned('a', 'prestart'), []);
+  assert.deepEqual(warned('b', 'start_both', 'stop_both'), []);
+  assert.deepEqual(warned('c', 'start_prim', 'stop_prim'), ['farm']);
+  assert.deepEqual(warned('d', 'start_prim', 'stop_prim', 'stop_both'), ['farm', 'light']);
+  assert.deepEqual(warned('e', 'start_both', 'stop_both', 'stop_prim'), ['mirror']);
+  assert.deepEqual(warned('f', 'start_second'), ['farm', 'light']);
 });
 
 test('a script that cannot be executed is refused with a reason', async (t) => {
