@@ -402,10 +402,7 @@ export const rows: readonly Row[] = [
     number: 54,
     fault: 'the configurations of the servers differ',
     proofs: [
-      [
-        'test/lab/replica-distant.test.ts',
-        'ports that differ, since one server has more modules, are refused with what to do',
-      ],
+      ['test/lab/replica-distant.test.ts', 'ports that differ are refused with what to do'],
       ['test/api/peers.test.ts', 'a certificate of another CA, none, an older TLS, and no TLS'],
       ['native/test/beat_engine.cc', 'engine: faults are events when they come and when they go'],
       ['test/host/timing.test.ts', 'is refused where the cluster detects later'],
