@@ -12,18 +12,21 @@ import type { Bench, Findings, Run } from './suite/bench.ts';
 import { versionOf } from './suite/facts.ts';
 import { type Budget, budgetOf, budgetPlot, budgetTable } from './write/budget.ts';
 import { postgresVersion } from './write/databases.ts';
-import { glusterSide } from './write/gluster.ts';
+import { glusterSide, hasGluster } from './write/gluster.ts';
 import { holdfastSides } from './write/holdfast.ts';
 import { type Figures, type Job, jobNames, jobsOf, measure } from './write/jobs.ts';
-import { bareSide, type Side, sideNames } from './write/side.ts';
+import { bareSide, ownSide, type Side, sideNames } from './write/side.ts';
 import { network, plotsOf, type Row, shipped, tablesOf, targetsOf } from './write/tables.ts';
 
 async function sidesOf(lab: Lab, backing: Backing, run: Run): Promise<readonly Side[]> {
   const wanted = run.some('sides', sideNames);
+  const peers = run.withPeers ? wanted : [];
   const sides = [
     await bareSide(lab.host('s1'), backing),
+    ...(wanted.includes('floor') ? [await ownSide(lab, backing, 'floor')] : []),
     ...(await holdfastSides(lab, backing, wanted)),
-    ...(run.withPeers && wanted.includes('GlusterFS') ? [await glusterSide(lab, backing)] : []),
+    ...(peers.includes('PostgreSQL') ? [await ownSide(lab, backing, 'PostgreSQL')] : []),
+    ...(peers.includes('GlusterFS') && hasGluster() ? [await glusterSide(lab, backing)] : []),
   ];
   for (const side of sides) run.atEnd(() => side.stop());
   return sides;
@@ -58,7 +61,11 @@ async function runAll(
   sides: readonly Side[],
   rounds: number,
 ): Promise<readonly Row[]> {
-  const rows = jobs.flatMap((job) => sides.map((side) => ({ job, side, runs: [] as Figures[] })));
+  const rows = jobs.flatMap((job) =>
+    sides
+      .filter(({ own }) => own?.jobs.includes(job.name) ?? true)
+      .map((side) => ({ job, side, runs: [] as Figures[] })),
+  );
   const stream = { title: network } as const;
   const streams = jobs
     .filter(({ name }) => name === 'sequential')
@@ -71,7 +78,7 @@ async function runAll(
       const own = rows.filter((row) => row.job === job);
       for (const { side, runs } of round % 2 === 0 ? own : own.toReversed()) {
         run.say(`${job.title}, ${side.title}`, done++, total);
-        const figures = measure(job, host, side.dir);
+        const figures = measure(job, host, side.dir, side.own?.peer);
         const isOther = side.title === 'GlusterFS';
         runs.push(
           await (isOther ? figures.catch((error: unknown) => failed(host, error)) : figures),

@@ -14,7 +14,6 @@ export interface Answer {
 
 const ms = (value: number): string =>
   value < 1000 ? `${Math.round(value)} ms` : `${(value / 1000).toFixed(1)} s`;
-const us = (value: number): string => (value < 1000 ? `${Math.round(value)} µs` : ms(value / 1000));
 const percent = (value: number): string => `${Math.round(value * 100)} %`;
 const times = (value: number): string => (value === 0 ? 'Never' : `${value} times`);
 
@@ -52,13 +51,13 @@ const questions: readonly Question[] = [
   },
   {
     id: 'write-synced-ext4',
-    show: us,
-    text: 'Added by the second copy to a write that must be on disk',
+    show: (value) => `${value.toFixed(1)} x`,
+    text: 'Time of a synced write, compared to the least that two disks and the network need',
   },
   {
     id: 'write-pgbench-ext4',
     show: percent,
-    text: 'Speed of PostgreSQL with a second copy, compared to a single server',
+    text: 'Speed of PostgreSQL on a mirror, compared to its own synchronous replication',
   },
   {
     id: 'agent-memory',

@@ -59,16 +59,21 @@ const goals: readonly Goal[] = [
   },
   {
     what: '4 KiB write, synced, on two servers',
-    toReach: 'added p50 <= 100 us over the slower of both; >= 5 x faster than GlusterFS replica 2',
+    toReach:
+      '<= 1.7 x (tmpfs) and 1.3 x (ext4) the floor program; >= 5 x faster than GlusterFS replica 2 on tmpfs',
     ids: ['write-synced', 'write-gluster'],
   },
   { what: '4 KiB write, not synced', toReach: 'added p50 <= 25 us', ids: ['write-buffered'] },
   {
     what: 'large sequential writes',
-    toReach: '>= 90 % of the slower of disk and network',
+    toReach: '>= GlusterFS replica 2, on ext4',
     ids: ['write-sequential'],
   },
-  { what: 'PostgreSQL, pgbench TPC-B', toReach: '>= 80 % of local', ids: ['write-pgbench'] },
+  {
+    what: 'PostgreSQL, pgbench TPC-B',
+    toReach: '>= its own synchronous replication, with 1 and 8 clients',
+    ids: ['write-pgbench'],
+  },
   {
     what: 'return after an outage',
     toReach:

@@ -33,23 +33,26 @@ export function postgresVersion(): string {
   return execFileSync(`${postgresBin()}/postgres`, ['--version']).toString().trim();
 }
 
-const clients = 8;
 const scale = 5;
 
-export function pgbenchJob(seconds: number): Job {
+export function pgbenchJob(clients: 1 | 8, seconds: number): Job {
   return {
-    name: 'pgbench',
-    title: `PostgreSQL, pgbench TPC-B, ${clients} clients`,
+    name: clients === 1 ? 'pgbench-1' : 'pgbench',
+    title: `PostgreSQL, pgbench TPC-B, ${clients} ${clients === 1 ? 'client' : 'clients'}`,
     merit: 'rate',
     bytes: 0,
-    run: async (host, dir) => {
+    run: async (host, dir, peer) => {
       const postgres = new Postgres(host, dir);
-      if (await postgres.start()) await postgres.fill(scale);
+      const standby = peer === undefined ? undefined : new Postgres(peer, dir);
+      const isNew = await postgres.start(peer);
+      await standby?.follow(postgres);
       try {
+        if (isNew) await postgres.fill(scale);
         const { transactions, perS } = await postgres.bench(clients, seconds);
         return { ops: transactions, timesUs: [], opsPerS: perS };
       } finally {
         await postgres.stop();
+        await standby?.stop();
       }
     },
   };

@@ -1,4 +1,5 @@
 /** Runs GlusterFS with replica 2 and its defaults on the two hosts of the lab, for comparison. */
+import { spawnSync } from 'node:child_process';
 import type { Backing } from '../../src/lab/backing.ts';
 import type { Host, HostProcess } from '../../src/lab/host.ts';
 import type { Lab } from '../../src/lab/lab.ts';
@@ -6,6 +7,8 @@ import { until } from '../../src/lab/tool.ts';
 import type { Side } from './side.ts';
 
 const waitMs = 60_000;
+
+export const hasGluster = (): boolean => spawnSync('glusterd', ['--version']).status === 0;
 
 async function startDaemon(host: Host): Promise<HostProcess> {
   // These folders must be separate on each host. /run already is.
@@ -41,7 +44,7 @@ export async function glusterSide(lab: Lab, backing: Backing): Promise<Side> {
   const bricks = [first, second].map((host) => `${host.address()}:${backing.base}/brick`);
   await succeeds(first, volume('create', name, 'replica', '2', ...bricks, 'force'));
   await succeeds(first, volume('start', name));
-  const dir = `/mnt/gluster-${backing.kind}`;
+  const dir = `/run/gluster-${backing.kind}`;
   await first.exec(['mkdir', '-p', dir]);
   await succeeds(first, ['mount', '-t', 'glusterfs', `${first.address()}:/${name}`, dir]);
   return {

@@ -28,6 +28,7 @@ export const jobNames = [
   'small',
   'sqlite-wal',
   'sqlite-delete',
+  'pgbench-1',
   'pgbench',
 ] as const;
 export type JobName = (typeof jobNames)[number];
@@ -39,7 +40,8 @@ export interface Job {
   readonly merit: 'latency' | 'rate';
   /** The bytes of one operation, for rates that are printed in MB/s. */
   readonly bytes: number;
-  readonly run: (host: Host, dir: string) => Promise<Omit<Figures, 'cpuUs'>>;
+  /** With a `peer`, the job's own program keeps a second copy in the same directory there. */
+  readonly run: (host: Host, dir: string, peer?: Host) => Promise<Omit<Figures, 'cpuUs'>>;
 }
 
 const timeoutMs = 180_000;
@@ -51,16 +53,13 @@ function writeJob(name: JobName, title: string, count: number, size = 4096): Job
     title,
     merit,
     bytes: size,
-    run: async (host, dir) => {
-      const argv = [
-        toolPath(),
-        'write',
-        `dir=${dir}`,
-        `job=${name}`,
-        `count=${count}`,
-        `size=${size}`,
-      ];
-      const { stdout } = await host.exec(argv, { timeoutMs });
+    run: async (host, dir, peer) => {
+      const plan = [`dir=${dir}`, `job=${name}`, `count=${count}`, `size=${size}`];
+      if (peer !== undefined) plan.push(`peer=${peer.address()}`);
+      const [{ stdout }] = await Promise.all([
+        host.exec([toolPath(), 'write', ...plan], { timeoutMs }),
+        peer?.exec([toolPath(), 'write-peer', ...plan], { timeoutMs }),
+      ]);
       const out = JSON.parse(stdout) as { ops: number; wall_ns: number; times_ns: number[] };
       // A rate includes the whole run and the sync at its end. A latency includes only the
       // operations, without the initial creation of the file.
@@ -78,6 +77,7 @@ function writeJob(name: JobName, title: string, count: number, size = 4096): Job
 /** Returns the jobs of a round. A `scale` of 1 stands for the full run. */
 export function jobsOf(scale: number): readonly Job[] {
   const some = (count: number) => Math.max(50, Math.round(count * scale));
+  const seconds = Math.max(2, Math.round(8 * scale));
   return [
     writeJob('fdatasync', '4 KiB, fdatasync after each', some(2000)),
     writeJob('dsync', '4 KiB, O_DSYNC', some(2000)),
@@ -86,7 +86,8 @@ export function jobsOf(scale: number): readonly Job[] {
     writeJob('small', 'small file: create, write, fsync, rename', some(1000)),
     sqliteJob('wal', some(1000)),
     sqliteJob('delete', some(500)),
-    pgbenchJob(Math.max(2, Math.round(8 * scale))),
+    pgbenchJob(1, seconds),
+    pgbenchJob(8, seconds),
   ];
 }
 
@@ -100,8 +101,8 @@ function busyUs(): number {
 }
 
 /** Runs the job and measures the CPU time that is used meanwhile. */
-export async function measure(job: Job, host: Host, dir: string): Promise<Figures> {
+export async function measure(job: Job, host: Host, dir: string, peer?: Host): Promise<Figures> {
   const before = busyUs();
-  const figures = await job.run(host, dir);
+  const figures = await job.run(host, dir, peer);
   return { ...figures, cpuUs: (busyUs() - before) / figures.ops };
 }

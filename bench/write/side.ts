@@ -1,10 +1,21 @@
 /** A side of the comparison: a directory on host s1 that is stored in a particular way. */
 import type { Backing } from '../../src/lab/backing.ts';
 import type { Host } from '../../src/lab/host.ts';
+import type { Lab } from '../../src/lab/lab.ts';
 import type { ReplicaPair } from '../../src/lab/replica.ts';
+import type { JobName } from './jobs.ts';
 
 /** docs/reference/benchmarks.md explains each side. */
-export const sideNames = ['bare', 'mount', 'fsync', 'received', 'strict', 'GlusterFS'] as const;
+export const sideNames = [
+  'bare',
+  'floor',
+  'mount',
+  'fsync',
+  'received',
+  'strict',
+  'GlusterFS',
+  'PostgreSQL',
+] as const;
 export type SideName = (typeof sideNames)[number];
 
 export interface Side {
@@ -14,6 +25,8 @@ export interface Side {
   stop(): Promise<void>;
   /** Set if Holdfast replicates the directory. */
   readonly pair?: ReplicaPair;
+  /** Set if the job's own program keeps the second copy: on which host, and which jobs can. */
+  readonly own?: { readonly peer: Host; readonly jobs: readonly JobName[] };
 }
 
 /** Returns the side that uses a plain directory. */
@@ -21,4 +34,18 @@ export async function bareSide(host: Host, backing: Backing): Promise<Side> {
   const dir = `${backing.base}/bare`;
   await host.exec(['mkdir', '-p', dir]);
   return { title: 'bare', dir, stop: () => Promise.resolve() };
+}
+
+const ownJobs = { floor: ['fdatasync'], PostgreSQL: ['pgbench-1', 'pgbench'] } as const;
+
+/** Returns a side with a plain directory on both hosts, which the job's own program replicates. */
+export async function ownSide(
+  lab: Lab,
+  backing: Backing,
+  title: keyof typeof ownJobs,
+): Promise<Side> {
+  const dir = `${backing.base}/${title}`;
+  for (const host of lab.hosts) await host.exec(['mkdir', '-p', dir]);
+  const own = { peer: lab.host('s2'), jobs: ownJobs[title] };
+  return { title, dir, own, stop: () => Promise.resolve() };
 }

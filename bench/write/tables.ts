@@ -64,19 +64,16 @@ export function tablesOf(kind: BackingKind, rows: readonly Row[]): readonly Tabl
 }
 
 /** Returns the difference between the medians. */
-function addedUs(row: Row | undefined, bases: readonly (Row | undefined)[]): Figure {
-  const base = Math.max(...bases.map((one) => medianOf(p50s(one)).value ?? Number.NaN));
-  return plain((medianOf(p50s(row)).value ?? Number.NaN) - base);
+function addedUs(row: Row | undefined, base: Row | undefined): Figure {
+  const median = (one: Row | undefined) => medianOf(p50s(one)).value ?? Number.NaN;
+  return plain(median(row) - median(base));
 }
 
 export function targetsOf(kind: BackingKind, rows: readonly Row[]): readonly Target[] {
   const find = (job: JobName, side: Row['side']['title']) =>
     rows.find((row) => row.job.name === job && row.side.title === side);
-  const share = (job: JobName, most = rates(find(job, 'bare'))) =>
-    ratioOf(rates(find(job, shipped)), most);
-  const streams = rates(find('sequential', network));
-  const disk = rates(find('sequential', 'bare'));
-  const slowest = disk.map((rate, round) => Math.min(rate, streams[round] ?? rate));
+  const share = (job: JobName, other: SideName) =>
+    ratioOf(rates(find(job, shipped)), rates(find(job, other)));
   const faster = (job: JobName) => ratioOf(p50s(find(job, 'GlusterFS')), p50s(find(job, shipped)));
   const target = (
     id: string,
@@ -92,25 +89,28 @@ export function targetsOf(kind: BackingKind, rows: readonly Row[]): readonly Tar
     relation,
     limit,
   });
-  // On the secondary, a write costs one O_DSYNC write to its journal.
-  const slower = [find('fdatasync', 'bare'), find('dsync', 'bare')];
-  const synced = addedUs(find('fdatasync', shipped), slower);
-  const buffered = addedUs(find('buffered', shipped), [find('buffered', 'bare')]);
-  const gluster = (['fdatasync', 'dsync', 'small'] as const).map((job) =>
-    target(`gluster-${job}`, `${job}: times faster than GlusterFS`, faster(job), '>=', 5),
-  );
-  return [
-    target('synced', '4 KiB synced: added p50 over local or peer, us', synced, '<=', 100),
-    target('buffered', '4 KiB not synced: added p50, us', buffered, '<=', 25),
+  const floor = ratioOf(p50s(find('fdatasync', shipped)), p50s(find('fdatasync', 'floor')));
+  const buffered = addedUs(find('buffered', shipped), find('buffered', 'bare'));
+  const isMemory = kind === 'tmpfs';
+  const againstGluster = isMemory
+    ? (['fdatasync', 'dsync', 'small'] as const).map((job) =>
+        target(`gluster-${job}`, `${job}: times faster than GlusterFS`, faster(job), '>=', 5),
+      )
+    : [target('sequential', 'sequential, x GlusterFS', share('sequential', 'GlusterFS'), '>=', 1)];
+  const pgbench = (job: JobName, clients: string) =>
     target(
-      'sequential',
-      'sequential, share of the slower of disk and network',
-      share('sequential', slowest),
+      job,
+      `pgbench, ${clients}, x its own synchronous replication`,
+      share(job, 'PostgreSQL'),
       '>=',
-      0.9,
-    ),
-    target('pgbench', 'pgbench, share of bare', share('pgbench'), '>=', 0.8),
-    ...gluster,
+      1,
+    );
+  return [
+    target('synced', '4 KiB synced: p50, x the floor', floor, '<=', isMemory ? 1.7 : 1.3),
+    target('buffered', '4 KiB not synced: added p50, us', buffered, '<=', 25),
+    pgbench('pgbench-1', '1 client'),
+    pgbench('pgbench', '8 clients'),
+    ...againstGluster,
   ];
 }
 

@@ -18,5 +18,6 @@ int run_load(const Args& args);
 int run_serve(const Args& args);
 int run_sniff(const Args& args);
 int run_write(const Args& args);
+int run_write_peer(const Args& args);
 
 }  // namespace holdfast::lab

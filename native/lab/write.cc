@@ -1,7 +1,11 @@
 // lab_tool write: one writer that performs one operation at a time, for bench/write-latency.
 // Measures and prints the time of every operation.
+//
+// Together with `lab_tool write-peer` on another host, it is the floor of a replicated write: it
+// does only what both disks and the network must do, without encryption, checksums or a mount.
 
 #include <fcntl.h>
+#include <netinet/tcp.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -25,8 +29,44 @@ struct Plan {
   std::string job;
   size_t count;
   size_t size;
-  size_t span;  // size of the file that is overwritten repeatedly
+  size_t span;       // size of the file that is overwritten repeatedly
+  std::string peer;  // address of `write-peer`, or empty
 };
+
+constexpr uint16_t peer_port = 5590;
+constexpr size_t receipt_bytes = 16;
+
+void send_whole(int socket, const char* data, size_t size) {
+  require(send(socket, data, size, 0) == static_cast<ssize_t>(size), "send");
+}
+
+// Returns false if the other side has closed the connection.
+bool receive_whole(int socket, char* data, size_t size) {
+  const ssize_t got = recv(socket, data, size, MSG_WAITALL);
+  require(got >= 0, "recv");
+  return static_cast<size_t>(got) == size;
+}
+
+// Returns a TCP socket that sends at once. The connections that it accepts inherit this.
+Fd prompt_socket(const Address& address) {
+  Fd fd(socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
+  require(fd.valid(), "socket");
+  const int on = 1;
+  require(setsockopt(fd.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) == 0, "TCP_NODELAY");
+  require(setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0, "SO_REUSEADDR");
+  return fd;
+}
+
+// Connects to `write-peer`, and waits up to a minute for it to listen.
+Fd connect_peer(const std::string& peer) {
+  const Address address = parse_address(peer, peer_port);
+  for (int attempt = 0;; attempt++) {
+    Fd fd = prompt_socket(address);
+    if (connect(fd.get(), address.get(), address.length) == 0) return fd;
+    require(errno == ECONNREFUSED && attempt < 6000, "connect to " + peer);
+    usleep(10'000);
+  }
+}
 
 Buffer filled(size_t size) {
   void* memory = nullptr;
@@ -72,14 +112,18 @@ Fd laid_out(const Plan& plan, int flags, const char* data) {
 std::vector<int64_t> overwrite(const Plan& plan, int flags, bool sync) {
   Buffer data = filled(plan.size);
   Fd fd = laid_out(plan, flags, data.get());
+  const Fd peer = plan.peer.empty() ? Fd() : connect_peer(plan.peer);
+  char receipt[receipt_bytes];
   std::vector<int64_t> times;
   times.reserve(plan.count);
   size_t at = 0;
   for (size_t i = 0; i < plan.count; i++) {
     std::memcpy(data.get(), &i, sizeof i);
     const int64_t before = boot_ns();
+    if (peer.valid()) send_whole(peer.get(), data.get(), plan.size);
     write_whole(fd.get(), data.get(), plan.size, at);
     if (sync) require(fdatasync(fd.get()) == 0, "fdatasync");
+    if (peer.valid() && !receive_whole(peer.get(), receipt, sizeof receipt)) die("the peer left");
     times.push_back(boot_ns() - before);
     at = at + plan.size >= plan.span ? 0 : at + plan.size;
   }
@@ -134,17 +178,48 @@ std::vector<int64_t> run_job(const Plan& plan) {
   die("job is fdatasync, dsync, buffered, small or sequential, not " + plan.job);
 }
 
+Plan plan_of(const Args& args) {
+  const Options options = parse_options(args, {{"dir", ""},
+                                               {"job", ""},
+                                               {"count", "1000"},
+                                               {"size", "4096"},
+                                               {"span", "16777216"},
+                                               {"peer", ""}});
+  const Plan plan{options.at("dir"),       options.at("job"),       number(options, "count"),
+                  number(options, "size"), number(options, "span"), options.at("peer")};
+  if (plan.dir.empty() || plan.count == 0 || plan.size == 0) die("dir, count and size are needed");
+  return plan;
+}
+
 }  // namespace
 
-// lab_tool write dir=FOLDER job=NAME [count=N] [size=BYTES] [span=BYTES]
+// lab_tool write-peer, with the arguments of the `write` that it serves.
+// Stores each block that arrives with O_DSYNC and confirms it, until the writer has finished.
+int run_write_peer(const Args& args) {
+  const Plan plan = plan_of(args);
+  Buffer data = filled(plan.size);
+  const Fd file = laid_out(plan, O_DSYNC, data.get());
+  const Address address = parse_address(plan.peer, peer_port);
+  const Fd listener = prompt_socket(address);
+  require(bind(listener.get(), address.get(), address.length) == 0, "bind");
+  require(listen(listener.get(), 1) == 0, "listen");
+  const Fd writer(accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC));
+  require(writer.valid(), "accept");
+  const char receipt[receipt_bytes] = {};
+  size_t at = 0;
+  while (receive_whole(writer.get(), data.get(), plan.size)) {
+    write_whole(file.get(), data.get(), plan.size, at);
+    send_whole(writer.get(), receipt, sizeof receipt);
+    at = at + plan.size >= plan.span ? 0 : at + plan.size;
+  }
+  return 0;
+}
+
+// lab_tool write dir=FOLDER job=NAME [count=N] [size=BYTES] [span=BYTES] [peer=ADDRESS]
 // Prints {"ops","wall_ns","times_ns":[…]}, with the time of each operation in order. The first
 // twentieth is omitted as a warm-up.
 int run_write(const Args& args) {
-  const Options options = parse_options(
-      args, {{"dir", ""}, {"job", ""}, {"count", "1000"}, {"size", "4096"}, {"span", "16777216"}});
-  const Plan plan{options.at("dir"), options.at("job"), number(options, "count"),
-                  number(options, "size"), number(options, "span")};
-  if (plan.dir.empty() || plan.count == 0 || plan.size == 0) die("dir, count and size are needed");
+  const Plan plan = plan_of(args);
   const int64_t before = boot_ns();
   const std::vector<int64_t> times = run_job(plan);
   const int64_t wall = boot_ns() - before;

@@ -14,7 +14,8 @@ const imageMiB = 6144;
 
 /** Mounts a new file system on each host. It disappears with the mount namespace of the host. */
 export async function mountBacking(lab: Lab, kind: BackingKind): Promise<Backing> {
-  const base = `/mnt/${kind}`;
+  // Each host has a /run of its own, so the mount point leaves nothing on the machine.
+  const base = `/run/${kind}`;
   for (const host of lab.hosts) await mountOn(host, kind, base, `${lab.dir}/${host.name}.img`);
   return { kind, base };
 }

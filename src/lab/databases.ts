@@ -35,19 +35,36 @@ export class Postgres {
 
   /**
    * Starts the server, after creating its data if there is none. Returns whether the data was
-   * created.
+   * created. With a `standby`, every commit waits until the server on that host has stored it.
    */
-  async start(): Promise<boolean> {
-    const { code } = await this.#host.exec(['test', '-e', `${this.#data}/PG_VERSION`], {
-      check: false,
-    });
-    for (const folder of [this.#data, this.#socket]) {
-      await this.#host.exec(['install', '-d', '-o', 'postgres', '-m', '700', folder]);
-    }
-    const isNew = code !== 0;
+  async start(standby?: Host): Promise<boolean> {
+    const isNew = await this.#prepare();
     if (isNew) await this.#run('initdb', '--pgdata', this.#data, '--auth=trust');
-    await this.#control('start', '-o', `-c listen_addresses= -k ${this.#socket}`);
+    if (standby === undefined) {
+      await this.#launch('listen_addresses=');
+      return isNew;
+    }
+    if (isNew) {
+      const input = `host replication postgres ${standby.address()}/32 trust\n`;
+      await this.#host.exec(['tee', '-a', `${this.#data}/pg_hba.conf`], { input });
+    }
+    const address = this.#host.address();
+    await this.#launch(`listen_addresses=${address}`, 'synchronous_standby_names=walreceiver');
     return isNew;
+  }
+
+  /** Starts the server as the standby of `primary`, and waits until it is synchronous. */
+  async follow(primary: Postgres): Promise<void> {
+    if (await this.#prepare()) {
+      const source = ['-h', primary.#host.address(), '--checkpoint=fast'];
+      await this.#run('pg_basebackup', ...source, '--pgdata', this.#data, '--write-recovery-conf');
+    }
+    await this.#launch('listen_addresses=');
+    const end = performance.now() + timeoutMs;
+    while ((await primary.query('SELECT sync_state FROM pg_stat_replication')).trim() !== 'sync') {
+      if (performance.now() > end) throw new Error('The standby did not become synchronous');
+      await until(() => false, 100);
+    }
   }
 
   async stop(): Promise<void> {
@@ -72,6 +89,22 @@ export class Postgres {
   /** Runs SQL and returns its output. */
   query(sql: string): Promise<string> {
     return this.#run('psql', '-h', this.#socket, '-v', 'ON_ERROR_STOP=1', '-Atc', sql, 'postgres');
+  }
+
+  /** Creates the folders. Returns whether there is no data yet. */
+  async #prepare(): Promise<boolean> {
+    const { code } = await this.#host.exec(['test', '-e', `${this.#data}/PG_VERSION`], {
+      check: false,
+    });
+    for (const folder of [this.#data, this.#socket]) {
+      await this.#host.exec(['install', '-d', '-o', 'postgres', '-m', '700', folder]);
+    }
+    return code !== 0;
+  }
+
+  async #launch(...settings: string[]): Promise<void> {
+    const options = [...settings.map((setting) => `-c ${setting}`), `-k ${this.#socket}`];
+    await this.#control('start', '-o', options.join(' '));
   }
 
   #control(...words: string[]): Promise<string> {
