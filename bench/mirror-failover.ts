@@ -1,7 +1,7 @@
 /**
  * `mirror-failover [--rounds N] [--profiles A,B]`: measures how long clients go without an answer
  * when the primary of a mirror loses its power, when its daemon is killed, and during a swap. It
- * compares Holdfast with other products that have the same detection time, taking turns within one
+ * compares Holdfast with other products that bear the same stalls, taking turns within one
  * run. docs/reference/benchmarks.md explains what each figure includes.
  */
 import { mirrorProfiles } from '../src/core/mirror-timing.ts';
@@ -12,28 +12,30 @@ import { ucarp } from './failover/ucarp.ts';
 import type { Bench, Findings, Run } from './suite/bench.ts';
 import { DaemonPair } from './takeover/daemon.ts';
 import { type Round, triggers } from './takeover/figures.ts';
-import { HoldfastPair, type Profile } from './takeover/holdfast.ts';
+import { clusterTimings, HoldfastPair, type Profile } from './takeover/holdfast.ts';
 import { type Contestant, roundOf } from './takeover/rig.ts';
 import { plotsOf, type Row, tablesOf, targetsOf } from './takeover/tables.ts';
 
 const profiles = ['default', 'fast'] as const satisfies readonly Profile[];
 
 /**
- * Returns the keepalived interval whose detection time is just below that of the mirror. keepalived
- * considers a master lost after three intervals plus its skew (RFC 5798, section 6.1), which is a
- * hundredth of an interval here. VRRPv3 only supports intervals of whole hundredths of a second.
+ * Returns the longest keepalived interval that bears no longer a stall of the primary than the
+ * mirror does. A stall may begin just before a heartbeat is due. The mirror therefore bears one
+ * pulse less than the silence after which it claims, and keepalived two of its three intervals (RFC
+ * 5798, section 6.1). VRRPv3 only supports intervals of whole hundredths of a second.
  */
 function advertOf(profile: Profile): number {
-  return 10 * Math.floor(mirrorProfiles[profile].suspectMs / 30);
+  const stallMs = mirrorProfiles[profile].claimMs - clusterTimings[profile].heartbeatMs;
+  return 10 * Math.floor(stallMs / 20);
 }
 
 /**
- * Compares all products at the same detection time. Each of them has one fault in turn, so that all
+ * Compares all products at the same tolerance of stalls. Each of them has one fault in turn, so that all
  * are measured under the same load.
  */
 async function contest(run: Run, profile: Profile, rounds: number): Promise<readonly Row[]> {
   const advertMs = advertOf(profile);
-  const others = [ucarp(), pacemaker(mirrorProfiles[profile].suspectMs)];
+  const others = [ucarp(), pacemaker(mirrorProfiles[profile].claimMs)];
   const peers = [keepalived(advertMs), ...(run.withPeers ? others : [])];
   const contestants: readonly (readonly [string, () => Promise<Contestant>])[] = [
     [`Holdfast ${profile}`, () => HoldfastPair.up(profile)],

@@ -51,9 +51,9 @@ const exitReplace = 75;
 
 /**
  * Short in comparison with the lease of a mirror that runs alone. That lease ends when the agent
- * has been silent for its whole length, which is 300 ms in the profile `fast`.
+ * has been silent for its whole length, which is 150 ms in the profile `fast`.
  */
-const lifeSignMs = 50;
+const lifeSignMs = 35;
 
 /** Returns the number of this server. Throws HF-AGENT-012 if cluster.xml does not contain it. */
 function idOf(cluster: ClusterConfig, name: string): number {

@@ -42,13 +42,14 @@ const goals: readonly Goal[] = [
   {
     what: 'mirror: power of the primary pulled',
     toReach:
-      '< 1.9 s (`default`), < 0.5 s (`fast`); never two that answer; no acknowledged write lost',
+      'p50 <= 850 ms and at most 1 s (`default`), 220 and 300 ms (`fast`); never two that answer; no acknowledged write lost',
     ids: ['mirror-power', 'mirror-two-answer'],
     also: 'acknowledged writes: [faults.md](faults.md)',
   },
+  { what: 'mirror: swap', toReach: '<= 60 ms', ids: ['mirror-swap'] },
   {
-    what: 'the same time of detection as keepalived',
-    toReach: 'no slower',
+    what: 'beside keepalived',
+    toReach: 'farm: <= 1 x at the same interval; mirror: <= 1.05 x at the same stalls borne',
     ids: ['farm-keepalived', 'mirror-keepalived'],
   },
   {

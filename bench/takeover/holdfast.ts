@@ -1,5 +1,5 @@
 /** Runs Holdfast in the benchmark: an automatic mirror of two servers with a witness. */
-import { LabCluster } from '../../src/lab/cluster.ts';
+import { type ClusterTiming, LabCluster } from '../../src/lab/cluster.ts';
 import type { Host } from '../../src/lab/host.ts';
 import { Lab } from '../../src/lab/lab.ts';
 import { toolPath } from '../../src/lab/tool.ts';
@@ -14,6 +14,12 @@ const dir = '/run/data';
 const udpPort = 1053;
 
 export type Profile = 'default' | 'fast';
+
+/** The heartbeats of cluster.xml: as shipped, and fast enough for `fast` not to be stretched. */
+export const clusterTimings = {
+  default: { heartbeatMs: 50 },
+  fast: { heartbeatMs: 10, lostCount: 10, leaseMs: 80 },
+} as const satisfies Record<Profile, ClusterTiming>;
 
 export class HoldfastPair implements Contestant {
   readonly lab: Lab;
@@ -30,7 +36,7 @@ export class HoldfastPair implements Contestant {
   static async up(profile: Profile): Promise<HoldfastPair> {
     const lab = await Lab.up({ hosts: ['s1', 's2', 'wit'], clientAddresses: 100 });
     try {
-      const cluster = await LabCluster.start(lab, {}, ['s1', 's2']);
+      const cluster = await LabCluster.start(lab, clusterTimings[profile], ['s1', 's2']);
       const pair = new HoldfastPair(lab, cluster);
       const [first] = cluster.hosts;
       if (first === undefined) throw new Error('the lab has no servers');

@@ -24,9 +24,11 @@ export interface Row {
 /**
  * The design targets in ms, from the power cut until the virtual IP answers on the other server.
  */
-const powerMaxMs = { default: 1900, fast: 500 } as const satisfies Readonly<
-  Record<Profile, number>
->;
+const powerMs = {
+  default: { p50: 850, max: 1000 },
+  fast: { p50: 220, max: 300 },
+} as const satisfies Readonly<Record<Profile, unknown>>;
+const swapMs = 60;
 
 /** The length of the interval that one point of the throughput plot averages. */
 const throughputMs = 50;
@@ -35,7 +37,7 @@ const isHoldfast = ({ title }: Row) => title.startsWith('Holdfast');
 const nameOf = ({ title, trigger }: Row) => `${trigger}: ${title}`;
 const gaps = (row: Row | undefined) => row?.rounds.map(({ gapMs }) => gapMs) ?? [];
 
-/** Returns the row of keepalived with the same detection time and the same fault. */
+/** Returns the row of keepalived that bears the same stalls, with the same fault. */
 const peerOf = (rows: readonly Row[], { profile, trigger }: Row) =>
   rows.find(
     (one) =>
@@ -93,8 +95,16 @@ export function targetsOf(rows: readonly Row[]): readonly Target[] {
         what: `${row.profile}: power pulled, max, ms`,
         figure: plain(summaryOf(row.rounds).maxMs),
         digits: 1,
-        relation: '<',
-        limit: powerMaxMs[row.profile],
+        relation: '<=',
+        limit: powerMs[row.profile].max,
+      },
+      {
+        id: `mirror-power-p50-${row.profile}`,
+        what: `${row.profile}: power pulled, p50, ms`,
+        figure: medianOf(gaps(row)),
+        digits: 1,
+        relation: '<=',
+        limit: powerMs[row.profile].p50,
       },
       {
         id: `mirror-keepalived-${row.profile}`,
@@ -102,12 +112,25 @@ export function targetsOf(rows: readonly Row[]): readonly Target[] {
         figure: ratioOf(gaps(row), gaps(peerOf(rows, row))),
         digits: 2,
         relation: '<=',
-        limit: 1,
+        limit: 1.05,
       },
     ]);
+  const swaps = own
+    .filter(({ trigger }) => trigger === 'swap')
+    .map(
+      (row): Target => ({
+        id: `mirror-swap-${row.profile}`,
+        what: `${row.profile}: swap, p50, ms`,
+        figure: medianOf(gaps(row)),
+        digits: 1,
+        relation: '<=',
+        limit: swapMs,
+      }),
+    );
   const doubles = own.reduce((sum, { rounds }) => sum + summaryOf(rounds).doubles, 0);
   return [
     ...power,
+    ...swaps,
     {
       id: 'mirror-two-answer',
       what: 'rounds after which two servers answered',

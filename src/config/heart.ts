@@ -1,5 +1,11 @@
 /** Reads the part of userconfig.xml that defines how the two servers of a mirror monitor each other. */
-import { type MirrorPace, mirrorProfiles, timingFaults } from '../core/mirror-timing.ts';
+import {
+  type MirrorPace,
+  type MirrorProfile,
+  paceOfProfile,
+  paceOfSuspect,
+  timingFaults,
+} from '../core/mirror-timing.ts';
 import { childrenOf, type Fields } from './fields.ts';
 import type { ClusterConfig, DefaultPrim, HeartbeatConfig, HeartConfig } from './model.ts';
 import { suggestion } from './suggest.ts';
@@ -99,17 +105,12 @@ function timeoutOf(element: Element, pulseMs: number, fields: Fields): number {
 }
 
 const profiles = ['default', 'fast', 'vm', 'wan'] as const satisfies readonly [
-  keyof typeof mirrorProfiles,
-  ...(keyof typeof mirrorProfiles)[],
+  MirrorProfile,
+  ...MirrorProfile[],
 ];
 
 const paceMinMs = 100;
 const paceMaxMs = 600_000;
-/**
- * If only `suspect` is given, the lease is this many times as long. All profiles have the same
- * ratio.
- */
-const leaseOfSuspect = 1.5;
 
 /**
  * Reads the timing profile, and `suspect` and `lease`, which override it. The heartbeat interval is
@@ -121,17 +122,15 @@ function readPace(
   cluster: ClusterConfig,
 ): Pick<HeartConfig, 'timing' | 'pace'> {
   const timing = fields.oneOf(heart, 'timing', profiles);
-  const profile = mirrorProfiles[timing];
+  const { heartbeatMs, lostCount } = cluster;
   const given = (attribute: string) => fields.given(heart, attribute);
   const within = (attribute: string) =>
     fields.msWithin(heart, attribute, [paceMinMs, '100ms'], [paceMaxMs, '10m']);
-  const suspectMs = given('suspect') ? within('suspect') : profile.suspectMs;
-  const leaseMs = given('lease')
-    ? within('lease')
-    : given('suspect')
-      ? Math.round(suspectMs * leaseOfSuspect)
-      : profile.leaseMs;
-  const pace = { heartbeatMs: cluster.heartbeatMs, suspectMs, leaseMs };
+  const derived = given('suspect')
+    ? paceOfSuspect(heartbeatMs, within('suspect'))
+    : paceOfProfile(timing, heartbeatMs, heartbeatMs * lostCount);
+  const pace = given('lease') ? { ...derived, leaseMs: within('lease') } : derived;
+  const { suspectMs, leaseMs } = pace;
   const isWithin = Math.min(suspectMs, leaseMs) >= paceMinMs && suspectMs <= paceMaxMs;
   if (isWithin && !fields.bad(heart)) checkPace(heart, pace, fields, cluster);
   return { timing, pace };

@@ -8,6 +8,7 @@ import {
   has,
   isAlike,
   isLater,
+  isPrimary,
   isSame,
   isSet,
   mayWrite,
@@ -72,6 +73,8 @@ export function onAnswer(work: Work, id: number, answer: ArbiterAnswer): Found {
       work.read = false;
       if (work.arbiterWhy === null) {
         say(work, 'arbiter', `the arbiter does not answer: ${answer.why}`, { asked: asked.what });
+        // One lost request must not make a primary miss a call, so it does not wait for its next regular look.
+        if (isPrimary(work)) setTimer(work, 'look', 2 * work.config.timing.retryMs);
       }
       work.arbiterWhy = answer.why;
       setTimer(work, 'retry', work.config.timing.retryMs);

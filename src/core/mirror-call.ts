@@ -43,11 +43,8 @@ export function mayClaim(work: Work, record: ArbiterRecord): boolean {
     if (called !== null && isLater(record, called)) onAnswered(work, record);
     return false;
   }
-  if (isSame(record, called)) {
-    work.isKnown = true;
-    work.called = null;
-    return true;
-  }
+  // An unanswered call permits a claim from this record only. If that claim loses, the server calls again.
+  if (isSame(record, called)) return true;
   work.refusal = null;
   const { me } = work.config;
   const as = record.primary === me ? 'namesake' : 'call';

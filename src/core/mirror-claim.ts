@@ -2,6 +2,7 @@
 import { askRead, askSwap, isBusy } from './mirror-arbiter.ts';
 import { promote, waitingToPrimOpening } from './mirror-phase.ts';
 import {
+  isPrimary,
   isSecondary,
   isSet,
   nameOf,
@@ -17,7 +18,7 @@ import { graceOf } from './mirror-timing.ts';
 import type { ArbiterRecord } from './mirror-types.ts';
 
 /** How long news from the heartbeat thread may take to arrive here. */
-const newsMs = 50;
+export const newsMs = 50;
 
 /** Returns the server that goes first if both start and both may become primary. */
 export function preferred(work: Work, record: ArbiterRecord): number {
@@ -109,7 +110,7 @@ function graceMsOf({ config, peer }: Work): number {
  */
 function setGrace(work: Work, before: ArbiterRecord | null): void {
   const { me, peer } = work.config;
-  if (before === null) return;
+  if (before === null || !work.out.rules.openNeedsGrace) return;
   const isReleased =
     before.primary === me
       ? work.released === before.epoch
@@ -130,6 +131,16 @@ export function extendGrace(work: Work): void {
   if (!isSet(work, 'grace') || work.peer.reach === 'silent') return;
   const atMs = (work.dissentMs ?? work.nowMs) + graceMsOf(work);
   setTimer(work, 'grace', Math.max(work.timers.grace ?? 0, atMs) - work.nowMs);
+}
+
+/**
+ * Handles the length of the peer's lease, as it reports it. If an update or a change of configuration has shortened
+ * the lease, one that was granted before still lasts as long as it did. No takeover may end sooner than that one.
+ */
+export function outlastLease(work: Work, leaseMs: number): void {
+  const formerMs = work.peer.leaseMs;
+  if (leaseMs >= formerMs || isPrimary(work)) return;
+  setTimer(work, 'grace', Math.max(graceOf(formerMs), (work.timers.grace ?? 0) - work.nowMs));
 }
 
 /** Returns why this server would refuse to become primary, or null if it would not. */

@@ -99,6 +99,7 @@ function openPrim(work: Work, force: boolean): void {
   clearTimer(work, 'ask', 'headStart', 'retry', 'call');
   work.order = 'start';
   work.isKnown = true;
+  work.called = null;
   work.handOver = false;
   work.suspecting = false;
   work.refusal = null;

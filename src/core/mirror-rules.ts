@@ -40,6 +40,10 @@ export interface MirrorRules {
   readonly olderCopyWaits: boolean;
   /** Driver: the heartbeats stop giving consent before the step from which a grace period counts, not after it. */
   readonly consentEndsFirst: boolean;
+  /** Core: while the peer could claim, the lease of the primary depends on its consent. */
+  readonly leaseNeedsConsent: boolean;
+  /** Core: the address opens only when the grace period is over, however late the claim came. */
+  readonly openNeedsGrace: boolean;
 }
 
 export type MirrorRule = keyof MirrorRules;
@@ -61,6 +65,8 @@ export const mirrorRules: MirrorRules = {
   namesakeEndsService: true,
   olderCopyWaits: true,
   consentEndsFirst: true,
+  leaseNeedsConsent: true,
+  openNeedsGrace: true,
 };
 
 /** Returns all rules with one of them switched off. */

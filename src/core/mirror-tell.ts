@@ -72,13 +72,14 @@ export function tellBeats(work: Work): void {
   const { phase, durable } = work;
   // During the grace period, the virtual IP may still belong to the other server.
   const isServing = phase === 'prim' || (phase === 'primGate' && !isSet(work, 'grace'));
+  const needsConsent = mayNamePeer(work) && work.out.rules.leaseNeedsConsent;
   const announce: MirrorEffect & { kind: 'announce' } = {
     kind: 'announce',
     epoch: durable.record?.epoch ?? 0,
     running: phase !== 'stopped',
     serving: phase === 'prim',
     consent: mayConsent(work),
-    lease: isServing ? (mayNamePeer(work) ? 'peer' : 'own') : 'off',
+    lease: isServing ? (needsConsent ? 'peer' : 'own') : 'off',
     leaseMs: work.config.timing.leaseMs,
   };
   const key = JSON.stringify(announce);

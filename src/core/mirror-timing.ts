@@ -1,4 +1,8 @@
-/** Derives all times of a mirror from two values: when a peer becomes suspect, and how long a lease lasts. */
+/**
+ * Derives all times of a mirror from three values, which count from the last heartbeat: when the primary gives up its
+ * secondary, when its lease ends, and when the secondary claims. Safety depends only on the grace period, which
+ * outlasts the lease in whichever order the three come (docs/decisions/the-order-of-deadlines.md).
+ */
 
 export interface MirrorTiming {
   /** Silence on all networks after which a peer is suspect. src/host/automatic-peer.ts measures it. */
@@ -47,6 +51,8 @@ export interface MirrorPace {
   readonly heartbeatMs: number;
   readonly suspectMs: number;
   readonly leaseMs: number;
+  /** Silence after which the secondary asks for the next epoch. */
+  readonly claimMs: number;
 }
 
 /**
@@ -54,11 +60,47 @@ export interface MirrorPace {
  * one or two seconds (snapshots, live migration). wan: long distances.
  */
 export const mirrorProfiles = {
-  fast: { heartbeatMs: 20, suspectMs: 200, leaseMs: 300 },
-  default: { heartbeatMs: 100, suspectMs: 1000, leaseMs: 1500 },
-  vm: { heartbeatMs: 200, suspectMs: 2400, leaseMs: 3600 },
-  wan: { heartbeatMs: 500, suspectMs: 6000, leaseMs: 9000 },
+  fast: { heartbeatMs: 20, suspectMs: 100, leaseMs: 150, claimMs: 150 },
+  default: { heartbeatMs: 100, suspectMs: 500, leaseMs: 700, claimMs: 750 },
+  vm: { heartbeatMs: 200, suspectMs: 2400, leaseMs: 3600, claimMs: 3120 },
+  wan: { heartbeatMs: 500, suspectMs: 6000, leaseMs: 9000, claimMs: 7800 },
 } as const satisfies Readonly<Record<string, MirrorPace>>;
+
+export type MirrorProfile = keyof typeof mirrorProfiles;
+
+/** How many times as long the suspicion of a profile may become, to fit a cluster with slower heartbeats. */
+const stretchMax = { fast: 2, default: 2, vm: 1, wan: 1 } as const satisfies Record<
+  MirrorProfile,
+  number
+>;
+
+/** Minimum time before a peer is suspect, in heartbeats. */
+const heartbeatsMin = 4;
+
+/** Returns the pace that follows from a time of suspicion alone. */
+export function paceOfSuspect(heartbeatMs: number, suspectMs: number): MirrorPace {
+  const times = (factor: number): number => Math.round(suspectMs * factor);
+  return { heartbeatMs, suspectMs, leaseMs: times(1.5), claimMs: times(1.3) };
+}
+
+/**
+ * Returns the pace of a profile in a cluster that notices a silence after `detectMs`. A mirror cannot notice it
+ * sooner, so the profile is stretched if necessary. If even that is too little, the result is shorter than `detectMs`.
+ */
+export function paceOfProfile(
+  name: MirrorProfile,
+  heartbeatMs: number,
+  detectMs: number,
+): MirrorPace {
+  const profile = mirrorProfiles[name];
+  const leastMs = Math.max(detectMs, heartbeatsMin * heartbeatMs);
+  if (leastMs <= profile.suspectMs) return { ...profile, heartbeatMs };
+  const slower = paceOfSuspect(
+    heartbeatMs,
+    Math.min(leastMs, profile.suspectMs * stretchMax[name]),
+  );
+  return { ...slower, claimMs: Math.max(slower.claimMs, profile.claimMs) };
+}
 
 /**
  * Returns how long after its last sign of life a server may still answer for the virtual IP, if its lease lasts
@@ -69,17 +111,17 @@ export function graceOf(leaseMs: number): number {
 }
 
 /** Derives all times from a pace. */
-export function mirrorTiming({ suspectMs, leaseMs }: MirrorPace): MirrorTiming {
+export function mirrorTiming({ suspectMs, leaseMs, claimMs }: MirrorPace): MirrorTiming {
   return {
     suspectMs,
-    headStartMs: Math.round(suspectMs * 0.3),
+    headStartMs: claimMs - suspectMs,
     leaseMs,
     graceMs: graceOf(leaseMs),
     // Longer than a secondary takes to claim, so that it can go first.
-    askMs: 2 * suspectMs + 1000,
+    askMs: Math.max(2 * suspectMs, 2000) + 1000,
     retryMs: Math.max(50, Math.round(suspectMs / 5)),
     pollMs: 1000,
-    leaveMs: 2 * suspectMs,
+    leaveMs: Math.max(2 * suspectMs, 2000),
     handOverMs: 10_000 + suspectMs,
     statusMs: 1000,
     lookMs: 2000,
@@ -94,8 +136,6 @@ export interface TimingFault {
   readonly text: string;
 }
 
-/** Minimum time before a peer is suspect, in heartbeats. */
-const heartbeatsMin = 4;
 /**
  * Minimum time between suspicion and the end of the lease, for a degrade at the arbiter. With less, the virtual IP
  * closes meanwhile.

@@ -47,7 +47,7 @@
  */
 import { askRead, type Found, isOvertaken, noteFound, onAnswer } from './mirror-arbiter.ts';
 import { onCalled, onForeign } from './mirror-call.ts';
-import { extendGrace, granted } from './mirror-claim.ts';
+import { extendGrace, granted, outlastLease } from './mirror-claim.ts';
 import { followLadder } from './ladder.ts';
 import { decidePrimary, ownRecord, sameRecord, stepDown } from './mirror-lead.ts';
 import { notePrimary } from './mirror-noted.ts';
@@ -265,6 +265,7 @@ function onMessage(work: Work, event: MirrorEvent & { kind: 'message' }): void {
     return;
   }
   notePrimary(work, work.peer.status, message);
+  outlastLease(work, message.leaseMs);
   work.peer = { ...work.peer, status: message, leaseMs: message.leaseMs };
   if (message.hello) work.out.tell = true;
 }

@@ -22,7 +22,7 @@ const dir = '/run/db';
  * How long the virtual IP may be silent: the aim of the default profile, and a limit that even a
  * busy machine does not excuse.
  */
-const gapAimMs = 1900;
+const gapAimMs = 1000;
 const gapLimitMs = 10_000;
 /** How long each phase is observed, and how long a change may take on a busy machine. */
 const watchMs = 4000;

@@ -10,7 +10,7 @@ import {
   silencesBeyond,
   sumOf,
 } from '../core/detection.ts';
-import { mirrorProfiles } from '../core/mirror-timing.ts';
+import { type MirrorProfile, mirrorProfiles, paceOfProfile } from '../core/mirror-timing.ts';
 import type { DetectionStatus } from './face.ts';
 
 /** A timeout and what it costs in the whole cluster. */
@@ -133,15 +133,15 @@ export function adviceOf(nodes: readonly DetectionStatus[], yearlyMax: number): 
       }
     : null;
   const counts = [...new Set([...shown, lostCount, ...(proposed === null ? [] : [proposed])])];
-  const profiles = Object.entries(mirrorProfiles).map(([name, { suspectMs }]) =>
-    row(name, suspectMs / heartbeatMs),
+  const detectMs = (proposed ?? lostCount) * heartbeatMs;
+  const profiles = (Object.keys(mirrorProfiles) as MirrorProfile[]).map((name) =>
+    row(name, paceOfProfile(name, heartbeatMs, detectMs).suspectMs / heartbeatMs),
   );
   const shortest = proposed ?? Number.POSITIVE_INFINITY;
-  const calm = mirrorProfiles.default.suspectMs;
   // A profile that is faster than the default one needs a sample long enough to justify it.
   const bearable = profiles.find(
-    ({ intervals, suspectMs, yearly }) =>
-      intervals >= shortest && yearly[suspectMs < calm ? 'high' : 'value'] <= yearlyMax,
+    ({ name, intervals, yearly }) =>
+      intervals >= shortest && yearly[name === 'fast' ? 'high' : 'value'] <= yearlyMax,
   );
   return {
     heartbeatMs,

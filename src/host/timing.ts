@@ -1,6 +1,6 @@
 import { hasArbiter } from '../config/index.ts';
 import type { ClusterConfig, ModuleConfig, TimingProfile } from '../config/model.ts';
-import { type MirrorPace, mirrorProfiles, mirrorTiming } from '../core/mirror-timing.ts';
+import { type MirrorPace, mirrorTiming, paceOfProfile } from '../core/mirror-timing.ts';
 import { HoldfastError } from '../errors.ts';
 
 /** A deadline in the chain that follows a failure. */
@@ -52,8 +52,8 @@ export function timingChains(
 
 function profileRows(cluster: ClusterConfig, profile: TimingProfile): readonly TimingRow[] {
   const { heartbeatMs, lostCount } = cluster;
-  const pace = { ...mirrorProfiles[profile], heartbeatMs };
   const least = suspectMs(cluster);
+  const pace = paceOfProfile(profile, heartbeatMs, least);
   if (pace.suspectMs < least) {
     const values = { suspect: pace.suspectMs, least, pulse: heartbeatMs, count: lostCount };
     throw new HoldfastError('HF-CONFIG-123', values);
@@ -74,7 +74,7 @@ export function mirrorRows(
     [
       'suspect',
       timing.suspectMs,
-      'silence on all networks after which the primary asks to continue alone, and the secondary begins to take over',
+      'silence on all networks after which the primary asks to continue alone, and the head start begins',
     ],
     [
       'head start',

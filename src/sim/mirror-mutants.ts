@@ -109,6 +109,8 @@ export const mirrorMutants: readonly MirrorMutant[] = [
     rule: 'consentEndsFirst',
     by: 'consent',
   },
+  { name: 'a primary renews its lease by itself', rule: 'leaseNeedsConsent', by: 'seeds' },
+  { name: 'the address opens without a grace period', rule: 'openNeedsGrace', by: 'seeds' },
 ];
 
 export function seedOptions({ rule, faults }: MirrorMutant): MirrorSimOptions {

@@ -75,7 +75,7 @@ describe('holdfast detection', () => {
     assert.match(out, /n1 +0\.05 ms +0\.05 ms +2\.05 ms +2\n/);
     assert.match(out, /slost_count 2 +100 ms +320 +120000 \(1\d0000 to 130000\)/);
     assert.match(out, /slost_count 4 +200 ms +0 .* in force/);
-    assert.match(out, /mirror, timing="default" +1000 ms/);
+    assert.match(out, /mirror, timing="default" +500 ms/);
     assert.match(out, /less often than every 8 h/);
     assert.match(out, /proposed, in cluster\.xml: <lans slost_count="\d" …>|leave slost_count/);
   });

@@ -170,9 +170,9 @@ export const mirrorCases: readonly Case[] = [
     '<heart ',
     '<heart suspect="199ms" ',
   ]),
-  one('124:4', /a lease of 1000 ms ends before the peer is suspect/, [
+  one('124:4', /a lease of 500 ms ends before the peer is suspect/, [
     '<heart ',
-    '<heart lease="1s" ',
+    '<heart lease="500ms" ',
   ]),
   one('124:4', /30 ms between suspicion and the end of the lease are too few/, [
     '<heart ',

@@ -22,7 +22,7 @@ describe('userconfig.xml of a mirror', () => {
         { lan: 'private', ident: 'flow', pulseMs: 100, timeoutMs: 2000, line: 6 },
       ],
       timing: 'default',
-      pace: { heartbeatMs: 50, suspectMs: 1000, leaseMs: 1500 },
+      pace: { heartbeatMs: 50, suspectMs: 500, leaseMs: 700, claimMs: 750 },
     });
   });
 
@@ -208,7 +208,7 @@ describe('userconfig.xml of a mirror', () => {
     assert.deepEqual(pace('timing="vm"'), [2400, 3600]);
     assert.deepEqual(pace('timing="wan"'), [6000, 9000]);
     assert.deepEqual(pace('suspect="3s"'), [3000, 4500]);
-    assert.deepEqual(pace('lease="4s"'), [1000, 4000]);
+    assert.deepEqual(pace('lease="4s"'), [500, 4000]);
     assert.deepEqual(pace('timing="fast" suspect="300" lease="800"'), [300, 800]);
   });
 

@@ -70,6 +70,34 @@ describe('mirror: a copy of a server', () => {
     assert.ok(!apart.effects(0).includes('engine prim'));
   });
 
+  it('is answered although the primary loses a request to the arbiter', () => {
+    const pair = runningPair();
+    const apart = copyOf(pair, 0);
+    pair.deaf[0] = true;
+    while (pair.at(0).state.arbiterWhy === null) passBoth(pair, apart, 50);
+    pair.deaf[0] = false;
+    passBoth(pair, apart, timing.lookMs / 4);
+    assert.equal(record(pair), '4: 0 of 0+1');
+  });
+
+  it('calls again if another server has claimed from its unanswered call', () => {
+    const pair = runningPair();
+    pullBoth(pair);
+    const apart = copyOf(pair, 0);
+    while (apart.at(0).state.timers.call === undefined) apart.pass(50);
+    apart.reaches[0] = false;
+    apart.pass(timing.callMs + timing.retryMs);
+    const { register: call } = pair;
+    assert.ok(call !== null);
+    // Meanwhile, the original has become primary.
+    const won = { ...call, epoch: call.epoch + 1, inSync: [0], leaseMs: 0 };
+    pair.register = won;
+    apart.reaches[0] = true;
+    apart.pass(timing.callMs / 2);
+    assert.equal(apart.at(0).state.phase, 'waiting');
+    assert.equal(writtenAs(pair.register ?? won), 'namesake');
+  });
+
   it('of a primary that is alone', () => {
     const pair = runningPair();
     pair.pull(1);

@@ -8,7 +8,16 @@ import {
   mirrorTiming,
   type PeerCopy,
 } from '../../src/core/mirror.ts';
-import { inOrder, later, mark, Pair, record, runningPair, timing } from './mirror-pair.ts';
+import {
+  longLease,
+  inOrder,
+  later,
+  mark,
+  Pair,
+  record,
+  runningPair,
+  timing,
+} from './mirror-pair.ts';
 
 /** Reports to node1 that the secondary is the primary, according to this record. */
 function told(pair: Pair, record: ArbiterRecord): void {
@@ -459,8 +468,24 @@ describe('mirror: what does not fit', () => {
     assert.equal(pair.shown(1), 'ALONE Ready');
   });
 
-  it('an agent and its heartbeats start again: the grace counts from then', () => {
+  it('a lease that has just been shortened is waited for at its former length', () => {
     const pair = runningPair();
+    const longer = mirrorTiming(mirrorProfiles.vm);
+    for (const next of [longer, timing]) {
+      const { state } = pair.at(0);
+      pair.at(0).state = { ...state, config: { ...state.config, timing: next } };
+      pair.event(0, { kind: 'tick' });
+    }
+    const shortenedMs = pair.nowMs;
+    pair.pull(0);
+    pair.pass(shortenedMs + longer.graceMs - 1 - pair.nowMs);
+    assert.equal(pair.at(1).state.phase, 'primGate');
+    pair.pass(1);
+    assert.equal(pair.shown(1), 'ALONE Ready');
+  });
+
+  it('an agent and its heartbeats start again: the grace counts from then', () => {
+    const pair = runningPair({ timing: longLease });
     pair.at(0).up = false;
     const { state } = pair.at(1);
     pair.boot(1);
@@ -468,7 +493,7 @@ describe('mirror: what does not fit', () => {
     pair.event(1, { kind: 'adopt', state, lapsed: false });
     pair.pass(timing.suspectMs);
     pair.event(1, { kind: 'peer', reach: 'silent', boot: '', hung: false, heardMs: -1 });
-    pair.pass(atMs + timing.graceMs - pair.nowMs - 1);
+    pair.pass(atMs + longLease.graceMs - pair.nowMs - 1);
     assert.equal(record(pair), '3: 1 of 1');
     assert.equal(pair.at(1).vip, 'on');
     pair.pass(1);

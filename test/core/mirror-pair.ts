@@ -27,6 +27,8 @@ type Untimed<E> = E extends MirrorEvent ? Omit<E, 'nowMs'> : never;
 export type Timeless = Untimed<MirrorEvent>;
 
 export const timing = mirrorTiming(mirrorProfiles.default);
+/** The same, with a grace period that lasts well beyond the claim. */
+export const longLease = mirrorTiming({ ...mirrorProfiles.default, leaseMs: 1500 });
 
 export interface Server {
   readonly id: number;

@@ -1,8 +1,9 @@
 /** Tests the rules of the mirror one by one. src/sim tests faults in random order. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { newsMs } from '../../src/core/mirror-claim.ts';
 import { mirrorWhy } from '../../src/core/mirror.ts';
-import { inOrder, mark, Pair, record, runningPair, timing } from './mirror-pair.ts';
+import { longLease, inOrder, mark, Pair, record, runningPair, timing } from './mirror-pair.ts';
 
 describe('mirror: start', () => {
   it('nobody was ever primary: both wait and say what to order', () => {
@@ -228,7 +229,7 @@ describe('mirror: takeover', () => {
     pair.pass(1);
     assert.equal(record(pair), '3: 1 of 1');
     const lastHeardMs = pair.nowMs - timing.suspectMs - timing.headStartMs;
-    pair.pass(lastHeardMs + timing.graceMs - pair.nowMs - 1);
+    pair.pass(Math.max(lastHeardMs + timing.graceMs - pair.nowMs, newsMs) - 1);
     // The application starts in the meantime. It can neither send from the virtual IP nor be
     // reached through it.
     assert.equal(pair.shown(1), 'ALONE Transient');
@@ -279,7 +280,7 @@ describe('mirror: takeover', () => {
   });
 
   it('a grace is waited out whatever the new primary becomes meanwhile', () => {
-    const pair = runningPair();
+    const pair = runningPair({ timing: longLease });
     pair.at(0).up = false;
     const lastHeardMs = pair.nowMs;
     pair.hush();
@@ -287,7 +288,7 @@ describe('mirror: takeover', () => {
     assert.equal(record(pair), '3: 1 of 1');
     pair.order(1, 'stopstart');
     assert.equal(record(pair), '4: 1 of 1');
-    pair.pass(lastHeardMs + timing.graceMs - pair.nowMs - 1);
+    pair.pass(lastHeardMs + longLease.graceMs - pair.nowMs - 1);
     assert.equal(pair.at(1).vip, 'on');
     pair.pass(1);
     assert.equal(pair.at(1).vip, 'open');

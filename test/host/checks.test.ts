@@ -63,7 +63,7 @@ function setup(t: TestContext, wanted: Wanted) {
     peer: 1,
     names: { 0: 'a', 1: 'b' },
     hasData: false,
-    timing: mirrorTiming({ heartbeatMs: 100, suspectMs: 1000, leaseMs: 1500 }),
+    timing: mirrorTiming({ heartbeatMs: 100, suspectMs: 1000, leaseMs: 1500, claimMs: 1300 }),
     defaultPrim: 'alone',
     maxloop: 3,
     loopIntervalMs: 0,

@@ -228,7 +228,12 @@ test('a former configuration keeps the addresses of networks that were renamed',
     assert.ok(running !== null);
     return placesOf(running.config, configured.clusterOf('db'), 0, null);
   };
-  const before = { listen: '10.0.0.1', peer: '10.0.0.2', distant: ['10.1.0.3'] };
+  const before = {
+    listen: '10.0.0.1',
+    peer: '10.0.0.2',
+    distant: ['10.1.0.3'],
+    from: ['10.0.0.1', '10.1.0.1'],
+  };
   assert.deepEqual(places(), before);
 
   const renamed = former.replace('"net"', '"back"').replace('"wan"', '"far"');

@@ -35,14 +35,14 @@ describe('the chain of deadlines', () => {
     const rows = timingChains(cluster(), modules(), { ...none, module: 'db' });
     assert.deepEqual(figures(rows, 'mirror db'), {
       heartbeat: 50,
-      suspect: 1000,
-      'head start': 300,
-      lease: 1500,
-      'room to go alone': 500,
-      grace: 1565,
+      suspect: 500,
+      'head start': 250,
+      lease: 700,
+      'room to go alone': 200,
+      grace: 757,
       ask: 3000,
-      'agent deadline': 1500,
-      'worst gap, server lost': 1565,
+      'agent deadline': 700,
+      'worst gap, server lost': 800,
     });
   });
 

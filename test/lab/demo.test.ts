@@ -63,8 +63,8 @@ describe('the demo of a mirror', { timeout: 400_000 }, () => {
       const { isGood, text } = gapVerdict(gapMs);
       return `${isGood} ${text.slice(0, 4)} ${/(met|missed)\)$/.exec(text)?.[1]}`;
     };
-    assert.equal(told(1899), 'true ok   met');
-    assert.equal(told(1900), 'true late missed');
+    assert.equal(told(999), 'true ok   met');
+    assert.equal(told(1000), 'true late missed');
     assert.equal(told(10_000), 'true late missed');
     assert.equal(told(10_001), 'false FAIL missed');
   });

@@ -13,7 +13,10 @@ import { arbiter, type MirrorWorld, planes } from '../../src/sim/mirror-world.ts
 
 const seeds = 20;
 
-function each(act: (world: MirrorWorld) => void, pace?: MirrorPace): void {
+/** The default profile, at the default pulse of a cluster. */
+const shipped = { ...mirrorProfiles.default, heartbeatMs: 50 };
+
+function each(act: (world: MirrorWorld) => void, pace: MirrorPace = shipped): void {
   for (let seed = 1; seed <= seeds; seed++) {
     const world = wholeMirror(seed, pace);
     try {
@@ -81,8 +84,8 @@ function gaps(act: (world: MirrorWorld) => void, pace?: MirrorPace): number {
 
 describe('a primary that is lost', () => {
   for (const [name, pace, limitMs] of [
-    ['default', mirrorProfiles.default, 1900],
-    ['fast', mirrorProfiles.fast, 500],
+    ['default', mirrorProfiles.default, 1000],
+    ['fast', mirrorProfiles.fast, 400],
   ] as const) {
     it(`power pull, ${name}: the other answers, and the old one comes back`, (t) => {
       const ms = gaps((world) => {
@@ -195,14 +198,19 @@ describe('what moves nothing', () => {
     });
   });
 
-  it('everything takes 200 ms, and a quarter comes twice or late', () => {
-    each((world) => {
-      const epoch = epochOf(world);
-      world.network = { ...world.network, delayMs: 200, duplicate: 0.25, slow: 0.25, slowMs: 100 };
-      sleep(world, 30_000);
-      undisturbed(world, epoch);
+  for (const [name, delayMs, pace] of [
+    ['default', 100, shipped],
+    ['vm', 200, mirrorProfiles.vm],
+  ] as const) {
+    it(`${name}: everything takes ${delayMs} ms, and a quarter comes twice or late`, () => {
+      each((world) => {
+        const epoch = epochOf(world);
+        world.network = { ...world.network, delayMs, duplicate: 0.25, slow: 0.25, slowMs: 100 };
+        sleep(world, 30_000);
+        undisturbed(world, epoch);
+      }, pace);
     });
-  });
+  }
 });
 
 describe('networks', () => {

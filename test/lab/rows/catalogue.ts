@@ -163,7 +163,7 @@ export const rows: readonly Row[] = [
   {
     number: 24,
     fault: 'delay and jitter',
-    proofs: [[sim, 'everything takes 200 ms, and a quarter comes twice or late']],
+    proofs: [[sim, 'and a quarter comes twice or late']],
   },
   {
     number: 25,
