@@ -19,7 +19,7 @@ constexpr int64_t urgent_ns = 50 * ns_per_ms;
 // When records arrive one fsync at a time, a few of them are applied together. Nobody waits for
 // that, and two thread switches for each record would cost processor time that the next fsync
 // needs.
-constexpr std::chrono::milliseconds gather_time{1};
+constexpr std::chrono::milliseconds gather_time{5};
 constexpr size_t gather_bytes = 256 * 1024;
 // The receiver has one buffer and will soon need another, so the applier may not have those two.
 constexpr unsigned most_lent = Feed::buffers - 2;
