@@ -38,6 +38,8 @@ interface Row {
   readonly title: string;
   readonly heartbeatMs: number;
   readonly isHoldfast: boolean;
+  /** Holdfast asks before it judges. */
+  readonly asks: boolean;
   readonly pulls: readonly Pull[];
   /** The resources that one of its servers uses when idle. Null for other products. */
   readonly footprint: Footprint | null;
@@ -56,9 +58,13 @@ async function contest(
   pulls: number,
 ): Promise<readonly Row[]> {
   const holdfast = `Holdfast ${heartbeatMs} ms x ${lostCount}`;
+  const asking = `Holdfast ${heartbeatMs} ms, ask ${heartbeatMs} ms`;
+  // The lease has its default, three quarters of 2.5 intervals.
+  const leaseMs = Math.floor((15 * heartbeatMs) / 8);
   const peers = [keepalived(heartbeatMs), ...(run.withPeers ? [ucarp()] : [])];
   const sides: readonly (readonly [string, () => Promise<Rig>])[] = [
     [holdfast, () => HoldfastRig.up(timingOf(heartbeatMs, lostCount))],
+    [asking, () => HoldfastRig.up({ heartbeatMs, lostCount, askMs: heartbeatMs, leaseMs })],
     ...peers.map((peer) => [peer.title, () => DaemonRig.up(peer)] as const),
   ];
   const rows = [];
@@ -70,7 +76,8 @@ async function contest(
     rows.push({
       title,
       heartbeatMs,
-      isHoldfast: title === holdfast,
+      isHoldfast: title === holdfast || title === asking,
+      asks: title === asking,
       rig,
       pulls: [] as Pull[],
     });
@@ -89,7 +96,7 @@ async function contest(
   }
   const measured = [];
   for (const { rig, ...row } of rows) {
-    const host = row.isHoldfast ? rig.lab.hosts[0] : undefined;
+    const host = row.isHoldfast && !row.asks ? rig.lab.hosts[0] : undefined;
     run.say(`${row.title}: at rest`);
     const footprint = host === undefined ? null : await footprintOf(host, restMs);
     measured.push({ ...row, footprint });
@@ -140,7 +147,8 @@ function targetsOf(rows: readonly Row[], lostCount: number): readonly Target[] {
     .filter(({ isHoldfast }) => isHoldfast)
     .flatMap((row): Target[] => {
       const { heartbeatMs } = row;
-      const isShipped = heartbeatMs === shipped.heartbeatMs && lostCount === shipped.lostCount;
+      const isShipped =
+        !row.asks && heartbeatMs === shipped.heartbeatMs && lostCount === shipped.lostCount;
       const longest: Target = {
         id: 'farm-power',
         what: 'default timing, max, ms',
@@ -150,8 +158,8 @@ function targetsOf(rows: readonly Row[], lostCount: number): readonly Target[] {
         limit: 300,
       };
       const ratio: Target = {
-        id: `farm-keepalived-${heartbeatMs}`,
-        what: `heartbeats of ${heartbeatMs} ms: p50 / p50 of keepalived`,
+        id: `farm-keepalived-${row.asks ? 'ask-' : ''}${heartbeatMs}`,
+        what: `heartbeats of ${heartbeatMs} ms${row.asks ? ' with ask' : ''}: p50 / p50 of keepalived`,
         figure: ratioOf(gaps(row), gaps(peerOf(rows, row))),
         digits: 2,
         relation: '<=',

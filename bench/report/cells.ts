@@ -9,6 +9,7 @@ const places: readonly (readonly [id: RegExp, row: string, column: string])[] = 
   [/^detection-false$/, 'heartbeats of 50 ms', 'slost_count 4'],
   [/^detection-proposal$/, 'slost_count', 'false suspicions'],
   [/^detection-short$/, 'slost_count 2', 'false suspicions'],
+  [/^farm-keepalived-ask-(.+)$/, 'Holdfast $1 ms, ask', 'x keepalived'],
   [/^farm-keepalived-(.+)$/, 'Holdfast $1 ms', 'x keepalived'],
   [/^farm-power$/, 'Holdfast 50 ms', 'max'],
   [/^filter-bare$/, 'foreign, XDP native', 'x bare'],

@@ -5,6 +5,7 @@
     'beat_files': [
       'control.cc',
       'engine.cc',
+      'engine_ask.cc',
       'engine_lans.cc',
       'engine_lease.cc',
       'engine_receive.cc',
@@ -47,6 +48,7 @@
           'sources': [
             '<@(beat_files)',
             '../test/main.cc',
+            '../test/beat_ask.cc',
             '../test/beat_attack.cc',
             '../test/beat_detector.cc',
             '../test/beat_engine.cc',

@@ -49,7 +49,10 @@ struct CommandPeer {
   uint8_t lan;
   uint8_t node;
   uint8_t number;  // the peer's own number for this network; used only if the network has a key
-  uint8_t zero[5];
+  uint8_t zero;
+  // Length of a burst of questions, the same in all entries; 0 = no questions. It is here because
+  // an older holdfastd ignores these bytes, but would refuse a longer CommandConfigure.
+  uint32_t ask_ms;
 };
 
 static_assert(sizeof(CommandConfigure) == 88 && offsetof(CommandConfigure, heartbeat_ns) == 56);

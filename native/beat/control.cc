@@ -95,6 +95,7 @@ bool Control::configure(const uint8_t* data, size_t size) {
 bool Control::parse_lans(const CommandConfigure& head, const uint8_t* data) {
   LanConfig lans[max_lans];
   uint16_t ports[max_lans];
+  uint64_t ask_ns = 0;
   for (uint32_t i = 0; i < head.lan_count; i++, data += sizeof(CommandLan)) {
     CommandLan lan;
     std::memcpy(&lan, data, sizeof lan);
@@ -118,7 +119,10 @@ bool Control::parse_lans(const CommandConfigure& head, const uint8_t* data) {
     lan.address[peer.node] = address.value;
     lan.number[peer.node] = lan.key == 0 ? peer.lan : peer.number;
     lan.peers |= uint64_t{1} << peer.node;
+    ask_ns = uint64_t{peer.ask_ms} * ns_per_ms;
   }
+  if (ask_ns > head.suspect_ns) return false;
+  wanted_.ask_ns = static_cast<int64_t>(ask_ns);
   wanted_.lan_count = head.lan_count;
   std::copy(std::begin(lans), std::end(lans), wanted_.lans);
   return true;

@@ -33,6 +33,7 @@ void Engine::configure_link(const Config& config, const Former& former, uint32_t
   Link fresh;
   // Keep refusing heartbeats that were already received: a changed address must not allow replays.
   fresh.sequence = link.sequence;
+  fresh.echo_sequence = link.echo_sequence;
   fresh.sent_ns = link.sent_ns;
   if (exists) fresh.deadline_first = now + config.suspect_ns + config.heartbeat_ns;
   link = fresh;
@@ -67,6 +68,14 @@ void Engine::configure(const Config& config, int64_t now) {
   if (config.heartbeat_ns != config_.heartbeat_ns) {
     next_send_ = now;
     tally_.restart(now, config.heartbeat_ns);
+  }
+  if (config.ask_ns != config_.ask_ns) {
+    // A new heartbeat tells the peers before any question does.
+    next_send_ = now;
+    each_node(nodes, [&](uint32_t node) {
+      peers_[node].questions = Questions();
+      peers_[node].changed = true;
+    });
   }
   for (uint32_t lan = 0; lan < max_lans; lan++) {
     const int was = lan < config_.lan_count ? config_.lans[lan].bind_error : 0;
@@ -111,6 +120,7 @@ void Engine::announce(const Announcement& announcement, int64_t now) {
 }
 
 void Engine::woke(int64_t now) {
+  woke_at_ = now;
   if (!config_.configured()) return;
   if (now - recent_since_ > 30 * ns_per_s) {
     recent_lateness_[1] = recent_lateness_[0];
@@ -144,7 +154,10 @@ void Engine::tick(int64_t now, int64_t agent_alive, bool may_judge) {
     if (ours.rule == LeaseRule::view && (ours.flags & module_open) != 0)
       modules_[i].must_shut = true;
   }
-  if (may_judge) judged_at_ = now;
+  if (may_judge) {
+    judged_at_ = now;
+    read_until_ = woke_at_;
+  }
   // Detection is postponed only briefly, because a flood of datagrams must not hide that a peer is
   // gone.
   const bool put_off = !may_judge && now - judged_at_ <= 2 * config_.heartbeat_ns;
@@ -155,6 +168,7 @@ void Engine::tick(int64_t now, int64_t agent_alive, bool may_judge) {
     if (next_send_ <= now) next_send_ = now + config_.heartbeat_ns;
     send_all(now);
   }
+  each_node(nodes_, [&](uint32_t node) { converse(node, now); });
   renew_leases(now);
   // A postponed deadline is in the past. Waking up after it does not count as being late.
   planned_ = std::max(next_wake(), now);
@@ -164,10 +178,11 @@ int64_t Engine::next_wake() const {
   int64_t wake = next_send_;
   each_node(nodes_, [&](uint32_t node) {
     const Peer& peer = peers_[node];
+    wake = std::min(wake, question_at(node));
     for (uint32_t lan = 0; lan < config_.lan_count; lan++) {
       const Link& link = peer.links[lan];
       if (has_link(lan, node) && (link.up || !link.known)) {
-        wake = std::min(wake, std::max(silent_at(link), doubt_until_));
+        wake = std::min(wake, std::max(silent_at(node, link), doubt_until_));
       }
     }
   });
@@ -180,7 +195,7 @@ void Engine::judge(uint32_t node, int64_t now, bool may_suspect) {
   for (uint32_t lan = 0; lan < config_.lan_count; lan++) {
     if (!has_link(lan, node)) continue;
     Link& link = peer.links[lan];
-    if ((link.up || !link.known) && may_suspect && now >= silent_at(link)) {
+    if ((link.up || !link.known) && may_suspect && now >= silent_at(node, link)) {
       link.up = false;
       link.known = true;
       emit_lan(node, lan, now);
@@ -191,7 +206,7 @@ void Engine::judge(uint32_t node, int64_t now, bool may_suspect) {
   if (!any_up && !all_known) return;
   // Measured at its last heartbeat, not now: a peer that dies could hear this node until the end.
   const LeasePeer& said = lease_peers_[node];
-  const bool echoed = said.last_heard_ns < said.echoed_ns + config_.suspect_ns;
+  const bool echoed = said.last_heard_ns < said.echoed_ns + suspect_of(node);
   const Reach reach = !any_up ? Reach::silent : echoed ? Reach::both : Reach::heard;
   if (peer.known && !peer.changed && reach == peer.reach) return;
   if (reach == Reach::silent && peer.reach != Reach::silent) {
@@ -208,6 +223,7 @@ void Engine::compose(uint32_t node, int64_t now, Heartbeat& beat) const {
   WireHeader& header = beat.header;
   header = WireHeader();
   header.flags = hung_ ? wire_flag_hung : 0;
+  if (config_.ask_ns > 0) header.flags |= wire_flag_asks;
   header.module_count = static_cast<uint8_t>(module_count_);
   header.cluster = config_.cluster;
   header.from = static_cast<uint8_t>(config_.me);
@@ -226,12 +242,12 @@ void Engine::compose(uint32_t node, int64_t now, Heartbeat& beat) const {
   for (uint32_t lan = 0; lan < config_.lan_count; lan++) {
     if (!has_link(lan, node)) continue;
     const Link& link = peer.links[lan];
-    const int64_t held = link.sequence > 0 ? now - link.detector.last_arrival() : 0;
+    const int64_t held = link.echo_sequence > 0 ? now - link.arrival : 0;
     const uint8_t number = config_.lans[lan].number[node];
     // The receiver's networks that this node is not on get an empty echo.
     while (header.lan_count <= number) beat.echoes[header.lan_count++] = WireEcho();
     beat.echoes[number] = {
-        link.sequence, link.sent_ns,
+        link.echo_sequence, link.sent_ns,
         static_cast<uint32_t>(std::clamp(held / ns_per_us, int64_t{0}, int64_t{UINT32_MAX})),
         config_.lans[lan].key};
   }
@@ -247,24 +263,31 @@ void Engine::send_all(int64_t now) {
   // running, and the echoes show whether it is heard.
   last_send_ = now;
   int errors[max_lans] = {};
+  each_node(nodes_, [&](uint32_t node) { send_to(node, 0, now, errors); });
+  for (uint32_t lan = 0; lan < config_.lan_count; lan++) note_send_error(lan, errors[lan], now);
+}
+
+/** Sends a datagram on each network of a peer. `errors`, if given, gets the errno of each. */
+void Engine::send_to(uint32_t node, uint8_t flags, int64_t now, int* errors) {
+  last_datagram_ = now;
+  // Every datagram echoes the newest question, and so answers it.
+  peers_[node].awaits_answer = false;
   Heartbeat beat;
   uint8_t datagram[wire_max_size];
-  each_node(nodes_, [&](uint32_t node) {
-    compose(node, now, beat);
-    for (uint32_t lan = 0; lan < config_.lan_count; lan++) {
-      if (!has_link(lan, node) || config_.lans[lan].socket < 0) continue;
-      beat.header.lan = config_.lans[lan].number[node];
-      const size_t size = encode(beat, key_, datagram);
-      const int error = port_.send(lan, node, datagram, size);
-      if (error == 0) {
-        sent_++;
-      } else {
-        send_errors_++;
-        errors[lan] = error;
-      }
+  compose(node, now, beat);
+  beat.header.flags |= flags;
+  for (uint32_t lan = 0; lan < config_.lan_count; lan++) {
+    if (!has_link(lan, node) || config_.lans[lan].socket < 0) continue;
+    beat.header.lan = config_.lans[lan].number[node];
+    const size_t size = encode(beat, key_, datagram);
+    const int error = port_.send(lan, node, datagram, size);
+    if (error == 0) {
+      sent_++;
+    } else {
+      send_errors_++;
+      if (errors != nullptr) errors[lan] = error;
     }
-  });
-  for (uint32_t lan = 0; lan < config_.lan_count; lan++) note_send_error(lan, errors[lan], now);
+  }
 }
 
 }  // namespace holdfast::beat

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "beat/ask.h"
 #include "beat/detector.h"
 #include "beat/lease.h"
 #include "beat/limits.h"
@@ -86,7 +87,10 @@ class Engine {
     bool known = false;          // an event has reported the state
     int64_t deadline_first = 0;  // if no heartbeat ever arrives: when it counts as silent
     uint64_t sequence = 0;       // newest sequence number from the accepted boot
-    uint64_t sent_ns = 0;        // send time of that heartbeat, on the peer's clock
+    // The newest datagram, which is echoed. It may also be a question or an answer.
+    uint64_t echo_sequence = 0;
+    uint64_t sent_ns = 0;  // on the peer's clock
+    int64_t arrival = 0;
     uint64_t received = 0;
     uint64_t lost = 0;
     uint32_t longest_burst = 0;
@@ -105,6 +109,10 @@ class Engine {
     Reach reach = Reach::silent;
     int64_t mute_until = 0;  // after a silence: send no echoes to the peer before this time
     bool hung = false;
+    bool asks = false;  // its newest heartbeat has wire_flag_asks
+    bool awaits_answer = false;
+    uint64_t question_ns = 0;  // send time of its newest question, on its clock
+    Questions questions;
     uint32_t module_count = 0;
     WireModule modules[max_modules] = {};
     Link links[max_lans];
@@ -138,11 +146,24 @@ class Engine {
                       int64_t now);
   bool is_of(const Heartbeat& beat, uint32_t lan) const;
   void send_all(int64_t now);
+  void send_to(uint32_t node, uint8_t flags, int64_t now, int* errors);
+  AskTiming ask_timing() const { return {config_.heartbeat_ns, config_.ask_ns}; }
+  /** Returns whether this node and that one judge each other by questions. */
+  bool asks(uint32_t node) const;
+  /** Returns whether that is so, and the node is not silent yet. */
+  bool is_watched(uint32_t node) const;
+  /** Returns the shortest silence after which this node and that one suspect each other. */
+  int64_t suspect_of(uint32_t node) const;
+  int64_t question_at(uint32_t node) const;
+  int64_t verdict_at(uint32_t node) const;
+  int64_t silent_at(uint32_t node, const Link& link) const;
+  void converse(uint32_t node, int64_t now);
   void compose(uint32_t node, int64_t now, Heartbeat& beat) const;
   bool prove_boot(Peer& peer, const Heartbeat& beat, int64_t now);
   uint64_t proof_of(const Heartbeat& beat) const;
   void heard(uint32_t node, uint32_t lan, const Heartbeat& beat, int64_t arrival);
-  void count_silence(uint32_t node, uint32_t lan, int64_t arrival);
+  void measure(uint32_t node, uint32_t lan, const WireHeader& header, int64_t arrival);
+  void count_suspicion(uint32_t node, uint32_t lan, int64_t arrival);
   void take_echoes(uint32_t node, uint32_t lan, const Heartbeat& beat, int64_t arrival);
   void take_modules(uint32_t node, const Heartbeat& beat, int64_t arrival);
   void check_excluded(const WireModule& theirs);
@@ -176,10 +197,6 @@ class Engine {
   bool has_link(uint32_t lan, uint32_t node) const {
     return (config_.lans[lan].peers >> node & 1) != 0;
   }
-  int64_t silent_at(const Link& link) const {
-    const int64_t fresh = link.detector.freshness();
-    return fresh > 0 ? fresh : link.deadline_first;
-  }
 
   const uint64_t boot_;
   Port& port_;
@@ -196,7 +213,10 @@ class Engine {
   uint64_t sequence_ = 0;
   int64_t next_send_ = 0;
   int64_t last_send_ = 0;
-  int64_t planned_ = 0;  // the wake-up time that next_wake returned
+  int64_t last_datagram_ = 0;  // like last_send_, but questions and answers count too
+  int64_t woke_at_ = 0;
+  int64_t read_until_ = 0;  // everything that arrived before this time has been read
+  int64_t planned_ = 0;     // the wake-up time that next_wake returned
   int64_t judged_at_ = 0;
   int64_t doubt_until_ = 0;  // this thread was late: suspect no peer before this time
   int64_t agent_alive_ = 0;

@@ -100,7 +100,8 @@ void Engine::renew_by_view(Module& module, int64_t now) {
   const LeaseVerdict verdict =
       lease_verdict({now, last_send_, config_.heartbeat_ns, config_.suspect_ns, config_.lease_ns,
                      hung_ || module.must_shut, config_.me, ours.view_members, ours.view_epoch,
-                     module.excluded_epoch, claims.counted_by, ours.spoken, claims.rivals},
+                     module.excluded_epoch, claims.counted_by, ours.spoken, claims.rivals,
+                     config_.ask_ns, read_until_, config_.guards},
                     lease_peers_);
   if (verdict.why == LeaseWhy::excluded_by_view) {
     write_slots(ours.slots, 0);
@@ -144,7 +145,7 @@ Engine::Claims Engine::claims_on(const ModuleConfig& ours, int64_t now) const {
   each_node(nodes_, [&](uint32_t node) {
     const Peer& peer = peers_[node];
     const int64_t heard = lease_peers_[node].last_heard_ns;
-    if (heard == 0 || now - heard > config_.suspect_ns || peer.hung) return;
+    if (heard == 0 || now - heard > suspect_of(node) || peer.hung) return;
     for (uint32_t i = 0; i < peer.module_count; i++) {
       const WireModule& theirs = peer.modules[i];
       if (theirs.key != ours.key) continue;

@@ -46,7 +46,9 @@ void Engine::receive(uint32_t lan, const uint8_t* data, size_t size, int64_t arr
     unproven_++;
     return;
   }
-  if (header.sequence <= peer.links[lan].sequence) {
+  const Link& link = peer.links[lan];
+  const bool is_extra = (header.flags & wire_flag_extra) != 0;
+  if (is_extra ? header.sent_ns <= link.sent_ns : header.sequence <= link.sequence) {
     replayed_++;
     return;
   }
@@ -86,14 +88,15 @@ bool Engine::prove_boot(Peer& peer, const Heartbeat& beat, int64_t now) {
   }
   peer.boot = header.boot;
   peer.candidate = peer.candidate_sequence = 0;
-  peer.sequence = 0;
+  peer.sequence = peer.question_ns = 0;
   peer.changed = true;
   for (Link& link : peer.links) {
     // The new boot may have a different clock. Each network keeps its state until a heartbeat
     // arrives on it.
     link.detector.reset();
     link.deadline_first = now + config_.suspect_ns + config_.heartbeat_ns;
-    link.sequence = link.sent_ns = 0;
+    link.sequence = link.echo_sequence = link.sent_ns = 0;
+    link.arrival = 0;
   }
   return true;
 }
@@ -102,24 +105,21 @@ void Engine::heard(uint32_t node, uint32_t lan, const Heartbeat& beat, int64_t a
   const WireHeader& header = beat.header;
   Peer& peer = peers_[node];
   Link& link = peer.links[lan];
-  if (link.sequence > 0) {
-    const uint64_t missing = header.sequence - link.sequence - 1;
-    link.lost += missing;
-    link.longest_burst = static_cast<uint32_t>(
-        std::max(uint64_t{link.longest_burst}, std::min(missing, uint64_t{UINT32_MAX})));
-    if (missing > 0) {
-      count(tally_.links[node][lan].bursts[std::min(missing, uint64_t{Tally::burst_bins}) - 1]);
-    }
+  count_suspicion(node, lan, arrival);
+  if ((header.flags & wire_flag_extra) == 0) measure(node, lan, header, arrival);
+  if (header.sent_ns >= link.sent_ns) {
+    link.echo_sequence = header.sequence;
+    link.sent_ns = header.sent_ns;
   }
-  count_silence(node, lan, arrival);
-  link.sequence = header.sequence;
-  link.sent_ns = header.sent_ns;
-  link.received++;
-  link.detector.heard(arrival, static_cast<int64_t>(header.sent_ns),
-                      static_cast<int64_t>(header.next_ns), config_.heartbeat_ns,
-                      config_.suspect_ns);
+  link.arrival = arrival;
+  peer.questions.heard();
+  // The copies of a question on the other networks need no further answer.
+  if ((header.flags & wire_flag_question) != 0 && header.sent_ns > peer.question_ns) {
+    peer.question_ns = header.sent_ns;
+    peer.awaits_answer = true;
+  }
   LeasePeer& lease_peer = lease_peers_[node];
-  if (arrival - lease_peer.last_heard_ns > config_.suspect_ns) lease_peer.back_ns = arrival;
+  if (arrival - lease_peer.last_heard_ns > suspect_of(node)) lease_peer.back_ns = arrival;
   lease_peer.last_heard_ns = std::max(lease_peer.last_heard_ns, arrival);
   take_echoes(node, lan, beat, arrival);
   if (!link.up || !link.known) {
@@ -131,30 +131,60 @@ void Engine::heard(uint32_t node, uint32_t lan, const Heartbeat& beat, int64_t a
   peer.sequence = header.sequence;
   peer.lateness_us = header.lateness_us;
   const bool hung = (header.flags & wire_flag_hung) != 0;
-  peer.changed = peer.changed || hung != peer.hung;
+  const bool asked = asks(node);
+  peer.asks = (header.flags & wire_flag_asks) != 0;
+  peer.changed = peer.changed || hung != peer.hung || asked != asks(node);
   peer.hung = hung;
   take_modules(node, beat, arrival);
 }
 
 /**
- * Counts the silence that this heartbeat ends, for its network and for all networks combined. Must
- * run before the detector records the heartbeat.
+ * Counts the losses and the silence that a heartbeat ends, for its network and for all networks
+ * combined, and gives it to the detector. Questions and answers are left out, so that the counts
+ * still show what each slost_count would do without them.
  */
-void Engine::count_silence(uint32_t node, uint32_t lan, int64_t arrival) {
-  const Peer& peer = peers_[node];
-  int64_t last = 0, expected = 0, fresh = 0;
-  for (const Link& link : peer.links) {
-    last = std::max(last, link.detector.last_arrival());
-    expected = std::max(expected, link.detector.expected());
-    fresh = std::max(fresh, link.detector.freshness());
+void Engine::measure(uint32_t node, uint32_t lan, const WireHeader& header, int64_t arrival) {
+  Peer& peer = peers_[node];
+  Link& link = peer.links[lan];
+  if (link.sequence > 0) {
+    const uint64_t missing = header.sequence - link.sequence - 1;
+    link.lost += missing;
+    link.longest_burst = static_cast<uint32_t>(
+        std::max(uint64_t{link.longest_burst}, std::min(missing, uint64_t{UINT32_MAX})));
+    if (missing > 0) {
+      count(tally_.links[node][lan].bursts[std::min(missing, uint64_t{Tally::burst_bins}) - 1]);
+    }
   }
-  Silences& all = tally_.peers[node];
-  all.heard(arrival, last, expected, config_.heartbeat_ns);
-  if (peer.reach == Reach::silent && fresh > 0 && arrival >= fresh) count(all.suspected);
+  int64_t last = 0, expected = 0;
+  for (const Link& each : peer.links) {
+    last = std::max(last, each.detector.last_arrival());
+    expected = std::max(expected, each.detector.expected());
+  }
+  tally_.peers[node].heard(arrival, last, expected, config_.heartbeat_ns);
+  tally_.links[node][lan].silences.heard(arrival, link.detector.last_arrival(),
+                                         link.detector.expected(), config_.heartbeat_ns);
+  link.sequence = header.sequence;
+  link.received++;
+  link.detector.heard(arrival, static_cast<int64_t>(header.sent_ns),
+                      static_cast<int64_t>(header.next_ns), config_.heartbeat_ns,
+                      config_.suspect_ns);
+}
+
+/**
+ * Counts a false suspicion if this datagram shows one. Must run before the datagram is recorded.
+ */
+void Engine::count_suspicion(uint32_t node, uint32_t lan, int64_t arrival) {
+  const Peer& peer = peers_[node];
+  int64_t fresh = 0;
+  bool any_up = false;
+  for (const Link& link : peer.links) {
+    fresh = std::max(fresh, link.detector.freshness());
+    any_up = any_up || link.up;
+  }
+  const bool is_first = asks(node) ? !any_up : arrival >= fresh;
+  if (peer.reach == Reach::silent && fresh > 0 && is_first) count(tally_.peers[node].suspected);
   const Link& link = peer.links[lan];
-  Silences& one = tally_.links[node][lan].silences;
-  one.heard(arrival, link.detector.last_arrival(), link.detector.expected(), config_.heartbeat_ns);
-  if (!link.up && link.detector.freshness() > 0) count(one.suspected);
+  if (!link.up && link.detector.freshness() > 0) count(tally_.links[node][lan].silences.suspected);
 }
 
 void Engine::take_echoes(uint32_t node, uint32_t lan, const Heartbeat& beat, int64_t arrival) {
@@ -165,7 +195,7 @@ void Engine::take_echoes(uint32_t node, uint32_t lan, const Heartbeat& beat, int
   for (uint32_t i = 0; i < beat.header.lan_count; i++) {
     const WireEcho& echo = beat.echoes[i];
     const bool plausible = echo.sequence > 0 && echo.sequence <= sequence_ &&
-                           echo.sent_ns <= static_cast<uint64_t>(last_send_);
+                           echo.sent_ns <= static_cast<uint64_t>(last_datagram_);
     if (!plausible) continue;
     const int64_t sent = static_cast<int64_t>(echo.sent_ns);
     newest = std::max(newest, sent);

@@ -11,6 +11,7 @@ void Engine::emit_peer(uint32_t node, int64_t now) {
   event.node = static_cast<uint8_t>(node);
   event.value = static_cast<uint8_t>(peer.reach);
   event.hung = peer.hung ? 1 : 0;
+  event.flags = asks(node) ? 1 : 0;
   event.boot = peer.boot;
   event.at_ns = static_cast<uint64_t>(now);
   event.heard_ns = static_cast<uint64_t>(lease_peers_[node].last_heard_ns);
@@ -127,7 +128,7 @@ void Engine::fill(Stats& stats) const {
       row.jitter_us = static_cast<uint32_t>(link.detector.jitter() / ns_per_us);
       row.longest_burst = link.longest_burst;
       row.peer_lateness_us = peers_[node].lateness_us;
-      row.last_heard_ns = static_cast<uint64_t>(link.detector.last_arrival());
+      row.last_heard_ns = static_cast<uint64_t>(link.arrival);
       row.received = link.received;
       row.lost = link.lost;
     }

@@ -3,6 +3,7 @@
 #include <bit>
 #include <cstdint>
 
+#include "beat/ask.h"
 #include "beat/limits.h"
 #include "common/clock.h"
 
@@ -26,6 +27,9 @@ struct LeasePeer {
   int64_t last_heard_ns;  // arrival of its newest heartbeat on any network; 0 = none
   int64_t echoed_ns;      // send time of our newest heartbeat that it has echoed; 0 = none
   int64_t back_ns;        // arrival of the first heartbeat after its last silence; 0 = none
+  bool asks = false;      // it and this node judge each other by questions
+  bool silent = false;
+  uint32_t unanswered = 0;  // questions sent to it since it was last heard
 };
 
 struct LeaseInput {
@@ -48,6 +52,9 @@ struct LeaseInput {
   uint64_t spoken = 0;
   // Reachable nodes that serve, or are about to, by a view that does not include this node.
   uint64_t rivals = 0;
+  int64_t ask_ns = 0;         // length of a burst of questions
+  int64_t read_until_ns = 0;  // everything that arrived before this time has been read
+  AskGuards guards = {};
 };
 
 struct LeaseVerdict {
@@ -82,6 +89,38 @@ inline bool lease_at_stake(const LeaseInput& in, const LeasePeer& peer, bool mem
   return deaf && (member || silent <= in.suspect_ns);
 }
 
+/** Returns the shortest silence after which that node may suspect this one. */
+inline int64_t lease_suspect_ns(const LeaseInput& in, const LeasePeer& peer) {
+  const bool is_short = peer.asks && in.guards.short_echo;
+  return is_short ? AskTiming{in.heartbeat_ns, in.ask_ns}.suspect() : in.suspect_ns;
+}
+
+/**
+ * Returns the latest end of the lease that another node allows, or INT64_MAX for any.
+ *
+ * A node that asks may suspect this one so soon that lease_at_stake would notice its death only
+ * after the lease has ended. But it sends a whole burst of questions before it does. So if it
+ * echoed until the end, answers nothing, and has not begun to ask, then it cannot take over for
+ * the length of a burst. Its first question shows that it is deaf, and its echo counts again.
+ */
+inline int64_t lease_limit(const LeaseInput& in, const LeasePeer& peer, bool member, bool spoken) {
+  const int64_t suspect = lease_suspect_ns(in, peer);
+  const int64_t margin = lease_margin_ns(suspect);
+  const int64_t by_echo = peer.echoed_ns + suspect - margin;
+  if (!peer.asks) return lease_at_stake(in, peer, member, spoken) ? by_echo : INT64_MAX;
+  const int64_t silent = in.now_ns - peer.last_heard_ns;
+  if (spoken && silent > 2 * in.heartbeat_ns) return INT64_MAX;
+  // The questions of a burst arrive 1.5 intervals after the echoed datagram at the earliest. An
+  // eighth less allows for clocks that run at different speeds.
+  const bool deaf = peer.last_heard_ns - peer.echoed_ns >= in.heartbeat_ns * 11 / 8;
+  if (deaf && in.guards.deaf) return member || silent <= suspect ? by_echo : INT64_MAX;
+  if (peer.silent) return INT64_MAX;
+  // Three questions have had their time to be answered when the fourth is sent.
+  if (peer.unanswered < 4) return by_echo;
+  if (!in.guards.short_steps) return INT64_MAX;
+  return std::max(by_echo, in.read_until_ns + in.ask_ns - margin);
+}
+
 /**
  * Returns whether a rival cannot be made to notice this node: we have heard it for long enough that
  * it should have echoed a heartbeat, and it has not. Normally, the agent gives way to the rival a
@@ -89,13 +128,12 @@ inline bool lease_at_stake(const LeaseInput& in, const LeasePeer& peer, bool mem
  */
 inline bool lease_outdone(const LeaseInput& in, const LeasePeer& rival) {
   const int64_t since = std::max(rival.back_ns, rival.echoed_ns);
-  return in.now_ns - since >= in.suspect_ns + 2 * in.heartbeat_ns;
+  return in.now_ns - since >= lease_suspect_ns(in, rival) + 2 * in.heartbeat_ns;
 }
 
 /**
- * Returns lease_end = min(last send + lease, min over the nodes for which lease_at_stake holds of
- * (send time of our newest heartbeat that the node has echoed + suspect - margin)). `peers` has
- * max_nodes entries, indexed by node id.
+ * Returns lease_end = min(last send + lease, the lease_limit of each node that counts this one).
+ * `peers` has max_nodes entries, indexed by node id.
  */
 inline LeaseVerdict lease_verdict(const LeaseInput& in, const LeasePeer* peers) {
   if (in.agent_hung) return {0, LeaseWhy::agent_hung};
@@ -108,8 +146,8 @@ inline LeaseVerdict lease_verdict(const LeaseInput& in, const LeasePeer* peers) 
   for (uint64_t rest = others; rest != 0; rest &= rest - 1) {
     const LeasePeer& peer = peers[std::countr_zero(rest)];
     const uint64_t bit = rest & -rest;
-    if (!lease_at_stake(in, peer, (in.view_members & bit) != 0, (in.spoken & bit) != 0)) continue;
-    end = std::min(end, peer.echoed_ns + in.suspect_ns - lease_margin_ns(in.suspect_ns));
+    const bool member = (in.view_members & bit) != 0;
+    end = std::min(end, lease_limit(in, peer, member, (in.spoken & bit) != 0));
   }
   return {end, end > in.now_ns ? LeaseWhy::ok : LeaseWhy::not_echoed};
 }

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 
+#include "beat/ask.h"
 #include "beat/limits.h"
 
 /**
@@ -35,6 +36,8 @@ struct Config {
   uint32_t lan_count = 0;
   int64_t heartbeat_ns = 0;
   int64_t suspect_ns = 0;
+  int64_t ask_ns = 0;  // length of a burst of questions; 0 = this node does not ask
+  AskGuards guards;
   int64_t lease_ns = 0;
   int64_t agent_deadline_ns = 0;
   uint64_t bind_retries = 0;

@@ -40,7 +40,7 @@ struct Event {
   uint8_t why;     // lease: LeaseWhy
   uint16_t error;  // fault: errno, or 0 when the fault is over
   uint32_t key;    // module, lease
-  uint32_t flags;  // module
+  uint32_t flags;  // module: its flags; peer: 1 = it and this node ask each other
   uint64_t at_ns;
   uint64_t boot;          // peer
   uint64_t view_epoch;    // module

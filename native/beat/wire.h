@@ -36,6 +36,16 @@ inline constexpr uint32_t wire_magic = 0x31424648;  // "HFB1"
 inline constexpr uint8_t wire_version = 1;
 inline constexpr Versions wire_versions{wire_version, wire_version};
 inline constexpr uint8_t wire_flag_hung = 1;
+/** The sender asks before it judges, and keeps its leases short. Older receivers ignore this. */
+inline constexpr uint8_t wire_flag_asks = 2;
+/**
+ * A question or an answer, which only goes to a receiver that has set wire_flag_asks. It repeats
+ * the sequence number of the last heartbeat, so that other receivers miss no number. Its send time
+ * tells it from a replay.
+ */
+inline constexpr uint8_t wire_flag_extra = 4;
+/** The receiver must answer at once. */
+inline constexpr uint8_t wire_flag_question = 8;
 inline constexpr size_t wire_tag_size = 16;
 
 struct WireHeader {

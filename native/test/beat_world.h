@@ -22,6 +22,8 @@ struct Timing {
   int64_t suspect = 200 * ms;
   int64_t lease = 150 * ms;
   int64_t agent_deadline = 5000 * ms;
+  int64_t ask = 0;
+  AskGuards guards = {};
 };
 
 struct Datagram {
@@ -103,6 +105,8 @@ class World {
     config.lan_count = lan_count;
     config.heartbeat_ns = timing.heartbeat;
     config.suspect_ns = timing.suspect;
+    config.ask_ns = timing.ask;
+    config.guards = timing.guards;
     config.lease_ns = timing.lease;
     config.agent_deadline_ns = timing.agent_deadline;
     config.lease_map = node.slots;

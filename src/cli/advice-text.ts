@@ -69,9 +69,11 @@ export function adviceText(
   const { heartbeatMs, lostCount, watchedMs, rows, proposed, profile, shorter } = advice;
   if (watchedMs === 0) return 'no server has heard another one yet, so there are no measurements\n';
   const lans = Object.keys(rows[0]?.alone ?? {});
+  const askSuspectMs = nodes[0]?.askSuspectMs;
   const marks = (intervals: number, name: string) => {
     if (!name.startsWith('slost_count')) return '';
-    const marked = [intervals === lostCount && 'in force', intervals === proposed && 'proposed'];
+    const isInForce = intervals === lostCount && askSuspectMs === undefined;
+    const marked = [isInForce && 'in force', intervals === proposed && 'proposed'];
     return marked.filter((mark) => mark !== false).join(', ');
   };
   const prices = rows.map(({ name, intervals, suspectMs, seen, yearly, alone }) => [
@@ -90,9 +92,25 @@ export function adviceText(
     nodesText(nodes),
     table(head, prices, false),
     `In brackets: the 95 % confidence interval. This sample may miss anything that happens less often than every ${duration(watchedMs / 3)}.\n`,
+    ...(askSuspectMs === undefined ? [] : [askText(askSuspectMs, heartbeatMs, nodes)]),
     proposalText(proposed, profile, lostCount, file),
     ...(shorter === null ? [] : [shorterText(shorter)]),
   ].join('\n');
+}
+
+/** Describes the detection by questions, which the table of timeouts does not predict. */
+function askText(
+  suspectMs: number,
+  heartbeatMs: number,
+  nodes: readonly DetectionStatus[],
+): string {
+  const peers = nodes.flatMap((node) => node.peers);
+  const suspected = peers.reduce((sum, { silences }) => sum + silences.suspected, 0);
+  return (
+    `in force: ask, with which a server is suspect after ${suspectMs} ms; false suspicions in this sample: ${suspected}\n` +
+    `It bears stalls of ${suspectMs - heartbeatMs} ms (keepalived: ${2 * heartbeatMs} ms). If TIMER LATE comes close to that, raise ask or remove it.\n` +
+    'The table and the proposal show what slost_count would do without ask.\n'
+  );
 }
 
 function shorterText({ lostCount, watchMs }: NonNullable<Advice['shorter']>): string {

@@ -10,6 +10,7 @@ import { childOf, childrenOf, Fields } from './fields.ts';
 import type { ArbiterConfig, ClusterConfig, ClusterNode, Lan, LanNode } from './model.ts';
 import { Problems } from './problems.ts';
 import { schemaOf } from './schema.ts';
+import { shortestSuspectMs } from './silence.ts';
 import { decodeText, escapeXml } from './text.ts';
 import { type Family, formatDuration, isLoopback } from './values.ts';
 import { type Element, plainValues, withXml } from './xml.ts';
@@ -324,16 +325,19 @@ class ClusterReader {
     const heartbeatMs = fields.ms(lans, 'pulse');
     const lostCount = fields.int(lans, 'slost_count');
     const agentDeadlineMs = fields.ms(lans, 'agent_deadline');
-    const suspectMs = heartbeatMs * lostCount;
+    // Without the attribute, the signature stays that of versions that do not know it.
+    const asking = fields.given(lans, 'ask') ? { askMs: fields.ms(lans, 'ask') } : {};
+    const suspectMs = shortestSuspectMs({ heartbeatMs, lostCount, ...asking });
     const leaseMs = fields.given(lans, 'lease')
       ? fields.ms(lans, 'lease')
       : Math.floor((suspectMs * 3) / 4);
-    const timing = { heartbeatMs, lostCount, suspectMs, leaseMs, agentDeadlineMs };
+    const timing = { heartbeatMs, lostCount, suspectMs, leaseMs, agentDeadlineMs, ...asking };
     if (!fields.bad(lans)) this.#checkTiming(lans, timing);
     return {
       port: fields.int(lans, 'port'),
       heartbeatMs,
       lostCount,
+      ...asking,
       leaseMs,
       agentDeadlineMs,
     };
@@ -344,12 +348,13 @@ class ClusterReader {
     timing: {
       readonly heartbeatMs: number;
       readonly lostCount: number;
+      readonly askMs?: number;
       readonly suspectMs: number;
       readonly leaseMs: number;
       readonly agentDeadlineMs: number;
     },
   ) {
-    const { heartbeatMs, lostCount, suspectMs, leaseMs, agentDeadlineMs } = timing;
+    const { heartbeatMs, lostCount, askMs, suspectMs, leaseMs, agentDeadlineMs } = timing;
     const bad = (code: Parameters<Problems['error']>[0], name: string, values = {}) => {
       const value = this.#fields.text(lans, name);
       this.#problems.error(code, this.#fields.line(lans, name), { value, ...values });
@@ -361,9 +366,15 @@ class ClusterReader {
     if (agentDeadlineMs < 500 || agentDeadlineMs > 600_000) bad('HF-CONFIG-046', 'agent_deadline');
     if (pulseBad || countBad) return;
     const least = Math.floor(heartbeatMs * 1.5);
-    if (suspectMs > 300_000) bad('HF-CONFIG-050', 'slost_count', { suspect: suspectMs });
-    else if (leaseMs >= suspectMs) {
-      bad('HF-CONFIG-044', 'lease', { lease: leaseMs, suspect: suspectMs });
+    const countedMs = heartbeatMs * lostCount;
+    if (countedMs > 300_000) bad('HF-CONFIG-050', 'slost_count', { suspect: countedMs });
+    else if (askMs !== undefined && askMs < heartbeatMs) {
+      bad('HF-CONFIG-053', 'ask', { pulse: heartbeatMs });
+    } else if (suspectMs > countedMs) {
+      bad('HF-CONFIG-054', 'ask', { suspect: suspectMs, counted: countedMs });
+    } else if (leaseMs >= suspectMs) {
+      const code = askMs === undefined ? 'HF-CONFIG-044' : 'HF-CONFIG-055';
+      bad(code, 'lease', { lease: leaseMs, suspect: suspectMs });
     } else if (leaseMs < least) bad('HF-CONFIG-045', 'lease', { lease: leaseMs, least });
   }
 }
@@ -378,6 +389,7 @@ export type ClusterSource = Pick<ClusterConfig, 'nodes' | 'lans'> &
       | 'port'
       | 'heartbeatMs'
       | 'lostCount'
+      | 'askMs'
       | 'leaseMs'
       | 'agentDeadlineMs'
       | 'arbiter'
@@ -399,6 +411,7 @@ export function renderClusterXml(source: ClusterSource): string {
     ['port', source.port],
     ['pulse', source.heartbeatMs === undefined ? undefined : formatDuration(source.heartbeatMs)],
     ['slost_count', source.lostCount],
+    ['ask', source.askMs === undefined ? undefined : formatDuration(source.askMs)],
     ['lease', source.leaseMs === undefined ? undefined : formatDuration(source.leaseMs)],
     [
       'agent_deadline',

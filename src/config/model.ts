@@ -107,6 +107,8 @@ export interface ClusterConfig {
   readonly heartbeatMs: number;
   /** How many consecutive heartbeats must be missing on all networks before a peer is suspect. */
   readonly lostCount: number;
+  /** If given, a peer that was silent for 1.5 intervals is asked this long, and then suspect. */
+  readonly askMs?: number;
   readonly leaseMs: number;
   readonly agentDeadlineMs: number;
   /** Null if none is configured; all mirrors are then manual mirrors. */

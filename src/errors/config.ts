@@ -214,6 +214,18 @@ export const configErrors = {
     hint: 'Each node needs one id of its own. Omit the ids: `holdfast cluster config` adds them where they are needed.',
   },
   // userconfig.xml: the module.
+  'HF-CONFIG-053': {
+    sentence: 'ask="{value}" is shorter than pulse = {pulse} ms',
+    hint: 'A lost heartbeat must leave time to renew the lease. For a faster detection, lower both.',
+  },
+  'HF-CONFIG-054': {
+    sentence: '1.5 × pulse + ask = {suspect} ms is longer than pulse × slost_count = {counted} ms',
+    hint: 'Lower ask, or raise slost_count. The fastest detection has an ask as long as pulse.',
+  },
+  'HF-CONFIG-055': {
+    sentence: 'lease {lease} ms is not shorter than 1.5 × pulse + ask = {suspect} ms',
+    hint: 'A virtual IP must be silent before another server answers for it. Omit lease to use ¾ of that time.',
+  },
   'HF-CONFIG-060': {
     sentence: 'without <arbiter> in cluster.xml, no server of a mirror takes over automatically',
     hint: 'Add an <arbiter> to cluster.xml, or run `holdfast prim` on one server and `holdfast second` on the other.',

@@ -118,8 +118,12 @@ export function adviceOf(nodes: readonly DetectionStatus[], yearlyMax: number): 
     ),
   });
   const watchedMs = pairs === 0 ? 0 : together.watchedMs / pairs;
-  const likely = proposedCount(together, heartbeatMs, pairs, yearlyMax);
-  const sure = proposedCount(together, heartbeatMs, pairs, yearlyMax, 'high');
+  // cluster.xml refuses a slost_count that ends before the questions of `ask` do.
+  const asked = nodes[0]?.askSuspectMs;
+  const allowed = (count: number | null) =>
+    count === null || asked === undefined ? count : Math.max(count, Math.ceil(asked / heartbeatMs));
+  const likely = allowed(proposedCount(together, heartbeatMs, pairs, yearlyMax));
+  const sure = allowed(proposedCount(together, heartbeatMs, pairs, yearlyMax, 'high'));
   const isTooShort = likely !== null && likely > lostCount;
   // The timeout in force stays, unless the sample shows that it is too short or is long enough to
   // justify a shorter one.

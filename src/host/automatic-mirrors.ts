@@ -2,6 +2,7 @@
 import { openRegister, type Register } from '../arbiter/register.ts';
 import { hasArbiter } from '../config/index.ts';
 import type { ClusterConfig, ModuleConfig } from '../config/model.ts';
+import { shortestSuspectMs } from '../config/silence.ts';
 import type { MirrorEffect } from '../core/mirror.ts';
 import { moduleDirs } from '../module/name.ts';
 import { type Beat, type BeatModule, moduleFlag } from '../native/beat.ts';
@@ -17,7 +18,6 @@ import type { CheckPorts } from './checks.ts';
 import { peerOf, type MirrorAddress } from './automatic-ports.ts';
 import { AutomaticRecord, MemoryFile } from './automatic-state.ts';
 import type { RecordFile } from './record.ts';
-import { suspectMs } from './timing.ts';
 import { watchReady } from './watch.ts';
 
 type Announce = Extract<MirrorEffect, { kind: 'announce' }>;
@@ -106,7 +106,7 @@ export class AutomaticMirrors {
         },
         peer: (node) => exchange.peerNews(node),
         leaseHeld: () => exchange.leaseHeld(name),
-        detectMs: () => suspectMs(cluster()),
+        detectMs: () => shortestSuspectMs(cluster()),
         poll: () => beat.poll(),
       },
     );

@@ -1,4 +1,5 @@
 import type { ClusterConfig } from '../config/model.ts';
+import { shortestSuspectMs } from '../config/silence.ts';
 import type { Counts, Silences } from '../core/detection.ts';
 import type { Beat } from '../native/beat.ts';
 import { lansOf } from './peers.ts';
@@ -15,6 +16,8 @@ export interface DetectionStatus {
   readonly heartbeatMs: number;
   /** A peer is suspect after this many intervals without a heartbeat on any network. */
   readonly lostCount: number;
+  /** With `ask`: a peer that answers no question is suspect after this silence instead. */
+  readonly askSuspectMs?: number;
   /** Lateness of the heartbeat thread's timer, in us. */
   readonly latenessUs: Counts;
   /** How often a virtual IP was silent for a moment because its lease was renewed too late. */
@@ -46,6 +49,7 @@ export function detectionStatus(cluster: ClusterConfig, me: number, beat: Beat):
     sinceMs: tally.sinceMs,
     heartbeatMs: tally.heartbeatMs,
     lostCount: cluster.lostCount,
+    ...(cluster.askMs === undefined ? {} : { askSuspectMs: shortestSuspectMs(cluster) }),
     latenessUs: tally.latenessUs,
     leasesLapsed: stats.leasesLapsed,
     peers: tally.peers.flatMap((peer) => {

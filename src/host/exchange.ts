@@ -3,7 +3,7 @@
  * peer messages, and sends announcements and messages.
  */
 import type { ClusterConfig, ModuleConfig } from '../config/model.ts';
-import type { FarmNews, FarmTiming } from '../core/farm-types.ts';
+import type { FarmNews } from '../core/farm-types.ts';
 import { systemErrorText } from '../errors/words.ts';
 import type { Beat, BeatEvent } from '../native/beat.ts';
 import type { FilterInfo } from '../native/filter.ts';
@@ -17,6 +17,7 @@ import type { AutomaticIntake } from './hosted.ts';
 import { type Heard, Inquiries, parseInquiry } from './inquiries.ts';
 import type { Logger } from './logger.ts';
 import { FarmLinks } from './farm-links.ts';
+import { clusterTimes } from './farm-timing.ts';
 import type { ModuleNumbers } from './module-numbers.ts';
 import { helloSchema, ownHello, standsIn } from './greeting.ts';
 import { LostHeartbeats } from './lost-heartbeats.ts';
@@ -90,11 +91,6 @@ function newsFor(module: string, item: Heard): readonly FarmNews[] {
   return [{ kind: 'summary', node, flags, viewEpoch, viewMembers }];
 }
 
-function timingOf(cluster: ClusterConfig, drainTimeoutMs: number): FarmTiming {
-  const { heartbeatMs, leaseMs, agentDeadlineMs } = cluster;
-  return { heartbeatMs, suspectMs: suspectMs(cluster), leaseMs, agentDeadlineMs, drainTimeoutMs };
-}
-
 export class Exchange {
   readonly #ports: ExchangePorts;
   /** Keys of modules whose lease has expired, with the reason. */
@@ -129,7 +125,7 @@ export class Exchange {
     this.#inquiries = new Inquiries({
       channel: ports.channel,
       nowMs: () => ports.beat.nowMs(),
-      timing: () => timingOf(ports.cluster(), 0),
+      timing: () => ({ ...clusterTimes(ports), drainTimeoutMs: 0 }),
       understands: (node) => standsIn(ports.beat) && ports.peerTable.answers(node),
       boot: () => ports.beat.stats().boot,
       announced: () => ports.fabric.announced(),
@@ -165,7 +161,7 @@ export class Exchange {
     const farm = new Farm(
       config,
       cluster.nodes.map((node) => node.id),
-      timingOf(cluster, config.drainTimeoutMs),
+      { ...clusterTimes(this.#ports), drainTimeoutMs: config.drainTimeoutMs },
       {
         me,
         nodeName: (id) => this.nodeName(id),
@@ -203,6 +199,7 @@ export class Exchange {
   setCluster(former: ClusterConfig): void {
     const nodes = new Set(this.#ports.cluster().nodes.map(({ id }) => id));
     this.#inquiries.setCluster(nodes);
+    this.#retimeFarms();
     const news: News = new Map();
     for (const { id: node } of former.nodes) {
       if (nodes.has(node)) continue;
@@ -213,6 +210,11 @@ export class Exchange {
       this.#feed({ kind: 'peer', node, reach: 'silent', boot: 0n, hung: false }, news);
     }
     this.#dispatch(news);
+  }
+
+  #retimeFarms(): void {
+    const times = clusterTimes(this.#ports);
+    for (const [, { farm }] of this.#ports.modules()) farm?.retime(times);
   }
 
   /**
@@ -316,6 +318,7 @@ export class Exchange {
       } else if (event.kind === 'lease') {
         this.#onLease(event, news);
       } else if (this.#ports.peerTable.onBeat(event)) {
+        if (event.kind === 'peer') this.#retimeFarms();
         this.#steerChannel(event);
         this.#feedFarms(event, news);
         if (event.kind === 'peer') this.#feedPairs(event);

@@ -327,6 +327,7 @@ export class Fabric {
       }),
       heartbeatMs: cluster.heartbeatMs,
       suspectMs: suspectMs(cluster),
+      askMs: cluster.askMs,
       leaseMs: cluster.leaseMs,
       agentDeadlineMs: cluster.agentDeadlineMs,
       leaseMap: existsSync(leaseMap) ? leaseMap : null,

@@ -25,6 +25,7 @@ import type { DevicePart, FarmDevice, PartRule, PartVip } from './device.ts';
 import type { DrainResult, EventRecord, FarmStatus } from './face.ts';
 import { FarmAnnouncing } from './farm-announcing.ts';
 import { FarmNews } from './farm-news.ts';
+import { type ClusterTimes, retimed } from './farm-timing.ts';
 import { Patience } from './patience.ts';
 
 /** What a farm needs from its node. */
@@ -125,6 +126,12 @@ export class Farm {
       groups: groupsOf(config).map((group) => ({ name: group.name, powers: group.powers })),
       sessions: config.udpSessions,
     });
+  }
+
+  /** Follows a change of the times after which the heartbeats suspect a server. */
+  retime(times: ClusterTimes): void {
+    const { config } = this.#state;
+    this.#state = { ...this.#state, config: { ...config, timing: retimed(config.timing, times) } };
   }
 
   /**

@@ -28,6 +28,8 @@ interface Peer {
   /** Earlier boots of the peer, newest last. A single machine never returns to one of them. */
   formerBoots: readonly bigint[];
   hung: boolean;
+  /** It and this node judge each other by questions. */
+  asks: boolean;
   heardMs: number;
   connected: boolean;
   hello: Hello | null;
@@ -144,6 +146,7 @@ export class PeerTable {
         peer.reach = event.reach;
         if (event.boot !== peer.boot) this.#onBoot(event.node, peer, event.boot);
         peer.hung = event.hung;
+        peer.asks = event.asks === true;
         peer.heardMs = event.heardMs;
         this.#alerts.set(
           `peer.${event.node}.hung`,
@@ -441,6 +444,7 @@ function newPeer(): Peer {
     boot: 0n,
     formerBoots: [],
     hung: false,
+    asks: false,
     heardMs: -1,
     connected: false,
     hello: null,

@@ -1,5 +1,6 @@
 import { hasArbiter } from '../config/index.ts';
 import type { ClusterConfig, ModuleConfig, TimingProfile } from '../config/model.ts';
+import { askAfterBeats, shortestSuspectMs } from '../config/silence.ts';
 import { type MirrorPace, mirrorTiming, paceOfProfile } from '../core/mirror-timing.ts';
 import { HoldfastError } from '../errors.ts';
 
@@ -12,7 +13,7 @@ export interface TimingRow {
   readonly meaning: string;
 }
 
-/** Returns how long a peer must be silent on all networks to be suspect, in ms. */
+/** Returns how long a peer that is not asked must be silent on all networks to be suspect, in ms. */
 export function suspectMs(cluster: ClusterConfig): number {
   return cluster.heartbeatMs * cluster.lostCount;
 }
@@ -116,18 +117,14 @@ export function mirrorRows(
  * Everything that shows or documents these deadlines takes them from here.
  */
 export function timingRows(cluster: ClusterConfig): readonly TimingRow[] {
-  const suspect = suspectMs(cluster);
+  const suspect = shortestSuspectMs(cluster);
   const rows = [
     {
       name: 'heartbeat',
       ms: cluster.heartbeatMs,
       meaning: 'one heartbeat per peer and network (pulse)',
     },
-    {
-      name: 'suspect',
-      ms: suspect,
-      meaning: 'silence on all networks after which a server counts as dead (pulse × slost_count)',
-    },
+    ...suspectRows(cluster),
     {
       name: 'lease',
       ms: cluster.leaseMs,
@@ -152,4 +149,33 @@ export function timingRows(cluster: ClusterConfig): readonly TimingRow[] {
     },
   ];
   return rows.map((row) => ({ of: 'cluster', ...row }));
+}
+
+/** Returns the rows that say when a server is suspect. */
+function suspectRows(cluster: ClusterConfig): readonly Omit<TimingRow, 'of'>[] {
+  const { heartbeatMs, askMs } = cluster;
+  const ms = shortestSuspectMs(cluster);
+  const dead = 'silence on all networks after which a server counts as dead';
+  if (askMs === undefined) {
+    return [{ name: 'suspect', ms, meaning: `${dead} (pulse × slost_count)` }];
+  }
+  return [
+    {
+      name: 'first question',
+      ms: heartbeatMs * askAfterBeats,
+      meaning: 'silence on all networks after which a server is asked ten times (1.5 × pulse)',
+    },
+    { name: 'suspect', ms, meaning: `${dead}, if it answers no question (1.5 × pulse + ask)` },
+    {
+      name: 'stall borne',
+      ms: ms - heartbeatMs,
+      meaning: `a server that stands still for less than this is never suspect (keepalived bears ${2 * heartbeatMs} ms at this interval)`,
+    },
+    {
+      name: 'suspect, not asked',
+      ms: suspectMs(cluster),
+      meaning:
+        'replaces suspect for a server whose holdfastd is too old to answer, and for a single network (pulse × slost_count)',
+    },
+  ];
 }

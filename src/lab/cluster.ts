@@ -16,7 +16,10 @@ import type { Lab } from './lab.ts';
 
 /** The timing of heartbeats, and the arbiter. What is not set has the defaults of the product. */
 export type ClusterTiming = Partial<
-  Pick<ClusterConfig, 'heartbeatMs' | 'lostCount' | 'leaseMs' | 'agentDeadlineMs' | 'arbiter'>
+  Pick<
+    ClusterConfig,
+    'heartbeatMs' | 'lostCount' | 'askMs' | 'leaseMs' | 'agentDeadlineMs' | 'arbiter'
+  >
 >;
 
 /** How long the cluster may take to reach a state on a busy machine. */

@@ -41,6 +41,7 @@ export function encodeConfigure(config: BeatConfig): Buffer {
   assert(config.lans.length <= lansMax, `at most ${lansMax} networks`);
   assert(map.length <= mapPathMax, 'leaseMap is a short path');
   assert(config.heartbeatMs >= 1 && config.suspectMs > config.heartbeatMs, 'timing');
+  assert((config.askMs ?? 0) <= config.suspectMs, 'askMs');
   const lists = (config.lans.length + peers.length) * entrySize;
   const { bytes, body } = frame('configure', configureSize + lists + map.length);
   body.setBigUint64(0, BigInt(`0x${config.clusterId}`), true);
@@ -68,6 +69,7 @@ export function encodeConfigure(config: BeatConfig): Buffer {
     body.setUint8(at + addressSize + 1, peer.node);
     assert(peer.number >= 0 && peer.number < lansMax, 'the number of a network');
     body.setUint8(at + addressSize + 2, peer.number);
+    body.setUint32(at + addressSize + 4, config.askMs ?? 0, true);
     at += entrySize;
   }
   bytes.set(map, headSize + at);

@@ -54,6 +54,7 @@ function decodeEvent(view: DataView, at: number): BeatEvent {
         reach: pick(reaches, value),
         boot: view.getBigUint64(at + 24, true),
         hung: view.getUint8(at + 4) === 1,
+        asks: (view.getUint32(at + 12, true) & 1) === 1,
         heardMs: view.getBigUint64(at + 48, true) === 0n ? -1 : nsToMs(view, at + 48),
         atMs,
       };

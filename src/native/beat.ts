@@ -42,6 +42,11 @@ export interface BeatConfig {
   readonly heartbeatMs: number;
   /** Silence on all networks after which a peer is suspect. */
   readonly suspectMs: number;
+  /**
+   * If given, a peer that asks as well is suspect after 1.5 intervals of silence and this time of unanswered
+   * questions, in whole ms. An older holdfastd ignores it.
+   */
+  readonly askMs?: number | undefined;
   readonly leaseMs: number;
   /** Leases are no longer renewed if the agent has not confirmed for this long that it is alive. */
   readonly agentDeadlineMs: number;
@@ -107,6 +112,8 @@ export type BeatEvent =
       readonly boot: bigint;
       /** The peer reports that its agent has not confirmed in time that it is alive. */
       readonly hung: boolean;
+      /** The peer and this node judge each other by questions. */
+      readonly asks?: boolean;
       /** When its newest heartbeat arrived on any network (CLOCK_BOOTTIME, ms); -1 if none ever did. */
       readonly heardMs: number;
       /** When the change happened (CLOCK_BOOTTIME, ms). */

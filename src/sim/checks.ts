@@ -2,6 +2,7 @@
 import type { View } from '../core/farm.ts';
 import { isBetter, nameOf } from '../core/farm-state.ts';
 import { bucketCount, nobody, tableFlag } from '../core/farm-types.ts';
+import type { KeeperTiming } from './keeper.ts';
 import { Violation } from './kit.ts';
 import type { SimNode } from './node.ts';
 import type { World } from './world.ts';
@@ -22,8 +23,6 @@ import type { World } from './world.ts';
 export const nearMs = 400;
 export const farMs = 1000;
 export const talkMs = 400;
-/** A link carries news if a heartbeat has arrived over it within two intervals, by the slowest clock. */
-const directMs = 2 * 50 * 0.98;
 export class Checks {
   readonly world: World;
   readonly heardAt: number[][];
@@ -55,10 +54,19 @@ export class Checks {
     this.bothSince = square(0);
   }
 
+  /**
+   * A link carries news if a heartbeat has arrived over it within two intervals, by the slowest clock. Servers that ask
+   * take over as little as 1.5 intervals after a partition has begun, so for them it is that long.
+   */
+  get #directMs(): number {
+    const timing: KeeperTiming = this.world.node(0).config.timing;
+    return (timing.askMs === undefined ? 2 : 1.5) * 50 * 0.98;
+  }
+
   heard(from: number, to: number): void {
     const row = this.heardAt[from];
     if (row === undefined) return;
-    if (this.world.nowMs - (row[to] ?? 0) >= directMs) this.noteApart();
+    if (this.world.nowMs - (row[to] ?? 0) >= this.#directMs) this.noteApart();
     row[to] = this.world.nowMs;
   }
 
@@ -67,7 +75,7 @@ export class Checks {
    * arrived over it in the last two intervals.
    */
   #reachable(): number[] {
-    const limit = this.world.nowMs - directMs;
+    const limit = this.world.nowMs - this.#directMs;
     const masks = this.world.nodes.map((node, from) => {
       let mask = 1 << from;
       // Agents pass on news between nodes that do not hear each other.
@@ -102,7 +110,7 @@ export class Checks {
 
   noteApart(): void {
     const masks = this.#reachable();
-    const limit = this.world.nowMs - directMs;
+    const limit = this.world.nowMs - this.#directMs;
     for (let i = 0; i < masks.length; i++) {
       // All of this is symmetric, and is always looked up with the lower node first.
       for (let j = i + 1; j < masks.length; j++) {

@@ -1,9 +1,13 @@
 /**
  * Model of native/beat on one node: heartbeats with echo and proof of boot, detection, and leases. It follows the
  * rules of native/beat/engine.cc and lease.h, for one module and one network. Times are in milliseconds on the
- * node's own clock.
+ * node's own clock. With `askMs`, all nodes ask before they judge, as in native/beat/ask.h.
  */
 import { type FarmTiming, type Reach, summaryFlag } from '../core/farm.ts';
+import { Questions } from './questions.ts';
+
+/** With `askMs`, `suspectMs` must be 1.5 intervals longer than that. */
+export type KeeperTiming = FarmTiming & { readonly askMs?: number };
 
 /** The module's part of a heartbeat, and whether its lease must be renewed. */
 export interface Summary {
@@ -21,6 +25,7 @@ export interface Heartbeat {
   /** On the sender's clock. */
   readonly sentMs: number;
   readonly hung: boolean;
+  readonly isQuestion: boolean;
   readonly summary: Summary;
   /** The newest heartbeat that the sender has heard from the receiver. */
   readonly echoBoot: number;
@@ -61,6 +66,8 @@ interface KeeperPeer {
   hung: boolean;
   changed: boolean;
   summary: Summary;
+  /** Null if nodes do not ask. */
+  readonly questions: Questions | null;
 }
 
 /** Guards of the heartbeat thread. Each one that is switched off is a planted bug. */
@@ -101,7 +108,7 @@ export class Keeper {
   readonly me: number;
   nodes: readonly number[];
   readonly boot: number;
-  readonly timing: FarmTiming;
+  readonly timing: KeeperTiming;
   readonly guards: KeeperGuards;
   readonly peers = new Map<number, KeeperPeer>();
   readonly emit: (event: KeeperEvent) => void;
@@ -129,7 +136,7 @@ export class Keeper {
     nodes: readonly number[],
     boot: number,
     nowMs: number,
-    timing: FarmTiming,
+    timing: KeeperTiming,
     guards: KeeperGuards,
     send: (beat: Heartbeat) => void,
     emit: (event: KeeperEvent) => void,
@@ -143,14 +150,14 @@ export class Keeper {
     this.emit = emit;
     this.nextSendMs = nowMs;
     this.firstMs = nowMs + timing.suspectMs + timing.heartbeatMs;
-    for (const node of nodes) if (node !== me) this.peers.set(node, newPeer());
+    for (const node of nodes) if (node !== me) this.peers.set(node, newPeer(timing));
   }
 
   setNodes(nodes: readonly number[]): void {
     this.nodes = nodes;
     for (const node of this.peers.keys()) if (!nodes.includes(node)) this.peers.delete(node);
     for (const node of nodes) {
-      if (node !== this.me && !this.peers.has(node)) this.peers.set(node, newPeer());
+      if (node !== this.me && !this.peers.has(node)) this.peers.set(node, newPeer(this.timing));
     }
   }
 
@@ -181,6 +188,10 @@ export class Keeper {
       if (this.nextSendMs <= nowMs) this.nextSendMs = nowMs + this.timing.heartbeatMs;
       this.#sendAll(nowMs);
     }
+    for (const [node, peer] of this.peers) {
+      if (peer.up && peer.questions?.take(peer, nowMs) === true)
+        this.#sendTo(node, peer, nowMs, true);
+    }
     this.#renew(nowMs);
     return this.#plan();
   }
@@ -195,6 +206,7 @@ export class Keeper {
     if (arrivedMs - peer.heardMs > this.timing.suspectMs) peer.backMs = arrivedMs;
     peer.heardMs = Math.max(peer.heardMs, arrivedMs);
     peer.up = peer.known = true;
+    peer.questions?.heard();
     if (beat.echoBoot === this.boot) {
       peer.provenSeq = Math.max(peer.provenSeq, beat.echoSeq);
       peer.echoedMs = Math.max(peer.echoedMs, beat.echoSentMs);
@@ -207,6 +219,7 @@ export class Keeper {
     }
     this.#checkExcluded(beat.summary);
     this.#judgeAll(nowMs, false);
+    if (beat.isQuestion) this.#sendTo(beat.from, peer, nowMs, false);
     this.#renew(nowMs);
     return true;
   }
@@ -251,7 +264,7 @@ export class Keeper {
         this.#emitPeer(node, peer);
       }
       if (!peer.known) continue;
-      const silentMs = peer.heardMs + this.timing.suspectMs;
+      const silentMs = this.#silentMs(peer);
       if (peer.up && maySuspect && nowMs >= silentMs && nowMs >= this.doubtUntilMs) {
         peer.up = false;
         peer.muteUntilMs = nowMs + 2 * this.timing.heartbeatMs;
@@ -265,6 +278,10 @@ export class Keeper {
     }
   }
 
+  #silentMs(peer: KeeperPeer): number {
+    return peer.questions?.verdictMs() ?? peer.heardMs + this.timing.suspectMs;
+  }
+
   #emitPeer(node: number, peer: KeeperPeer): void {
     const { reach, boot, hung } = peer;
     this.emit({ kind: 'peer', node, reach, boot, hung });
@@ -273,24 +290,33 @@ export class Keeper {
   #sendAll(nowMs: number): void {
     this.lastSendMs = nowMs;
     this.seq++;
-    for (const [to, peer] of this.peers) {
-      // The agent is acting on the peer's silence at this moment. An echo would give the peer its lease back.
-      const mute = this.guards.mute && nowMs < peer.muteUntilMs;
-      this.send({
-        from: this.me,
-        to,
-        boot: this.boot,
-        seq: this.seq,
-        sentMs: nowMs,
-        hung: this.hung,
-        summary: this.summary,
-        echoBoot: mute ? 0 : peer.boot,
-        echoSeq: peer.seq,
-        echoSentMs: peer.sentMs,
-        challengeBoot: peer.candidate,
-        challengeSeq: peer.candidateSeq,
-      });
-    }
+    for (const [to, peer] of this.peers) this.#compose(to, peer, nowMs, false);
+  }
+
+  /** Sends a question or an answer. Nobody counts losses here, so it can have a number of its own. */
+  #sendTo(to: number, peer: KeeperPeer, nowMs: number, isQuestion: boolean): void {
+    this.seq++;
+    this.#compose(to, peer, nowMs, isQuestion);
+  }
+
+  #compose(to: number, peer: KeeperPeer, nowMs: number, isQuestion: boolean): void {
+    // The agent is acting on the peer's silence at this moment. An echo would give the peer its lease back.
+    const mute = this.guards.mute && nowMs < peer.muteUntilMs;
+    this.send({
+      from: this.me,
+      to,
+      boot: this.boot,
+      seq: this.seq,
+      sentMs: nowMs,
+      hung: this.hung,
+      isQuestion,
+      summary: this.summary,
+      echoBoot: mute ? 0 : peer.boot,
+      echoSeq: peer.seq,
+      echoSentMs: peer.sentMs,
+      challengeBoot: peer.candidate,
+      challengeSeq: peer.candidateSeq,
+    });
   }
 
   #checkExcluded(theirs: Summary): void {
@@ -319,7 +345,8 @@ export class Keeper {
     const margin = Math.min(20, suspectMs / 10);
     for (const [node, peer] of this.peers) {
       if (this.guards.echoCap && this.#mayTakeOver(node, peer, nowMs)) {
-        end = Math.min(end, peer.echoedMs + suspectMs - margin);
+        const stepMs = this.#isDeaf(peer) ? never : (peer.questions?.harmlessMs(nowMs) ?? never);
+        end = Math.min(end, Math.max(peer.echoedMs + suspectMs, stepMs) - margin);
       }
     }
     this.leaseEndMs = end;
@@ -333,12 +360,17 @@ export class Keeper {
   #mayTakeOver(node: number, peer: KeeperPeer, nowMs: number): boolean {
     const { heartbeatMs, suspectMs } = this.timing;
     const silentMs = nowMs - peer.heardMs;
-    const deaf = this.guards.deafCap && peer.echoedMs < peer.heardMs - 2 * heartbeatMs;
-    const heard = silentMs <= 2 * heartbeatMs;
-    if (!heard && has(this.spoken, node)) return false;
+    const deaf = this.guards.deafCap && this.#isDeaf(peer);
+    const isRecent = silentMs <= 2 * heartbeatMs;
+    if (!isRecent && has(this.spoken, node)) return false;
+    const heard = peer.questions === null ? isRecent : peer.up;
     if (has(this.summary.members, node)) return heard || deaf;
     const counts = this.guards.strangersCap && has(peer.summary.members, this.me);
     return counts && (heard || (deaf && silentMs <= suspectMs));
+  }
+
+  #isDeaf({ questions, heardMs, echoedMs }: KeeperPeer): boolean {
+    return echoedMs < heardMs - (questions === null ? 2 : 11 / 8) * this.timing.heartbeatMs;
   }
 
   /** Returns true if a node is heard that announces a later view, or serves under a view without this node. */
@@ -370,8 +402,9 @@ export class Keeper {
   #plan(): number {
     let wake = this.nextSendMs;
     for (const peer of this.peers.values()) {
-      if (peer.up)
-        wake = Math.min(wake, Math.max(peer.heardMs + this.timing.suspectMs, this.doubtUntilMs));
+      if (!peer.up) continue;
+      const judgeMs = Math.max(this.#silentMs(peer), this.doubtUntilMs);
+      wake = Math.min(wake, judgeMs, peer.questions?.dueMs(peer) ?? wake);
     }
     this.plannedMs = wake;
     return wake;
@@ -387,8 +420,9 @@ function lowest(summary: Summary): bigint {
   return summary.members & -summary.members;
 }
 
-function newPeer(): KeeperPeer {
+function newPeer({ heartbeatMs, askMs }: KeeperTiming): KeeperPeer {
   return {
+    questions: askMs === undefined ? null : new Questions(heartbeatMs, askMs),
     boot: 0,
     candidate: 0,
     candidateSeq: 0,

@@ -30,6 +30,8 @@ export interface SimOptions {
   readonly admission?: AdmissionRules;
   /** If given, only these faults occur. */
   readonly faults?: readonly FaultKind[];
+  /** The servers ask before they judge, with the shortest `ask`. */
+  readonly asks?: boolean;
 }
 
 /** The farm must be whole within this time after the last fault. A peer without a channel expires in it. */
@@ -42,6 +44,7 @@ const timing: FarmTiming = {
   agentDeadlineMs: 2000,
   drainTimeoutMs: 30000,
 };
+const askTiming = { askMs: 50, suspectMs: 125, leaseMs: 93 };
 const calmNetwork: NetworkOptions = {
   loss: 0,
   duplicate: 0,
@@ -103,7 +106,7 @@ function makeWorld(seed: number, options: SimOptions): World {
     me,
     nodes,
     groups,
-    timing: { ...timing, drainTimeoutMs },
+    timing: { ...timing, ...(options.asks === true ? askTiming : {}), drainTimeoutMs },
   });
   const rules = options.rules ?? farmRules;
   const world = new World(

@@ -80,6 +80,19 @@ describe('holdfast detection', () => {
     assert.match(out, /proposed, in cluster\.xml: <lans slost_count="\d" …>|leave slost_count/);
   });
 
+  test('with ask: what is in force, and no slost_count that ends before the questions', async () => {
+    const node = cluster([], 3650 * day);
+    node.detected = { ...detected('n1', 'n2', [], 3650 * day), askSuspectMs: 175 };
+    const asking = clusterXml.replace('pulse="50ms"', 'pulse="50ms" ask="100ms"');
+    node.clusterXml = () => Promise.resolve(asking);
+    const { out, code } = await cli(node, ['detection']);
+    assert.equal(code, 0, out);
+    assert.match(out, /in force: ask, .* after 175 ms; false suspicions in this sample: 2\n/);
+    assert.match(out, /stalls of 125 ms \(keepalived: 100 ms\)/);
+    assert.doesNotMatch(out, /slost_count 4 .* in force/);
+    assert.match(out, /leave slost_count="4"/);
+  });
+
   test('a file with the proposal, which the product takes', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'holdfast-detection-'));
     const file = join(folder, 'cluster.xml');

@@ -73,6 +73,20 @@ describe('cluster.xml', () => {
     assert.equal(config(parseClusterConfig(own)).leaseMs, 160);
   });
 
+  it('with ask, derives the lease from the shorter silence, and refuses times that do not fit', () => {
+    const parsed = (more: string) =>
+      parseClusterConfig(edited(clusterXml, ['pulse="50ms"', `pulse="50ms" ${more}`]));
+    const asking = config(parsed('ask="50"'));
+    assert.deepEqual([asking.askMs, asking.leaseMs], [50, 93]);
+    assert.equal(config(parseClusterConfig(renderClusterXml(asking))).signature, asking.signature);
+    assert.notEqual(asking.signature, config(parsed('lease="93ms"')).signature);
+    assert.equal(config(parsed('ask="125ms"')).leaseMs, 150);
+    const codes = (more: string) => parsed(more).errors.map(({ code }) => code);
+    assert.deepEqual(codes('ask="49ms"'), ['HF-CONFIG-053']);
+    assert.deepEqual(codes('ask="126ms"'), ['HF-CONFIG-054']);
+    assert.deepEqual(codes('ask="50ms" lease="125ms"'), ['HF-CONFIG-055']);
+  });
+
   it('gives commands to the first network that holds all nodes', () => {
     const partial = edited(
       clusterXml,

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { parseClusterConfig, parseModuleConfig } from '../../src/config/index.ts';
 import { HoldfastError } from '../../src/errors.ts';
+import { clusterTimes, retimed } from '../../src/host/farm-timing.ts';
 import { timingChains } from '../../src/host/timing.ts';
 
 const witness = '<arbiter type="witness" name="w1" addr="10.0.0.9"/>';
@@ -30,7 +31,43 @@ const none = { module: null, profile: null };
 const figures = (rows: ReturnType<typeof timingChains>, of: string) =>
   Object.fromEntries(rows.filter((row) => row.of === of).map(({ name, ms }) => [name, ms]));
 
+describe('the times of a farm', () => {
+  const times = (attributes: string, ...asks: readonly boolean[]) =>
+    clusterTimes({
+      cluster: () => cluster(attributes),
+      peerTable: { entries: () => asks.map((one, node) => [node, { asks: one }] as const) },
+    });
+
+  it('are the shorter ones of ask only if every peer asks', () => {
+    assert.equal(times(' ask="50ms"', true, true).suspectMs, 125);
+    assert.equal(times(' ask="50ms"', true, true).leaseMs, 93);
+    assert.equal(times(' ask="50ms"', true, false).suspectMs, 200);
+    assert.equal(times('', true, true).suspectMs, 200);
+  });
+
+  it('follow a change while the farm runs, but the lease never becomes shorter', () => {
+    const counting = { ...times('', false), drainTimeoutMs: 7 };
+    const asking = { ...times(' ask="50ms"', true), drainTimeoutMs: 7 };
+    assert.deepEqual(retimed(asking, counting), counting);
+    assert.deepEqual(retimed(counting, asking), { ...asking, leaseMs: 150 });
+  });
+});
+
 describe('the chain of deadlines', () => {
+  it('of a cluster with ask has the shorter silence, and the stalls that it bears', () => {
+    assert.deepEqual(figures(timingChains(cluster(' ask="50ms"'), [], none), 'cluster'), {
+      heartbeat: 50,
+      'first question': 75,
+      suspect: 125,
+      'stall borne': 75,
+      'suspect, not asked': 200,
+      lease: 93,
+      'lease margin': 32,
+      'agent deadline': 5000,
+      'worst gap, server lost': 175,
+    });
+  });
+
   it('of a mirror is that of docs/internals/mirror-core.md, at the pulse of the cluster', () => {
     const rows = timingChains(cluster(), modules(), { ...none, module: 'db' });
     assert.deepEqual(figures(rows, 'mirror db'), {

@@ -77,6 +77,18 @@ describe('holdfastd', { skip, ...slow }, () => {
     assert.ok((stats['sent'] ?? 0) > 0 && (stats['received'] ?? 0) > 0);
   });
 
+  it('asks a peer only if that asks too, and then suspects it by the missing answers', async () => {
+    // Only the questions can end a silence within the time of this test.
+    const patient = { suspectMs: 600_000, askMs: 50 };
+    a.send({ op: 'configure', config: configOf(0, patient) });
+    assert.equal((await a.next(isPeer('both')))['asks'], false);
+    b.send({ op: 'configure', config: configOf(1, patient) });
+    await a.next({ ...isPeer('both'), asks: true });
+    await b.stop();
+    const silent = await a.next(isPeer('silent'));
+    assert.ok(Number(silent['atMs']) - Number(silent['heardMs']) >= 124.999);
+  });
+
   it('passes announcements on at once', async () => {
     a.announce({ viewEpoch: 12, viewMembers: String((1n << 63n) | 3n) });
     const heard = await b.next({ kind: 'module', node: 0 });

@@ -54,6 +54,13 @@ if (replay !== undefined) {
       });
     }
 
+    it('servers that ask before they judge: one answer at most, whole again after', () => {
+      for (let seed = 1; seed <= seeds / 50; seed++) {
+        const result = runSeed(seed, { asks: true });
+        assert.ok(result.ok, `with asks, ${report(result)}`);
+      }
+    });
+
     it('seeds that once failed', () => {
       for (const { seed } of regressions) mustHold(seed);
     });
