@@ -135,6 +135,19 @@ TEST_CASE("receiver: a stream is whole and in order though batches come while ot
   CHECK(secondary.applier->wrong == 0);
 }
 
+TEST_CASE("receiver: it abandons a comparison before it waits for the applier") {
+  Secondary secondary;
+  REQUIRE(secondary.start().ok());
+  CHECK(secondary.applier->compares);
+  SUBCASE("takeover") {
+    REQUIRE(secondary.receiver->promote().ok());
+  }
+  SUBCASE("stop") {
+    REQUIRE(secondary.receiver->stop().ok());
+  }
+  CHECK_FALSE(secondary.applier->drained_comparing);
+}
+
 TEST_CASE("receiver: the journal is full until the applier has a checkpoint") {
   Secondary secondary;
   REQUIRE(secondary.start().ok());

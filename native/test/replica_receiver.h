@@ -21,7 +21,11 @@ class FakeApplier final : public ApplyTarget {
  public:
   bool submit(Batch batch) override;
   bool end_replay() override;
-  bool drain() override { return true; }
+  bool drain() override {
+    drained_comparing = compares.load();
+    return true;
+  }
+  void stop_comparing() override { compares = false; }
   Result<JournalPoint> checkpoint() override;
   int begin_resync(const JournalPoint& at) override;
 
@@ -34,7 +38,9 @@ class FakeApplier final : public ApplyTarget {
   Receiver* receiver = nullptr;
   std::atomic<Lsn> fail_at{0};
   std::atomic<bool> ended{false};
-  std::atomic<uint64_t> replayed{0};  // number of records before end_replay
+  std::atomic<bool> compares{true};
+  std::atomic<bool> drained_comparing{false};  // the last drain would have waited for a comparison
+  std::atomic<uint64_t> replayed{0};           // number of records before end_replay
   // Records that were malformed or out of order, or an invalid end.
   std::atomic<uint64_t> wrong{0};
   std::atomic<size_t> keep{0};  // number of batches whose memory stays in use

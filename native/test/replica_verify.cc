@@ -228,6 +228,103 @@ TEST_CASE("verify: a log without room is waited for, and then given up") {
   CHECK(run_verify(pair.here.tree, pair.here.ids, pair.locks, log, {}, progress, 1) == ECANCELED);
 }
 
+TEST_CASE("verify: an abandoned comparison has no end, and the changes after it are applied") {
+  if (skipped()) return;
+  Pair pair(3);
+  const FileId id = pair.any([](const Node& n) { return n.type() == S_IFREG; });
+  REQUIRE(id != 0);
+  const FileRef file = pair.there.tree.open(id).value;
+  REQUIRE(fchmod(pair.here.tree.open(id).value->fd.get(), 0600) == 0);
+  REQUIRE(fchmod(file->fd.get(), 0640) == 0);
+  Collector log(pair.history.tail);
+  REQUIRE(pair.verify(log) == 0);
+  WriteBody body{};
+  char text[] = "after";
+  const iovec parts[] = {{&body, sizeof body}, {text, 5}};
+  log.append(Kind::write, 0, id, parts);
+
+  ApplyMode mode = ApplyMode::normal;
+  SUBCASE("in sync") {}
+  SUBCASE("a resync still compares") {
+    mode = ApplyMode::resync;
+  }
+  Sink sink;
+  Applier applier(pair.there.tree, pair.there.ids, {}, sink);
+  REQUIRE(applier.start({}, mode) == 0);
+  applier.stop_comparing();
+  Batch batch;
+  batch.records = log.bytes;
+  applier.submit(batch);
+  CHECK(applier.drain());
+  applier.stop();
+  CHECK(sink.results.size() == (mode == ApplyMode::resync ? 2 : 0));
+  std::string found(5, ' ');
+  CHECK(pread(file->fd.get(), found.data(), 5, 0) == 5);
+  CHECK(found == "after");
+}
+
+TEST_CASE("verify: hashing a directory can be stopped") {
+  if (skipped()) return;
+  Pair pair(3);
+  const std::atomic<bool> stop{true};
+  Hash hash;
+  uint64_t entries = 0;
+  const FileRef root = pair.here.tree.open(1).value;
+  CHECK(hash_entries(pair.here.tree, pair.here.ids, *root, hash, entries, &stop) == ECANCELED);
+}
+
+TEST_CASE("verify: a hole is not read, and is equal to written zeros but not to data") {
+  if (skipped()) return;
+  Pair pair(3);
+  const FileId id = pair.any([](const Node& n) { return n.type() == S_IFREG; });
+  REQUIRE(id != 0);
+  const FileRef here = pair.here.tree.open(id).value, there = pair.there.tree.open(id).value;
+  const std::string zeros(2 * leaves_per_check * leaf_size, 0);
+  const auto size = static_cast<ssize_t>(zeros.size());
+  const auto set_times = [&] {
+    const timespec times[2] = {{7, 0}, {7, 0}};
+    for (const FileRef& file : {here, there}) REQUIRE(futimens(file->fd.get(), times) == 0);
+  };
+  REQUIRE(ftruncate(here->fd.get(), 0) == 0);
+  REQUIRE(ftruncate(here->fd.get(), size) == 0);
+  REQUIRE(ftruncate(there->fd.get(), 0) == 0);
+  REQUIRE(pwrite(there->fd.get(), zeros.data(), zeros.size(), 0) == size);
+  set_times();
+  std::vector<Hash> hashes;
+  uint64_t found = 0, read = 0;
+  CHECK(hash_leaves(here->fd.get(), 0, leaves_per_check, hashes, found, &read) == 0);
+  CHECK(read == 0);
+  CHECK(pair.compared().size() == 1);
+  REQUIRE(pwrite(there->fd.get(), "x", 1, size - 1) == 1);
+  set_times();
+  CHECK(pair.compared().size() == 2);
+}
+
+TEST_CASE("verify: reading is limited only while the application makes requests") {
+  if (skipped()) return;
+  Pair pair(3);
+  const FileId id = pair.any([](const Node& n) { return n.type() == S_IFREG; });
+  REQUIRE(id != 0);
+  const std::string data(leaf_size, 'x');
+  REQUIRE(pwrite(pair.here.tree.open(id).value->fd.get(), data.data(), data.size(), 0) > 0);
+  Collector log(pair.history.tail);
+  VerifyProgress progress;
+  VerifyOptions options;
+  options.bytes_per_second = 1;  // at this rate, the comparison would take most of a day
+  uint64_t requests = 0;
+  int expected = 0;
+  SUBCASE("idle") {
+    options.requests = [] { return uint64_t{7}; };
+  }
+  SUBCASE("active, until the connection ends") {
+    options.requests = [&] { return ++requests; };
+    options.connected = [&] { return requests < 100; };
+    expected = ECONNRESET;
+  }
+  CHECK(run_verify(pair.here.tree, pair.here.ids, pair.locks, log, options, progress) == expected);
+  CHECK(log.reserved == 0);
+}
+
 TEST_CASE("verify: hostile check bodies are refused") {
   const CheckBody good{static_cast<uint32_t>(Check::data), 1, 1, 0, 10};
   std::vector<uint8_t> bytes(sizeof(CheckBody) + sizeof(Hash));

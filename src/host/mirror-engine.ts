@@ -189,6 +189,7 @@ export class MirrorEngine {
   async #begin(role: MirrorRole, { heard }: OpenWay): Promise<void> {
     this.#role = role;
     this.#peerReason = '';
+    this.#verification?.fail('the role of this server has changed');
     this.#verification = null;
     for (const what of ['engine', 'local', 'differs']) this.#alert(what, false, '');
     this.#setApart(null);
@@ -372,10 +373,10 @@ export class MirrorEngine {
     }
   }
 
-  /** The peer's result of a comparison may have been lost with the previous connection. */
+  /** A comparison is valid only on the connection on which it began. */
   #compareAgain(): void {
     if (this.#verification?.running !== true) return;
-    // Refused if the comparison has not ended. Its result then arrives on this connection.
+    // This is refused if the comparison began on this connection. Its result then arrives here.
     this.#comparing.then(() => this.#replica?.request('verify')).catch(() => undefined);
   }
 

@@ -1,3 +1,4 @@
+import { constants } from 'node:os';
 import { HoldfastError } from '../errors.ts';
 import type { VerifyStatus } from './face.ts';
 import type { EngineAnswer } from './replica.ts';
@@ -56,6 +57,8 @@ export class Verification {
   take(name: string, values: EngineAnswer): boolean {
     if (name !== 'differs' && name !== 'verified') return false;
     if (!this.#running) return true;
+    // A comparison ends with its connection. The events about the peer then restart or fail it.
+    if (values['error'] === String(constants.errno.ECONNRESET)) return true;
     if (values['run'] !== this.#run) {
       this.#run = values['run'];
       this.#differences.length = 0;

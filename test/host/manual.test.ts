@@ -383,7 +383,9 @@ test('a comparison whose end was lost with a short break of the connection is ma
   const running = mirror.verify();
   await asked(1);
   w.engine.event('differs', { run: '1', path: 'a' });
-  // The peer connects again without a "lost" event before it.
+  // The engine ends the comparison with its connection, and the peer connects again without a
+  // "lost" event before it.
+  w.engine.event('verified', { run: '1', error: '104', reason: 'Connection reset by peer' });
   w.engine.peer('connected');
   await asked(2);
   w.engine.event('differs', { run: '2', path: 'a' });

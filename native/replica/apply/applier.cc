@@ -79,6 +79,7 @@ struct Applier::Impl {
   bool replaying = false;                             // apply thread only
   Lsn at_lsn = 0;                                     // LSN of the record being applied
   Record synced;                                      // this batch's `synced` record; pad = none
+  std::atomic<bool> skips_checks{false};              // set by stop_comparing, and never cleared
   std::thread thread;
 };
 
@@ -130,6 +131,10 @@ bool Applier::Impl::push(Item item) {
   queue.push_back(std::move(item));
   wanted.notify_one();
   return true;
+}
+
+void Applier::stop_comparing() {
+  impl_->skips_checks = true;
 }
 
 uint64_t Applier::queued() const {
@@ -393,6 +398,9 @@ int Applier::Impl::check(const Record& record) {
   std::span<const uint8_t> hashes;
   if (!parse_check(record.data, body, hashes)) return EBADMSG;
   if (changes.mode() == ApplyMode::replay) return 0;
+  const std::atomic<bool>* skips = changes.mode() == ApplyMode::resync ? nullptr : &skips_checks;
+  const auto skipped = [skips] { return skips != nullptr && skips->load(); };
+  if (skipped()) return 0;
   CheckResult result{};
   result.run = body.run;
   result.lsn = record.head.lsn;
@@ -409,7 +417,7 @@ int Applier::Impl::check(const Record& record) {
     return 0;
   }
   if (const int error = changes.flush_times(record.head.file); error != 0) return error;
-  if (compare(tree, ids, record.head.file, body, hashes, result)) return 0;
+  if (compare(tree, ids, record.head.file, body, hashes, result, skips) || skipped()) return 0;
   differences++;
   compared_differing++;
   sink.checked(result);

@@ -134,6 +134,13 @@ class Applier {
    */
   bool end_replay();
 
+  /**
+   * Skips the check records of `verify` from now on, including those that are queued and the record
+   * that ends a comparison, so that no result is reported for it. The check records of a resync are
+   * still compared, because they decide what the source sends. Any thread may call this.
+   */
+  void stop_comparing();
+
   /** Returns the number of bytes queued. */
   uint64_t queued() const;
   /**

@@ -153,13 +153,16 @@ static bool is_root(const Tree& tree, const OpenFile& directory) {
 }
 
 int hash_entries(const Tree& tree, const Ids& ids, const OpenFile& directory, Hash& out,
-                 uint64_t& entries) {
+                 uint64_t& entries, const std::atomic<bool>* stop) {
   std::vector<std::string> names;
   if (const int error = list_names(directory.fd.get(), names); error != 0) return error;
+  const auto stopped = [stop] { return stop != nullptr && stop->load(); };
+  if (stopped()) return ECANCELED;
   std::sort(names.begin(), names.end());
   Hasher hasher;
   entries = 0;
   for (const std::string& name : names) {
+    if (stopped()) return ECANCELED;
     Handle handle;
     struct stat attributes;
     const int error = tree.identify(directory.fd.get(), name.c_str(), handle, attributes);
@@ -199,7 +202,7 @@ bool parse_check(std::span<const uint8_t> bytes, CheckBody& body,
 }
 
 bool compare(const Tree& tree, const Ids& ids, FileId file, const CheckBody& body,
-             std::span<const uint8_t> hashes, CheckResult& result) {
+             std::span<const uint8_t> hashes, CheckResult& result, const std::atomic<bool>* stop) {
   const auto kind = static_cast<Check>(body.kind);
   IdEntry entry;
   FileRef open;
@@ -213,7 +216,7 @@ bool compare(const Tree& tree, const Ids& ids, FileId file, const CheckBody& bod
   } else if (error == 0 && kind == Check::attributes) {
     error = hash_attributes(*open, ours[0]);
   } else if (error == 0) {
-    error = open->type == S_IFDIR ? hash_entries(tree, ids, *open, ours[0], size) : ENOTDIR;
+    error = open->type == S_IFDIR ? hash_entries(tree, ids, *open, ours[0], size, stop) : ENOTDIR;
   }
   uint64_t offset = 0;
   if (error == 0) {

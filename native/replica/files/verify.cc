@@ -6,6 +6,8 @@
 #include <condition_variable>
 #include <memory>
 #include <mutex>
+#include <thread>
+#include <utility>
 
 #include "replica/files/locks.h"
 #include "replica/wire/log.h"
@@ -14,6 +16,11 @@ namespace holdfast::replica {
 namespace {
 
 using Clock = std::chrono::steady_clock;
+
+/** How often a waiting comparison checks whether it must end. A swap or a stop waits this long. */
+constexpr std::chrono::milliseconds look_every{2};
+/** The application counts as idle once it has made no request for this long. */
+constexpr std::chrono::milliseconds idle_after{100};
 
 /**
  * Used to wait until the log may have room again. It can outlive the wait, because the log may call
@@ -45,7 +52,7 @@ class Driver {
         options_(options),
         progress_(progress),
         patience_(patience_ms),
-        began_(Clock::now()) {}
+        requests_(options.requests ? options.requests() : 0) {}
 
   int run() {
     ids_.for_each(
@@ -67,7 +74,7 @@ class Driver {
 
   /** Returns false to end the walk. */
   bool one(const IdEntry& entry) {
-    error_ = progress_.stop ? ECANCELED : file(entry);
+    error_ = file(entry);
     return error_ == 0;
   }
 
@@ -82,7 +89,6 @@ class Driver {
     }
     uint64_t offset = 0;
     while (entry.type == S_IFREG && offset != ~uint64_t{0}) {
-      if (progress_.stop) return ECANCELED;
       if (const int error = piece(entry.id, offset); error != 0) return gone(error);
     }
     progress_.files++;
@@ -111,7 +117,7 @@ class Driver {
     CheckBody body = body_of(kind, 1);
     const int error = kind == Check::attributes
                           ? hash_attributes(*file, hash[0])
-                          : hash_entries(tree_, ids_, *file, hash[0], body.size);
+                          : hash_entries(tree_, ids_, *file, hash[0], body.size, &progress_.stop);
     if (error != 0) return unused(error);
     append(id, body, hash);
     return 0;
@@ -151,6 +157,7 @@ class Driver {
     pace();
     const auto until = Clock::now() + patience_;
     for (;;) {
+      if (const int error = ended(); error != 0) return error;
       auto wake = std::make_shared<Wake>();
       const Waiter waiter{woken, new std::shared_ptr<Wake>(wake), 0};
       if (log_.reserve(record_size(most_payload), waiter)) {
@@ -158,12 +165,12 @@ class Driver {
         return 0;
       }
       std::unique_lock lock(wake->mutex);
-      // Wakes up once a second to check `stop`.
+      // Tries again once a second, even if the log does not call.
       const auto next = std::min(until, Clock::now() + std::chrono::seconds(1));
-      while (!wake->ready && !progress_.stop && Clock::now() < next) {
-        wake->changed.wait_until(lock, next);
+      while (!wake->ready && ended() == 0 && Clock::now() < next) {
+        wake->changed.wait_for(lock, look_every);
       }
-      if (progress_.stop) return ECANCELED;
+      if (const int error = ended(); error != 0) return error;
       if (wake->error != 0 || Clock::now() >= until) return ENOSPC;
     }
   }
@@ -183,17 +190,40 @@ class Driver {
     }
   }
 
-  /** Keeps the rate of reading below the limit. Sends what is waiting before it sleeps. */
+  /** Returns 0, or the reason why the comparison must end now. */
+  int ended() const {
+    if (progress_.stop) return ECANCELED;
+    return options_.connected && !options_.connected() ? ECONNRESET : 0;
+  }
+
+  bool application_is_active(Clock::time_point now) {
+    if (!options_.requests) return true;
+    if (const uint64_t requests = options_.requests(); requests != requests_) {
+      requests_ = requests;
+      active_until_ = now + idle_after;
+    }
+    return now < active_until_;
+  }
+
+  /**
+   * Keeps the rate of reading below the limit while the application is active. Sends what is
+   * waiting before it sleeps.
+   */
   void pace() {
-    const double due = static_cast<double>(read_) /
-                       static_cast<double>(std::max<uint64_t>(1, options_.bytes_per_second));
-    const auto at =
-        began_ + std::chrono::duration_cast<Clock::duration>(std::chrono::duration<double>(due));
-    if (at <= Clock::now()) return;
-    log_.push();
-    std::unique_lock lock(pause_.mutex);
-    while (!progress_.stop && Clock::now() < at) {
-      pause_.changed.wait_until(lock, std::min(at, Clock::now() + std::chrono::seconds(1)));
+    if (read_ == 0) return;
+    const std::chrono::duration<double> cost(
+        static_cast<double>(std::exchange(read_, 0)) /
+        static_cast<double>(std::max<uint64_t>(1, options_.bytes_per_second)));
+    auto now = Clock::now();
+    // Time that was not used is not saved up for long, or a burst would follow a slow stretch.
+    due_ = std::max(due_ + std::chrono::duration_cast<Clock::duration>(cost), now - idle_after);
+    for (; now < due_ && ended() == 0; now = Clock::now()) {
+      if (!application_is_active(now)) {
+        due_ = now;
+        return;
+      }
+      log_.push();
+      std::this_thread::sleep_until(std::min(due_, now + look_every));
     }
   }
 
@@ -204,9 +234,10 @@ class Driver {
   const VerifyOptions& options_;
   VerifyProgress& progress_;
   const std::chrono::milliseconds patience_;
-  const Clock::time_point began_;
-  Wake pause_;
-  uint64_t read_ = 0;
+  uint64_t requests_;  // the application's requests when they were last counted
+  Clock::time_point active_until_;
+  Clock::time_point due_ = Clock::now();  // when the limit allows the next read
+  uint64_t read_ = 0;                     // bytes read that `due_` does not include yet
   int error_ = 0;
 };
 

@@ -72,22 +72,33 @@ int hash_leaves(int fd, uint64_t offset, uint32_t count, std::vector<Hash>& out,
  * Hashes everything about a file except for its names, data and access time. Returns 0 or errno.
  */
 int hash_attributes(const OpenFile& file, Hash& out);
-/** Hashes the names in a directory that have an id and are replicated. Returns 0 or errno. */
+/**
+ * Hashes the names in a directory that have an id and are replicated. Returns 0 or errno, which is
+ * ECANCELED if `stop` is set meanwhile.
+ */
 int hash_entries(const Tree& tree, const Ids& ids, const OpenFile& directory, Hash& out,
-                 uint64_t& entries);
+                 uint64_t& entries, const std::atomic<bool>* stop = nullptr);
 
 /** Returns false if the bytes are not a valid check record. */
 bool parse_check(std::span<const uint8_t> bytes, CheckBody& body, std::span<const uint8_t>& hashes);
 /**
  * Returns true if the file matches the hashes. Otherwise, sets kind, error, file and offset of
- * `result`.
+ * `result`. If `stop` is set meanwhile, the outcome means nothing.
  */
 bool compare(const Tree& tree, const Ids& ids, FileId file, const CheckBody& body,
-             std::span<const uint8_t> hashes, CheckResult& result);
+             std::span<const uint8_t> hashes, CheckResult& result,
+             const std::atomic<bool>* stop = nullptr);
 
 struct VerifyOptions {
   uint64_t run = 1;
-  uint64_t bytes_per_second = 256u << 20;  // limit for reading data on this server
+  uint64_t bytes_per_second = 256u << 20;  // limit for reading while the application is active
+  /**
+   * Returns how many requests the application has made so far. While that number stands still,
+   * reading is not limited. If null, the limit always applies.
+   */
+  std::function<uint64_t()> requests;
+  /** Returns false once the connection on which the comparison began has ended. May be null. */
+  std::function<bool()> connected;
 };
 
 struct VerifyProgress {
@@ -99,8 +110,8 @@ struct VerifyProgress {
 /**
  * The primary's side: appends check records for all replicated files with an id, then an `end`
  * record. Blocks until everything is appended or `progress.stop` is set. Holds no lock for longer
- * than one record takes. Returns 0, ECANCELED if stopped, ENOSPC if the log had no room for
- * `patience_ms`, or the errno of a local read.
+ * than one record takes. Returns 0, ECANCELED if stopped, ECONNRESET if the connection has ended,
+ * ENOSPC if the log had no room for `patience_ms`, or the errno of a local read.
  */
 int run_verify(const Tree& tree, const Ids& ids, Locks& locks, Log& log,
                const VerifyOptions& options, VerifyProgress& progress, int patience_ms = 60'000);

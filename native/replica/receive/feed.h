@@ -25,6 +25,7 @@ class ApplyTarget {
   virtual bool submit(Batch batch) = 0;
   virtual bool end_replay() = 0;
   virtual bool drain() = 0;
+  virtual void stop_comparing() = 0;
   virtual Result<JournalPoint> checkpoint() = 0;
   /**
    * From `at` on, applies records by the rules of a resync. Nothing may be queued or under way.

@@ -239,6 +239,8 @@ void Receiver::refuse(Channel& channel, Refusal reason) {
 Result<Tail> Receiver::end() {
   using Outcome = Result<Tail>;
   if (!started_) return Outcome::failure(EINVAL, "start");
+  // The journal may hold minutes of work for `verify`, and a takeover must not wait for that.
+  target_.stop_comparing();
   orderly_ = true;
   stopping_ = true;
   ring_bell(end_);

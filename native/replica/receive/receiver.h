@@ -91,9 +91,9 @@ class Receiver {
   Result<bool> start(const ReceiverOptions& options);
 
   /**
-   * Stops receiving, has everything applied and makes a checkpoint. Returns the position of this
-   * copy in the history. An error means that the copy is not whole; if that is permanent, the
-   * superblock says `failed`.
+   * Stops receiving, abandons a comparison, has every change applied and makes a checkpoint.
+   * Returns the position of this copy in the history. An error means that the copy is not whole; if
+   * that is permanent, the superblock says `failed`.
    */
   Result<Tail> promote();
   /** Does the same, and the superblock then says `clean`. */

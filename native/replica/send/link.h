@@ -198,6 +198,8 @@ class Link final : public Log {
    * passed on. May be called from any thread.
    */
   Lsn applied() const { return applied_.load(); }
+  /** Returns a number that identifies the present connection, or 0 if there is none. */
+  uint64_t connection() const { return connected_.load() ? connects_.load() : 0; }
   uint64_t ring_used() const { return ring_.used(); }
   uint64_t ring_size() const { return ring_.size(); }
   /** See ResyncStream. */

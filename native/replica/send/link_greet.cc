@@ -297,8 +297,8 @@ void Link::adopt(std::unique_ptr<Channel> channel, const Greeting& greeting) {
   peer_whole_.store(greeting.follows &&
                     greeting.welcome.state == static_cast<uint32_t>(DiskState::in_sync));
   peer_node_.store(greeting.welcome.node);
+  connects_.fetch_add(1, std::memory_order_relaxed);  // first, because `connection` reads both
   connected_.store(true);
-  connects_.fetch_add(1, std::memory_order_relaxed);
   heard_ns_ = boot_ns();
   refused_said_.clear();
   events_.event("peer", {{"state", "connected"}, {"node", greeting.welcome.node}});

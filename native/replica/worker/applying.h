@@ -44,6 +44,7 @@ class Applying final : public ApplyTarget, public ApplierSink {
   bool submit(Batch batch) override { return applier_.submit(std::move(batch)); }
   bool end_replay() override { return applier_.end_replay(); }
   bool drain() override { return applier_.drain(); }
+  void stop_comparing() override { applier_.stop_comparing(); }
   Result<JournalPoint> checkpoint() override { return applier_.checkpoint(); }
   int begin_resync(const JournalPoint& at) override { return applier_.begin_resync(at); }
 

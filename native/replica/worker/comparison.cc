@@ -45,22 +45,33 @@ const char* kind_of(uint32_t kind) {
 }  // namespace
 
 Failure Comparison::start(Locks& locks) {
-  if (running_) return Failure::of(EBUSY, "a comparison is under way");
+  if (running_ && connected()) return Failure::of(EBUSY, "a comparison is under way");
   stop();
   progress_.files = 0;
   progress_.bytes = 0;
   progress_.stop = false;
   runs_ = runs_ == 0 ? first_run() : runs_ + 1;
+  // This is set after the number, so that `found` never accepts the old run on a new connection.
+  connection_ = sources_.connection();
   running_ = true;
   thread_ = std::thread([this, &locks] { run(locks); });
   return {};
+}
+
+bool Comparison::connected() const {
+  const uint64_t now = sources_.connection();
+  return now != 0 && now == connection_;
 }
 
 void Comparison::run(Locks& locks) {
   pthread_setname_np(pthread_self(), "hf-verify");
   VerifyOptions options;
   options.run = runs_;
-  const int error = run_verify(tree_, ids_, locks, log_, options, progress_);
+  options.requests = sources_.requests;
+  options.connected = [this] { return connected(); };
+  int error = run_verify(tree_, ids_, locks, log_, options, progress_);
+  // The next comparison may have stopped this one before it noticed the end of its connection.
+  if (error == ECANCELED && !connected()) error = ECONNRESET;
   running_ = false;
   if (error == 0) return;  // the secondary reports the end
   events_.event("verified", {{"run", options.run},
@@ -79,7 +90,7 @@ void Comparison::found(std::span<const uint8_t> body) {
   CheckResult result;
   if (body.size() != sizeof result) return;
   memcpy(&result, body.data(), sizeof result);
-  if (result.run != runs_) return;
+  if (!connected() || result.run != runs_) return;
   if (result.kind == uint32_t(Check::end)) {
     events_.event("verified", {{"run", result.run},
                                {"error", 0},

@@ -192,6 +192,11 @@ int64_t Front::change_p99_ns() const {
   return server == nullptr ? 0 : server->change_p99_ns();
 }
 
+uint64_t Front::requests() const {
+  const Server* server = serving_.load();
+  return server == nullptr ? 0 : server->status().requests;
+}
+
 void Front::status(Line& line) const {
   line.add("files", ids_.count()).add("not_kept", not_kept_.load());
   const Server* server = serving_.load();

@@ -40,6 +40,8 @@ class Front {
   Volumes& volumes() { return volumes_; }
   /** See Server. Returns 0 while nothing is served. May be called from any thread. */
   int64_t change_p99_ns() const;
+  /** Returns how many requests the kernel has made. May be called from any thread. */
+  uint64_t requests() const;
   /**
    * Returns true if somebody unmounted a directory. What was written there since then has bypassed
    * this server.

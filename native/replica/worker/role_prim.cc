@@ -336,7 +336,10 @@ Failure PrimRole::start_link() {
   options.epoch = line_.epoch;
   options.decided = line_.decided;
   link_ = std::make_unique<Link>(*ring_, super_, context_.events, planted_faults());
-  comparison_ = std::make_unique<Comparison>(front_.tree(), front_.ids(), *link_, context_.events);
+  comparison_ =
+      std::make_unique<Comparison>(front_.tree(), front_.ids(), *link_, context_.events,
+                                   Comparison::Sources{[this] { return link_->connection(); },
+                                                       [this] { return front_.requests(); }});
   options.differs = [this](std::span<const uint8_t> body) { comparison_->found(body); };
   options.peer_has = [this](Lsn durable) { marks_->peer_has(durable); };
   options.rejoining = rejoiner_.get();

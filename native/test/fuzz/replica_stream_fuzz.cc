@@ -19,6 +19,7 @@ class NoTarget final : public ApplyTarget {
  public:
   bool submit(Batch) override { return true; }
   bool end_replay() override { return true; }
+  void stop_comparing() override {}
   bool drain() override { return true; }
   Result<JournalPoint> checkpoint() override { return Result<JournalPoint>::success({}); }
   int begin_resync(const JournalPoint&) override { return 0; }
