@@ -234,7 +234,7 @@ bool Link::reserve(size_t bytes, const Waiter& ready) {
     }
   }
   if (full) {
-    overflows_.fetch_add(1, std::memory_order_relaxed);
+    counters_.overflows.add();
     ready.done(ready.context, ready.argument, ENOMEM);
     return false;
   }
@@ -287,7 +287,7 @@ bool Link::wait_for(Level level, Lsn lsn, const Waiter& waiter) {
     full = stopping_.load() || !waits.add(lsn, waiter, boot_ns());
   }
   if (full) {
-    overflows_.fetch_add(1, std::memory_order_relaxed);
+    counters_.overflows.add();
     waiter.done(waiter.context, waiter.argument, stopping_.load() ? EIO : ENOMEM);
     return false;
   }
@@ -402,16 +402,7 @@ LinkStatus Link::status() const {
     out.waiters = durable_waits_.size() + received_waits_.size();
     out.reservers = reservers_.size();
   }
-  out.overflows = overflows_.load();
-  out.bytes_sent = bytes_sent_.load();
-  out.records_sent = records_sent_.load();
-  out.sends = sends_.load();
-  out.barriers = barriers_.load();
-  out.acks = acks_.load();
-  out.connects = connects_.load();
-  out.failed_connects = failed_connects_.load();
-  out.refusals = refusals_.load();
-  out.protocol_errors = protocol_errors_.load();
+  counters_.show(out);
   const Histogram& times = (options_.second ? received_waits_ : durable_waits_).times();
   out.syncs = times.count();
   out.sync_p50_ns = times.quantile(0.5);

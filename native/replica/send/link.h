@@ -8,9 +8,12 @@
 #include <vector>
 
 #include "common/attention.h"
+#include "replica/send/counters.h"
 #include "replica/send/lag.h"
+#include "replica/send/options.h"
 #include "replica/send/rejoin.h"
 #include "replica/send/route.h"
+#include "replica/send/status.h"
 #include "replica/send/waits.h"
 #include "replica/state/lineage.h"
 #include "replica/state/ring.h"
@@ -37,89 +40,6 @@
  * waits for it. If its ring has no room for a change, the files concerned become dirty.
  */
 namespace holdfast::replica {
-
-struct LinkOptions {
-  std::string peer;  // "ADDR:PORT"
-  std::string from;  // the source address as "ADDR:0", or empty if the kernel chooses
-  TlsFiles tls;
-  bool strict = false;              // each change waits until the peer has received it
-  bool second = false;              // async="second": a sync needs only the peer's receipt
-  int64_t send_timeout_ms = 30000;  // a peer that is silent for this long is disconnected
-  int64_t lock_timeout_ms = 3000;   // after this long without a connection: event `peer state=lost`
-  uint8_t set[16] = {};
-  uint32_t node = 0;
-  uint32_t volumes = 1;
-  uint64_t epoch = 0;  // for new records, unless the superblock has a higher one
-  // only `alone` lets this server go on without the peer, even if that failed
-  bool decided = false;
-  int send_buffer = 0;  // SO_SNDBUF in bytes; 0 = 2 MiB
-  /** Receives the bodies of `differs` frames (verify.h), on the link's thread. */
-  std::function<void(std::span<const uint8_t>)> differs;
-  /**
-   * Receives the LSN up to which the peer has everything durably, while it follows. For a distant
-   * copy this is an LSN of the main stream, and it is passed on only once it is saved in the copy's
-   * superblock on this server. Called on the link's thread.
-   */
-  std::function<void(Lsn)> peer_has;
-  /** This is the link of a distant copy, whose superblock always says that no peer is required. */
-  bool distant = false;
-  /** Distant copy: shortest time between two saves of the superblock. */
-  int64_t note_ms = 1000;
-  /**
-   * Distant copy: makes the main stream report where it is (`reached`). Called on the link's
-   * thread.
-   */
-  std::function<void()> compare_streams;
-  /**
-   * Distant copy: returns true if marks are kept only until this copy has what they cover. Called
-   * on the link's thread.
-   */
-  std::function<bool()> marks_wait;
-  /**
-   * The 99th percentile of the application's change latency over the last second, or 0 if there
-   * were no changes. May be called from any thread.
-   */
-  std::function<int64_t()> change_p99_ns;
-  /**
-   * If null, there are no resyncs: a peer that needs more than the ring has is refused, and after
-   * `alone` this server never connects to the peer again.
-   */
-  Rejoining* rejoining = nullptr;
-};
-
-/** What `status` shows. Times are in ns; quantiles cover the time since the start. */
-struct LinkStatus {
-  bool connected = false;
-  bool alone = false;
-  bool in_sync = false;   // the peer is connected and follows
-  uint64_t run = 0;       // number of the resync under way, connected or not; 0 = none
-  const char* kind = "";  // kind of that resync
-  std::string history;    // EPOCH:LSN:NODE:ALONE,…
-  uint64_t epoch = 0;
-  uint64_t permit = 0;  // epoch of the newest permission to acknowledge without the peer, 0 = none
-  /**
-   * `none`: the peer is not connected. `resync`: its copy lacks something. `caught_up`: it was sent
-   * everything but has not confirmed yet that its copy is whole. `in_sync`: it has everything that
-   * was acknowledged, its copy counts as whole, and nothing is acknowledged without it under
-   * `permit`. All three are durable and were true at the same moment, as was `alone`.
-   */
-  const char* peer_copy = "none";
-  bool own_failed = false;  // the superblock says that this server's copy has failed
-  uint32_t peer_node = 0;
-  Lsn last = 0, sent = 0, received = 0, durable = 0, applied = 0;
-  uint64_t ring_used = 0, ring_size = 0, ring_full = 0;  // ring_full: reservations refused
-  uint64_t waiters = 0, reservers = 0, overflows = 0;    // overflows: waits refused with ENOMEM
-  uint64_t bytes_sent = 0, records_sent = 0, sends = 0, barriers = 0, acks = 0;
-  uint64_t connects = 0, failed_connects = 0, refusals = 0, protocol_errors = 0;
-  uint64_t syncs = 0;
-  int64_t sync_p50_ns = 0, sync_p99_ns = 0;
-  uint64_t sync_total_us = 0;
-  std::string sync_counts;  // Histogram::text
-  // For a distant copy.
-  const char* refused = "";  // why the last attempt was refused; "" if it was not
-  uint64_t diverted = 0;     // records that the ring had no room for
-  int64_t lag_ns = 0;        // age of the oldest change that the copy does not have durably
-};
 
 class Link final : public Log {
  public:
@@ -199,7 +119,7 @@ class Link final : public Log {
    */
   Lsn applied() const { return applied_.load(); }
   /** Returns a number that identifies the present connection, or 0 if there is none. */
-  uint64_t connection() const { return connected_.load() ? connects_.load() : 0; }
+  uint64_t connection() const { return connected_.load() ? counters_.connects.value() : 0; }
   uint64_t ring_used() const { return ring_.used(); }
   uint64_t ring_size() const { return ring_.size(); }
   /** See ResyncStream. */
@@ -430,9 +350,7 @@ class Link final : public Log {
   std::atomic<bool> connected_{false};
   std::atomic<bool> failed_said_{false};
   std::atomic<uint32_t> peer_node_{0};
-  std::atomic<uint64_t> overflows_{0}, bytes_sent_{0}, records_sent_{0}, sends_{0}, barriers_{0};
-  std::atomic<uint64_t> acks_{0}, connects_{0}, failed_connects_{0}, refusals_{0};
-  std::atomic<uint64_t> protocol_errors_{0};
+  LinkCounters counters_;
 };
 
 }  // namespace holdfast::replica

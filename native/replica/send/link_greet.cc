@@ -61,7 +61,7 @@ bool Link::is_news(const std::string& refusal) {
 }
 
 void Link::refused(const char* reason) {
-  refusals_.fetch_add(1, std::memory_order_relaxed);
+  counters_.refusals.add();
   refused_here_ = reason;
   if (!is_news(reason)) return;
   events_.event("peer", {{"state", "refused"}, {"reason", reason}});
@@ -70,7 +70,7 @@ void Link::refused(const char* reason) {
 /** Refuses a copy that nothing can be done with, and reports what each side has. */
 void Link::refused(Channel& channel, const Decision& decision) {
   channel.post(Frame::refuse, RefuseBody{static_cast<uint32_t>(refusal_of(decision.what)), 0});
-  refusals_.fetch_add(1, std::memory_order_relaxed);
+  counters_.refusals.add();
   refused_here_ = replica::name_of(decision.what);
   const std::string said = std::string(replica::name_of(decision.what)) + " " +
                            std::to_string(decision.common) + " " +
@@ -106,7 +106,7 @@ void Link::connect(int64_t now_ns) {
                                         options, deadline, abort_.get());
     good = started.ok() && greet(*channel, greeting, deadline);
     if (is_protocol(channel->error())) {
-      protocol_errors_.fetch_add(1, std::memory_order_relaxed);
+      counters_.protocol_errors.add();
       refused(channel->error() == EKEYREJECTED ? "certificate" : "protocol");
     }
   }
@@ -115,7 +115,7 @@ void Link::connect(int64_t now_ns) {
   if (channel_ != nullptr) return;
   set_forgives(false);
   release_ring();
-  failed_connects_.fetch_add(1, std::memory_order_relaxed);
+  counters_.failed_connects.add();
   say_lost(boot_ns());
 }
 
@@ -297,7 +297,7 @@ void Link::adopt(std::unique_ptr<Channel> channel, const Greeting& greeting) {
   peer_whole_.store(greeting.follows &&
                     greeting.welcome.state == static_cast<uint32_t>(DiskState::in_sync));
   peer_node_.store(greeting.welcome.node);
-  connects_.fetch_add(1, std::memory_order_relaxed);  // first, because `connection` reads both
+  counters_.connects.add();  // first, because `connection` reads both
   connected_.store(true);
   heard_ns_ = boot_ns();
   refused_said_.clear();

@@ -88,11 +88,11 @@ Link::Sent Link::send_some() {
     sent_.store(end);
     if (barrier != 0) {
       barrier_sent_ = barrier;
-      barriers_.fetch_add(1, std::memory_order_relaxed);
+      counters_.barriers.add();
     }
-    records_sent_.fetch_add(end - before, std::memory_order_relaxed);
-    bytes_sent_.fetch_add(records.size(), std::memory_order_relaxed);
-    sends_.fetch_add(1, std::memory_order_relaxed);
+    counters_.records_sent.add(end - before);
+    counters_.bytes_sent.add(records.size());
+    counters_.sends.add();
     const Io io = channel->send_records(records, barrier);
     if (io != Io::done) return io == Io::blocked ? Sent::blocked : Sent::closed;
     turn += records.size() + sizeof(BarrierBody);

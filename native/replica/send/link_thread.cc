@@ -110,7 +110,7 @@ void Link::drop() {
   // a thread that waits for room.
   release_ring();
   interrupt();
-  if (is_protocol(old->error())) protocol_errors_.fetch_add(1, std::memory_order_relaxed);
+  if (is_protocol(old->error())) counters_.protocol_errors.add();
   connected_.store(false);
   lost_since_ns_ = boot_ns();
   lost_said_ = false;
@@ -159,7 +159,7 @@ void Link::serve() {
     if (state_failed_.load() || stalled(now) || overrun_.load()) break;
     if (options_.distant) note(now);
     if (now >= next_beat) {
-      const uint64_t sends = sends_.load(std::memory_order_relaxed);
+      const uint64_t sends = counters_.sends.value();
       if (sends == sends_seen_ && !channel_->sending()) channel_->post(Frame::ping);
       sends_seen_ = sends;
       next_beat = now + beat;
@@ -286,7 +286,7 @@ bool Link::take_ack(const AckBody& ack) {
       ack.durable < durable_.load() || ack.received < received_.load()) {
     return false;
   }
-  acks_.fetch_add(1, std::memory_order_relaxed);
+  counters_.acks.add();
   attention_.came(heard_ns_);
   backoff_ns_ = 0;
   // A peer that was restarted applies its journal again, so this value may be lower than before.
