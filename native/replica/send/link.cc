@@ -58,10 +58,7 @@ Result<bool> Link::start(const LinkOptions& options) {
     options.rejoining->follows(!left_.load());
   }
   lost_since_ns_ = boot_ns();
-  if (options.distant) {
-    if (left_.load()) behind_ns_.store(lost_since_ns_);
-    noted_ = state.base.lsn;
-  }
+  if (options.distant) distant_.restore(left_.load(), state.base.lsn, lost_since_ns_);
   stopping_.store(false);
   thread_ = std::thread([this] { run(); });
   pthread_setname_np(thread_.native_handle(), "hf-link");
@@ -106,7 +103,7 @@ bool Link::stop(int64_t drain_ms) {
 
 bool Link::settle(Lsn& since) {
   since = dirty_since();
-  if (!left_.load() && !overrun_.load() && durable_.load() >= last()) return true;
+  if (!left_.load() && !distant_.overrun() && durable_.load() >= last()) return true;
   if (options_.rejoining == nullptr) return false;
   if (stated_) options_.rejoining->own_marks();
   ring_.for_each(left_.load() ? 0 : durable_.load(),
@@ -410,8 +407,8 @@ LinkStatus Link::status() const {
   out.sync_total_us = times.total_us();
   out.sync_counts = times.text();
   out.refused = refused_now_.load();
-  out.diverted = diverted_.load();
-  out.lag_ns = options_.distant ? lag_ns() : 0;
+  out.diverted = distant_.diverted();
+  out.lag_ns = options_.distant ? distant_.lag_ns(durable_.load()) : 0;
   return out;
 }
 

@@ -9,7 +9,7 @@
 
 #include "common/attention.h"
 #include "replica/send/counters.h"
-#include "replica/send/lag.h"
+#include "replica/send/distant_copy.h"
 #include "replica/send/options.h"
 #include "replica/send/rejoin.h"
 #include "replica/send/route.h"
@@ -206,15 +206,12 @@ class Link final : public Log {
   void ask_applied(int64_t now_ns);
 
   // link_distant.cc
-  bool has_room(size_t bytes);
-  void divert(Kind kind, uint16_t flags, FileId file, std::span<const iovec> payload);
   void settle_overrun();
   Tail empty_ring(bool forgives);
   void set_forgives(bool forgives);
   void touch_unapplied();
   int end_distant_run();
   void note(int64_t now_ns);
-  int64_t lag_ns() const;
   bool says_lost() const { return options_.distant || !alone_.load(); }
 
   // link_thread.cc: the link's own thread
@@ -265,8 +262,8 @@ class Link final : public Log {
   std::atomic<bool> held_{false};
   std::atomic<Lsn> held_from_{0};
 
-  mutable std::mutex super_mutex_;
-  std::mutex append_mutex_;  // keeps epochs in order: nothing is appended while one begins
+  mutable SuperMutex super_mutex_;
+  AppendMutex append_mutex_;
   uint64_t epoch_ = 0;
   std::atomic<uint64_t> epoch_shown_{0};
   std::atomic<Lsn> last_{0};
@@ -329,19 +326,9 @@ class Link final : public Log {
   std::atomic<bool> all_stated_{false};
   std::atomic<bool> state_failed_{false};
 
-  // A distant copy. Once a record was diverted that the copy cannot do without, all later ones are
-  // diverted too, until the thread has noted that the copy does not follow. Both fields are written
-  // with append_mutex_ held.
-  std::atomic<bool> overrun_{false};
-  bool forgives_ = false;  // the copy is in a run that states what is dirty, so it may lack records
-  std::vector<uint8_t> scratch_;  // guarded by append_mutex_
-  Lag lag_;
-  std::atomic<uint64_t> diverted_{0};
-  std::atomic<int64_t> behind_ns_{0};  // since when the copy has not followed, 0 = it follows
+  DistantCopy distant_{ring_, faults_};  // idle unless `options_.distant` is set
   std::atomic<const char*> refused_now_{""};
   const char* refused_here_ = "";  // why the current attempt was refused
-  Lsn noted_ = 0;                  // what the copy has durably, as saved in the superblock
-  int64_t noted_ns_ = 0;
 
   mutable std::mutex space_mutex_;
   SpaceBody space_[max_root] = {};

@@ -1,8 +1,6 @@
 #include <sys/eventfd.h>
 
-#include <algorithm>
 #include <cerrno>
-#include <cstring>
 
 #include "common/clock.h"
 #include "replica/send/link.h"
@@ -11,7 +9,7 @@
 //
 // If its ring has no room for a record, the record is *diverted*: what it touches becomes dirty
 // instead. A copy that follows would accept the next record as if none were missing. So all
-// records after the first diverted one are diverted too (`overrun_`), until the link's thread has
+// records after the first diverted one are diverted too (an *overrun*), until the link's thread has
 // closed the connection, moved the contents of the ring to the dirty set and left a gap in the
 // LSNs of the stream. The copy then needs a resync. A copy in a run that states what is dirty can
 // do without single records.
@@ -26,62 +24,20 @@ constexpr int64_t note_late = 10;
 
 }  // namespace
 
-/** Reserves room for a change. The caller holds append_mutex_. */
-bool Link::has_room(size_t bytes) {
-  if (overrun_.load()) return false;
-  // The other half is for statements, so that dirty data is stated even over an overloaded line.
-  if (forgives_ && ring_.used() + bytes > ring_.size() / 2) return false;
-  // If the copy is away and does not follow, the oldest records are dropped and become dirty.
-  if (ring_.reserve(bytes, left_.load() && !forgives_)) return true;
-  overrun_.store(!forgives_);
-  return false;
-}
-
-/**
- * Makes dirty what a record touches for which there is no room. The resync states it later, as it
- * is then. The caller holds append_mutex_.
- */
-void Link::divert(Kind kind, uint16_t flags, FileId file, std::span<const iovec> payload) {
-  diverted_.fetch_add(1, std::memory_order_relaxed);
-  if (faults_ != nullptr && faults_->divert_forgets) return;
-  RecordHead head{};
-  head.kind = static_cast<uint16_t>(kind);
-  head.flags = flags;
-  head.file = file;
-  head.lsn = 1;  // a placeholder: this record gets no LSN, but parse_record wants one
-  size_t size = 0;
-  for (const iovec& part : payload) size += part.iov_len;
-  head.payload_size = static_cast<uint32_t>(size);
-  head.size = static_cast<uint32_t>(record_size(size));
-  scratch_.resize(head.size);
-  std::memcpy(scratch_.data(), &head, sizeof head);
-  size_t at = sizeof head;
-  for (const iovec& part : payload) {
-    if (part.iov_len > 0) std::memcpy(scratch_.data() + at, part.iov_base, part.iov_len);
-    at += part.iov_len;
-  }
-  Record record;
-  if (parse_record(scratch_, record, true) == ParseStatus::ok) {
-    options_.rejoining->touch(record);
-  } else {
-    options_.rejoining->compare_all();
-  }
-}
-
 void Link::offer(Kind kind, uint16_t flags, FileId file, std::span<const iovec> payload, Lsn main) {
   size_t size = 0;
   for (const iovec& part : payload) size += part.iov_len;
   bool first = false;
   {
     const std::lock_guard lock(append_mutex_);
-    const bool before = overrun_.load();
-    if (has_room(record_size(size))) {
+    const bool before = distant_.overrun();
+    if (distant_.reserve(lock, record_size(size), left_.load())) {
       const Lsn lsn = ring_.append(kind, flags, file, payload, epoch_);
       last_.store(lsn, std::memory_order_release);
-      lag_.add(lsn, main, boot_ns());
+      distant_.lag().add(lsn, main, boot_ns());
     } else {
-      divert(kind, flags, file, payload);
-      first = !before && overrun_.load();
+      distant_.divert(lock, *options_.rejoining, kind, flags, file, payload);
+      first = !before && distant_.overrun();
     }
   }
   if (first) wake();
@@ -90,7 +46,7 @@ void Link::offer(Kind kind, uint16_t flags, FileId file, std::span<const iovec> 
 void Link::reached(Lsn main) {
   const std::lock_guard lock(append_mutex_);
   // After an overrun, the latest changes are not in the ring.
-  if (!overrun_.load()) lag_.reached(last(), main, boot_ns());
+  if (!distant_.overrun()) distant_.lag().reached(last(), main, boot_ns());
 }
 
 /**
@@ -98,7 +54,7 @@ void Link::reached(Lsn main) {
  * connection. If this cannot be saved, records continue to be diverted.
  */
 void Link::settle_overrun() {
-  if (!overrun_.load()) return;
+  if (!distant_.overrun()) return;
   if (const int error = peer_left(); error != 0) {
     if (!save_failed_said_) {
       events_.warning("the superblock of a distant copy cannot be written", error);
@@ -120,7 +76,7 @@ Tail Link::empty_ring(bool forgives) {
   {
     // New records are diverted meanwhile, so the ring does get empty.
     const std::lock_guard lock(append_mutex_);
-    overrun_.store(true);
+    distant_.begin_overrun(lock);
   }
   while (ring_.drop(drops_at_once)) {
   }
@@ -128,15 +84,14 @@ Tail Link::empty_ring(bool forgives) {
   const Tail end = ring_.leave_gap(
       random_chain(), [this](const Record& record) { options_.rejoining->touch(record); });
   last_.store(end.lsn, std::memory_order_release);
-  forgives_ = forgives;
-  overrun_.store(false);
+  distant_.end_overrun(lock, forgives);
   return end;
 }
 
 void Link::set_forgives(bool forgives) {
   if (!options_.distant) return;
   const std::lock_guard lock(append_mutex_);
-  forgives_ = forgives;
+  distant_.set_forgives(lock, forgives);
 }
 
 /**
@@ -166,11 +121,11 @@ int Link::end_distant_run() {
     const bool early = faults_ != nullptr && faults_->distant_ends_early;
     // A record was diverted after everything had been stated: try again later. Otherwise the copy
     // must not lack any record from here on.
-    if (overrun_.load() || (!early && !options_.rejoining->nothing_dirty())) {
+    if (distant_.overrun() || (!early && !options_.rejoining->nothing_dirty())) {
       ring_.release(bytes);
       return EAGAIN;
     }
-    forgives_ = false;
+    distant_.set_forgives(append_lock, false);
     held_.store(true);
     append_synced(body);
   }
@@ -184,7 +139,7 @@ int Link::end_distant_run() {
  * follows.
  */
 void Link::note(int64_t now_ns) {
-  if (left_.load() || held_.load() || synced_ != 0 || overrun_.load()) return;
+  if (left_.load() || held_.load() || synced_ != 0 || distant_.overrun()) return;
   const Lsn has = durable_.load();
   bool returned = false;
   {
@@ -192,12 +147,11 @@ void Link::note(int64_t now_ns) {
     returned = super_.state().base_state != 0;
   }
   const bool soon = returned || (options_.marks_wait && options_.marks_wait());
-  if (!soon && has == noted_) return;
+  if (!soon && has == distant_.noted()) return;
   const int64_t pause = options_.note_ms * ns_per_ms * (soon ? 1 : note_late);
-  if (now_ns - noted_ns_ < pause) return;
-  noted_ns_ = now_ns;
+  if (!distant_.may_note(now_ns, pause)) return;
   if (options_.compare_streams) options_.compare_streams();
-  if (returned || has != noted_) {
+  if (returned || has != distant_.noted()) {
     const std::lock_guard lock(super_mutex_);
     SuperState state = super_.state();
     state.last = ring_.last();
@@ -213,9 +167,9 @@ void Link::note(int64_t now_ns) {
     }
   }
   save_failed_said_ = false;
-  noted_ = has;
+  distant_.set_noted(has);
   if (returned) options_.rejoining->follows(true);
-  if (options_.peer_has) options_.peer_has(lag_.main_of(has));
+  if (options_.peer_has) options_.peer_has(distant_.lag().main_of(has));
 }
 
 int Link::begin_epoch(uint64_t epoch) {
@@ -241,14 +195,8 @@ int Link::begin_epoch(uint64_t epoch) {
   return 0;
 }
 
-int64_t Link::lag_ns() const {
-  int64_t since = behind_ns_.load();
-  if (since == 0) since = lag_.since_ns(durable_.load());
-  return since == 0 ? 0 : std::max<int64_t>(boot_ns() - since, 0);
-}
-
 bool Link::need_not_wait() const {
-  return !connected_.load() || left_.load() || held_.load() || overrun_.load() ||
+  return !connected_.load() || left_.load() || held_.load() || distant_.overrun() ||
          durable_.load() >= last();
 }
 

@@ -33,10 +33,7 @@ int Link::peer_left() {
   const int error = super_.save(state);
   if (error != 0) return error;
   options_.rejoining->follows(false);
-  if (options_.distant && behind_ns_.load() == 0) {
-    const int64_t oldest = lag_.since_ns(durable_.load());
-    behind_ns_.store(oldest != 0 ? oldest : boot_ns());
-  }
+  if (options_.distant) distant_.fell_behind(durable_.load());
   const std::lock_guard wait_lock(wait_mutex_);
   dirty_since_.store(since);
   held_from_.store(durable_.load());
@@ -282,8 +279,8 @@ void Link::is_whole() {
   if (options_.distant) {
     // `note` reports that the copy follows, once the superblock says so.
     const std::lock_guard append_lock(append_mutex_);
-    if (!overrun_.load()) options_.rejoining->clear();
-    behind_ns_.store(0);
+    if (!distant_.overrun()) options_.rejoining->clear();
+    distant_.caught_up();
   } else {
     options_.rejoining->clear();
     options_.rejoining->follows(true);

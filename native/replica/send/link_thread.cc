@@ -156,7 +156,7 @@ void Link::serve() {
     notice_alone();
     try_end(now);
     ask_applied(now);
-    if (state_failed_.load() || stalled(now) || overrun_.load()) break;
+    if (state_failed_.load() || stalled(now) || distant_.overrun()) break;
     if (options_.distant) note(now);
     if (now >= next_beat) {
       const uint64_t sends = counters_.sends.value();
@@ -312,7 +312,7 @@ void Link::free_ring() {
   progress_ns_ = boot_ns();
   ring_.free_to(keeps_unapplied() ? std::min(durable, applied_.load()) : durable);
   if (options_.distant) {
-    lag_.had(durable);
+    distant_.lag().had(durable);
   } else if (options_.peer_has && !left_.load()) {
     options_.peer_has(durable);
   }
