@@ -52,8 +52,7 @@ Result<bool> Link::start(const LinkOptions& options) {
     left_.store(state.base_state != 0 || (alone_.load() && !options.distant));
     dirty_since_.store(state.base.lsn);
     held_.store(left_.load() && !alone_.load());
-    run_.store(left_.load() ? 0 : state.resync);
-    ended_before_ = run_.load() != 0;
+    run_.restore(left_.load() ? 0 : state.resync);
     ring_.set_dropped([this](const Record& record) { options_.rejoining->touch(record); });
     options.rejoining->follows(!left_.load());
   }
@@ -105,7 +104,7 @@ bool Link::settle(Lsn& since) {
   since = dirty_since();
   if (!left_.load() && !distant_.overrun() && durable_.load() >= last()) return true;
   if (options_.rejoining == nullptr) return false;
-  if (stated_) options_.rejoining->own_marks();
+  if (run_.stated()) options_.rejoining->own_marks();
   ring_.for_each(left_.load() ? 0 : durable_.load(),
                  [this](const Record& record) { options_.rejoining->touch(record); });
   return false;
@@ -366,7 +365,7 @@ void Link::peer_status(LinkStatus& out) const {
   out.alone = alone_.load();
   if (!connected_.load()) return;
   // Read before the rest, because it becomes 0 only once the peer has said that it is whole.
-  const bool ends = run_.load() != 0;
+  const bool ends = run_.number() != 0;
   const bool whole = !held_.load() && peer_whole_.load();
   const bool lacks = left_.load() || out.alone || (!whole && !ends);
   out.peer_copy = lacks ? "resync" : whole ? "in_sync" : "caught_up";
@@ -376,8 +375,8 @@ LinkStatus Link::status() const {
   LinkStatus out;
   out.connected = connected_.load();
   out.in_sync = out.connected && !left_.load() && !held_.load();
-  out.run = left_.load() || held_.load() ? run_.load() : 0;
-  out.kind = name_of(kind_.load());
+  out.run = left_.load() || held_.load() ? run_.number() : 0;
+  out.kind = name_of(run_.kind());
   // Not for a distant copy: nobody asks for this, and the lock may be held by a save to a disk that
   // hangs.
   if (!options_.distant) {

@@ -12,6 +12,7 @@
 #include "replica/send/distant_copy.h"
 #include "replica/send/options.h"
 #include "replica/send/rejoin.h"
+#include "replica/send/resync_run.h"
 #include "replica/send/route.h"
 #include "replica/send/status.h"
 #include "replica/send/waits.h"
@@ -202,7 +203,6 @@ class Link final : public Log {
   void append_synced(const SyncedBody& body);
   void send_synced();
   void is_whole();
-  bool keeps_unapplied() const;
   void ask_applied(int64_t now_ns);
 
   // link_distant.cc
@@ -310,21 +310,7 @@ class Link final : public Log {
   bool alone_noticed_ = false;
   int64_t progress_ns_ = 0;  // when the peer last made room in the ring
 
-  // The resync. Used only by the link's thread, except for what `status` reads.
-  std::atomic<uint64_t> run_{0};  // the resync that the peer is in, or was in last; 0 = none
-  std::atomic<Rejoin> kind_{Rejoin::catch_up};
-  uint64_t announced_ = 0;  // a resync that the peer is not ready for yet, 0 = none
-  Tail announced_tail_;
-  // something was stated in run_ and is therefore not dirty any more
-  bool stated_ = false;
-  bool stating_ = false;          // `rejoining` has been started
-  Lsn synced_ = 0;                // LSN of the record that ended run_, 0 = it has not ended
-  bool ended_before_ = false;     // the previous process had already ended run_
-  bool ends_again_ = false;       // the peer is still in that run, so it must end once more
-  int64_t asked_applied_ns_ = 0;  // when the peer was last asked what it has applied
-  int64_t end_wanted_ns_ = 0;     // when everything had been stated, 0 = not yet
-  std::atomic<bool> all_stated_{false};
-  std::atomic<bool> state_failed_{false};
+  ResyncRun run_;
 
   DistantCopy distant_{ring_, faults_};  // idle unless `options_.distant` is set
   std::atomic<const char*> refused_now_{""};

@@ -113,7 +113,7 @@ void Link::touch_unapplied() {
  * the run, so the marks are kept too (`note`).
  */
 int Link::end_distant_run() {
-  const SyncedBody body{run_.load(), epoch_shown_.load()};
+  const SyncedBody body{run_.number(), epoch_shown_.load()};
   const size_t bytes = record_size(sizeof body);
   if (!ring_.reserve(bytes)) return EAGAIN;
   {
@@ -139,7 +139,7 @@ int Link::end_distant_run() {
  * follows.
  */
 void Link::note(int64_t now_ns) {
-  if (left_.load() || held_.load() || synced_ != 0 || distant_.overrun()) return;
+  if (left_.load() || held_.load() || run_.synced() != 0 || distant_.overrun()) return;
   const Lsn has = durable_.load();
   bool returned = false;
   {

@@ -183,7 +183,7 @@ bool Link::plan(Channel& channel, const Lineage& peer, Greeting& greeting) {
   means.ring_first = ring_.before_first();
   means.dirty_since = dirty_since();
   means.dirty_whole = !left_.load() || rejoining->known();
-  means.resync = run_.load();
+  means.resync = run_.number();
   Lineage source;
   {
     const std::lock_guard lock(super_mutex_);
@@ -195,7 +195,7 @@ bool Link::plan(Channel& channel, const Lineage& peer, Greeting& greeting) {
   const bool in_ring = ring_.find(peer.at, greeting.cursor);
   // This server went on alone again after the record that ended the run. The copy would count as in
   // sync because of that record, so it needs another run.
-  if (decision.what == Rejoin::resume && left_.load() && (synced_ != 0 || ended_before_))
+  if (decision.what == Rejoin::resume && left_.load() && run_.ended())
     decision.what = Rejoin::dirty;
   if (options_.distant) refine(decision, in_ring);
   // A chain value that matches ours proves more than any list of epochs.
@@ -250,11 +250,11 @@ bool Link::announce(Channel& channel, const Lineage& peer, Greeting& greeting) {
   }
   Rejoining& rejoining = *options_.rejoining;
   const Decision& decision = greeting.decision;
-  const bool same = run_.load() != 0 && peer.resync == run_.load();
-  if (stated_ && !same) {
+  const bool same = run_.number() != 0 && peer.resync == run_.number();
+  if (run_.stated() && !same) {
     // What was stated in another run is not dirty any more, but this copy may not have it.
     if (faults_ == nullptr || !faults_->bitmap_cleared_early) rejoining.own_marks();
-    stated_ = false;
+    run_.forget_stated();
   }
   if (decision.what == Rejoin::catch_up) {
     greeting.tail = peer.at;
@@ -266,7 +266,7 @@ bool Link::announce(Channel& channel, const Lineage& peer, Greeting& greeting) {
                         : ring_.skip_to_end(same ? 0 : decision.common,
                                             [&](const Record& record) { rejoining.touch(record); });
   }
-  greeting.run = same ? run_.load() : random_run();
+  greeting.run = same ? run_.number() : random_run();
   const ResyncBody body{greeting.run,
                         greeting.tail.lsn,
                         greeting.tail.epoch,
@@ -302,33 +302,31 @@ void Link::adopt(std::unique_ptr<Channel> channel, const Greeting& greeting) {
   heard_ns_ = boot_ns();
   refused_said_.clear();
   events_.event("peer", {{"state", "connected"}, {"node", greeting.welcome.node}});
-  if (decision.what != Rejoin::resume) kind_.store(decision.what);
-  const bool tells = !greeting.follows || (decision.what == Rejoin::resume && synced_ == 0);
+  if (decision.what != Rejoin::resume) run_.set_kind(decision.what);
+  const bool tells = !greeting.follows || (decision.what == Rejoin::resume && run_.synced() == 0);
   if (tells) {
     events_.event("resync", {{"state", "started"},
-                             {"run", greeting.follows ? run_.load() : greeting.run},
+                             {"run", greeting.follows ? run_.number() : greeting.run},
                              {"kind", replica::name_of(decision.what)},
                              {"common", decision.common},
                              {"epoch", decision.epoch}});
   }
   if (!greeting.follows) {
-    announced_ = greeting.run;
-    announced_tail_ = greeting.tail;
+    run_.announce(greeting.run, greeting.tail);
     release_ring();
     return;
   }
-  const bool states = decision.what == Rejoin::resume && synced_ == 0 && left_.load();
-  stating_ = states;  // from here on the ring keeps what the peer has not applied
-  if (states && kind_.load() != Rejoin::catch_up) set_forgives(true);
+  const bool states = decision.what == Rejoin::resume && run_.synced() == 0 && left_.load();
+  // If it states, the ring keeps what the peer has not applied from here on.
+  run_.continue_on(decision.what == Rejoin::resume, states);
+  if (states && !run_.catches_up()) set_forgives(true);
   // The peer may be a new process, which still has to apply the journal of the previous one again
   // and to report about it.
   if (states) applied_.store(0);
-  ends_again_ = decision.what == Rejoin::resume && ended_before_;
   begin_stream(greeting.cursor, greeting.welcome.durable);
   if (states) {
     begin_stating();
-  } else if (decision.what == Rejoin::catch_up && synced_ != 0 &&
-             greeting.welcome.durable >= synced_) {
+  } else if (decision.what == Rejoin::catch_up && run_.ends_by(greeting.welcome.durable)) {
     is_whole();
   }
 }
@@ -347,7 +345,7 @@ void Link::begin_stream(uint64_t cursor, Lsn has) {
     const std::lock_guard lock(wait_mutex_);
     received_.store(has);
     durable_.store(has);
-    if (synced_ != 0 && has >= synced_) held_.store(false);
+    if (run_.ends_by(has)) held_.store(false);
   }
   complete();
   free_ring();

@@ -49,7 +49,7 @@ bool Link::take_touched(std::span<const uint8_t> body) {
   std::memcpy(&head, body.data(), sizeof head);
   // A frame for a run that has already begun means that reports were lost, so everything is
   // compared.
-  const uint64_t run = announced_ != 0 ? announced_ : run_.load();
+  const uint64_t run = run_.newest();
   if (run == 0 || head.run != run || head.everything > 1 ||
       body.size() != sizeof head + head.count * sizeof(Mark)) {
     return false;
@@ -70,7 +70,7 @@ bool Link::take_touched(std::span<const uint8_t> body) {
  * the connection must end.
  */
 bool Link::take_ready(const ReadyBody& ready) {
-  if (announced_ == 0 || ready.run != announced_ || ready.lsn != announced_tail_.lsn) {
+  if (!run_.awaits(ready)) {
     channel_->shut(EPROTO);
     return false;
   }
@@ -78,35 +78,22 @@ bool Link::take_ready(const ReadyBody& ready) {
   uint64_t cursor = 0;
   // While this server is alone, the ring may have moved on meanwhile. Then the greeting is
   // repeated.
-  if (!ring_.find(announced_tail_, cursor)) {
+  if (!ring_.find(run_.announced_tail(), cursor)) {
     channel_->shut(ECONNABORTED);
     return false;
   }
-  run_.store(announced_);
-  announced_ = 0;
-  synced_ = 0;
-  ended_before_ = false;
+  run_.begin();
   applied_.store(ready.lsn);
-  if (kind_.load() == Rejoin::catch_up) {
+  if (run_.catches_up()) {
     // The ring has everything that the peer lacks. So nothing is stated, and what was dirty before
     // does not matter. For a distant copy nothing was dirty then; what is dirty by now was diverted
     // later.
     if (!options_.distant) options_.rejoining->clear();
     dirty_since_.store(ready.lsn);
-    stated_ = false;
   }
-  stating_ = true;
   begin_stream(cursor, ready.lsn);
   begin_stating();
   return true;
-}
-
-/**
- * Returns true while the ring must keep what the peer has not applied, because the peer may still
- * report that it lacks the files concerned.
- */
-bool Link::keeps_unapplied() const {
-  return stating_ && kind_.load() != Rejoin::catch_up;
 }
 
 /**
@@ -114,42 +101,37 @@ bool Link::keeps_unapplied() const {
  * acknowledgement.
  */
 void Link::ask_applied(int64_t now_ns) {
-  if (!stating_ || applied_.load() >= sent_.load()) return;
-  if (now_ns - asked_applied_ns_ < applied_poll) return;
-  asked_applied_ns_ = now_ns;
+  if (!run_.stating() || applied_.load() >= sent_.load()) return;
+  if (!run_.may_ask(now_ns, applied_poll)) return;
   if (!channel_->sending()) channel_->post(Frame::barrier, BarrierBody{durable_.load()});
 }
 
 /** Begins to state what is dirty. */
 void Link::begin_stating() {
-  all_stated_.store(false);
-  state_failed_.store(false);
-  end_wanted_ns_ = 0;
-  stating_ = true;
-  if (kind_.load() != Rejoin::catch_up) stated_ = true;
+  run_.begin_round();
   options_.rejoining->start(
-      run_.load(),
+      run_.number(),
       [this] {
-        all_stated_.store(true);
+        run_.round_done();
         wake();
       },
       [this](int error, const char* call) {
         events_.event("warning",
                       {{"text", "what is dirty cannot be read"}, {"errno", error}, {"call", call}});
-        state_failed_.store(true);
+        run_.round_failed();
         wake();
       });
 }
 
 /** Interrupts the resync, because the connection has ended. What was not stated stays dirty. */
 void Link::interrupt() {
-  const bool under_way = stating_ || announced_ != 0;
+  const bool under_way = run_.under_way();
   set_forgives(false);
-  if (stating_) {
+  if (run_.stating()) {
     options_.rejoining->stop();
     // Reports about records that are not applied yet may be lost with the connection or with the
     // peer.
-    if (keeps_unapplied()) {
+    if (run_.keeps_unapplied()) {
       touch_unapplied();
     } else {
       // Records that the peer has durably have left the ring.
@@ -159,25 +141,21 @@ void Link::interrupt() {
   if (under_way) {
     const ResyncProgress& progress = options_.rejoining->progress();
     events_.event("resync", {{"state", "interrupted"},
-                             {"run", announced_ != 0 ? announced_ : run_.load()},
-                             {"kind", replica::name_of(kind_.load())},
+                             {"run", run_.newest()},
+                             {"kind", replica::name_of(run_.kind())},
                              {"sent", progress.sent_bytes.load()},
                              {"read", progress.read_bytes.load()}});
   }
-  stating_ = false;
-  announced_ = 0;
-  end_wanted_ns_ = 0;
-  all_stated_.store(false);
+  run_.interrupt();
 }
 
 /** Ends the resync once everything has been stated and the peer is close enough. */
 void Link::try_end(int64_t now_ns) {
-  if (ends_again_) end_again();
-  if (!stating_ || !all_stated_.load()) return;
-  if (end_wanted_ns_ == 0) end_wanted_ns_ = now_ns;
-  if (now_ns < end_wanted_ns_) return;
+  if (run_.ends_again()) end_again();
+  const int64_t ready_ns = run_.ready_for_ns(now_ns);
+  if (ready_ns < 0) return;
   const bool close = ring_.used() <= ring_.size() / end_share;
-  if (!close && now_ns - end_wanted_ns_ < end_after) return;
+  if (!close && ready_ns < end_after) return;
   options_.rejoining->stop();
   const bool early = options_.distant && faults_ != nullptr && faults_->distant_ends_early;
   if (!early && !options_.rejoining->nothing_dirty()) return begin_stating();
@@ -188,7 +166,7 @@ void Link::try_end(int64_t now_ns) {
       events_.warning("the superblock cannot be written: the resync does not end", error);
     }
     save_failed_said_ = true;
-    end_wanted_ns_ = now_ns + save_again;
+    run_.put_off_end(now_ns + save_again);
   }
 }
 
@@ -197,7 +175,7 @@ void Link::try_end(int64_t now_ns) {
  * the resync. From here on, acknowledgements wait until the peer has that record.
  */
 int Link::end_run() {
-  const SyncedBody body{run_.load(), epoch_shown_.load()};
+  const SyncedBody body{run_.number(), epoch_shown_.load()};
   const size_t bytes = record_size(sizeof body);
   if (!ring_.reserve(bytes)) return EAGAIN;
   {
@@ -237,11 +215,10 @@ void Link::end_again() {
     const std::lock_guard append_lock(append_mutex_);
     // This server has gone on alone since. The next connection brings another round.
     if (left_.load()) return ring_.release(bytes);
-    append_synced({run_.load(), epoch_shown_.load()});
+    append_synced({run_.number(), epoch_shown_.load()});
   }
   send_synced();
-  synced_ = 0;  // the peer may say `whole` because of the earlier record
-  ends_again_ = false;
+  run_.ended_again();
 }
 
 /** Appends the record that ends the run, using a reservation. The caller holds append_mutex_. */
@@ -249,23 +226,24 @@ void Link::append_synced(const SyncedBody& body) {
   left_.store(false);
   const iovec part{const_cast<SyncedBody*>(&body), sizeof body};
   // The record is not about a file, but every record must name one: the first root.
-  synced_ = ring_.append(Kind::synced, 0, 1, {&part, 1}, epoch_);
-  last_.store(synced_, std::memory_order_release);
+  const Lsn lsn = ring_.append(Kind::synced, 0, 1, {&part, 1}, epoch_);
+  last_.store(lsn, std::memory_order_release);
+  run_.end(lsn);
 }
 
 /**
  * Sends the record at once: syncs are waiting for it, and perhaps nothing else is about to be sent.
  */
 void Link::send_synced() {
-  stating_ = false;
   save_failed_said_ = false;
-  raise_to(barrier_wanted_, synced_);
+  raise_to(barrier_wanted_, run_.synced());
   asked_.store(true);
   kick();
 }
 
 bool Link::take_whole(const ReadyBody& whole) {
-  if (whole.run != run_.load() || (synced_ != 0 && whole.lsn != synced_)) return false;
+  if (whole.run != run_.number() || (run_.synced() != 0 && whole.lsn != run_.synced()))
+    return false;
   // If this server has gone on alone since, the peer learns of it on the next connection.
   if (!left_.load()) is_whole();
   return true;
@@ -275,7 +253,7 @@ bool Link::take_whole(const ReadyBody& whole) {
 void Link::is_whole() {
   peer_whole_.store(true);
   const ResyncProgress& progress = options_.rejoining->progress();
-  const uint64_t run = run_.exchange(0);
+  const uint64_t run = run_.finish();
   if (options_.distant) {
     // `note` reports that the copy follows, once the superblock says so.
     const std::lock_guard append_lock(append_mutex_);
@@ -285,11 +263,9 @@ void Link::is_whole() {
     options_.rejoining->clear();
     options_.rejoining->follows(true);
   }
-  stated_ = false;
-  synced_ = 0;
   events_.event("resync", {{"state", "done"},
                            {"run", run},
-                           {"kind", replica::name_of(kind_.load())},
+                           {"kind", replica::name_of(run_.kind())},
                            {"sent", progress.sent_bytes.load()},
                            {"read", progress.read_bytes.load()}});
   events_.event("insync", {{"run", run}, {"lsn", durable_.load()}, {"epoch", epoch_shown_.load()}});

@@ -156,7 +156,7 @@ void Link::serve() {
     notice_alone();
     try_end(now);
     ask_applied(now);
-    if (state_failed_.load() || stalled(now) || distant_.overrun()) break;
+    if (run_.failed() || stalled(now) || distant_.overrun()) break;
     if (options_.distant) note(now);
     if (now >= next_beat) {
       const uint64_t sends = counters_.sends.value();
@@ -170,7 +170,7 @@ void Link::serve() {
                       {wake_.get(), POLLIN, 0},
                       {abort_.get(), POLLIN, 0},
                       {timer_.get(), POLLIN, 0}};
-    const int64_t until = stating_ ? std::min(next_beat, now + end_poll) : next_beat;
+    const int64_t until = run_.stating() ? std::min(next_beat, now + end_poll) : next_beat;
     if (attention_.watch(wait, 4) == 0 && poll(wait, 4, poll_time(until, now)) <= 0) {
       kick();
       continue;
@@ -191,7 +191,7 @@ void Link::serve() {
     if (room_.exchange(false)) wake_reservers();
   }
   if (stopping_.load()) return;
-  if (state_failed_.exchange(false)) next_try_ns_ = boot_ns() + last_backoff;
+  if (run_.take_failure()) next_try_ns_ = boot_ns() + last_backoff;
   drop();
 }
 
@@ -255,7 +255,8 @@ void Link::take_differs(std::span<const uint8_t> body) {
   CheckResult result{};
   if (body.size() != sizeof result) return;
   std::memcpy(&result, body.data(), sizeof result);
-  const bool mine = options_.rejoining != nullptr && run_.load() != 0 && result.run == run_.load();
+  const bool mine =
+      options_.rejoining != nullptr && run_.number() != 0 && result.run == run_.number();
   if (mine) {
     options_.rejoining->differs(body);
   } else if (options_.differs) {
@@ -272,7 +273,7 @@ bool Link::take_resync_frame(const FrameHead& head) {
     case Frame::ready:
       return channel_->body(body) && take_ready(body);
     case Frame::missing:
-      return streaming_ && run_.load() != 0 && options_.rejoining->missing(channel_->control());
+      return streaming_ && run_.number() != 0 && options_.rejoining->missing(channel_->control());
     case Frame::whole:
       return channel_->body(body) && take_whole(body);
     default:
@@ -298,7 +299,7 @@ bool Link::take_ack(const AckBody& ack) {
       const std::lock_guard lock(wait_mutex_);
       durable_.store(ack.durable);
       received_.store(ack.received);
-      if (synced_ != 0 && ack.durable >= synced_) held_.store(false);
+      if (run_.ends_by(ack.durable)) held_.store(false);
     }
     complete();
   }
@@ -310,7 +311,7 @@ bool Link::take_ack(const AckBody& ack) {
 void Link::free_ring() {
   const Lsn durable = durable_.load();
   progress_ns_ = boot_ns();
-  ring_.free_to(keeps_unapplied() ? std::min(durable, applied_.load()) : durable);
+  ring_.free_to(run_.keeps_unapplied() ? std::min(durable, applied_.load()) : durable);
   if (options_.distant) {
     distant_.lag().had(durable);
   } else if (options_.peer_has && !left_.load()) {
