@@ -52,6 +52,7 @@
       'send/link_rejoin.cc',
       'send/link_send.cc',
       'send/link_thread.cc',
+      'send/standing.cc',
       'send/waits.cc',
       'serve/disk_work.cc',
       'serve/dispatch.cc',

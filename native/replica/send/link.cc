@@ -22,7 +22,7 @@ constexpr size_t max_reservers = max_waits;
 }  // namespace
 
 Link::Link(Ring& ring, Super& super, Events& events, const Faults* faults)
-    : ring_(ring), super_(super), events_(events), faults_(faults) {}
+    : ring_(ring), events_(events), faults_(faults), standing_(super, ring) {}
 
 Link::~Link() {
   stop(0);
@@ -41,23 +41,18 @@ Result<bool> Link::start(const LinkOptions& options) {
     return Result<bool>::failure(errno, "eventfd");
   }
   last_.store(ring_.last().lsn);
-  epoch_ = std::max({options.epoch, super_.state().epoch, ring_.last().epoch});
-  epoch_shown_.store(epoch_);
+  standing_.restore(options);
   const Lsn freed = ring_.before_first().lsn;
   durable_.store(freed);
   received_.store(freed);
-  const SuperState& state = super_.state();
-  alone_.store(state.required_peer == 0);
+  const SuperState state = standing_.saved(SuperLock(standing_.super_mutex()));
   if (options.rejoining != nullptr) {
-    left_.store(state.base_state != 0 || (alone_.load() && !options.distant));
-    dirty_since_.store(state.base.lsn);
-    held_.store(left_.load() && !alone_.load());
-    run_.restore(left_.load() ? 0 : state.resync);
+    run_.restore(standing_.left() ? 0 : state.resync);
     ring_.set_dropped([this](const Record& record) { options_.rejoining->touch(record); });
-    options.rejoining->follows(!left_.load());
+    options.rejoining->follows(!standing_.left());
   }
   lost_since_ns_ = boot_ns();
-  if (options.distant) distant_.restore(left_.load(), state.base.lsn, lost_since_ns_);
+  if (options.distant) distant_.restore(standing_.left(), state.base.lsn, lost_since_ns_);
   stopping_.store(false);
   thread_ = std::thread([this] { run(); });
   pthread_setname_np(thread_.native_handle(), "hf-link");
@@ -71,7 +66,7 @@ bool Link::stop(int64_t drain_ms) {
     std::condition_variable changed;
     bool over = false;
   };
-  if (drain_ms > 0 && !alone_.load() && !held_.load()) {
+  if (drain_ms > 0 && !standing_.alone() && !standing_.held()) {
     // Shared with the waiter, which may outlive this wait.
     auto* drain = new std::shared_ptr<Drain>(std::make_shared<Drain>());
     const std::shared_ptr<Drain> mine = *drain;
@@ -97,15 +92,15 @@ bool Link::stop(int64_t drain_ms) {
     eventfd_write(abort_.get(), 1);
     thread_.join();
   }
-  return !left_.load() && durable_.load() >= last();
+  return !standing_.left() && durable_.load() >= last();
 }
 
 bool Link::settle(Lsn& since) {
-  since = dirty_since();
-  if (!left_.load() && !distant_.overrun() && durable_.load() >= last()) return true;
+  since = standing_.dirty_since();
+  if (!standing_.left() && !distant_.overrun() && durable_.load() >= last()) return true;
   if (options_.rejoining == nullptr) return false;
   if (run_.stated()) options_.rejoining->own_marks();
-  ring_.for_each(left_.load() ? 0 : durable_.load(),
+  ring_.for_each(standing_.left() ? 0 : durable_.load(),
                  [this](const Record& record) { options_.rejoining->touch(record); });
   return false;
 }
@@ -139,41 +134,22 @@ void Link::cut(int64_t ms) {
   eventfd_write(abort_.get(), 1);
 }
 
-/** Returns the LSN after which all changes are dirty or in the ring. */
-Lsn Link::dirty_since() const {
-  return left_.load() ? dirty_since_.load() : ring_.before_first().lsn;
-}
-
 /** Saves in the superblock that this side goes on without the other, then lets it. */
 int Link::save_alone(uint64_t epoch) {
-  const std::lock_guard super_lock(super_mutex_);
-  const std::lock_guard append_lock(append_mutex_);
-  if (epoch < epoch_) return EINVAL;
-  if (alone_.load() && epoch == epoch_) return 0;
-  const bool followed = !left_.load();
-  const Lsn since = dirty_since();
-  SuperState state = super_.state();
-  state.epoch = epoch;
-  state.required_peer = 0;
-  state.clean = 0;
-  state.last = ring_.last();
-  state.base = {since, 0, 0};
-  state.base_state = 1;
-  state.resync = 0;
-  add_epoch(state, {epoch, state.last.lsn, options_.node, 1});
-  const int error = super_.save(state);
+  const std::lock_guard super_lock(standing_.super_mutex());
+  const std::lock_guard append_lock(standing_.append_mutex());
+  if (epoch < standing_.epoch()) return EINVAL;
+  if (standing_.alone() && epoch == standing_.epoch()) return 0;
+  const bool followed = !standing_.left();
+  const Lsn since = standing_.dirty_since();
+  const int error = standing_.save_alone(super_lock, append_lock, epoch, since);
   if (error != 0) return error;
   if (options_.rejoining != nullptr) options_.rejoining->follows(false);
   // A peer that followed must not get records of the new epoch before it learns that it does not
   // follow any more. A peer in a resync knows that already.
   take_sending();
   if (followed && channel_ != nullptr) channel_->shut(ECONNABORTED);
-  epoch_ = epoch;
-  epoch_shown_.store(epoch);
-  dirty_since_.store(since);
-  left_.store(options_.rejoining != nullptr);
-  alone_.store(true);
-  held_.store(false);
+  standing_.go_alone(super_lock, append_lock, epoch, since);
   sending_.store(false);
   return 0;
 }
@@ -186,21 +162,16 @@ int Link::alone(uint64_t epoch) {
 
 int Link::joined(uint64_t epoch) {
   {
-    const std::lock_guard super_lock(super_mutex_);
-    const std::lock_guard append_lock(append_mutex_);
-    if (epoch < epoch_) return EINVAL;
-    if (epoch == epoch_) return 0;
-    SuperState state = super_.state();
-    state.epoch = epoch;
-    state.last = ring_.last();
-    add_epoch(state, {epoch, state.last.lsn, options_.node, alone_.load() ? 1u : 0u});
-    const int error = super_.save(state);
+    const std::lock_guard super_lock(standing_.super_mutex());
+    const std::lock_guard append_lock(standing_.append_mutex());
+    if (epoch < standing_.epoch()) return EINVAL;
+    if (epoch == standing_.epoch()) return 0;
+    const int error = standing_.save_epoch(super_lock, append_lock, epoch, standing_.alone());
     if (error != 0) return error;
     // The peer refuses records of a later epoch than the one it was told when the connection began.
     take_sending();
     if (channel_ != nullptr) channel_->shut(ECONNABORTED);
-    epoch_ = epoch;
-    epoch_shown_.store(epoch);
+    standing_.enter_epoch(super_lock, append_lock, epoch);
     at_once_.store(true);
     sending_.store(false);
   }
@@ -211,14 +182,14 @@ int Link::joined(uint64_t epoch) {
 bool Link::reserve(size_t bytes, const Waiter& ready) {
   // While this server is alone, old records are dropped, unless the peer is being brought back
   // (Ring::keep).
-  if (ring_.reserve(bytes, alone_.load())) return true;
+  if (ring_.reserve(bytes, standing_.alone())) return true;
   bool full = false;
   {
     const std::lock_guard lock(wait_mutex_);
     // From here on, whoever makes room sees this request. Room that was made earlier is found by
     // the second attempt.
     reservers_count_.store(reservers_.size() + 1);
-    if (ring_.reserve(bytes, alone_.load())) {
+    if (ring_.reserve(bytes, standing_.alone())) {
       reservers_count_.store(reservers_.size());
       return true;
     }
@@ -253,12 +224,12 @@ Lsn Link::append_noting(Kind kind, uint16_t flags, FileId file, std::span<const 
                         uint64_t* early) {
   Lsn lsn;
   {
-    const std::lock_guard lock(append_mutex_);
-    lsn = ring_.append(kind, flags, file, payload, epoch_, early);
+    const std::lock_guard lock(standing_.append_mutex());
+    lsn = ring_.append(kind, flags, file, payload, standing_.epoch(), early);
     last_.store(lsn, std::memory_order_release);
   }
   // While this server is alone, the new record may be dropped to make room, unlike its reservation.
-  if (alone_.load() && reservers_count_.load() > 0) {
+  if (standing_.alone() && reservers_count_.load() > 0) {
     room_.store(true);
     wake();
   }
@@ -266,8 +237,8 @@ Lsn Link::append_noting(Kind kind, uint16_t flags, FileId file, std::span<const 
 }
 
 bool Link::reached(Level level, Lsn lsn) const {
-  if (alone_.load()) return true;
-  if (held_.load()) return lsn <= held_from_.load();
+  if (standing_.alone()) return true;
+  if (standing_.held()) return lsn <= standing_.held_from();
   const std::atomic<Lsn>& have = level == Level::durable ? durable_ : received_;
   return have.load() >= lsn;
 }
@@ -300,7 +271,7 @@ bool Link::sync(Lsn lsn, const Waiter& waiter) {
 }
 
 bool Link::strict() const {
-  return options_.strict && !alone_.load();
+  return options_.strict && !standing_.alone();
 }
 
 bool Link::receipt(Lsn lsn, const Waiter& waiter) {
@@ -310,7 +281,7 @@ bool Link::receipt(Lsn lsn, const Waiter& waiter) {
 bool Link::peer_space(uint32_t volume, uint64_t& blocks, uint64_t& free_blocks,
                       uint32_t& block_size, uint64_t& files, uint64_t& free_files) {
   const std::lock_guard lock(space_mutex_);
-  if (volume >= max_root || !space_known_[volume] || alone_.load()) return false;
+  if (volume >= max_root || !space_known_[volume] || standing_.alone()) return false;
   const SpaceBody& space = space_[volume];
   blocks = space.blocks;
   free_blocks = space.free_blocks;
@@ -323,31 +294,9 @@ bool Link::peer_space(uint32_t volume, uint64_t& blocks, uint64_t& free_blocks,
 void Link::local_failed(int error, const char* call) {
   if (failed_said_.exchange(true)) return;
   events_.event("local_failed", {{"errno", error}, {"call", call}});
-  const std::lock_guard lock(super_mutex_);
-  SuperState state = super_.state();
-  state.state = DiskState::failed;
-  state.last = ring_.last();
-  const int failed = super_.save(state);
+  const std::lock_guard lock(standing_.super_mutex());
+  const int failed = standing_.save_failed(lock);
   if (failed != 0) events_.warning("the superblock cannot be written", failed);
-}
-
-/**
- * Returns the history as `status` shows it: only the newest epochs, because an answer is a single
- * line.
- */
-std::string Link::history() const {
-  constexpr uint32_t most = 16;
-  std::string out;
-  const std::lock_guard lock(super_mutex_);
-  const SuperState& state = super_.state();
-  for (uint32_t i = state.history_size - std::min(state.history_size, most); i < state.history_size;
-       i++) {
-    const EpochStart& start = state.history[i];
-    if (!out.empty()) out += ',';
-    out += std::to_string(start.epoch) + ":" + std::to_string(start.first) + ":" +
-           std::to_string(start.primary) + ":" + std::to_string(start.alone);
-  }
-  return out;
 }
 
 /**
@@ -355,35 +304,35 @@ std::string Link::history() const {
  * save or belongs to the new epoch.
  */
 void Link::peer_status(LinkStatus& out) const {
-  const std::lock_guard lock(super_mutex_);
-  const SuperState& state = super_.state();
+  const std::lock_guard lock(standing_.super_mutex());
+  const SuperState& state = standing_.saved(lock);
   for (uint32_t i = 0; i < state.history_size; i++) {
     const EpochStart& start = state.history[i];
     if (start.alone != 0 && start.primary == options_.node) out.permit = start.epoch;
   }
   out.own_failed = state.state == DiskState::failed;
-  out.alone = alone_.load();
+  out.alone = standing_.alone();
   if (!connected_.load()) return;
   // Read before the rest, because it becomes 0 only once the peer has said that it is whole.
   const bool ends = run_.number() != 0;
-  const bool whole = !held_.load() && peer_whole_.load();
-  const bool lacks = left_.load() || out.alone || (!whole && !ends);
+  const bool whole = !standing_.held() && peer_whole_.load();
+  const bool lacks = standing_.left() || out.alone || (!whole && !ends);
   out.peer_copy = lacks ? "resync" : whole ? "in_sync" : "caught_up";
 }
 
 LinkStatus Link::status() const {
   LinkStatus out;
   out.connected = connected_.load();
-  out.in_sync = out.connected && !left_.load() && !held_.load();
-  out.run = left_.load() || held_.load() ? run_.number() : 0;
+  out.in_sync = out.connected && !standing_.left() && !standing_.held();
+  out.run = standing_.left() || standing_.held() ? run_.number() : 0;
   out.kind = name_of(run_.kind());
   // Not for a distant copy: nobody asks for this, and the lock may be held by a save to a disk that
   // hangs.
   if (!options_.distant) {
-    out.history = history();
+    out.history = standing_.history();
     peer_status(out);
   }
-  out.epoch = epoch_shown_.load();
+  out.epoch = standing_.epoch();
   out.peer_node = peer_node_.load();
   out.last = last();
   out.sent = sent_.load();

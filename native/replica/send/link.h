@@ -14,6 +14,7 @@
 #include "replica/send/rejoin.h"
 #include "replica/send/resync_run.h"
 #include "replica/send/route.h"
+#include "replica/send/standing.h"
 #include "replica/send/status.h"
 #include "replica/send/waits.h"
 #include "replica/state/lineage.h"
@@ -156,8 +157,6 @@ class Link final : public Log {
   bool wait_for(Level level, Lsn lsn, const Waiter& waiter);
   bool reached(Level level, Lsn lsn) const;
   int save_alone(uint64_t epoch);
-  Lsn dirty_since() const;
-  std::string history() const;
   void peer_status(LinkStatus& out) const;
 
   // link_send.cc: sending, by the thread that holds sending_
@@ -200,7 +199,7 @@ class Link final : public Log {
   void try_end(int64_t now_ns);
   int end_run();
   void end_again();
-  void append_synced(const SyncedBody& body);
+  void append_synced(const AppendLock& lock, const SyncedBody& body);
   void send_synced();
   void is_whole();
   void ask_applied(int64_t now_ns);
@@ -212,7 +211,7 @@ class Link final : public Log {
   void touch_unapplied();
   int end_distant_run();
   void note(int64_t now_ns);
-  bool says_lost() const { return options_.distant || !alone_.load(); }
+  bool says_lost() const { return options_.distant || !standing_.alone(); }
 
   // link_thread.cc: the link's own thread
   void run();
@@ -236,7 +235,6 @@ class Link final : public Log {
   void finish();
 
   Ring& ring_;
-  Super& super_;
   Events& events_;
   const Faults* faults_;
   LinkOptions options_;
@@ -247,26 +245,14 @@ class Link final : public Log {
   Fd abort_;  // eventfd: the same, and cancels an attempt to connect
   Fd timer_;  // timerfd for push()
   std::atomic<bool> stopping_{false};
-  std::atomic<bool> alone_{false};       // the superblock durably says that no peer is required
   std::atomic<bool> peer_whole_{false};  // the peer has reported that its copy is whole
   std::atomic<int64_t> cut_until_ns_{0};
   // reconnect without a delay: the connection was closed on purpose
   std::atomic<bool> at_once_{false};
   std::atomic<bool> serving_{false};
 
-  // Whether the peer follows. Written only with super_mutex_ held.
-  std::atomic<bool> left_{false};    // it does not: it may lack more than the ring has
-  std::atomic<Lsn> dirty_since_{0};  // if so, changes after this LSN are dirty or in the ring
-  // The peer does not follow, but nothing may be acknowledged without it. What it has durably
-  // therefore counts only up to held_from_.
-  std::atomic<bool> held_{false};
-  std::atomic<Lsn> held_from_{0};
-
-  mutable SuperMutex super_mutex_;
-  AppendMutex append_mutex_;
-  uint64_t epoch_ = 0;
-  std::atomic<uint64_t> epoch_shown_{0};
-  std::atomic<Lsn> last_{0};
+  Standing standing_;
+  std::atomic<Lsn> last_{0};  // written with the append lock held
 
   // Sending. A thread sets `asked_` before it tries to take `sending_`, both with sequential
   // consistency. So either it gets `sending_`, or the current holder sees `asked_` after releasing

@@ -29,10 +29,10 @@ void Link::offer(Kind kind, uint16_t flags, FileId file, std::span<const iovec> 
   for (const iovec& part : payload) size += part.iov_len;
   bool first = false;
   {
-    const std::lock_guard lock(append_mutex_);
+    const std::lock_guard lock(standing_.append_mutex());
     const bool before = distant_.overrun();
-    if (distant_.reserve(lock, record_size(size), left_.load())) {
-      const Lsn lsn = ring_.append(kind, flags, file, payload, epoch_);
+    if (distant_.reserve(lock, record_size(size), standing_.left())) {
+      const Lsn lsn = ring_.append(kind, flags, file, payload, standing_.epoch());
       last_.store(lsn, std::memory_order_release);
       distant_.lag().add(lsn, main, boot_ns());
     } else {
@@ -44,7 +44,7 @@ void Link::offer(Kind kind, uint16_t flags, FileId file, std::span<const iovec> 
 }
 
 void Link::reached(Lsn main) {
-  const std::lock_guard lock(append_mutex_);
+  const std::lock_guard lock(standing_.append_mutex());
   // After an overrun, the latest changes are not in the ring.
   if (!distant_.overrun()) distant_.lag().reached(last(), main, boot_ns());
 }
@@ -75,12 +75,12 @@ void Link::settle_overrun() {
 Tail Link::empty_ring(bool forgives) {
   {
     // New records are diverted meanwhile, so the ring does get empty.
-    const std::lock_guard lock(append_mutex_);
+    const std::lock_guard lock(standing_.append_mutex());
     distant_.begin_overrun(lock);
   }
   while (ring_.drop(drops_at_once)) {
   }
-  const std::lock_guard lock(append_mutex_);
+  const std::lock_guard lock(standing_.append_mutex());
   const Tail end = ring_.leave_gap(
       random_chain(), [this](const Record& record) { options_.rejoining->touch(record); });
   last_.store(end.lsn, std::memory_order_release);
@@ -90,7 +90,7 @@ Tail Link::empty_ring(bool forgives) {
 
 void Link::set_forgives(bool forgives) {
   if (!options_.distant) return;
-  const std::lock_guard lock(append_mutex_);
+  const std::lock_guard lock(standing_.append_mutex());
   distant_.set_forgives(lock, forgives);
 }
 
@@ -113,11 +113,11 @@ void Link::touch_unapplied() {
  * the run, so the marks are kept too (`note`).
  */
 int Link::end_distant_run() {
-  const SyncedBody body{run_.number(), epoch_shown_.load()};
+  const SyncedBody body{run_.number(), standing_.epoch()};
   const size_t bytes = record_size(sizeof body);
   if (!ring_.reserve(bytes)) return EAGAIN;
   {
-    const std::lock_guard append_lock(append_mutex_);
+    const std::lock_guard append_lock(standing_.append_mutex());
     const bool early = faults_ != nullptr && faults_->distant_ends_early;
     // A record was diverted after everything had been stated: try again later. Otherwise the copy
     // must not lack any record from here on.
@@ -126,8 +126,8 @@ int Link::end_distant_run() {
       return EAGAIN;
     }
     distant_.set_forgives(append_lock, false);
-    held_.store(true);
-    append_synced(body);
+    standing_.hold(append_lock);
+    append_synced(append_lock, body);
   }
   send_synced();
   return 0;
@@ -139,12 +139,12 @@ int Link::end_distant_run() {
  * follows.
  */
 void Link::note(int64_t now_ns) {
-  if (left_.load() || held_.load() || run_.synced() != 0 || distant_.overrun()) return;
+  if (standing_.left() || standing_.held() || run_.synced() != 0 || distant_.overrun()) return;
   const Lsn has = durable_.load();
   bool returned = false;
   {
-    const std::lock_guard lock(super_mutex_);
-    returned = super_.state().base_state != 0;
+    const std::lock_guard lock(standing_.super_mutex());
+    returned = standing_.saved(lock).base_state != 0;
   }
   const bool soon = returned || (options_.marks_wait && options_.marks_wait());
   if (!soon && has == distant_.noted()) return;
@@ -152,13 +152,8 @@ void Link::note(int64_t now_ns) {
   if (!distant_.may_note(now_ns, pause)) return;
   if (options_.compare_streams) options_.compare_streams();
   if (returned || has != distant_.noted()) {
-    const std::lock_guard lock(super_mutex_);
-    SuperState state = super_.state();
-    state.last = ring_.last();
-    state.base = {has, 0, 0};
-    state.base_state = 0;
-    state.checkpoint = {};
-    if (const int error = super_.save(state); error != 0) {
+    const std::lock_guard lock(standing_.super_mutex());
+    if (const int error = standing_.save_copy_has(lock, has); error != 0) {
       if (!save_failed_said_) {
         events_.warning("the superblock of a distant copy cannot be written", error);
       }
@@ -173,30 +168,26 @@ void Link::note(int64_t now_ns) {
 }
 
 int Link::begin_epoch(uint64_t epoch) {
-  const std::lock_guard super_lock(super_mutex_);
+  const std::lock_guard super_lock(standing_.super_mutex());
   // Nothing may be appended during the save, because the epoch must begin exactly where the
   // superblock says. This is the only time that writers wait for a distant copy: one write to the
   // local disk for each new epoch, as in Link::joined for the secondary.
-  const std::lock_guard append_lock(append_mutex_);
-  if (epoch <= epoch_) return 0;
-  SuperState state = super_.state();
-  state.epoch = epoch;
-  state.last = ring_.last();
-  add_epoch(state, {epoch, state.last.lsn, options_.node, 0});
-  if (const int error = super_.save(state); error != 0) return error;
+  const std::lock_guard append_lock(standing_.append_mutex());
+  if (epoch <= standing_.epoch()) return 0;
+  if (const int error = standing_.save_epoch(super_lock, append_lock, epoch, false); error != 0)
+    return error;
   // The copy learns of the epoch from `hello` and accepts no records of it before that. `adopt`
   // drops a greeting that was already under way.
   take_sending();
   if (channel_ != nullptr) channel_->shut(ECONNABORTED);
-  epoch_ = epoch;
-  epoch_shown_.store(epoch);
+  standing_.enter_epoch(super_lock, append_lock, epoch);
   sending_.store(false);
   eventfd_write(abort_.get(), 1);
   return 0;
 }
 
 bool Link::need_not_wait() const {
-  return !connected_.load() || left_.load() || held_.load() || distant_.overrun() ||
+  return !connected_.load() || standing_.left() || standing_.held() || distant_.overrun() ||
          durable_.load() >= last();
 }
 

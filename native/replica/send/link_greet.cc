@@ -131,15 +131,15 @@ bool Link::greet(Channel& channel, Greeting& greeting, int64_t deadline_ns) {
   std::copy(std::begin(options_.set), std::end(options_.set), hello.set);
   hello.node = options_.node;
   hello.volumes = options_.volumes;
-  hello.epoch = greeting.epoch = epoch_shown_.load();
+  hello.epoch = greeting.epoch = standing_.epoch();
   hello.first = ring_.before_first().lsn + 1;
   hello.last = last();
   hello.applied = applied_.load();
   hello.flags = options_.strict || options_.second ? uint32_t{hello_receipts} : 0;
   hello.flags |= stream_versions.highest << version_shift;
   {
-    const std::lock_guard lock(super_mutex_);
-    const SuperState& state = super_.state();
+    const std::lock_guard lock(standing_.super_mutex());
+    const SuperState& state = standing_.saved(lock);
     hello.history = state.history_size;
     const auto* starts = reinterpret_cast<const uint8_t*>(state.history);
     bytes.insert(bytes.end(), starts, starts + state.history_size * sizeof(EpochStart));
@@ -181,13 +181,13 @@ bool Link::plan(Channel& channel, const Lineage& peer, Greeting& greeting) {
   Rejoining* rejoining = options_.rejoining;
   SourceMeans means;
   means.ring_first = ring_.before_first();
-  means.dirty_since = dirty_since();
-  means.dirty_whole = !left_.load() || rejoining->known();
+  means.dirty_since = standing_.dirty_since();
+  means.dirty_whole = !standing_.left() || rejoining->known();
   means.resync = run_.number();
   Lineage source;
   {
-    const std::lock_guard lock(super_mutex_);
-    source = lineage_of(super_.state(), ring_.last());
+    const std::lock_guard lock(standing_.super_mutex());
+    source = lineage_of(standing_.saved(lock), ring_.last());
   }
   Decision& decision = greeting.decision;
   decision = options_.distant ? decide_distant(source, means, peer, faults_)
@@ -195,7 +195,7 @@ bool Link::plan(Channel& channel, const Lineage& peer, Greeting& greeting) {
   const bool in_ring = ring_.find(peer.at, greeting.cursor);
   // This server went on alone again after the record that ended the run. The copy would count as in
   // sync because of that record, so it needs another run.
-  if (decision.what == Rejoin::resume && left_.load() && run_.ended())
+  if (decision.what == Rejoin::resume && standing_.left() && run_.ended())
     decision.what = Rejoin::dirty;
   if (options_.distant) refine(decision, in_ring);
   // A chain value that matches ours proves more than any list of epochs.
@@ -222,7 +222,7 @@ bool Link::plan(Channel& channel, const Lineage& peer, Greeting& greeting) {
   // everything that it lacks.
   const bool counts = rejoining == nullptr || peer.state != DiskState::outdated;
   greeting.follows = decision.what == Rejoin::resume ||
-                     (decision.what == Rejoin::catch_up && !left_.load() && counts);
+                     (decision.what == Rejoin::catch_up && !standing_.left() && counts);
   return greeting.follows || announce(channel, peer, greeting);
 }
 
@@ -235,7 +235,7 @@ void Link::refine(Decision& decision, bool in_ring) const {
   const bool catches_up = decision.what == Rejoin::catch_up;
   if (!in_ring && (catches_up || decision.what == Rejoin::resume)) {
     decision.what = Rejoin::compare;
-  } else if (catches_up && left_.load() && !options_.rejoining->nothing_dirty()) {
+  } else if (catches_up && standing_.left() && !options_.rejoining->nothing_dirty()) {
     decision.what = Rejoin::dirty;
   }
 }
@@ -285,8 +285,8 @@ void Link::adopt(std::unique_ptr<Channel> channel, const Greeting& greeting) {
   take_sending();
   // If this server has gone on alone since `hello`, a peer that followed does not any more.
   const bool left = greeting.follows && decision.what == Rejoin::catch_up &&
-                    (left_.load() || (alone_.load() && options_.rejoining == nullptr));
-  const bool late = left || (options_.distant && greeting.epoch != epoch_shown_.load());
+                    (standing_.left() || (standing_.alone() && options_.rejoining == nullptr));
+  const bool late = left || (options_.distant && greeting.epoch != standing_.epoch());
   if (!late) {
     channel_ = std::move(channel);
     streaming_ = false;
@@ -316,7 +316,7 @@ void Link::adopt(std::unique_ptr<Channel> channel, const Greeting& greeting) {
     release_ring();
     return;
   }
-  const bool states = decision.what == Rejoin::resume && run_.synced() == 0 && left_.load();
+  const bool states = decision.what == Rejoin::resume && run_.synced() == 0 && standing_.left();
   // If it states, the ring keeps what the peer has not applied from here on.
   run_.continue_on(decision.what == Rejoin::resume, states);
   if (states && !run_.catches_up()) set_forgives(true);
@@ -345,7 +345,7 @@ void Link::begin_stream(uint64_t cursor, Lsn has) {
     const std::lock_guard lock(wait_mutex_);
     received_.store(has);
     durable_.store(has);
-    if (run_.ends_by(has)) held_.store(false);
+    if (run_.ends_by(has)) standing_.end_hold();
   }
   complete();
   free_ring();

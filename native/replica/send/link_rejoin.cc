@@ -23,22 +23,15 @@ constexpr int64_t applied_poll = 20 * ns_per_ms;
 
 /** Saves that the peer does not follow any more. This is durable once it returns 0. */
 int Link::peer_left() {
-  const std::lock_guard lock(super_mutex_);
-  if (left_.load()) return 0;
-  const Lsn since = dirty_since();
-  SuperState state = super_.state();
-  state.base = {since, 0, 0};
-  state.base_state = 1;
-  state.resync = 0;
-  const int error = super_.save(state);
+  const std::lock_guard lock(standing_.super_mutex());
+  if (standing_.left()) return 0;
+  const Lsn since = standing_.dirty_since();
+  const int error = standing_.save_left(lock, since);
   if (error != 0) return error;
   options_.rejoining->follows(false);
   if (options_.distant) distant_.fell_behind(durable_.load());
   const std::lock_guard wait_lock(wait_mutex_);
-  dirty_since_.store(since);
-  held_from_.store(durable_.load());
-  left_.store(true);
-  held_.store(!alone_.load());
+  standing_.leave(lock, since, durable_.load());
   return 0;
 }
 
@@ -89,7 +82,7 @@ bool Link::take_ready(const ReadyBody& ready) {
     // does not matter. For a distant copy nothing was dirty then; what is dirty by now was diverted
     // later.
     if (!options_.distant) options_.rejoining->clear();
-    dirty_since_.store(ready.lsn);
+    standing_.set_dirty_since(ready.lsn);
   }
   begin_stream(cursor, ready.lsn);
   begin_stating();
@@ -135,7 +128,7 @@ void Link::interrupt() {
       touch_unapplied();
     } else {
       // Records that the peer has durably have left the ring.
-      dirty_since_.store(std::max(dirty_since_.load(), durable_.load()));
+      standing_.set_dirty_since(std::max(standing_.dirty_since(), durable_.load()));
     }
   }
   if (under_way) {
@@ -175,28 +168,18 @@ void Link::try_end(int64_t now_ns) {
  * the resync. From here on, acknowledgements wait until the peer has that record.
  */
 int Link::end_run() {
-  const SyncedBody body{run_.number(), epoch_shown_.load()};
+  const SyncedBody body{run_.number(), standing_.epoch()};
   const size_t bytes = record_size(sizeof body);
   if (!ring_.reserve(bytes)) return EAGAIN;
   {
-    const std::lock_guard super_lock(super_mutex_);
-    const std::lock_guard append_lock(append_mutex_);
-    SuperState state = super_.state();
-    state.required_peer = 1;
-    state.last = ring_.last();
-    state.base = {};
-    state.base_state = 0;
-    state.resync = body.run;
-    if (alone_.load()) add_epoch(state, {epoch_, state.last.lsn, options_.node, 0});
-    const int error = super_.save(state);
+    const std::lock_guard super_lock(standing_.super_mutex());
+    const std::lock_guard append_lock(standing_.append_mutex());
+    const int error = standing_.require_peer(super_lock, append_lock, body.run);
     if (error != 0) {
       ring_.release(bytes);
       return error;
     }
-    if (alone_.load()) held_from_.store(0);
-    held_.store(true);
-    alone_.store(false);
-    append_synced(body);
+    append_synced(append_lock, body);
   }
   alone_noticed_ = false;
   send_synced();
@@ -212,21 +195,21 @@ void Link::end_again() {
   const size_t bytes = record_size(sizeof(SyncedBody));
   if (!ring_.reserve(bytes)) return;  // tried again once the peer has made room
   {
-    const std::lock_guard append_lock(append_mutex_);
+    const std::lock_guard append_lock(standing_.append_mutex());
     // This server has gone on alone since. The next connection brings another round.
-    if (left_.load()) return ring_.release(bytes);
-    append_synced({run_.number(), epoch_shown_.load()});
+    if (standing_.left()) return ring_.release(bytes);
+    append_synced(append_lock, {run_.number(), standing_.epoch()});
   }
   send_synced();
   run_.ended_again();
 }
 
-/** Appends the record that ends the run, using a reservation. The caller holds append_mutex_. */
-void Link::append_synced(const SyncedBody& body) {
-  left_.store(false);
+/** Appends the record that ends the run, using a reservation. */
+void Link::append_synced(const AppendLock& lock, const SyncedBody& body) {
+  standing_.follow(lock);
   const iovec part{const_cast<SyncedBody*>(&body), sizeof body};
   // The record is not about a file, but every record must name one: the first root.
-  const Lsn lsn = ring_.append(Kind::synced, 0, 1, {&part, 1}, epoch_);
+  const Lsn lsn = ring_.append(Kind::synced, 0, 1, {&part, 1}, standing_.epoch());
   last_.store(lsn, std::memory_order_release);
   run_.end(lsn);
 }
@@ -245,7 +228,7 @@ bool Link::take_whole(const ReadyBody& whole) {
   if (whole.run != run_.number() || (run_.synced() != 0 && whole.lsn != run_.synced()))
     return false;
   // If this server has gone on alone since, the peer learns of it on the next connection.
-  if (!left_.load()) is_whole();
+  if (!standing_.left()) is_whole();
   return true;
 }
 
@@ -256,7 +239,7 @@ void Link::is_whole() {
   const uint64_t run = run_.finish();
   if (options_.distant) {
     // `note` reports that the copy follows, once the superblock says so.
-    const std::lock_guard append_lock(append_mutex_);
+    const std::lock_guard append_lock(standing_.append_mutex());
     if (!distant_.overrun()) options_.rejoining->clear();
     distant_.caught_up();
   } else {
@@ -268,7 +251,7 @@ void Link::is_whole() {
                            {"kind", replica::name_of(run_.kind())},
                            {"sent", progress.sent_bytes.load()},
                            {"read", progress.read_bytes.load()}});
-  events_.event("insync", {{"run", run}, {"lsn", durable_.load()}, {"epoch", epoch_shown_.load()}});
+  events_.event("insync", {{"run", run}, {"lsn", durable_.load()}, {"epoch", standing_.epoch()}});
 }
 
 }  // namespace holdfast::replica

@@ -44,7 +44,7 @@ int poll_time(int64_t until_ns, int64_t now_ns) {
 void Link::run() {
   while (!stopping_.load()) {
     if (peer_failed_) {
-      const int error = alone_.load() ? 0 : save_alone(epoch_shown_.load());
+      const int error = standing_.alone() ? 0 : save_alone(standing_.epoch());
       peer_failed_ = error != 0;
       if (error != 0) {
         if (!save_failed_said_) events_.warning("the superblock cannot be written: frozen", error);
@@ -55,7 +55,7 @@ void Link::run() {
     }
     notice_alone();
     settle_overrun();
-    if (alone_.load() && options_.rejoining == nullptr) {
+    if (standing_.alone() && options_.rejoining == nullptr) {
       idle(for_ever);
       continue;
     }
@@ -127,7 +127,7 @@ void Link::release_ring() {
 
 /** Calls back everyone who waits for the peer or for room, once this server is alone. */
 void Link::notice_alone() {
-  if (!alone_.load() || alone_noticed_) return;
+  if (!standing_.alone() || alone_noticed_) return;
   alone_noticed_ = true;
   complete();
   wake_reservers();
@@ -139,7 +139,7 @@ void Link::notice_alone() {
  */
 bool Link::stalled(int64_t now_ns) {
   // The application never waits for room in a distant copy's ring.
-  const bool waited_for = alone_.load() && !options_.distant && reservers_count_.load() > 0;
+  const bool waited_for = standing_.alone() && !options_.distant && reservers_count_.load() > 0;
   if (!waited_for) progress_ns_ = now_ns;
   return now_ns - progress_ns_ >= options_.lock_timeout_ms * ns_per_ms;
 }
@@ -299,7 +299,7 @@ bool Link::take_ack(const AckBody& ack) {
       const std::lock_guard lock(wait_mutex_);
       durable_.store(ack.durable);
       received_.store(ack.received);
-      if (run_.ends_by(ack.durable)) held_.store(false);
+      if (run_.ends_by(ack.durable)) standing_.end_hold();
     }
     complete();
   }
@@ -314,7 +314,7 @@ void Link::free_ring() {
   ring_.free_to(run_.keeps_unapplied() ? std::min(durable, applied_.load()) : durable);
   if (options_.distant) {
     distant_.lag().had(durable);
-  } else if (options_.peer_has && !left_.load()) {
+  } else if (options_.peer_has && !standing_.left()) {
     options_.peer_has(durable);
   }
   if (reservers_count_.load() > 0) wake_reservers();
@@ -343,7 +343,7 @@ void Link::complete() {
     const std::lock_guard lock(wait_mutex_);
     const int64_t now = boot_ns();
     const auto until = [this](Lsn have) {
-      return alone_.load() ? UINT64_MAX : held_.load() ? held_from_.load() : have;
+      return standing_.alone() ? UINT64_MAX : standing_.held() ? standing_.held_from() : have;
     };
     durable_waits_.take(until(durable_.load()), now, ready_);
     received_waits_.take(until(received_.load()), now, ready_);
