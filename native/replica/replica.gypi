@@ -43,6 +43,7 @@
       'resync/resync_pace.cc',
       'resync/stater.cc',
       'resync/stater_data.cc',
+      'send/callers.cc',
       'send/distant_copy.cc',
       'send/fanout.cc',
       'send/lag.cc',

@@ -14,13 +14,6 @@
 
 namespace holdfast::replica {
 
-namespace {
-
-/** How many may wait for room: as many as may wait for the peer. */
-constexpr size_t max_reservers = max_waits;
-
-}  // namespace
-
 Link::Link(Ring& ring, Super& super, Events& events, const Faults* faults)
     : ring_(ring), events_(events), faults_(faults), standing_(super, ring) {}
 
@@ -43,8 +36,7 @@ Result<bool> Link::start(const LinkOptions& options) {
   last_.store(ring_.last().lsn);
   standing_.restore(options);
   const Lsn freed = ring_.before_first().lsn;
-  durable_.store(freed);
-  received_.store(freed);
+  callers_.peer_has(freed, freed, false);
   const SuperState state = standing_.saved(SuperLock(standing_.super_mutex()));
   if (options.rejoining != nullptr) {
     run_.restore(standing_.left() ? 0 : state.resync);
@@ -60,7 +52,7 @@ Result<bool> Link::start(const LinkOptions& options) {
 }
 
 bool Link::stop(int64_t drain_ms) {
-  if (!thread_.joinable()) return durable_.load() >= last();
+  if (!thread_.joinable()) return callers_.durable() >= last();
   struct Drain {
     std::mutex mutex;
     std::condition_variable changed;
@@ -92,15 +84,15 @@ bool Link::stop(int64_t drain_ms) {
     eventfd_write(abort_.get(), 1);
     thread_.join();
   }
-  return !standing_.left() && durable_.load() >= last();
+  return !standing_.left() && callers_.durable() >= last();
 }
 
 bool Link::settle(Lsn& since) {
   since = standing_.dirty_since();
-  if (!standing_.left() && !distant_.overrun() && durable_.load() >= last()) return true;
+  if (!standing_.left() && !distant_.overrun() && callers_.durable() >= last()) return true;
   if (options_.rejoining == nullptr) return false;
   if (run_.stated()) options_.rejoining->own_marks();
-  ring_.for_each(standing_.left() ? 0 : durable_.load(),
+  ring_.for_each(standing_.left() ? 0 : callers_.durable(),
                  [this](const Record& record) { options_.rejoining->touch(record); });
   return false;
 }
@@ -110,14 +102,7 @@ void Link::serving() {
 }
 
 void Link::give_up(int64_t ms) {
-  std::vector<Waiter> old;
-  {
-    const std::lock_guard lock(wait_mutex_);
-    const int64_t since = boot_ns() - ms * ns_per_ms;
-    durable_waits_.take_old(since, old);
-    received_waits_.take_old(since, old);
-  }
-  for (const Waiter& waiter : old) waiter.done(waiter.context, waiter.argument, EIO);
+  callers_.give_up(boot_ns() - ms * ns_per_ms);
 }
 
 void Link::readdress(const Route::Ends& ends) {
@@ -180,27 +165,9 @@ int Link::joined(uint64_t epoch) {
 }
 
 bool Link::reserve(size_t bytes, const Waiter& ready) {
-  // While this server is alone, old records are dropped, unless the peer is being brought back
-  // (Ring::keep).
-  if (ring_.reserve(bytes, standing_.alone())) return true;
-  bool full = false;
-  {
-    const std::lock_guard lock(wait_mutex_);
-    // From here on, whoever makes room sees this request. Room that was made earlier is found by
-    // the second attempt.
-    reservers_count_.store(reservers_.size() + 1);
-    if (ring_.reserve(bytes, standing_.alone())) {
-      reservers_count_.store(reservers_.size());
-      return true;
-    }
-    if (reservers_.size() >= max_reservers) {
-      reservers_count_.store(reservers_.size());
-      full = true;
-    } else {
-      reservers_.push_back(ready);
-    }
-  }
-  if (full) {
+  const Wait wait = callers_.wait_for_room(bytes, ready);
+  if (wait == Wait::over) return true;
+  if (wait == Wait::refused) {
     counters_.overflows.add();
     ready.done(ready.context, ready.argument, ENOMEM);
     return false;
@@ -214,10 +181,7 @@ bool Link::reserve(size_t bytes, const Waiter& ready) {
 
 void Link::release(size_t bytes) {
   ring_.release(bytes);
-  if (reservers_count_.load() > 0) {
-    room_.store(true);
-    wake();
-  }
+  if (callers_.offer_room()) wake();
 }
 
 Lsn Link::append_noting(Kind kind, uint16_t flags, FileId file, std::span<const iovec> payload,
@@ -229,31 +193,16 @@ Lsn Link::append_noting(Kind kind, uint16_t flags, FileId file, std::span<const 
     last_.store(lsn, std::memory_order_release);
   }
   // While this server is alone, the new record may be dropped to make room, unlike its reservation.
-  if (standing_.alone() && reservers_count_.load() > 0) {
-    room_.store(true);
-    wake();
-  }
+  if (standing_.alone() && callers_.offer_room()) wake();
   return lsn;
 }
 
-bool Link::reached(Level level, Lsn lsn) const {
-  if (standing_.alone()) return true;
-  if (standing_.held()) return lsn <= standing_.held_from();
-  const std::atomic<Lsn>& have = level == Level::durable ? durable_ : received_;
-  return have.load() >= lsn;
-}
-
 bool Link::wait_for(Level level, Lsn lsn, const Waiter& waiter) {
-  if (reached(level, lsn)) return true;
+  if (callers_.reached(level, lsn)) return true;
   if (faults_ != nullptr && faults_->ack_without_peer) return true;
-  bool full = false;
-  {
-    const std::lock_guard lock(wait_mutex_);
-    if (reached(level, lsn)) return true;
-    Waits& waits = level == Level::durable ? durable_waits_ : received_waits_;
-    full = stopping_.load() || !waits.add(lsn, waiter, boot_ns());
-  }
-  if (full) {
+  const Wait wait = callers_.wait_for_peer(level, lsn, waiter, stopping_);
+  if (wait == Wait::over) return true;
+  if (wait == Wait::refused) {
     counters_.overflows.add();
     waiter.done(waiter.context, waiter.argument, stopping_.load() ? EIO : ENOMEM);
     return false;
@@ -265,7 +214,7 @@ bool Link::wait_for(Level level, Lsn lsn, const Waiter& waiter) {
 
 bool Link::sync(Lsn lsn, const Waiter& waiter) {
   const Level level = options_.second ? Level::received : Level::durable;
-  if (reached(level, lsn)) return true;
+  if (callers_.reached(level, lsn)) return true;
   raise_to(barrier_wanted_, lsn);
   return wait_for(level, lsn, waiter);
 }
@@ -336,27 +285,17 @@ LinkStatus Link::status() const {
   out.peer_node = peer_node_.load();
   out.last = last();
   out.sent = sent_.load();
-  out.received = received_.load();
-  out.durable = durable_.load();
+  out.received = callers_.received();
+  out.durable = callers_.durable();
   out.applied = applied_.load();
   out.ring_used = ring_.used();
   out.ring_size = ring_.size();
   out.ring_full = ring_.turned_away();
-  {
-    const std::lock_guard lock(wait_mutex_);
-    out.waiters = durable_waits_.size() + received_waits_.size();
-    out.reservers = reservers_.size();
-  }
   counters_.show(out);
-  const Histogram& times = (options_.second ? received_waits_ : durable_waits_).times();
-  out.syncs = times.count();
-  out.sync_p50_ns = times.quantile(0.5);
-  out.sync_p99_ns = times.quantile(0.99);
-  out.sync_total_us = times.total_us();
-  out.sync_counts = times.text();
+  callers_.show(options_.second ? Level::received : Level::durable, out);
   out.refused = refused_now_.load();
   out.diverted = distant_.diverted();
-  out.lag_ns = options_.distant ? distant_.lag_ns(durable_.load()) : 0;
+  out.lag_ns = options_.distant ? distant_.lag_ns(callers_.durable()) : 0;
   return out;
 }
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/attention.h"
+#include "replica/send/callers.h"
 #include "replica/send/counters.h"
 #include "replica/send/distant_copy.h"
 #include "replica/send/options.h"
@@ -16,7 +17,6 @@
 #include "replica/send/route.h"
 #include "replica/send/standing.h"
 #include "replica/send/status.h"
-#include "replica/send/waits.h"
 #include "replica/state/lineage.h"
 #include "replica/state/ring.h"
 #include "replica/state/super.h"
@@ -151,11 +151,11 @@ class Link final : public Log {
 
  private:
   enum class Sent { all, some, blocked, closed };
-  enum class Level { durable, received };
+  using Level = Callers::Level;
+  using Wait = Callers::Wait;
 
   // link.cc: what the server's threads call, and saving the superblock
   bool wait_for(Level level, Lsn lsn, const Waiter& waiter);
-  bool reached(Level level, Lsn lsn) const;
   int save_alone(uint64_t epoch);
   void peer_status(LinkStatus& out) const;
 
@@ -230,8 +230,6 @@ class Link final : public Log {
   bool take_ack(const AckBody& ack);
   void take_leave(const LeaveBody& leave);
   void free_ring();
-  void complete();
-  void wake_reservers();
   void finish();
 
   Ring& ring_;
@@ -270,19 +268,10 @@ class Link final : public Log {
   std::atomic<bool> timer_set_{false};
   std::atomic<bool> writable_{false};  // the link's thread saw POLLOUT
 
-  // Waiting.
-  mutable std::mutex wait_mutex_;
-  Waits durable_waits_;
-  Waits received_waits_;
-  std::vector<Waiter> reservers_;
-  std::atomic<size_t> reservers_count_{0};
-  std::atomic<bool> room_{false};  // waiting reservations are worth another try
-  std::atomic<Lsn> durable_{0};
-  std::atomic<Lsn> received_{0};
-  std::atomic<Lsn> applied_{0};
+  Callers callers_{ring_, standing_};
+  std::atomic<Lsn> applied_{0};  // written only by the link's thread
 
   // Used only by the link's thread.
-  std::vector<Waiter> ready_;
   int64_t heard_ns_ = 0;
   Attention attention_;  // polls briefly for the next acknowledgement instead of sleeping
   uint64_t sends_seen_ = 0;

@@ -140,7 +140,7 @@ int Link::end_distant_run() {
  */
 void Link::note(int64_t now_ns) {
   if (standing_.left() || standing_.held() || run_.synced() != 0 || distant_.overrun()) return;
-  const Lsn has = durable_.load();
+  const Lsn has = callers_.durable();
   bool returned = false;
   {
     const std::lock_guard lock(standing_.super_mutex());
@@ -188,7 +188,7 @@ int Link::begin_epoch(uint64_t epoch) {
 
 bool Link::need_not_wait() const {
   return !connected_.load() || standing_.left() || standing_.held() || distant_.overrun() ||
-         durable_.load() >= last();
+         callers_.durable() >= last();
 }
 
 void Link::begin_stop() {

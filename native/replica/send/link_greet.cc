@@ -340,14 +340,9 @@ void Link::begin_stream(uint64_t cursor, Lsn has) {
   barrier_sent_ = has;
   streaming_ = true;
   sending_.store(false);
-  {
-    // The peer may have lost what it had received but not made durable.
-    const std::lock_guard lock(wait_mutex_);
-    received_.store(has);
-    durable_.store(has);
-    if (run_.ends_by(has)) standing_.end_hold();
-  }
-  complete();
+  // The peer may have lost what it had received but not made durable.
+  callers_.peer_has(has, has, run_.ends_by(has));
+  callers_.complete();
   free_ring();
   asked_.store(true);
   kick();

@@ -29,9 +29,8 @@ int Link::peer_left() {
   const int error = standing_.save_left(lock, since);
   if (error != 0) return error;
   options_.rejoining->follows(false);
-  if (options_.distant) distant_.fell_behind(durable_.load());
-  const std::lock_guard wait_lock(wait_mutex_);
-  standing_.leave(lock, since, durable_.load());
+  if (options_.distant) distant_.fell_behind(callers_.durable());
+  callers_.peer_left(lock, since);
   return 0;
 }
 
@@ -96,7 +95,7 @@ bool Link::take_ready(const ReadyBody& ready) {
 void Link::ask_applied(int64_t now_ns) {
   if (!run_.stating() || applied_.load() >= sent_.load()) return;
   if (!run_.may_ask(now_ns, applied_poll)) return;
-  if (!channel_->sending()) channel_->post(Frame::barrier, BarrierBody{durable_.load()});
+  if (!channel_->sending()) channel_->post(Frame::barrier, BarrierBody{callers_.durable()});
 }
 
 /** Begins to state what is dirty. */
@@ -128,7 +127,7 @@ void Link::interrupt() {
       touch_unapplied();
     } else {
       // Records that the peer has durably have left the ring.
-      standing_.set_dirty_since(std::max(standing_.dirty_since(), durable_.load()));
+      standing_.set_dirty_since(std::max(standing_.dirty_since(), callers_.durable()));
     }
   }
   if (under_way) {
@@ -251,7 +250,8 @@ void Link::is_whole() {
                            {"kind", replica::name_of(run_.kind())},
                            {"sent", progress.sent_bytes.load()},
                            {"read", progress.read_bytes.load()}});
-  events_.event("insync", {{"run", run}, {"lsn", durable_.load()}, {"epoch", standing_.epoch()}});
+  events_.event("insync",
+                {{"run", run}, {"lsn", callers_.durable()}, {"epoch", standing_.epoch()}});
 }
 
 }  // namespace holdfast::replica

@@ -89,7 +89,7 @@ void Link::idle(int64_t until_ns) {
     empty(timer_.get());
     timer_set_.store(false);
   }
-  if (room_.exchange(false)) wake_reservers();
+  callers_.pass_on_room();
 }
 
 void Link::say_lost(int64_t now_ns) {
@@ -122,15 +122,15 @@ void Link::drop() {
  */
 void Link::release_ring() {
   ring_.keep(false);
-  if (reservers_count_.load() > 0) wake_reservers();
+  if (callers_.need_room()) callers_.wake_reservers();
 }
 
 /** Calls back everyone who waits for the peer or for room, once this server is alone. */
 void Link::notice_alone() {
   if (!standing_.alone() || alone_noticed_) return;
   alone_noticed_ = true;
-  complete();
-  wake_reservers();
+  callers_.complete();
+  callers_.wake_reservers();
 }
 
 /**
@@ -139,7 +139,7 @@ void Link::notice_alone() {
  */
 bool Link::stalled(int64_t now_ns) {
   // The application never waits for room in a distant copy's ring.
-  const bool waited_for = standing_.alone() && !options_.distant && reservers_count_.load() > 0;
+  const bool waited_for = standing_.alone() && !options_.distant && callers_.need_room();
   if (!waited_for) progress_ns_ = now_ns;
   return now_ns - progress_ns_ >= options_.lock_timeout_ms * ns_per_ms;
 }
@@ -188,7 +188,7 @@ void Link::serve() {
       asked_.store(true);
     }
     kick();
-    if (room_.exchange(false)) wake_reservers();
+    callers_.pass_on_room();
   }
   if (stopping_.load()) return;
   if (run_.take_failure()) next_try_ns_ = boot_ns() + last_backoff;
@@ -284,7 +284,7 @@ bool Link::take_resync_frame(const FrameHead& head) {
 bool Link::take_ack(const AckBody& ack) {
   if (!streaming_) return true;  // about what the peer had before it was ready
   if (ack.received > sent_.load() || ack.durable > ack.received || ack.applied > ack.received ||
-      ack.durable < durable_.load() || ack.received < received_.load()) {
+      ack.durable < callers_.durable() || ack.received < callers_.received()) {
     return false;
   }
   counters_.acks.add();
@@ -293,15 +293,10 @@ bool Link::take_ack(const AckBody& ack) {
   // A peer that was restarted applies its journal again, so this value may be lower than before.
   const bool more_applied = ack.applied > applied_.load();
   if (more_applied) applied_.store(ack.applied);
-  const bool more_durable = ack.durable > durable_.load();
-  if (more_durable || ack.received != received_.load()) {
-    {
-      const std::lock_guard lock(wait_mutex_);
-      durable_.store(ack.durable);
-      received_.store(ack.received);
-      if (run_.ends_by(ack.durable)) standing_.end_hold();
-    }
-    complete();
+  const bool more_durable = ack.durable > callers_.durable();
+  if (more_durable || ack.received != callers_.received()) {
+    callers_.peer_has(ack.durable, ack.received, run_.ends_by(ack.durable));
+    callers_.complete();
   }
   if (more_durable || more_applied) free_ring();
   return true;
@@ -309,7 +304,7 @@ bool Link::take_ack(const AckBody& ack) {
 
 /** Frees the part of the ring that the peer has durably or, in a resync, has applied. */
 void Link::free_ring() {
-  const Lsn durable = durable_.load();
+  const Lsn durable = callers_.durable();
   progress_ns_ = boot_ns();
   ring_.free_to(run_.keeps_unapplied() ? std::min(durable, applied_.load()) : durable);
   if (options_.distant) {
@@ -317,7 +312,7 @@ void Link::free_ring() {
   } else if (options_.peer_has && !standing_.left()) {
     options_.peer_has(durable);
   }
-  if (reservers_count_.load() > 0) wake_reservers();
+  if (callers_.need_room()) callers_.wake_reservers();
 }
 
 void Link::take_leave(const LeaveBody& leave) {
@@ -337,37 +332,12 @@ void Link::take_leave(const LeaveBody& leave) {
   next_try_ns_ = boot_ns() + last_backoff;
 }
 
-/** Calls back everyone whose wait is over. */
-void Link::complete() {
-  {
-    const std::lock_guard lock(wait_mutex_);
-    const int64_t now = boot_ns();
-    const auto until = [this](Lsn have) {
-      return standing_.alone() ? UINT64_MAX : standing_.held() ? standing_.held_from() : have;
-    };
-    durable_waits_.take(until(durable_.load()), now, ready_);
-    received_waits_.take(until(received_.load()), now, ready_);
-  }
-  for (const Waiter& waiter : ready_) waiter.done(waiter.context, waiter.argument, 0);
-  ready_.clear();
-}
-
-void Link::wake_reservers() {
-  {
-    const std::lock_guard lock(wait_mutex_);
-    std::swap(ready_, reservers_);
-    reservers_count_.store(0);
-  }
-  for (const Waiter& waiter : ready_) waiter.done(waiter.context, waiter.argument, 0);
-  ready_.clear();
-}
-
 /**
  * Tells the peer that this side stops, and lets the peer close the connection. If this side closed
  * it while the peer is still sending, data that the peer has not read yet would be lost.
  */
 void Link::farewell() {
-  const LeaveBody leave{0, static_cast<uint32_t>(Leave::stop), durable_.load()};
+  const LeaveBody leave{0, static_cast<uint32_t>(Leave::stop), callers_.durable()};
   const int64_t deadline = boot_ns() + farewell_time;
   channel_->post(Frame::leave, leave);
   for (FrameHead head{}; channel_->await(head, deadline, -1) == 0;) {
@@ -378,17 +348,8 @@ void Link::farewell() {
 void Link::finish() {
   if (channel_ != nullptr && channel_->error() == 0) farewell();
   drop();
-  complete();
-  {
-    const std::lock_guard lock(wait_mutex_);
-    durable_waits_.take(UINT64_MAX, boot_ns(), ready_);
-    received_waits_.take(UINT64_MAX, boot_ns(), ready_);
-    ready_.insert(ready_.end(), reservers_.begin(), reservers_.end());
-    reservers_.clear();
-    reservers_count_.store(0);
-  }
-  for (const Waiter& waiter : ready_) waiter.done(waiter.context, waiter.argument, EIO);
-  ready_.clear();
+  callers_.complete();
+  callers_.fail_all();
 }
 
 }  // namespace holdfast::replica
