@@ -1,7 +1,6 @@
 #include "replica/send/link.h"
 
 #include <sys/eventfd.h>
-#include <sys/timerfd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -29,8 +28,7 @@ Result<bool> Link::start(const LinkOptions& options) {
   if (!identity.ok()) return identity;
   wake_ = Fd(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   abort_ = Fd(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
-  timer_ = Fd(timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK));
-  if (!wake_.valid() || !abort_.valid() || !timer_.valid()) {
+  if (!wake_.valid() || !abort_.valid() || !sender_.open()) {
     return Result<bool>::failure(errno, "eventfd");
   }
   last_.store(ring_.last().lsn);
@@ -69,7 +67,7 @@ bool Link::stop(int64_t drain_ms) {
                           (*shared)->changed.notify_all();
                         },
                         drain, 0};
-    raise_to(barrier_wanted_, last());
+    sender_.want_barrier(last());
     std::unique_lock lock(mine->mutex);
     if (!wait_for(Level::durable, last(), waiter)) {
       mine->changed.wait_for(lock, std::chrono::milliseconds(drain_ms), [&] { return mine->over; });
@@ -113,9 +111,7 @@ void Link::readdress(const Route::Ends& ends) {
 
 void Link::cut(int64_t ms) {
   cut_until_ns_.store(boot_ns() + ms * ns_per_ms);
-  take_sending();
-  if (channel_ != nullptr) channel_->shut(ECONNABORTED);
-  sending_.store(false);
+  sender_.shut(Sender::Turn(sender_));
   eventfd_write(abort_.get(), 1);
 }
 
@@ -132,10 +128,9 @@ int Link::save_alone(uint64_t epoch) {
   if (options_.rejoining != nullptr) options_.rejoining->follows(false);
   // A peer that followed must not get records of the new epoch before it learns that it does not
   // follow any more. A peer in a resync knows that already.
-  take_sending();
-  if (followed && channel_ != nullptr) channel_->shut(ECONNABORTED);
+  const Sender::Turn turn(sender_);
+  if (followed) sender_.shut(turn);
   standing_.go_alone(super_lock, append_lock, epoch, since);
-  sending_.store(false);
   return 0;
 }
 
@@ -154,11 +149,10 @@ int Link::joined(uint64_t epoch) {
     const int error = standing_.save_epoch(super_lock, append_lock, epoch, standing_.alone());
     if (error != 0) return error;
     // The peer refuses records of a later epoch than the one it was told when the connection began.
-    take_sending();
-    if (channel_ != nullptr) channel_->shut(ECONNABORTED);
+    const Sender::Turn turn(sender_);
+    sender_.shut(turn);
     standing_.enter_epoch(super_lock, append_lock, epoch);
     at_once_.store(true);
-    sending_.store(false);
   }
   eventfd_write(abort_.get(), 1);
   return 0;
@@ -173,9 +167,8 @@ bool Link::reserve(size_t bytes, const Waiter& ready) {
     return false;
   }
   // Acknowledgements make room, so the peer is asked for one.
-  raise_to(barrier_wanted_, last());
-  asked_.store(true);
-  kick();
+  sender_.want_barrier(last());
+  sender_.send();
   return false;
 }
 
@@ -207,15 +200,24 @@ bool Link::wait_for(Level level, Lsn lsn, const Waiter& waiter) {
     waiter.done(waiter.context, waiter.argument, stopping_.load() ? EIO : ENOMEM);
     return false;
   }
-  asked_.store(true);
-  kick();
+  sender_.send();
   return false;
+}
+
+void Link::wake() {
+  eventfd_write(wake_.get(), 1);
+}
+
+void Link::push() {
+  if (options_.distant && !connected_.load()) return;
+  // A thread that makes a change does no work for a distant copy.
+  sender_.push(!options_.distant);
 }
 
 bool Link::sync(Lsn lsn, const Waiter& waiter) {
   const Level level = options_.second ? Level::received : Level::durable;
   if (callers_.reached(level, lsn)) return true;
-  raise_to(barrier_wanted_, lsn);
+  sender_.want_barrier(lsn);
   return wait_for(level, lsn, waiter);
 }
 
@@ -284,7 +286,7 @@ LinkStatus Link::status() const {
   out.epoch = standing_.epoch();
   out.peer_node = peer_node_.load();
   out.last = last();
-  out.sent = sent_.load();
+  out.sent = sender_.sent();
   out.received = callers_.received();
   out.durable = callers_.durable();
   out.applied = applied_.load();

@@ -15,6 +15,7 @@
 #include "replica/send/rejoin.h"
 #include "replica/send/resync_run.h"
 #include "replica/send/route.h"
+#include "replica/send/sender.h"
 #include "replica/send/standing.h"
 #include "replica/send/status.h"
 #include "replica/state/lineage.h"
@@ -150,7 +151,6 @@ class Link final : public Log {
   void local_failed(int error, const char* call) override;
 
  private:
-  enum class Sent { all, some, blocked, closed };
   using Level = Callers::Level;
   using Wait = Callers::Wait;
 
@@ -158,11 +158,6 @@ class Link final : public Log {
   bool wait_for(Level level, Lsn lsn, const Waiter& waiter);
   int save_alone(uint64_t epoch);
   void peer_status(LinkStatus& out) const;
-
-  // link_send.cc: sending, by the thread that holds sending_
-  void kick();
-  Sent send_some();
-  void take_sending();
   void wake();
 
   // link_greet.cc: connecting, and finding out what the peer needs
@@ -241,7 +236,6 @@ class Link final : public Log {
   std::thread thread_;
   Fd wake_;   // eventfd: wakes the link's thread
   Fd abort_;  // eventfd: the same, and cancels an attempt to connect
-  Fd timer_;  // timerfd for push()
   std::atomic<bool> stopping_{false};
   std::atomic<bool> peer_whole_{false};  // the peer has reported that its copy is whole
   std::atomic<int64_t> cut_until_ns_{0};
@@ -252,21 +246,8 @@ class Link final : public Log {
   Standing standing_;
   std::atomic<Lsn> last_{0};  // written with the append lock held
 
-  // Sending. A thread sets `asked_` before it tries to take `sending_`, both with sequential
-  // consistency. So either it gets `sending_`, or the current holder sees `asked_` after releasing
-  // it.
-  std::atomic<bool> asked_{false};
-  std::atomic<bool> sending_{false};
-  // replaced only by the link's thread, while that holds sending_
-  std::unique_ptr<Channel> channel_;
-  bool streaming_ = false;  // records are being sent; the rule of channel_ applies
-  uint64_t cursor_ = 0;
-  Lsn barrier_sent_ = 0;
-  std::atomic<uint64_t> cursor_shown_{0};
-  std::atomic<Lsn> sent_{0};
-  std::atomic<Lsn> barrier_wanted_{0};
-  std::atomic<bool> timer_set_{false};
-  std::atomic<bool> writable_{false};  // the link's thread saw POLLOUT
+  LinkCounters counters_;
+  Sender sender_{ring_, counters_, wake_};
 
   Callers callers_{ring_, standing_};
   std::atomic<Lsn> applied_{0};  // written only by the link's thread
@@ -298,7 +279,6 @@ class Link final : public Log {
   std::atomic<bool> connected_{false};
   std::atomic<bool> failed_said_{false};
   std::atomic<uint32_t> peer_node_{0};
-  LinkCounters counters_;
 };
 
 }  // namespace holdfast::replica

@@ -178,10 +178,11 @@ int Link::begin_epoch(uint64_t epoch) {
     return error;
   // The copy learns of the epoch from `hello` and accepts no records of it before that. `adopt`
   // drops a greeting that was already under way.
-  take_sending();
-  if (channel_ != nullptr) channel_->shut(ECONNABORTED);
-  standing_.enter_epoch(super_lock, append_lock, epoch);
-  sending_.store(false);
+  {
+    const Sender::Turn turn(sender_);
+    sender_.shut(turn);
+    standing_.enter_epoch(super_lock, append_lock, epoch);
+  }
   eventfd_write(abort_.get(), 1);
   return 0;
 }

@@ -84,7 +84,7 @@ void Link::refused(Channel& channel, const Decision& decision) {
                          {"target_more", decision.target_more}});
 }
 
-/** Makes one attempt to connect. If it succeeds, `channel_` is set. */
+/** Makes one attempt to connect. If it succeeds, the sender has the connection. */
 void Link::connect(int64_t now_ns) {
   backoff_ns_ = std::clamp(2 * backoff_ns_, first_backoff, last_backoff);
   next_try_ns_ = now_ns + backoff_ns_;
@@ -112,7 +112,7 @@ void Link::connect(int64_t now_ns) {
   }
   refused_now_.store(refused_here_);
   if (good) adopt(std::move(channel), greeting);
-  if (channel_ != nullptr) return;
+  if (sender_.channel() != nullptr) return;
   set_forgives(false);
   release_ring();
   counters_.failed_connects.add();
@@ -282,18 +282,15 @@ bool Link::announce(Channel& channel, const Lineage& peer, Greeting& greeting) {
  */
 void Link::adopt(std::unique_ptr<Channel> channel, const Greeting& greeting) {
   const Decision& decision = greeting.decision;
-  take_sending();
-  // If this server has gone on alone since `hello`, a peer that followed does not any more.
-  const bool left = greeting.follows && decision.what == Rejoin::catch_up &&
-                    (standing_.left() || (standing_.alone() && options_.rejoining == nullptr));
-  const bool late = left || (options_.distant && greeting.epoch != standing_.epoch());
-  if (!late) {
-    channel_ = std::move(channel);
-    streaming_ = false;
-    writable_.store(false);
+  {
+    const Sender::Turn turn(sender_);
+    // If this server has gone on alone since `hello`, a peer that followed does not any more.
+    const bool left = greeting.follows && decision.what == Rejoin::catch_up &&
+                      (standing_.left() || (standing_.alone() && options_.rejoining == nullptr));
+    const bool late = left || (options_.distant && greeting.epoch != standing_.epoch());
+    if (late) return;
+    sender_.attach(turn, std::move(channel));
   }
-  sending_.store(false);
-  if (late) return;
   peer_whole_.store(greeting.follows &&
                     greeting.welcome.state == static_cast<uint32_t>(DiskState::in_sync));
   peer_node_.store(greeting.welcome.node);
@@ -333,19 +330,12 @@ void Link::adopt(std::unique_ptr<Channel> channel, const Greeting& greeting) {
 
 /** Starts to send records from `cursor` on. The peer has everything up to `has` durably. */
 void Link::begin_stream(uint64_t cursor, Lsn has) {
-  take_sending();
-  cursor_ = cursor;
-  cursor_shown_.store(cursor, std::memory_order_relaxed);
-  sent_.store(has);
-  barrier_sent_ = has;
-  streaming_ = true;
-  sending_.store(false);
+  sender_.begin_stream(cursor, has);
   // The peer may have lost what it had received but not made durable.
   callers_.peer_has(has, has, run_.ends_by(has));
   callers_.complete();
   free_ring();
-  asked_.store(true);
-  kick();
+  sender_.send();
 }
 
 }  // namespace holdfast::replica

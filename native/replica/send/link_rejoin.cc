@@ -63,7 +63,7 @@ bool Link::take_touched(std::span<const uint8_t> body) {
  */
 bool Link::take_ready(const ReadyBody& ready) {
   if (!run_.awaits(ready)) {
-    channel_->shut(EPROTO);
+    sender_.channel()->shut(EPROTO);
     return false;
   }
   ring_.keep(true);
@@ -71,7 +71,7 @@ bool Link::take_ready(const ReadyBody& ready) {
   // While this server is alone, the ring may have moved on meanwhile. Then the greeting is
   // repeated.
   if (!ring_.find(run_.announced_tail(), cursor)) {
-    channel_->shut(ECONNABORTED);
+    sender_.channel()->shut(ECONNABORTED);
     return false;
   }
   run_.begin();
@@ -93,9 +93,10 @@ bool Link::take_ready(const ReadyBody& ready) {
  * acknowledgement.
  */
 void Link::ask_applied(int64_t now_ns) {
-  if (!run_.stating() || applied_.load() >= sent_.load()) return;
+  if (!run_.stating() || applied_.load() >= sender_.sent()) return;
   if (!run_.may_ask(now_ns, applied_poll)) return;
-  if (!channel_->sending()) channel_->post(Frame::barrier, BarrierBody{callers_.durable()});
+  if (!sender_.channel()->sending())
+    sender_.channel()->post(Frame::barrier, BarrierBody{callers_.durable()});
 }
 
 /** Begins to state what is dirty. */
@@ -218,9 +219,8 @@ void Link::append_synced(const AppendLock& lock, const SyncedBody& body) {
  */
 void Link::send_synced() {
   save_failed_said_ = false;
-  raise_to(barrier_wanted_, run_.synced());
-  asked_.store(true);
-  kick();
+  sender_.want_barrier(run_.synced());
+  sender_.send();
 }
 
 bool Link::take_whole(const ReadyBody& whole) {

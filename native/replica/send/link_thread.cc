@@ -67,7 +67,7 @@ void Link::run() {
       continue;
     }
     connect(now);
-    if (channel_ != nullptr) serve();
+    if (sender_.channel() != nullptr) serve();
   }
   finish();
 }
@@ -81,13 +81,14 @@ void Link::idle(int64_t until_ns) {
   say_lost(now);
   const int64_t lost_at = lost_since_ns_ + options_.lock_timeout_ms * ns_per_ms;
   if (!lost_said_ && says_lost()) until_ns = std::min(until_ns, lost_at);
-  pollfd wait[3] = {{wake_.get(), POLLIN, 0}, {abort_.get(), POLLIN, 0}, {timer_.get(), POLLIN, 0}};
+  pollfd wait[3] = {
+      {wake_.get(), POLLIN, 0}, {abort_.get(), POLLIN, 0}, {sender_.timer(), POLLIN, 0}};
   poll(wait, 3, poll_time(until_ns, now));
   if (wait[0].revents != 0) empty(wake_.get());
   if (wait[1].revents != 0) empty(abort_.get());
   if (wait[2].revents != 0) {
-    empty(timer_.get());
-    timer_set_.store(false);
+    empty(sender_.timer());
+    sender_.timer_expired();
   }
   callers_.pass_on_room();
 }
@@ -101,10 +102,7 @@ void Link::say_lost(int64_t now_ns) {
 
 /** Ends the connection, if there is one. */
 void Link::drop() {
-  take_sending();
-  const std::unique_ptr<Channel> old = std::move(channel_);
-  streaming_ = false;
-  sending_.store(false);
+  const std::unique_ptr<Channel> old = sender_.detach();
   if (old == nullptr) return;
   // Make room first, then end the resync: its thread may be waiting for the lock of a file, held by
   // a thread that waits for room.
@@ -150,7 +148,7 @@ void Link::serve() {
   int64_t next_beat = boot_ns() + beat;
   // Frames that arrived together with `welcome` are already in the channel's buffers.
   bool good = take_frames();
-  while (good && !stopping_.load() && channel_->error() == 0) {
+  while (good && !stopping_.load() && sender_.channel()->error() == 0) {
     const int64_t now = boot_ns();
     if (cut_until_ns_.load() > now || now - heard_ns_ >= silence || route_.changed()) break;
     notice_alone();
@@ -160,34 +158,35 @@ void Link::serve() {
     if (options_.distant) note(now);
     if (now >= next_beat) {
       const uint64_t sends = counters_.sends.value();
-      if (sends == sends_seen_ && !channel_->sending()) channel_->post(Frame::ping);
+      if (sends == sends_seen_ && !sender_.channel()->sending())
+        sender_.channel()->post(Frame::ping);
       sends_seen_ = sends;
       next_beat = now + beat;
       backoff_ns_ = 0;  // the connection has lasted, so the next retry is quick again
     }
-    const auto events = static_cast<short>(POLLIN | (channel_->sending() ? POLLOUT : 0));
-    pollfd wait[4] = {{channel_->fd(), events, 0},
+    const auto events = static_cast<short>(POLLIN | (sender_.channel()->sending() ? POLLOUT : 0));
+    pollfd wait[4] = {{sender_.channel()->fd(), events, 0},
                       {wake_.get(), POLLIN, 0},
                       {abort_.get(), POLLIN, 0},
-                      {timer_.get(), POLLIN, 0}};
+                      {sender_.timer(), POLLIN, 0}};
     const int64_t until = run_.stating() ? std::min(next_beat, now + end_poll) : next_beat;
     if (attention_.watch(wait, 4) == 0 && poll(wait, 4, poll_time(until, now)) <= 0) {
-      kick();
+      sender_.kick();
       continue;
     }
     if ((wait[0].revents & ~POLLOUT) != 0) good = take_frames();
     if (wait[1].revents != 0) empty(wake_.get());
     if (wait[2].revents != 0) empty(abort_.get());
     if (wait[3].revents != 0) {
-      empty(timer_.get());
-      timer_set_.exchange(false);
-      asked_.store(true);
+      empty(sender_.timer());
+      sender_.timer_expired();
+      sender_.ask();
     }
     if ((wait[0].revents & POLLOUT) != 0) {
-      writable_.store(true);
-      asked_.store(true);
+      sender_.writable();
+      sender_.ask();
     }
-    kick();
+    sender_.kick();
     callers_.pass_on_room();
   }
   if (stopping_.load()) return;
@@ -198,7 +197,7 @@ void Link::serve() {
 bool Link::take_frames() {
   for (int i = 0; i < frames_per_turn; i++) {
     FrameHead head{};
-    const Io io = channel_->next(head);
+    const Io io = sender_.channel()->next(head);
     if (io == Io::blocked) return true;
     if (io == Io::closed) return false;
     if (!take_frame(head)) return false;
@@ -215,12 +214,12 @@ bool Link::take_frame(const FrameHead& head) {
   switch (static_cast<Frame>(head.type)) {
     case Frame::ack: {
       AckBody ack{};
-      good = channel_->body(ack) && take_ack(ack);
+      good = sender_.channel()->body(ack) && take_ack(ack);
       break;
     }
     case Frame::space: {
       SpaceBody space{};
-      good = channel_->body(space) && space.volume < options_.volumes;
+      good = sender_.channel()->body(space) && space.volume < options_.volumes;
       if (!good) break;
       const std::lock_guard lock(space_mutex_);
       space_[space.volume] = space;
@@ -229,7 +228,7 @@ bool Link::take_frame(const FrameHead& head) {
     }
     case Frame::leave: {
       LeaveBody leave{};
-      if (!channel_->body(leave)) break;
+      if (!sender_.channel()->body(leave)) break;
       take_leave(leave);
       return false;
     }
@@ -237,14 +236,14 @@ bool Link::take_frame(const FrameHead& head) {
       good = head.size == 0;
       break;
     case Frame::differs:
-      take_differs(channel_->control());
+      take_differs(sender_.channel()->control());
       good = true;
       break;
     default:
       good = take_resync_frame(head);
       break;
   }
-  if (!good) channel_->shut(EPROTO);
+  if (!good) sender_.channel()->shut(EPROTO);
   return good;
 }
 
@@ -269,21 +268,22 @@ bool Link::take_resync_frame(const FrameHead& head) {
   ReadyBody body{};
   switch (static_cast<Frame>(head.type)) {
     case Frame::touched:
-      return take_touched(channel_->control());
+      return take_touched(sender_.channel()->control());
     case Frame::ready:
-      return channel_->body(body) && take_ready(body);
+      return sender_.channel()->body(body) && take_ready(body);
     case Frame::missing:
-      return streaming_ && run_.number() != 0 && options_.rejoining->missing(channel_->control());
+      return sender_.streaming() && run_.number() != 0 &&
+             options_.rejoining->missing(sender_.channel()->control());
     case Frame::whole:
-      return channel_->body(body) && take_whole(body);
+      return sender_.channel()->body(body) && take_whole(body);
     default:
       return false;
   }
 }
 
 bool Link::take_ack(const AckBody& ack) {
-  if (!streaming_) return true;  // about what the peer had before it was ready
-  if (ack.received > sent_.load() || ack.durable > ack.received || ack.applied > ack.received ||
+  if (!sender_.streaming()) return true;  // about what the peer had before it was ready
+  if (ack.received > sender_.sent() || ack.durable > ack.received || ack.applied > ack.received ||
       ack.durable < callers_.durable() || ack.received < callers_.received()) {
     return false;
   }
@@ -339,14 +339,14 @@ void Link::take_leave(const LeaveBody& leave) {
 void Link::farewell() {
   const LeaveBody leave{0, static_cast<uint32_t>(Leave::stop), callers_.durable()};
   const int64_t deadline = boot_ns() + farewell_time;
-  channel_->post(Frame::leave, leave);
-  for (FrameHead head{}; channel_->await(head, deadline, -1) == 0;) {
+  sender_.channel()->post(Frame::leave, leave);
+  for (FrameHead head{}; sender_.channel()->await(head, deadline, -1) == 0;) {
     if (!take_frame(head)) break;
   }
 }
 
 void Link::finish() {
-  if (channel_ != nullptr && channel_->error() == 0) farewell();
+  if (sender_.channel() != nullptr && sender_.channel()->error() == 0) farewell();
   drop();
   callers_.complete();
   callers_.fail_all();
