@@ -231,9 +231,9 @@ bool Link::receipt(Lsn lsn, const Waiter& waiter) {
 
 bool Link::peer_space(uint32_t volume, uint64_t& blocks, uint64_t& free_blocks,
                       uint32_t& block_size, uint64_t& files, uint64_t& free_files) {
-  const std::lock_guard lock(space_mutex_);
-  if (volume >= max_root || !space_known_[volume] || standing_.alone()) return false;
-  const SpaceBody& space = space_[volume];
+  const std::optional<SpaceBody> known = space_.of(volume);
+  if (!known || standing_.alone()) return false;
+  const SpaceBody& space = *known;
   blocks = space.blocks;
   free_blocks = space.free_blocks;
   block_size = space.block_size;

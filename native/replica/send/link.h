@@ -12,6 +12,7 @@
 #include "replica/send/counters.h"
 #include "replica/send/distant_copy.h"
 #include "replica/send/options.h"
+#include "replica/send/peer_space.h"
 #include "replica/send/rejoin.h"
 #include "replica/send/resync_run.h"
 #include "replica/send/route.h"
@@ -227,30 +228,41 @@ class Link final : public Log {
   void free_ring();
   void finish();
 
+  // These do not change while the link's thread runs.
   Ring& ring_;
   Events& events_;
   const Faults* faults_;
   LinkOptions options_;
   TlsIdentity identity_;
-  Route route_;
   std::thread thread_;
   Fd wake_;   // eventfd: wakes the link's thread
   Fd abort_;  // eventfd: the same, and cancels an attempt to connect
-  std::atomic<bool> stopping_{false};
-  std::atomic<bool> peer_whole_{false};  // the peer has reported that its copy is whole
-  std::atomic<int64_t> cut_until_ns_{0};
-  // reconnect without a delay: the connection was closed on purpose
-  std::atomic<bool> at_once_{false};
-  std::atomic<bool> serving_{false};
 
+  // The parts. Each says what guards its fields, and guards.h has the order of the locks.
+  LinkCounters counters_;
+  Route route_;
   Standing standing_;
+  Callers callers_{ring_, standing_};
+  Sender sender_{ring_, counters_, wake_};
+  ResyncRun run_;
+  DistantCopy distant_{ring_, faults_};  // idle unless `options_.distant` is set
+  PeerSpace space_;
+
   std::atomic<Lsn> last_{0};  // written with the append lock held
 
-  LinkCounters counters_;
-  Sender sender_{ring_, counters_, wake_};
+  // Written by any thread.
+  std::atomic<bool> stopping_{false};
+  std::atomic<bool> serving_{false};
+  std::atomic<int64_t> cut_until_ns_{0};
+  std::atomic<bool> at_once_{false};  // the connection was closed on purpose, so reconnect at once
+  std::atomic<bool> failed_said_{false};
 
-  Callers callers_{ring_, standing_};
-  std::atomic<Lsn> applied_{0};  // written only by the link's thread
+  // Written only by the link's thread, and read by any.
+  std::atomic<bool> connected_{false};
+  std::atomic<bool> peer_whole_{false};  // the peer has reported that its copy is whole
+  std::atomic<uint32_t> peer_node_{0};
+  std::atomic<Lsn> applied_{0};
+  std::atomic<const char*> refused_now_{""};
 
   // Used only by the link's thread.
   int64_t heard_ns_ = 0;
@@ -260,25 +272,12 @@ class Link final : public Log {
   bool lost_said_ = false;
   int64_t backoff_ns_ = 0;
   int64_t next_try_ns_ = 0;
+  const char* refused_here_ = "";  // why the current attempt was refused
   std::string refused_said_;
   bool save_failed_said_ = false;
   bool peer_failed_ = false;  // the peer failed and must not become primary; this is not saved yet
   bool alone_noticed_ = false;
   int64_t progress_ns_ = 0;  // when the peer last made room in the ring
-
-  ResyncRun run_;
-
-  DistantCopy distant_{ring_, faults_};  // idle unless `options_.distant` is set
-  std::atomic<const char*> refused_now_{""};
-  const char* refused_here_ = "";  // why the current attempt was refused
-
-  mutable std::mutex space_mutex_;
-  SpaceBody space_[max_root] = {};
-  bool space_known_[max_root] = {};
-
-  std::atomic<bool> connected_{false};
-  std::atomic<bool> failed_said_{false};
-  std::atomic<uint32_t> peer_node_{0};
 };
 
 }  // namespace holdfast::replica

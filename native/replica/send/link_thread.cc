@@ -220,10 +220,7 @@ bool Link::take_frame(const FrameHead& head) {
     case Frame::space: {
       SpaceBody space{};
       good = sender_.channel()->body(space) && space.volume < options_.volumes;
-      if (!good) break;
-      const std::lock_guard lock(space_mutex_);
-      space_[space.volume] = space;
-      space_known_[space.volume] = true;
+      if (good) space_.set(space);
       break;
     }
     case Frame::leave: {
