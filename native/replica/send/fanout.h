@@ -28,6 +28,7 @@ class Fanout final : public Log {
   Lsn last() const override { return main_.last(); }
   void push() override;
   bool sync(Lsn lsn, const Waiter& waiter) override { return main_.sync(lsn, waiter); }
+  void expect_sync(Lsn lsn) override { main_.expect_sync(lsn); }
   bool strict() const override { return main_.strict(); }
   bool receipt(Lsn lsn, const Waiter& waiter) override { return main_.receipt(lsn, waiter); }
   bool peer_space(uint32_t volume, uint64_t& blocks, uint64_t& free_blocks, uint32_t& block_size,

@@ -221,6 +221,12 @@ bool Link::sync(Lsn lsn, const Waiter& waiter) {
   return wait_for(level, lsn, waiter);
 }
 
+void Link::expect_sync(Lsn lsn) {
+  if (standing_.alone()) return;
+  sender_.want_barrier(lsn);
+  sender_.send();
+}
+
 bool Link::strict() const {
   return options_.strict && !standing_.alone();
 }

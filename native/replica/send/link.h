@@ -144,6 +144,7 @@ class Link final : public Log {
    */
   void push() override;
   bool sync(Lsn lsn, const Waiter& waiter) override;
+  void expect_sync(Lsn lsn) override;
   bool strict() const override;
   bool receipt(Lsn lsn, const Waiter& waiter) override;
   bool peer_space(uint32_t volume, uint64_t& blocks, uint64_t& free_blocks, uint32_t& block_size,

@@ -17,6 +17,7 @@
 #include "replica/serve/requests.h"
 #include "replica/serve/server.h"
 #include "replica/serve/session.h"
+#include "replica/serve/sync_habits.h"
 #include "replica/state/marks.h"
 
 /** The internals of the file system server. The operations are in ops_*.cc. */
@@ -280,6 +281,7 @@ class FileServer {
   Events& events;
   Requests requests;
   Locks locks;
+  SyncHabits habits;
   Locks positions;  // for the positions of directories that are being read
   Intents intents;
   Skip skip;

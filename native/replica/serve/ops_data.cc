@@ -246,6 +246,8 @@ Handled FileServer::op_write(Call& call) {
     sync_and_answer(call, call.file, f, data_only, {&out, sizeof out});
     return Handled::yes;
   }
+  // The peer stores the data while the application is still on its way to the fsync.
+  if (habits.wrote(call.file) && lsn != 0) log.expect_sync(lsn);
   if (is_direct) {
     // The peer receives the data in the meantime.
     log.push();
@@ -277,6 +279,7 @@ Handled FileServer::op_fsync(Call& call) {
   FileRef f;
   if (in == nullptr) return fail(call, EINVAL), Handled::yes;
   if (const int error = file(call.file, f); error != 0) return fail(call, error), Handled::yes;
+  habits.synced(call.file);
   sync_and_answer(call, call.file, f, (in->fsync_flags & FUSE_FSYNC_FDATASYNC) != 0, {});
   return Handled::yes;
 }

@@ -68,6 +68,8 @@ class Log {
    * same time.
    */
   virtual bool sync(Lsn lsn, const Waiter& waiter) = 0;
+  /** Requests the same acknowledgement ahead of a `sync` that is expected. Nobody waits for it. */
+  virtual void expect_sync(Lsn) {}
 
   /**
    * Returns true if the application may continue after a change only once the peer has received it
