@@ -40,8 +40,10 @@ interface Peer {
   /** Runs while the peer is heard but does not hear this server. */
   /** Raises the alert about its reach, if that does not change before. */
   badReach: NodeJS.Timeout | null;
-  /** Runs from when its cluster.xml is found to be different. */
+  /** Runs from when its cluster.xml is found to be different, and again when either file changes. */
   unlike: NodeJS.Timeout | undefined;
+  /** The two signatures for which `unlike` runs. */
+  compared: string;
   readonly modules: Map<number, PeerModule>;
 }
 
@@ -61,9 +63,9 @@ const formerBootsMax = 8;
 const modulesMs = 10_000;
 /**
  * A new cluster.xml reaches the servers one after the other, so a difference is reported only if it
- * lasts this long.
+ * lasts this long. Each join changes the file, and a large, busy cluster needs many seconds for that.
  */
-const unlikeMs = 5000;
+const unlikeMs = 30_000;
 
 /** Returns the networks of a node, in the order in which that node numbers them. */
 export function lansOf(cluster: ClusterConfig, node: number): ClusterConfig['lans'] {
@@ -405,13 +407,15 @@ export class PeerTable {
     const peer = this.#peers.get(node);
     if (peer === undefined) return;
     const id = `peer.${node}.config`;
+    const compared = `${peer.signature} ${this.#cluster.signature}`;
+    if (compared === peer.compared) return;
+    peer.compared = compared;
+    clearTimeout(peer.unlike);
     if (this.#sameConfig(peer) !== false) {
-      clearTimeout(peer.unlike);
-      peer.unlike = undefined;
       this.#alerts.clear(id);
       return;
     }
-    peer.unlike ??= setTimeout(() => {
+    peer.unlike = setTimeout(() => {
       const text = `${this.#name(node)} has a different cluster.xml than this server`;
       this.#alerts.raise(id, 'warning', text);
     }, unlikeMs).unref();
@@ -452,6 +456,7 @@ function newPeer(): Peer {
     lansDown: new Set(),
     badReach: null,
     unlike: undefined,
+    compared: '',
     modules: new Map(),
   };
 }

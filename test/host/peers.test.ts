@@ -157,13 +157,36 @@ test('another cluster.xml is an alert once it lasts, until the peer shows the sa
   assert.deepEqual(said(), []);
 
   table.setCluster(former);
-  t.mock.timers.tick(5000);
+  t.mock.timers.tick(30_000);
   assert.deepEqual(said(), ['peer.1.config']);
   table.setCluster(next);
   // A greeting that was sent before the change.
   table.onHello(1, { ...hello, signature: former.signature });
   assert.deepEqual(said(), []);
   assert.equal(table.status(null)[1]?.sameConfig, true);
+});
+
+test('servers that join one after the other raise no alert, even if a peer stays a step behind', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const names = ['n1', 'n2'];
+  const { table, said } = tableOf(t, clusterOf({ front: names }));
+  for (const name of ['n3', 'n4', 'n5']) {
+    const { signature } = clusterOf({ front: names });
+    names.push(name);
+    table.setCluster(clusterOf({ front: names }));
+    table.onSignature(1, signature);
+    table.onBeat({
+      kind: 'peer',
+      node: names.length - 1,
+      reach: 'silent',
+      boot: 0n,
+      hung: false,
+      heardMs: -1,
+      atMs: 0,
+    });
+    t.mock.timers.tick(15_000);
+    assert.deepEqual(said(), []);
+  }
 });
 
 test('another version on a peer is an alert, until that peer is updated or removed', (t) => {
