@@ -35,7 +35,7 @@ export const vipErrors = {
   },
   'HF-CONFIG-089': {
     sentence: 'the module has more than {limit} {what}',
-    hint: 'Split the module into several ones.',
+    hint: 'Split the module into several ones. Virtual IPs, groups and rules are limited for each network device, so such modules need different devices.',
   },
   'HF-CONFIG-090': {
     sentence: 'cluster.xml has no node "{name}"{suggestion}',
@@ -97,7 +97,7 @@ export const vipErrors = {
   },
   'HF-CONFIG-104': {
     sentence: 'modules {names} have {count} {what}, but the filter of {place} holds only {limit}',
-    hint: 'Remove some of them, or move a module to another device with <interface name="…">.',
+    hint: 'Remove some of them, or move a module to another device with <interface name="…">. A mirror counts as one group and three rules.',
   },
   'HF-CONFIG-105': {
     sentence:

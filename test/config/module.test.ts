@@ -538,4 +538,21 @@ describe('modules of one cluster', () => {
       'error[HF-CONFIG-104] modules a, b have 33 virtual IPs, but the filter of eth0 holds only 32',
     ]);
   });
+
+  it('have 16 groups on one device, and more on another', () => {
+    const farm = (n: number, device: string) => {
+      const xml = `<safe><service mode="farm"><vip><interface_list><interface name="${device}">
+        <virtual_interface type="vmac_invisible"><virtual_addr addr="10.1.1.${n}"/></virtual_interface>
+        </interface></interface_list><loadbalancing_list><group name="web">
+        <rule port="${8000 + n}" proto="tcp" filter="on_addr"/></group></loadbalancing_list></vip>
+        <user/></service></safe>`;
+      return config(parseModuleConfig(xml, { name: `m${n}`, cluster }));
+    };
+    const full = Array.from({ length: 16 }, (_, n) => farm(n + 1, 'eth0'));
+    assert.deepEqual(conflictsBetween([...full, farm(17, 'eth1')]), []);
+    assert.match(
+      lines(conflictsBetween([...full, farm(17, 'eth0')])).join(),
+      /have 17 groups, but the filter of eth0 holds only 16$/,
+    );
+  });
 });
