@@ -24,6 +24,10 @@ const benches: Readonly<Record<string, Entry>> = {
     question: 'how long do clients wait when a server of a farm loses its power?',
     load: () => import('./farm-failover.ts'),
   },
+  'farm-scale': {
+    question: 'what does a farm of many servers need to start, and to replace its leader?',
+    load: () => import('./farm-scale.ts'),
+  },
   'mirror-failover': {
     question: 'how long do clients wait when the primary of a mirror changes?',
     load: () => import('./mirror-failover.ts'),

@@ -24,8 +24,8 @@ export class HoldfastRig implements Rig {
     this.cluster = cluster;
   }
 
-  static async up(timing: ClusterTiming): Promise<HoldfastRig> {
-    const lab = await Lab.up({ hosts: 3, clientAddresses: 100 });
+  static async up(timing: ClusterTiming, hosts = 3): Promise<HoldfastRig> {
+    const lab = await Lab.up({ hosts, clientAddresses: 100 });
     try {
       const cluster = await LabCluster.start(lab, timing);
       const rig = new HoldfastRig(lab, cluster);

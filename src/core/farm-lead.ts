@@ -10,12 +10,13 @@ import {
   exceptMaps,
   isEmpty,
   maskHas,
+  nodesOf,
   ownedBy,
   sameMaps,
   unionMaps,
 } from './bits.ts';
 import { farmRules } from './farm-rules.ts';
-import { openWitnessed, takeView } from './farm-member.ts';
+import { channelMs, openWitnessed, speakerOf, takeView } from './farm-member.ts';
 import { inputsOf, membersNow, nextView, sameContent } from './farm-next.ts';
 import {
   announcedName,
@@ -32,6 +33,7 @@ import {
   nameOf,
   nodeKeys,
   nobody,
+  ownHearing,
   patienceBeats,
   type Peer,
   peerOf,
@@ -258,12 +260,37 @@ export function patienceMs(work: FarmState): number {
   return patienceBeats * work.config.timing.heartbeatMs;
 }
 
+/** Returns until when the leader of a farm that is starting may wait for the other nodes. */
+export function gatherEndMs(state: FarmState): number {
+  if (state.view === null) return state.listenUntilMs + patienceMs(state);
+  return (state.lead?.issuedMs ?? 0) + farmRules.settleMs(state.config.timing) + patienceMs(state);
+}
+
+/**
+ * Returns true if the farm is starting, and another node is about to follow or to settle. One view then does for
+ * all of them, and the first node that is ready does not get buckets that it would have to give away at once.
+ */
+function gathers(work: Work, base: View | null, members: bigint): boolean {
+  if (work.nowMs >= gatherEndMs(work) || work.closeMark > 0) return false;
+  if (base === null) {
+    return openWitnessed(work) === 0n && (ownHearing(work).both & ~members) !== 0n;
+  }
+  if (base !== work.view || base.members !== members || speakerOf(base) !== nobody) return false;
+  if (work.nowMs - work.startedMs >= channelMs) return false;
+  return nodesOf(members).some((node) => {
+    if (node === work.config.me) return work.ready && !work.settled;
+    const { flags, status } = peerOf(work, node);
+    return (flags & summaryFlag.ready) !== 0 && status?.ready !== true;
+  });
+}
+
 /** Issues the next view if one is due and nothing prevents it. */
 export function leadViews(work: Work): void {
   if (work.lead === null || work.nowMs < work.listenUntilMs || work.yieldsMs !== null) return;
   const base = baseOf(work);
   const { members, cutMs } = membersNow(work, base);
   setLead(work, { cutMs });
+  if (gathers(work, base, members)) return;
   const current =
     base !== null && base.leader === work.config.me && base === work.view ? base : null;
   if (current?.members === members) {

@@ -1,6 +1,5 @@
 /**
- * The part of the farm that every node has: whose views it accepts, when it must own nothing, and what it reports
- * to the others.
+ * The part of the farm that every node has: whose views it accepts, and when it must own nothing.
  */
 import { bitOf, isWithin, maskHas, nodesOf, ownsAny, unionMaps } from './bits.ts';
 import { hasYielded } from './farm-deaf.ts';
@@ -15,29 +14,20 @@ import {
   mayServe,
   nameOf,
   nextMark,
-  nodeKeys,
   nobody,
   noMaps,
   oneWayBeats,
   ownHearing,
   peerOf,
   record,
-  retryMs,
   sameName,
-  statusMs,
   type FarmRole,
   type FarmState,
   type Holding,
   type Lead,
   type Work,
 } from './farm-state.ts';
-import {
-  type Snapshot,
-  type StatusMessage,
-  summaryFlag,
-  type View,
-  type ViewName,
-} from './farm-types.ts';
+import { type Snapshot, summaryFlag, type View, type ViewName } from './farm-types.ts';
 
 /** Changes the role, and records the change. No other code sets the role. */
 export function setRole(work: Work, to: FarmRole, why: string): void {
@@ -54,7 +44,7 @@ export function setRole(work: Work, to: FarmRole, why: string): void {
 }
 
 /** How long agents that can reach each other may take to connect, on a machine under full load. */
-const channelMs = 2000;
+export const channelMs = 2000;
 
 const noLead: Lead = {
   followers: {},
@@ -93,11 +83,11 @@ export function chooseLeader(work: Work): void {
 
 /**
  * Returns true if the heartbeats of a lower node say that it runs the module, but its status has not arrived yet.
- * Agents connect within about 100 ms. If this node led in the meantime, the view of the lower one would only leave
- * it out.
+ * It is still listening, or the agents are still connecting. If this node led in the meantime, the view of the
+ * lower one would only leave it out.
  */
 function awaitsLower(work: Work): boolean {
-  if (work.nowMs - work.startedMs >= channelMs) return false;
+  if (work.follows !== nobody || work.nowMs - work.startedMs >= channelMs) return false;
   return work.others.some((node) => {
     const peer = peerOf(work, node);
     return node < work.config.me && isBoth(peer) && isRunning(peer) && peer.status === null;
@@ -141,7 +131,7 @@ function newLead(work: Work): Lead {
  * this node's own view: this node went its own way, and is called back. The view of a node that does not hear this
  * one has priority. That node cannot be told anything, so this node and its followers must give way.
  */
-function rivalHeard(work: Work, own: View): ViewName | null {
+export function rivalHeard(work: Work, own: View): ViewName | null {
   const { me, timing } = work.config;
   let best: ViewName | null = null;
   let deaf: ViewName | null = null;
@@ -308,107 +298,6 @@ export function finishClosing(work: Work): void {
  */
 export function strays(work: Work): boolean {
   return !isWithin(work.sockets, unionMaps(work.owned, work.held));
-}
-
-export function statusOf(work: Work): StatusMessage {
-  const { me } = work.config;
-  const followers: Record<number, number> = {};
-  for (const [node, follower] of Object.entries(work.lead?.followers ?? {})) {
-    followers[Number(node)] = follower.followMark;
-  }
-  const running = work.role !== 'stopped' || work.installDone !== work.install;
-  return {
-    kind: 'status',
-    startedMs: work.startedMs,
-    seq: work.seq,
-    running,
-    electable: work.electable && work.role !== 'stopped',
-    ready: work.ready && work.settled && work.excludedBy === null,
-    draining: work.draining,
-    powers: work.powers,
-    follows: work.role === 'stopped' ? nobody : work.follows,
-    followers,
-    ...ownHearing(work),
-    // A follower reports only what it hears itself. Anything that it learned from its leader would return there as
-    // news.
-    excludedBy:
-      work.view === null
-        ? null
-        : work.follows === me
-          ? work.excludedBy
-          : rivalHeard(work, work.view),
-    epochMax: work.epochMax,
-    installed: work.installed,
-    followMark: work.followMark,
-    closeMark: work.closeMark,
-    sessions: work.config.sessions === true,
-  };
-}
-
-/** Returns true if both statuses agree in everything that every peer should know at once. */
-function sameNews(a: StatusMessage, b: StatusMessage): boolean {
-  return (
-    a.heard === b.heard &&
-    a.both === b.both &&
-    a.open === b.open &&
-    a.running === b.running &&
-    a.electable === b.electable &&
-    a.ready === b.ready &&
-    a.draining === b.draining &&
-    a.follows === b.follows &&
-    a.followMark === b.followMark &&
-    a.closeMark === b.closeMark &&
-    sameName(a.excludedBy, b.excludedBy) &&
-    a.powers.every((power, g) => power === b.powers[g]) &&
-    sameFollowers(a.followers, b.followers)
-  );
-}
-
-function sameFollowers(a: StatusMessage['followers'], b: StatusMessage['followers']): boolean {
-  const nodes = nodeKeys(a);
-  return nodes.length === nodeKeys(b).length && nodes.every((node) => a[node] === b[node]);
-}
-
-/** Sends the status after a change to the nodes that the change concerns, and to all of them at intervals. */
-export function tellStatus(work: Work): void {
-  const status = statusOf(work);
-  const { told } = work;
-  const all = told === null || !sameNews(status, told) || work.nowMs - work.toldMs >= statusMs;
-  // Only the leader needs to know which view is installed, because it waits for that.
-  const leader = work.follows !== work.config.me ? work.follows : nobody;
-  if (!all && (leader === nobody || sameName(status.installed, told.installed))) return;
-  work.seq++;
-  const message = { ...status, seq: work.seq };
-  work.told = message;
-  if (all) work.toldMs = work.nowMs;
-  for (const node of all ? work.others : [leader]) {
-    const peer = peerOf(work, node);
-    if (isBoth(peer) && isRunning(peer)) {
-      work.out.effects.push({ kind: 'send', to: node, message });
-    }
-  }
-}
-
-/** Tells the leader that this node accepts its views, until the leader confirms that it knows. */
-export function tellFollow(work: Work): void {
-  const { follows } = work;
-  if (follows === work.config.me || follows === nobody || work.role === 'stopped') return;
-  const known = peerOf(work, follows).status?.followers[work.config.me] === work.followMark;
-  if (known || work.nowMs - work.followSentMs < retryMs) return;
-  work.followSentMs = work.nowMs;
-  work.seq++;
-  work.out.effects.push({
-    kind: 'send',
-    to: follows,
-    message: {
-      kind: 'follow',
-      status: { ...statusOf(work), seq: work.seq },
-      owned: work.owned,
-      // The newest walk over the sockets may have begun before the last buckets were given up.
-      sockets: unionMaps(work.sockets, work.held),
-      view: work.view,
-    },
-  });
 }
 
 /**

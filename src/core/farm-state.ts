@@ -135,10 +135,12 @@ export interface FarmState {
   /** This node is giving up its buckets by itself. closeMark increases when the filter has done so. */
   readonly closing: boolean;
   readonly lead: Lead | null;
-  /** The last announcement, table and status, to detect changes. */
+  /** The last announcement and table, to detect changes. */
   readonly announced: (FarmEffect & { readonly kind: 'announce' }) | null;
   readonly compiled: string;
-  readonly told: StatusMessage | null;
+  /** The last status that each node was sent. */
+  readonly told: Readonly<Record<number, StatusMessage>>;
+  /** When all nodes were last sent the status; 0 if they have not been since the start. */
   readonly toldMs: number;
 }
 

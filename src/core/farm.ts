@@ -33,12 +33,13 @@
  *
  * farm-types.ts: types. farm-state.ts: memory. farm-rules.ts: guards. farm-member.ts: whom to follow, and when to
  * own nothing. farm-deaf.ts: what to do when this node alone hears nobody. farm-lead.ts: claims, and issuing views.
- * farm-next.ts: the next view. farm-table.ts: from a view to the filter. src/host/farm.ts performs the effects and
- * reports the status. docs/internals/farm-core.md explains the reasons.
+ * farm-next.ts: the next view. farm-table.ts: from a view to the filter. farm-tell.ts: what to report to whom.
+ * src/host/farm.ts performs the effects and reports the status. docs/internals/farm-core.md explains the reasons.
  */
 import { hearingTimes, judgeHearing } from './farm-deaf.ts';
 import {
   behind,
+  gatherEndMs,
   hold,
   leadViews,
   onReport,
@@ -58,8 +59,6 @@ import {
   setRole,
   snapshotOf,
   strays,
-  tellFollow,
-  tellStatus,
 } from './farm-member.ts';
 import { farmRules, type FarmRules } from './farm-rules.ts';
 import {
@@ -78,11 +77,11 @@ import {
   record,
   retryMs,
   statusExpiryMs,
-  statusMs,
   withKey,
   type Work,
 } from './farm-state.ts';
 import { onInstalled, refreshAnnouncement, refreshTable, standFor } from './farm-table.ts';
+import { statusDueMs, tellAgain, tellFollow, tellStatus } from './farm-tell.ts';
 import {
   bitmapBytes,
   type FarmConfig,
@@ -140,7 +139,7 @@ export function farmInit(config: FarmConfig): FarmState {
     lead: null,
     announced: null,
     compiled: '',
-    told: null,
+    told: {},
     toldMs: 0,
   };
 }
@@ -186,8 +185,9 @@ function settle(work: Work, before: FarmState['view'], closeMark: number): void 
   }
   refreshAnnouncement(work);
   if (install !== null) work.out.effects.push(install);
-  tellStatus(work);
   tellFollow(work);
+  // A follower must learn that its leader is no longer excluded before it gets the next view.
+  tellStatus(work);
   tellView(work);
   work.out.effects = [...ahead, ...records, ...work.out.effects];
 }
@@ -220,7 +220,7 @@ function perform(work: Work, event: FarmEvent): void {
     case 'sockets':
       return onSockets(work, event.groups, event.beganMs);
     case 'connected':
-      work.told = null;
+      tellAgain(work, event.node);
       if (event.node === work.follows) work.followSentMs = 0;
       return;
     case 'lapsed':
@@ -244,7 +244,8 @@ function onStart(work: Work, event: FarmEvent & { readonly kind: 'start' }): voi
   work.mark = Math.max(work.mark, adopt?.mark ?? 0);
   work.compiled = '';
   work.announced = null;
-  work.told = null;
+  work.told = {};
+  work.toldMs = 0;
   work.view = null;
   work.installed = null;
   work.stands = null;
@@ -296,7 +297,7 @@ function onPeer(work: Work, event: FarmEvent & { readonly kind: 'peer' }): void 
   // Perhaps this node hears nothing. Nodes that hear its claim need time to notice that it does not hear them.
   if (isRunning(peer) && isBoth(old) && !isBoth(peer)) work.standsMs = null;
   // The peer may know nothing of this node, so the status is sent again.
-  if (isBoth(peer) && (!isBoth(old) || reborn)) work.told = null;
+  if (isBoth(peer) && (!isBoth(old) || reborn)) tellAgain(work, event.node);
 }
 
 function onSummary(work: Work, event: FarmEvent & { readonly kind: 'summary' }): void {
@@ -314,7 +315,7 @@ function onSummary(work: Work, event: FarmEvent & { readonly kind: 'summary' }):
   };
   work.peers = withKey(work.peers, event.node, peer);
   work.epochMax = Math.max(work.epochMax, event.viewEpoch);
-  if (isRunning(peer) && !isRunning(old)) work.told = null;
+  if (isRunning(peer) && !isRunning(old)) tellAgain(work, event.node);
 }
 
 function onMessage(work: Work, from: number, message: Message): void {
@@ -354,7 +355,7 @@ function takeStatus(work: Work, from: number, status: StatusMessage): boolean {
   work.peers = withKey(work.peers, from, { ...peer, status, statusMs: work.nowMs });
   work.epochMax = Math.max(work.epochMax, status.epochMax);
   const restarted = last !== null && status.startedMs !== last.startedMs;
-  if (restarted || last === null) work.told = null;
+  if (restarted) tellAgain(work, from);
   if (restarted && from === work.follows) work.followSentMs = 0;
   return true;
 }
@@ -406,7 +407,7 @@ export function farmSnapshot(state: FarmState): Snapshot {
 export function farmDeadline(state: FarmState): number | null {
   if (state.role === 'stopped') return null;
   const { timing } = state.config;
-  const times: number[] = [state.toldMs + statusMs, state.listenUntilMs];
+  const times: number[] = [statusDueMs(state), state.listenUntilMs];
   if (state.standsMs !== null && !state.settled)
     times.push(state.standsMs + farmRules.settleMs(timing));
   if (state.follows !== state.config.me && state.follows !== nobody) {
@@ -424,6 +425,7 @@ export function farmDeadline(state: FarmState): number | null {
   times.push(...hearingTimes(state));
   const { lead } = state;
   if (lead !== null) {
+    times.push(gatherEndMs(state));
     for (const node of nodeKeys(lead.cutMs)) times.push((lead.cutMs[node] ?? 0) + timing.suspectMs);
     for (const node of nodeKeys(lead.holding)) {
       times.push((lead.holding[node]?.sinceMs ?? 0) + timing.drainTimeoutMs);

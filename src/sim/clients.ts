@@ -69,7 +69,8 @@ export class Clients {
     holder: SimNode,
     { group, bucket, client }: Flow,
   ): SimNode | null {
-    for (let from = owner; ; ) {
+    // With a planted bug in the tags, a question may go in a circle.
+    for (let from = owner, hops = 0; hops <= this.#world.nodes.length; hops++) {
       const { next, view } = from.entryOf(group, bucket);
       if (next === nobody) return from === owner ? null : owner;
       const asked = this.#world.node(next);
@@ -80,6 +81,7 @@ export class Clients {
       if ((flags & tableFlag.hold) === 0 || asked.entryOf(group, bucket).view !== view) return null;
       from = asked;
     }
+    return null;
   }
 
   /**

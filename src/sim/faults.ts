@@ -230,6 +230,16 @@ function planPartition(world: World, fromMs: number, endMs: number): void {
   world.do(endMs, `partition ${mask.toString(2)} heals`, set(false));
 }
 
+/** Stops the leader's heartbeat thread just before a frozen server wakes up. Chance seldom draws this. */
+export function planStandstill(world: World): void {
+  const leader = world.node(0);
+  const last = world.nodes.length - 1;
+  world.do(1200, `freeze n${last}`, () => freeze(world, last, true));
+  world.do(1700, 'keeperPause n0', () => (leader.keeperPaused = true));
+  world.do(1705, `freeze n${last} ends`, () => freeze(world, last, false));
+  world.do(2600, 'keeperPause n0 ends', () => leader.resumeKeeper());
+}
+
 function freeze(world: World, id: number, on: boolean): void {
   const node = world.node(id);
   if (!node.up) {

@@ -6,7 +6,7 @@ import { farmRules } from '../core/farm-rules.ts';
 import { nobody } from '../core/farm-types.ts';
 import { shares } from '../core/table.ts';
 import type { FarmRules } from '../core/farm-rules.ts';
-import type { FaultKind } from './faults.ts';
+import { type FaultKind, planStandstill } from './faults.ts';
 import type { KeeperGuards } from './keeper.ts';
 import type { SimOptions } from './run.ts';
 
@@ -152,6 +152,8 @@ export const mutants: readonly Mutant[] = [
     name: 'an agent answers for a heartbeat thread that stands still',
     breaks: ['two answers'],
     inquiry: { vouches: false },
+    faults: [],
+    scene: planStandstill,
   },
   {
     name: 'a server that was taken out of the cluster goes on',

@@ -32,6 +32,8 @@ export interface SimOptions {
   readonly faults?: readonly FaultKind[];
   /** The servers ask before they judge, with the shortest `ask`. */
   readonly asks?: boolean;
+  /** Plans further faults at fixed times. */
+  readonly scene?: (world: World) => void;
 }
 
 /** The farm must be whole within this time after the last fault. A peer without a channel expires in it. */
@@ -63,6 +65,38 @@ export function runSeed(seed: number, options: SimOptions = {}): SimResult {
     if (error instanceof Violation) return result(seed, world, error.rule, error.message);
     throw error;
   }
+}
+
+export interface JointStart {
+  /** The messages of the farm until it is whole, and at least for a second. */
+  readonly messages: number;
+  readonly views: number;
+  readonly wholeMs: number;
+}
+
+/** Starts `count` servers within `spreadMs`, on a network without faults, and counts what that takes. */
+export function runJointStart(count: number, seed: number, spreadMs: number): JointStart {
+  const nodes = Array.from({ length: count }, (_unused, node) => node);
+  const groups = [{ name: 'g0', powers: Object.fromEntries(nodes.map((node) => [node, 1])) }];
+  const world = new World(
+    seed,
+    count,
+    (me) => ({ me, nodes, groups, timing }),
+    farmRules,
+    calmNetwork,
+    allGuards,
+    { ...inquiryRules, frees: true, vouches: true },
+    admissionRules,
+  );
+  for (const node of world.nodes) {
+    world.do(world.chance.between(0, spreadMs), `n${node.id} on`, () => node.powerOn());
+  }
+  world.run(spreadMs, null);
+  const whole = world.run(calmMs, () => world.checks.unsettled() === null);
+  if (!whole) throw new Violation('not whole', world.checks.unsettled() ?? 'late');
+  const wholeMs = world.nowMs;
+  world.run(Math.max(wholeMs, 1000), null);
+  return { messages: world.messages, views: world.node(0).state.epochMax, wholeMs };
 }
 
 function result(seed: number, world: World, rule: string | null, text: string): SimResult {
@@ -238,6 +272,7 @@ function play(world: World, options: SimOptions): void {
     world.do(chance.between(0, 300), `n${node.id} on`, () => node.powerOn());
   }
   const faultsEndMs = 1500 + chance.between(500, 3500);
+  options.scene?.(world);
   const faultCount = faults.length === 0 ? 0 : 1 + chance.below(7);
   for (let n = 0; n < faultCount; n++) {
     const fromMs = chance.between(chance.is(0.2) ? 100 : 1200, faultsEndMs - 100);

@@ -72,6 +72,8 @@ export class World {
   nowMs = 0;
   events = 0;
   steps = 0;
+  /** The messages that the farms have sent. */
+  messages = 0;
   readonly trace = new Trace(120);
   /** Heartbeats and the channel from i to j are cut while this is above 0. */
   readonly cut: number[][];
@@ -283,6 +285,7 @@ export class World {
   }
 
   sendMessage(from: number, to: number, message: Message): void {
+    this.messages++;
     if (message.kind === 'view') this.checks.name(message.view);
     if (this.channelOk(from, to)) this.#queue(from, to, message, this.chance);
   }

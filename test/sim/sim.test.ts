@@ -16,7 +16,7 @@ const chunk = 250;
  * Seeds that found planted bugs. They are tried first, because searching for such seeds takes
  * longer than running all others.
  */
-const finders = [8, 39, 47, 92, 103, 129, 148, 161, 173, 214, 253, 288, 365, 374, 394, 14094];
+const finders = [8, 21, 28, 39, 47, 57, 92, 129, 148, 161, 170, 173, 259, 324, 365, 394, 756];
 const regressions = JSON.parse(
   readFileSync(new URL('../../../test/sim/regressions.json', import.meta.url), 'utf8'),
 ) as readonly { readonly seed: number; readonly found: string }[];
