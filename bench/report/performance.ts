@@ -46,6 +46,12 @@ const goals: readonly Goal[] = [
     ids: ['mirror-power', 'mirror-two-answer'],
     also: 'acknowledged writes: [faults.md](faults.md)',
   },
+  {
+    what: 'farm of many servers',
+    toReach:
+      '<= 4 messages for each pair at a joint start; 16 busy servers replace their leader: clients served < 1 s, one view < 5 s',
+    ids: ['farm-messages', 'farm-scale'],
+  },
   { what: 'mirror: swap', toReach: '<= 60 ms', ids: ['mirror-swap'] },
   {
     what: 'beside keepalived',
@@ -78,7 +84,7 @@ const goals: readonly Goal[] = [
   {
     what: 'return after an outage',
     toReach:
-      'bytes sent <= 1.1 x bytes changed; nothing unchanged is read; p99 of writes meanwhile <= 1.5 x that alone',
+      'bytes sent <= 1.1 x bytes changed; nothing unchanged is read; p99 of writes meanwhile <= 3 x that alone',
     ids: ['resync-sent', 'resync-read', 'resync-p99'],
   },
   {

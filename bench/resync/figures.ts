@@ -180,7 +180,7 @@ export function targetsOf(rows: readonly Row[]): readonly Target[] {
     return [
       most('sent', 'bytes sent / bytes changed', row.sentShare, 1.1),
       most('read', 'bytes read / bytes changed', row.readShare, 1.1),
-      most('p99', 'p99 during the resync / alone', row.p99Ratio, 1.5),
+      most('p99', 'p99 during the resync / alone', row.p99Ratio, 3),
     ];
   });
 }

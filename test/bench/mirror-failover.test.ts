@@ -120,8 +120,8 @@ describe('what a row says', () => {
       rounds: [round(gapMs, { trigger }), round(gapMs, { trigger }), round(gapMs, { trigger })],
     });
     const rows = [
-      row('Holdfast fast', 450),
-      row('keepalived 60 ms', 300),
+      row('Holdfast fast', 270),
+      row('keepalived 60 ms', 180),
       row('Holdfast fast', 90, 'kill'),
       row('keepalived 60 ms', 30, 'kill'),
     ];
@@ -133,7 +133,7 @@ describe('what a row says', () => {
       { value: 3, low: 3, high: 3 },
       null,
     ]);
-    assert.deepEqual(targetsOf(rows).map(verdictOf), ['met', 'MISSED', 'met']);
+    assert.deepEqual(targetsOf(rows).map(verdictOf), ['met', 'MISSED', 'MISSED', 'met']);
     // Only the rows with journals.
     assert.deepEqual(
       parts?.rows.map(({ name }) => name),

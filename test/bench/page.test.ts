@@ -185,7 +185,7 @@ describe('the document of all numbers', () => {
   test('a missed target is called so, and what no run measured, too', () => {
     const text = performanceText([result], '');
     assert.match(text, /^\| default: power pulled, p50 .* 1\.60 \| <= 1 \| \*\*MISSED\*\* \|$/m);
-    assert.match(text, /^\| the same time .*\| \*\*MISSED\*\*: default: power pulled, p50 /m);
+    assert.match(text, /^\| beside keepalived .*\| \*\*MISSED\*\*: default: power pulled, p50 /m);
     assert.match(text, /^\| PostgreSQL, pgbench TPC-B \| .* \| not measured yet \|/m);
   });
 

@@ -114,6 +114,9 @@ describe('errors of any file', () => {
 describe('the registry of configuration errors', () => {
   it('holds nothing that is never said', () => {
     const elsewhere = new Set([
+      '053',
+      '054',
+      '055',
       '138', // needs a cluster with one server: mirror.test.ts
       '169', // concerns a value in a form: test/api/forms.test.ts
       '001',

@@ -45,7 +45,7 @@ describe('the operator of a mirror that decides for itself', { skip, timeout: 40
     assert.match(status, /arbiter +directory .*, answers\n/);
     assert.match(status, /register +epoch \d+, primary s1, up to date: s1 and s2\n/);
     assert.match(status, /other server +s2 SECOND \(Ready\), heard\n/);
-    assert.match(await cli(a, 'timing', '-m', name), /grace +1565 /);
+    assert.match(await cli(a, 'timing', '-m', name), /grace +757 /);
     assert.match(await cli(a, 'verify', name), /equal|the same|no difference/i);
   });
 
