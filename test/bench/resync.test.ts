@@ -192,7 +192,7 @@ describe('a row', () => {
     assert.deepEqual(of({}), ['met', 'met', 'met']);
     assert.deepEqual(of({ wireBytes: 11.1 * mib }), ['MISSED', 'met', 'met']);
     assert.deepEqual(of({ readBytes: 12 * mib }), ['met', 'MISSED', 'met']);
-    assert.deepEqual(of({}, 601), ['met', 'met', 'MISSED']);
+    assert.deepEqual(of({}, 1201), ['met', 'met', 'MISSED']);
     const few = rowOf(0.001, [pass], [pass], { ...waits, during: [1, 2] }, mib);
     assert.deepEqual(targetsOf([few]).map(verdictOf), ['met', 'met', 'not measured']);
   });
