@@ -14,6 +14,8 @@ const places: readonly (readonly [id: RegExp, row: string, column: string])[] = 
   [/^farm-power$/, 'Holdfast 50 ms', 'max'],
   [/^filter-bare$/, 'foreign, XDP native', 'x bare'],
   [/^mirror-keepalived-(.+)$/, 'power: Holdfast $1', 'x keepalived'],
+  [/^mirror-power-p50-(.+)$/, 'power: Holdfast $1', 'p50'],
+  [/^mirror-swap-(.+)$/, 'swap: Holdfast $1', 'p50'],
   [/^mirror-power-(.+)$/, 'power: Holdfast $1', 'max'],
   [/^resync-p99-(.+)$/, '$1 %', 'x alone'],
   [/^resync-read-(.+)$/, '$1 %', 'read x'],
