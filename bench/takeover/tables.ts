@@ -63,7 +63,8 @@ export function tableOf(rows: readonly Row[]): Table {
         name: nameOf(row),
         cells: [
           medianOf(gaps(row)),
-          plain(summary.p95Ms),
+          // With fewer rounds, it would only repeat the maximum.
+          summary.rounds < 20 ? null : plain(summary.p95Ms),
           plain(summary.maxMs),
           peer === row ? null : ratioOf(gaps(row), gaps(peer)),
           `${summary.doubles}/${summary.rounds}`,
