@@ -77,10 +77,10 @@ describe('packages of the machine', () => {
   });
 
   /** Creates a systemctl that lists these unit files, and records its orders. */
-  const systemd = (units: string): Promise<void> =>
+  const systemd = (units: string, state = 'running'): Promise<void> =>
     script(
       'systemctl',
-      `case $1 in list-unit-files) echo '${units}' ;; is-active) ;; *) echo "$@" >>'${join(folder, 'asked')}' ;; esac`,
+      `case $1 in list-unit-files) echo '${units}' ;; is-system-running) echo ${state} ;; is-active) ;; *) echo "$@" >>'${join(folder, 'asked')}' ;; esac`,
     );
 
   test('root: a new PostgreSQL does not start and is left disabled, even if apt fails', async () => {
@@ -97,6 +97,12 @@ describe('packages of the machine', () => {
       tool("needPackages(['demo'], false);").err,
       /\n {2}sudo systemctl disable --now postgresql\.service\n/,
     );
+  });
+
+  test('root: nothing is masked at run time if systemd is installed but does not run', async () => {
+    await Promise.all([machine([]), systemd('', 'offline')]);
+    assert.equal(tool("needPackages(['demo'], true);").code, 0);
+    assert.match(await asked(), /^update -qq\ninstall .*\ndisable postgresql\.service\n$/);
   });
 
   test('root: a service that another package has brought before is not touched', async () => {

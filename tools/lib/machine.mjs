@@ -38,6 +38,12 @@ function unitsOf(packages, treatment) {
 
 const systemctl = (...args) => spawnSync('systemctl', args, { encoding: 'utf8' });
 
+/** Returns whether systemd manages this machine, and is not merely installed, as in a container. */
+function isSystemdRunning() {
+  const state = systemctl('is-system-running').stdout?.trim() ?? '';
+  return !['', 'offline', 'unknown'].includes(state);
+}
+
 /**
  * Returns whether systemd does not have this service yet. It may have it although the package is missing: nginx-full
  * and postgresql-14 bring the same units. An init script that a removed package has left behind does not count.
@@ -58,11 +64,14 @@ function withoutStarting(units, install) {
   // Ctrl-C then ends apt-get alone, which counts as a failure.
   const ignore = () => {};
   process.on('SIGINT', ignore);
-  systemctl('mask', '--runtime', ...units);
+  // A runtime mask creates /run/systemd/system, which tells all packages that systemd is running. If it is not, their
+  // scripts then fail to reach it.
+  const masks = isSystemdRunning();
+  if (masks) systemctl('mask', '--runtime', ...units);
   try {
     install();
   } finally {
-    systemctl('unmask', '--runtime', ...units);
+    if (masks) systemctl('unmask', '--runtime', ...units);
     for (const unit of units) {
       if (systemctl('disable', unit).status !== 0) continue;
       say(`${unit} is disabled; if you want it, run: systemctl enable --now ${unit}`);
