@@ -9,6 +9,7 @@
     'native/filter/filter.gypi',
     'native/beat/beat.gypi',
     'native/link/link.gypi',
+    'native/process/process.gypi',
     'native/replica/replica.gypi',
     'native/witness/witness.gypi',
     'native/probe/probe.gypi',

@@ -42,6 +42,7 @@ import { linkSafekit } from './module/environment.ts';
 import { type Beat, openBeat } from './native/beat.ts';
 import { openFilter } from './native/filter.ts';
 import { openLink } from './native/link.ts';
+import { loadProcessAddon } from './native/process.ts';
 import { type Paths, paths as ownPaths } from './paths.ts';
 
 /** With this exit code, holdfastd does not start the agent again. */
@@ -174,6 +175,7 @@ async function main(): Promise<void> {
   const stopping = stopSignal();
   const paths = ownPaths();
   const beat = openBeat();
+  loadProcessAddon();
   const reports = openReports(paths, beat);
   const { logger, alerts } = reports;
   failOnErrors(logger);

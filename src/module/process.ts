@@ -2,6 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { dirname } from 'node:path';
 import type { Readable } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
+import { startSession } from '../native/process.ts';
 import { start } from '../starting.ts';
 import { errnoOf } from './durable.ts';
 import { whyNotStarted } from './unstartable.ts';
@@ -47,17 +48,29 @@ export interface Group {
 
 /** Starts a program as the leader of its own session and process group. Never throws. */
 export function spawnGroup(file: string, options: GroupOptions): Group {
-  const output = options.output ?? 'ignore';
+  const { output } = options;
+  if (output === 'pipe') return spawnPiped(file, options);
+  const session = startSession(file, { ...options, output });
+  const ended =
+    session.pid === null
+      ? Promise.resolve(notStarted(file, session.errno))
+      : session.ended.then((end) => ({ ...end, error: null }));
+  return { pid: session.pid, ended, output: [] };
+}
+
+function notStarted(file: string, errno: string): GroupEnd {
+  return { exit: null, signal: null, error: whyNotStarted(file, errno) };
+}
+
+function spawnPiped(file: string, options: GroupOptions): Group {
   const child = start(file, options.args, {
     cwd: options.cwd,
     env: { ...options.env },
     detached: true,
-    stdio: ['ignore', output, output],
+    stdio: ['ignore', 'pipe', 'pipe'],
   });
   const ended = new Promise<GroupEnd>((resolve) => {
-    child.once('error', (error) => {
-      resolve({ exit: null, signal: null, error: whyNotStarted(file, errnoOf(error)) });
-    });
+    child.once('error', (error) => resolve(notStarted(file, errnoOf(error))));
     child.once('exit', (exit, signal) => resolve({ exit, signal, error: null }));
   });
   const streams = [child.stdout, child.stderr].filter((stream) => stream !== null);

@@ -16,7 +16,8 @@ import { needNode } from './machine.mjs';
 import { quietly, root, StepError } from './step.mjs';
 
 const engines = [
-  ...['beat.node', 'filter.node', 'link.node', 'farm.bpf.o', 'filter_bench.bpf.o'],
+  ...['beat.node', 'filter.node', 'link.node', 'process.node'],
+  ...['farm.bpf.o', 'filter_bench.bpf.o'],
   ...['holdfastd', 'holdfast-probe', 'holdfast-replica', 'holdfast-witness'],
   ...['lab_tool', 'replica_tool'],
 ];

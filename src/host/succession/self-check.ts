@@ -25,7 +25,7 @@ export async function checkSelf(
   node: string,
   modules: readonly string[],
 ): Promise<void> {
-  for (const addon of ['beat', 'filter', 'link']) loadAddon(addon);
+  for (const addon of ['beat', 'filter', 'link', 'process']) loadAddon(addon);
   for (const bound of ['fs-ext', 'raw-socket']) createRequire(import.meta.url)(bound);
   for (const engine of ['farm.bpf.o', 'holdfast-replica', 'holdfast-probe']) {
     if (existsSync(builtFile(engine))) continue;

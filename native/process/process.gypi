@@ -1,0 +1,10 @@
+# process.node: starts programs without copying the agent. test/native/process.test.ts tests it.
+{
+  'targets': [
+    {
+      'target_name': 'process',
+      'includes': ['../addon.gypi'],
+      'sources': ['addon.cc', 'spawn.cc'],
+    },
+  ],
+}
