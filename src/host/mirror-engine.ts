@@ -240,8 +240,13 @@ export class MirrorEngine {
    */
   async take(role: MirrorRole, epoch: number, way: OpenWay): Promise<void> {
     await this.#begin(role, way);
-    // If the mirror becomes manual again, it begins above this epoch.
-    await this.#record.raise(epoch);
+    // If the mirror becomes manual again, it begins above this epoch. The engine need not wait for that.
+    const results = [this.#record.raise(epoch), this.#change(role, epoch, way)];
+    await Promise.allSettled(results);
+    await Promise.all(results);
+  }
+
+  async #change(role: MirrorRole, epoch: number, way: OpenWay): Promise<void> {
     this.#replica ??= this.#newReplica();
     const replica = this.#replica;
     await replica.start();
@@ -249,11 +254,11 @@ export class MirrorEngine {
     const { role: former, epoch: known } = this.values;
     if (former === role && (role === 'second' || Number(known) === epoch)) return;
     // The primary is lost, so signing off would only cause a wait.
-    if (former === 'second') await replica.request('cut', [['ms', String(cutMs)]]);
+    if (former === 'second') await replica.step('cut', [['ms', String(cutMs)]]);
     // The directories stay protected in between, so that the next role need not scan them.
-    if (former !== 'none') await replica.request('close', [['follows', '1']]);
+    if (former !== 'none') await replica.step('close', [['follows', '1']]);
     await replica.request('open', [...this.#openValues(role, epoch, way), ['decided', '1']]);
-    this.#holders.watch();
+    this.#holders.watchSoon();
   }
 
   #openValues(role: MirrorRole, epoch: number, way: OpenWay): EngineValues {

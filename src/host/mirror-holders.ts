@@ -10,6 +10,7 @@ import { HoldfastError } from '../errors.ts';
 import type { Holder } from '../native/replica.ts';
 import type { MirrorPorts } from './mirror-ports.ts';
 
+const takeoverMs = 500;
 /** How often to check again while there are such processes. */
 const everyMs = 10_000;
 /** Number of processes that an alert names. A longer list would hide other alerts. */
@@ -44,6 +45,12 @@ export class MirrorHolders {
   watch(): void {
     this.end();
     void this.#look(this.#watch);
+  }
+
+  /** Like `watch`, but waits until a takeover is likely to be over, because the check reads all processes. */
+  watchSoon(): void {
+    this.end();
+    this.#timer = setTimeout(() => this.watch(), takeoverMs).unref();
   }
 
   end(): void {

@@ -166,6 +166,13 @@ export class Replica {
    * request, and HF-AGENT-103 if it might misunderstand it.
    */
   async request(verb: string, values: EngineValues = []): Promise<EngineAnswer> {
+    const answer = await this.step(verb, values);
+    if (verb !== 'status' && !this.#ended) await this.#refresh();
+    return answer;
+  }
+
+  /** Like `request`, but does not read the status afterwards. This is for a request that another one follows at once. */
+  async step(verb: string, values: EngineValues): Promise<EngineAnswer> {
     const client = this.#client;
     if (client === null) {
       throw new HoldfastError('HF-MIRROR-002', { module: this.#options.module });
@@ -176,9 +183,7 @@ export class Replica {
       const engine = `the running engine of ${this.#options.module}`;
       throw tooFarApart(engine, 'control socket', controlVersions, theirs);
     }
-    const answer = await client.request(verb, values);
-    if (verb !== 'status' && !this.#ended) await this.#refresh();
-    return answer;
+    return client.request(verb, values);
   }
 
   /**

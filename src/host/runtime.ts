@@ -3,7 +3,7 @@
  * enforced. It is kept in memory, in /run, so that it correctly disappears at a reboot and a full disk does not
  * affect it. It is written at every change, without waiting for a disk.
  */
-import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
 import type { Snapshot } from '../core/farm-types.ts';
@@ -73,8 +73,11 @@ const macsSchema: z.ZodType<NodeMacs> = z.record(
 export class Kept<T> {
   readonly #file: string;
   readonly #schema: z.ZodType<T>;
+  readonly #encode: (value: unknown) => string;
 
-  constructor(file: string, schema: z.ZodType<T>) {
+  /** If the value is plain JSON, `JSON.stringify` encodes it several times as fast. */
+  constructor(file: string, schema: z.ZodType<T>, encode: (value: unknown) => string = encodeJson) {
+    this.#encode = encode;
     this.#file = file;
     this.#schema = schema;
   }
@@ -94,9 +97,10 @@ export class Kept<T> {
 
   /** @throws if /run cannot be written. The caller continues to serve, and raises an alert. */
   write(value: T): void {
-    mkdirSync(dirname(this.#file), { recursive: true, mode: 0o700 });
+    const folder = dirname(this.#file);
+    if (!existsSync(folder)) mkdirSync(folder, { recursive: true, mode: 0o700 });
     const fresh = `${this.#file}.new`;
-    writeFileSync(fresh, encodeJson(value), { mode: 0o600 });
+    writeFileSync(fresh, this.#encode(value), { mode: 0o600 });
     renameSync(fresh, this.#file);
   }
 

@@ -70,9 +70,13 @@ type Folders = Pick<ModuleDirs, 'state' | 'log'>;
 
 const fileIn = ({ state }: Folders): string => join(state, 'runs.jsonl');
 
+/** For each list, the end of a run that is on its way to the disk. */
+const unwritten = new Map<string, string>();
+
 function readLines(dirs: Folders): readonly string[] {
+  const file = fileIn(dirs);
   try {
-    return readFileSync(fileIn(dirs), 'utf8').split('\n');
+    return `${readFileSync(file, 'utf8')}${unwritten.get(file) ?? ''}`.split('\n');
   } catch {
     return [];
   }
@@ -153,7 +157,12 @@ export async function endRun(
 ): Promise<void> {
   const written = inTurn(dirs, async () => {
     const id = await begun;
-    if (id !== null) await appendFile(fileIn(dirs), textOf({ id, ...end }), { mode: 0o640 });
+    if (id === null) return;
+    const line = textOf({ id, ...end });
+    unwritten.set(fileIn(dirs), line);
+    await appendFile(fileIn(dirs), line, { mode: 0o640 }).finally(() =>
+      unwritten.delete(fileIn(dirs)),
+    );
   });
   await Promise.race([written, delay(patienceMs, null, { ref: false })]);
 }

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { access, constants, mkdir } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { UserConfig } from '../config/model.ts';
@@ -160,21 +160,23 @@ export async function runScript(order: ScriptRun): Promise<ScriptResult> {
   const no = { missing: false, timedOut: false, cancelled: false };
   const base = { ...no, script, signal: null, refused: null };
   const ended = (): number => Math.round(performance.now() - begun);
-  try {
-    await access(file, constants.F_OK);
-  } catch {
+  if (!has(dirs, script)) {
     return { ...base, exit: 0, missing: true, durationMs: ended(), log: null };
   }
   if (run.signal?.aborted === true) {
     return { ...base, exit: null, cancelled: true, durationMs: ended(), log: null };
   }
-  await mkdir(dirs.userVar, { recursive: true, mode: 0o755 }).catch(() => undefined);
+  if (!existsSync(dirs.userVar)) {
+    await mkdir(dirs.userVar, { recursive: true, mode: 0o755 }).catch(() => undefined);
+  }
   const log =
     run.log.logging === 'none' ? null : await openUserlog(dirs.log, run.script, new Date());
   try {
     const { id, ...outcome } = await execute(run, file, dirs, log);
     const result = { ...base, ...outcome, durationMs: ended(), log: log?.path ?? null };
-    await endRun(dirs, id, runEnd(result, run.timeoutMs));
+    const noted = endRun(dirs, id, runEnd(result, run.timeoutMs));
+    // While the service moves, clients are waiting.
+    if (run.action !== 'failover' && run.action !== 'swap') await noted;
     return result;
   } finally {
     log?.close();

@@ -1,6 +1,7 @@
 import {
   closeSync,
   constants,
+  existsSync,
   fstatSync,
   ftruncateSync,
   openSync,
@@ -43,7 +44,7 @@ export async function openUserlog(
   now: Date,
 ): Promise<Userlog | null> {
   try {
-    await mkdir(folder, { recursive: true, mode: 0o750 });
+    if (!existsSync(folder)) await mkdir(folder, { recursive: true, mode: 0o750 });
     await removeOldest(folder, maxUserlogs - 1);
     return createFile(folder, script, now);
   } catch {
