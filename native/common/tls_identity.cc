@@ -1,13 +1,69 @@
 #include "common/tls_identity.h"
 
+#include <fcntl.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
+#include <mutex>
 #include <utility>
 
+#include "common/fd.h"
+
 namespace holdfast {
+
+namespace {
+
+using Texts = std::array<std::string, 3>;
+
+std::string read_text(const std::string& path) {
+  const Fd file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  std::string text;
+  char part[4096];
+  for (ssize_t got; (got = read(file.get(), part, sizeof part)) > 0;)
+    text.append(part, static_cast<size_t>(got));
+  return text;
+}
+
+Texts read_all(const TlsFiles& files) {
+  return {read_text(files.cert), read_text(files.key), read_text(files.ca)};
+}
+
+/**
+ * The context that was loaded last, which never changes afterwards. OpenSSL takes milliseconds to
+ * decode the files, and a secondary that takes over needs the same ones again while clients wait.
+ */
+class LastContext {
+ public:
+  /** Returns a new reference to the context if it was loaded from these texts, or else null. */
+  SSL_CTX* find(const Texts& texts) {
+    const std::lock_guard lock(mutex_);
+    const bool same = context_ != nullptr && texts == texts_;
+    return same && SSL_CTX_up_ref(context_) == 1 ? context_ : nullptr;
+  }
+
+  void keep(const Texts& texts, SSL_CTX* context) {
+    const std::lock_guard lock(mutex_);
+    if (SSL_CTX_up_ref(context) != 1) return;
+    SSL_CTX_free(std::exchange(context_, context));
+    texts_ = texts;
+  }
+
+ private:
+  std::mutex mutex_;  // guards the other members
+  Texts texts_;
+  SSL_CTX* context_ = nullptr;
+};
+
+LastContext& last_context() {
+  // Never freed, because threads may still use it while the process exits.
+  static auto* const last = new LastContext;
+  return *last;
+}
+
+}  // namespace
 
 TlsIdentity::~TlsIdentity() {
   SSL_CTX_free(context_);
@@ -41,6 +97,11 @@ Result<bool> TlsIdentity::open(const TlsFiles& files) {
   for (const auto& [path, what] : all) {
     if (access(path.c_str(), R_OK) != 0) return Result<bool>::failure(errno, what);
   }
+  const Texts texts = read_all(files);
+  if (SSL_CTX* known = last_context().find(texts)) {
+    SSL_CTX_free(std::exchange(context_, known));
+    return Result<bool>::success(true);
+  }
   if (!make_context()) return Result<bool>::failure(ENOMEM, "SSL_CTX_new");
   const char* wrong = nullptr;
   if (SSL_CTX_use_certificate_chain_file(context_, files.cert.c_str()) != 1) {
@@ -53,6 +114,8 @@ Result<bool> TlsIdentity::open(const TlsFiles& files) {
   }
   ERR_clear_error();
   if (wrong != nullptr) return Result<bool>::failure(EKEYREJECTED, wrong);
+  // A file may have been replaced in the meantime.
+  if (read_all(files) == texts) last_context().keep(texts, context_);
   return Result<bool>::success(true);
 }
 

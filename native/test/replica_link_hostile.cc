@@ -3,6 +3,7 @@
 #include <sys/socket.h>
 
 #include <cerrno>
+#include <filesystem>
 #include <random>
 
 #include "replica_peer.h"
@@ -239,6 +240,20 @@ TEST_CASE("hostile: TLS files that are none are refused by name") {
   opened = identity.open(files);
   CHECK(opened.error == ENOENT);
   CHECK(std::string(opened.call) == "ca");
+}
+
+TEST_CASE("TLS files are decoded again only if their content has changed") {
+  const Scratch folder;
+  TlsFiles files = Certificates::get().of("a");
+  std::filesystem::copy_file(files.key, folder.at("key"));
+  files.key = folder.at("key");
+  TlsIdentity first, second;
+  REQUIRE(first.open(files).ok());
+  REQUIRE(second.open(files).ok());
+  CHECK(first.context() == second.context());
+  std::filesystem::copy_file(Certificates::get().of("b").key, files.key,
+                             std::filesystem::copy_options::overwrite_existing);
+  CHECK(second.open(files).error == EKEYREJECTED);
 }
 
 TEST_CASE("channel: frames of every size, both ways at once, against a slow reader") {

@@ -172,6 +172,8 @@ uint8_t* Requests::buffer(uint8_t volume, unsigned thread) const {
 }
 
 void Requests::touch(uint8_t* buffer) {
+  // One call is much cheaper than a fault for each page, but kernels before 5.14 do not know it.
+  if (madvise(buffer - lead, buffer_bytes, MADV_POPULATE_WRITE) == 0) return;
   const auto touch_at = [](uint8_t* at) { __atomic_fetch_or(at, 0, __ATOMIC_RELAXED); };
   for (size_t at = 0; at < call_bytes; at += page) touch_at(buffer + at);
   touch_at(buffer + call_bytes - 1);

@@ -8,6 +8,8 @@ namespace holdfast::replica {
 namespace {
 
 constexpr size_t read_bytes = 1u << 20;
+// At a takeover, the first read usually finds the end, and clients wait for it.
+constexpr size_t first_read_bytes = 64u << 10;
 // Room for the rest of the block before a record, the record itself, and one more read.
 constexpr size_t buffer_bytes = 4u << 20;
 static_assert(buffer_bytes >= journal_block + max_record + read_bytes);
@@ -139,8 +141,9 @@ int JournalReader::more(uint64_t limit) {
     filled_ -= passed;
     at_ -= passed;
   }
+  const size_t most = filled_ == 0 ? first_read_bytes : read_bytes;
   const size_t size = std::min<size_t>(
-      read_bytes, static_cast<size_t>(std::min<uint64_t>(limit - base_ - filled_, buffer_bytes)));
+      most, static_cast<size_t>(std::min<uint64_t>(limit - base_ - filled_, buffer_bytes)));
   const int error = journal_.read(base_ + filled_, buffer_.data() + filled_, size);
   if (error == 0) filled_ += size;
   return error;
