@@ -57,7 +57,7 @@ describe('holders of a directory', { skip: cannotRun, timeout: 60_000 }, () => {
   test('those that may write are named before the start, and after it', async () => {
     assert.deepEqual(await found(), []);
     await hold(`exec 3<${engine.dir}/file`); // reads only
-    await hold(volume('; mount -o remount,ro,bind ${engine.dir}-volume-$$'));
+    await hold(volume(`; mount -o remount,ro,bind ${engine.dir}-volume-$$`));
     assert.deepEqual(await found(), []);
     await hold(`exec 3>>${engine.dir}/file`);
     await hold(`cd ${engine.dir}/sub`);
