@@ -37,6 +37,8 @@ export class Link {
    * True once the peer has answered on this connection, which shows that it has accepted this node.
    */
   open = false;
+  /** True from when the peer's side has closed an open connection in order, until the next one is open. */
+  hasEnded = false;
   attempt = 0;
   /** Index of the peer's address to try next, and the address in use. */
   turn = 0;

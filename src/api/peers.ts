@@ -189,6 +189,10 @@ export class PeerLinks implements PeerChannel {
     return this.#links.get(node)?.open ?? false;
   }
 
+  hasEnded(node: number): boolean {
+    return this.#links.get(node)?.hasEnded ?? false;
+  }
+
   /** Returns the signature that the peer last reported for its cluster.xml, or null if unknown. */
   signatureOf(node: number): string | null {
     return this.#links.get(node)?.signature ?? null;
@@ -294,6 +298,7 @@ export class PeerLinks implements PeerChannel {
         return true;
       });
     });
+    socket.once('end', () => (link.hasEnded ||= link.open && link.socket === socket));
     // A 'close' event follows and handles the failure.
     socket.on('error', () => undefined);
     socket.once('close', () => {
@@ -309,6 +314,7 @@ export class PeerLinks implements PeerChannel {
     link.signature = signature;
     if (!link.open) {
       link.open = true;
+      link.hasEnded = false;
       link.attempt = 0;
       // After the next interruption, the command network is tried first again.
       link.turn = 0;

@@ -15,6 +15,7 @@ import {
   primaryPeer,
   promise,
   refuse,
+  say,
   setTimer,
   successor,
   type Work,
@@ -76,11 +77,22 @@ function trust(work: Work): void {
   else if (!isSet(work, 'look')) setTimer(work, 'look', work.config.timing.pollMs);
 }
 
+/** Gives the primary a head start, so that it keeps its role if only the connection is cut. */
 function suspect(work: Work, cause: string, released: boolean): void {
   work.suspecting = true;
   work.read = false;
   work.out.cause = cause;
-  if (!released) setTimer(work, 'headStart', work.config.timing.headStartMs);
+  if (released) return;
+  if (!hasEnded(work)) return setTimer(work, 'headStart', work.config.timing.headStartMs);
+  say(work, 'check', `the agent of ${peerName(work)} has ended, so it gets no head start`);
+}
+
+/**
+ * Returns true if the processes of the peer have ended, although its server may be running. Its address then answers
+ * until its lease expires, so this does not shorten the grace period.
+ */
+function hasEnded({ peer }: Work): boolean {
+  return peer.reach === 'silent' && peer.ended;
 }
 
 function park(work: Work): void {

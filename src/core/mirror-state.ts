@@ -68,7 +68,15 @@ export function mirrorInit(config: MirrorConfig, run = 0): MirrorState {
     isKnown: false,
     isCurrent: false,
     called: null,
-    peer: { reach: 'unknown', boot: '', hung: false, heardMs: -1, status: null, leaseMs: 0 },
+    peer: {
+      reach: 'unknown',
+      boot: '',
+      hung: false,
+      ended: false,
+      heardMs: -1,
+      status: null,
+      leaseMs: 0,
+    },
     engine: {
       role: 'none',
       pending: null,

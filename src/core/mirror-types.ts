@@ -6,11 +6,12 @@
  * Times are milliseconds of one local monotonic clock (CLOCK_BOOTTIME), and arrive with the events.
  */
 import type { LadderLimit, LadderOrder, Tries } from './ladder.ts';
+import type { Message, StatusMessage } from './mirror-messages.ts';
 import type { Moment } from './mirror-shown.ts';
 import type { MirrorTiming } from './mirror-timing.ts';
 import type { HealthAction, ScriptAction } from './module-types.ts';
 
-export type { HealthAction, ScriptAction };
+export type { HealthAction, Message, ScriptAction, StatusMessage };
 
 /** alone: the primary stays primary. lastprim: the server that an operator last made primary, or else the first one. */
 export type DefaultPrim = 'alone' | 'lastprim' | { readonly node: number };
@@ -84,48 +85,6 @@ export type Reach = 'silent' | 'heard' | 'both';
 /** The agent also reports a stopped module, as STOP. */
 export type ShownState = 'STOP' | 'WAIT' | 'ALONE' | 'PRIM' | 'SECOND';
 export type Readiness = 'NotReady' | 'Transient' | 'Ready';
-
-/**
- * The complete state of a server, sent on each change, every statusMs, and when the peer says hello. A message that
- * arrives late costs time, but does no other harm.
- */
-export interface StatusMessage {
-  readonly kind: 'status';
-  readonly state: ShownState;
-  readonly readiness: Readiness;
-  /** primary: the server holds the epoch of `record`, or is about to serve under it. */
-  readonly role: 'none' | 'primary' | 'secondary';
-  readonly record: ArbiterRecord | null;
-  readonly promised: number;
-  /** As in Durable. A primary that recreates the register raises its own first, and then waits for the peer's. */
-  readonly incarnation: number;
-  readonly copy: CopyState;
-  readonly files: boolean | null;
-  /**
-   * The epoch under which this server was primary and will never again serve or acknowledge anything: its
-   * application is stopped and its engine is closed. 0 means none.
-   */
-  readonly released: number;
-  /** The secondary is about to leave, and the primary may continue alone before it does. */
-  readonly leaving: boolean;
-  /** This server is handing the service over. The other one is to take over even if its `failover` is off. */
-  readonly handOver: boolean;
-  /** Why this server would refuse to become primary; null if it would not. */
-  readonly refuses: string | null;
-  /** Why a primary cannot write, if its disk does not respond. The other server may then take over, if it can. */
-  readonly stalled: string | null;
-  readonly home: number | null;
-  readonly failover: boolean;
-  /** Length of the sender's lease of the virtual IP. The two configurations may differ for a while. */
-  readonly leaseMs: number;
-  /** Asks the receiver for its status, because the sender does not know it. */
-  readonly hello: boolean;
-}
-
-export type Message =
-  | StatusMessage
-  /** An operator requested a swap on the secondary, but only the primary can carry it out. */
-  | { readonly kind: 'swap'; readonly sync: boolean };
 
 export type StartOrder =
   | 'start'
@@ -215,6 +174,7 @@ export type MirrorEvent =
       readonly reach: Reach;
       readonly boot: string;
       readonly hung: boolean;
+      readonly ended?: boolean;
       readonly heardMs: number;
     })
   /** From the peer's agent. */
@@ -386,6 +346,8 @@ export interface PeerView {
   readonly reach: Reach | 'unknown';
   readonly boot: string;
   readonly hung: boolean;
+  /** Its kernel has closed the connection to its agent. Nothing that protects the data depends on this. */
+  readonly ended: boolean;
   readonly heardMs: number;
   readonly status: StatusMessage | null;
   /** Length of the peer's lease, as it last reported it, even if it is silent at present; 0 if it never did. */

@@ -248,11 +248,11 @@ function mayServe(work: Work, record: ArbiterRecord): boolean {
 }
 
 function onPeer(work: Work, event: MirrorEvent & { kind: 'peer' }): void {
-  const { reach, boot, hung, heardMs } = event;
+  const { reach, boot, hung, heardMs, ended = false } = event;
   const { peer } = work;
   const isReborn = peer.boot !== '' && boot !== peer.boot;
   const isLost = reach === 'silent' || isReborn;
-  work.peer = { ...peer, reach, boot, hung, heardMs, status: isLost ? null : peer.status };
+  work.peer = { ...peer, reach, boot, hung, ended, heardMs, status: isLost ? null : peer.status };
   extendGrace(work);
   // The peer may know nothing of this server.
   if (isReborn || (reach === 'both' && peer.reach !== 'both')) work.out.tell = true;

@@ -19,6 +19,8 @@ export interface PeerGatePorts {
   readonly detectMs: () => number;
   /** Delivers what the heartbeat thread has received in the meantime. */
   readonly poll: () => void;
+  /** Returns true if the peer's kernel has reported the end of its agent. */
+  readonly hasEnded: () => boolean;
   /**
    * Called when the peer's silence begins to count. The journal measures the time of a takeover
    * from here.
@@ -72,7 +74,7 @@ export class PeerGate {
 
   #lost(news: PeerNews): void {
     this.#ports.suspect({ heardMs: news.heardMs, suspectMs: this.#ports.suspectMs() });
-    this.#tell(news);
+    this.#tell({ ...news, ended: this.#ports.hasEnded() });
   }
 
   #tell(news: PeerNews): void {

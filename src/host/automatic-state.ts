@@ -168,6 +168,7 @@ const stateSchema = z.object({
     reach: z.enum(['silent', 'heard', 'both', 'unknown']),
     boot: text,
     hung: z.boolean(),
+    ended: z.boolean().default(false),
     heardMs: time,
     status: statusSchema.nullable(),
     leaseMs: count.default(0),
@@ -236,7 +237,8 @@ export class MemoryFile {
   readonly #boot: string;
 
   constructor(runFolder: string, module: string) {
-    this.#kept = new Kept(join(runFolder, 'modules', `${module}.pair`), runtimeSchema);
+    const file = join(runFolder, 'modules', `${module}.pair`);
+    this.#kept = new Kept(file, runtimeSchema, (value) => JSON.stringify(value));
     this.#boot = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
   }
 

@@ -125,6 +125,7 @@ export class AutomaticMirror implements Hosted {
       suspectMs: () => this.#loop.state.config.timing.suspectMs,
       detectMs: ports.detectMs,
       poll: ports.poll,
+      hasEnded: () => ports.peer(peer)?.ended === true,
       suspect: (times) => {
         const text = `${ports.names()[peer] ?? 'the other server'} is suspect: silent for too long`;
         mirror.record('peer', text, times);

@@ -266,7 +266,7 @@ export class Exchange {
     const peer = new Map(this.#ports.peerTable.entries()).get(node);
     if (peer?.known !== true) return null;
     const { reach, boot, hung, heardMs } = peer;
-    return { reach, boot: String(boot), hung, heardMs };
+    return { reach, boot: String(boot), hung, heardMs, ended: this.#ports.channel.hasEnded(node) };
   }
 
   /**

@@ -454,6 +454,8 @@ export interface PeerChannel {
    */
   onSignature(listener: (node: { readonly id: number }, signature: string) => void): void;
   connected(node: number): boolean;
+  /** Returns true if the peer's agent seems to have ended: its kernel closed the connection, and there is no new one. */
+  hasEnded(node: number): boolean;
   /**
    * Call this when a peer's heartbeats return. Connects to the peer immediately if the next attempt
    * is not due yet, if an attempt hangs, or if the connection dates from before the silence. TCP's

@@ -174,13 +174,14 @@ export class MirrorNode {
   startKeeper(): void {
     if (!this.up || this.keeper !== null) return;
     this.#boots++;
+    const hasEnded = (): boolean => this.world.hasEnded(1 - this.id);
     this.keeper = new MirrorKeeper(
       this.id,
       this.#boots,
       this.nowMs,
       this.world.setting.timing,
       (beat) => this.isCopy || this.world.sendBeat(beat),
-      (news) => this.#later(() => this.take({ kind: 'peer', ...news })),
+      (news) => this.#later(() => this.take({ kind: 'peer', ...news, ended: hasEnded() })),
     );
     this.#toldLease = null;
     this.#wakeKeeper();

@@ -108,6 +108,12 @@ export class MirrorWorld {
     return id === 0 ? this.nodes[0] : this.nodes[1];
   }
 
+  /** Returns whether the kernel of a server has closed the connections of its agent. */
+  hasEnded(id: number): boolean {
+    const { up, agentUp } = this.node(id);
+    return up && !agentUp;
+  }
+
   at(timeMs: number, act: () => void): void {
     this.agenda.push(Math.max(timeMs, this.nowMs), act);
   }

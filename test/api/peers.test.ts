@@ -197,6 +197,21 @@ describe('peers', () => {
     return bytes;
   }
 
+  test('know that a peer has ended only if its side closed the connection', async () => {
+    const [left, right] = [await node(0, [b]), await node(1, [a])];
+    await connection(left, 1, true);
+    left.renew(1);
+    assert.equal(left.hasEnded(1), false);
+    await Promise.all([connection(left, 1, true), connection(right, 0, true)]);
+    await end(right);
+    await connection(left, 1, false);
+    assert.equal(left.hasEnded(1), true);
+    const again = await node(1, [a]);
+    await connection(left, 1, true);
+    assert.equal(left.hasEnded(1), false);
+    await end(left, again);
+  });
+
   test('carry messages both ways, in order', async () => {
     const left = await node(0, [b]);
     assert.equal(left.send(1, 'too early'), false);

@@ -346,6 +346,7 @@ test('silence counts when it has lasted, hearing counts at once', (t) => {
     suspectMs: () => 1000,
     detectMs: () => 200,
     poll: () => polled(),
+    hasEnded: () => false,
     suspect: ({ heardMs, suspectMs }) => told.push(`${heardMs}+${suspectMs}`),
     news: ({ reach }) => told.push(reach),
   });
@@ -381,6 +382,7 @@ test('a peer that ceases to hear this server counts when that has lasted', (t) =
     suspectMs: () => 1000,
     detectMs: () => 200,
     poll: () => {},
+    hasEnded: () => false,
     suspect: () => assert.fail('it is not silent'),
     news: ({ reach, hung }) => told.push(`${reach}${hung ? ' hung' : ''}`),
   });
