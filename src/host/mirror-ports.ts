@@ -178,39 +178,6 @@ export class MirrorPorts {
   }
 
   /**
-   * Throws HF-MIRROR-007 if another server already has the role: there may be only one primary, and
-   * one secondary among the mirror's own two servers. Throws HF-MIRROR-014 if another server uses a
-   * different port. A server that cannot be reached prevents nothing, because the engines do not
-   * acknowledge writes without each other.
-   */
-  async checkPeer(config: ModuleConfig, role: 'prim' | 'second'): Promise<Heard> {
-    this.places(config, null);
-    const others = await this.askOthers(config);
-    const primary = others.find(({ replica }) => replica.role === 'prim') ?? null;
-    const isFar = (id: number): boolean => isDistant(config, id);
-    // If a distant copy has become primary, both of the mirror's own servers may be its
-    // secondaries.
-    const isFed = this.isDistant(config) || (primary !== null && isFar(primary.id));
-    const second = others.find(({ id, replica }) => replica.role === 'second' && !isFar(id));
-    const clash = role === 'prim' ? primary : isFed ? undefined : second;
-    if (clash) {
-      const { state, name: node } = clash;
-      throw new HoldfastError('HF-MIRROR-007', { module: config.name, state, node, verb: role });
-    }
-    const own = this.port(config);
-    for (const { id, name, replica } of others) {
-      if (replica.port === own) continue;
-      const values = { module: config.name, own, other: replica.port, node: name };
-      const error = new HoldfastError('HF-MIRROR-014', values);
-      // Nothing waits for a distant copy, and certainly not an order to the other servers.
-      if (!isFar(id)) throw error;
-      this.record('refusal', error.line(), {});
-    }
-    const epoch = Math.max(0, ...others.map(({ replica }) => replica.epoch));
-    return { primary: primary?.id ?? null, epoch };
-  }
-
-  /**
    * Asks all other servers of the module in parallel. Returns those that answer and on which it is
    * running.
    */

@@ -1,37 +1,27 @@
 /** The state of a mirror that must survive the agent (in /run) and a reboot (on disk). */
 import { join } from 'node:path';
 import * as z from 'zod';
+import {
+  type ManualPhase,
+  manualPhases,
+  type ManualRole,
+  type ManualSaved,
+} from '../core/manual-types.ts';
 import { HoldfastError } from '../errors.ts';
 import { Kept } from './runtime.ts';
 import { DurableFile, type StoreKind } from './store.ts';
 
-const phases = [
-  'stopped',
-  'prestart',
-  'opening',
-  'waiting',
-  'starting',
-  'serving',
-  'stopping',
-  'forcing',
-  'unmounting',
-  'poststop',
-] as const;
+export type MirrorPhase = ManualPhase;
 
-export type MirrorPhase = (typeof phases)[number];
+export type MirrorRole = ManualRole;
 
-export type MirrorRole = 'prim' | 'second';
-
-export interface MirrorRuntime {
-  readonly phase: MirrorPhase;
-  readonly role: MirrorRole;
-  readonly goal: 'up' | 'stop' | 'force' | 'restart';
+export interface MirrorRuntime extends ManualSaved {
   /** Lease slot of the virtual IPs, on the server of a distant copy. */
   readonly leaseSlot?: number | undefined;
 }
 
 const runtimeSchema: z.ZodType<MirrorRuntime> = z.object({
-  phase: z.enum(phases),
+  phase: z.enum(manualPhases),
   role: z.enum(['prim', 'second']),
   goal: z.enum(['up', 'stop', 'force', 'restart']),
   leaseSlot: z.int().min(0).optional(),
