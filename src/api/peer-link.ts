@@ -40,6 +40,8 @@ export class Link {
   /** True from when the peer's side has closed an open connection in order, until the next one is open. */
   hasEnded = false;
   attempt = 0;
+  /** How many connections in a row were ended because the peer's agent did not answer in time. */
+  slowTries = 0;
   /** Index of the peer's address to try next, and the address in use. */
   turn = 0;
   addr: string | null = null;
@@ -50,6 +52,9 @@ export class Link {
   retry: NodeJS.Timeout | null = null;
   /** When the peer last answered on this connection, or when the connection attempt began. */
   heardMs = 0;
+  /** When the last ping was sent, and the first one since the last answer. */
+  pingedMs = 0;
+  awaitedMs: number | null = null;
   signature: string | null = null;
 
   constructor(peer: NodeAddress) {

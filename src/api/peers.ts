@@ -6,21 +6,10 @@
  * Messages are delivered in order and at most once. Messages that were queued when a connection broke are lost;
  * the protocols of the senders repeat whatever matters.
  */
-import { once } from 'node:events';
-import {
-  connect,
-  createSecureContext,
-  createServer,
-  type SecureContext,
-  type Server,
-  type TLSSocket,
-} from 'node:tls';
+import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls';
 import type { PeerChannel } from '../host/face.ts';
-import { HoldfastError } from '../errors.ts';
-import { Accepted } from './accepted.ts';
 import {
   certificateNode,
-  handshakeMs,
   identityOf,
   nodeWith,
   type NodeAddress,
@@ -36,22 +25,33 @@ import {
   hostCodec,
 } from './frames.ts';
 import { type Counter, counterNames, Link } from './peer-link.ts';
+import { PeerPort, peerProtocol } from './peer-port.ts';
 import type { NodeKeys } from './pki.ts';
 
 /** Bytes waiting in a connection beyond which messages are refused. A view has about 10 KiB. */
 const maxQueueBytes = 4 * 1024 * 1024;
-/** A dead path is detected after this silence. Heartbeats notice a dead peer much earlier. */
+/** A path is dead if a ping has no answer for this long. Heartbeats notice a dead peer much earlier. */
 const silenceMs = 3000;
-const pingMs = 1000;
+/**
+ * A ping travels with a message if the last one is at least `rideMs` old, and alone after `pingMs`. Farms send a
+ * status every second, so their pings cost neither side a write or a wake-up of their own.
+ */
+const rideMs = 750;
+const pingMs = 1100;
+const tickMs = 250;
+/** An open connection on which nothing was answered for this long may date from before a failure. */
+const staleMs = 1500;
 /** Time limit for the peer's first answer. It takes 5 ms on a LAN, and about 100 ms under load. */
 const attemptMs = 2000;
+/**
+ * If the peer's kernel accepted the connection but its agent was too slow, the limit is doubled, up to this value.
+ * Otherwise, an overloaded agent would spend its time on handshakes that are never completed.
+ */
+const attemptMaxMs = 8000;
 /** When a peer's heartbeats return, an attempt older than this is replaced with a new one. */
 const hungMs = 200;
 /** Pauses between attempts; the last one repeats. Jitter shortens them by up to a quarter. */
 const backoffMs: readonly number[] = [20, 50, 100, 200, 500, 1000];
-/** Maximum number of accepted connections: two per peer, and room for handshakes of strangers. */
-const maxConnections = 256;
-const protocol = 'holdfast-peer/1';
 
 export interface PeerOptions {
   readonly keys: NodeKeys;
@@ -74,7 +74,7 @@ export class PeerLinks implements PeerChannel {
   readonly #context: SecureContext;
   readonly #links = new Map<number, Link>();
   readonly #incoming = new Map<number, TLSSocket>();
-  readonly #accepted = new Accepted(maxConnections / 2);
+  readonly #listener: PeerPort;
   readonly #messageListeners: ((from: number, message: unknown) => void)[] = [];
   readonly #connectionListeners: ((node: number, connected: boolean) => void)[] = [];
   readonly #refusalListeners: ((node: number, admits: boolean) => void)[] = [];
@@ -83,7 +83,6 @@ export class PeerLinks implements PeerChannel {
     Counter,
     number
   >;
-  #server: Server | null = null;
   #timer: NodeJS.Timeout | null = null;
   #tickedMs = performance.now();
   #closed = false;
@@ -93,45 +92,16 @@ export class PeerLinks implements PeerChannel {
     this.#codec = options.codec ?? hostCodec;
     this.#port = options.port ?? peerPort;
     this.#context = createSecureContext(tlsIdentity(options.keys));
+    this.#listener = new PeerPort(options.keys, {
+      onCall: (socket) => this.#accept(socket),
+      onFailedHandshake: () => this.#count('refused_handshake'),
+    });
   }
 
   /** Opens the port, then connects to the peers. Rejects with HF-PEER-002. */
   async start(): Promise<void> {
-    const server = createServer({
-      ...tlsIdentity(this.#options.keys),
-      requestCert: true,
-      rejectUnauthorized: true,
-      handshakeTimeout: handshakeMs,
-      ALPNProtocols: [protocol],
-      noDelay: true,
-      keepAlive: true,
-    });
-    server.maxConnections = maxConnections;
-    server.on('connection', (socket) => this.#accepted.add(socket));
-    server.on('tlsClientError', (_error, socket) => {
-      this.#count('refused_handshake');
-      // Node.js leaves the socket open after a handshake timeout, so strangers could use up all
-      // connections.
-      socket.destroy();
-    });
-    server.on('secureConnection', (socket) => this.#accept(socket));
-    this.#server = server;
-    const { listenAddr } = this.#options;
-    try {
-      if (listenAddr !== undefined) await listen(server, this.#port, listenAddr);
-      else {
-        // A kernel without IPv6 has no "::".
-        await listen(server, this.#port, '::').catch((cause: NodeJS.ErrnoException) => {
-          if (cause.code !== 'EAFNOSUPPORT' && cause.code !== 'EADDRNOTAVAIL') throw cause;
-          return listen(server, this.#port, '0.0.0.0');
-        });
-      }
-    } catch (cause) {
-      const reason = cause instanceof Error ? cause.message : String(cause);
-      throw new HoldfastError('HF-PEER-002', { port: this.#port, reason }, null, cause);
-    }
-    server.on('error', () => this.#count('refused_handshake'));
-    this.#timer = setInterval(() => this.#tick(), pingMs);
+    await this.#listener.open(this.#port, this.#options.listenAddr);
+    this.#timer = setInterval(() => this.#tick(), tickMs);
     this.setPeers(this.#options.peers);
   }
 
@@ -165,7 +135,13 @@ export class PeerLinks implements PeerChannel {
       this.#count('dropped_not_connected');
       return false;
     }
-    return this.#write(link, { kind: 'm', message });
+    if (performance.now() - link.pingedMs < rideMs)
+      return this.#write(link, { kind: 'm', message });
+    link.socket?.cork();
+    const isSent = this.#write(link, { kind: 'm', message });
+    this.#ping(link);
+    link.socket?.uncork();
+    return isSent;
   }
 
   onMessage(listener: (from: number, message: unknown) => void): void {
@@ -202,7 +178,7 @@ export class PeerLinks implements PeerChannel {
     const link = this.#links.get(node);
     if (link === undefined) return;
     const ageMs = performance.now() - link.heardMs;
-    const isLate = ageMs > (link.open ? 1.5 * pingMs : hungMs);
+    const isLate = ageMs > (link.open ? staleMs : hungMs);
     if (link.socket === null || isLate || link.isMistaken) this.#redial(link);
   }
 
@@ -250,10 +226,7 @@ export class PeerLinks implements PeerChannel {
     if (this.#timer !== null) clearInterval(this.#timer);
     for (const link of this.#links.values()) this.#end(link);
     this.#links.clear();
-    this.#accepted.close();
-    const server = this.#server;
-    this.#server = null;
-    if (server?.listening === true) await new Promise<void>((done) => server.close(() => done()));
+    await this.#listener.close();
   }
 
   // ---- outgoing
@@ -269,20 +242,25 @@ export class PeerLinks implements PeerChannel {
     if (host === undefined) return;
     link.addr = host;
     link.heardMs = performance.now();
+    link.awaitedMs = null;
     const socket = connect({
       host,
       port: this.#port,
       secureContext: this.#context,
-      ALPNProtocols: [protocol],
+      ALPNProtocols: [peerProtocol],
       checkServerIdentity: identityOf(peer.name),
     });
     link.socket = socket;
     socket.setNoDelay(true);
     socket.setKeepAlive(true, silenceMs);
-    const timer = setTimeout(() => socket.destroy(), attemptMs);
+    const limitMs = Math.min(attemptMs * 2 ** link.slowTries, attemptMaxMs);
+    let timer = setTimeout(() => {
+      if (socket.connecting) socket.destroy();
+      else timer = setTimeout(() => this.#giveUp(link, socket), limitMs - attemptMs);
+    }, attemptMs);
     socket.once('secureConnect', () => {
-      if (socket.alpnProtocol !== protocol) socket.destroy();
-      else this.#write(link, { kind: 'p', signature: this.#options.signature() });
+      if (socket.alpnProtocol !== peerProtocol) socket.destroy();
+      else this.#ping(link);
     });
     const reader = new FrameReader();
     socket.on('data', (chunk: Buffer) => {
@@ -307,15 +285,29 @@ export class PeerLinks implements PeerChannel {
     });
   }
 
+  /** Ends a connection that the peer's kernel has accepted, but on which its agent does not answer in time. */
+  #giveUp(link: Link, socket: TLSSocket): void {
+    link.slowTries += 1;
+    socket.destroy();
+  }
+
+  #ping(link: Link): void {
+    link.pingedMs = performance.now();
+    link.awaitedMs ??= link.pingedMs;
+    this.#write(link, { kind: 'p', signature: this.#options.signature() });
+  }
+
   /** Handles the peer's answer to a ping. */
   #heard(link: Link, signature: string): void {
     link.heardMs = performance.now();
+    link.awaitedMs = null;
     const isNews = link.signature !== signature || !link.open;
     link.signature = signature;
     if (!link.open) {
       link.open = true;
       link.hasEnded = false;
       link.attempt = 0;
+      link.slowTries = 0;
       // After the next interruption, the command network is tried first again.
       link.turn = 0;
       this.#count('connects');
@@ -382,19 +374,18 @@ export class PeerLinks implements PeerChannel {
     return true;
   }
 
-  /** Pings each peer once a second, and closes connections that have fallen silent. */
+  /** Sends the pings that no message has carried, and closes connections that have fallen silent. */
   #tick(): void {
     const nowMs = performance.now();
-    // After a pause of this process, answers may be waiting unread, so silence is judged at the
-    // next tick.
-    const wasPaused = nowMs - this.#tickedMs > 2 * pingMs;
+    // After a pause of this process, answers may be waiting unread, so silence is judged at the next tick.
+    const wasPaused = nowMs - this.#tickedMs > 2 * tickMs;
     this.#tickedMs = nowMs;
     for (const link of this.#links.values()) {
-      if (!link.open) continue;
-      if (!wasPaused && nowMs - link.heardMs > silenceMs) {
+      if (!link.open || link.socket === null) continue;
+      if (!wasPaused && nowMs - (link.awaitedMs ?? nowMs) > silenceMs) {
         this.#count('silent_closed');
-        link.socket?.destroy();
-      } else this.#write(link, { kind: 'p', signature: this.#options.signature() });
+        this.#giveUp(link, link.socket);
+      } else if (nowMs - link.pingedMs >= pingMs) this.#ping(link);
     }
   }
 
@@ -406,32 +397,29 @@ export class PeerLinks implements PeerChannel {
     const name = certificateNode(cert);
     const peers = [...this.#links.values()].map((link) => link.peer);
     const peer = nodeWith(cert, peers);
-    if (peer === undefined || socket.alpnProtocol !== protocol || this.#closed) {
+    if (peer === undefined || socket.alpnProtocol !== peerProtocol || this.#closed) {
       this.#count('refused_unknown');
-      // It may not know that it was removed from cluster.xml, and would keep serving alongside the
-      // others.
+      // It may not know that it was removed from cluster.xml, and would keep serving alongside the others.
       const isOut = name !== null && peer === undefined && !this.#closed;
       const word = isOut
         ? encodeFrame({ kind: 'x', admits: this.#options.admits === true }, this.#codec)
         : null;
-      if (word === null || socket.alpnProtocol !== protocol) socket.destroy();
+      if (word === null || socket.alpnProtocol !== peerProtocol) socket.destroy();
       else {
         socket.setTimeout(attemptMs, () => socket.destroy());
         socket.resume().end(word);
       }
       return;
     }
-    this.#accepted.know(socket);
+    this.#listener.know(socket);
     const former = this.#incoming.get(peer.id);
     if (former !== undefined) {
       this.#count('replaced');
       former.destroy();
     }
     this.#incoming.set(peer.id, socket);
-    this.#links.get(peer.id)?.see(socket.remoteAddress);
-    // The peer can be reached: a restarted agent must not wait for this node's next attempt.
-    this.kick(peer.id);
-    // The other side pings every second. Without pings, the connection is dead.
+    this.#callBack(peer.id, socket.remoteAddress);
+    // The other side pings about every second. Without pings, the connection is dead.
     socket.setTimeout(2 * silenceMs, () => socket.destroy());
     const reader = new FrameReader();
     socket.on('data', (chunk: Buffer) => {
@@ -441,6 +429,18 @@ export class PeerLinks implements PeerChannel {
       if (reader.partial) this.#count('truncated');
       if (this.#incoming.get(peer.id) === socket) this.#incoming.delete(peer.id);
     });
+  }
+
+  /**
+   * Connects to a peer that has just called, because a restarted agent must not wait for this node's next attempt.
+   * A connection that the peer's kernel has accepted is kept, however slow it is. If it were replaced, the peer
+   * would see a new call in turn, and two busy agents would interrupt each other's handshakes for ever.
+   */
+  #callBack(node: number, from: string | undefined): void {
+    const link = this.#links.get(node);
+    if (link === undefined) return;
+    link.see(from);
+    if (link.socket?.connecting !== false || link.isMistaken) this.kick(node);
   }
 
   #take(from: number, socket: TLSSocket, frame: Frame): boolean {
@@ -496,10 +496,4 @@ export async function openPeers(options: PeerOptions): Promise<PeerLinks> {
   const links = new PeerLinks(options);
   await links.start();
   return links;
-}
-
-/** Rejects with the error that prevents listening. */
-async function listen(server: Server, port: number, host: string): Promise<void> {
-  server.listen({ port, host, exclusive: true });
-  await once(server, 'listening');
 }
