@@ -41,6 +41,7 @@ import {
   retryMs,
   sameName,
   setLead,
+  slowdownOf,
   statusExpiryMs,
   withKey,
   withoutKey,
@@ -257,7 +258,7 @@ export function behind(work: FarmState): number[] {
 }
 
 export function patienceMs(work: FarmState): number {
-  return patienceBeats * work.config.timing.heartbeatMs;
+  return patienceBeats * work.config.timing.heartbeatMs * slowdownOf(work);
 }
 
 /** Returns until when the leader of a farm that is starting may wait for the other nodes. */
@@ -344,7 +345,7 @@ function issue(work: Work, view: View, holding: Lead['holding']): void {
 export function tellView(work: Work): void {
   const { view, lead } = work;
   if (view === null || lead === null || view.leader !== work.config.me) return;
-  if (work.nowMs - lead.sentMs < retryMs) return;
+  if (work.nowMs - lead.sentMs < retryMs(work)) return;
   const late = behind(work);
   if (late.length === 0) return;
   setLead(work, { sentMs: work.nowMs });

@@ -309,7 +309,7 @@ export function reportable(work: Work, beganMs: number): boolean {
     work.view !== null &&
     sameName(work.installed, nameOf(work.view)) &&
     work.installDone === work.install &&
-    work.out.rules.walkCounts(beganMs, work.installedMs) &&
+    work.out.rules.walkCounts(beganMs, work.gaveUpMs) &&
     work.held.some((map) => map.some((byte) => byte !== 0))
   );
 }

@@ -44,13 +44,16 @@ export function membersNow(
 ): { members: bigint; cutMs: Record<number, number> } {
   const { me } = work.config;
   let reached = 0n;
+  /** The nodes that all of `reached` can reach. */
+  let common = ~0n;
   let kept = 0n;
   const cutMs: Record<number, number> = {};
   for (const node of work.others) {
     // A lower node either leads or is left out, because the leader is always the lowest member.
     if (node < me) continue;
-    if (reachedByAll(work, node, reached)) {
+    if (maskHas(common, node) && reachesAll(work, node, reached)) {
       reached |= bitOf(node);
+      common &= freshStatus(work, node)?.both ?? 0n;
       continue;
     }
     if (!isMember(base, node) || !mayCome(work, node)) continue;
@@ -62,12 +65,11 @@ export function membersNow(
   return { members: bitOf(me) | reached | kept, cutMs };
 }
 
-function reachedByAll(work: Work, node: number, others: bigint): boolean {
+function reachesAll(work: Work, node: number, others: bigint): boolean {
   const status = freshStatus(work, node);
   if (work.lead?.followers[node] === undefined || status === null) return false;
   if (!work.out.rules.mayInclude(peerOf(work, node))) return false;
-  if ((status.both & others) !== others) return false;
-  return nodesOf(others).every((other) => maskHas(freshStatus(work, other)?.both ?? 0n, node));
+  return (status.both & others) === others;
 }
 
 /**
@@ -101,7 +103,7 @@ function weightsOf(work: Work, members: bigint, group: number): Weight[] {
 /** The home tables of each configuration. They never change. */
 const homes = new WeakMap<FarmConfig, readonly Uint8Array[]>();
 
-function homesOf(config: FarmConfig): readonly Uint8Array[] {
+export function homesOf(config: FarmConfig): readonly Uint8Array[] {
   const known = homes.get(config);
   if (known !== undefined) return known;
   const made = config.groups.map(({ powers }) =>

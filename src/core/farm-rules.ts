@@ -37,8 +37,8 @@ export interface FarmRules {
   readonly mayInclude: (peer: Peer) => boolean;
   /** Whether the report of a holder covers the buckets that it gave up with the view `since`. */
   readonly reportCounts: (reportEpoch: number, since: number) => boolean;
-  /** Whether a walk over the sockets shows all connections in the buckets that were given up at `installedMs`. */
-  readonly walkCounts: (beganMs: number, installedMs: number) => boolean;
+  /** Whether a walk over the sockets shows all connections in the buckets that were given up at `gaveUpMs`. */
+  readonly walkCounts: (beganMs: number, gaveUpMs: number) => boolean;
   /** How long a claim is announced before it is used. */
   readonly settleMs: (timing: FarmTiming) => number;
   /** Whether a leader may issue a view despite a reason against it. */
@@ -69,7 +69,7 @@ export const farmRules: FarmRules = {
   mayInclude: (peer) => isBoth(peer),
   reportCounts: (reportEpoch, since) => reportEpoch >= since,
   // A client that was accepted just before may still be in its handshake, without a socket.
-  walkCounts: (beganMs, installedMs) => beganMs >= installedMs + holdMinMs,
+  walkCounts: (beganMs, gaveUpMs) => beganMs >= gaveUpMs + holdMinMs,
   // A node that hears the claim, but is not heard, needs this time to notice that and give way.
   settleMs: (timing) => timing.suspectMs + patienceBeats * timing.heartbeatMs,
   mayIssue: (refusal) => refusal === null,

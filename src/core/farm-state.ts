@@ -116,8 +116,8 @@ export interface FarmState {
   readonly yieldsMs: number | null;
   readonly install: number;
   readonly installDone: number;
-  /** When the filter last confirmed an install. */
-  readonly installedMs: number;
+  /** When the filter last confirmed a table with which it gave up buckets. */
+  readonly gaveUpMs: number;
   readonly installed: ViewName | null;
   /**
    * The view that the heartbeats name. It is the one that the filter enforces, or the next one if the filter gives
@@ -159,8 +159,10 @@ export interface Hearing {
   readonly open: bigint;
 }
 
-/** Interval at which follow and view messages are repeated, because they may have been lost with a connection. */
-export const retryMs = 200;
+/** Interval at which a small farm repeats follow and view messages, which may have been lost with a connection. */
+const smallRetryMs = 200;
+/** The largest number of nodes in a small farm. */
+const smallFarm = 5;
 /** Every peer receives the status at least this often. */
 export const statusMs = 1000;
 /**
@@ -197,6 +199,20 @@ export const noPeer: Peer = {
 
 export function groupsOf(state: { readonly config: FarmConfig }): number {
   return state.config.groups.length;
+}
+
+/**
+ * Returns the factor by which a farm waits longer for answers than a small one. A leader handles the messages of all
+ * nodes in turn. If they were repeated at a fixed interval, a large farm would send them faster than a busy leader
+ * can read them.
+ */
+export function slowdownOf(state: { readonly config: FarmConfig }): number {
+  return Math.min(Math.ceil(state.config.nodes.length / smallFarm), statusMs / smallRetryMs);
+}
+
+/** Returns the interval at which follow and view messages are repeated until they are confirmed. */
+export function retryMs(state: { readonly config: FarmConfig }): number {
+  return smallRetryMs * slowdownOf(state);
 }
 
 export function noMaps(state: { readonly config: FarmConfig }): Bitmaps {

@@ -107,9 +107,10 @@ export function refreshTable(work: Work): FarmEffect | null {
 /** Handles the confirmation that the filter enforces the newest table. What it owned before is given up. */
 export function onInstalled(work: Work, install: number): void {
   if (install !== work.install || work.installDone === install) return;
+  // A new agent does not know what the table of the previous one owned.
+  if (work.installDone === 0 || !isWithin(work.owned, work.wanted)) work.gaveUpMs = work.nowMs;
   work.installDone = install;
   work.owned = work.wanted;
-  work.installedMs = work.nowMs;
   work.installed =
     work.view === null || work.role === 'stopped'
       ? null

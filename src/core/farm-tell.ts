@@ -163,7 +163,7 @@ export function tellFollow(work: Work): void {
   const { follows } = work;
   if (follows === work.config.me || follows === nobody || work.role === 'stopped') return;
   const known = peerOf(work, follows).status?.followers[work.config.me] === work.followMark;
-  if (known || work.nowMs - work.followSentMs < retryMs) return;
+  if (known || work.nowMs - work.followSentMs < retryMs(work)) return;
   const status = statusOf(work);
   work.followSentMs = work.nowMs;
   work.seq = status.seq;

@@ -128,7 +128,7 @@ export function farmInit(config: FarmConfig): FarmState {
     yieldsMs: null,
     install: 0,
     installDone: 0,
-    installedMs: 0,
+    gaveUpMs: 0,
     installed: null,
     stands: null,
     owned: none,
@@ -411,7 +411,7 @@ export function farmDeadline(state: FarmState): number | null {
   if (state.standsMs !== null && !state.settled)
     times.push(state.standsMs + farmRules.settleMs(timing));
   if (state.follows !== state.config.me && state.follows !== nobody) {
-    times.push(state.followSentMs + retryMs);
+    times.push(state.followSentMs + retryMs(state));
   }
   for (const node of state.others) {
     const peer = peerOf(state, node);
@@ -431,7 +431,7 @@ export function farmDeadline(state: FarmState): number | null {
       times.push((lead.holding[node]?.sinceMs ?? 0) + timing.drainTimeoutMs);
     }
     if (behind(state).length > 0) {
-      times.push(lead.issuedMs + patienceMs(state), lead.sentMs + retryMs);
+      times.push(lead.issuedMs + patienceMs(state), lead.sentMs + retryMs(state));
     }
   }
   const later = times.filter((time) => time > state.nowMs);

@@ -2,6 +2,7 @@
  * The farm side of one module. It passes everything that the node observes to core/farm, and performs the
  * effects in order on the filter, the heartbeats and the peer channel.
  */
+import { isDeepStrictEqual } from 'node:util';
 import type {
   LoadGroup,
   LoadRule,
@@ -18,6 +19,7 @@ import type {
   Snapshot,
 } from '../core/farm-types.ts';
 import { bitmapBytes, nobody, tableFlag } from '../core/farm-types.ts';
+import { homesOf } from '../core/farm-next.ts';
 import { silentTables } from '../core/farm-table.ts';
 import { snapshotOf, speakerOf } from '../core/farm-member.ts';
 import { farmDeadline, farmInit, farmStep, type FarmState } from '../core/farm.ts';
@@ -126,12 +128,17 @@ export class Farm {
       groups: groupsOf(config).map((group) => ({ name: group.name, powers: group.powers })),
       sessions: config.udpSessions,
     });
+    // Otherwise, clients would wait for this calculation when this node replaces a leader.
+    homesOf(this.#state.config);
   }
 
   /** Follows a change of the times after which the heartbeats suspect a server. */
   retime(times: ClusterTimes): void {
     const { config } = this.#state;
-    this.#state = { ...this.#state, config: { ...config, timing: retimed(config.timing, times) } };
+    const timing = retimed(config.timing, times);
+    // With another configuration, the core calculates its home tables again, which delays a failover.
+    if (isDeepStrictEqual(timing, config.timing)) return;
+    this.#state = { ...this.#state, config: { ...config, timing } };
   }
 
   /**
