@@ -41,6 +41,9 @@ export type Probe = (signal: AbortSignal) => Promise<string | null | undefined>;
 /** A probe rejects with this if it cannot tell yet. The message says why, and the last result is no longer valid. */
 export class Unsure extends Error {}
 
+/** Without a reason, every finished probe would create an exception with a stack trace. */
+const ended = new Error('the probe has ended');
+
 /** What a monitor reports about its answers, so that an overloaded server can be told from a dead application. */
 export interface LoadMonitor {
   /** `isWell` is false for a definite failure. */
@@ -130,7 +133,7 @@ export function startPolling(options: PollOptions): Poll {
       await new Promise((resolve) => controller.signal.addEventListener('abort', resolve));
     }
     // Ends what may be left of the probe, such as questions to other addresses of the same host.
-    controller.abort();
+    controller.abort(ended);
     abort = null;
     round = null;
     take({ kind: 'ended', nowMs: timers.nowMs(), chance: timers.random(), why, unsure });

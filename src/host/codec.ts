@@ -21,15 +21,25 @@ export function encodeJson(value: unknown): string {
  * Decodes such a text. @throws SyntaxError if the text is not JSON or contains a damaged bigint.
  */
 export function decodeJson(text: string): unknown {
-  return JSON.parse(text, (_key, item: unknown) => {
-    if (item === null || typeof item !== 'object') return item;
-    const keys = Object.keys(item);
-    if (keys.length !== 1) return item;
-    const { $n, $b } = item as { $n?: unknown; $b?: unknown };
+  // With a reviver, JSON.parse would call a function for every number and string.
+  return revived(JSON.parse(text));
+}
+
+/** Replaces the encoded bigints and bytes in a parsed value, in place. */
+function revived(value: unknown): unknown {
+  if (value === null || typeof value !== 'object') return value;
+  const fields = value as Record<string, unknown>;
+  const keys = Object.keys(fields);
+  if (keys.length === 1) {
+    const { $n, $b } = fields;
     if (typeof $n === 'string') return BigInt($n);
     if (typeof $b === 'string') return new Uint8Array(Buffer.from($b, 'base64'));
-    return item;
-  });
+  }
+  for (const key of keys) {
+    const field = fields[key];
+    if (typeof field === 'object') fields[key] = revived(field);
+  }
+  return value;
 }
 
 function isBufferJson(item: unknown): item is { data: number[] } {
@@ -93,7 +103,7 @@ const statusSchema = z.object({
   sessions: z.boolean().optional(),
 });
 
-const messageSchema = z.union([
+const messageSchema = z.discriminatedUnion('kind', [
   statusSchema,
   z.object({
     kind: z.literal('follow'),

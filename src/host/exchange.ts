@@ -443,15 +443,15 @@ export class Exchange {
   }
 
   #onMessage(from: number, message: unknown): void {
-    const hello = helloSchema.safeParse(message);
-    if (hello.success) {
+    const { kind, module, message: inner } = (message ?? {}) as Record<string, unknown>;
+    const hello = kind === 'hello' ? helloSchema.safeParse(message) : null;
+    if (hello?.success === true) {
       this.#ports.peerTable.onHello(from, hello.data, this.#ports.beat.heartbeats);
       this.#ports.fabric.updateMacs();
       return;
     }
     // An alert says that the versions are too far apart. Such messages could be misread.
     if (this.#ports.peerTable.callVersion(from) === null) return;
-    const { kind, module, message: inner } = (message ?? {}) as Record<string, unknown>;
     // The notifier listens for these itself.
     if (kind === 'alerts') return;
     if (kind === 'register' && this.registers.onMessage(from, inner)) return;

@@ -7,3 +7,6 @@
 import { setFlagsFromString } from 'node:v8';
 
 setFlagsFromString('--semi-space-growth-factor=1');
+// The optimizing compiler would otherwise use a third as much processor time as the agent itself during its first
+// minutes, mostly to inline functions that run a few times a second. Loops over buckets are still optimized.
+setFlagsFromString('--no-turbo-inlining');
