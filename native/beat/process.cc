@@ -1,8 +1,10 @@
 #include "beat/process.h"
 
 #include <fcntl.h>
+#include <sched.h>
 #include <signal.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -18,6 +20,20 @@ namespace {
 
 constexpr int agent_socket_fd = 3;
 constexpr int agent_shm_fd = 4;
+/** With this value, the agent counts as much as nine busy threads of an application. */
+constexpr int agent_niceness = -10;
+
+/**
+ * Lets the agent decide quickly while applications keep every processor busy. This applies only to
+ * the thread that runs its JavaScript: other threads, scripts and applications do not inherit it.
+ * A priority that the operator has chosen stays, and so does the usual one without CAP_SYS_NICE.
+ */
+void raise_priority() {
+  if (sched_getscheduler(0) != SCHED_OTHER || getpriority(PRIO_PROCESS, 0) != 0) return;
+  const sched_param none = {};
+  if (sched_setscheduler(0, SCHED_OTHER | SCHED_RESET_ON_FORK, &none) != 0) return;
+  setpriority(PRIO_PROCESS, 0, agent_niceness);
+}
 
 /** Runs in the child between fork and exec, so it may only make async-signal-safe calls. */
 [[noreturn]] void become_agent(char* const* command, int socket, int shm, pid_t parent) {
@@ -35,6 +51,7 @@ constexpr int agent_shm_fd = 4;
   sigset_t none;
   sigemptyset(&none);
   sigprocmask(SIG_SETMASK, &none, nullptr);
+  raise_priority();
   execvp(command[0], command);
   _exit(exit_not_executable);
 }
