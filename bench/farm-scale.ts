@@ -77,7 +77,7 @@ async function lossOf(rig: HoldfastRig, hosts: readonly Host[]): Promise<Loss> {
 /** Returns the losses without and with busy processors. Each one is of a farm with all its servers. */
 async function lossesOf(run: Run, nodes: number, pulls: number): Promise<readonly Loss[][]> {
   run.say(`building a lab with ${nodes} servers`);
-  const rig = await HoldfastRig.up({}, nodes);
+  const rig = await HoldfastRig.large(nodes);
   run.atEnd(() => rig.lab.down());
   const { hosts } = rig.cluster;
   const losses: Loss[][] = [[], []];

@@ -24,14 +24,35 @@ export class HoldfastRig implements Rig {
     this.cluster = cluster;
   }
 
-  static async up(timing: ClusterTiming, hosts = 3): Promise<HoldfastRig> {
+  static up(timing: ClusterTiming): Promise<HoldfastRig> {
+    return HoldfastRig.#up(3, '', (lab) => LabCluster.start(lab, timing));
+  }
+
+  /** Without UDP sessions, because each return of a server would have to wait up to two minutes for their end. */
+  static large(hosts: number): Promise<HoldfastRig> {
+    return HoldfastRig.#up(hosts, ' udp_sessions="off"', (lab) => LabCluster.startLarge(lab));
+  }
+
+  static async #up(
+    hosts: number,
+    farm: string,
+    start: (lab: Lab) => Promise<LabCluster>,
+  ): Promise<HoldfastRig> {
     const lab = await Lab.up({ hosts, clientAddresses: 100 });
     try {
-      const cluster = await LabCluster.start(lab, timing);
+      const cluster = await start(lab);
       const rig = new HoldfastRig(lab, cluster);
       // Uses the scripts of the lab's test application with a configuration that has a single
       // group.
-      await cluster.install(module, 'test/fixtures/modules/lab_farm', () => configOf(rig.vip));
+      const install = (on: readonly Host[]) =>
+        cluster.install(
+          module,
+          'test/fixtures/modules/lab_farm',
+          () => configOf(rig.vip, farm),
+          on,
+        );
+      await install(cluster.hosts.slice(0, 1));
+      await Promise.all(cluster.hosts.slice(1).map((host) => install([host])));
       await cluster.startModule(module);
       await rig.#settled();
       return rig;
@@ -87,10 +108,11 @@ export class HoldfastRig implements Rig {
   }
 }
 
-function configOf(vip: string): string {
+/** `farm` contains the attributes of `<farm>`. */
+function configOf(vip: string, farm: string): string {
   return `<safe>
   <service mode="farm" boot="auto" maxloop="3" loop_interval="24h">
-    <farm>
+    <farm${farm}>
       <ready kind="tcp" addr="127.0.0.1" port="${port}" interval="100ms" timeout="2s" failures="3"
              action="restart"/>
     </farm>

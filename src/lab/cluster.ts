@@ -26,6 +26,13 @@ export type ClusterTiming = Partial<
 const waitMs = 30_000;
 /** How long a server may take to report its events after a test has failed. */
 const storyMs = 5_000;
+const clusterXml = '/etc/holdfast/cluster.xml';
+
+/**
+ * Returns the pause between two rounds of questions to the agents. Each status describes all servers, so frequent
+ * questions to a large cluster would use up the processors that its agents share.
+ */
+const pauseMs = (hosts: number): number => (hosts <= 4 ? 20 : 4 * hosts ** 2);
 
 export class LabCluster {
   /**
@@ -63,17 +70,44 @@ export class LabCluster {
     LabCluster.newest = cluster;
     const [first, ...others] = cluster.hosts;
     if (first === undefined) return cluster;
-    await cluster.cli(first, ['cluster', 'init', '--node', first.name, ...cluster.#lans(first)]);
-    retime(first, timing);
-    await cluster.startAgent(first);
+    await cluster.#found(first, timing);
     for (const host of others) {
-      const { token } = await cluster.client(first).issueToken();
-      const words = ['cluster', 'join', first.address(), '--token', token, '--node', host.name];
-      await cluster.cli(host, [...words, ...cluster.#lans(host)]);
+      await cluster.#join(first, host);
       await cluster.startAgent(host);
     }
     await cluster.connected();
     return cluster;
+  }
+
+  /**
+   * Creates a cluster of many hosts. All of them join before their agents start, so that an agent does not have to
+   * apply a new cluster.xml for each later host. Each agent has a session of its own.
+   */
+  static async startLarge(lab: Lab, timing: ClusterTiming = {}): Promise<LabCluster> {
+    const hosts = lab.summary().hosts.map(({ name }) => lab.host(name));
+    const cluster = new LabCluster(lab, hosts, { ownSession: true });
+    LabCluster.newest = cluster;
+    const [first, ...others] = hosts;
+    if (first === undefined) return cluster;
+    await cluster.#found(first, timing);
+    for (const host of others) await cluster.#join(first, host);
+    const xml = first.readFile(clusterXml);
+    for (const host of others) host.writeFile(clusterXml, xml);
+    await Promise.all(others.map((host) => cluster.startAgent(host)));
+    await cluster.connected();
+    return cluster;
+  }
+
+  async #found(first: Host, timing: ClusterTiming): Promise<void> {
+    await this.cli(first, ['cluster', 'init', '--node', first.name, ...this.#lans(first)]);
+    retime(first, timing);
+    await this.startAgent(first);
+  }
+
+  async #join(first: Host, host: Host): Promise<void> {
+    const { token } = await this.client(first).issueToken();
+    const words = ['cluster', 'join', first.address(), '--token', token, '--node', host.name];
+    await this.cli(host, [...words, ...this.#lans(host)]);
   }
 
   /** Stands for a cluster that the caller sets up on these hosts. */
@@ -189,7 +223,7 @@ export class LabCluster {
         const last = `${JSON.stringify(statuses)}\n${await this.story()}`;
         throw new HoldfastError('HF-LAB-020', { what, waitMs, last });
       }
-      await new Promise((resolve) => setTimeout(resolve, 20));
+      await new Promise((resolve) => setTimeout(resolve, pauseMs(hosts.length)));
     }
   }
 
@@ -256,7 +290,7 @@ export function setMacros(xml: string, values: Readonly<Record<string, string>>)
 
 function retime(host: Host, timing: ClusterTiming): void {
   if (Object.keys(timing).length === 0) return;
-  const { config } = parseClusterConfig(host.readFile('/etc/holdfast/cluster.xml'), {});
+  const { config } = parseClusterConfig(host.readFile(clusterXml), {});
   if (config === null) throw new Error('cluster init wrote a cluster.xml that cannot be read');
-  host.writeFile('/etc/holdfast/cluster.xml', renderClusterXml({ ...config, ...timing }));
+  host.writeFile(clusterXml, renderClusterXml({ ...config, ...timing }));
 }

@@ -56,6 +56,11 @@ export interface AgentOptions {
   readonly argv?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
   readonly waitMs?: number;
+  /**
+   * Starts it in a session of its own, as systemd does. The kernel divides the processors among sessions first
+   * (autogroups), so all agents of a lab otherwise get only as much time as one busy process of `Lab.slow`.
+   */
+  readonly ownSession?: boolean;
 }
 
 const execMs = 30_000;
@@ -227,7 +232,7 @@ export class Host {
       join(packageRoot, 'dist/programs/agent.js'),
     ];
     const waitMs = options.waitMs ?? agentWaitMs;
-    const agent = await this.spawn(argv, {
+    const agent = await this.spawn(options.ownSession === true ? ['setsid', ...argv] : argv, {
       out: this.agentLog,
       stdio: 'ignore',
       detach: this.lab.persist,
