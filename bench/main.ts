@@ -32,6 +32,10 @@ const benches: Readonly<Record<string, Entry>> = {
     question: 'how long do clients wait when the primary of a mirror changes?',
     load: () => import('./mirror-failover.ts'),
   },
+  'verify-takeover': {
+    question: 'does a takeover take longer while verify compares many files?',
+    load: () => import('./verify-takeover.ts'),
+  },
   'write-latency': {
     question: 'what does a write cost that is on two servers?',
     load: () => import('./write-latency.ts'),

@@ -52,6 +52,11 @@ const goals: readonly Goal[] = [
       '<= 4 messages for each pair at a joint start; 16 busy servers replace their leader: clients served < 1 s, one view < 5 s',
     ids: ['farm-messages', 'farm-scale'],
   },
+  {
+    what: 'mirror: takeover during `verify` of 200,000 files',
+    toReach: '<= 1.1 x that without it',
+    ids: ['verify-takeover'],
+  },
   { what: 'mirror: swap', toReach: '<= 60 ms', ids: ['mirror-swap'] },
   {
     what: 'beside keepalived',

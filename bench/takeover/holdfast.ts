@@ -1,4 +1,5 @@
 /** Runs Holdfast in the benchmark: an automatic mirror of two servers with a witness. */
+import type { NodeStatus } from '../../src/host/face.ts';
 import { type ClusterTiming, LabCluster } from '../../src/lab/cluster.ts';
 import type { Host } from '../../src/lab/host.ts';
 import { Lab } from '../../src/lab/lab.ts';
@@ -8,9 +9,9 @@ import { eventsSince } from '../failover/stages.ts';
 import { type Stages, stagesOf, type Trigger } from './figures.ts';
 import type { Contestant } from './rig.ts';
 
-const module = 'db';
+export const module = 'db';
 /** The directory that test/fixtures/modules/lab_pair replicates, and the port of its server. */
-const dir = '/run/data';
+export const dir = '/run/data';
 const udpPort = 1053;
 
 export type Profile = 'default' | 'fast';
@@ -26,18 +27,21 @@ export class HoldfastPair implements Contestant {
   readonly vip: string;
   readonly port = udpPort;
   readonly cluster: LabCluster;
+  readonly #settleMs: number | undefined;
 
-  private constructor(lab: Lab, cluster: LabCluster) {
+  private constructor(lab: Lab, cluster: LabCluster, settleMs: number | undefined) {
+    this.#settleMs = settleMs;
     this.lab = lab;
     this.vip = lab.vip(1);
     this.cluster = cluster;
   }
 
-  static async up(profile: Profile): Promise<HoldfastPair> {
+  /** `settleMs` replaces the lab's usual time limit for both servers to get in sync. */
+  static async up(profile: Profile, settleMs?: number): Promise<HoldfastPair> {
     const lab = await Lab.up({ hosts: ['s1', 's2', 'wit'], clientAddresses: 100 });
     try {
       const cluster = await LabCluster.start(lab, clusterTimings[profile], ['s1', 's2']);
-      const pair = new HoldfastPair(lab, cluster);
+      const pair = new HoldfastPair(lab, cluster, settleMs);
       const [first] = cluster.hosts;
       if (first === undefined) throw new Error('the lab has no servers');
       await addWitness(cluster, lab.host('wit'));
@@ -110,13 +114,15 @@ export class HoldfastPair implements Contestant {
    * in sync.
    */
   settled(): Promise<void> {
-    return this.cluster.until('one to be PRIM, the other SECOND, both in sync', (statuses) => {
+    const isSettled = (statuses: readonly NodeStatus[]): boolean => {
       const found = statuses.flatMap(({ modules }) => modules);
       const shown = found.map(({ state, readiness }) => `${state} ${readiness}`);
       return (
         shown.toSorted().join() === 'PRIM Ready,SECOND Ready' &&
         found.every(({ pair }) => pair?.record?.inSync.length === 2)
       );
-    });
+    };
+    const what = 'one to be PRIM, the other SECOND, both in sync';
+    return this.cluster.until(what, isSettled, this.cluster.hosts, this.#settleMs);
   }
 }

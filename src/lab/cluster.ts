@@ -211,8 +211,9 @@ export class LabCluster {
     what: string,
     isDone: (statuses: readonly NodeStatus[]) => boolean,
     hosts: readonly Host[] = this.hosts,
+    limitMs = waitMs,
   ): Promise<void> {
-    const end = performance.now() + waitMs;
+    const end = performance.now() + limitMs;
     for (;;) {
       const answers = await Promise.allSettled(hosts.map((host) => this.client(host).status()));
       const statuses = answers.flatMap((answer) =>
@@ -221,7 +222,7 @@ export class LabCluster {
       if (statuses.length === hosts.length && isDone(statuses)) return;
       if (performance.now() > end) {
         const last = `${JSON.stringify(statuses)}\n${await this.story()}`;
-        throw new HoldfastError('HF-LAB-020', { what, waitMs, last });
+        throw new HoldfastError('HF-LAB-020', { what, waitMs: limitMs, last });
       }
       await new Promise((resolve) => setTimeout(resolve, pauseMs(hosts.length)));
     }
