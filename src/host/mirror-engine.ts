@@ -291,13 +291,6 @@ export class MirrorEngine {
     return reason;
   }
 
-  /** Lets the primary continue without its peer. Returns its new epoch, which is above `heard`. */
-  async goAlone(heard: number): Promise<number> {
-    const epoch = await this.#nextEpoch(heard);
-    await this.#running().request('alone', [['epoch', String(epoch)]]);
-    return epoch;
-  }
-
   /** @see Agent.verify */
   async verify(): Promise<VerifyStatus> {
     const { name } = this.#config();

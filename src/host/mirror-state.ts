@@ -48,10 +48,12 @@ export const mirrorKind: StoreKind<Stored> = {
 export class MirrorRecord {
   readonly #file: DurableFile<Stored>;
   #epoch: number;
+  /** Lower than the epoch while it is being written, or if that has failed. */
+  #durable: number;
 
   private constructor(file: DurableFile<Stored>, epoch: number) {
     this.#file = file;
-    this.#epoch = epoch;
+    this.#epoch = this.#durable = epoch;
   }
 
   /** `stateFolder` is the state folder of the module. */
@@ -72,10 +74,12 @@ export class MirrorRecord {
    * Resolves with the epoch once it is durable. Rejects with HF-AGENT-100 if it cannot be stored.
    */
   async raise(epoch: number): Promise<number> {
-    if (epoch <= this.#epoch) return this.#epoch;
-    this.#epoch = epoch;
-    const outcome = await this.#file.write({ epoch });
+    if (epoch <= this.#durable) return this.#epoch;
+    const highest = Math.max(epoch, this.#epoch);
+    this.#epoch = highest;
+    const outcome = await this.#file.write({ epoch: highest });
     if (!outcome.ok) throw outcome.error;
-    return epoch;
+    this.#durable = Math.max(highest, this.#durable);
+    return highest;
   }
 }
