@@ -27,6 +27,8 @@ export interface Register {
    * will. `to` must be later than `from` (incarnation, epoch).
    */
   swap(module: string, from: ArbiterRecord | null, to: ArbiterRecord): Promise<ArbiterAnswer>;
+  /** Opens the connection ahead of the first question, which may be a claim for which clients wait. */
+  prepare?(): void;
   /** One line for the status, e.g. "witness w1 (10.0.0.9:9530)". */
   readonly text: string;
   /** Set if a swap may take longer than the time limit, because the other server must be switched off first. */

@@ -40,7 +40,7 @@ function reasonOf(error: unknown): string {
   return foreign.test(text) ? `it is not a witness of this cluster (${text})` : text;
 }
 
-/** A client of `holdfast-witness`. It makes one connection at the first question, and keeps it. */
+/** A client of `holdfast-witness`. It makes one connection, at the first question at the latest, and keeps it. */
 export class WitnessRegister implements Register {
   readonly text: string;
   readonly #options: WitnessOptions;
@@ -63,6 +63,10 @@ export class WitnessRegister implements Register {
       // A connection that is being established has its own time limits.
       if (hasLeft) this.#drop('it did not answer in time');
     });
+  }
+
+  prepare(): void {
+    if (this.#attempt === 0) this.#dial();
   }
 
   read(module: string): Promise<ArbiterAnswer> {

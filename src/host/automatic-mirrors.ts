@@ -91,7 +91,11 @@ export class AutomaticMirrors {
         leaseSlot,
         names: () => Object.fromEntries(cluster().nodes.map((node) => [node.id, node.name])),
         register: () => this.register() ?? register,
-        announce: (effect) => voice.announce(effect),
+        announce: (effect) => {
+          // A server that follows a primary from its start asks nothing until it takes over.
+          if (effect.running) this.register()?.prepare?.();
+          return voice.announce(effect);
+        },
         consent: (on) => voice.consent(on),
         send: (to, message) => exchange.sendPair(to, name, message),
         openVip: (current) => this.#openVip(current, leaseSlot, mirror),

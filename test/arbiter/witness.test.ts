@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { describe, it } from 'node:test';
 import { checks, first } from './contract.ts';
 import { startWitness, WitnessWorld } from './witness-world.ts';
@@ -18,6 +20,19 @@ describe('a witness', () => {
     );
     assert.deepEqual(await six?.swap('db', null, first), { outcome: 'won' });
     assert.deepEqual(await four?.read('db'), { outcome: 'record', record: first });
+  });
+
+  it('is connected to before the first question, if the client is prepared', async (t) => {
+    const world = await WitnessWorld.make(t);
+    const server = createServer().listen(0, '127.0.0.1');
+    t.after(() => server.close());
+    await once(server, 'listening');
+    const { port } = server.address() as AddressInfo;
+    world.client({ keyFiles: world.filesOf(0), addr: '127.0.0.1', port }).prepare?.();
+    const [socket] = (await once(server, 'connection')) as [Socket];
+    const [hello] = (await once(socket, 'data')) as [Buffer];
+    socket.destroy();
+    assert.equal(hello[0], 22, 'a TLS handshake begins');
   });
 
   it('answers by IPv4 where the kernel has no IPv6', async (t) => {
