@@ -23,7 +23,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   version: [],
   config: ['core', ...leafs],
   native: leafs,
-  module: ['config', ...leafs],
+  module: engines,
   arbiter: ['core', 'config', ...leafs],
   checkers: ['core', 'module', ...engines],
   alerts: ['config', ...leafs],
