@@ -239,3 +239,42 @@ TEST_CASE("ring: what is forgotten goes step by step, and a gap is nobody's last
   CHECK(read_all(ring, end).size() == 1);
   CHECK_FALSE(ring.find(last, cursor));
 }
+
+TEST_CASE("ring: while the peer keeps up, only its beginning is used, and all of it is available") {
+  Memory memory(4 * min_ring);
+  Ring ring(memory.shared(), memory.arena());
+  const std::vector<uint8_t> bytes(4096, 1);
+  const size_t size = record_size(bytes.size());
+  uint64_t cursor = 0;
+  // Stop just before a lap ends early for the third time.
+  for (size_t i = 0; i < 3 * ((short_lap + size - 1) / size); i++) {
+    REQUIRE(ring.reserve(size));
+    const Lsn lsn = add(ring, bytes);
+    REQUIRE(ring.used() == size);
+    REQUIRE(ring.after(cursor) == size);
+    Lsn end = 0;
+    const auto sent = ring.next(cursor, max_record, end);
+    REQUIRE(end == lsn);
+    REQUIRE(sent.data() < memory.arena() + short_lap);
+    ring.free_to(lsn);
+  }
+  // The peer stalls, and the ring fills up, also where the pad at the sender's cursor was.
+  const Tail had = ring.last();
+  const uint64_t tail = memory.shared()->ring.tail;
+  REQUIRE(ring.reserve(size));
+  add(ring, bytes);
+  SUBCASE("a worker is killed before it has freed the pad") {
+    memory.shared()->ring.tail = tail;
+    const Ring next(memory.shared(), memory.arena());
+    REQUIRE(next.intact());
+    CHECK(read_all(next, had).size() == 1);
+  }
+  SUBCASE("the sender goes on") {
+    while (ring.reserve(size)) add(ring, bytes);
+    CHECK(ring.used() > ring.size() - max_record - size);
+    Lsn end = 0;
+    CHECK(ring.next(cursor, size, end).data() == memory.arena());
+    CHECK(end == had.lsn + 1);
+    CHECK(read_all(ring, had).size() == ring.last().lsn - had.lsn);
+  }
+}

@@ -13,6 +13,9 @@ namespace holdfast::replica {
 //    `tail` moves to `head`; otherwise it follows from the records themselves;
 //  - the Tail after the last record is found by reading the records.
 
+// The first record of the new lap must not reach the pad that ends the old one.
+static_assert(short_lap >= max_record);
+
 Ring::Ring(Shared* shared, uint8_t* arena)
     : shared_(shared), state_(shared->ring), arena_(arena), size_(shared->ring_size) {
   intact_ = size_ >= min_ring && size_ % 4096 == 0 && adopt();
@@ -222,7 +225,9 @@ Lsn Ring::append(Kind kind, uint16_t flags, FileId file, std::span<const iovec> 
   reserved_ -= size;
   uint64_t at = state_.head.load(std::memory_order_relaxed);
   const uint64_t left = lap_left(at);
-  if (left < size) {
+  const bool rewinds =
+      at == state_.tail.load(std::memory_order_relaxed) && size_ - left >= short_lap;
+  if (left < size || rewinds) {
     if (left >= sizeof(RecordHead)) {
       RecordHead pad{};
       pad.kind = static_cast<uint16_t>(Kind::pad);
@@ -237,6 +242,8 @@ Lsn Ring::append(Kind kind, uint16_t flags, FileId file, std::span<const iovec> 
   state_.head_epoch = last_.epoch;
   state_.head_chain = last_.chain;
   state_.head.store(at + size, std::memory_order_release);
+  // The pad is freed at once, so that the whole ring is available.
+  if (rewinds) state_.tail.store(at, std::memory_order_release);
   return last_.lsn;
 }
 
@@ -272,12 +279,17 @@ bool Ring::find(const Tail& after, uint64_t& cursor) const {
 }
 
 uint64_t Ring::after(uint64_t cursor) const {
-  return state_.head.load(std::memory_order_acquire) - cursor;
+  const uint64_t from = std::max(cursor, state_.tail.load(std::memory_order_acquire));
+  return state_.head.load(std::memory_order_acquire) - from;
 }
 
 std::span<const uint8_t> Ring::next(uint64_t& cursor, size_t limit, Lsn& end) const {
-  const uint64_t stop = state_.head.load(std::memory_order_acquire);
-  const uint64_t start = skip_pad(cursor, stop);
+  std::unique_lock lock(mutex_);
+  const uint64_t stop = state_.head.load(std::memory_order_relaxed);
+  // If the lap ended early, the pad at the cursor is free already and may have been overwritten.
+  const uint64_t start =
+      skip_pad(std::max(cursor, state_.tail.load(std::memory_order_relaxed)), stop);
+  lock.unlock();
   uint64_t at = start;
   while (at < stop) {
     const uint64_t left = lap_left(at);
@@ -309,7 +321,9 @@ void Ring::free_to(Lsn lsn) {
 }
 
 uint64_t Ring::used() const {
-  return state_.head.load(std::memory_order_acquire) - state_.tail.load(std::memory_order_acquire);
+  // When a lap ends early, both ends leap, and one must not be seen without the other.
+  const std::lock_guard lock(mutex_);
+  return state_.head.load(std::memory_order_relaxed) - state_.tail.load(std::memory_order_relaxed);
 }
 
 uint64_t Ring::turned_away() const {

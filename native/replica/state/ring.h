@@ -19,6 +19,12 @@ namespace holdfast::replica {
  */
 inline constexpr uint64_t min_ring = 4u << 20;
 
+/**
+ * If the ring is empty, a lap ends as soon as it is this long. While the peer keeps up, the records
+ * thus reuse memory that is in the processor's cache, and the rest is never even allocated.
+ */
+inline constexpr uint64_t short_lap = 2u << 20;
+
 class Ring {
  public:
   /**
@@ -97,7 +103,7 @@ class Ring {
    * `free_to` passes them.
    */
   std::span<const uint8_t> next(uint64_t& cursor, size_t limit, Lsn& end) const;
-  /** Returns the number of bytes after `cursor`. Takes no lock. */
+  /** Returns the number of bytes in use after `cursor`. Takes no lock. */
   uint64_t after(uint64_t cursor) const;
   /** Frees all records up to and including this LSN. */
   void free_to(Lsn lsn);
