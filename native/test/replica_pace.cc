@@ -61,13 +61,14 @@ TEST_CASE("pace: longer while the application is slow, shorter when it is not, n
 
 TEST_CASE("pace: a share of what the link carries is always used") {
   PaceInput in = input(10 * second, 100 * ms, ms);
-  in.carries = 100u << 20;
-  // 5 % of 100 MiB/s is 20 pieces of 256 KiB per second.
-  CHECK(next_pause_ns(in) == 50 * ms);
-  in.carries = 1u << 20;
-  CHECK(next_pause_ns(in) == second);
+  in.carries = 500u << 20;
+  // 5 % of 500 MiB/s is 100 pieces of 256 KiB per second.
+  CHECK(next_pause_ns(in) == 10 * ms);
+  // A resync that has been slow from its beginning does not know what the link carries.
+  in.carries = 10u << 20;
+  CHECK(next_pause_ns(in) == 25 * ms);
   in.carries = 0;
-  CHECK(next_pause_ns(in) <= 50 * ms);
+  CHECK(next_pause_ns(in) == 25 * ms);
   in.carries = 100u << 20;
   in.floor = 1;
   CHECK(next_pause_ns(in) == 2'500'000);
@@ -103,21 +104,42 @@ TEST_CASE("pace: nothing is held up while the application does nothing") {
   CHECK(drive(pace, 0, 5 * second, ms, [](int64_t) { return int64_t{0}; }) == 5000 * piece);
 }
 
+TEST_CASE("pace: beside a busy application, it begins slowly and with small pieces") {
+  Pace pace(ResyncOptions(), 0, ms);
+  const auto well = [](int64_t) { return ms; };
+  CHECK(pace.piece() == piece / 8);
+  // The p99 says nothing about the resync yet.
+  CHECK(drive(pace, 0, 2 * second, ms, well) <= 80 * piece);
+  SUBCASE("the application bears it") {
+    CHECK(drive(pace, 2 * second, 4 * second, ms, well) <= 160 * piece);
+    drive(pace, 4 * second, 16 * second, ms, well);
+    CHECK(drive(pace, 16 * second, 17 * second, ms, well) == 1000 * piece);
+  }
+  SUBCASE("the application stops") {
+    drive(pace, 2 * second, 2 * second + 300 * ms, ms, [](int64_t) { return int64_t{0}; });
+  }
+  CHECK(pace.piece() == piece);
+}
+
 TEST_CASE("pace: an application that suffers slows it down to the floor, and no further") {
   Pace pace(ResyncOptions(), 0, ms);
-  const auto suffers = [](int64_t) { return 10 * ms; };
-  const uint64_t fast = drive(pace, 0, second / 4, ms, suffers);
-  const uint64_t first = drive(pace, second / 4, 10 * second, ms, suffers);
-  const uint64_t slow = drive(pace, 10 * second, 20 * second, ms, suffers);
-  CHECK(fast >= 200 * piece);
-  CHECK(slow < first);
-  // The link can carry 1000 pieces per second, and at least 50 of them are always sent.
-  CHECK(slow <= 520 * piece);
-  CHECK(slow >= 450 * piece);
-  // The application has recovered, so the resync returns to full speed.
   const auto well = [](int64_t) { return ms; };
-  drive(pace, 20 * second, 30 * second, ms, well);
-  CHECK(drive(pace, 30 * second, 31 * second, ms, well) == 1000 * piece);
+  const auto suffers = [](int64_t) { return 10 * ms; };
+  drive(pace, 0, 20 * second, ms, well);
+  const uint64_t first = drive(pace, 20 * second, 25 * second, ms, suffers);
+  const uint64_t slow = drive(pace, 25 * second, 30 * second, ms, suffers);
+  CHECK(slow < first);
+  // The link can carry 1000 pieces per second, and about 50 of them are always sent.
+  CHECK(slow <= 260 * piece);
+  CHECK(slow >= 225 * piece);
+  // The application has recovered, so the resync returns to full speed.
+  drive(pace, 30 * second, 47 * second, ms, well);
+  CHECK(drive(pace, 47 * second, 48 * second, ms, well) == 1000 * piece);
+}
+
+TEST_CASE("pace: it goes on even if the application suffers from the beginning") {
+  Pace pace(ResyncOptions(), 0, ms);
+  CHECK(drive(pace, 0, 20 * second, ms, [](int64_t) { return 10 * ms; }) >= 750 * piece);
 }
 
 TEST_CASE("pace: what is usual is measured while nothing is sent") {
@@ -151,6 +173,6 @@ TEST_CASE("pace: a load that changed is measured again") {
   Pace pace(ResyncOptions(), 0, ms);
   // The application now does something else, which takes 5 ms whatever the resync does.
   const auto other = [](int64_t) { return 5 * ms; };
-  drive(pace, 0, 40 * second, ms, other);
-  CHECK(drive(pace, 40 * second, 41 * second, ms, other) == 1000 * piece);
+  drive(pace, 0, 47 * second, ms, other);
+  CHECK(drive(pace, 47 * second, 48 * second, ms, other) == 1000 * piece);
 }

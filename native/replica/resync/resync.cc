@@ -210,7 +210,7 @@ bool Resync::Impl::piece(const WorkItem& item) {
   uint64_t done = item.to;
   const int error =
       item.what == Work::data
-          ? stater.data(item.file, item.from, item.to, options.piece, done)
+          ? stater.data(item.file, item.from, item.to, pace->piece(), done)
           : stater.compare(item.file, item.from, item.to, options.piece, options.run, done);
   account();
   if (error != 0) {

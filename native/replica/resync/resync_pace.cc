@@ -8,11 +8,15 @@ namespace {
 constexpr int64_t ms = 1'000'000;
 constexpr int64_t second = 1000 * ms;
 constexpr int64_t least_pause = ms / 4;
-constexpr int64_t most_pause = second;     // upper limit, whatever the link can carry
-constexpr int64_t unknown_most = 50 * ms;  // upper limit while the capacity of the link is unknown
-constexpr int64_t tick_every = 250 * ms;   // the p99 covers a whole second, so it reacts slowly
-constexpr int64_t quiet = 1200 * ms;       // so that the last second contains nothing of the resync
+constexpr int64_t most_pause = 25 * ms;   // 10 MiB/s with pieces of 256 KiB
+constexpr int64_t settled = 2 * second;   // by then, the p99 is that of the current pause
+constexpr int64_t tick_every = 250 * ms;  // the p99 covers a whole second, so it reacts slowly
+constexpr int64_t quiet = 1200 * ms;      // so that the last second contains nothing of the resync
 constexpr int64_t baseline_age = 30 * second;
+// A sync of the application waits for whatever is being read, sent or written at that moment. So a
+// slow resync sends small pieces often, not large ones rarely.
+constexpr int64_t step_pause = 4 * ms;
+constexpr size_t least_piece = 32u << 10;
 
 }  // namespace
 
@@ -28,7 +32,7 @@ int64_t next_pause_ns(const PaceInput& in) {
       pause = pause / 2 < least_pause ? 0 : pause / 2;
     }
   }
-  int64_t most = unknown_most;
+  int64_t most = most_pause;
   const double least_rate = in.floor * static_cast<double>(in.carries);
   if (least_rate > 0) {
     most = static_cast<int64_t>(std::min(static_cast<double>(most_pause),
@@ -63,7 +67,19 @@ uint64_t RateMeter::rate(int64_t now_ns) {
 }
 
 Pace::Pace(const ResyncOptions& options, int64_t now_ns, int64_t p99_ns)
-    : options_(options), baseline_ns_(p99_ns), measured_ns_(now_ns) {}
+    : options_(options),
+      baseline_ns_(p99_ns),
+      measured_ns_(now_ns),
+      pause_ns_(p99_ns == 0 ? 0 : most_pause),
+      changed_ns_(now_ns) {}
+
+size_t Pace::piece() const {
+  size_t piece = options_.piece;
+  for (int64_t pause = pause_ns_; pause > step_pause && piece / 2 >= least_piece; pause /= 2) {
+    piece /= 2;
+  }
+  return piece;
+}
 
 void Pace::sent(int64_t now_ns, uint64_t bytes) {
   meter_.add(now_ns, bytes);
@@ -85,8 +101,13 @@ void Pace::tick(int64_t now_ns, int64_t p99_ns) {
     quiet_until_ns_ = now_ns + quiet;
     return;
   }
-  pause_ns_ = next_pause_ns({pause_ns_, p99_ns, baseline_ns_, options_.latency_factor,
-                             options_.floor, carries_, options_.piece});
+  const int64_t next = next_pause_ns({pause_ns_, p99_ns, baseline_ns_, options_.latency_factor,
+                                      options_.floor, carries_, options_.piece});
+  // The resync speeds up again only when it has seen how the application bears its current speed.
+  const bool is_early = next < pause_ns_ && p99_ns != 0 && now_ns - changed_ns_ < settled;
+  if (next == pause_ns_ || is_early) return;
+  pause_ns_ = next;
+  changed_ns_ = now_ns;
 }
 
 int64_t Pace::due_ns(int64_t now_ns, int64_t p99_ns) {
