@@ -28,11 +28,14 @@ async function spentBy({ prim, second }: ReplicaPair): Promise<readonly number[]
   return [write, disk, peer, there.all['write_total_us']].map(Number);
 }
 
-/** Writes the same page repeatedly, one write at a time. */
+/**
+ * Writes two pages in turn, one write at a time. Of a single page, the engine would send only the
+ * bytes that change.
+ */
 export async function budgetOf(pair: ReplicaPair, count: number): Promise<Budget> {
   const size = 4096;
   const what = [`dir=${pair.dir}`, 'job=fdatasync', `count=${count}`];
-  const argv = [toolPath(), 'write', ...what, `size=${size}`, `span=${size}`];
+  const argv = [toolPath(), 'write', ...what, `size=${size}`, `span=${2 * size}`];
   const before = await spentBy(pair);
   const { stdout } = await pair.prim.host.exec(argv, { timeoutMs: 180_000 });
   const after = await spentBy(pair);

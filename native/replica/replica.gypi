@@ -70,6 +70,7 @@
       'serve/publish.cc',
       'serve/put_off.cc',
       'serve/requests.cc',
+      'serve/rewrites.cc',
       'serve/server.cc',
       'serve/session.cc',
       'serve/set_ids.cc',

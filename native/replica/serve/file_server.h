@@ -15,6 +15,7 @@
 #include "replica/serve/disk_work.h"
 #include "replica/serve/intents.h"
 #include "replica/serve/requests.h"
+#include "replica/serve/rewrites.h"
 #include "replica/serve/server.h"
 #include "replica/serve/session.h"
 #include "replica/serve/sync_habits.h"
@@ -282,6 +283,7 @@ class FileServer {
   Requests requests;
   Locks locks;
   SyncHabits habits;
+  Rewrites rewrites;
   Locks positions;  // for the positions of directories that are being read
   Intents intents;
   Skip skip;

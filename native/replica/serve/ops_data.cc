@@ -218,16 +218,20 @@ Handled FileServer::op_write(Call& call) {
     const bool killed = kill && kill_ids(call, fd, now);
     if (!silent && done == 0) lsn = append_attributes(r, call.file, attribute_mtime, now);
     if (!silent && done > 0) {
-      WriteBody body{offset, to_time(now.st_mtim)};
+      const Written needed =
+          rewrites.shorten(call.file, {offset, {data, done}}, locks.changes(call.file));
+      WriteBody body{needed.offset, to_time(now.st_mtim)};
       const Faults* faults = planted_faults();
       const bool lose = faults != nullptr && faults->lose_append_offset;
       if (lose && (in->flags & O_APPEND) != 0) body.offset = 0;
-      const iovec parts[] = {{&body, sizeof body}, {const_cast<uint8_t*>(data), done}};
+      const iovec parts[] = {{&body, sizeof body},
+                             {const_cast<uint8_t*>(needed.data.data()), needed.data.size()}};
       lsn = append(r, Kind::write, 0, call.file, parts);
       if (killed) lsn = append_attributes(r, call.file, attribute_mode, now);
     }
   }
   locks.changed(call.file, lsn);
+  if (!silent && done > 0) rewrites.logged(call.file, locks.changes(call.file));
   held.release();
   hold.unlock();
   changes.fetch_add(1, std::memory_order_relaxed);
