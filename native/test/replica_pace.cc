@@ -106,6 +106,7 @@ TEST_CASE("pace: nothing is held up while the application does nothing") {
 
 TEST_CASE("pace: beside a busy application, it begins slowly and with small pieces") {
   Pace pace(ResyncOptions(), 0, ms);
+  pace.begin_slowly();
   const auto well = [](int64_t) { return ms; };
   CHECK(pace.piece() == piece / 8);
   // The p99 says nothing about the resync yet.
@@ -139,6 +140,7 @@ TEST_CASE("pace: an application that suffers slows it down to the floor, and no 
 
 TEST_CASE("pace: it goes on even if the application suffers from the beginning") {
   Pace pace(ResyncOptions(), 0, ms);
+  pace.begin_slowly();
   CHECK(drive(pace, 0, 20 * second, ms, [](int64_t) { return 10 * ms; }) >= 750 * piece);
 }
 

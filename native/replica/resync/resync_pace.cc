@@ -67,11 +67,11 @@ uint64_t RateMeter::rate(int64_t now_ns) {
 }
 
 Pace::Pace(const ResyncOptions& options, int64_t now_ns, int64_t p99_ns)
-    : options_(options),
-      baseline_ns_(p99_ns),
-      measured_ns_(now_ns),
-      pause_ns_(p99_ns == 0 ? 0 : most_pause),
-      changed_ns_(now_ns) {}
+    : options_(options), baseline_ns_(p99_ns), measured_ns_(now_ns), changed_ns_(now_ns) {}
+
+void Pace::begin_slowly() {
+  pause_ns_ = most_pause;
+}
 
 size_t Pace::piece() const {
   size_t piece = options_.piece;

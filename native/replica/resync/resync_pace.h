@@ -41,12 +41,11 @@ class RateMeter {
 
 class Pace {
  public:
-  /**
-   * `p99_ns` is measured before anything is sent, so without the influence of the resync. If the
-   * application is making changes, the resync begins at its lowest speed.
-   */
+  /** `p99_ns` is measured before anything is sent, so without the influence of the resync. */
   Pace(const ResyncOptions& options, int64_t now_ns, int64_t p99_ns);
 
+  /** Sets the lowest speed. Call this before the first piece if the application is busy. */
+  void begin_slowly();
   /** Returns how many bytes of a file the next piece may contain. */
   size_t piece() const;
   /** Notes that a piece was appended. */
@@ -66,7 +65,7 @@ class Pace {
   int64_t measured_ns_;         // when the baseline was measured
   int64_t quiet_until_ns_ = 0;  // nothing is sent until then, to measure the baseline; 0 = not now
   int64_t tick_ns_ = 0;
-  int64_t pause_ns_;       // after a piece of the full size
+  int64_t pause_ns_ = 0;   // after a piece of the full size
   int64_t changed_ns_;     // when the pause was last changed
   int64_t due_ns_ = 0;     // when the next piece may be sent, according to the pause
   int64_t budget_ns_ = 0;  // the same, according to bytes_per_second
