@@ -1,8 +1,8 @@
 /**
- * `farm-failover [--pulls N] [--lost N]`: measures how long clients go without an answer when a
- * server loses its power. It compares a Holdfast farm with other products at the same heartbeat
- * interval, taking turns within one run. docs/reference/benchmarks.md explains what each figure
- * includes.
+ * `farm-failover [--pulls N] [--lost N] [--pulses LIST] [--rows LIST]`: measures how long clients
+ * go without an answer when a server loses its power. It compares a Holdfast farm with other
+ * products at the same heartbeat interval, taking turns within one run.
+ * docs/reference/benchmarks.md explains what each figure includes.
  */
 import type { ClusterTiming } from '../src/lab/cluster.ts';
 import { type Pull, stageNames, summaryOf } from './failover/figures.ts';
@@ -62,9 +62,12 @@ async function contest(
   // The lease has its default, three quarters of 2.5 intervals.
   const leaseMs = Math.floor((15 * heartbeatMs) / 8);
   const peers = [keepalived(heartbeatMs), ...(run.withPeers ? [ucarp()] : [])];
+  const own = {
+    count: [holdfast, () => HoldfastRig.up(timingOf(heartbeatMs, lostCount))],
+    ask: [asking, () => HoldfastRig.up({ heartbeatMs, lostCount, askMs: heartbeatMs, leaseMs })],
+  } as const;
   const sides: readonly (readonly [string, () => Promise<Rig>])[] = [
-    [holdfast, () => HoldfastRig.up(timingOf(heartbeatMs, lostCount))],
-    [asking, () => HoldfastRig.up({ heartbeatMs, lostCount, askMs: heartbeatMs, leaseMs })],
+    ...run.some('rows', ['count', 'ask']).map((name) => own[name]),
     ...peers.map((peer) => [peer.title, () => DaemonRig.up(peer)] as const),
   ];
   const rows = [];
@@ -85,7 +88,7 @@ async function contest(
   for (let number = 0; number < pulls; number++) {
     const pulled: (() => Promise<void>)[] = [];
     for (const { title, rig, pulls: seen } of rows) {
-      const pull = await pullOf(rig, number);
+      const pull = await pullOf(rig, number, heartbeatMs);
       seen.push(pull);
       pulled.push(() => rig.restore(rig.lab.host(pull.victim)));
       run.say(`${title}: ${pull.victim}: ${pull.gapMs.toFixed(1)} ms`, number + 1, pulls);
@@ -193,13 +196,18 @@ function restTargets(footprint: Footprint | null): readonly Target[] {
 export const bench: Bench = {
   name: 'farm-failover',
   needsRoot: true,
-  options: { pulls: { type: 'string' }, lost: { type: 'string' } },
+  options: {
+    pulls: { type: 'string' },
+    lost: { type: 'string' },
+    pulses: { type: 'string' },
+    rows: { type: 'string' },
+  },
   run: async (run): Promise<Findings> => {
     const pulls = run.count('pulls', run.isQuick ? 3 : 20, 1, 1000);
     const lostCount = run.count('lost', shipped.lostCount, 3, 20);
     const rows: Row[] = [];
-    for (const heartbeatMs of [shipped.heartbeatMs, 10]) {
-      rows.push(...(await contest(run, heartbeatMs, lostCount, pulls)));
+    for (const pulse of run.some('pulses', [String(shipped.heartbeatMs), '10'])) {
+      rows.push(...(await contest(run, Number(pulse), lostCount, pulls)));
     }
     const told = rows
       .filter(({ isHoldfast }) => isHoldfast)
@@ -219,7 +227,7 @@ export const bench: Bench = {
       ],
       facts: {
         ...peerFacts(run),
-        order: 'no seed: servers in turn; no warm-up: all pulls count',
+        order: 'no seed: servers in turn, at random moments; no warm-up: all pulls count',
       },
     };
   },

@@ -25,19 +25,14 @@ export class HoldfastRig implements Rig {
   }
 
   static up(timing: ClusterTiming): Promise<HoldfastRig> {
-    return HoldfastRig.#up(3, '', (lab) => LabCluster.start(lab, timing));
+    return HoldfastRig.#up(3, (lab) => LabCluster.start(lab, timing));
   }
 
-  /** Without UDP sessions, because each return of a server would have to wait up to two minutes for their end. */
   static large(hosts: number): Promise<HoldfastRig> {
-    return HoldfastRig.#up(hosts, ' udp_sessions="off"', (lab) => LabCluster.startLarge(lab));
+    return HoldfastRig.#up(hosts, (lab) => LabCluster.startLarge(lab));
   }
 
-  static async #up(
-    hosts: number,
-    farm: string,
-    start: (lab: Lab) => Promise<LabCluster>,
-  ): Promise<HoldfastRig> {
+  static async #up(hosts: number, start: (lab: Lab) => Promise<LabCluster>): Promise<HoldfastRig> {
     const lab = await Lab.up({ hosts, clientAddresses: 100 });
     try {
       const cluster = await start(lab);
@@ -45,12 +40,7 @@ export class HoldfastRig implements Rig {
       // Uses the scripts of the lab's test application with a configuration that has a single
       // group.
       const install = (on: readonly Host[]) =>
-        cluster.install(
-          module,
-          'test/fixtures/modules/lab_farm',
-          () => configOf(rig.vip, farm),
-          on,
-        );
+        cluster.install(module, 'test/fixtures/modules/lab_farm', () => configOf(rig.vip), on);
       await install(cluster.hosts.slice(0, 1));
       await Promise.all(cluster.hosts.slice(1).map((host) => install([host])));
       await cluster.startModule(module);
@@ -108,11 +98,14 @@ export class HoldfastRig implements Rig {
   }
 }
 
-/** `farm` contains the attributes of `<farm>`. */
-function configOf(vip: string, farm: string): string {
+/**
+ * UDP sessions are off. The servers that took over the probing clients would otherwise keep their
+ * buckets until those sessions have expired, and each round would have to wait 30 s or more.
+ */
+function configOf(vip: string): string {
   return `<safe>
   <service mode="farm" boot="auto" maxloop="3" loop_interval="24h">
-    <farm${farm}>
+    <farm udp_sessions="off">
       <ready kind="tcp" addr="127.0.0.1" port="${port}" interval="100ms" timeout="2s" failures="3"
              action="restart"/>
     </farm>

@@ -49,8 +49,10 @@ const gapMaxMs = 20_000;
 
 /**
  * Cuts the power of one server and returns what its clients observed. All servers must be serving.
+ * The cut falls at a random moment within a heartbeat interval of `heartbeatMs`. Without that, the
+ * moment would follow from the previous failover, which itself ends in step with the heartbeats.
  */
-export async function pullOf(rig: Rig, number: number): Promise<Pull> {
+export async function pullOf(rig: Rig, number: number, heartbeatMs: number): Promise<Pull> {
   const load = await rig.lab.load({ ...probe, server: rig.vip, port });
   try {
     await load.until(
@@ -58,7 +60,7 @@ export async function pullOf(rig: Rig, number: number): Promise<Pull> {
       10_000,
     );
     await load.mark('quiet');
-    await delay(quietMs);
+    await delay(quietMs + Math.random() * heartbeatMs);
     const victim = rig.victim(number);
     const quiet = await load.mark('pull');
     const hit = servedBy(await load.clients(), victim.name);
