@@ -141,13 +141,18 @@ function timingCommand(program: Command, run: Run): void {
   });
 }
 
+/** A mirror's deadline `ask` has nothing to do with `<lans ask>`. Only the JSON keeps that name. */
+const labelOf = (name: string): string => (name === 'ask' ? 'wait at start' : name);
+
 /**
  * Prints one table for each chain of deadlines; if there are several, each has its name above it.
  */
 function timingText(rows: readonly TimingRow[]): string {
   const head = ['DEADLINE', 'MS', 'MEANING'];
   const cells = (of: string) =>
-    rows.filter((row) => row.of === of).map(({ name, ms, meaning }) => [name, String(ms), meaning]);
+    rows
+      .filter((row) => row.of === of)
+      .map(({ name, ms, meaning }) => [labelOf(name), String(ms), meaning]);
   const chains = [...new Set(rows.map(({ of }) => of))];
   const [only] = chains;
   if (only !== undefined && chains.length === 1) return table(head, cells(only), false);
