@@ -54,13 +54,26 @@ export class Checks {
     this.bothSince = square(0);
   }
 
+  get #asks(): boolean {
+    const timing: KeeperTiming = this.world.node(0).config.timing;
+    return timing.askMs !== undefined;
+  }
+
   /**
    * A link carries news if a heartbeat has arrived over it within two intervals, by the slowest clock. Servers that ask
    * take over as little as 1.5 intervals after a partition has begun, so for them it is that long.
    */
   get #directMs(): number {
-    const timing: KeeperTiming = this.world.node(0).config.timing;
-    return (timing.askMs === undefined ? 2 : 1.5) * 50 * 0.98;
+    return (this.#asks ? 1.5 : 2) * 50 * 0.98;
+  }
+
+  /**
+   * Returns true if the link carries news at present. If heartbeats were lost just before a partition, servers that ask
+   * need no more than their burst of questions to take over. For them, a link that is cut stops counting at once.
+   */
+  #carries(from: number, to: number, limit: number): boolean {
+    if (this.#asks && !this.world.carriesBeats(from, to)) return false;
+    return (this.heardAt[from]?.[to] ?? 0) >= limit && this.#areMembers(from, to);
   }
 
   heard(from: number, to: number): void {
@@ -81,8 +94,7 @@ export class Checks {
       // Agents pass on news between nodes that do not hear each other.
       if (!passesNews(node)) return mask;
       this.world.nodes.forEach((other, to) => {
-        const isHeard = (this.heardAt[from]?.[to] ?? 0) >= limit && this.#areMembers(from, to);
-        if (passesNews(other) && isHeard) mask |= 1 << to;
+        if (passesNews(other) && this.#carries(from, to, limit)) mask |= 1 << to;
       });
       return mask;
     });
@@ -117,8 +129,7 @@ export class Checks {
         const linked = ((((masks[i] ?? 0) >> j) | ((masks[j] ?? 0) >> i)) & 1) === 1;
         const apart = this.apartAt[i];
         if (!linked && apart !== undefined) apart[j] = this.world.nowMs;
-        const heardMs = Math.max(this.heardAt[i]?.[j] ?? 0, this.heardAt[j]?.[i] ?? 0);
-        const near = heardMs >= limit && this.#areMembers(i, j);
+        const near = this.#carries(i, j, limit) || this.#carries(j, i, limit);
         const far = this.farAt[i];
         if (!near && far !== undefined) far[j] = this.world.nowMs;
         const mute = this.muteAt[i];
