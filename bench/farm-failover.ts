@@ -100,7 +100,7 @@ async function contest(
   const measured = [];
   for (const { rig, ...row } of rows) {
     const host = row.isHoldfast && !row.asks ? rig.lab.hosts[0] : undefined;
-    run.say(`${row.title}: at rest`);
+    if (host !== undefined) run.say(`${row.title}: at rest`);
     const footprint = host === undefined ? null : await footprintOf(host, restMs);
     measured.push({ ...row, footprint });
   }
@@ -209,12 +209,13 @@ export const bench: Bench = {
     for (const pulse of run.some('pulses', [String(shipped.heartbeatMs), '10'])) {
       rows.push(...(await contest(run, Number(pulse), lostCount, pulls)));
     }
+    // With `ask`, clients are answered before the journals have anything to show.
     const told = rows
-      .filter(({ isHoldfast }) => isHoldfast)
+      .filter(({ isHoldfast, asks }) => isHoldfast && !asks)
       .map((row) => ({ name: row.title, failovers: row.pulls.map(({ stages }) => stages) }));
     return {
       title: `how long clients wait when a server's power is pulled; ${pulls} pulls each`,
-      tables: [tableOf(rows), stageTable(stageNames, told)],
+      tables: [tableOf(rows), ...(told.length > 0 ? [stageTable(stageNames, told)] : [])],
       targets: targetsOf(rows, lostCount),
       plots: [
         {

@@ -6,6 +6,8 @@
 #include <cerrno>
 #include <cstring>
 
+#include "common/standby_map.h"
+
 namespace holdfast::beat {
 namespace {
 
@@ -164,13 +166,24 @@ void Control::open_map() {
   auto opened =
       map_path_.empty() ? Result<LeaseMap>::success({}) : open_lease_map(map_path_.c_str());
   wanted_.lease_map_error = opened.error;
-  if (opened.value.id == map_.id) {
-    close_lease_map(opened.value.words);
+  wanted_.lease_map = adopt(map_, opened.value);
+  // An older agent pins no standby map. Without it, this node does not vote.
+  const std::string standby = map_path_.substr(0, map_path_.rfind('/') + 1) + FARM_STANDBY_PIN;
+  const LeaseMap votes = wanted_.lease_map == nullptr
+                             ? LeaseMap()
+                             : open_lease_map(standby.c_str(), FARM_STANDBY_WORDS).value;
+  wanted_.standby_map = adopt(standby_, votes);
+}
+
+/** Replaces the map in use by the one that was just opened, if they differ. Returns its words. */
+uint64_t* Control::adopt(LeaseMap& used, const LeaseMap& opened) {
+  if (opened.id == used.id) {
+    close_lease_map(opened.words);
   } else {
-    retired_.push_back({generation_ + 1, Fd(), map_.words});
-    map_ = opened.value;
+    retired_.push_back({generation_ + 1, Fd(), used.words});
+    used = opened;
   }
-  wanted_.lease_map = map_.words;
+  return used.words;
 }
 
 void Control::publish() {

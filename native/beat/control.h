@@ -52,6 +52,7 @@ class Control {
   bool parse_lans(const CommandConfigure& head, const uint8_t* data);
   void open_sockets();
   void open_map();
+  uint64_t* adopt(LeaseMap& used, const LeaseMap& opened);
   void publish();
 
   HeartbeatThread& thread_;
@@ -59,6 +60,7 @@ class Control {
   Config wanted_;
   std::string map_path_;
   LeaseMap map_;
+  LeaseMap standby_;
   std::vector<LanSocket> sockets_;
   std::vector<Retired> retired_;
   uint64_t generation_ = 0;

@@ -86,8 +86,12 @@ void Engine::configure(const Config& config, int64_t now) {
   if (config.lease_map_error != config_.lease_map_error) {
     emit_fault(FaultWhat::lease_map, 0, config.lease_map_error, now);
   }
+  const bool is_new_map = config.standby_map != config_.standby_map;
+  if (is_new_map) end_takeovers(UINT64_MAX);
   config_ = config;
   nodes_ = nodes;
+  // An earlier holdfastd may have left a takeover there.
+  if (is_new_map) end_takeovers(UINT64_MAX);
   key_ = HmacSha256(config.key, sizeof config.key);
   // The agent identifies networks by their numbers, which have changed.
   if (moved) emit_lans(now);
@@ -105,6 +109,10 @@ void Engine::announce(const Announcement& announcement, int64_t now) {
     // The agent now has a view at least as new as the one that excluded this node.
     if (config.view_epoch >= next[i].excluded_epoch) next[i].excluded_epoch = 0;
     change_rule(next[i], config, now);
+    const ModuleConfig& was = next[i].config;
+    if (config.view_epoch != was.view_epoch || config.view_members != was.view_members) {
+      std::fill_n(next[i].backing, max_nodes, Backing());
+    }
     next[i].config = config;
     changed = changed || i >= module_count_ ||
               std::memcmp(&modules_[i].config, &config, sizeof config) != 0;
@@ -116,7 +124,8 @@ void Engine::announce(const Announcement& announcement, int64_t now) {
     if (peer.reach == Reach::silent) return;
     for (uint32_t i = 0; i < peer.module_count; i++) check_excluded(peer.modules[i]);
   });
-  if (changed && config_.configured()) send_all(now);
+  if (!config_.configured()) return;
+  if (cast_votes(now) || changed) send_all(now);
 }
 
 void Engine::woke(int64_t now) {
@@ -163,9 +172,13 @@ void Engine::tick(int64_t now, int64_t agent_alive, bool may_judge) {
   const bool put_off = !may_judge && now - judged_at_ <= 2 * config_.heartbeat_ns;
   const bool may_suspect = !put_off && now >= doubt_until_;
   each_node(nodes_, [&](uint32_t node) { judge(node, now, may_suspect); });
+  const bool votes_changed = cast_votes(now);
+  count_votes(now);
   if (now >= next_send_) {
     next_send_ += config_.heartbeat_ns;
     if (next_send_ <= now) next_send_ = now + config_.heartbeat_ns;
+    send_all(now);
+  } else if (votes_changed) {
     send_all(now);
   }
   each_node(nodes_, [&](uint32_t node) { converse(node, now); });
@@ -253,7 +266,8 @@ void Engine::compose(uint32_t node, int64_t now, Heartbeat& beat) const {
   }
   for (uint32_t i = 0; i < module_count_; i++) {
     const ModuleConfig& module = modules_[i].config;
-    beat.modules[i] = {module.key, module.flags, module.view_epoch, module.view_members};
+    const uint32_t flags = (module.flags & agent_flags) | modules_[i].vote.bits;
+    beat.modules[i] = {module.key, flags, module.view_epoch, module.view_members};
   }
 }
 

@@ -132,6 +132,8 @@ class Engine {
     // The agent hung while the module's filter was open, so other nodes may have taken over its
     // clients.
     bool must_shut = false;
+    Vote vote;
+    Backing backing[max_nodes];
   };
 
   bool same_identity(const Config& config) const;
@@ -164,7 +166,7 @@ class Engine {
   void heard(uint32_t node, uint32_t lan, const Heartbeat& beat, int64_t arrival);
   void measure(uint32_t node, uint32_t lan, const WireHeader& header, int64_t arrival);
   void count_suspicion(uint32_t node, uint32_t lan, int64_t arrival);
-  void take_echoes(uint32_t node, uint32_t lan, const Heartbeat& beat, int64_t arrival);
+  int64_t take_echoes(uint32_t node, uint32_t lan, const Heartbeat& beat, int64_t arrival);
   void take_modules(uint32_t node, const Heartbeat& beat, int64_t arrival);
   void check_excluded(const WireModule& theirs);
   void judge(uint32_t node, int64_t now, bool may_suspect);
@@ -186,6 +188,11 @@ class Engine {
     bool ahead = false;
   };
   Claims claims_on(const ModuleConfig& ours, int64_t now) const;
+  Vote vote_for(const ModuleConfig& ours, int64_t now) const;
+  bool cast_votes(int64_t now);
+  void take_votes(uint32_t node, const Heartbeat& beat, int64_t echoed);
+  void count_votes(int64_t now);
+  void end_takeovers(uint64_t nodes);
   void write_slots(uint64_t slots, int64_t end);
   void emit_peer(uint32_t node, int64_t now);
   void emit_module(uint32_t node, const WireModule& module, int64_t now);

@@ -121,7 +121,8 @@ void Engine::heard(uint32_t node, uint32_t lan, const Heartbeat& beat, int64_t a
   LeasePeer& lease_peer = lease_peers_[node];
   if (arrival - lease_peer.last_heard_ns > suspect_of(node)) lease_peer.back_ns = arrival;
   lease_peer.last_heard_ns = std::max(lease_peer.last_heard_ns, arrival);
-  take_echoes(node, lan, beat, arrival);
+  if (peer.reach == Reach::silent) end_takeovers(uint64_t{1} << node);
+  take_votes(node, beat, take_echoes(node, lan, beat, arrival));
   if (!link.up || !link.known) {
     link.up = link.known = true;
     emit_lan(node, lan, arrival);
@@ -187,10 +188,11 @@ void Engine::count_suspicion(uint32_t node, uint32_t lan, int64_t arrival) {
   if (!link.up && link.detector.freshness() > 0) count(tally_.links[node][lan].silences.suspected);
 }
 
-void Engine::take_echoes(uint32_t node, uint32_t lan, const Heartbeat& beat, int64_t arrival) {
+/** Returns the send time of the newest datagram of this node that the heartbeat echoes, or 0. */
+int64_t Engine::take_echoes(uint32_t node, uint32_t lan, const Heartbeat& beat, int64_t arrival) {
   Peer& peer = peers_[node];
   peer.proven_sequence = std::max(peer.proven_sequence, proof_of(beat));
-  if (beat.header.echo_boot != boot_) return;
+  if (beat.header.echo_boot != boot_) return 0;
   int64_t newest = 0;
   for (uint32_t i = 0; i < beat.header.lan_count; i++) {
     const WireEcho& echo = beat.echoes[i];
@@ -204,9 +206,10 @@ void Engine::take_echoes(uint32_t node, uint32_t lan, const Heartbeat& beat, int
     const int64_t rtt = std::max(arrival - sent - int64_t{echo.held_us} * ns_per_us, int64_t{0});
     link.rtt_ns = link.rtt_ns == 0 ? rtt : link.rtt_ns + (rtt - link.rtt_ns) / 8;
   }
-  if (newest == 0) return;
+  if (newest == 0) return 0;
   lease_peers_[node].echoed_ns = std::max(lease_peers_[node].echoed_ns, newest);
   take_consents(node, beat, newest);
+  return newest;
 }
 
 void Engine::take_modules(uint32_t node, const Heartbeat& beat, int64_t arrival) {
@@ -222,15 +225,18 @@ void Engine::take_modules(uint32_t node, const Heartbeat& beat, int64_t arrival)
     const uint32_t key = peer.modules[i].key;
     if (find(beat.modules, count, key) == nullptr) emit_module(node, {key, 0, 0, 0}, arrival);
   }
+  WireModule said[max_modules];
   for (uint32_t i = 0; i < count; i++) {
-    const WireModule& now = beat.modules[i];
+    WireModule& now = said[i] = beat.modules[i];
+    // Votes do not concern the agent.
+    now.flags &= agent_flags;
     const WireModule* before = find(peer.modules, peer.module_count, now.key);
     if (before == nullptr || std::memcmp(before, &now, sizeof now) != 0) {
       emit_module(node, now, arrival);
     }
     check_excluded(now);
   }
-  std::copy(beat.modules, beat.modules + count, peer.modules);
+  std::copy(said, said + count, peer.modules);
   peer.module_count = count;
 }
 

@@ -5,6 +5,7 @@
 
 #include "beat/ask.h"
 #include "beat/limits.h"
+#include "beat/standby.h"
 
 /**
  * What the agent tells the heartbeat thread. These are plain values, which are copied between
@@ -38,11 +39,13 @@ struct Config {
   int64_t suspect_ns = 0;
   int64_t ask_ns = 0;  // length of a burst of questions; 0 = this node does not ask
   AskGuards guards;
+  StandbyGuards standby_guards;
   int64_t lease_ns = 0;
   int64_t agent_deadline_ns = 0;
   uint64_t bind_retries = 0;
   uint64_t* lease_map = nullptr;  // max_slots words; nullptr = no leases
   int lease_map_error = 0;
+  uint64_t* standby_map = nullptr;  // see common/standby_map.h; nullptr = no votes
   LanConfig lans[max_lans];
 
   bool configured() const { return heartbeat_ns > 0; }
@@ -79,6 +82,8 @@ struct ModuleConfig {
 inline constexpr uint32_t module_running = 1;
 /** For a farm: the module's filter may accept new clients. */
 inline constexpr uint32_t module_open = 8;
+/** For a farm: the view names heirs, and the filter keeps the promise of a vote. */
+inline constexpr uint32_t module_standby = 16;
 /** For a mirror: the sender consents to the lease of the node that receives this heartbeat. */
 inline constexpr uint32_t module_consent = 8;
 

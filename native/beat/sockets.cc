@@ -63,7 +63,10 @@ Result<Fd> open_heartbeat_socket(const SocketAddress& local) {
   return R::success(std::move(fd));
 }
 
-Result<LeaseMap> open_lease_map(const char* path) {
+// The kernel maps whole pages, and both maps fit into one.
+constexpr size_t mapped_size = 4096;
+
+Result<LeaseMap> open_lease_map(const char* path, uint32_t count) {
   using R = Result<LeaseMap>;
   bpf_attr get{};
   get.pathname = reinterpret_cast<uint64_t>(path);
@@ -75,16 +78,16 @@ Result<LeaseMap> open_lease_map(const char* path) {
   ask.info.info_len = sizeof info;
   ask.info.info = reinterpret_cast<uint64_t>(&info);
   if (bpf(BPF_OBJ_GET_INFO_BY_FD, ask) != 0) return R::failure(errno, "BPF_OBJ_GET_INFO_BY_FD");
-  if (info.type != BPF_MAP_TYPE_ARRAY || info.value_size != 8 || info.max_entries != max_slots) {
+  if (info.type != BPF_MAP_TYPE_ARRAY || info.value_size != 8 || info.max_entries != count) {
     return R::failure(EINVAL, "BPF_OBJ_GET_INFO_BY_FD");
   }
-  void* words = mmap(nullptr, max_slots * 8, PROT_READ | PROT_WRITE, MAP_SHARED, fd.get(), 0);
+  void* words = mmap(nullptr, mapped_size, PROT_READ | PROT_WRITE, MAP_SHARED, fd.get(), 0);
   if (words == MAP_FAILED) return R::failure(errno, "mmap");
   return R::success({static_cast<uint64_t*>(words), info.id});
 }
 
 void close_lease_map(uint64_t* words) {
-  if (words != nullptr) munmap(words, max_slots * 8);
+  if (words != nullptr) munmap(words, mapped_size);
 }
 
 }  // namespace holdfast::beat

@@ -26,17 +26,17 @@ inline socklen_t address_size(const SocketAddress& address) {
   return address.plain.sa_family == AF_INET6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in);
 }
 
-/** The pinned lease map, mapped into this process. */
+/** The pinned lease map or standby map, mapped into this process. */
 struct LeaseMap {
-  uint64_t* words = nullptr;  // max_slots words
-  uint32_t id = 0;            // the kernel's id of the map, which changes when the map is replaced
+  uint64_t* words = nullptr;
+  uint32_t id = 0;  // the kernel's id of the map, which changes when the map is replaced
 };
 
 /**
- * Opens the BPF array map pinned at `path` and maps it into memory. Fails with EINVAL if its type
- * or size is wrong.
+ * Opens the BPF array map of `count` words pinned at `path` and maps it into memory. Fails with
+ * EINVAL if its type or size is wrong.
  */
-Result<LeaseMap> open_lease_map(const char* path);
+Result<LeaseMap> open_lease_map(const char* path, uint32_t count = max_slots);
 void close_lease_map(uint64_t* words);
 
 }  // namespace holdfast::beat

@@ -92,7 +92,8 @@ class FilterHandle : public Napi::ObjectWrap<FilterHandle> {
                         InstanceMethod<&FilterHandle::sockets>("sockets"),
                         InstanceMethod<&FilterHandle::detach>("detach"),
                         InstanceMethod<&FilterHandle::test_run>("testRun"),
-                        InstanceMethod<&FilterHandle::set_lease>("setLease")});
+                        InstanceMethod<&FilterHandle::set_lease>("setLease"),
+                        InstanceMethod<&FilterHandle::set_standby>("setStandby")});
   }
 
   explicit FilterHandle(const Napi::CallbackInfo& info) : Napi::ObjectWrap<FilterHandle>(info) {
@@ -225,10 +226,19 @@ class FilterHandle : public Napi::ObjectWrap<FilterHandle> {
    * the heartbeat thread writes its leases.
    */
   Napi::Value set_lease(const Napi::CallbackInfo& call) {
-    __u32 slot = call[0].As<Napi::Number>();
+    return set_word(filter_->leases(), call);
+  }
+
+  /* (at, word: bigint): does the same for a word of the standby map. */
+  Napi::Value set_standby(const Napi::CallbackInfo& call) {
+    return set_word(filter_->standby(), call);
+  }
+
+  Napi::Value set_word(int map, const Napi::CallbackInfo& call) {
+    __u32 at = call[0].As<Napi::Number>();
     bool lossless = false;
-    __u64 until = call[1].As<Napi::BigInt>().Uint64Value(&lossless);
-    if (bpf_map_update_elem(filter_->leases(), &slot, &until, BPF_ANY) != 0) {
+    __u64 word = call[1].As<Napi::BigInt>().Uint64Value(&lossless);
+    if (bpf_map_update_elem(map, &at, &word, BPF_ANY) != 0) {
       return fail(call.Env(), "no such lease");
     }
     return call.Env().Undefined();
@@ -366,6 +376,7 @@ Napi::Value layout(const Napi::CallbackInfo& call) {
   FIELD("macSize", sizeof(farm_mac));
   FIELD("stay", offsetof(farm_config, stay));
   FIELD("view", offsetof(farm_config, view));
+  FIELD("pledged", offsetof(farm_config, pledged));
   FIELD("flags", offsetof(farm_config, flags));
   FIELD("owner", offsetof(farm_config, owner));
   FIELD("holder", offsetof(farm_config, holder));

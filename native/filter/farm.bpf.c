@@ -30,6 +30,7 @@
 
 #include "farm_abi.h"
 #include "farm_hash.h"
+#include "common/standby_map.h"
 /* clang-format on */
 
 /* From RFC 792 and RFC 4861. linux/icmp.h would include the C library. */
@@ -53,6 +54,14 @@ struct {
   __type(key, __u32);
   __type(value, __u64);
 } leases SEC(".maps");
+
+struct {
+  __uint(type, BPF_MAP_TYPE_ARRAY);
+  __uint(max_entries, FARM_STANDBY_WORDS);
+  __uint(map_flags, BPF_F_MMAPABLE);
+  __type(key, __u32);
+  __type(value, __u64);
+} standby SEC(".maps");
 
 struct {
   __uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
@@ -133,6 +142,7 @@ __attribute__((noinline)) __u64 farm_opaque(__u64 value) {
 
 /* clang-format off */
 #include "farm_flow.bpf.h"
+#include "farm_standby.bpf.h"
 #include "farm_place.bpf.h"
 #include "farm_ask.bpf.h"
 #include "farm_session.bpf.h"

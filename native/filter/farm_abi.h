@@ -12,7 +12,7 @@
 #include <linux/types.h>
 
 #define FARM_MAGIC 0x4d524146u /* "FARM" */
-#define FARM_ABI 4u
+#define FARM_ABI 5u
 
 #define FARM_BUCKETS 4096u
 #define FARM_TABLES 16u
@@ -37,6 +37,12 @@
 #define FARM_QUIET 4u
 /* UDP sessions stay with their server, as TCP connections do. */
 #define FARM_SESSIONS 8u
+/* This node inherits the bucket if its owner is lost. The bucket has no other flag. */
+#define FARM_HEIR 16u
+/* An own bucket that is not answered while a promise under another view lasts... */
+#define FARM_BOUND 32u
+/* ...unless that view is farm_config.pledged, in which this node owned or inherited it. */
+#define FARM_KEPT 64u
 
 /* Values of farm_vip.mode. */
 #define FARM_INVISIBLE 0u
@@ -96,7 +102,8 @@ struct farm_config {
    * means that it remembers none.
    */
   __u64 stay[FARM_TABLES];
-  __u16 view[FARM_TABLES]; /* tag of the view; servers with the same view have equal tags */
+  __u16 view[FARM_TABLES];    /* tag of the view; servers with the same view have equal tags */
+  __u16 pledged[FARM_TABLES]; /* tag of the last view under which this server could vote */
   __u8 flags[FARM_TABLES][FARM_BUCKETS];
   __u8 owner[FARM_TABLES][FARM_BUCKETS];
   __u8 holder[FARM_TABLES][FARM_BUCKETS]; /* the next server that may have the socket */

@@ -54,11 +54,16 @@ static __always_inline __u32 farm_rule_of(const struct farm_config* c, __u32 vip
   return FARM_NO_RULE;
 }
 
-static __always_inline __u64 farm_pack_place(const struct farm_config* c, __u32 vip, __u32 rule,
-                                             __u32 table, __u32 bucket) {
+static __always_inline __u64 farm_pack_place(const struct farm_config* c, __u32 side, __u32 vip,
+                                             __u32 rule, __u32 table, __u32 bucket) {
   table &= FARM_TABLES - 1;
-  return bucket | (table << 12) | ((__u32)c->flags[table][bucket] << 16) | ((__u64)rule << 24) |
-         ((__u64)vip << 32) | ((__u64)c->vips[vip].mode << 40);
+  __u32 flags = c->flags[table][bucket];
+  __u64 place = bucket | (table << 12) | ((__u64)rule << 24) | ((__u64)vip << 32) |
+                ((__u64)c->vips[vip].mode << 40);
+  if (flags & (FARM_HEIR | FARM_BOUND)) {
+    flags = farm_standby_flags(side, vip, table, bucket, flags) & 0xff;
+  }
+  return place | flags << 16;
 }
 
 static __always_inline __u32 farm_bucket_of(const struct farm_config* c, const struct farm_flow* f,
@@ -88,11 +93,11 @@ __attribute__((noinline)) __u64 farm_place(const struct farm_flow* f) {
   if (rule == FARM_NO_RULE) {
     __u32 table = c->vips[vip].echo_table;
     if (proto != IPPROTO_ICMP || table == FARM_NONE) return FARM_NOWHERE;
-    return farm_pack_place(c, vip, FARM_NONE, table, farm_bucket_of(c, f, 0));
+    return farm_pack_place(c, f->meta.side, vip, FARM_NONE, table, farm_bucket_of(c, f, 0));
   }
   if (FARM_RULE_HASH(rule) == FARM_ON_PORT && !portless) extra = f->sport;
   if (FARM_RULE_HASH(rule) == FARM_ON_IPID) extra = f->ipid;
-  return farm_pack_place(c, vip, FARM_RULE_INDEX(rule), FARM_RULE_TABLE(rule),
+  return farm_pack_place(c, f->meta.side, vip, FARM_RULE_INDEX(rule), FARM_RULE_TABLE(rule),
                          farm_bucket_of(c, f, extra));
 }
 
@@ -119,7 +124,7 @@ static __always_inline __u64 farm_place4(__u32 side, const struct iphdr* ip) {
   __u16 extra = 0;
   if (FARM_RULE_HASH(rule) == FARM_ON_PORT) extra = ports->source;
   if (FARM_RULE_HASH(rule) == FARM_ON_IPID) extra = ip->id;
-  return farm_pack_place(c, vip, FARM_RULE_INDEX(rule), FARM_RULE_TABLE(rule),
+  return farm_pack_place(c, side, vip, FARM_RULE_INDEX(rule), FARM_RULE_TABLE(rule),
                          farm_bucket4(c->hash_key, ip->saddr, extra));
 }
 

@@ -74,10 +74,10 @@ std::unique_ptr<Filter> Filter::open(const OpenOptions& options, std::string* wh
   uint64_t hash = hash_file(options.object_path);
   filter->chooses_ = options.hook == "auto";
   if (options.hook == "none") {
-    LIBBPF_OPTS(bpf_map_create_opts, map, .map_flags = BPF_F_MMAPABLE);
-    filter->leases_.reset(
-        bpf_map_create(BPF_MAP_TYPE_ARRAY, "leases", 4, sizeof(__u64), FARM_LEASES, &map));
-    if (!load_object(options.object_path, filter->leases_.get(), &filter->object_, why)) {
+    filter->leases_ = create_node_map(lease_map);
+    filter->standby_ = create_node_map(standby_map);
+    if (!load_object(options.object_path, filter->leases(), filter->standby(), &filter->object_,
+                     why)) {
       return nullptr;
     }
     return filter;
@@ -89,11 +89,14 @@ std::unique_ptr<Filter> Filter::open(const OpenOptions& options, std::string* wh
     *why = sentence("cannot make the folder " + filter->dir_, errno);
     return nullptr;
   }
-  filter->leases_ = open_leases(options.pin_dir, why);
+  filter->leases_ = open_node_map(options.pin_dir, lease_map, why);
   if (!filter->leases_.valid()) return nullptr;
+  filter->standby_ = open_node_map(options.pin_dir, standby_map, why);
+  if (!filter->standby_.valid()) return nullptr;
   if (filter->adopt(hash)) return filter;
   bool taking_over = filter->attached_;
-  if (!load_object(options.object_path, filter->leases_.get(), &filter->object_, why)) {
+  if (!load_object(options.object_path, filter->leases(), filter->standby(), &filter->object_,
+                   why)) {
     return nullptr;
   }
   if (taking_over) {
@@ -114,7 +117,9 @@ std::unique_ptr<Filter> Filter::open(const OpenOptions& options, std::string* wh
  */
 bool Filter::adopt(uint64_t hash) {
   FarmObject found;
-  bool same = adopt_object(dir_, hash, &found);
+  // Programs that read another standby map than the heartbeat thread writes would break its
+  // promises.
+  bool same = adopt_object(dir_, hash, &found) && map_id(found.standby.get()) == map_id(standby());
   link_ = open_pin(dir_ + "/xdp_link");
   if (link_.valid()) {
     if (!link_is_on(link_.get(), device_.index)) {

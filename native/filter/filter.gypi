@@ -15,10 +15,11 @@
           'inputs': [
             'farm.bpf.c', 'farm_abi.h', 'farm_hash.h', 'farm_flow.bpf.h', 'farm_place.bpf.h',
             'farm_ask.bpf.h', 'farm_session.bpf.h', 'farm_decide.bpf.h', 'farm_neighbour.bpf.h',
+            '../common/standby_map.h', 'farm_standby.bpf.h',
           ],
           'outputs': ['<(PRODUCT_DIR)/farm.bpf.o'],
           'action': ['<(bpf_clang)', '<@(bpf_cflags)', '-I/usr/include/<!(gcc -print-multiarch)',
-                     '-c', 'native/filter/farm.bpf.c', '-o', '<@(_outputs)'],
+                     '-Inative', '-c', 'native/filter/farm.bpf.c', '-o', '<@(_outputs)'],
         },
         {
           'action_name': 'bench_bpf',

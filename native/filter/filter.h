@@ -74,6 +74,7 @@ class Filter {
   /** For test runs and benchmarks. */
   const FarmObject& object() const { return object_; }
   int leases() const { return leases_.get(); }
+  int standby() const { return standby_.get(); }
 
  private:
   Filter() = default;
@@ -104,6 +105,7 @@ class Filter {
   bool pending_ = false;
   int64_t last_copy_ns_ = 0;
   Fd leases_;
+  Fd standby_;
   Fd link_;
   TcHook ingress_{Direction::ingress};
   TcHook guard_{Direction::egress};

@@ -30,8 +30,11 @@ bool Filter::commit_again(std::string* why) {
 
 bool Filter::pinned() const {
   const std::string pin_dir = dir_.substr(0, dir_.rfind('/'));
-  const Fd leases = open_pin(pin_dir + "/leases");
-  if (!leases.valid() || map_id(leases.get()) != map_id(leases_.get())) return false;
+  const auto is_pinned = [&](const NodeMap& kind, int map) {
+    const Fd found = open_pin(pin_dir + "/" + kind.pin);
+    return found.valid() && map_id(found.get()) == map_id(map);
+  };
+  if (!is_pinned(lease_map, leases()) || !is_pinned(standby_map, standby())) return false;
   if (link_.valid() && access((dir_ + "/xdp_link").c_str(), F_OK) != 0) return false;
   return object_is_pinned(object_, dir_);
 }
@@ -66,7 +69,10 @@ bool Filter::mend(std::vector<std::string>* mended, std::string* why) {
   }
   if (!pinned()) {
     const std::string pin_dir = dir_.substr(0, dir_.rfind('/'));
-    if (!pin(why) || !replace_pin(leases_.get(), pin_dir + "/leases", why)) return false;
+    if (!pin(why) || !replace_pin(leases(), pin_dir + "/" + lease_map.pin, why) ||
+        !replace_pin(standby(), pin_dir + "/" + standby_map.pin, why)) {
+      return false;
+    }
     mended->push_back("what is pinned in " + dir_);
   }
   /* This comes last because it may fail: another program's qdisc may be in the guard's place. */

@@ -105,7 +105,7 @@ struct Closer {
 };
 using Loaded = std::unique_ptr<bpf_object, Closer>;
 
-Loaded load(const std::string& path, int leases, bool with_xdp, std::string* why) {
+Loaded load(const std::string& path, int leases, int standby, bool with_xdp, std::string* why) {
   last_warning.clear();
   LIBBPF_OPTS(bpf_object_open_opts, options, .object_name = "farm");
   Loaded object(bpf_object__open_file(path.c_str(), &options));
@@ -115,13 +115,15 @@ Loaded load(const std::string& path, int leases, bool with_xdp, std::string* why
   }
   bpf_program* xdp = bpf_object__find_program_by_name(object.get(), "farm_xdp");
   bpf_map* map = bpf_object__find_map_by_name(object.get(), "leases");
-  if (xdp == nullptr || map == nullptr) {
+  bpf_map* votes = bpf_object__find_map_by_name(object.get(), "standby");
+  if (xdp == nullptr || map == nullptr || votes == nullptr) {
     *why = path + " is not the farm's filter program";
     return nullptr;
   }
   bpf_program__set_autoload(xdp, with_xdp);
   const Undisturbed undisturbed;
   int error = bpf_map__reuse_fd(map, leases);
+  if (error == 0) error = bpf_map__reuse_fd(votes, standby);
   if (error == 0) error = bpf_object__load(object.get());
   if (error != 0) {
     *why = sentence("the kernel refuses the filter program", -error);
@@ -167,7 +169,7 @@ constexpr Pin pins[] = {
     {"fragments", &FarmObject::fragments}, {"lasting", &FarmObject::lasting},
     {"fleeting", &FarmObject::fleeting},   {"farm_xdp", &FarmObject::xdp},
     {"farm_tc", &FarmObject::tc},          {"farm_host", &FarmObject::host},
-    {"farm_egress", &FarmObject::egress},
+    {"farm_egress", &FarmObject::egress},  {"standby", &FarmObject::standby},
 };
 
 }  // namespace
@@ -176,12 +178,13 @@ void silence_libbpf() {
   libbpf_set_print(keep_warning);
 }
 
-bool load_object(const std::string& path, int leases, FarmObject* object, std::string* why) {
+bool load_object(const std::string& path, int leases, int standby, FarmObject* object,
+                 std::string* why) {
   uint64_t hash = hash_file(path);
-  Loaded loaded = load(path, leases, true, why);
+  Loaded loaded = load(path, leases, standby, true, why);
   if (!loaded) {
     object->xdp_refused = *why;
-    loaded = load(path, leases, false, why);
+    loaded = load(path, leases, standby, false, why);
     if (!loaded) return false;
   }
   object->xdp = program_fd(loaded.get(), "farm_xdp");
@@ -192,6 +195,7 @@ bool load_object(const std::string& path, int leases, FarmObject* object, std::s
   object->fragments = map_fd(loaded.get(), "fragments");
   object->lasting = map_fd(loaded.get(), "lasting");
   object->fleeting = map_fd(loaded.get(), "fleeting");
+  object->standby = map_fd(loaded.get(), "standby");
   object->state_map = state_fd(loaded.get());
   if (!object->tc.valid() || !object->host.valid() || !object->egress.valid() ||
       !object->counters.valid() || !object->fragments.valid() || !object->lasting.valid() ||

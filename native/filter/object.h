@@ -39,6 +39,7 @@ struct FarmObject {
   Fd fragments;
   Fd lasting; /* UDP sessions */
   Fd fleeting;
+  Fd standby; /* the standby map that the programs read */
   MappedState state;
   std::string xdp_refused;
 };
@@ -55,8 +56,10 @@ uint64_t hash_file(const std::string& path);
  * Loads farm.bpf.o into the kernel. The state is all zero except for the magic number, the ABI
  * version and the object hash, so there is no VIP and every packet passes.
  * @param leases the node's lease map, which the programs read.
+ * @param standby the node's standby map, which they read as well.
  */
-bool load_object(const std::string& path, int leases, FarmObject* object, std::string* why);
+bool load_object(const std::string& path, int leases, int standby, FarmObject* object,
+                 std::string* why);
 
 /** Pins all programs and maps below `dir`. */
 bool pin_object(const FarmObject& object, const std::string& dir, std::string* why);

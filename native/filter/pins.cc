@@ -10,8 +10,6 @@
 #include <cerrno>
 #include <cstring>
 
-#include "filter/farm_abi.h"
-
 namespace holdfast::filter {
 
 std::string sentence(const std::string& what, int error) {
@@ -91,23 +89,27 @@ bool replace_pin(int fd, const std::string& path, std::string* why) {
   return false;
 }
 
-Fd open_leases(const std::string& pin_dir, std::string* why) {
-  std::string path = pin_dir + "/leases";
+Fd create_node_map(const NodeMap& kind) {
+  LIBBPF_OPTS(bpf_map_create_opts, options, .map_flags = BPF_F_MMAPABLE);
+  return Fd(bpf_map_create(BPF_MAP_TYPE_ARRAY, kind.name, sizeof(__u32), sizeof(__u64), kind.words,
+                           &options));
+}
+
+Fd open_node_map(const std::string& pin_dir, const NodeMap& kind, std::string* why) {
+  std::string path = pin_dir + "/" + kind.pin;
   for (int attempt = 0; attempt < 3; attempt++) {
     Fd map = open_pin(path);
     if (map.valid()) {
       bpf_map_info info{};
       __u32 size = sizeof(info);
       if (bpf_obj_get_info_by_fd(map.get(), &info, &size) == 0 && info.type == BPF_MAP_TYPE_ARRAY &&
-          info.max_entries == FARM_LEASES && info.value_size == sizeof(__u64) &&
+          info.max_entries == kind.words && info.value_size == sizeof(__u64) &&
           (info.map_flags & BPF_F_MMAPABLE) != 0) {
         return map;
       }
       unlink(path.c_str());
     }
-    LIBBPF_OPTS(bpf_map_create_opts, options, .map_flags = BPF_F_MMAPABLE);
-    map.reset(bpf_map_create(BPF_MAP_TYPE_ARRAY, "leases", sizeof(__u32), sizeof(__u64),
-                             FARM_LEASES, &options));
+    map = create_node_map(kind);
     if (!map.valid()) {
       *why = sentence("the kernel makes no mappable array for the leases", errno);
       return {};

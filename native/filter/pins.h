@@ -3,6 +3,8 @@
 #include <string>
 
 #include "common/fd.h"
+#include "common/standby_map.h"
+#include "filter/farm_abi.h"
 
 namespace holdfast::filter {
 
@@ -31,11 +33,20 @@ uint32_t map_id(int map);
 /** Pins an object, replacing any object pinned there. */
 bool replace_pin(int fd, const std::string& path, std::string* why);
 
-/**
- * Opens the node's lease map (64 x u64, boot time in ns), which is pinned at `pin_dir`/leases.
- * Creates a new one if it is missing or has the wrong type or size. In a new map, all words are 0,
- * so all leases have lapsed.
- */
-Fd open_leases(const std::string& pin_dir, std::string* why);
+/** An array of 64-bit words that the heartbeat thread writes and all filters of the node read. */
+struct NodeMap {
+  const char* name;
+  const char* pin;
+  uint32_t words;
+};
+inline constexpr NodeMap lease_map{"leases", "leases", FARM_LEASES};
+inline constexpr NodeMap standby_map{"standby", FARM_STANDBY_PIN, FARM_STANDBY_WORDS};
+
+/** Creates such a map without pinning it. */
+Fd create_node_map(const NodeMap& kind);
+
+/** Opens the map that is pinned below `pin_dir`. Creates it if it is missing or has another shape.
+ * In a new map, all words are 0, so all leases have lapsed. */
+Fd open_node_map(const std::string& pin_dir, const NodeMap& kind, std::string* why);
 
 }  // namespace holdfast::filter

@@ -24,6 +24,7 @@ struct Timing {
   int64_t agent_deadline = 5000 * ms;
   int64_t ask = 0;
   AskGuards guards = {};
+  StandbyGuards standby_guards = {};
 };
 
 struct Datagram {
@@ -75,6 +76,7 @@ class Node final : public Port {
   std::unique_ptr<Engine> engine;
   Config config;
   uint64_t slots[max_slots] = {};
+  uint64_t standby[2 * max_slots] = {};
   std::vector<Event> events;
   bool paused = false;
   bool dead = false;
@@ -110,6 +112,8 @@ class World {
     config.lease_ns = timing.lease;
     config.agent_deadline_ns = timing.agent_deadline;
     config.lease_map = node.slots;
+    config.standby_map = node.standby;
+    config.standby_guards = timing.standby_guards;
     for (uint32_t lan = 0; lan < lan_count; lan++) {
       config.lans[lan].socket = 0;
       config.lans[lan].key = lan + 1;

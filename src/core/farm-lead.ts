@@ -17,7 +17,7 @@ import {
 } from './bits.ts';
 import { farmRules } from './farm-rules.ts';
 import { channelMs, openWitnessed, speakerOf, takeView } from './farm-member.ts';
-import { inputsOf, membersNow, nextView, sameContent } from './farm-next.ts';
+import { inputsOf, membersNow, nextView, sameContent, withHeirs } from './farm-next.ts';
 import {
   announcedName,
   type FarmState,
@@ -338,7 +338,7 @@ function issue(work: Work, view: View, holding: Lead['holding']): void {
   }
   const sentMs = 0;
   setLead(work, { claims, holding, base: null, issuedMs: work.nowMs, sentMs });
-  takeView(work, view);
+  takeView(work, withHeirs(work, view));
 }
 
 /** Sends the current view to the members that do not enforce it yet. */

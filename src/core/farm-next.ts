@@ -17,6 +17,7 @@ import {
   unionMaps,
 } from './bits.ts';
 import { openWitnessed } from './farm-member.ts';
+import { heirsOf, needsHeirs } from './farm-standby.ts';
 import {
   announcedName,
   freshStatus,
@@ -179,7 +180,7 @@ function unionOf(
 /** Returns everything on which `nextView` depends, as one string. If it is unchanged, so is the next view. */
 export function inputsOf(work: Work, members: bigint): string {
   const parts: unknown[] = [work.view?.epoch, members, openWitnessed(work), work.lead?.version];
-  parts.push(staysOf(work, null, members) !== undefined);
+  parts.push(staysOf(work, null, members) !== undefined, work.config.timing.standby);
   parts.push(work.install, work.installDone, work.closeMark, work.epochMax);
   for (let g = 0; g < groupsOf(work); g++) {
     for (const { power } of weightsOf(work, members, g)) parts.push(power);
@@ -240,6 +241,13 @@ export function nextView(work: Work, base: View | null, members: bigint): Draft 
   const stays = staysOf(work, base, members);
   const view = { epoch, leader: me, members, owners, holders, marks, powers };
   return { view: stays === undefined ? view : { ...view, stays }, holding };
+}
+
+/** Completes a view that is about to be issued. Heirs cost too much to be calculated for every draft. */
+export function withHeirs(work: Work, view: View): View {
+  return needsHeirs(work, view)
+    ? { ...view, heirs: heirsOf(work, view, homesOf(work.config)) }
+    : view;
 }
 
 /** Returns `View.stays` for the next view. */
@@ -366,6 +374,7 @@ function holdingNow(
 export function sameContent(work: Work, current: View, next: View): boolean {
   if (current.members !== next.members) return false;
   if ((current.stays === undefined) !== (next.stays === undefined)) return false;
+  if ((current.heirs !== undefined) !== needsHeirs(work, next)) return false;
   if (current.owners.some((owner, g) => !sameBytes(owner, next.owners[g]))) return false;
   const holders = new Set([...nodeKeys(current.holders), ...nodeKeys(next.holders)]);
   for (const node of holders) {

@@ -45,6 +45,8 @@ export interface FarmRules {
   readonly mayIssue: (refusal: string | null) => boolean;
   /** Whether a node may own buckets while its application does not answer. */
   readonly mayOwnUnready: () => boolean;
+  /** Whether a node answers an own bucket although it has voted. `wasOwn`: it owned or inherited the bucket then. */
+  readonly isKept: (wasOwn: boolean) => boolean;
   /** Whether a node that hears nobody leaves the farm to others that hear it. */
   readonly mayYield: (theyCanServe: boolean) => boolean;
   /** How long it continues to serve after it has stopped announcing its view. */
@@ -74,6 +76,7 @@ export const farmRules: FarmRules = {
   settleMs: (timing) => timing.suspectMs + patienceBeats * timing.heartbeatMs,
   mayIssue: (refusal) => refusal === null,
   mayOwnUnready: () => false,
+  isKept: (wasOwn) => wasOwn,
   mayYield: (theyCanServe) => theyCanServe,
   // The others need settleMs from the moment when they hear that this node no longer announces a view.
   handOverMs: (timing) => farmRules.settleMs(timing) + patienceBeats * timing.heartbeatMs,

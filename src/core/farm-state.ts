@@ -125,6 +125,10 @@ export interface FarmState {
    * already given some of its buckets to others.
    */
   readonly stands: { readonly epoch: number; readonly members: bigint } | null;
+  /** The announced view if it names heirs, and from when the heartbeat thread may vote under it. */
+  readonly standby: { readonly view: View; readonly fromMs: number } | null;
+  /** The last view under which the heartbeat thread may have voted; null if there is none. */
+  readonly pledged: View | null;
   /** Buckets that the filter may own, by the last confirmed table and by those that are on their way. */
   readonly owned: Bitmaps;
   /** Buckets that the newest table owns (`wanted`) and holds (`held`). */

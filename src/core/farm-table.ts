@@ -1,6 +1,7 @@
 /** Turns a view into the table that the filter of one node enforces, and into the node's announcement. */
 import { emptyMaps, isEmpty, isWithin, ownedBy, ownsAny, unionMaps } from './bits.ts';
 import type { FarmRules } from './farm-rules.ts';
+import { standsBy, withStandby } from './farm-standby.ts';
 import { groupsOf, viewOpens, type Work } from './farm-state.ts';
 import {
   bucketCount,
@@ -84,10 +85,11 @@ export function refreshTable(work: Work): FarmEffect | null {
   const name = running && work.view !== null ? `${work.view.epoch}.${work.view.leader}` : 'none';
   const key = `${name} ${opens}`;
   if (key === work.compiled) return null;
-  const tables =
+  const plain =
     running && work.view !== null
       ? compile(work.view, me, opens, work.out.rules)
       : silentTables(groupsOf(work));
+  const tables = opens && work.view !== null ? withStandby(work, work.view, plain) : plain;
   work.compiled = key;
   work.install++;
   const none = emptyMaps(groupsOf(work));
@@ -147,7 +149,8 @@ export function refreshAnnouncement(work: Work): void {
     (running ? summaryFlag.running : 0) |
     (!stopping && work.ready ? summaryFlag.ready : 0) |
     (!stopping && work.draining ? summaryFlag.draining : 0) |
-    (shut ? 0 : summaryFlag.open);
+    (shut ? 0 : summaryFlag.open) |
+    (serving && !yields && standsBy(work) ? summaryFlag.standby : 0);
   const viewEpoch = stands?.epoch ?? 0;
   const viewMembers = serving && !yields ? (stands?.members ?? 0n) : 0n;
   const last = work.announced;

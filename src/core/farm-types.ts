@@ -13,13 +13,21 @@ export const bucketCount = 4096;
 export const bitmapBytes = bucketCount / 8;
 /** The owner of a bucket that no node serves, and the leader of a node that follows none. */
 export const nobody = 255;
-/** Bits of CompiledTable.flags. They are the same as native/filter's bucketFlag. */
-export const tableFlag = { own: 1, hold: 2, quiet: 4, sessions: 8 } as const;
+/** Bits of CompiledTable.flags. native/filter/farm_abi.h explains them. */
+export const tableFlag = {
+  own: 1,
+  hold: 2,
+  quiet: 4,
+  sessions: 8,
+  heir: 16,
+  bound: 32,
+  kept: 64,
+} as const;
 /**
  * Bits of a module's part of a heartbeat. The first three are native/beat's moduleFlag. open: the filter of this
- * node may accept new clients, because its table owns a bucket.
+ * node may accept new clients, because its table owns a bucket. standby: its heartbeat thread may vote.
  */
-export const summaryFlag = { running: 1, ready: 2, draining: 4, open: 8 } as const;
+export const summaryFlag = { running: 1, ready: 2, draining: 4, open: 8, standby: 16 } as const;
 
 export type Reach = 'silent' | 'heard' | 'both';
 
@@ -32,6 +40,8 @@ export interface FarmTiming {
   readonly agentDeadlineMs: number;
   /** How long a previous owner may hold connections in a bucket. */
   readonly drainTimeoutMs: number;
+  /** Views name heirs, which take over from a lost member without waiting for the next view. */
+  readonly standby?: boolean;
 }
 
 export interface FarmGroup {
@@ -73,6 +83,8 @@ export interface View {
    * a bucket then answers all its datagrams.
    */
   readonly stays?: Readonly<Record<number, number>> | undefined;
+  /** For each group, the member that inherits each bucket if its owner is lost. Absent without standby. */
+  readonly heirs?: readonly Uint8Array[] | undefined;
 }
 
 /** What every running node reports to every peer that it reaches: what it hears, and what it wants. */
@@ -243,6 +255,8 @@ export interface CompiledTable {
   readonly view: number;
   /** The epoch since which this node's memory of UDP sessions counts; 0 if it does not count. */
   readonly stay: number;
+  /** The tag of the view to which the flag `kept` refers. */
+  readonly pledged?: number;
 }
 
 /** Requests to the host, to be performed in order. */

@@ -30,11 +30,14 @@
  *     the same name.
  *  6. A node that hears of a view without it owns nothing, until it has announced a new claim for `suspect`.
  *  7. A holder is forgotten only when it saw no connection after it let go, when it died, or when it timed out.
+ *  8. An heir answers a bucket only while all remaining members have promised not to (farm-standby.ts). The leader
+ *     need not know of it.
  *
  * farm-types.ts: types. farm-state.ts: memory. farm-rules.ts: guards. farm-member.ts: whom to follow, and when to
  * own nothing. farm-deaf.ts: what to do when this node alone hears nobody. farm-lead.ts: claims, and issuing views.
  * farm-next.ts: the next view. farm-table.ts: from a view to the filter. farm-tell.ts: what to report to whom.
- * src/host/farm.ts performs the effects and reports the status. docs/internals/farm-core.md explains the reasons.
+ * farm-standby.ts: what is prepared for the loss of a member. src/host/farm.ts performs the effects and reports the
+ * status. docs/internals/farm-core.md explains the reasons.
  */
 import { hearingTimes, judgeHearing } from './farm-deaf.ts';
 import {
@@ -61,6 +64,7 @@ import {
   strays,
 } from './farm-member.ts';
 import { farmRules, type FarmRules } from './farm-rules.ts';
+import { refreshStandby } from './farm-standby.ts';
 import {
   type FarmState,
   groupsOf,
@@ -131,6 +135,8 @@ export function farmInit(config: FarmConfig): FarmState {
     gaveUpMs: 0,
     installed: null,
     stands: null,
+    standby: null,
+    pledged: null,
     owned: none,
     wanted: none,
     held: none,
@@ -183,6 +189,7 @@ function settle(work: Work, before: FarmState['view'], closeMark: number): void 
   if (work.view !== before || work.closeMark !== closeMark) {
     work.out.effects.push({ kind: 'persist', snapshot: snapshotOf(work) });
   }
+  refreshStandby(work);
   refreshAnnouncement(work);
   if (install !== null) work.out.effects.push(install);
   tellFollow(work);
@@ -257,6 +264,8 @@ function onStart(work: Work, event: FarmEvent & { readonly kind: 'start' }): voi
     work.closeMark = adopt.closeMark;
     work.owned = adopt.owned;
     work.settled = true;
+    // The heartbeat thread may have voted while there was no agent.
+    if (timing.standby === true || adopt.view.heirs !== undefined) work.pledged = adopt.view;
     // A node that led continues to lead, so that no node changes its leader because of a restart.
     work.electable = adopt.view.leader === work.config.me;
   }
@@ -422,7 +431,7 @@ export function farmDeadline(state: FarmState): number | null {
       times.push(peer.reachMs + statusExpiryMs(timing), peer.statusMs + statusExpiryMs(timing));
     }
   }
-  times.push(...hearingTimes(state));
+  times.push(...hearingTimes(state), state.standby?.fromMs ?? 0);
   const { lead } = state;
   if (lead !== null) {
     times.push(gatherEndMs(state));

@@ -79,6 +79,7 @@ export const viewSchema = z.object({
   marks: byNode(z.number()),
   powers: z.array(byNode(counter)).max(groupCountMax),
   stays: byNode(counter).optional(),
+  heirs: z.array(bytes(bucketCount)).max(groupCountMax).optional(),
 });
 
 const statusSchema = z.object({

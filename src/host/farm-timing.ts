@@ -21,7 +21,8 @@ export function clusterTimes(ports: TimingPorts): ClusterTimes {
   const { heartbeatMs, leaseMs, agentDeadlineMs } = cluster;
   const allAsk = cluster.askMs !== undefined && [...peers].every(([, { asks }]) => asks);
   const suspect = allAsk ? shortestSuspectMs(cluster) : suspectMs(cluster);
-  return { heartbeatMs, suspectMs: suspect, leaseMs, agentDeadlineMs };
+  const standby = cluster.askMs !== undefined;
+  return { heartbeatMs, suspectMs: suspect, leaseMs, agentDeadlineMs, standby };
 }
 
 /**
@@ -30,5 +31,6 @@ export function clusterTimes(ports: TimingPorts): ClusterTimes {
  */
 export function retimed(timing: FarmTiming, times: ClusterTimes): FarmTiming {
   const leaseMs = Math.max(timing.leaseMs, times.leaseMs);
-  return { ...timing, heartbeatMs: times.heartbeatMs, suspectMs: times.suspectMs, leaseMs };
+  const { heartbeatMs, suspectMs: suspect, standby = false } = times;
+  return { ...timing, heartbeatMs, suspectMs: suspect, leaseMs, standby };
 }

@@ -8,7 +8,7 @@ import type { FilterConfig, FilterRule, FilterVip } from './filter.ts';
 
 /** Offsets and sizes in bytes. The names are those of FilterAddon.layout(). */
 export const layout = {
-  configSize: 199_232,
+  configSize: 199_264,
   hashKey: 0,
   mac: 16,
   me: 22,
@@ -25,9 +25,10 @@ export const layout = {
   macSize: 8,
   stay: 2464,
   view: 2592,
-  flags: 2624,
-  owner: 68_160,
-  holder: 133_696,
+  pledged: 2624,
+  flags: 2656,
+  owner: 68_192,
+  holder: 133_728,
   buckets: 4096,
   tables: 16,
   maxRules: 64,
@@ -185,6 +186,7 @@ export function packConfig(config: FilterConfig): Uint8Array {
     }
     view.setBigUint64(layout.stay + 8 * index, BigInt(table.stay ?? 0), true);
     view.setUint16(layout.view + 2 * index, table.view, true);
+    view.setUint16(layout.pledged + 2 * index, table.pledged ?? 0, true);
   }
   return out;
 }

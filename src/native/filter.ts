@@ -16,7 +16,15 @@ export type HashMode = 'on_addr' | 'on_port' | 'on_ipid';
 export const bucketCount = 4096;
 
 /** Bits of FilterTable.flags. */
-export const bucketFlag = { own: 1, hold: 2, quiet: 4, sessions: 8 } as const;
+export const bucketFlag = {
+  own: 1,
+  hold: 2,
+  quiet: 4,
+  sessions: 8,
+  heir: 16,
+  bound: 32,
+  kept: 64,
+} as const;
 
 /** One virtual IP, as the filter needs it. */
 export interface FilterVip {
@@ -66,6 +74,8 @@ export interface FilterTable {
   readonly stay?: number;
   /** A number from 0 to 65535, which is the same on two servers whose tables come from the same view. */
   readonly view: number;
+  /** The same number of the view to which the flag `kept` refers. */
+  readonly pledged?: number;
 }
 
 /** Maximum number of VIPs, rules, tables, lease slots and nodes in one filter. */
@@ -173,6 +183,7 @@ export interface NativeFilter {
     repeat: number,
   ): { verdict: number; ns: number; packet: Uint8Array };
   setLease(slot: number, until: bigint): void;
+  setStandby(at: number, word: bigint): void;
 }
 
 /** An open program or attachment of the addon. It is removed when it is closed. */

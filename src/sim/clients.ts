@@ -23,9 +23,12 @@ export class Clients {
     let answers = 0;
     for (const node of this.#world.nodes) {
       if (this.#world.side[node.id] !== this.#world.side[client] || !node.leaseLive) continue;
-      if ((node.flagsOf(group, bucket) & tableFlag.own) === 0) continue;
+      const flags = node.flagsOf(group, bucket);
+      if ((flags & tableFlag.own) === 0) continue;
       this.#checkGate(node);
-      if (++answers === 1) node.flows.push({ group, bucket, client, upset: node.upset, endMs });
+      // No view protects the connections of an heir. They are lost if the owner returns in time.
+      const upset = (flags & tableFlag.heir) === 0 ? node.upset : -1;
+      if (++answers === 1) node.flows.push({ group, bucket, client, upset, endMs });
     }
   }
 
@@ -51,6 +54,8 @@ export class Clients {
           if (other === holder || this.#world.side[other.id] !== side || !other.leaseLive) continue;
           const flags = other.flagsOf(flow.group, flow.bucket);
           if ((flags & tableFlag.own) === 0) continue;
+          // All other members take the holder for dead.
+          if ((flags & tableFlag.heir) !== 0 && other.filter.takeover?.lost === holder.id) continue;
           const isQuiet = (flags & tableFlag.quiet) !== 0;
           const by = isQuiet ? this.#resetsByAsking(other, holder, flow) : other;
           if (by !== null) this.#checkReset(holder, by, flow.upset === holder.upset, flow.bucket);

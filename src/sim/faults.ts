@@ -240,6 +240,42 @@ export function planStandstill(world: World): void {
   world.do(2600, 'keeperPause n0 ends', () => leader.resumeKeeper());
 }
 
+/**
+ * Loses one server, and adds further faults at the moment of the first vote. The heirs serve for only a few
+ * milliseconds before the next view, and chance seldom hits those.
+ */
+export function planStandby(world: World): void {
+  const { chance } = world;
+  const untilMs = 2000;
+  const loss = chance.pick([
+    'crash',
+    'crash',
+    'freeze',
+    'keeperPause',
+    'partition',
+    'beatsBlocked',
+  ] as const);
+  planFault(world, loss, chance.between(1200, 1400), untilMs);
+  const kinds = [
+    ...faultKinds,
+    'agentPause',
+    'agentPause',
+    'power',
+    'power',
+    'beatsBlocked',
+  ] as const;
+  const watch = (): void => {
+    if (world.nodes.every(({ filter }) => filter.standbyKey === '')) {
+      if (world.nowMs < 1700) world.do(world.nowMs + 0.25, '', watch);
+      return;
+    }
+    for (let left = 1 + chance.below(4); left > 0; left--) {
+      planFault(world, chance.pick(kinds), world.nowMs + chance.pick([0, 0, 1, 5, 50]), untilMs);
+    }
+  };
+  world.do(1200, '', watch);
+}
+
 function freeze(world: World, id: number, on: boolean): void {
   const node = world.node(id);
   if (!node.up) {

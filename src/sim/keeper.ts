@@ -5,6 +5,7 @@
  */
 import { type FarmTiming, type Reach, summaryFlag } from '../core/farm.ts';
 import { Questions } from './questions.ts';
+import { Standby, type StandbyMap } from './standby.ts';
 
 /** With `askMs`, `suspectMs` must be 1.5 intervals longer than that. */
 export type KeeperTiming = FarmTiming & { readonly askMs?: number };
@@ -27,6 +28,8 @@ export interface Heartbeat {
   readonly hung: boolean;
   readonly isQuestion: boolean;
   readonly summary: Summary;
+  /** The member that the sender takes for lost, or null if it does not vote. */
+  readonly vote: number | null;
   /** The newest heartbeat that the sender has heard from the receiver. */
   readonly echoBoot: number;
   readonly echoSeq: number;
@@ -113,6 +116,7 @@ export class Keeper {
   readonly peers = new Map<number, KeeperPeer>();
   readonly emit: (event: KeeperEvent) => void;
   readonly send: (beat: Heartbeat) => void;
+  readonly standby: Standby;
   summary = noSummary;
   /** Silent nodes whose agents are still in contact. */
   spoken = 0n;
@@ -140,6 +144,7 @@ export class Keeper {
     guards: KeeperGuards,
     send: (beat: Heartbeat) => void,
     emit: (event: KeeperEvent) => void,
+    map: StandbyMap,
   ) {
     this.me = me;
     this.nodes = nodes;
@@ -148,6 +153,7 @@ export class Keeper {
     this.guards = guards;
     this.send = send;
     this.emit = emit;
+    this.standby = new Standby(this, map);
     this.nextSendMs = nowMs;
     this.firstMs = nowMs + timing.suspectMs + timing.heartbeatMs;
     for (const node of nodes) if (node !== me) this.peers.set(node, newPeer(timing));
@@ -162,11 +168,14 @@ export class Keeper {
   }
 
   announce(summary: Summary, spoken: bigint, nowMs: number): void {
+    const { epoch, members } = this.summary;
+    if (summary.epoch !== epoch || summary.members !== members) this.standby.forget();
     this.summary = summary;
     this.spoken = spoken;
     if ((summary.flags & summaryFlag.open) === 0) this.mustShut = false;
     if (summary.epoch >= this.excludedEpoch) this.excludedEpoch = 0;
     for (const peer of this.peers.values()) this.#checkExcluded(peer.summary);
+    this.standby.cast(nowMs);
     this.#sendAll(nowMs);
     this.#renew(nowMs);
   }
@@ -183,6 +192,7 @@ export class Keeper {
       this.mustShut = true;
     this.hung = hung;
     this.#judgeAll(nowMs, true);
+    if (this.standby.cast(nowMs)) this.#sendAll(nowMs);
     if (nowMs >= this.nextSendMs) {
       this.nextSendMs += this.timing.heartbeatMs;
       if (this.nextSendMs <= nowMs) this.nextSendMs = nowMs + this.timing.heartbeatMs;
@@ -219,6 +229,8 @@ export class Keeper {
     }
     this.#checkExcluded(beat.summary);
     this.#judgeAll(nowMs, false);
+    this.standby.take(beat);
+    if (this.standby.cast(nowMs)) this.#sendAll(nowMs);
     if (beat.isQuestion) this.#sendTo(beat.from, peer, nowMs, false);
     this.#renew(nowMs);
     return true;
@@ -311,6 +323,7 @@ export class Keeper {
       hung: this.hung,
       isQuestion,
       summary: this.summary,
+      vote: this.standby.vote,
       echoBoot: mute ? 0 : peer.boot,
       echoSeq: peer.seq,
       echoSentMs: peer.sentMs,
@@ -330,6 +343,7 @@ export class Keeper {
   }
 
   #renew(nowMs: number): void {
+    this.standby.count(nowMs);
     if (!this.summary.serving || this.hung || this.mustShut) return;
     const isOutdone = this.guards.givesWay && this.#isOutdone(nowMs);
     if (this.excludedEpoch > this.summary.epoch || isOutdone) {

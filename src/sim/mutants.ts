@@ -6,7 +6,7 @@ import { farmRules } from '../core/farm-rules.ts';
 import { nobody } from '../core/farm-types.ts';
 import { shares } from '../core/table.ts';
 import type { FarmRules } from '../core/farm-rules.ts';
-import { type FaultKind, planStandstill } from './faults.ts';
+import { type FaultKind, planStandby, planStandstill } from './faults.ts';
 import type { KeeperGuards } from './keeper.ts';
 import type { SimOptions } from './run.ts';
 
@@ -129,6 +129,14 @@ export const mutants: readonly Mutant[] = [
     { handOverMs: () => 0 },
     ['hearsNobody'],
   ),
+  {
+    ...plant('a server answers buckets that it has promised to their heir', ['two answers'], {
+      isKept: () => true,
+    }),
+    asks: true,
+    faults: [],
+    scene: planStandby,
+  },
   plant('the table moves more than it must', ['needless moves'], { table: rangesTable }),
   {
     name: 'a silent server is taken for dead although its agent answers',

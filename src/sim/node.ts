@@ -3,7 +3,6 @@ import {
   farmDeadline,
   farmInit,
   farmStep,
-  type CompiledTable,
   type FarmConfig,
   type FarmEffect,
   type FarmEvent,
@@ -14,18 +13,11 @@ import {
 } from '../core/farm.ts';
 import { type Answers, withAnswer } from '../core/admission.ts';
 import type { FarmRules } from '../core/farm-rules.ts';
-import { bitmapBytes, bucketCount, nobody } from '../core/farm-types.ts';
+import { bitmapBytes, nobody } from '../core/farm-types.ts';
+import { SimFilter } from './filter.ts';
 import { Keeper, type KeeperEvent, type KeeperGuards, noSummary, type Summary } from './keeper.ts';
 import { SimInquiry } from './inquiry.ts';
 import type { World } from './world.ts';
-
-/** What the kernel enforces. It survives the agent and the heartbeat thread, but not the server. */
-export interface SimFilter {
-  tables: readonly CompiledTable[];
-  /** For each group, the buckets that are owned, as 32-bit words. */
-  own: Uint32Array[];
-  leaseEndMs: number;
-}
 
 export interface Flow {
   readonly group: number;
@@ -38,12 +30,6 @@ export interface Flow {
 
 /** The longest time from the first sign of life of a resumed agent to its first action. */
 const stirMs = 30;
-
-const emptyFilter = (groups: number): SimFilter => ({
-  tables: [],
-  own: Array.from({ length: groups }, () => new Uint32Array(bucketCount / 32)),
-  leaseEndMs: 0,
-});
 
 export class SimNode {
   readonly id: number;
@@ -92,6 +78,7 @@ export class SimNode {
   installedView: View | null = null;
   installAt = 0;
   #startedMs = 0;
+  #standbyKey = '';
   readonly #events: FarmEvent[] = [];
   ring: FarmNews[] = [];
 
@@ -110,7 +97,7 @@ export class SimNode {
     this.rate = 1 + world.chance.between(-0.02, 0.02) * world.options.skew;
     this.base = world.chance.between(1000, 1e6);
     this.state = farmInit(config);
-    this.filter = emptyFilter(config.groups.length);
+    this.filter = new SimFilter(config.groups.length, () => this.nowMs);
     this.inquiry = new SimInquiry(this, world.inquiryRules);
   }
 
@@ -135,7 +122,7 @@ export class SimNode {
   powerOn(): void {
     this.up = true;
     this.frozen = false;
-    this.filter = emptyFilter(this.config.groups.length);
+    this.filter = new SimFilter(this.config.groups.length, () => this.nowMs);
     this.flows = [];
     this.startKeeper();
     this.startAgent();
@@ -164,6 +151,7 @@ export class SimNode {
       this.guards,
       (beat) => this.world.sendBeat(beat),
       (event) => this.#fromKeeper(event),
+      this.filter,
     );
     this.wakeKeeper();
   }
@@ -227,6 +215,12 @@ export class SimNode {
     const was = this.leaseLive;
     this.filter.leaseEndMs = this.keeper.leaseEndMs;
     if (!was && this.leaseLive) this.world.filterChanged();
+    const { standbyKey, promise } = this.filter;
+    if (standbyKey !== this.#standbyKey) this.world.filterChanged();
+    this.#standbyKey = standbyKey;
+    // Buckets may open when the promise ends.
+    if (standbyKey === '' || promise === null) return;
+    this.world.at(this.trueMs(promise.endMs) + 0.001, { kind: 'recheck' });
   }
 
   /** Adds an event to the ring. The agent hears the doorbell a moment later. */
@@ -452,8 +446,7 @@ export class SimNode {
     wanted: readonly Uint8Array[],
     view: View | null,
   ): void {
-    const own = wanted.map((map) => new Uint32Array(map.slice().buffer));
-    this.filter = { tables: effect.tables, own, leaseEndMs: this.filter.leaseEndMs };
+    this.filter.install(effect.tables, wanted);
     this.world.checks.viewInstalled(this, view);
     this.installedView = view;
     // The module has stopped, and all its connections end with it.
@@ -485,7 +478,7 @@ export class SimNode {
   }
 
   flagsOf(group: number, bucket: number): number {
-    return this.filter.tables[group]?.flags[bucket] ?? 0;
+    return this.filter.flagsOf(group, bucket);
   }
 
   /** Returns which server the filter asks next about a connection that it does not have, and under which view. */

@@ -30,7 +30,7 @@ export interface SimOptions {
   readonly admission?: AdmissionRules;
   /** If given, only these faults occur. */
   readonly faults?: readonly FaultKind[];
-  /** The servers ask before they judge, with the shortest `ask`. */
+  /** The servers ask before they judge, with the shortest `ask`, and their views name heirs. */
   readonly asks?: boolean;
   /** Plans further faults at fixed times. */
   readonly scene?: (world: World) => void;
@@ -46,7 +46,7 @@ const timing: FarmTiming = {
   agentDeadlineMs: 2000,
   drainTimeoutMs: 30000,
 };
-const askTiming = { askMs: 50, suspectMs: 125, leaseMs: 93 };
+const askTiming = { askMs: 50, suspectMs: 125, leaseMs: 93, standby: true };
 const calmNetwork: NetworkOptions = {
   loss: 0,
   duplicate: 0,

@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
+import { planStandby } from '../../src/sim/faults.ts';
 import { mutants } from '../../src/sim/mutants.ts';
 import { runSeed, type SimResult } from '../../src/sim/run.ts';
 
@@ -58,6 +59,13 @@ if (replay !== undefined) {
       for (let seed = 1; seed <= seeds / 50; seed++) {
         const result = runSeed(seed, { asks: true });
         assert.ok(result.ok, `with asks, ${report(result)}`);
+      }
+    });
+
+    it('faults while heirs take over: one answer at most, whole again after', () => {
+      for (let seed = 1; seed <= seeds / 20; seed++) {
+        const result = runSeed(seed, { asks: true, faults: [], scene: planStandby });
+        assert.ok(result.ok, `with heirs, ${report(result)}`);
       }
     });
 

@@ -1,0 +1,69 @@
+/** Model of what the kernel enforces. It survives the agent and the heartbeat thread, but not the server. */
+import { bucketCount, type CompiledTable, tableFlag } from '../core/farm.ts';
+import { lasting, type StandbyMap } from './standby.ts';
+
+export class SimFilter implements StandbyMap {
+  tables: readonly CompiledTable[] = [];
+  leaseEndMs = 0;
+  promise: StandbyMap['promise'] = null;
+  takeover: StandbyMap['takeover'] = null;
+  /** For each group, the buckets that the tables own, as 32-bit words. */
+  #own: readonly Uint32Array[];
+  /** The same with the standby map applied, and the state of the map for which it was calculated. */
+  #applied: { readonly key: string; readonly own: readonly Uint32Array[] } | null = null;
+  readonly #nowMs: () => number;
+
+  constructor(groups: number, nowMs: () => number) {
+    this.#own = Array.from({ length: groups }, () => new Uint32Array(bucketCount / 32));
+    this.#nowMs = nowMs;
+  }
+
+  install(tables: readonly CompiledTable[], owned: readonly Uint8Array[]): void {
+    this.tables = tables;
+    this.#own = owned.map((map) => new Uint32Array(map.slice().buffer));
+    this.#applied = null;
+  }
+
+  /** Returns a text that changes when the standby map has another effect, and is empty if it has none. */
+  get standbyKey(): string {
+    if (this.promise === null && this.takeover === null) return '';
+    const promise = lasting(this.promise, this.#nowMs());
+    const takeover = lasting(this.takeover, this.#nowMs());
+    if (promise === null && takeover === null) return '';
+    return `${promise?.tag} ${takeover?.tag} ${takeover?.lost}`;
+  }
+
+  /** Returns, for each group, the buckets in which new clients are accepted at present. */
+  get own(): readonly Uint32Array[] {
+    const key = this.standbyKey;
+    if (key === '') return this.#own;
+    if (this.#applied?.key !== key) {
+      this.#applied = { key, own: this.#own.map((_map, group) => this.#accepted(group)) };
+    }
+    return this.#applied.own;
+  }
+
+  /** Returns the flags of a bucket at present, like native/filter/farm_standby.bpf.h. */
+  flagsOf(group: number, bucket: number): number {
+    const table = this.tables[group];
+    const flags = table?.flags[bucket] ?? 0;
+    if (table === undefined || (flags & (tableFlag.heir | tableFlag.bound)) === 0) return flags;
+    if ((flags & tableFlag.heir) !== 0) {
+      const takeover = lasting(this.takeover, this.#nowMs());
+      const inherits = takeover?.tag === table.view && takeover.lost === table.owner[bucket];
+      return inherits ? tableFlag.own | tableFlag.heir : 0;
+    }
+    const tag = lasting(this.promise, this.#nowMs())?.tag ?? table.view;
+    const isKept = (flags & tableFlag.kept) !== 0 && tag === table.pledged;
+    return tag === table.view || isKept ? flags : 0;
+  }
+
+  #accepted(group: number): Uint32Array {
+    const map = new Uint32Array(bucketCount / 32);
+    for (let b = 0; b < bucketCount; b++) {
+      if ((this.flagsOf(group, b) & tableFlag.own) === 0) continue;
+      map[b >> 5] = (map[b >> 5] ?? 0) | (1 << (b & 31));
+    }
+    return map;
+  }
+}
