@@ -118,7 +118,8 @@ describe('failover: a takeover that takes 1 s longer', { skip }, () => {
     return (gaps[1] ?? 0) - (gaps[0] ?? 0);
   }
 
-  test('farm-failover', async () => isPlanted(await added((round) => pullOf(puppet, round, 10)), 1000));
+  test('farm-failover', async () =>
+    isPlanted(await added((round) => pullOf(puppet, round, 10)), 1000));
   test('mirror-failover', async () => isPlanted(await added(() => roundOf(puppet, 'swap')), 1000));
 
   test('clients that stay with a killed daemon have waited for nothing', async () => {
