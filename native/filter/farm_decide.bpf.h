@@ -12,6 +12,27 @@ static __always_inline bool farm_lease_live(const struct farm_config* c, __u32 v
   return until && bpf_ktime_get_boot_ns() < *(volatile __u64*)until;
 }
 
+/* How long a socket stays in TIME_WAIT (TCP_TIMEWAIT_LEN). */
+#define FARM_TIME_WAIT_NS 60000000000ull
+
+/*
+ * For a packet that matches a socket in TIME_WAIT, returns whether the client has used the port
+ * again, for a connection with another server. A SYN or new data shows that, and the packets after
+ * it belong to the same connection. Until then, the socket may still wait for the client's FIN.
+ */
+__attribute__((noinline)) bool farm_port_reused(const struct farm_flow* f) {
+  if (!f) return false;
+  struct farm_noted_key key = farm_noted_key_of(f);
+  key.proto = 0; /* distinguishes this entry from those of farm_note */
+  __u64 now = bpf_ktime_get_boot_ns();
+  if (f->meta.kind == FARM_PLAIN && f->meta.tcp_flags & (FARM_SYN | FARM_PSH)) {
+    bpf_map_update_elem(&noted, &key, &now, BPF_ANY);
+    return true;
+  }
+  __u64* since = bpf_map_lookup_elem(&noted, &key);
+  return since && now < *since + FARM_TIME_WAIT_NS;
+}
+
 /*
  * Returns whether this kernel knows the TCP connection: `reason` or another reason to accept the
  * packet, or 0 if it does not. The kernel's socket table is the only connection state. LISTEN
@@ -47,6 +68,9 @@ static __always_inline __u8 farm_has_socket(void* ctx, void* data, void* end, __
                      : bpf_tcp_check_syncookie(sk, ip, sizeof(*ip), tcp, sizeof(*tcp));
       if (!bad) found = FARM_REASON_accepted_cookie;
     }
+  } else if (sk->state == BPF_TCP_TIME_WAIT) {
+    bpf_sk_release(sk);
+    return farm_port_reused(f) ? 0 : found;
   }
   bpf_sk_release(sk);
   return found;
@@ -155,7 +179,12 @@ static __always_inline void farm_decide(void* ctx, void* data, void* end, __u32 
   bool fresh = !tcp || (f->meta.kind == FARM_PLAIN &&
                         (f->meta.tcp_flags & (FARM_SYN | FARM_ACK)) == FARM_SYN);
   if (fresh || (flags & (FARM_OWN | FARM_QUIET)) == FARM_OWN) {
-    if (flags & FARM_OWN) farm_accept(v, FARM_REASON_accepted_own);
+    if (flags & FARM_OWN) {
+      farm_accept(v, FARM_REASON_accepted_own);
+    } else if (tcp && flags & FARM_HOLD) {
+      /* The SYN is for the owner. The lookup only notes whether it reuses a port. */
+      farm_has_socket(ctx, data, end, l3, f, 0);
+    }
   } else if (flags & (FARM_OWN | FARM_HOLD)) {
     second = flags & FARM_OWN;
     __u8 found = farm_has_socket(ctx, data, end, l3, f,

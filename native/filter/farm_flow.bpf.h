@@ -41,6 +41,7 @@ struct farm_flow {
 
 #define FARM_FIN 0x01
 #define FARM_SYN 0x02
+#define FARM_PSH 0x08
 #define FARM_ACK 0x10
 
 #define FARM_MAX_OFFSET 1024u

@@ -20,6 +20,8 @@ export type FarCommand =
    * Sends data on the connection with this local port. The answer is true if the data is echoed.
    */
   | { readonly op: 'echo'; readonly local: number }
+  /** Lets the server close this connection first, so that its socket stays in TIME_WAIT. */
+  | { readonly op: 'part'; readonly local: number }
   /** Closes a connection with a reset. */
   | { readonly op: 'reset'; readonly local: number }
   /** Tests all addresses at the same time: whether a connection opens and a datagram is echoed. */
@@ -91,6 +93,11 @@ async function answer(command: FarCommand): Promise<unknown> {
     case 'echo': {
       const socket = connections.get(command.local);
       return socket !== undefined && (await echo(socket));
+    }
+    case 'part': {
+      const socket = connections.get(command.local);
+      socket?.resume().write('.');
+      return socket !== undefined && once(socket, 'close');
     }
     case 'reset': {
       const socket = connections.get(command.local);

@@ -229,6 +229,37 @@ describe('the filter on a cable', { skip }, async () => {
     }
   });
 
+  test('a socket in TIME_WAIT does not take the packets of a new connection from the same port', async () => {
+    const filter = openFilter({ device, pinDir, hook: 'xdp-native' });
+    const native = pair.adopt();
+    const isAccepted = (sport: number, flags: number): boolean => {
+      const packet = ip4({ src: far.v4, dst: near.vip4 }, 6, tcp({ sport, dport: tcpPort, flags }));
+      const accepted = () =>
+        ['accepted_hold', 'accepted_quiet'].map((name) => filter.counters().reasons[name]).join();
+      const before = accepted();
+      native.testRun('xdp', ether({ to: farmMac, from: peerMac }, 0x0800, packet), 1);
+      return accepted() !== before;
+    };
+    try {
+      // A holder sees the SYN for the new owner. An owner may see only data for a connection of a holder.
+      for (const [flags, first] of [
+        [hold, flag.syn],
+        [own | quiet, flag.ack | flag.psh],
+      ] as const) {
+        filter.commit(config(own));
+        pair.lease(true);
+        const local = Number(await pair.ask({ op: 'connect', addr: near.vip4, port: tcpPort }));
+        await pair.ask({ op: 'part', local });
+        filter.commit(config(flags));
+        assert.ok(isAccepted(local, flag.ack), 'the end of its own connection still arrives');
+        assert.ok(!isAccepted(local, first));
+        assert.ok(!isAccepted(local, flag.ack), 'the new connection belongs to another server');
+      }
+    } finally {
+      filter.detach();
+    }
+  });
+
   test('another version whose XDP program is refused takes over by tc', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'holdfast-filter-'));
     const [objectPath, xdp] = [join(folder, 'farm.bpf.o'), join(folder, 'xdp')];

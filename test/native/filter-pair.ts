@@ -73,7 +73,7 @@ export class Pair {
     const echo: Server = createServer((socket) => {
       socket.on('error', () => undefined);
       socket.unref(); // the client's namespace may disappear without closing the connection
-      socket.pipe(socket);
+      socket.on('data', (data) => (data.includes('.') ? socket.end() : socket.write(data)));
     });
     echo.listen(tcpPort, '::');
     await once(echo, 'listening');
