@@ -132,7 +132,8 @@ function tableOf(rows: readonly Row[]): Table {
         name: row.title,
         cells: [
           medianOf(gaps(row)),
-          plain(p95Ms),
+          // With fewer pulls, it would only repeat the maximum.
+          row.pulls.length < 20 ? null : plain(p95Ms),
           plain(maxMs),
           peer === row ? null : ratioOf(gaps(row), gaps(peer)),
           plain(100 * hitShare),
