@@ -106,6 +106,7 @@ class Source {
   AckBody ack{};
   LeaveBody left{};
   std::vector<Mark> touched;
+  std::vector<FileId> first_new;  // of each `touched` frame
   bool everything = false;
   uint64_t ready = 0, whole = 0;  // numbers of resyncs
   Lsn whole_at = 0;

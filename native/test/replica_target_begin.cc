@@ -126,6 +126,37 @@ TEST_CASE("target: a primary that was not stopped in order says what it may have
   CHECK(marked.value.generations == 0);
 }
 
+TEST_CASE("target: only one of several frames makes the source look for new files") {
+  if (skipped()) return;
+  constexpr uint64_t changes = 150, regions = 30;
+  Source source(6, {});
+  Returned target(source.history);
+  target.change_super([](SuperState& state) {
+    state.role = 1;
+    state.clean = 0;
+  });
+  {
+    Life life(Copy(source.history), "none");
+    Marks marks(life.ids, {});
+    REQUIRE(marks.open(target.options.folder).ok());
+    for (uint64_t i = 0; i < changes; i++) {
+      MarkSet set;
+      set.data(21, i * regions * mark_region, (i + 1) * regions * mark_region);
+      Marks::Guard guard;
+      REQUIRE(marks.guard(set, guard) == 0);
+    }
+  }
+  const FileId first_new = Marks::read(target.options.folder).value.first_new;
+  REQUIRE(first_new != 0);
+  target.unfit = true;
+  REQUIRE(target.start() == 0);
+  REQUIRE(source.call(target));
+  source.begin_resync(run, Rejoin::roll_back);
+  REQUIRE(source.await([&] { return source.ready == run; }));
+  CHECK(source.touched.size() == changes * regions);
+  CHECK(source.first_new == std::vector<FileId>{first_new, 0, 0});
+}
+
 TEST_CASE("target: without its marks, everything may have changed") {
   if (skipped()) return;
   Source source(6, {});

@@ -205,6 +205,7 @@ bool Source::call(const Returned& to, Lsn applied) {
   ack = {};
   ready = 0;
   touched.clear();
+  first_new.clear();
   everything = false;
   FrameHead head{};
   if (channel->await(head, until, -1) != 0) return false;
@@ -289,6 +290,7 @@ bool Source::take(int64_t patience) {
       REQUIRE(body.size() >= sizeof what);
       std::memcpy(&what, body.data(), sizeof what);
       everything = everything || what.everything != 0;
+      first_new.push_back(what.first_new);
       const size_t before = touched.size();
       touched.resize(before + what.count);
       REQUIRE(body.size() == sizeof what + what.count * sizeof(Mark));

@@ -257,7 +257,8 @@ void Receiver::tell_touched() {
     const size_t count = std::min(marks.size() - touched_at_, marks_at_once);
     TouchedBody head{};
     head.run = asked_.run;
-    head.first_new = touched_.first_new;
+    // For each frame with this number, the source goes through all of its files.
+    head.first_new = touched_at_ == 0 ? touched_.first_new : 0;
     head.count = static_cast<uint32_t>(count);
     head.everything = touched_.everything ? 1 : 0;
     std::vector<uint8_t> body(sizeof head + count * sizeof(Mark));
