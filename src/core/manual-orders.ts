@@ -209,7 +209,9 @@ function reviewOne(work: ManualWork, pending: Pending): void {
       else if (isResting(state) && state.phase !== 'waiting') answer(work, id, null);
       return;
     case 'restarting':
-      if (isResting(state) && state.goal !== 'restart') answer(work, id, null);
+      if (state.phase === 'stopped' && rules.failedRestartIsReported)
+        notStarted(work, id, state.role);
+      else if (isResting(state) && state.goal !== 'restart') answer(work, id, null);
       return;
     case 'stopping':
       if (state.phase === 'stopped') answer(work, id, null);

@@ -42,6 +42,8 @@ export const manualRules = {
   failedStartHasNoRole: true,
   /** An order to continue alone fails if the application does not start. */
   failedStartIsReported: true,
+  /** `restart` fails if the application does not start again. */
+  failedRestartIsReported: true,
 };
 
 export type ManualRules = Readonly<typeof manualRules>;

@@ -67,7 +67,7 @@ export class ManualChecks {
 
   succeeded(server: ManualServer, { order: { verb } }: Given, { phase, role }: ManualState): void {
     const hasRole = role === verb && !['stopped', 'unmounting', 'poststop'].includes(phase);
-    const isTrue = verb === 'prim' || verb === 'second' ? hasRole : true;
+    const isTrue = verb === 'prim' || verb === 'second' ? hasRole : phase !== 'stopped';
     const isStop = verb === 'stop' || verb === 'forcestop';
     must(isStop ? phase === 'stopped' : isTrue, 'answer', server, `${verb} succeeds in ${phase}`);
   }

@@ -40,6 +40,7 @@ const planted: Record<Exclude<keyof ManualSimRules, 'distantNeedsForce'>, Manual
   restartYieldsToStop: 'stop',
   failedStartHasNoRole: 'answer',
   failedStartIsReported: 'answer',
+  failedRestartIsReported: 'answer',
   goneEndsService: 'rest',
 };
 
