@@ -93,7 +93,9 @@ export function contestantsOf(addon: FilterAddon, rig: Rig): readonly Contestant
       loaded.setLease(0, forever);
       return () => {
         loaded.detach();
-        command(`tc qdisc del dev ${receiver} clsact`);
+        // The filter adds this qdisc only if the kernel has no tcx. It would slow down the other rows.
+        const hasQdisc = command(`tc qdisc show dev ${receiver}`).includes('clsact');
+        if (hasQdisc) command(`tc qdisc del dev ${receiver} clsact`);
         if (behind) command('nft delete table netdev after');
       };
     };
