@@ -60,12 +60,14 @@ export const bench: Bench = {
     await fill(run, pair.lab.host('s1'), files);
     const without = { name: 'without verify', contestant: pair, found: [] as Round[] };
     const during = { name: 'during verify', contestant: comparing(pair), found: [] as Round[] };
+    let failed: Host | null = null;
     for (let number = 1; number <= rounds; number++) {
       for (const { name, contestant, found } of [without, during]) {
+        if (failed !== null) await pair.restore(failed, 'power');
         const round = await roundOf(contestant, 'power');
         found.push(round);
         run.say(`${name}: ${round.gapMs.toFixed(1)} ms`, number, rounds);
-        await pair.restore(pair.lab.host(round.victim), 'power');
+        failed = pair.lab.host(round.victim);
       }
     }
     const rows = [without, during].map(({ name, found }) => {
