@@ -17,6 +17,8 @@ export const pairs = 2;
  */
 const patient = 50;
 const farm = 'calm';
+/** The longest wait for a new timeout. On an overloaded machine, a short one may never arrive. */
+const retimeMs = 60_000;
 
 /** The condition in nft syntax for heartbeats that a network loses, or null if it loses none. */
 export type Loss = string | null;
@@ -57,7 +59,13 @@ export class DetectionRig {
     await client.applyClusterXml(xml, 'cluster');
     const isInForce = (one: DetectionStatus) =>
       one.heartbeatMs === heartbeatMs && one.lostCount === lostCount;
-    while (!(await this.#look()).every(isInForce)) await pause(20);
+    const endMs = performance.now() + retimeMs;
+    while (!(await this.#look()).every(isInForce)) {
+      if (performance.now() > endMs) {
+        throw new Error('the new timeout has not reached both servers; is the machine overloaded?');
+      }
+      await pause(20);
+    }
   }
 
   /**
