@@ -10,7 +10,7 @@ import { childOf, childrenOf, Fields } from './fields.ts';
 import type { ArbiterConfig, ClusterConfig, ClusterNode, Lan, LanNode } from './model.ts';
 import { Problems } from './problems.ts';
 import { schemaOf } from './schema.ts';
-import { shortestSuspectMs } from './silence.ts';
+import { defaultLeaseMs, shortestSuspectMs } from './silence.ts';
 import { decodeText, escapeXml } from './text.ts';
 import { type Family, formatDuration, isLoopback } from './values.ts';
 import { type Element, plainValues, withXml } from './xml.ts';
@@ -330,7 +330,7 @@ class ClusterReader {
     const suspectMs = shortestSuspectMs({ heartbeatMs, lostCount, ...asking });
     const leaseMs = fields.given(lans, 'lease')
       ? fields.ms(lans, 'lease')
-      : Math.floor((suspectMs * 3) / 4);
+      : defaultLeaseMs(suspectMs);
     const timing = { heartbeatMs, lostCount, suspectMs, leaseMs, agentDeadlineMs, ...asking };
     if (!fields.bad(lans)) this.#checkTiming(lans, timing);
     return {
@@ -398,6 +398,21 @@ export type ClusterSource = Pick<ClusterConfig, 'nodes' | 'lans'> &
     >
   >;
 
+/** The default lease is not written, so that it follows when an operator changes the other times. */
+function leaseText({
+  heartbeatMs,
+  lostCount,
+  leaseMs,
+  ...rest
+}: ClusterSource): string | undefined {
+  if (leaseMs === undefined) return undefined;
+  const isDefault =
+    heartbeatMs !== undefined &&
+    lostCount !== undefined &&
+    leaseMs === defaultLeaseMs(shortestSuspectMs({ ...rest, heartbeatMs, lostCount }));
+  return isDefault ? undefined : formatDuration(leaseMs);
+}
+
 /**
  * Writes a cluster.xml that `parseClusterConfig` reads back as the same configuration. Ids are
  * written only if the order of the nodes would give other ones, because older versions refuse a
@@ -412,7 +427,7 @@ export function renderClusterXml(source: ClusterSource): string {
     ['pulse', source.heartbeatMs === undefined ? undefined : formatDuration(source.heartbeatMs)],
     ['slost_count', source.lostCount],
     ['ask', source.askMs === undefined ? undefined : formatDuration(source.askMs)],
-    ['lease', source.leaseMs === undefined ? undefined : formatDuration(source.leaseMs)],
+    ['lease', leaseText(source)],
     [
       'agent_deadline',
       source.agentDeadlineMs === undefined ? undefined : formatDuration(source.agentDeadlineMs),

@@ -15,3 +15,8 @@ export function shortestSuspectMs({
 }: Pick<ClusterConfig, 'heartbeatMs' | 'lostCount' | 'askMs'>): number {
   return askMs === undefined ? heartbeatMs * lostCount : heartbeatMs * askAfterBeats + askMs;
 }
+
+/** Returns the lease of a cluster whose cluster.xml gives none, in ms. */
+export function defaultLeaseMs(suspectMs: number): number {
+  return Math.floor((suspectMs * 3) / 4);
+}

@@ -87,6 +87,16 @@ describe('cluster.xml', () => {
     assert.deepEqual(codes('ask="50ms" lease="125ms"'), ['HF-CONFIG-055']);
   });
 
+  it('writes only a lease that is not the default, so that the default follows the other times', () => {
+    const written = (xml: string) => renderClusterXml(config(parseClusterConfig(xml)));
+    const leaseWith = (xml: string, times: string) =>
+      config(parseClusterConfig(edited(written(xml), ['pulse="50ms"', times]))).leaseMs;
+    assert.equal(leaseWith(clusterXml, 'pulse="50ms" ask="50ms"'), 93);
+    assert.equal(leaseWith(clusterXml, 'pulse="10ms"'), 30);
+    const own = edited(clusterXml, ['pulse="50ms"', 'pulse="50ms" lease="160ms"']);
+    assert.equal(leaseWith(own, 'pulse="60ms"'), 160);
+  });
+
   it('gives commands to the first network that holds all nodes', () => {
     const partial = edited(
       clusterXml,
