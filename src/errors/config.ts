@@ -367,7 +367,7 @@ export const configErrors = {
   },
   'HF-CONFIG-124': {
     sentence: 'the times in <heart> do not fit together: {reason}',
-    hint: 'Omit suspect and lease, and choose a profile with timing, in which the lease is 1.5 times suspect.',
+    hint: 'Omit suspect and lease, and choose a profile with timing. Or omit only lease, which is then 1.5 times suspect.',
   },
   'HF-CONFIG-125': {
     sentence: 'defaultprim="{name}" is not alone, lastprim or a node of cluster.xml{suggestion}',
