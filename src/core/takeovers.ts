@@ -165,6 +165,7 @@ function onMirrorPhase(reading: Reading, event: PastEvent, to: string): void {
   if (from === 'prim') {
     reading.course = begin('restart', node, why, bootMs, 'application', 'the application was down');
   }
+  if (to === 'prim') forgetHandovers(reading);
   const { course } = reading;
   if (course === null) return;
   if (to === 'secondStopping') mark(course, bootMs, 'other', 'the scripts of the secondary ended');
@@ -176,6 +177,13 @@ function onMirrorPhase(reading: Reading, event: PastEvent, to: string): void {
   }
   // The other server takes over, or the module was stopped. Neither is a return on this server.
   if (to === 'secondOpening') reading.course = null;
+}
+
+/** Once this server serves, an earlier handover says nothing about the next takeover. */
+function forgetHandovers({ seen }: Reading): void {
+  for (const [node, { closedMs: _closed, endedMs: _ended, ...others }] of seen) {
+    seen.set(node, others);
+  }
 }
 
 /** Begins with what is known about the server that served before. */

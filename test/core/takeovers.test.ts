@@ -84,6 +84,23 @@ describe('takeovers of a mirror', () => {
     assert.match(found?.text ?? '', /^s1 handed the service over to s2 .* waited 0\.5 s$/);
   });
 
+  test('a failure after a swap is a failure, even if the other server was not seen to serve', () => {
+    const news = (bootMs: number, service: string) =>
+      event(bootMs, 'peer', 's1', { primary: 's1', service });
+    const course = [...rise, move(2565, 'primGate', 'prim', 'the application answers'), opened];
+    const later = [{ ...suspect, data: { suspectMs: 1000, heardMs: 61_000 } }, ...course].map(
+      (one) => ({ ...one, bootMs: one.bootMs + 60_000, wallMs: one.wallMs + 60_000 }),
+    );
+    const found = read([news(2100, 'closed'), news(2300, 'ended'), ...course, ...later]);
+    assert.deepEqual(
+      found.map(({ kind, beganWallMs, endedWallMs }) => [kind, endedWallMs - beganWallMs]),
+      [
+        ['handover', 468],
+        ['failure', 1568],
+      ],
+    );
+  });
+
   test('an application that is restarted on the same server', () => {
     const [found] = read([
       move(100, 'prim', 'primGate', 'the application does not answer: refused'),
