@@ -180,6 +180,15 @@ export function swapObstacle(work: MirrorState): string | null {
   return status.refuses === null ? null : `${peer} would not become primary: ${status.refuses}`;
 }
 
+/**
+ * Returns why a swap that can wait should not begin, or null if it may. Without the arbiter, neither server could
+ * serve afterwards. A swap by a rule is still tried, because the fault may be this server's own network.
+ */
+export function plannedSwapObstacle(work: MirrorState): string | null {
+  const why = work.arbiterBad ?? work.arbiterWhy;
+  return swapObstacle(work) ?? (why === null ? null : `the arbiter cannot be used: ${why}`);
+}
+
 export function handOver(work: Work, why: string): void {
   work.handOver = true;
   goDown(work, { after: 'wait', action: 'swap', forced: false }, why);
@@ -188,7 +197,7 @@ export function handOver(work: Work, why: string): void {
 /** Implements defaultprim: moves the service to the preferred server once both are in sync. */
 function swapHome(work: Work, record: ArbiterRecord): void {
   if (work.phase !== 'prim' || work.swapTried || work.asked !== null) return;
-  if (preferred(work, record) !== work.config.peer || swapObstacle(work) !== null) return;
+  if (preferred(work, record) !== work.config.peer || plannedSwapObstacle(work) !== null) return;
   if (shownOf(work).readiness !== 'Ready' || work.peer.status?.readiness !== 'Ready') return;
   work.swapTried = true;
   say(work, 'check', 'Transition SWAP from defaultprim', { epoch: record.epoch });

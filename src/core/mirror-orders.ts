@@ -1,5 +1,5 @@
 /** Carries out the orders of operators, checkers and rules. */
-import { handOver, swapObstacle } from './mirror-lead.ts';
+import { handOver, plannedSwapObstacle, swapObstacle } from './mirror-lead.ts';
 import { noLadder } from './ladder.ts';
 import { automatic, repair } from './mirror-loops.ts';
 import { noteAnswer } from './mirror-noted.ts';
@@ -136,7 +136,7 @@ export function onSwap(work: Work, sync: boolean): void {
     work.out.effects.push({ kind: 'send', message: { kind: 'swap', sync } });
     return;
   }
-  const obstacle = swapObstacle(work);
+  const obstacle = plannedSwapObstacle(work);
   if (obstacle !== null) return refuseOrder(work, verb, obstacle);
   persist(work, { home: work.config.peer });
   if (!sync) work.parked = { why: 'waiting for `start` after `swap nosync`', follow: false };

@@ -166,6 +166,11 @@ export const refusalErrors = {
     hint: 'Fix that on {node} first; `holdfast why -m {module} -H {node}` shows more.',
     http: 409,
   },
+  'HF-MIRROR-137': {
+    sentence: 'not carrying out {verb}: the arbiter cannot be used: {reason}',
+    hint: 'Without the arbiter, no server could take over, so restore it first. If only this server cannot reach it, `holdfast stop -m {module}` here lets the other one take over.',
+    http: 409,
+  },
   'HF-MIRROR-133': {
     sentence: 'not carrying out {verb}: this server is not serving as primary',
     hint: '`holdfast status -m {module}` shows its state. Wait until it is PRIM (Ready).',

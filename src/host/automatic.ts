@@ -44,19 +44,16 @@ import {
   refusalOf,
   rests,
   say,
-  serves,
   statusOf,
   tellAlerts,
-  works,
 } from './automatic-shown.ts';
 import { type AutomaticMemory, type AutomaticRecord, MemoryFile } from './automatic-state.ts';
+import { swapFailure, untilArbiterIsAsked } from './automatic-swap.ts';
 import { hasGoneSilent, ReadyWatch } from './ready-watch.ts';
 import { keepForNext } from './runtime.ts';
 
 /** A start command returns after this time at the latest, as it does for a farm. */
 const answerMs = 60_000;
-/** A primary that accepts a request to swap begins within this time. */
-const refusalMs = 5000;
 /** The core's message begins like this if it refuses an order. */
 const refused = 'not carrying out';
 
@@ -307,22 +304,16 @@ export class AutomaticMirror implements Hosted {
 
   /** @see Agent.swap */
   async swap(sync: boolean): Promise<void> {
+    const nowMs = () => this.#ports.mirror.nowMs();
+    const ports = { loop: this.#loop, patience: this.#patience, nowMs };
+    await untilArbiterIsAsked(ports);
     const { phase } = this.#loop.state;
     const verb = sync ? 'swap' : 'swap nosync';
     if (phase !== 'prim' && phase !== 'primGate' && phase !== 'second')
       throw this.#impossible(verb);
     this.#order(sync ? 'swap' : 'swapNosync');
-    const beganMs = this.#ports.mirror.nowMs();
-    let [left, byMs] = [false, beganMs + answerMs];
-    await this.#patience.until(() => {
-      const now = this.#loop.state;
-      left ||= now.phase !== phase;
-      if (works(now)) byMs = this.#ports.mirror.nowMs() + answerMs;
-      const isRefused = !left && this.#patience.isLate(beganMs + refusalMs) && serves(now);
-      return (left && this.#loop.idle && rests(now)) || isRefused || this.#patience.isLate(byMs);
-    }, byMs);
-    if (this.#loop.state.phase !== phase) return;
-    const reason = left ? 'the other server did not take over' : 'it had no effect';
+    const reason = await swapFailure(ports, phase, answerMs);
+    if (reason === null) return;
     throw new HoldfastError('HF-MIRROR-040', { module: this.name, verb, reason });
   }
 

@@ -294,6 +294,16 @@ const refusals: readonly (readonly [
   ['alone', alone, [silent], 'swap', 'HF-MIRROR-131'],
   ['alone', mirror('ALONE', 'Ready', pair('prim', {}, onlyA)), [], 'swap', 'HF-MIRROR-130'],
   ['primary, other silent', remembered, [silent], 'swap', 'HF-MIRROR-131'],
+  [
+    'primary without its arbiter',
+    {
+      ...prim,
+      pair: { ...pair('prim'), arbiter: { text: 'witness', state: 'silent', why: 'timeout' } },
+    },
+    [],
+    'swap',
+    'HF-MIRROR-137',
+  ],
   ['secondary', second, [], 'prim', 'HF-MIRROR-136'],
   ['secondary, behind', behind, [], 'swap', 'HF-MIRROR-130'],
   ['secondary', second, [], 'verify', 'HF-MIRROR-011'],

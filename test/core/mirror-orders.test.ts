@@ -74,6 +74,21 @@ describe('mirror: orders', () => {
     assert.equal(pair.shown(0), 'ALONE Ready');
   });
 
+  it('swap is refused while the arbiter is known to be away, because nobody could serve', () => {
+    const pair = runningPair();
+    pair.reaches = [false, false];
+    pair.pass(timing.lookMs);
+    for (const node of [0, 1] as const) {
+      pair.order(node, 'swap');
+      assert.equal(pair.both, 'PRIM Ready, SECOND Ready');
+    }
+    assert.match(pair.refusals(0).join(), /not carrying out swap: the arbiter cannot be used/);
+    pair.reaches = [true, true];
+    pair.pass(timing.lookMs);
+    pair.order(0, 'swap');
+    assert.equal(pair.both, 'SECOND Ready, PRIM Ready');
+  });
+
   it('a swap that nobody takes up is taken back', () => {
     const pair = runningPair();
     pair.reaches[1] = false;

@@ -110,7 +110,8 @@ function automaticRefusal(
         return not(`${peer.node} cannot be reached`);
       if (!isPrimary) return not(readiness === 'Ready' ? null : copyOf(node));
       if (peer.state !== 'SECOND') return not(`${peer.node} is ${peer.state}`);
-      return not(record?.inSync.includes(peer.node) === true ? null : copyOf(peer.node));
+      if (record?.inSync.includes(peer.node) !== true) return not(copyOf(peer.node));
+      return not(withoutArbiter(pair));
     case 'prim':
     case 'prim force':
       if (isPrimary) return null;
@@ -140,6 +141,10 @@ function automaticRefusal(
 }
 
 const copyOf = (node: string): string => `the copy of ${node} is not up to date`;
+
+function withoutArbiter({ arbiter: { state, why } }: AutomaticStatus): string | null {
+  return state === 'silent' || state === 'bad' ? `the arbiter cannot be used: ${why}` : null;
+}
 
 /** Returns the registered error for a sentence in which a mirror refuses something. */
 function explained(text: string, module: string): HoldfastError {
