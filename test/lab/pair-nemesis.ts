@@ -33,6 +33,8 @@ export interface Planted {
    * the next one.
    */
   readonly plan: readonly (readonly [fault: string, host: 's1' | 's2', ms: number])[];
+  /** Replaces the profile's `suspect`, if the plan must end before a server notices its faults. */
+  readonly suspect?: string;
 }
 
 export interface PairNemesisOptions {
@@ -363,11 +365,14 @@ export async function pairNemesisRun(
   options: PairNemesisOptions,
 ): Promise<PairNemesisResult> {
   const { planted, workload, forMs = Infinity } = options;
+  const heart = planted?.suspect === undefined ? '<heart' : `<heart suspect="${planted.suspect}"`;
   const pair = await Pair.up({
     ...workload.mirror,
     // Repeated faults are the purpose of this test, so they must not stop the module.
     edit: (xml, lab) =>
-      (workload.mirror.edit?.(xml, lab) ?? xml).replace('loop_interval="24h"', 'loop_interval="0"'),
+      (workload.mirror.edit?.(xml, lab) ?? xml)
+        .replace('loop_interval="24h"', 'loop_interval="0"')
+        .replace('<heart', heart),
     ...(planted === undefined ? {} : { agent: plantedAgent(planted) }),
   });
   const nemesis = new PairNemesis(pair, randomOf(seed), options);

@@ -25,8 +25,10 @@ describe('planted bugs of a mirror that decides', { skip }, () => {
       'an acknowledgement without the peer',
       {
         engine: 'ack_without_peer',
+        // The clients must write after the cut, and the power must fail before s1 continues alone.
+        suspect: '3s',
         plan: [
-          ['cut', 's1', 400],
+          ['cut', 's1', 1000],
           ['power', 's1', 1000],
         ],
       },
