@@ -166,12 +166,13 @@ describe('the page of the console', { timeout: 120_000 }, () => {
     stand.showAll(smallOverview(false));
   });
 
-  test('does not call an order failed whose server was restarted in the meantime', async () => {
+  test('does not call an order failed whose server was restarted in the meantime', async (t) => {
     const own = await openStand(smallOverview(false), {
       ...sampleAnswers,
       'api/v1/modules/crm/preview': { consequence: '', danger: 'none', refusal: null },
       'api/v1/modules/crm/stop': { id: 'forgotten', state: 'running', error: null, result: null },
     });
+    t.after(() => own.close());
     const page = await browser.newPage();
     await page.goto(`${own.url}#/modules/crm`);
     await page.getByRole('button', { name: 'Stop', exact: true }).first().click();
@@ -181,7 +182,6 @@ describe('the page of the console', { timeout: 120_000 }, () => {
     assert.equal(await orders.getByText('failed').count(), 0);
     await orders.getByRole('button', { name: 'Close' }).click();
     await page.close();
-    own.close();
   });
 
   test('is used with the keyboard alone', async () => {
