@@ -104,6 +104,25 @@ export function restartOf({ node, modules }: Server, servers: readonly Server[])
   return { node, drains, swaps, risks: risks.filter((risk) => risk !== null) };
 }
 
+/**
+ * Returns why the other servers do not count on one whose modules are ready, as sentences. Until they do, their own
+ * restart would be refused.
+ */
+export function unnoticed({ node, modules }: Server, others: readonly Server[]): readonly string[] {
+  return modules.flatMap((own) =>
+    others.flatMap((other) => {
+      const copy = copyOn(others, other.node, own.name);
+      if (copy === undefined || copy.state === 'STOP') return [];
+      if (serves(own) && copy.farm?.members.includes(node) === false) {
+        return [`${other.node} does not count ${node} among the members of ${own.name} yet`];
+      }
+      const isInSync = own.state === 'SECOND' && own.readiness === 'Ready';
+      const isAlone = copy.state === 'ALONE' && own.pair?.peer.node === other.node;
+      return isInSync && isAlone ? [`${own.name} still runs alone on ${other.node}`] : [];
+    }),
+  );
+}
+
 /** Returns the servers as they will be after a restart. */
 function after({ node, swaps }: Restart, servers: readonly Server[]): readonly Server[] {
   return servers.map((server) => ({

@@ -9,7 +9,7 @@ import { unordered } from '../order.ts';
 import { isAway, type UpgradeDesk, type UpgradeStatus, type UpgradeStep } from './face.ts';
 import { isLeadTaken } from './lead.ts';
 import { lackOf, type Note, NoteFile, type Ran, ranOf } from './note.ts';
-import { isPrimary, type Restart, restartOf, type Server } from './plan.ts';
+import { isPrimary, type Restart, restartOf, type Server, unnoticed } from './plan.ts';
 import type { OwnUnit } from './unit.ts';
 
 interface Asked {
@@ -39,6 +39,8 @@ const silenceMs = 10 * 60_000;
 const afterglowMs = 15_000;
 /** How long the application of a mirror may take to answer on the other server. */
 const takeOverMs = 5 * 60_000;
+/** How long the other servers may take to count on this one again. After that, the cause is not the restart. */
+const noticeMs = 10_000;
 /** After a longer absence, operators may have decided otherwise, and the note is not followed. */
 const validMs = 30 * 60_000;
 /** The same for the order to continue alone, which no other server can object to. */
@@ -181,10 +183,24 @@ export class PlannedRestart implements UpgradeDesk {
       this.#step = { phase, reasons };
       await delay(lookMs, null, { ref: false });
     }
+    await this.#beNoticed();
     await this.#endSilence();
     this.#forget();
     if (failure === null) record('back after the restart for an upgrade');
     this.#step = failure === null ? null : { phase: 'undone', reasons: [failure] };
+  }
+
+  /** Waits until the others count on this server, so that the next one can begin its restart at once. */
+  async #beNoticed(): Promise<void> {
+    const { agent, nowMs } = this.#ports;
+    const byMs = nowMs() + noticeMs;
+    for (;;) {
+      const others = await this.#others();
+      const reasons = unnoticed(agent.status(), others);
+      if (reasons.length === 0 || nowMs() > byMs) return;
+      this.#step = { phase: 'starting', reasons };
+      await delay(lookMs, null, { ref: false });
+    }
   }
 
   /** Starts a module as it ran before. Resolves with why that was refused, or with an empty text. */
