@@ -25,7 +25,7 @@ import type { FarmHooks } from './module.ts';
 import { RegisterCalls } from './register-calls.ts';
 import type { PeerNews } from './automatic-peer.ts';
 import { parsePairMessage } from './automatic-wire.ts';
-import { lansOf, type PeerTable } from './peers.ts';
+import { lansOf, type PeerTable, reachText } from './peers.ts';
 import { suspectMs } from './timing.ts';
 
 export interface ExchangePorts {
@@ -354,7 +354,7 @@ export class Exchange {
     const heard = event.kind === 'peer' ? this.#inquiries.onHeartbeats(event) : [event];
     for (const item of heard) this.#feed(item, news);
     if (event.kind === 'peer') {
-      this.#ports.record(null, 'peer', `${this.nodeName(event.node)} is ${event.reach}`, {
+      this.#ports.record(null, 'peer', reachText(this.nodeName(event.node), event), {
         node: this.nodeName(event.node),
         reach: event.reach,
         hung: event.hung,

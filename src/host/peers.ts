@@ -20,6 +20,13 @@ export interface PeerModule {
   readonly viewMembers: bigint;
 }
 
+/** Says for the journal what the heartbeats now show of a peer. */
+export function reachText(name: string, { reach, hung }: Pick<Peer, 'reach' | 'hung'>): string {
+  if (reach === 'silent') return `${name} is silent`;
+  if (reach === 'heard') return `${name} is heard, but does not hear this server`;
+  return `${name} exchanges heartbeats with this server${hung ? ', but its agent does not respond' : ''}`;
+}
+
 interface Peer {
   /** True if the heartbeats have reported on the peer, even if only that it is silent. */
   known: boolean;

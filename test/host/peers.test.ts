@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type ClusterConfig, parseClusterConfig } from '../../src/config/index.ts';
 import { Alerts } from '../../src/host/alerts.ts';
-import { PeerTable } from '../../src/host/peers.ts';
+import { PeerTable, reachText } from '../../src/host/peers.ts';
 import { MacFile } from '../../src/host/runtime.ts';
 import { version } from '../../src/version.ts';
 
@@ -231,4 +231,11 @@ test('what is said of a node or a module ends with it', (t) => {
     alerts.list().map(({ id, message }) => [id, message]),
     [['module.db.old.cluster', 'reason']],
   );
+});
+
+test('the journal tells the four states of a peer apart, in sentences', () => {
+  assert.equal(reachText('n2', { reach: 'silent', hung: true }), 'n2 is silent');
+  assert.match(reachText('n2', { reach: 'heard', hung: false }), /does not hear this server$/);
+  assert.match(reachText('n2', { reach: 'both', hung: false }), /heartbeats with this server$/);
+  assert.match(reachText('n2', { reach: 'both', hung: true }), /its agent does not respond$/);
 });
