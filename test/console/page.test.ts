@@ -116,7 +116,7 @@ describe('the page of the console', { timeout: 120_000 }, () => {
     stand.showAll(known);
   });
 
-  test('keeps modules apart when somebody goes from one to the next', async () => {
+  test('keeps modules apart when somebody goes from one to the next', async (t) => {
     const config = (xml: string) => ({
       ...{ xml, form: [], errors: [], warnings: [], versions: [] },
       isApplied: true,
@@ -126,6 +126,7 @@ describe('the page of the console', { timeout: 120_000 }, () => {
       'api/v1/modules/crm/config': config('<safe><!-- of crm --></safe>'),
       'api/v1/modules/shop/config': config('<safe><!-- of shop --></safe>'),
     });
+    t.after(() => own.close());
     const page = await browser.newPage();
     const editor = page.getByRole('textbox', { name: 'userconfig.xml' });
     for (const module of ['crm', 'shop']) {
@@ -135,7 +136,6 @@ describe('the page of the console', { timeout: 120_000 }, () => {
       assert.match(await editor.inputValue(), new RegExp(`of ${module}`));
     }
     await page.close();
-    own.close();
   });
 
   test('names, reasons and alerts with markup in them stay text', async () => {
