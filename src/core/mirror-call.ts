@@ -17,6 +17,7 @@ import { askSwap } from './mirror-arbiter.ts';
 import { goDown } from './mirror-phase.ts';
 import {
   blame,
+  clearTimer,
   isLater,
   isPrimary,
   isSame,
@@ -41,7 +42,9 @@ export function mayClaim(work: Work, record: ArbiterRecord): boolean {
   if (work.isKnown || !out.rules.callBeforeClaim || order === 'primforce') return true;
   if (isSet(work, 'call')) {
     if (called !== null && isLater(record, called)) onAnswered(work, record);
-    return false;
+    if (!mayCallEarly(work, record)) return false;
+    work.hasCalledEarly = true;
+    clearTimer(work, 'call');
   }
   // An unanswered call permits a claim from this record only. If that claim loses, the server calls again.
   if (isSame(record, called)) return true;
@@ -51,6 +54,16 @@ export function mayClaim(work: Work, record: ArbiterRecord): boolean {
   const call = askSwap(work, 'call', record, signed(work, next(record), as));
   if (call !== null) work.called = call;
   return false;
+}
+
+/**
+ * Returns true if the primary that answered the last call now says that it has no role. The server that says so may be
+ * a copy as well, and each call is a chance to lose a serving primary, so this is believed only once.
+ */
+function mayCallEarly(work: Work, record: ArbiterRecord): boolean {
+  const { called, config, hasCalledEarly, peer } = work;
+  if (called !== null || hasCalledEarly || isCall(record)) return false;
+  return record.primary === config.peer && peer.reach === 'both' && peer.status?.role === 'none';
 }
 
 /** Returns the record for a call or an answer, in which only the epoch changes. */

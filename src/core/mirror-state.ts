@@ -68,6 +68,7 @@ export function mirrorInit(config: MirrorConfig, run = 0): MirrorState {
     isKnown: false,
     isCurrent: false,
     called: null,
+    hasCalledEarly: false,
     peer: {
       reach: 'unknown',
       boot: '',

@@ -408,6 +408,8 @@ export interface MirrorState extends Tries {
   readonly isCurrent: boolean;
   /** The record with which this server called; null if it has not called, or was answered. */
   readonly called: ArbiterRecord | null;
+  /** This server has called again before callAgainMs was over, which it does only once. */
+  readonly hasCalledEarly: boolean;
   readonly peer: PeerView;
   readonly engine: EngineView;
   readonly engineId: number;

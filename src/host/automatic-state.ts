@@ -164,6 +164,7 @@ const stateSchema = z.object({
   // from being judged by epochs that it added itself.
   isCurrent: z.boolean().default(true),
   called: recordSchema.nullable().default(null),
+  hasCalledEarly: z.boolean().default(false),
   peer: z.object({
     reach: z.enum(['silent', 'heard', 'both', 'unknown']),
     boot: text,

@@ -40,6 +40,15 @@ function pullBoth(pair: Pair): void {
   pair.pull(0);
 }
 
+/** Starts a server that has no copy of the data, in contact with the other one. */
+function joinWithoutData(world: Pair, id: number): void {
+  world.at(id).copy = 'none';
+  world.linked = true;
+  world.boot(id);
+  world.order(id, 'start');
+  world.meet();
+}
+
 function passBoth(pair: Pair, apart: Pair, ms: number): void {
   for (let left = ms; left > 0; left -= 50) {
     pair.pass(50);
@@ -115,6 +124,27 @@ describe('mirror: a copy of a server', () => {
     assert.deepEqual(mirrorWhy(apart.at(1).state), [
       'waiting: node1 is serving (epoch 4), but cannot be reached',
     ]);
+  });
+
+  it('of both servers: the one without a role makes the other call early only once', () => {
+    const pair = runningPair();
+    const apart = copyOf(pair, 1);
+    passBoth(pair, apart, enough);
+    assert.equal(record(pair), '4: 0 of 0+1');
+    joinWithoutData(apart, 0);
+    passBoth(pair, apart, timing.callAgainMs / 2);
+    assert.equal(record(pair), '6: 0 of 0+1');
+    assert.equal(pair.both, 'PRIM Ready, SECOND Ready');
+  });
+
+  it('takes over soon if the primary that answered returns without its data', () => {
+    const pair = runningPair();
+    const apart = copyOf(pair, 1);
+    passBoth(pair, apart, enough);
+    pullBoth(pair);
+    joinWithoutData(apart, 0);
+    apart.pass(enough);
+    assert.equal(apart.at(1).state.phase, 'prim');
   });
 
   it('goes on when the original has ended: the next call is not answered', () => {
