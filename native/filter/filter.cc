@@ -66,7 +66,8 @@ void remove_pins(const std::string& dir) {
 
 std::unique_ptr<Filter> Filter::open(const OpenOptions& options, std::string* why) {
   std::unique_ptr<Filter> filter(new Filter());
-  if (!read_device(options.device, &filter->device_, why)) return nullptr;
+  filter->device_socket_ = device_socket();
+  if (!read_device(filter->device_socket_, options.device, &filter->device_, why)) return nullptr;
   if (!options.tcx) {
     filter->ingress_.without_tcx();
     filter->guard_.without_tcx();
@@ -277,10 +278,10 @@ bool Filter::replace(std::string* why) {
  * been renamed. Its pins then move to the new name, because the next process looks for them there.
  */
 bool Filter::find_device(std::string* why) {
-  if (read_device(device_.name, &device_, why)) return true;
+  if (read_device(device_socket_, device_.name, &device_, why)) return true;
   char name[IF_NAMESIZE];
   if (if_indextoname(static_cast<unsigned>(device_.index), name) == nullptr ||
-      !read_device(name, &device_, why)) {
+      !read_device(device_socket_, name, &device_, why)) {
     return false;
   }
   const std::string dir = device_dir(dir_.substr(0, dir_.rfind('/')), name);

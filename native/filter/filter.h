@@ -94,6 +94,8 @@ class Filter {
   void remember_reasons();
 
   Device device_;
+  /* Stays open, so that a process that has run out of descriptors can still close a VIP. */
+  Fd device_socket_;
   std::string dir_;
   Hook hook_ = Hook::tc;
   std::vector<std::string> reasons_;

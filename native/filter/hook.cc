@@ -50,14 +50,21 @@ const char* hook_name(Hook hook) {
   return "tc";
 }
 
+Fd device_socket() {
+  return Fd(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+}
+
 bool read_device(const std::string& name, Device* device, std::string* why) {
+  return read_device(device_socket(), name, device, why);
+}
+
+bool read_device(const Fd& socket, const std::string& name, Device* device, std::string* why) {
   ifreq request{};
   if (name.empty() || name.size() >= sizeof(request.ifr_name)) {
     *why = "\"" + name + "\" is no name of a network device";
     return false;
   }
   memcpy(request.ifr_name, name.c_str(), name.size());
-  Fd socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
   if (!socket.valid() || ioctl(socket.get(), SIOCGIFINDEX, &request) != 0) {
     *why = sentence("there is no network device " + name, errno);
     return false;

@@ -23,6 +23,9 @@ struct Device {
  * serve a farm.
  */
 bool read_device(const std::string& name, Device* device, std::string* why);
+/** Does the same through a socket from device_socket, so it needs no new descriptor. */
+bool read_device(const Fd& socket, const std::string& name, Device* device, std::string* why);
+Fd device_socket();
 
 /** The id of the XDP program on a device (0 = none) and how it is attached. */
 struct XdpState {

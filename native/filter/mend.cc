@@ -6,6 +6,7 @@
 #include <linux/bpf.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <cstring>
 
 #include "filter/filter.h"
@@ -14,10 +15,19 @@
 
 namespace holdfast::filter {
 
+namespace {
+
+/* Most checks need a descriptor. Without one, they would report intact parts as missing. */
+bool can_check() {
+  return device_socket().valid();
+}
+
+}  // namespace
+
 bool Filter::decides() const {
   if (dir_.empty() || device_.index == 0) return false;
   if (hook_ != Hook::tc) return link_.valid() && link_is_on(link_.get(), device_.index);
-  return ingress_.runs(device_.index, object_.tc.get());
+  return !can_check() || ingress_.runs(device_.index, object_.tc.get());
 }
 
 /* Commits the active configuration again, because the device has a new index or MAC address. */
@@ -42,6 +52,10 @@ bool Filter::pinned() const {
 bool Filter::mend(std::vector<std::string>* mended, std::string* why) {
   /* Another version remains active until the first commit, and its own process looks after it. */
   if (dir_.empty() || pending_) return true;
+  if (!can_check()) {
+    *why = sentence("the filter on " + device_.name + " cannot be checked", errno);
+    return false;
+  }
   const Device former = device_;
   if (!find_device(why)) return false;
   if (device_.index != former.index) {

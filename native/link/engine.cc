@@ -41,10 +41,6 @@ Result<int> set_flag(const std::string& device, int flag, bool on, bool& changed
   return Result<int>::success(0);
 }
 
-int index_of(const std::string& device) {
-  return static_cast<int>(if_nametoindex(device.c_str()));
-}
-
 }  // namespace
 
 Device device_from(const nlmsghdr* message) {
@@ -118,12 +114,12 @@ Result<std::vector<DeviceAddress>> Engine::addresses() {
 Result<int> Engine::change_address(const std::string& device, const Address& address,
                                    uint8_t prefix, bool add) {
   Message<ifaddrmsg> message(add ? RTM_NEWADDR : RTM_DELADDR, add ? NLM_F_CREATE | NLM_F_EXCL : 0);
-  const int index = index_of(device);
+  const Result<int> index = route_.index_of(device);
   const char* call = add ? "RTM_NEWADDR" : "RTM_DELADDR";
-  if (index == 0) return Result<int>::failure(ENODEV, call);
+  if (!index.ok()) return Result<int>::failure(index.error, call);
   message.body().ifa_family = address.family;
   message.body().ifa_prefixlen = prefix;
-  message.body().ifa_index = static_cast<uint32_t>(index);
+  message.body().ifa_index = static_cast<uint32_t>(index.value);
   message.attribute(IFA_LOCAL, address.bytes.data(), address.size());
   message.attribute(IFA_ADDRESS, address.bytes.data(), address.size());
   if (add) {
@@ -166,9 +162,9 @@ Result<int> Engine::change_fdb(int index, const Mac& mac, bool add) {
 }
 
 Result<Allowed> Engine::allow_mac(const std::string& device, const Mac& mac) {
-  const int index = index_of(device);
-  if (index == 0) return Result<Allowed>::failure(ENODEV, "RTM_NEWNEIGH");
-  const Result<int> added = change_fdb(index, mac, true);
+  const Result<int> index = route_.index_of(device);
+  if (!index.ok()) return Result<Allowed>::failure(index.error, "RTM_NEWNEIGH");
+  const Result<int> added = change_fdb(index.value, mac, true);
   if (added.ok()) return Result<Allowed>::success(Allowed::fdb);
   if (added.error == EEXIST) return Result<Allowed>::success(Allowed::before);
   bool changed = false;
@@ -179,11 +175,11 @@ Result<Allowed> Engine::allow_mac(const std::string& device, const Mac& mac) {
 }
 
 Result<int> Engine::disallow_mac(const std::string& device, const Mac& mac) {
-  const int index = index_of(device);
-  if (index == 0) return Result<int>::success(0);
+  const Result<int> index = route_.index_of(device);
+  if (!index.ok()) return index.error == ENODEV ? Result<int>::success(0) : index;
   auto needing = promiscuous_.find(device);
   if (needing == promiscuous_.end() || needing->second.erase(mac) == 0) {
-    const Result<int> removed = change_fdb(index, mac, false);
+    const Result<int> removed = change_fdb(index.value, mac, false);
     const bool gone = removed.error == ENOENT || removed.error == EOPNOTSUPP;
     return gone ? Result<int>::success(0) : removed;
   }
@@ -194,7 +190,8 @@ Result<int> Engine::disallow_mac(const std::string& device, const Mac& mac) {
 }
 
 Result<int> Engine::forget_unresolved(const std::string& device) {
-  const int index = index_of(device);
+  const Result<int> index = route_.index_of(device);
+  if (!index.ok()) return index.error == ENODEV ? Result<int>::success(0) : index;
   std::vector<Address> unresolved;
   for (const int family : {AF_INET, AF_INET6}) {
     Message<ndmsg> message(RTM_GETNEIGH, 0);
@@ -202,7 +199,7 @@ Result<int> Engine::forget_unresolved(const std::string& device) {
     const Result<int> result =
         route_.dump(message.header(), "RTM_GETNEIGH", [&](const nlmsghdr* each) {
           const auto* info = static_cast<const ndmsg*>(NLMSG_DATA(each));
-          if (info->ndm_ifindex != index) return;
+          if (info->ndm_ifindex != index.value) return;
           if ((info->ndm_state & (NUD_INCOMPLETE | NUD_FAILED)) == 0) return;
           each_attribute(each, sizeof *info, [&](uint16_t type, const void* value, size_t size) {
             if (type == NDA_DST) unresolved.push_back(address_from(info->ndm_family, value, size));
@@ -213,7 +210,7 @@ Result<int> Engine::forget_unresolved(const std::string& device) {
   for (const Address& address : unresolved) {
     Message<ndmsg> message(RTM_DELNEIGH, 0);
     message.body().ndm_family = address.family;
-    message.body().ndm_ifindex = index;
+    message.body().ndm_ifindex = index.value;
     message.attribute(NDA_DST, address.bytes.data(), address.size());
     // It may have ended by itself in the meantime.
     const Result<int> result = route_.request(message.header(), "RTM_DELNEIGH");

@@ -1,5 +1,7 @@
 #include "link/netlink.h"
 
+#include <net/if.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 
@@ -38,12 +40,28 @@ void each_attribute(const nlmsghdr* message, size_t body_size,
   }
 }
 
-Result<int> Netlink::send(nlmsghdr* message, const char* call) {
+Result<int> Netlink::open() {
   if (!socket_.valid()) {
     socket_ = Fd(socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, protocol_));
     if (!socket_.valid()) return Result<int>::failure(errno, "socket");
     setsockopt(socket_.get(), SOL_SOCKET, SO_RCVTIMEO, &answer_timeout, sizeof answer_timeout);
   }
+  return Result<int>::success(0);
+}
+
+Result<int> Netlink::index_of(const std::string& device) {
+  if (const Result<int> opened = open(); !opened.ok()) return opened;
+  ifreq request{};
+  if (device.size() >= sizeof request.ifr_name) return Result<int>::failure(ENODEV, "SIOCGIFINDEX");
+  device.copy(request.ifr_name, device.size());
+  if (ioctl(socket_.get(), SIOCGIFINDEX, &request) != 0) {
+    return Result<int>::failure(errno, "SIOCGIFINDEX");
+  }
+  return Result<int>::success(request.ifr_ifindex);
+}
+
+Result<int> Netlink::send(nlmsghdr* message, const char* call) {
+  if (const Result<int> opened = open(); !opened.ok()) return opened;
   message->nlmsg_seq = ++sequence_;
   if (::send(socket_.get(), message, message->nlmsg_len, 0) < 0) {
     return Result<int>::failure(errno, call);

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <cstring>
 #include <functional>
+#include <string>
 
 #include "common/fd.h"
 #include "common/result.h"
@@ -57,7 +58,14 @@ class Netlink {
   Result<int> dump(nlmsghdr* message, const char* call,
                    const std::function<void(const nlmsghdr*)>& each);
 
+  /**
+   * Returns the index of a device, or ENODEV. Unlike if_nametoindex, it needs no new descriptor, so
+   * that a process that has run out of them can still remove an address.
+   */
+  Result<int> index_of(const std::string& device);
+
  private:
+  Result<int> open();
   Result<int> send(nlmsghdr* message, const char* call);
   /**
    * Reads the complete answer to the last request. Sets `interrupted` if the list changed in the

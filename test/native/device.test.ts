@@ -2,6 +2,7 @@
  * Tests a device with its virtual IPs on a real kernel: changes by other programs must be reverted.
  */
 import assert from 'node:assert/strict';
+import { closeSync, openSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { type DevicePart, FarmDevice, type PartVip } from '../../src/host/device.ts';
 import { type Filter, loadFilterAddon, openFilter } from '../../src/native/filter.ts';
@@ -21,6 +22,23 @@ const part: DevicePart = {
   tables: [],
   leaseSlot: 0,
 };
+
+/** Runs `work` while this process cannot open another file or socket. */
+function withoutDescriptors(work: () => void): void {
+  const prlimit = `prlimit --pid ${process.pid}`;
+  const soft = shell(`${prlimit} --nofile --output SOFT --noheadings`).trim();
+  const taken: number[] = [];
+  shell(`${prlimit} --nofile=256:`);
+  try {
+    assert.throws(() => {
+      for (;;) taken.push(openSync('/dev/null', 'r'));
+    }, /EMFILE/);
+    work();
+  } finally {
+    for (const fd of taken) closeSync(fd);
+    shell(`${prlimit} --nofile=${soft}:`);
+  }
+}
 
 describe('a device with virtual IPs', { skip }, () => {
   if (!root) return;
@@ -119,6 +137,29 @@ describe('a device with virtual IPs', { skip }, () => {
       assert.match(addresses(), /10\.9\.0\.100\/32 .*fd09::100\/128 /s);
       assert.match(shell('bridge fdb show dev d0'), new RegExp(farmMac));
       assert.match(shell('ip -d link show d0'), /xdp/);
+    });
+  });
+
+  test('an agent without descriptors still removes its virtual IPs', () => {
+    withDevice((device) => {
+      withoutDescriptors(() => device.removePart('web'));
+      assert.doesNotMatch(addresses(), /\.100|::100/);
+      assert.doesNotMatch(shell('bridge fdb show dev d0'), new RegExp(farmMac));
+    });
+  });
+
+  test('an agent without descriptors still changes its filter', () => {
+    withDevice((device) => {
+      const guard = () => device.setPart('web', { ...part, isGuard: true });
+      withoutDescriptors(() => assert.doesNotThrow(guard));
+      assert.doesNotMatch(addresses(), /\.100|::100/);
+    });
+  });
+
+  test('an agent without descriptors does not take its filter for missing', () => {
+    withDevice((device) => {
+      withoutDescriptors(() => assert.throws(() => device.lookAfter(link.addresses()), /EMFILE/));
+      assert.deepEqual(device.lookAfter(link.addresses()), { mended: [], failed: '' });
     });
   });
 
