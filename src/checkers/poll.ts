@@ -44,6 +44,9 @@ export class Unsure extends Error {}
 /** Without a reason, every finished probe would create an exception with a stack trace. */
 const ended = new Error('the probe has ended');
 
+/** The reason of a probe that threw, or of a connection that failed, because the agent has no descriptor left. */
+const noDescriptor = /^(\S+:\d+ )?EMFILE$/;
+
 /** What a monitor reports about its answers, so that an overloaded server can be told from a dead application. */
 export interface LoadMonitor {
   /** `isWell` is false for a definite failure. */
@@ -123,11 +126,15 @@ export function startPolling(options: PollOptions): Poll {
     const controller = new AbortController();
     abort = controller;
     let unsure: string | null = null;
-    const why = await options.probe(controller.signal).catch((error: unknown) => {
+    const found = await options.probe(controller.signal).catch((error: unknown) => {
       if (!(error instanceof Unsure)) return errnoOf(error);
       unsure = error.message;
       return undefined;
     });
+    // That says nothing about the resource, and the agent could not run a script to repair it anyway.
+    const isBlind = noDescriptor.test(found ?? '');
+    if (isBlind && !stopped) perform({ kind: 'warn', reason: 'the agent has too many open files' });
+    const why = isBlind ? undefined : found;
     // The kernel gives up on a silent host after about two minutes. That is no answer either.
     if (why?.endsWith('ETIMEDOUT') === true && !controller.signal.aborted) {
       await new Promise((resolve) => controller.signal.addEventListener('abort', resolve));

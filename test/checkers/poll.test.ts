@@ -141,10 +141,29 @@ test('a look that hangs is a failure at its timeout, and no second one runs besi
 
 test('a probe that throws is a failure with its errno', async () => {
   const { timers, states } = setup({
-    probe: () => Promise.reject(Object.assign(new Error('x'), { code: 'EMFILE' })),
+    probe: () => Promise.reject(Object.assign(new Error('x'), { code: 'EACCES' })),
   });
   await timers.advance(500);
-  assert.deepEqual(states, ['down: EMFILE']);
+  assert.deepEqual(states, ['down: EACCES']);
+});
+
+test('an agent without descriptors warns and keeps the last result', async () => {
+  let probe = (): Promise<string | null> => Promise.resolve(null);
+  const warnings: (string | null)[] = [];
+  const { timers, states } = setup({ probe: () => probe(), onWarn: (why) => warnings.push(why) });
+  await timers.advance(500);
+  const well = [...states];
+  probe = () => Promise.resolve('127.0.0.1:80 EMFILE');
+  await timers.advance(10_000);
+  probe = () => Promise.reject(Object.assign(new Error('x'), { code: 'EMFILE' }));
+  await timers.advance(10_000);
+  assert.deepEqual(states, well);
+  assert.deepEqual([...new Set(warnings)], ['the agent has too many open files']);
+  // The application's own lack of descriptors is a failure like any other.
+  probe = () => Promise.resolve('exit code 1: accept: EMFILE');
+  await timers.advance(10_000);
+  assert.equal(states.at(-1), 'down: exit code 1: accept: EMFILE');
+  assert.equal(warnings.at(-1), null);
 });
 
 test('poke looks now, once more when a look is under way', async () => {

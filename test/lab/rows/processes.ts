@@ -106,7 +106,8 @@ async function fewFiles(world: World): Promise<void> {
   await limit(3);
   // The agent may have ended because of the limit, and another one may have replaced it.
   world.undo(() => limit(4096).catch(() => undefined));
-  await delay(3000);
+  // This is long enough for the health check to be due as often as it may fail.
+  await delay(10_000);
   await world.served();
 }
 
@@ -287,7 +288,7 @@ export const processRows: readonly Scenario[] = [
   },
   {
     row: 38,
-    title: 'the agent of the primary gets no file descriptor more for 3 s',
+    title: 'the agent of the primary cannot open another file for 10 s',
     expected: 'the agent may end; then it is restarted, or the other server takes over',
     isLong: true,
     act: fewFiles,
