@@ -2,7 +2,6 @@
 
 #include <linux/fib_rules.h>
 #include <linux/rtnetlink.h>
-#include <net/if.h>
 #include <sys/socket.h>
 
 #include <cerrno>
@@ -62,10 +61,11 @@ Result<bool> Routes::change_route(const std::string& device, uint32_t table, con
   const int flag = change == RouteChange::add ? NLM_F_EXCL : NLM_F_REPLACE;
   Message<rtmsg> message(remove ? RTM_DELROUTE : RTM_NEWROUTE,
                          static_cast<uint16_t>(remove ? 0 : NLM_F_CREATE | flag));
-  const auto index = static_cast<uint32_t>(if_nametoindex(device.c_str()));
+  const Result<int> found = netlink_.index_of(device);
   // The routes of a device end with it.
-  if (index == 0 && remove) return Result<bool>::success(false);
-  if (index == 0) return Result<bool>::failure(ENODEV, call);
+  if (found.error == ENODEV && remove) return Result<bool>::success(false);
+  if (!found.ok()) return Result<bool>::failure(found.error, call);
+  const auto index = static_cast<uint32_t>(found.value);
   const bool direct = route.gateway.size() == 0;
   rtmsg& body = message.body();
   body.rtm_family = route.to.family;
