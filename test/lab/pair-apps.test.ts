@@ -8,7 +8,7 @@ import { after, before, describe, test } from 'node:test';
 import { LabCluster } from '../../src/lab/cluster.ts';
 import type { Host } from '../../src/lab/host.ts';
 import { Lab } from '../../src/lab/lab.ts';
-import { eventually, skip } from './support.ts';
+import { engineCommand, eventually, skip } from './support.ts';
 
 interface App {
   readonly module: string;
@@ -157,8 +157,8 @@ describe('ready-made mirrors', { skip, timeout: 600_000 }, () => {
       await becomes(module, b, 'PRIM Ready');
       // The whole engine is gone, so the application has no data to work on. It is stopped, and the
       // other server takes over.
-      assert.equal(b.kill(/holdfast-replica/, 'SIGSTOP'), 2);
-      assert.equal(b.kill(/holdfast-replica/), 2);
+      assert.equal(b.kill(engineCommand, 'SIGSTOP'), 2);
+      assert.equal(b.kill(engineCommand), 2);
       await becomes(module, a, 'PRIM Ready');
       await becomes(module, b, 'SECOND Ready');
       assert.equal((await sh(a, app.read)).trim().split('\n').length, found.length);

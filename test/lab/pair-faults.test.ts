@@ -4,7 +4,7 @@ import { after, before, beforeEach, describe, test } from 'node:test';
 import type { LoadGenerator } from '../../src/lab/clients.ts';
 import type { Host } from '../../src/lab/host.ts';
 import { dir, module, Pair } from './pair-support.ts';
-import { agentCommand, eventually, skip } from './support.ts';
+import { agentCommand, engineCommand, eventually, skip } from './support.ts';
 
 describe('faults of a mirror that decides', { skip, timeout: 600_000 }, () => {
   let pair: Pair;
@@ -102,8 +102,8 @@ describe('faults of a mirror that decides', { skip, timeout: 600_000 }, () => {
   test('an engine of which nothing is left: the other server takes over', async () => {
     await load.mark('engine');
     // Both processes are stopped first, because each would start the other one again.
-    assert.equal(a.kill(/holdfast-replica/, 'SIGSTOP'), 2);
-    assert.equal(a.kill(/holdfast-replica/), 2);
+    assert.equal(a.kill(engineCommand, 'SIGSTOP'), 2);
+    assert.equal(a.kill(engineCommand), 2);
     await movesTo(b, 'engine of the primary killed');
     await pair.becomes(a, 'SECOND Ready');
     await pair.becomes(b, 'PRIM Ready');
@@ -112,8 +112,8 @@ describe('faults of a mirror that decides', { skip, timeout: 600_000 }, () => {
   test('an engine of the secondary of which nothing is left is started again', async () => {
     await load.mark('second engine');
     const writer = await pair.writer(a, 'second-engine');
-    assert.equal(b.kill(/holdfast-replica/, 'SIGSTOP'), 2);
-    assert.equal(b.kill(/holdfast-replica/), 2);
+    assert.equal(b.kill(engineCommand, 'SIGSTOP'), 2);
+    assert.equal(b.kill(engineCommand), 2);
     await pair.goesOn(writer, 20);
     await pair.becomes(b, 'SECOND Ready');
     await pair.becomes(a, 'PRIM Ready');

@@ -5,7 +5,7 @@ import type { ModuleStatus } from '../../src/host/face.ts';
 import { LabCluster } from '../../src/lab/cluster.ts';
 import type { Host } from '../../src/lab/host.ts';
 import { Lab } from '../../src/lab/lab.ts';
-import { agentCommand, eventually, skip } from './support.ts';
+import { agentCommand, engineCommand, eventually, skip } from './support.ts';
 
 const dir = '/run/data';
 const name = 'db';
@@ -177,8 +177,8 @@ describe('a mirror run by hand', { skip, timeout: 300_000 }, () => {
   test('an engine of which nothing is left stops the module and leaves plain directories', async () => {
     calls(b);
     // Both processes are stopped first, because each would start the other one again.
-    assert.equal(b.kill(/holdfast-replica/, 'SIGSTOP'), 2);
-    assert.equal(b.kill(/holdfast-replica/), 2);
+    assert.equal(b.kill(engineCommand, 'SIGSTOP'), 2);
+    assert.equal(b.kill(engineCommand), 2);
     await becomes(b, 'STOP NotReady');
     assert.deepEqual(
       calls(b).map((line) => line.split(' ').slice(0, 2).join(' ')),

@@ -17,7 +17,7 @@ import { skip } from './support.ts';
 const killsPerSide = 50;
 
 const worker = /holdfast-replica.*--worker/;
-const holder = /holdfast-replica(?!.*--worker)/;
+const holder = /holdfast-replica (?!.*--worker).*--control /;
 
 /** Kills one process of a side. Resolves when a new worker or holder is running. */
 async function killAndAwait(side: ReplicaProcess, match: RegExp): Promise<void> {

@@ -12,6 +12,11 @@ export const skip = process.getuid?.() === 0 ? false : 'needs root: it builds ne
 
 /** Matches the command line of an agent on its host. */
 export const agentCommand = /^\S*node \S*\/agent\.js/;
+/**
+ * Matches the holder and the worker of an engine. The agent also runs their program for brief checks (`--look`,
+ * `--holders`), which have no control socket.
+ */
+export const engineCommand = /holdfast-replica .*--control /;
 
 /** There is one module for each mode, with its own virtual IPs. Both run on the same servers. */
 export const modes = ['invisible', 'directed'] as const;

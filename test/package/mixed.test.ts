@@ -109,7 +109,9 @@ describe('a cluster of the first version, joined by this one', { skip, timeout: 
   /** Replaces an agent while clients of all modules are connected and the mirror is written. */
   async function replaceUnnoticed(version: Version, host: Host, primary: Host): Promise<void> {
     const lasting = () =>
-      host.processes().filter(({ command }) => /^\S*(holdfastd|holdfast-replica) /.test(command));
+      host
+        .processes()
+        .filter(({ command }) => /^\S*(holdfastd |holdfast-replica .*--control )/.test(command));
     const running = lasting();
     assert.equal(running.length, 3);
     const loads = [await connect(1, 1080), await connect(2, 280), await connect(3, 380)];

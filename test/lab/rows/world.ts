@@ -16,13 +16,13 @@ import type { Host, HostProcess } from '../../../src/lab/host.ts';
 import { portName } from '../../../src/lab/plan.ts';
 import { dir, module, Pair } from '../pair-support.ts';
 import { type Answer, parseAnswer, twoAnswerers, wrongRecords } from '../set-check.ts';
-import { agentCommand, eventually } from '../support.ts';
+import { agentCommand, engineCommand, eventually } from '../support.ts';
 import { type Measured, measuredOf } from './measure.ts';
 
 export const programs = {
   agent: agentCommand,
   holdfastd: /^\S*holdfastd /,
-  engine: /holdfast-replica/,
+  engine: engineCommand,
   worker: /holdfast-replica --worker/,
   application: /^\S*node \S*set-server\.js/,
   /** All processes of Holdfast, but not the application. */
