@@ -3,6 +3,8 @@ import { bitmapBytes, bucketCount, nobody } from './farm-types.ts';
 
 const bits = Array.from({ length: 64 }, (_unused, node) => 1n << BigInt(node));
 
+const halfMask = 0xffffffffn;
+
 export function bitOf(node: number): bigint {
   return bits[node] ?? 0n;
 }
@@ -21,15 +23,15 @@ export function maskOf(nodes: Iterable<number>): bigint {
 export function nodesOf(mask: bigint): number[] {
   const nodes: number[] = [];
   // Two 32-bit halves are used, because shifting a bigint 64 times would be the slowest part of the machine.
-  for (const [half, first] of [
-    [Number(mask & 0xffffffffn), 0],
-    [Number((mask >> 32n) & 0xffffffffn), 32],
-  ] as const) {
-    for (let bit = 0; bit < 32 && half >>> bit !== 0; bit++) {
-      if (((half >>> bit) & 1) === 1) nodes.push(first + bit);
-    }
-  }
+  pushBits(nodes, Number(mask & halfMask), 0);
+  if (mask > halfMask) pushBits(nodes, Number((mask >> 32n) & halfMask), 32);
   return nodes;
+}
+
+function pushBits(nodes: number[], half: number, first: number): void {
+  for (let rest = half | 0; rest !== 0; rest &= rest - 1) {
+    nodes.push(first + 31 - Math.clz32(rest & -rest));
+  }
 }
 
 /** Returns the lowest node in a mask, or `nobody` if it is empty. */
@@ -43,47 +45,55 @@ export type Bitmaps = readonly Uint8Array[];
 const noBuckets = new Uint8Array(bitmapBytes);
 
 export function emptyMaps(groups: number): Bitmaps {
-  return Array.from({ length: groups }, () => noBuckets);
+  return Array<Uint8Array>(groups).fill(noBuckets);
 }
 
 export function isEmpty(maps: Bitmaps): boolean {
   for (const map of maps) {
+    if (map === noBuckets) continue;
     for (let i = 0; i < map.length; i++) if (map[i] !== 0) return false;
   }
   return true;
 }
 
-export function unionMaps(a: Bitmaps, b: Bitmaps): Uint8Array[] {
-  return combine(a, b, (x, y) => x | y);
+export function unionMaps(a: Bitmaps, b: Bitmaps): Bitmaps {
+  return a.map((map, g) => {
+    const other = b[g] ?? noBuckets;
+    if (other === noBuckets || other === map) return map;
+    if (map === noBuckets) return other;
+    const result = new Uint8Array(map.length);
+    for (let i = 0; i < map.length; i++) result[i] = (map[i] as number) | (other[i] as number);
+    return result;
+  });
 }
 
-export function commonMaps(a: Bitmaps, b: Bitmaps): Uint8Array[] {
-  return combine(a, b, (x, y) => x & y);
+export function commonMaps(a: Bitmaps, b: Bitmaps): Bitmaps {
+  return exceptMaps(a, exceptMaps(a, b));
 }
 
 /** Returns the buckets of `a` that are not in `b`. */
-export function exceptMaps(a: Bitmaps, b: Bitmaps): Uint8Array[] {
-  return combine(a, b, (x, y) => x & ~y);
-}
-
-function combine(a: Bitmaps, b: Bitmaps, op: (x: number, y: number) => number): Uint8Array[] {
+export function exceptMaps(a: Bitmaps, b: Bitmaps): Bitmaps {
   return a.map((map, g) => {
-    const other = b[g];
+    const other = b[g] ?? noBuckets;
+    if (other === noBuckets) return map;
+    if (contains(other, map)) return noBuckets;
     const result = new Uint8Array(map.length);
-    for (let i = 0; i < map.length; i++) result[i] = op(map[i] ?? 0, other?.[i] ?? 0);
+    for (let i = 0; i < map.length; i++) result[i] = (map[i] as number) & ~(other[i] as number);
     return result;
   });
 }
 
 /** Returns true if `b` contains all buckets of `a`. */
 export function isWithin(a: Bitmaps, b: Bitmaps): boolean {
-  return a.every((map, g) => {
-    const other = b[g];
-    for (let i = 0; i < map.length; i++) {
-      if (((map[i] ?? 0) & ~(other?.[i] ?? 0)) !== 0) return false;
-    }
-    return true;
-  });
+  return a.every((map, g) => contains(b[g] ?? noBuckets, map));
+}
+
+function contains(whole: Uint8Array, part: Uint8Array): boolean {
+  if (part === noBuckets || part === whole) return true;
+  for (let i = 0; i < part.length; i++) {
+    if (((part[i] as number) & ~(whole[i] as number)) !== 0) return false;
+  }
+  return true;
 }
 
 export function sameMaps(a: Bitmaps, b: Bitmaps): boolean {
@@ -91,6 +101,7 @@ export function sameMaps(a: Bitmaps, b: Bitmaps): boolean {
 }
 
 export function sameBytes(a: Uint8Array, b: Uint8Array | undefined): boolean {
+  if (a === b) return true;
   if (b === undefined || a.length !== b.length) return false;
   for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;
   return true;

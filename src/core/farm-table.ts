@@ -35,6 +35,7 @@ export function compile(view: View, me: number, opens: boolean, rules: FarmRules
   const holders = Object.entries(view.holders)
     .map(([node, maps]) => ({ node: Number(node), maps }))
     .toSorted((a, b) => b.node - a.node);
+  const { own, hold } = tableFlag;
   const quiet = rules.isQuiet(true) ? tableFlag.quiet : 0;
   const stay = opens ? (view.stays?.[me] ?? 0) : 0;
   return view.owners.map((owner, g) => {
@@ -48,15 +49,15 @@ export function compile(view: View, me: number, opens: boolean, rules: FarmRules
         if (byte === 0) b |= 7;
         if (((byte >> (b & 7)) & 1) === 0) continue;
         const isOwner = owner[b] === me;
-        if (node === me) flags[b] = (flags[b] as number) | tableFlag.hold;
+        if (node === me) flags[b] = (flags[b] as number) | hold;
         else if (isOwner) flags[b] = (flags[b] as number) | quiet;
         if (node > me || (isOwner && node !== me)) holder[b] = node;
       }
     }
     const sessions = view.stays === undefined ? 0 : tableFlag.sessions;
-    for (let b = 0; b < bucketCount; b++) {
+    for (let b = 0; b < flags.length; b++) {
       let bits = flags[b] as number;
-      if (owner[b] === me) bits = opens ? bits | tableFlag.own : tableFlag.hold;
+      if (owner[b] === me) bits = opens ? bits | own : hold;
       if (bits !== 0) flags[b] = bits | sessions;
     }
     return { flags, owner, holder, view: rules.tagOf(view), stay };

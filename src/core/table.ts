@@ -39,17 +39,29 @@ export function shares(weights: readonly Weight[], owned: readonly number[]): nu
   return rows.map((row) => row.share);
 }
 
-/**
- * Returns, by node, how many buckets each one lacks to reach its share. The number is negative if it has too many.
- */
-function lacks(weights: readonly Weight[], table: Uint8Array): Int32Array {
+/** A table is never modified, and most are used several times: once for each member that may be lost. */
+const counted = new WeakMap<Uint8Array, Int32Array>();
+
+/** Returns how many buckets each node has. */
+function countsOf(table: Uint8Array): Int32Array {
+  const known = counted.get(table);
+  if (known !== undefined) return known;
   const counts = new Int32Array(nobody + 1);
   for (let b = 0; b < bucketCount; b++) {
     const node = table[b] as number;
     counts[node] = (counts[node] as number) + 1;
   }
-  const lack = counts.map((count) => -count);
-  lack[nobody] = 0;
+  counted.set(table, counts);
+  return counts;
+}
+
+/**
+ * Returns, by node, how many buckets each one lacks to reach its share. The number is negative if it has too many.
+ */
+function lacks(weights: readonly Weight[], table: Uint8Array): Int32Array {
+  const counts = countsOf(table);
+  const lack = new Int32Array(nobody + 1);
+  for (let node = 0; node < nobody; node++) lack[node] = -(counts[node] as number);
   const share = shares(
     weights,
     weights.map(({ node }) => counts[node] ?? 0),
@@ -69,15 +81,15 @@ function fill(table: Uint8Array, weights: readonly Weight[], lack: Int32Array): 
     .map(({ node }) => ({ node, lacks: lack[node] ?? 0, credit: 0 }))
     .filter((taker) => taker.lacks > 0);
   const total = takers.reduce((sum, taker) => sum + taker.lacks, 0);
-  if (total === 0) return;
+  const [first] = takers;
+  if (first === undefined) return;
   for (let b = 0; b < bucketCount; b++) {
     if (table[b] !== nobody) continue;
-    let next = takers[0];
+    let next = first;
     for (const taker of takers) {
       taker.credit += taker.lacks;
-      if (next === undefined || taker.credit > next.credit) next = taker;
+      if (taker.credit > next.credit) next = taker;
     }
-    if (next === undefined) return;
     next.credit -= total;
     table[b] = next.node;
   }
@@ -95,33 +107,49 @@ export function buildTable(
   homes: Uint8Array | null = null,
 ): Uint8Array {
   const lack = lacks(weights, previous);
-  if (lack.every((count) => count === 0) && !previous.includes(nobody)) return previous;
+  if (!hasExcess(lack) && !previous.includes(nobody)) return previous;
   const table = previous.slice();
-  const move = (b: number, from: number, to: number): void => {
-    table[b] = to;
-    if (from !== nobody) lack[from] = (lack[from] ?? 0) + 1;
-    if (to !== nobody) lack[to] = (lack[to] ?? 0) - 1;
-  };
-  const mayLeave = (from: number): boolean => (lack[from] as number) < 0;
-  if (homes !== null) {
-    const wanted = buildTable(weights, homes);
-    for (let b = 0; b < bucketCount; b++) {
-      const to = wanted[b] as number;
-      const from = table[b] as number;
-      if (from !== to && (lack[to] as number) > 0 && (from === nobody || mayLeave(from)))
-        move(b, from, to);
-    }
-    for (let b = 0; b < bucketCount; b++) {
-      const from = table[b] as number;
-      if (from !== wanted[b] && mayLeave(from)) move(b, from, nobody);
-    }
-  }
-  for (let b = bucketCount - 1; b >= 0; b--) {
-    const from = table[b] as number;
-    if (mayLeave(from)) move(b, from, nobody);
-  }
+  const wanted = homes === null ? null : buildTable(weights, homes);
+  if (wanted !== null) sendHome(table, wanted, lack);
+  if (wanted !== null && hasExcess(lack)) freeStrangers(table, wanted, lack);
+  if (hasExcess(lack)) freeHighest(table, lack);
   fill(table, weights, lack);
   return table;
+}
+
+function hasExcess(lack: Int32Array): boolean {
+  for (const count of lack) if (count < 0) return true;
+  return false;
+}
+
+/** Moves buckets to the nodes that `wanted` names, as far as the shares allow. */
+function sendHome(table: Uint8Array, wanted: Uint8Array, lack: Int32Array): void {
+  for (let b = 0; b < bucketCount; b++) {
+    const to = wanted[b] as number;
+    const from = table[b] as number;
+    if (from === to || (lack[to] as number) <= 0) continue;
+    if (from !== nobody && !free(table, b, lack)) continue;
+    table[b] = to;
+    lack[to] = (lack[to] as number) - 1;
+  }
+}
+
+/** Takes from the nodes that have too many buckets those that `wanted` gives to others. */
+function freeStrangers(table: Uint8Array, wanted: Uint8Array, lack: Int32Array): void {
+  for (let b = 0; b < bucketCount; b++) if (table[b] !== wanted[b]) free(table, b, lack);
+}
+
+function freeHighest(table: Uint8Array, lack: Int32Array): void {
+  for (let b = bucketCount - 1; b >= 0; b--) free(table, b, lack);
+}
+
+/** Takes a bucket from its owner if that has too many, and returns whether it did. */
+function free(table: Uint8Array, bucket: number, lack: Int32Array): boolean {
+  const from = table[bucket] as number;
+  if ((lack[from] as number) >= 0) return false;
+  table[bucket] = nobody;
+  lack[from] = (lack[from] as number) + 1;
+  return true;
 }
 
 /**
