@@ -321,6 +321,7 @@ export function snapshotOf(work: FarmState): Snapshot {
     mark: work.mark,
     closeMark: work.closeMark,
     owned: work.owned,
+    settled: work.settled,
     powers: work.powers,
     draining: work.draining,
   };

@@ -41,6 +41,8 @@ export interface FarmRules {
   readonly walkCounts: (beganMs: number, gaveUpMs: number) => boolean;
   /** How long a claim is announced before it is used. */
   readonly settleMs: (timing: FarmTiming) => number;
+  /** Whether a new agent continues with the buckets of the previous one, instead of announcing its claim first. */
+  readonly resumes: (isSettled: boolean) => boolean;
   /** Whether a leader may issue a view despite a reason against it. */
   readonly mayIssue: (refusal: string | null) => boolean;
   /** Whether a node may own buckets while its application does not answer. */
@@ -74,6 +76,7 @@ export const farmRules: FarmRules = {
   walkCounts: (beganMs, gaveUpMs) => beganMs >= gaveUpMs + holdMinMs,
   // A node that hears the claim, but is not heard, needs this time to notice that and give way.
   settleMs: (timing) => timing.suspectMs + patienceBeats * timing.heartbeatMs,
+  resumes: (isSettled) => isSettled,
   mayIssue: (refusal) => refusal === null,
   mayOwnUnready: () => false,
   isKept: (wasOwn) => wasOwn,

@@ -159,14 +159,19 @@ export interface Snapshot {
   readonly closeMark: number;
   /** For each group, the buckets that the installed table may own. */
   readonly owned: readonly Uint8Array[];
+  /**
+   * Whether the node may own buckets. The host must clear this if the heartbeats have stopped announcing the view,
+   * because the other nodes may then have taken over.
+   */
+  readonly settled: boolean;
   readonly powers: readonly (number | null)[];
   readonly draining: boolean;
 }
 
 export type FarmEvent =
   /**
-   * The module runs here from now on. adopt: the installed table and its lease have survived the previous agent
-   * (the lease did not expire, and the boot is the same); null if the filter owns nothing yet.
+   * The module runs here from now on. adopt: what the previous agent left during this boot, whose table is
+   * still installed; null if the filter owns nothing yet.
    */
   | {
       readonly kind: 'start';

@@ -159,18 +159,16 @@ export function farmStep(
   const nowMs = Math.max(state.nowMs, event.nowMs);
   const out: Work['out'] = { effects: [], rules, hearing: null };
   const work = { ...state, nowMs, out };
-  const before = work.view;
-  const closeMark = work.closeMark;
   perform(work, event);
   out.hearing = null;
-  if (work.startedMs > 0) settle(work, before, closeMark);
+  if (work.startedMs > 0) settle(work, state);
   // No copy is needed: this object becomes the new state, and nothing else refers to it.
   const next: { out: unknown } & typeof work = Object.assign(work, { out: null });
   return [next, out.effects];
 }
 
 /** Makes all decisions that follow from the changed state, in the order that the effects need. */
-function settle(work: Work, before: FarmState['view'], closeMark: number): void {
+function settle(work: Work, before: FarmState): void {
   const ahead = work.out.effects;
   work.out.effects = [];
   if (work.role !== 'stopped') {
@@ -186,7 +184,8 @@ function settle(work: Work, before: FarmState['view'], closeMark: number): void 
   work.out.effects = [];
   const install = refreshTable(work);
   finishClosing(work);
-  if (work.view !== before || work.closeMark !== closeMark) {
+  const { view, closeMark, settled } = before;
+  if (work.view !== view || work.closeMark !== closeMark || work.settled !== settled) {
     work.out.effects.push({ kind: 'persist', snapshot: snapshotOf(work) });
   }
   refreshStandby(work);
@@ -258,12 +257,13 @@ function onStart(work: Work, event: FarmEvent & { readonly kind: 'start' }): voi
   work.stands = null;
   work.closing = false;
   if (adopt !== null && adopt.view !== null && adopt.owned.length === groupsOf(work)) {
-    // The table in the kernel stays in force. It is only installed again, unchanged.
+    // The table in the kernel stays in force, and is only installed again. But if the claim has ended in the
+    // meantime, the filter must be shut first, because a lease would open buckets that others may have taken.
     work.view = adopt.view;
-    work.stands = standFor(adopt.view);
+    work.settled = work.out.rules.resumes(adopt.settled);
+    work.stands = work.settled ? standFor(adopt.view) : null;
     work.closeMark = adopt.closeMark;
     work.owned = adopt.owned;
-    work.settled = true;
     // The heartbeat thread may have voted while there was no agent.
     if (timing.standby === true || adopt.view.heirs !== undefined) work.pledged = adopt.view;
     // A node that led continues to lead, so that no node changes its leader because of a restart.

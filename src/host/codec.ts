@@ -123,6 +123,8 @@ export const snapshotSchema = z.object({
   mark: z.number(),
   closeMark: z.number(),
   owned: bitmaps,
+  // Agents of earlier versions do not write it.
+  settled: z.boolean().default(true),
   powers: z.array(z.number().nullable()).max(groupCountMax),
   draining: z.boolean(),
 });

@@ -21,7 +21,7 @@ import { clusterTimes } from './farm-timing.ts';
 import type { ModuleNumbers } from './module-numbers.ts';
 import { helloSchema, ownHello, standsIn } from './greeting.ts';
 import { LostHeartbeats } from './lost-heartbeats.ts';
-import type { FarmHooks } from './module.ts';
+import type { FarmHooks } from './module-ports.ts';
 import { RegisterCalls } from './register-calls.ts';
 import type { PeerNews } from './automatic-peer.ts';
 import { parsePairMessage } from './automatic-wire.ts';

@@ -3,7 +3,7 @@
  * (scripts, gate, health check, farm), and stores what the next agent needs to take the module
  * over.
  */
-import type { ModuleConfig, ReadyConfig } from '../config/model.ts';
+import type { ModuleConfig } from '../config/model.ts';
 import type { Snapshot } from '../core/farm-types.ts';
 import { checkedModule } from '../core/module-checked.ts';
 import {
@@ -19,58 +19,19 @@ import {
   type ModuleVerb,
 } from '../core/module.ts';
 import { HoldfastError } from '../errors.ts';
-import type { Paths } from '../paths.ts';
-import { type CheckPorts, ModuleChecks } from './checks.ts';
-import type { EventRecord, ModuleStatus } from './face.ts';
+import { ModuleChecks } from './checks.ts';
+import type { ModuleStatus } from './face.ts';
 import { type Farm, type Orders, ordersOf } from './farm.ts';
 import { checkStopped, type Hosted } from './hosted.ts';
 import { ReadyWatch } from './ready-watch.ts';
-import type { LightAddresses, OpenAddresses } from './light.ts';
+import type { LightAddresses } from './light.ts';
+import type { ModulePorts } from './module-ports.ts';
 import { settingsOf, stopNeededFor } from './module-settings.ts';
 import { ModuleScripts } from './module-scripts.ts';
 import { Patience } from './patience.ts';
 import { ordersBeforeRestart } from './rolling/note.ts';
 import type { RecordFile } from './record.ts';
-import { keepForNext, type ModuleRuntime, RuntimeFile } from './runtime.ts';
-
-/** What a module needs from its node. */
-export interface ModulePorts {
-  readonly paths: Paths;
-  readonly node: string;
-  readonly nowMs: () => number;
-  readonly leaseSlot: number;
-  readonly record: (
-    kind: EventRecord['kind'],
-    text: string,
-    data: Readonly<Record<string, unknown>>,
-  ) => void;
-  /** Opens the device and the farm of this configuration, without starting the farm. */
-  readonly openFarm: (config: ModuleConfig, hooks: FarmHooks) => Farm;
-  /** Removes the farm from its device, and the filter from a device without modules. */
-  readonly closeFarm: (farm: Farm) => void;
-  /** Tells a farm that is starting the state of all peers. */
-  readonly replayPeers: (farm: Farm) => void;
-  /** Creates the virtual IPs of a light module. */
-  readonly openAddresses: OpenAddresses;
-  readonly checks: CheckPorts;
-  /** Monitors the application until `stop` of the returned object is called. */
-  readonly watch: (
-    ready: ReadyConfig,
-    config: ModuleConfig,
-    report: (up: boolean, why: string) => void,
-  ) => { stop(): void };
-  /** Ends the announcements of this module in the heartbeats. */
-  readonly silence: () => void;
-  readonly alert: (id: string, on: boolean, message: string) => void;
-  /** Called when something that the status shows may have changed. */
-  readonly changed: () => void;
-}
-
-/** What a farm reports to its module. */
-export interface FarmHooks {
-  readonly persist: (snapshot: Snapshot) => void;
-  readonly changed: () => void;
-}
+import { farmToAdopt, keepForNext, type ModuleRuntime, RuntimeFile, unsettled } from './runtime.ts';
 
 /**
  * A start command returns after this time at the latest, even if the application does not answer.
@@ -167,7 +128,7 @@ export class HostedModule implements Hosted {
   async findFormer(): Promise<boolean> {
     this.#former = this.#runtime.read();
     if (this.#former === null) return false;
-    this.#snapshot = this.#former.farm;
+    this.#snapshot = farmToAdopt(this.#former, this.#ports.beatBoot());
     if (this.#snapshot !== null) {
       this.#farm = this.#tryFarm();
       this.#farm?.prepare();
@@ -404,6 +365,8 @@ export class HostedModule implements Hosted {
       return farm;
     } catch (error) {
       this.#ports.alert(id, true, error instanceof Error ? error.message : String(error));
+      // The heartbeats do not announce this farm while it waits.
+      this.#snapshot = unsettled(this.#snapshot);
       clearTimeout(this.#joining);
       this.#joining = setTimeout(() => this.#former === null && this.#joinFarm(), joinAgainMs);
       return null;
@@ -478,9 +441,12 @@ export class HostedModule implements Hosted {
       if (phase === 'stopped') this.#runtime.remove();
       else {
         const { leaseSlot } = this.#ports;
-        const orders = this.#orders;
-        const farm = this.#snapshot;
-        this.#runtime.write({ phase, after, loops, ladder, hold, leaseSlot, farm, orders });
+        const farm = {
+          farm: this.#snapshot,
+          orders: this.#orders,
+          beatBoot: this.#ports.beatBoot(),
+        };
+        this.#runtime.write({ phase, after, loops, ladder, hold, leaseSlot, ...farm });
       }
     });
   }

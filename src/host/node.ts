@@ -34,7 +34,8 @@ import { MaintenanceOrders } from './maintenance.ts';
 import type { NodeParts } from './node-parts.ts';
 import { agentMetrics } from './node-metrics.ts';
 import { Mirrors } from './mirrors.ts';
-import { HostedModule, type ModulePorts } from './module.ts';
+import { HostedModule } from './module.ts';
+import type { ModulePorts } from './module-ports.ts';
 import { chooseNumber, numbersOf } from './module-numbers.ts';
 import { RecordFile } from './record.ts';
 import { Reboots } from './reboots.ts';
@@ -427,10 +428,9 @@ export class HostNode implements Agent {
   }
 
   async #host(config: ModuleConfig, record: RecordFile): Promise<Hosted> {
-    const { fabric, paths } = this.#parts;
     if (config.service.mode === 'mirror') return this.#mirrors.host(config, record);
-    const runtime = new RuntimeFile(paths.run, config.name).read();
-    const leaseSlot = fabric.takeSlot(config.name, runtime?.leaseSlot ?? null);
+    const runtime = new RuntimeFile(this.#parts.paths.run, config.name).read();
+    const leaseSlot = this.#parts.fabric.takeSlot(config.name, runtime?.leaseSlot ?? null);
     return new HostedModule(config, this.#modulePorts(config.name, leaseSlot), record);
   }
 
@@ -441,6 +441,7 @@ export class HostNode implements Agent {
       node: this.node,
       nowMs: () => beat.nowMs(),
       leaseSlot,
+      beatBoot: () => String(beat.stats().boot),
       checks: this.#checks,
       openAddresses: this.#parts.openAddresses,
       record: (kind, text, data) => this.#record(name, kind, text, data),

@@ -4,7 +4,7 @@
  */
 import type { ModuleConfig, ReadyConfig } from '../config/model.ts';
 import type { MirrorState } from '../core/mirror.ts';
-import type { ModulePorts } from './module.ts';
+import type { ModulePorts } from './module-ports.ts';
 
 /** `overdue`: the application may not have answered since the end of maintenance, so that its action is due. */
 export type HearReady = (answer: {

@@ -27,6 +27,21 @@ export interface ModuleRuntime {
   readonly farm: Snapshot | null;
   /** What operators have ordered for a farm that is stopped for a restart. */
   readonly orders: Orders | null;
+  /** The boot number of the holdfastd that announced the farm; null in the state of older versions. */
+  readonly beatBoot: string | null;
+}
+
+/**
+ * Returns what a new agent takes over of a farm. If holdfastd has been restarted, its heartbeats have not announced
+ * the farm for a while, and the other servers are free to take its clients.
+ */
+export function farmToAdopt({ farm, beatBoot }: ModuleRuntime, bootNow: string): Snapshot | null {
+  return (beatBoot ?? bootNow) === bootNow ? farm : unsettled(farm);
+}
+
+/** Returns the snapshot of a farm that must announce its claim again before it answers clients. */
+export function unsettled(farm: Snapshot | null): Snapshot | null {
+  return farm === null ? null : { ...farm, settled: false };
 }
 
 /** Missing in the state of older versions. */
@@ -59,6 +74,7 @@ const runtimeSchema: z.ZodType<ModuleRuntime> = z.object({
   farm: snapshotSchema.nullable(),
   // Missing in the state of older versions.
   orders: snapshotSchema.pick({ draining: true, powers: true }).nullable().default(null),
+  beatBoot: z.string().nullable().default(null),
 });
 
 /** MAC address of each node's device on each network, by node id and name of the network. */

@@ -1,7 +1,7 @@
 /** The properties that must hold in the simulated world, after every event and when all faults are over. */
 import type { View } from '../core/farm.ts';
 import { isBetter, nameOf } from '../core/farm-state.ts';
-import { bucketCount, nobody, tableFlag } from '../core/farm-types.ts';
+import { bucketCount, nobody } from '../core/farm-types.ts';
 import type { KeeperTiming } from './keeper.ts';
 import { Violation } from './kit.ts';
 import type { SimNode } from './node.ts';
@@ -219,17 +219,18 @@ export class Checks {
     if (known === undefined) {
       this.#views.set(name, view);
       const before = this.#views.get(`${view.epoch - 1}.${view.leader}`);
-      if (before !== undefined)
-        checkMoves(before, view, (g, b, node) => this.#servesAlone(g, b, node));
+      if (before !== undefined) checkMoves(before, view, this.#servedAlone());
     } else if (known !== view) throw new Violation('one name, two views', name);
   }
 
-  /** Returns true if no other filter in the world lets new clients of the bucket in. */
-  #servesAlone(group: number, bucket: number, id: number): boolean {
-    const { own } = tableFlag;
-    return this.world.nodes.every(
-      (node) => ((node.flagsOf(group, bucket) & own) !== 0) === (node.id === id),
-    );
+  /** Returns a test of whether a node's filter is the only one in the world that lets new clients of a bucket in. */
+  #servedAlone(): (group: number, bucket: number, node: number) => boolean {
+    const owned = this.world.nodes.map((node) => node.filter.own);
+    return (group, bucket, id) =>
+      owned.every((own, node) => {
+        const word = own[group]?.[bucket >> 5] ?? 0;
+        return (((word >>> (bucket & 31)) & 1) === 1) === (node === id);
+      });
   }
 
   viewInstalled(node: SimNode, view: View | null): void {
@@ -263,10 +264,8 @@ export class Checks {
         if (wants) return `view ${best.epoch} gives group ${group} to nobody`;
         continue;
       }
-      for (let b = 0; b < bucketCount; b++) {
-        const owners = live.filter((node) => (node.flagsOf(group, b) & tableFlag.own) !== 0);
-        if (owners.length !== 1) return `bucket ${b} of group ${group} has ${owners.length} owners`;
-      }
+      const bucket = withoutOneOwner(live, group);
+      if (bucket >= 0) return `bucket ${bucket} of group ${group} has no owner, or several`;
     }
     return null;
   }
@@ -346,19 +345,13 @@ export class Checks {
     const power = (node: SimNode): number => this.#power(node, group);
     let total = 0;
     for (const node of running) total += power(node);
-    const owners = new Uint8Array(bucketCount);
     for (const node of running) {
-      let owned = 0;
-      for (let b = 0; b < bucketCount; b++) {
-        if ((node.flagsOf(group, b) & tableFlag.own) === 0) continue;
-        owned++;
-        owners[b] = (owners[b] ?? 0) + 1;
-      }
+      const owned = node.filter.countOwn(group);
       const due = total === 0 ? 0 : (power(node) * bucketCount) / total;
       if (Math.abs(owned - due) >= 1)
         return `n${node.id} owns ${owned} of group ${group}, due ${due.toFixed(1)}`;
     }
-    if (total > 0 && owners.some((count) => count !== 1))
+    if (total > 0 && withoutOneOwner(running, group) >= 0)
       return `a bucket of group ${group} without its one owner`;
     return null;
   }
@@ -406,9 +399,26 @@ function checkMoves(
   }
 }
 
+/** Returns a bucket that not exactly one of the nodes accepts, or -1 if there is none. */
+function withoutOneOwner(nodes: readonly SimNode[], group: number): number {
+  const maps = nodes.map((node) => node.filter.own[group]);
+  for (let i = 0; i < bucketCount / 32; i++) {
+    let once = 0;
+    let twice = 0;
+    for (const map of maps) {
+      twice |= once & (map?.[i] ?? 0);
+      once |= map?.[i] ?? 0;
+    }
+    const wrong = ~once | twice;
+    if (wrong !== 0) return i * 32 + (31 - Math.clz32(wrong & -wrong));
+  }
+  return -1;
+}
+
 function commonBucket(a: SimNode, b: SimNode): number {
+  const all = b.filter.own;
   for (const [g, mine] of a.filter.own.entries()) {
-    const theirs = b.filter.own[g];
+    const theirs = all[g];
     if (theirs === undefined) continue;
     for (let i = 0; i < mine.length; i++) {
       const both = (mine[i] ?? 0) & (theirs[i] ?? 0);

@@ -18,9 +18,9 @@ export class SimFilter implements StandbyMap {
     this.#nowMs = nowMs;
   }
 
-  install(tables: readonly CompiledTable[], owned: readonly Uint8Array[]): void {
+  install(tables: readonly CompiledTable[]): void {
     this.tables = tables;
-    this.#own = owned.map((map) => new Uint32Array(map.slice().buffer));
+    this.#own = tables.map(({ flags }) => ownedIn(flags));
     this.#applied = null;
   }
 
@@ -43,6 +43,15 @@ export class SimFilter implements StandbyMap {
     return this.#applied.own;
   }
 
+  /** Returns in how many buckets of a group new clients are accepted at present. */
+  countOwn(group: number): number {
+    let count = 0;
+    for (const word of this.own[group] ?? []) {
+      for (let rest = word | 0; rest !== 0; rest &= rest - 1) count++;
+    }
+    return count;
+  }
+
   /** Returns the flags of a bucket at present, like native/filter/farm_standby.bpf.h. */
   flagsOf(group: number, bucket: number): number {
     const table = this.tables[group];
@@ -59,11 +68,21 @@ export class SimFilter implements StandbyMap {
   }
 
   #accepted(group: number): Uint32Array {
-    const map = new Uint32Array(bucketCount / 32);
-    for (let b = 0; b < bucketCount; b++) {
-      if ((this.flagsOf(group, b) & tableFlag.own) === 0) continue;
-      map[b >> 5] = (map[b >> 5] ?? 0) | (1 << (b & 31));
-    }
-    return map;
+    const flags = new Uint8Array(bucketCount);
+    for (let b = 0; b < bucketCount; b++) flags[b] = this.flagsOf(group, b);
+    return ownedIn(flags);
   }
+}
+
+function ownedIn(flags: Uint8Array): Uint32Array {
+  const { own } = tableFlag;
+  const map = new Uint32Array(bucketCount / 32);
+  for (let i = 0; i < map.length; i++) {
+    let word = 0;
+    for (let bit = 0; bit < 32; bit++) {
+      word |= Number(((flags[i * 32 + bit] as number) & own) !== 0) << bit;
+    }
+    map[i] = word;
+  }
+  return map;
 }

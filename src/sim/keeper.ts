@@ -3,6 +3,7 @@
  * rules of native/beat/engine.cc and lease.h, for one module and one network. Times are in milliseconds on the
  * node's own clock. With `askMs`, all nodes ask before they judge, as in native/beat/ask.h.
  */
+import { maskHas } from '../core/bits.ts';
 import { type FarmTiming, type Reach, summaryFlag } from '../core/farm.ts';
 import { Questions } from './questions.ts';
 import { Standby, type StandbyMap } from './standby.ts';
@@ -172,6 +173,11 @@ export class Keeper {
     if (summary.epoch !== epoch || summary.members !== members) this.standby.forget();
     this.summary = summary;
     this.spoken = spoken;
+    // Like withdraw_leases in engine_lease.cc: the lease ends before a heartbeat says that it is not wanted.
+    if (!summary.serving) {
+      this.leaseEndMs = 0;
+      this.listenUntilMs = never;
+    }
     if ((summary.flags & summaryFlag.open) === 0) this.mustShut = false;
     if (summary.epoch >= this.excludedEpoch) this.excludedEpoch = 0;
     for (const peer of this.peers.values()) this.#checkExcluded(peer.summary);
@@ -234,6 +240,11 @@ export class Keeper {
     if (beat.isQuestion) this.#sendTo(beat.from, peer, nowMs, false);
     this.#renew(nowMs);
     return true;
+  }
+
+  /** True if each peer has been heard or has been reported as silent. */
+  get knowsPeers(): boolean {
+    return [...this.peers.values()].every((peer) => peer.known);
   }
 
   /** Reports everything that is known to a new agent. */
@@ -334,7 +345,7 @@ export class Keeper {
 
   #checkExcluded(theirs: Summary): void {
     if ((this.summary.flags & 1) === 0 || theirs.members === 0n) return;
-    if (has(theirs.members, this.me)) return;
+    if (maskHas(theirs.members, this.me)) return;
     // Like isBetter in farm-state.ts: of two views with the same epoch, the one with the lower leader wins.
     const tie = theirs.epoch === this.summary.epoch && lowest(theirs) < lowest(this.summary);
     if (theirs.epoch > this.summary.epoch || tie) {
@@ -376,10 +387,10 @@ export class Keeper {
     const silentMs = nowMs - peer.heardMs;
     const deaf = this.guards.deafCap && this.#isDeaf(peer);
     const isRecent = silentMs <= 2 * heartbeatMs;
-    if (!isRecent && has(this.spoken, node)) return false;
+    if (!isRecent && maskHas(this.spoken, node)) return false;
     const heard = peer.questions === null ? isRecent : peer.up;
-    if (has(this.summary.members, node)) return heard || deaf;
-    const counts = this.guards.strangersCap && has(peer.summary.members, this.me);
+    if (maskHas(this.summary.members, node)) return heard || deaf;
+    const counts = this.guards.strangersCap && maskHas(peer.summary.members, this.me);
     return counts && (heard || (deaf && silentMs <= suspectMs));
   }
 
@@ -392,7 +403,7 @@ export class Keeper {
     for (const peer of this.peers.values()) {
       const { epoch, members, flags } = peer.summary;
       if (nowMs - peer.heardMs > this.timing.suspectMs || peer.hung || members === 0n) continue;
-      const rival = (flags & summaryFlag.open) !== 0 && !has(members, this.me);
+      const rival = (flags & summaryFlag.open) !== 0 && !maskHas(members, this.me);
       if (rival || epoch > this.summary.epoch) return true;
     }
     return false;
@@ -406,7 +417,7 @@ export class Keeper {
     const { heartbeatMs, suspectMs } = this.timing;
     for (const peer of this.peers.values()) {
       const { members, flags } = peer.summary;
-      if (nowMs - peer.heardMs > suspectMs || peer.hung || has(members, this.me)) continue;
+      if (nowMs - peer.heardMs > suspectMs || peer.hung || maskHas(members, this.me)) continue;
       if ((flags & summaryFlag.open) === 0 && members === 0n) continue;
       if (nowMs - Math.max(peer.backMs, peer.echoedMs) >= suspectMs + 2 * heartbeatMs) return true;
     }
@@ -423,10 +434,6 @@ export class Keeper {
     this.plannedMs = wake;
     return wake;
   }
-}
-
-function has(members: bigint, node: number): boolean {
-  return ((members >> BigInt(node)) & 1n) === 1n;
 }
 
 /** Returns the lowest bit of the members, as a number that can be compared. */

@@ -87,6 +87,7 @@ export const mutants: readonly Mutant[] = [
     mayOwnUnready: () => true,
   }),
   plant('a claim is used as soon as it is made', ['two answers'], { settleMs: () => 0 }),
+  plant('a new agent resumes a claim that has ended', ['two answers'], { resumes: () => true }),
   plant('a leader issues although another may act', ['two answers'], { mayIssue: () => true }, [
     'pairCut',
     'deaf',

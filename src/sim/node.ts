@@ -15,7 +15,7 @@ import { type Answers, withAnswer } from '../core/admission.ts';
 import type { FarmRules } from '../core/farm-rules.ts';
 import { bitmapBytes, nobody } from '../core/farm-types.ts';
 import { SimFilter } from './filter.ts';
-import { Keeper, type KeeperEvent, type KeeperGuards, noSummary, type Summary } from './keeper.ts';
+import { Keeper, type KeeperEvent, type KeeperGuards, type Summary } from './keeper.ts';
 import { SimInquiry } from './inquiry.ts';
 import type { World } from './world.ts';
 
@@ -68,8 +68,10 @@ export class SimNode {
   tickAt = Number.POSITIVE_INFINITY;
   filter: SimFilter;
   flows: Flow[] = [];
-  /** Survives everything. */
-  disk: Snapshot | null = null;
+  /** What the agent has left for the next one during this boot. */
+  kept: Snapshot | null = null;
+  /** Survives a reboot, so that the checks can tell views apart by their names. */
+  #epochMax = 0;
   /** Whether the health gate is open, and since when it has been shut. */
   gate = true;
   gateShutMs = 0;
@@ -124,6 +126,7 @@ export class SimNode {
     this.frozen = false;
     this.filter = new SimFilter(this.config.groups.length, () => this.nowMs);
     this.flows = [];
+    this.kept = null;
     this.startKeeper();
     this.startAgent();
   }
@@ -142,6 +145,8 @@ export class SimNode {
     this.keeperPaused = false;
     this.inbox.length = 0;
     this.#unread = null;
+    // Like src/host/runtime.ts: the claim ended with the heartbeats that announced it.
+    if (this.kept !== null) this.kept = { ...this.kept, settled: false };
     this.keeper = new Keeper(
       this.id,
       this.config.nodes,
@@ -269,13 +274,13 @@ export class SimNode {
       const isRunning = this.state.role !== 'stopped';
       this.state = farmInit(this.config);
       this.inquiry.start();
-      if (isRunning) this.startModule(this.disk);
+      if (isRunning) this.startModule(this.kept);
       this.keeper?.resync();
     });
   }
 
   startModule(adopt: Snapshot | null): void {
-    const epochMax = this.disk?.epochMax ?? 0;
+    const epochMax = this.#epochMax;
     // A start takes time, so no two starts of a server have the same time. The others use it to tell which status
     // is newer.
     this.#startedMs = Math.max(this.nowMs, this.#startedMs + 0.001);
@@ -285,6 +290,11 @@ export class SimNode {
   startAgent(): void {
     const { keeper } = this;
     if (keeper === null || this.agentUp) return;
+    // Like src/host/node.ts: a farm is taken over only when the heartbeats have reported on all peers.
+    if (this.kept !== null && !keeper.knowsPeers) {
+      this.world.do(this.world.nowMs + 5, '', () => this.frozen || this.startAgent());
+      return;
+    }
     this.agentUp = true;
     this.agentPaused = false;
     this.agentStirs = false;
@@ -294,12 +304,11 @@ export class SimNode {
     this.ring = [];
     this.state = farmInit(this.config);
     this.inquiry.start();
-    const adopt = keeper.summary !== noSummary && !keeper.everHung ? this.disk : null;
-    if (adopt === null) this.upset++;
+    if (this.kept === null || keeper.everHung) this.upset++;
     keeper.everHung = false;
     this.answers = {};
     this.isOut = false;
-    this.startModule(adopt);
+    this.startModule(this.kept);
     keeper.resync();
     for (const { id } of this.world.nodes) {
       const upMs = this.world.upAt[this.id]?.[id] ?? 0;
@@ -412,7 +421,6 @@ export class SimNode {
           node: this.id,
           life: this.agentLife,
           effect,
-          wanted: this.state.wanted,
           view: this.state.role === 'stopped' ? null : this.state.view,
         });
         return;
@@ -431,7 +439,8 @@ export class SimNode {
         this.world.record(this.id, effect.record, effect.text);
         return;
       case 'persist':
-        this.disk = effect.snapshot;
+        this.kept = effect.snapshot;
+        this.#epochMax = effect.snapshot.epochMax;
         return;
       case 'gratuitous':
         return;
@@ -441,12 +450,8 @@ export class SimNode {
     }
   }
 
-  install(
-    effect: FarmEffect & { readonly kind: 'install' },
-    wanted: readonly Uint8Array[],
-    view: View | null,
-  ): void {
-    this.filter.install(effect.tables, wanted);
+  install(effect: FarmEffect & { readonly kind: 'install' }, view: View | null): void {
+    this.filter.install(effect.tables);
     this.world.checks.viewInstalled(this, view);
     this.installedView = view;
     // The module has stopped, and all its connections end with it.

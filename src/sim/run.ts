@@ -8,6 +8,7 @@ import {
   type FaultKind,
   faultKinds,
   planFault,
+  planStandby,
   setDeaf,
 } from './faults.ts';
 import { allGuards, type KeeperGuards } from './keeper.ts';
@@ -35,6 +36,13 @@ export interface SimOptions {
   /** Plans further faults at fixed times. */
   readonly scene?: (world: World) => void;
 }
+
+/** The kinds of runs. The same seed gives a different run in each of them. */
+export const variants = {
+  plain: {},
+  ask: { asks: true },
+  standby: { asks: true, faults: [], scene: planStandby },
+} as const satisfies Record<string, SimOptions>;
 
 /** The farm must be whole within this time after the last fault. A peer without a channel expires in it. */
 export const calmMs = 8000;

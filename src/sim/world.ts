@@ -33,7 +33,6 @@ export type Happening =
       readonly node: number;
       readonly life: number;
       readonly effect: FarmEffect & { readonly kind: 'install' };
-      readonly wanted: readonly Uint8Array[];
       readonly view: View | null;
     }
   | {
@@ -206,7 +205,7 @@ export class World {
       case 'install': {
         const node = this.node(item.node);
         if (!node.agentUp || node.agentLife !== item.life) return;
-        node.install(item.effect, item.wanted, item.view);
+        node.install(item.effect, item.view);
         return;
       }
       case 'message':

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { farmInit, farmSnapshot, summaryFlag } from '../../src/core/farm.ts';
 import { Bench, timing } from './farm-bench.ts';
 
 describe('farm: partitions', () => {
@@ -215,6 +216,37 @@ describe('farm: the agent starts again', () => {
       assert.deepEqual(bench.buckets(node, 'own'), before);
     });
   }
+
+  it('shuts the filter before it asks for a lease, if the previous agent had given up its claim', () => {
+    const bench = Bench.whole(2);
+    bench.holdLetters = true;
+    bench.holdInstalls.add(1);
+    const rival = { flags: summaryFlag.running | summaryFlag.open, viewEpoch: 99, viewMembers: 1n };
+    const kinds = bench.give(1, { kind: 'summary', node: 0, ...rival }).map(({ kind }) => kind);
+    assert.deepEqual(
+      kinds.filter((kind) => kind !== 'record' && kind !== 'send'),
+      ['persist', 'announce', 'install'],
+    );
+
+    // The agent dies before the filter has the new table.
+    const adopt = bench.last(1, 'persist').snapshot;
+    bench.states.set(1, farmInit(bench.state(1).config));
+    bench.give(1, { kind: 'start', ready: true, adopt, epochMax: 0 });
+    assert.equal(bench.last(1, 'announce').serving, false);
+    assert.notEqual(bench.last(1, 'announce').flags & summaryFlag.open, 0);
+    assert.equal(bench.owned(1), 0);
+  });
+
+  it('announces its claim before it serves, if the previous agent had not settled', () => {
+    const bench = Bench.whole(1);
+    const adopt = { ...farmSnapshot(bench.state(0)), settled: false };
+    bench.states.set(0, farmInit(bench.state(0).config));
+    bench.give(0, { kind: 'start', ready: true, adopt, epochMax: 0 });
+    bench.advance(timing.suspectMs);
+    assert.equal(bench.owned(0), 0);
+    bench.advance(3 * timing.heartbeatMs);
+    assert.equal(bench.owned(0), 4096);
+  });
 
   it('keeps its buckets held for connections', () => {
     const bench = Bench.whole(2);

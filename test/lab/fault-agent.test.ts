@@ -182,3 +182,24 @@ describe('faults of a server', { skip, timeout: 300_000 }, () => {
     await farm.members(all);
   });
 });
+
+describe('a farm of one server', { skip, timeout: 120_000 }, () => {
+  test('a new holdfastd needs a new view before it serves, and a new agent does not', async (t) => {
+    const farm = await Farm.up({ modes: ['invisible'], on: ['s1'] });
+    t.after(() => farm.down());
+    const host = farm.host('s1');
+    const epochs = async () => {
+      await ready(farm, ['s1']);
+      await farm.settled(['s1']);
+      return epochsAt(farm, 's1');
+    };
+    const first = await epochs();
+    await killAgent(host);
+    assert.deepEqual(await epochs(), first);
+
+    for (const id of processesOf(host).all) signal(id, 'SIGKILL');
+    assert.ok(await until(() => processesOf(host).all.length === 0, 10_000));
+    await farm.cluster.startAgent(host);
+    assert.notDeepEqual(await epochs(), first);
+  });
+});

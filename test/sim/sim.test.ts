@@ -1,15 +1,18 @@
 /**
  * Tests the farm under faults. SIM_SEED=n replays one seed and prints its last transitions, and
- * SIM_SEEDS=n sets the number of seeds (2,000). A seed that has ever failed is added to
- * regressions.json with what it found.
+ * SIM_SEEDS=n sets the number of seeds (2,000). SIM_VARIANT=ask or standby applies both to that
+ * variant. A seed that has ever failed is added to regressions.json with what it found.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
-import { planStandby } from '../../src/sim/faults.ts';
 import { mutants } from '../../src/sim/mutants.ts';
-import { runSeed, type SimResult } from '../../src/sim/run.ts';
+import { runSeed, type SimResult, variants } from '../../src/sim/run.ts';
 
+type Variant = keyof typeof variants;
+
+const chosen = (process.env['SIM_VARIANT'] ?? 'plain') as Variant;
+assert.ok(chosen in variants, `SIM_VARIANT must be one of ${Object.keys(variants).join(', ')}`);
 const replay = process.env['SIM_SEED'];
 const seeds = Number(process.env['SIM_SEEDS'] ?? 2000);
 const chunk = 250;
@@ -17,18 +20,20 @@ const chunk = 250;
  * Seeds that found planted bugs. They are tried first, because searching for such seeds takes
  * longer than running all others.
  */
-const finders = [8, 21, 28, 39, 47, 57, 92, 129, 148, 161, 170, 173, 259, 324, 365, 394, 756];
+const finders = [
+  8, 21, 28, 39, 47, 57, 92, 129, 148, 161, 170, 173, 259, 324, 365, 394, 531, 756, 7728,
+];
 const regressions = JSON.parse(
   readFileSync(new URL('../../../test/sim/regressions.json', import.meta.url), 'utf8'),
-) as readonly { readonly seed: number; readonly found: string }[];
+) as readonly { readonly seed: number; readonly variant?: Variant; readonly found: string }[];
 
-function report(result: SimResult): string {
-  return [`SIM_SEED=${result.seed}: ${result.text}`, ...result.trace].join('\n');
+function report({ seed, text, trace }: SimResult, variant = chosen): string {
+  return [`SIM_VARIANT=${variant} SIM_SEED=${seed}: ${text}`, ...trace].join('\n');
 }
 
-function mustHold(seed: number): SimResult {
-  const result = runSeed(seed);
-  assert.ok(result.ok, report(result));
+function mustHold(seed: number, variant = chosen): SimResult {
+  const result = runSeed(seed, variants[variant]);
+  assert.ok(result.ok, report(result, variant));
   return result;
 }
 
@@ -56,21 +61,15 @@ if (replay !== undefined) {
     }
 
     it('servers that ask before they judge: one answer at most, whole again after', () => {
-      for (let seed = 1; seed <= seeds / 50; seed++) {
-        const result = runSeed(seed, { asks: true });
-        assert.ok(result.ok, `with asks, ${report(result)}`);
-      }
+      for (let seed = 1; seed <= seeds / 50; seed++) mustHold(seed, 'ask');
     });
 
     it('faults while heirs take over: one answer at most, whole again after', () => {
-      for (let seed = 1; seed <= seeds / 20; seed++) {
-        const result = runSeed(seed, { asks: true, faults: [], scene: planStandby });
-        assert.ok(result.ok, `with heirs, ${report(result)}`);
-      }
+      for (let seed = 1; seed <= seeds / 20; seed++) mustHold(seed, 'standby');
     });
 
     it('seeds that once failed', () => {
-      for (const { seed } of regressions) mustHold(seed);
+      for (const { seed, variant = 'plain' } of regressions) mustHold(seed, variant);
     });
 
     it('two runs of a seed are the same', () => {
