@@ -1,5 +1,6 @@
 /** The waits of the command `swap` of an automatic mirror, before and after its order. */
-import type { MirrorState } from '../core/mirror.ts';
+import { swapObstacle } from '../core/mirror-lead.ts';
+import type { ArbiterAnswer, MirrorState } from '../core/mirror.ts';
 import { rests, serves, works } from './automatic-shown.ts';
 import type { Patience } from './patience.ts';
 
@@ -10,6 +11,20 @@ export interface SwapPorts {
   readonly loop: { readonly state: MirrorState; readonly idle: boolean };
   readonly patience: Patience;
   readonly nowMs: () => number;
+}
+
+/**
+ * Returns why the arbiter cannot be used at this moment, or null if it can. The core knows only the answer to its last
+ * question, and the arbiter may have fallen silent since. A swap would then stop the application on both servers.
+ */
+export async function arbiterFault(
+  state: MirrorState,
+  read: () => Promise<ArbiterAnswer>,
+): Promise<string | null> {
+  // In all other cases, the swap is refused for another reason.
+  if (state.phase !== 'second' && swapObstacle(state) !== null) return null;
+  const answer = await read();
+  return 'why' in answer ? answer.why : null;
 }
 
 /**
@@ -35,6 +50,7 @@ export async function swapFailure(
   answerMs: number,
 ): Promise<string | null> {
   const beganMs = nowMs();
+  const primary = loop.state.durable.record?.primary;
   let [left, byMs] = [false, beganMs + answerMs];
   await patience.until(() => {
     const now = loop.state;
@@ -43,6 +59,9 @@ export async function swapFailure(
     const isRefused = !left && patience.isLate(beganMs + refusalMs) && serves(now);
     return (left && loop.idle && rests(now)) || isRefused || patience.isLate(byMs);
   }, byMs);
+  const { durable, arbiterBad, arbiterWhy } = loop.state;
+  const fault = durable.record?.primary === primary ? (arbiterBad ?? arbiterWhy) : null;
+  if (left && fault !== null) return `the arbiter could not name the next primary: ${fault}`;
   if (loop.state.phase !== phase) return null;
   return left ? 'the other server did not take over' : 'it had no effect';
 }

@@ -48,7 +48,7 @@ import {
   tellAlerts,
 } from './automatic-shown.ts';
 import { type AutomaticMemory, type AutomaticRecord, MemoryFile } from './automatic-state.ts';
-import { swapFailure, untilArbiterIsAsked } from './automatic-swap.ts';
+import { arbiterFault, swapFailure, untilArbiterIsAsked } from './automatic-swap.ts';
 import { hasGoneSilent, ReadyWatch } from './ready-watch.ts';
 import { keepForNext } from './runtime.ts';
 
@@ -306,9 +306,14 @@ export class AutomaticMirror implements Hosted {
   async swap(sync: boolean): Promise<void> {
     const nowMs = () => this.#ports.mirror.nowMs();
     const ports = { loop: this.#loop, patience: this.#patience, nowMs };
+    const verb = sync ? 'swap' : 'swap nosync';
+    const fault = await arbiterFault(this.#loop.state, () =>
+      this.#ports.register().read(this.name),
+    );
+    if (fault !== null)
+      throw new HoldfastError('HF-MIRROR-137', { module: this.name, verb, reason: fault });
     await untilArbiterIsAsked(ports);
     const { phase } = this.#loop.state;
-    const verb = sync ? 'swap' : 'swap nosync';
     if (phase !== 'prim' && phase !== 'primGate' && phase !== 'second')
       throw this.#impossible(verb);
     this.#order(sync ? 'swap' : 'swapNosync');

@@ -82,6 +82,12 @@ describe('swap', () => {
     });
   }
 
+  test('the former primary names the new one', async () => {
+    const record = { incarnation: 1, epoch: 8, primary: 'n2', inSync: ['n2'] };
+    const { n1 } = servers(mirror({ role: 'none', record }, { state: 'WAIT' }));
+    assert.match((await cli(n1, ['swap'])).out, /^db {2}WAIT .*\nn2 is now the primary of db\n$/);
+  });
+
   test('another word before the module is refused', async () => {
     const { n1 } = servers();
     const { code, err } = await cli(n1, ['swap', 'no-sync', 'db']);

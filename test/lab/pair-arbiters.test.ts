@@ -40,6 +40,22 @@ describe('the arbiter of a mirror', { skip, timeout: 400_000 }, () => {
       text.test((await pair.status(host)).why.join('\n')) ? true : null,
     );
 
+  test('a swap is refused if the witness has only just fallen silent', async () => {
+    await pair.becomes(a, 'PRIM Ready');
+    await pair.becomes(b, 'SECOND Ready');
+    pair.pauseWitness('SIGSTOP');
+    try {
+      await Promise.all(
+        [a, b].map((host) =>
+          assert.rejects(pair.cluster.client(host).swap(module, true), { code: 'HF-MIRROR-137' }),
+        ),
+      );
+      assert.equal((await pair.status(a)).state, 'PRIM');
+    } finally {
+      pair.pauseWitness('SIGCONT');
+    }
+  });
+
   test('a witness that lost its records is given them anew, and decides by them', async () => {
     const former = await incarnation(a);
     pair.stopWitness();

@@ -86,8 +86,15 @@ function swapCommand(program: Command, run: Run): void {
     const name = await chosenModule(client, 'swap', options.module ?? (sync ? first : second));
     const module = await client.swap(name, sync);
     if (options.json === true) printJson(run.io, module);
-    else run.io.out(moduleLine(module, run.io.color));
+    else run.io.out(moduleLine(module, run.io.color) + newPrimaryText(module));
   });
+}
+
+/** The state of a former primary does not show by itself that the swap has succeeded. */
+function newPrimaryText({ name, pair }: ModuleStatus): string {
+  const peer = pair?.peer.node;
+  const hasMoved = peer !== undefined && pair?.record?.primary === peer;
+  return hasMoved ? `${peer} is now the primary of ${name}\n` : '';
 }
 
 function failoverCommand(program: Command, run: Run): void {
