@@ -99,6 +99,11 @@ export function hostPort(addr: string, port: number): string {
  * Time limit for one address. A server on a LAN answers in under 1 ms, a busy one in about 100 ms.
  */
 const attemptMs = 1500;
+/**
+ * An answer may take hours, but a server that has lost its power will never send it. After this much silence, the kernel
+ * probes the other one once a second, and ends the connection if ten probes have no answer.
+ */
+const idleMs = 5000;
 
 /**
  * Opens a TLS connection to a node, trying its addresses in turn. Rejects with HF-PEER-001, which
@@ -169,6 +174,7 @@ function dialOnce(
       clearTimeout(timer);
       socket.removeAllListeners('error');
       socket.setNoDelay(true);
+      socket.setKeepAlive(true, idleMs);
       resolve(socket);
     });
   });
