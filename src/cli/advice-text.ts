@@ -3,7 +3,7 @@ import type { Counts, Expected } from '../core/detection.ts';
 import type { ClusterLoss } from '../api/client.ts';
 import type { DetectionStatus } from '../host/face.ts';
 import type { Advice } from '../host/advice.ts';
-import { duration, table } from './format.ts';
+import { duration, plural, table } from './format.ts';
 
 /** Rounds to two significant digits: `0.0012`, `14`, `3500`, `2.1e+6`. */
 export function rough(value: number): string {
@@ -92,9 +92,9 @@ export function adviceText(
     nodesText(nodes),
     table(head, prices, false),
     `In brackets: the 95 % confidence interval. This sample may miss anything that happens less often than every ${duration(watchedMs / 3)}.\n`,
-    ...(askSuspectMs === undefined ? [] : [askText(askSuspectMs, heartbeatMs, nodes)]),
     proposalText(proposed, profile, lostCount, file),
     ...(shorter === null ? [] : [shorterText(shorter)]),
+    ...(askSuspectMs === undefined ? [] : [askText(askSuspectMs, heartbeatMs, nodes)]),
   ].join('\n');
 }
 
@@ -106,10 +106,20 @@ function askText(
 ): string {
   const peers = nodes.flatMap((node) => node.peers);
   const suspected = peers.reduce((sum, { silences }) => sum + silences.suspected, 0);
+  const lateMs = Math.max(...nodes.map(({ latenessUs }) => quantile(latenessUs, 1))) / 1000;
+  const lapsed = nodes.reduce((sum, { leasesLapsed }) => sum + leasesLapsed, 0);
+  // A lease ends this long after the first question for its echo was due (lease_limit in native/beat/lease.h).
+  const spareMs = Math.floor(suspectMs - 1.5 * heartbeatMs - Math.min(20, suspectMs / 10));
+  const timers = `a timer was up to ${rough(lateMs)} ms late, and leases lapsed ${plural(lapsed, 'time')}`;
+  const verdict =
+    lateMs >= spareMs || suspected > 0
+      ? `ask is too short for these servers: ${timers}. Raise ask or remove it.`
+      : `ask was long enough in this sample: ${timers}.`;
   return (
+    'The table and the proposal apply only without ask; with it, slost_count does not make a server suspect.\n' +
     `in force: ask, with which a server is suspect after ${suspectMs} ms; false suspicions in this sample: ${suspected}\n` +
-    `It bears stalls of ${suspectMs - heartbeatMs} ms (keepalived: ${2 * heartbeatMs} ms). If TIMER LATE comes close to that, raise ask or remove it.\n` +
-    'The table and the proposal show what slost_count would do without ask.\n'
+    `It bears stalls of ${suspectMs - heartbeatMs} ms (keepalived: ${2 * heartbeatMs} ms), but one of ${spareMs} ms may already silence the virtual IP.\n` +
+    `${verdict}\n`
   );
 }
 
@@ -131,7 +141,9 @@ function proposalText(
     return 'no timeout is acceptable here: repair the network first, or add a second one\n';
   }
   const mirrors =
-    profile === null ? '' : `for mirrors, in userconfig.xml: <heart timing="${profile}"/>\n`;
+    profile === null
+      ? ''
+      : `for mirrors, the fastest profile that this sample justifies, in userconfig.xml: <heart timing="${profile}"/>\n`;
   if (proposed === lostCount) return `proposed: leave slost_count="${proposed}"\n${mirrors}`;
   const next =
     file === undefined

@@ -93,6 +93,23 @@ describe('holdfast detection', () => {
     assert.match(out, /leave slost_count="4"/);
   });
 
+  for (const [lateUs, suspected, verdict] of [
+    [32_768, 0, /ask was long enough in this sample: a timer was up to 33 ms late.*\n$/],
+    [40_960, 0, /ask is too short .* up to 41 ms late.* Raise ask or remove it\.\n$/],
+    [2048, 1, /ask is too short .* Raise ask or remove it\.\n$/],
+  ] as const) {
+    test(`with ask: the verdict on ${lateUs} us and ${suspected} suspicions comes last`, async () => {
+      const node = cluster([]);
+      const silences = { watchedMs: day, late: [], suspected };
+      const status = detected('n1', 'n2', []);
+      const peers = status.peers.map((peer) => ({ ...peer, silences }));
+      node.detected = { ...status, peers, askSuspectMs: 125, latenessUs: [[lateUs, 1]] };
+      const { out } = await cli(node, ['detection', '-H', 'n1']);
+      assert.match(out, /one of 37 ms may already silence the virtual IP/);
+      assert.match(out, verdict);
+    });
+  }
+
   test('a file with the proposal, which the product takes', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'holdfast-detection-'));
     const file = join(folder, 'cluster.xml');
