@@ -21,7 +21,7 @@ const long = new RegExp(
     '/console/(new|oidc|proxy)',
     '/lab/(alerts-kills|api-document|changes|console-process|copy|demo|first-mirror|grow|healing|left-alone)',
     '/lab/(light-load|mirror-vip|module-changes|names|overload|overview|recovery|two-cards-faults|watch)',
-    '/lab/farm-(containers|delivery|lost|moves|standby|steady)',
+    '/lab/farm-(containers|delivery|lost|moves|rules|standby|steady)',
     '/lab/fault-(agent|input|network|power|rows-)',
     '/lab/pair-(apps|arbiters|calm|distant|faults|fence|many|nemesis)',
     '/lab/replica-(apart|apps|distant|kill)',

@@ -285,6 +285,7 @@ const moduleRows: readonly Row[] = [
   [242, 'dns', 'The names of a mirror do not point to its primary yet.', 'Check the DNS server and the key. Holdfast keeps trying.'],
   [243, 'hook', 'The script that redirects the clients of a mirror keeps failing.', '`holdfast log -m {module}` shows what it printed. Holdfast keeps trying.'],
   [244, 'failed', 'A check has failed, and the primary of a mirror gives up the service. The other server takes over if it can.', '`holdfast log -m {module}` on this server shows what the application printed.', { isNotice: true }],
+  [245, 'rules', 'A server of a farm answers no clients, because another one has different load-balancing rules.', "Run `holdfast config {module} -H '*'` on the server that has the right ones."],
   [250, 'filesystem:{name}', 'A file system is nearly full, or read-only.', 'Free up space, or repair it.'],
   [251, 'disk:{name}', 'A disk is slow, or does not store data.', 'Look at `dmesg`, and repair the disk.'],
   [252, '{monitor}:{name}', 'Another monitor warns.', why],

@@ -87,7 +87,7 @@ function isOutdone(work: FarmState, heirs: readonly number[]): boolean {
   );
 }
 
-function powerOf(work: FarmState, node: number, group: number): number {
+export function powerOf(work: FarmState, node: number, group: number): number {
   const powers = node === work.config.me ? work.powers : peerOf(work, node).status?.powers;
   const set = powers?.[group];
   return set ?? work.config.groups[group]?.powers[node] ?? 0;

@@ -149,6 +149,12 @@ export const agentErrors = {
     hint: 'Run `holdfast stop -m {module}`, then repeat the command. The replicated directories of a mirror remain.',
     http: 409,
   },
+  'HF-AGENT-030': {
+    sentence:
+      '{module} answers no clients on this server, because {node} shares them by different rules',
+    hint: "Give all servers the same `<rule>` elements with `holdfast config {module} -f FILE -H '*'`. Otherwise, two servers would answer the same client.",
+    http: 409,
+  },
   'HF-AGENT-050': {
     sentence: '{module} is stopped, and this server does not reboot: {why}. {cause}',
     hint: 'Mend the cause, then run `holdfast start -m {module}`, which also begins a new count of reboots.',

@@ -16,6 +16,7 @@ import { Farm } from './farm.ts';
 import type { AutomaticIntake } from './hosted.ts';
 import { type Heard, Inquiries, parseInquiry } from './inquiries.ts';
 import type { Logger } from './logger.ts';
+import { addNews, type News, newsFor } from './exchange-news.ts';
 import { FarmLinks } from './farm-links.ts';
 import { clusterTimes } from './farm-timing.ts';
 import type { ModuleNumbers } from './module-numbers.ts';
@@ -68,27 +69,6 @@ interface Listener {
   readonly config: Pick<ModuleConfig, 'fileSignature'>;
   readonly farm: Farm | null;
   readonly pair: AutomaticIntake | null;
-}
-
-/** What a batch of heartbeat events means for each farm. */
-type News = Map<Farm, FarmNews[]>;
-
-function addNews(news: News, farm: Farm, item: FarmNews): void {
-  const list = news.get(farm);
-  if (list === undefined) news.set(farm, [item]);
-  else list.push(item);
-}
-
-/** Returns what the farm of one module learns from an event. */
-function newsFor(module: string, item: Heard): readonly FarmNews[] {
-  const { node } = item;
-  if (item.kind === 'peer') {
-    const { reach, boot, hung, hears = false } = item;
-    return [{ kind: 'peer', node, reach, boot, hung, hears }];
-  }
-  if (item.key !== moduleKey(module)) return [];
-  const { flags, viewEpoch, viewMembers } = item;
-  return [{ kind: 'summary', node, flags, viewEpoch, viewMembers }];
 }
 
 export class Exchange {
@@ -165,6 +145,11 @@ export class Exchange {
       {
         me,
         nodeName: (id) => this.nodeName(id),
+        rulesOf: (node) => this.#ports.peerTable.rulesOf(node, config.name),
+        alertRules: (error) => {
+          const text = error === null ? '' : `${error.line()}. ${error.hint}`;
+          this.#ports.alerts.set(`module.${config.name}.rules`, error !== null, 'critical', text);
+        },
         nowMs: () => beat.nowMs(),
         devices,
         leaseSlot,
@@ -256,6 +241,8 @@ export class Exchange {
     // The previous agent hung. The lease waits for confirmation that the filter is closed.
     if (this.#lapsed.get(key) === 'agent_hung') news.push({ kind: 'lapsed' });
     farm.dispatch({ kind: 'news', news });
+    // Only now do the peers learn its rules. If they are new, its heartbeats already say that it does not serve.
+    this.greetAll();
   }
 
   /**
@@ -428,7 +415,10 @@ export class Exchange {
     const { beat, channel, fabric } = this.#ports;
     const { signature } = this.#ports.cluster();
     const about = { signature, macs: fabric.ownMacs(), modules: this.#signatures() };
-    channel.send(node, ownHello(beat, { ...about, numbers: this.#ports.numbers() }));
+    const rules = Object.fromEntries(
+      [...this.#ports.modules()].flatMap(([name, { farm }]) => (farm ? [[name, farm.rules]] : [])),
+    );
+    channel.send(node, ownHello(beat, { ...about, numbers: this.#ports.numbers(), rules }));
   }
 
   /** Introduces this server to all peers again after a change. */
@@ -448,6 +438,8 @@ export class Exchange {
     if (hello?.success === true) {
       this.#ports.peerTable.onHello(from, hello.data, this.#ports.beat.heartbeats);
       this.#ports.fabric.updateMacs();
+      this.#ports.beat.poll();
+      for (const [, { farm }] of this.#ports.modules()) farm?.compareRules();
       return;
     }
     // An alert says that the versions are too far apart. Such messages could be misread.

@@ -20,18 +20,19 @@ export class FarmNews {
     const { members } = data;
     if (typeof members !== 'bigint') return data;
     const names = nodesOf(members).map(this.#nameOf);
-    this.#lost = this.#members.filter((name) => !names.includes(name));
+    this.#lost = [...this.#lost, ...this.#members].filter((name) => !names.includes(name));
     this.#members = names;
     return { ...data, members: names };
   }
 
   /**
    * Call this when the filter enforces a table with which this server owns `gained` more buckets. Returns the lost
-   * servers whose clients it answers from now on. A server that leaves in order has no clients any more.
+   * servers whose clients it answers from now on. A server that leaves in order has no clients any more. If
+   * the table is not complete, a later view may still give this server the buckets that have no owner.
    */
-  tookOver(gained: number): readonly string[] {
+  tookOver(gained: number, isComplete: boolean): readonly string[] {
     const lost = this.#lost;
-    this.#lost = [];
+    if (gained > 0 || isComplete) this.#lost = [];
     return gained > 0 ? lost : [];
   }
 }

@@ -3,13 +3,8 @@
  * effects in order on the filter, the heartbeats and the peer channel.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type {
-  LoadGroup,
-  LoadRule,
-  ModuleConfig,
-  VirtualAddr,
-  VirtualInterface,
-} from '../config/model.ts';
+import type { ModuleConfig } from '../config/model.ts';
+import { type BalancingRule, balancingOf } from '../core/farm-balancing.ts';
 import type {
   CompiledTable,
   FarmEffect,
@@ -26,14 +21,15 @@ import { farmDeadline, farmInit, farmStep, type FarmState } from '../core/farm.t
 import type { DevicePart, FarmDevice, PartRule, PartVip } from './device.ts';
 import type { DrainResult, EventRecord, FarmStatus } from './face.ts';
 import { FarmAnnouncing } from './farm-announcing.ts';
+import { type BalancingPorts, FarmBalancing } from './farm-balancing.ts';
 import { FarmNews } from './farm-news.ts';
+import { groupsOf, partRules, partVips } from './farm-parts.ts';
 import { type ClusterTimes, retimed } from './farm-timing.ts';
 import { Patience } from './patience.ts';
 
 /** What a farm needs from its node. */
-export interface FarmPorts {
+export interface FarmPorts extends BalancingPorts {
   readonly me: number;
-  readonly nodeName: (node: number) => string;
   readonly nowMs: () => number;
   /** One device for each `<interface>` of the configuration, in its order. */
   readonly devices: readonly FarmDevice[];
@@ -70,17 +66,19 @@ export type Orders = Pick<Snapshot, 'draining' | 'powers'>;
 export const ordersOf = ({ draining, powers }: Orders): Orders => ({ draining, powers });
 
 /**
- * Why a farm must not accept clients here: the other servers take this one for dead, or no client
- * can reach it.
+ * Why a farm must not accept clients here: the other servers take this one for dead, no client can
+ * reach it, or another server has different rules.
  */
-export type FarmBar = 'stranded' | 'link';
+export type FarmBar = 'stranded' | 'link' | 'rules';
 
 export class Farm {
+  readonly rules: readonly BalancingRule[];
   readonly #config: ModuleConfig;
   readonly #ports: FarmPorts;
   readonly #places: readonly Place[];
   readonly #announcing: FarmAnnouncing;
   readonly #news: FarmNews;
+  readonly #balancing: FarmBalancing;
   readonly #queue: FarmEvent[] = [];
   #state: FarmState;
   #tables: readonly CompiledTable[];
@@ -110,6 +108,8 @@ export class Farm {
     this.#ports = ports;
     this.#patience = new Patience(ports.nowMs);
     this.#news = new FarmNews(ports.nodeName);
+    this.rules = balancingOf(groupsOf(config));
+    this.#balancing = new FarmBalancing(config.name, this.rules, ports);
     this.#places = ports.devices.map((device, index) => {
       const vips = partVips(config, index);
       return { device, vips, rules: partRules(config, vips) };
@@ -154,6 +154,16 @@ export class Farm {
     void this.scanSockets();
   }
 
+  /** Bars the farm, or ends that, according to the rules that the other servers have reported. */
+  compareRules(): void {
+    if (!this.#abandoned) this.bar('rules', this.#balancing.judge(this.#state));
+  }
+
+  why(): readonly string[] {
+    const { error } = this.#balancing;
+    return error === null ? [] : [error.message];
+  }
+
   /** Returns the devices of the virtual IPs if none of them has a link, otherwise an empty list. */
   linklessDevices(): readonly string[] {
     const devices = this.#places.map(({ device }) => device);
@@ -183,6 +193,7 @@ export class Farm {
     } finally {
       this.#busy = false;
     }
+    this.compareRules();
     this.#arm();
     this.#ports.changed();
     this.#patience.changed();
@@ -236,6 +247,7 @@ export class Farm {
     this.#timer = null;
     this.#scan = null;
     this.#announcing.stop();
+    this.#balancing.stop();
     this.#abandoned = true;
   }
 
@@ -337,7 +349,8 @@ export class Farm {
     const before = this.owned();
     this.#tables = tables;
     for (const place of this.#places) place.device.setPart(this.#config.name, this.#part(place));
-    const tookOver = this.#news.tookOver(this.owned() - before);
+    const isComplete = tables.every(({ owner }) => !owner.includes(nobody));
+    const tookOver = this.#news.tookOver(this.owned() - before, isComplete);
     if (tookOver.length === 0) return;
     const text = `answers the clients of ${tookOver.join(', ')}`;
     this.#ports.record('view', text, { tookOver });
@@ -417,11 +430,6 @@ export class Farm {
   }
 }
 
-/** Returns the groups of a module. A farm without a load-balancing list has none. */
-export function groupsOf(config: ModuleConfig): readonly LoadGroup[] {
-  return config.vip?.groups ?? [];
-}
-
 function countFlag(flags: Uint8Array, bit: number): number {
   let count = 0;
   for (const flag of flags) if ((flag & bit) !== 0) count++;
@@ -442,46 +450,4 @@ function unionOf(maps: readonly (Uint8Array | undefined)[]): Uint8Array {
   for (const map of maps)
     map?.forEach((bits, index) => (union[index] = (union[index] ?? 0) | bits));
   return union;
-}
-
-function partVips(config: ModuleConfig, index: number): readonly PartVip[] {
-  const virtual = config.vip?.interfaces[index]?.virtualInterface ?? null;
-  return virtual === null ? [] : virtual.addrs.map((addr) => partVip(config, virtual, addr));
-}
-
-function partVip(config: ModuleConfig, virtual: VirtualInterface, addr: VirtualAddr): PartVip {
-  const groups = groupsOf(config);
-  const matches = (rule: LoadRule) => rule.virtualAddr === null || rule.virtualAddr === addr.addr;
-  const arp = groups.findIndex((group) =>
-    group.rules.some((rule) => rule.proto === 'arp' && matches(rule)),
-  );
-  return {
-    addr: addr.addr,
-    mode: virtual.type,
-    farmMac: virtual.mac,
-    // With vmac_directed, each requester needs exactly one answer, even if no ARP rule names a
-    // group.
-    arpGroup: arp >= 0 ? arp : groups.length > 0 ? 0 : -1,
-  };
-}
-
-function partRules(config: ModuleConfig, vips: readonly PartVip[]): readonly PartRule[] {
-  const rules: PartRule[] = [];
-  for (const [group, { rules: own }] of groupsOf(config).entries()) {
-    for (const rule of own) {
-      if (rule.proto === 'arp') continue;
-      const matching = [...vips.keys()].filter(
-        (index) => rule.virtualAddr === null || vips[index]?.addr === rule.virtualAddr,
-      );
-      rules.push({
-        vips: matching,
-        proto: rule.proto,
-        portLow: rule.portLow,
-        portHigh: rule.portHigh,
-        hash: rule.filter,
-        group,
-      });
-    }
-  }
-  return rules;
 }

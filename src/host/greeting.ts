@@ -1,5 +1,6 @@
 /** The greeting between agents. It has the same form in all versions, and only gains fields. */
 import * as z from 'zod';
+import type { BalancingRule } from '../core/farm-balancing.ts';
 import type { HoldfastError } from '../errors.ts';
 import type { Beat } from '../native/beat.ts';
 import { agree, firstOnly, tooFarApart, type Versions } from '../speaks.ts';
@@ -24,6 +25,8 @@ export interface Hello {
   readonly modules: Readonly<Record<string, string>>;
   /** The numbers and ports of the sender's modules. Older agents do not send them. */
   readonly numbers?: ModuleNumbers | undefined;
+  /** The load-balancing rules of each farm, by the module's name. Older agents do not send them. */
+  readonly rules?: Readonly<Record<string, readonly BalancingRule[]>> | undefined;
   /** True if the sender answers questions that replace heartbeats (see inquiries.ts). */
   readonly answers?: boolean | undefined;
   /** The versions of the calls that the sender speaks. Absent means version 1. */
@@ -34,6 +37,14 @@ export interface Hello {
 
 const versionsSchema = z.tuple([z.int().min(0), z.int().min(0)]).optional();
 const numberSchema = z.object({ number: z.int().min(0), port: z.int().nullable() });
+const ruleSchema = z.object({
+  group: z.int().min(0),
+  virtualAddr: z.string().max(64).nullable(),
+  proto: z.enum(['tcp', 'udp', 'arp', 'icmp']),
+  portLow: z.int().min(0),
+  portHigh: z.int().min(0),
+  filter: z.enum(['on_addr', 'on_port', 'on_ipid']),
+});
 
 export const helloSchema = z.object({
   kind: z.literal('hello'),
@@ -42,6 +53,8 @@ export const helloSchema = z.object({
   macs: z.record(z.string().max(64), macSchema),
   modules: z.record(z.string().max(32), z.string().max(64)),
   numbers: z.record(z.string().max(32), numberSchema).optional(),
+  // A kind of rule that only a later version knows must not void the whole greeting.
+  rules: z.record(z.string().max(32), z.array(ruleSchema)).optional().catch(undefined),
   answers: z.boolean().optional(),
   calls: versionsSchema,
   heartbeats: versionsSchema,
@@ -58,7 +71,7 @@ export function standsIn(beat: Pick<Beat, 'version'>): boolean {
 /** Returns the greeting of this agent. */
 export function ownHello(
   beat: Pick<Beat, 'version' | 'heartbeats'>,
-  about: Pick<Hello, 'signature' | 'macs' | 'modules' | 'numbers'>,
+  about: Pick<Hello, 'signature' | 'macs' | 'modules' | 'numbers' | 'rules'>,
 ): Hello & { readonly alerts: true } {
   const speaks = { calls: callVersions, heartbeats: beat.heartbeats };
   return { kind: 'hello', version, ...about, answers: standsIn(beat), alerts: true, ...speaks };

@@ -1,6 +1,8 @@
 /** Translates the configuration of a farm module for its machine, and determines which changes require a stop. */
 import type { ModuleConfig } from '../config/model.ts';
+import { balancingOf, isConflict } from '../core/farm-balancing.ts';
 import type { ModuleSettings } from '../core/module.ts';
+import { groupsOf } from './farm-parts.ts';
 
 /** Maximum time between closing the gate and stopping the application. */
 const closeTimeoutMs = 2000;
@@ -34,6 +36,11 @@ export function stopNeededFor(now: ModuleConfig, next: ModuleConfig): string | n
   const names = (config: ModuleConfig) => config.vip?.groups.map((group) => group.name) ?? [];
   if (differs(names(now), names(next))) return 'load-balancing groups';
   return null;
+}
+
+/** Returns true if the next configuration puts some clients into other buckets. */
+export function movesClients(now: ModuleConfig, next: ModuleConfig): boolean {
+  return isConflict(balancingOf(groupsOf(now)), balancingOf(groupsOf(next)));
 }
 
 /** Removes line numbers, because moving a line is not a change. */

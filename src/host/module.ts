@@ -26,7 +26,7 @@ import { checkStopped, type Hosted } from './hosted.ts';
 import { ReadyWatch } from './ready-watch.ts';
 import type { LightAddresses } from './light.ts';
 import type { ModulePorts } from './module-ports.ts';
-import { settingsOf, stopNeededFor } from './module-settings.ts';
+import { movesClients, settingsOf, stopNeededFor } from './module-settings.ts';
 import { ModuleScripts } from './module-scripts.ts';
 import { Patience } from './patience.ts';
 import { ordersBeforeRestart } from './rolling/note.ts';
@@ -177,6 +177,8 @@ export class HostedModule implements Hosted {
    */
   setConfig(config: ModuleConfig): void {
     checkStopped(this, config);
+    // With other rules, this server's buckets would contain clients that the other servers answer.
+    if (movesClients(this.#config, config)) this.#snapshot = unsettled(this.#snapshot);
     this.#config = config;
     this.#checks.reconfigure(config);
     this.#dispatch({ kind: 'settings', settings: settingsOf(this.#ready.inForce(config)) });
@@ -195,7 +197,8 @@ export class HostedModule implements Hosted {
 
   why(): readonly string[] {
     const moved = this.#addresses?.status().map(({ why }) => why) ?? [];
-    return [...moduleWhy(this.#state), ...moved.filter((why) => why !== ''), ...this.#checks.why()];
+    const closed = [...moved.filter((why) => why !== ''), ...(this.#farm?.why() ?? [])];
+    return [...moduleWhy(this.#state), ...closed, ...this.#checks.why()];
   }
 
   /** Takes the result of a custom monitor. Throws HF-MIRROR-041 if no such monitor runs. */

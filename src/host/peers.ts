@@ -4,6 +4,7 @@
  */
 import type { HoldfastError } from '../errors.ts';
 import type { ClusterConfig } from '../config/model.ts';
+import type { BalancingRule } from '../core/farm-balancing.ts';
 import type { BeatEvent, BeatStats, Reach } from '../native/beat.ts';
 import { firstOnly, type Versions } from '../speaks.ts';
 import { version } from '../version.ts';
@@ -44,7 +45,8 @@ interface Peer {
   signature: string | null;
   /** The names of networks on which it is not heard. */
   readonly lansDown: Set<string>;
-  /** Runs while the peer is heard but does not hear this server. */
+  /** Raises the alerts about these networks, unless they return or the peer falls silent before. */
+  badLans: NodeJS.Timeout | undefined;
   /** Raises the alert about its reach, if that does not change before. */
   badReach: NodeJS.Timeout | null;
   /** Runs from when its cluster.xml is found to be different, and again when either file changes. */
@@ -58,6 +60,8 @@ interface Peer {
 const oneWayMs = 1000;
 /** A shorter silence moves the clients of a farm and back, which nobody needs to know. */
 const silentMs = 1000;
+/** The networks of a server that fails fall silent one after the other. */
+const lanDownMs = 1000;
 /** After a power failure, servers need different times to boot. */
 const unheardMs = 60_000;
 /** Two machines have the same identity until only one of them has been heard for this long. */
@@ -107,9 +111,10 @@ export class PeerTable {
   setCluster(cluster: ClusterConfig): void {
     this.#cluster = cluster;
     const ids = new Set(cluster.nodes.map((node) => node.id));
-    for (const [id, { badReach, unlike }] of this.#peers) {
+    for (const [id, { badReach, badLans, unlike }] of this.#peers) {
       if (ids.has(id)) continue;
       clearTimeout(unlike);
+      clearTimeout(badLans);
       if (badReach !== null) clearTimeout(badReach);
       this.#peers.delete(id);
       const { [id]: _gone, ...macs } = this.#macs;
@@ -211,7 +216,9 @@ export class PeerTable {
   onHello(node: number, hello: Hello, heartbeats: Versions = firstOnly): void {
     const peer = this.#peers.get(node);
     if (peer === undefined) return;
-    peer.hello = hello;
+    // An agent that is starting greets before it has read its modules, but their filters are still in force.
+    const rules = hello.rules && { ...peer.hello?.rules, ...hello.rules };
+    peer.hello = { ...hello, rules };
     const text = `${this.#name(node)} runs version ${hello.version} of Holdfast, but this server runs ${version}`;
     const id = `peer.${node}.version`;
     const apart = whyApart(this.#name(node), hello, heartbeats);
@@ -247,6 +254,12 @@ export class PeerTable {
   /** Returns the numbers of the modules that each of the other nodes has reported. */
   numbers(): readonly ModuleNumbers[] {
     return [...this.#peers.values()].map(({ hello }) => hello?.numbers ?? {});
+  }
+
+  /** Returns the load-balancing rules of a farm on another node, or null if it has not reported any. */
+  rulesOf(node: number, module: string): readonly BalancingRule[] | null {
+    const rules = this.#peers.get(node)?.hello?.rules ?? {};
+    return Object.hasOwn(rules, module) ? (rules[module] ?? null) : null;
   }
 
   /** Throws HF-MIRROR-014 if this node is connected, and replicates the module through another port. */
@@ -333,7 +346,9 @@ export class PeerTable {
   }
 
   /** Returns every peer with its state, for a module that is starting. */
-  *entries(): IterableIterator<readonly [number, Readonly<Omit<Peer, 'lansDown' | 'badReach'>>]> {
+  *entries(): IterableIterator<
+    readonly [number, Readonly<Omit<Peer, 'lansDown' | 'badLans' | 'badReach'>>]
+  > {
     yield* this.#peers;
   }
 
@@ -400,14 +415,17 @@ export class PeerTable {
   #checkLans(node: number, peer: Peer): void {
     const shared = this.#lansTo(node);
     const isPartly = peer.reach !== 'silent' && peer.lansDown.size < shared.length;
-    for (const { name } of shared) {
-      this.#alerts.set(
-        lanAlert(name, node),
-        peer.lansDown.has(name) && isPartly,
-        'warning',
-        `network ${name} to ${this.#name(node)} is down; another network still carries heartbeats`,
-      );
-    }
+    const names = shared.map(({ name }) => name);
+    const down = names.filter((name) => isPartly && peer.lansDown.has(name));
+    for (const name of names) if (!down.includes(name)) this.#alerts.clear(lanAlert(name, node));
+    clearTimeout(peer.badLans);
+    if (down.length === 0) return;
+    peer.badLans = setTimeout(() => {
+      for (const name of down) {
+        const text = `network ${name} to ${this.#name(node)} is down; another network still carries heartbeats`;
+        this.#alerts.raise(lanAlert(name, node), 'warning', text);
+      }
+    }, lanDownMs).unref();
   }
 
   #checkConfig(node: number): void {
@@ -461,6 +479,7 @@ function newPeer(): Peer {
     hello: null,
     signature: null,
     lansDown: new Set(),
+    badLans: undefined,
     badReach: null,
     unlike: undefined,
     compared: '',

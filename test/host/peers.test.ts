@@ -105,6 +105,7 @@ function tableOf(t: TestContext, cluster: ClusterConfig) {
 }
 
 test('a network that is down is no alert once it is not shared any more, whatever its number', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
   const { table, lan, said } = tableOf(
     t,
     clusterOf({ back: ['n1', 'n2'], front: ['n1', 'n2', 'n3'], far: ['n1', 'n2'] }),
@@ -112,6 +113,7 @@ test('a network that is down is no alert once it is not shared any more, whateve
   lan(0, true);
   lan(1, true);
   lan(2, false);
+  t.mock.timers.tick(1000);
   assert.deepEqual(said(), ['lan.far.1']);
   // The network has another number but is still the same one.
   table.setCluster(clusterOf({ front: ['n1', 'n2', 'n3'], far: ['n1', 'n2'] }));
@@ -120,6 +122,20 @@ test('a network that is down is no alert once it is not shared any more, whateve
   assert.deepEqual(said(), []);
   table.setCluster(clusterOf({ front: ['n1', 'n2', 'n3'], far: ['n1', 'n2'] }));
   assert.deepEqual(said(), []);
+});
+
+test('networks that fall silent one after the other raise no alert about the first', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const { lan, said } = tableOf(t, clusterOf({ back: ['n1', 'n2'], front: ['n1', 'n2'] }));
+  lan(0, false);
+  t.mock.timers.tick(50);
+  assert.deepEqual(said(), []);
+  lan(1, false);
+  t.mock.timers.tick(5000);
+  assert.deepEqual(said(), []);
+  lan(1, true);
+  t.mock.timers.tick(1000);
+  assert.deepEqual(said(), ['lan.back.1']);
 });
 
 test('another cluster.xml ends no alert about an own address', (t) => {
