@@ -1,4 +1,5 @@
 /** The properties that must hold in the simulated world, after every event and when all faults are over. */
+import { nodesOf } from '../core/bits.ts';
 import type { View } from '../core/farm.ts';
 import { isBetter, nameOf } from '../core/farm-state.ts';
 import { bucketCount, nobody } from '../core/farm-types.ts';
@@ -257,9 +258,14 @@ export class Checks {
       }
     }
     if (best === null) return 'nobody has a lease';
+    // The node that a cut leaves out stays silent, even if no other one has any power.
+    const members = nodesOf(best.members);
+    const wired = this.world.nodes.filter(({ id }) =>
+      members.every((member) => this.world.isWired(id, member)),
+    );
     for (let group = 0; group < best.owners.length; group++) {
       const total = Object.values(best.powers[group] ?? {}).reduce((sum, power) => sum + power, 0);
-      const wants = this.world.nodes.some((node) => this.#power(node, group) > 0);
+      const wants = wired.some((node) => this.#power(node, group) > 0);
       if (total === 0) {
         if (wants) return `view ${best.epoch} gives group ${group} to nobody`;
         continue;
