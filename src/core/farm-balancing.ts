@@ -3,20 +3,21 @@
  * the rules decide which bucket a packet belongs to. If two servers calculate that differently, both answer some
  * clients, and neither answers others.
  */
-import type { LoadGroup, LoadRule } from '../config/model.ts';
 import { isEmpty } from './bits.ts';
 import { powerOf } from './farm-deaf.ts';
 import { type FarmState, isBoth, mayServe, peerOf } from './farm-state.ts';
 import { summaryFlag } from './farm-types.ts';
 
-/** A rule, with the position of its group. */
-export type BalancingRule = Omit<LoadRule, 'line'> & { readonly group: number };
-
-/** Returns the rules in the order in which the filter tries them. Those for ARP concern no client's packets. */
-export function balancingOf(groups: readonly LoadGroup[]): BalancingRule[] {
-  return groups.flatMap(({ rules }, group) =>
-    rules.flatMap(({ line: _line, ...rule }) => (rule.proto === 'arp' ? [] : [{ ...rule, group }])),
-  );
+/** A `<rule>` of the configuration. */
+export interface BalancingRule {
+  /** The position of its group. */
+  readonly group: number;
+  /** A virtual IP, or null for all of the module. */
+  readonly virtualAddr: string | null;
+  readonly proto: string;
+  readonly portLow: number;
+  readonly portHigh: number;
+  readonly filter: string;
 }
 
 /**

@@ -6,11 +6,19 @@ import type {
   VirtualAddr,
   VirtualInterface,
 } from '../config/model.ts';
+import type { BalancingRule } from '../core/farm-balancing.ts';
 import type { PartRule, PartVip } from './device.ts';
 
 /** Returns the groups of a module. A farm without a load-balancing list has none. */
 export function groupsOf(config: ModuleConfig): readonly LoadGroup[] {
   return config.vip?.groups ?? [];
+}
+
+/** Returns the rules in the order in which the filter tries them. Those for ARP concern no client's packets. */
+export function balancingOf(groups: readonly LoadGroup[]): BalancingRule[] {
+  return groups.flatMap(({ rules }, group) =>
+    rules.flatMap(({ line: _line, ...rule }) => (rule.proto === 'arp' ? [] : [{ ...rule, group }])),
+  );
 }
 
 export function partVips(config: ModuleConfig, index: number): readonly PartVip[] {

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { ModuleConfig } from '../config/model.ts';
-import { type BalancingRule, balancingOf } from '../core/farm-balancing.ts';
+import type { BalancingRule } from '../core/farm-balancing.ts';
 import type {
   CompiledTable,
   FarmEffect,
@@ -23,7 +23,7 @@ import type { DrainResult, EventRecord, FarmStatus } from './face.ts';
 import { FarmAnnouncing } from './farm-announcing.ts';
 import { type BalancingPorts, FarmBalancing } from './farm-balancing.ts';
 import { FarmNews } from './farm-news.ts';
-import { groupsOf, partRules, partVips } from './farm-parts.ts';
+import { balancingOf, groupsOf, partRules, partVips } from './farm-parts.ts';
 import { type ClusterTimes, retimed } from './farm-timing.ts';
 import { Patience } from './patience.ts';
 

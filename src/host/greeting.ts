@@ -40,10 +40,10 @@ const numberSchema = z.object({ number: z.int().min(0), port: z.int().nullable()
 const ruleSchema = z.object({
   group: z.int().min(0),
   virtualAddr: z.string().max(64).nullable(),
-  proto: z.enum(['tcp', 'udp', 'arp', 'icmp']),
+  proto: z.string().max(32),
   portLow: z.int().min(0),
   portHigh: z.int().min(0),
-  filter: z.enum(['on_addr', 'on_port', 'on_ipid']),
+  filter: z.string().max(32),
 });
 
 export const helloSchema = z.object({
@@ -53,8 +53,7 @@ export const helloSchema = z.object({
   macs: z.record(z.string().max(64), macSchema),
   modules: z.record(z.string().max(32), z.string().max(64)),
   numbers: z.record(z.string().max(32), numberSchema).optional(),
-  // A kind of rule that only a later version knows must not void the whole greeting.
-  rules: z.record(z.string().max(32), z.array(ruleSchema)).optional().catch(undefined),
+  rules: z.record(z.string().max(32), z.array(ruleSchema)).optional(),
   answers: z.boolean().optional(),
   calls: versionsSchema,
   heartbeats: versionsSchema,

@@ -1,8 +1,8 @@
 /** Translates the configuration of a farm module for its machine, and determines which changes require a stop. */
 import type { ModuleConfig } from '../config/model.ts';
-import { balancingOf, isConflict } from '../core/farm-balancing.ts';
+import { isConflict } from '../core/farm-balancing.ts';
 import type { ModuleSettings } from '../core/module.ts';
-import { groupsOf } from './farm-parts.ts';
+import { balancingOf, groupsOf } from './farm-parts.ts';
 
 /** Maximum time between closing the gate and stopping the application. */
 const closeTimeoutMs = 2000;
