@@ -121,10 +121,11 @@ function claimsOf(work: Work, node: number, open: bigint): Bitmaps | null {
   const known = lead?.claims[node];
   if (lead?.followers[node] !== undefined) return known ?? null;
   if (!maskHas(open, node)) return emptyMaps(groupsOf(work));
-  // It may have gone its own way since it followed, and own whatever it was given there.
+  // It may have gone its own way since it followed, and own whatever it was given there. If only others hear it,
+  // this node cannot tell.
   const peer = peerOf(work, node);
   const isAway = peer.viewMembers !== 0n && announcedName(peer).leader !== work.config.me;
-  return isAway ? null : (known ?? null);
+  return isAway || peer.reach === 'silent' ? null : (known ?? null);
 }
 
 /**

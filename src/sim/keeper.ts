@@ -52,6 +52,8 @@ export type KeeperEvent =
   | { readonly kind: 'hung' };
 
 interface KeeperPeer {
+  /** When it is reported as silent if it was never heard. */
+  readonly firstMs: number;
   boot: number;
   candidate: number;
   candidateSeq: number;
@@ -121,8 +123,6 @@ export class Keeper {
   summary = noSummary;
   /** Silent nodes whose agents are still in contact. */
   spoken = 0n;
-  /** When a peer that was never heard is reported as silent. */
-  readonly firstMs: number;
   seq = 0;
   nextSendMs: number;
   lastSendMs = never;
@@ -156,15 +156,15 @@ export class Keeper {
     this.emit = emit;
     this.standby = new Standby(this, map);
     this.nextSendMs = nowMs;
-    this.firstMs = nowMs + timing.suspectMs + timing.heartbeatMs;
-    for (const node of nodes) if (node !== me) this.peers.set(node, newPeer(timing));
+    for (const node of nodes) if (node !== me) this.peers.set(node, newPeer(timing, nowMs));
   }
 
-  setNodes(nodes: readonly number[]): void {
+  setNodes(nodes: readonly number[], nowMs: number): void {
     this.nodes = nodes;
     for (const node of this.peers.keys()) if (!nodes.includes(node)) this.peers.delete(node);
     for (const node of nodes) {
-      if (node !== this.me && !this.peers.has(node)) this.peers.set(node, newPeer(this.timing));
+      if (node !== this.me && !this.peers.has(node))
+        this.peers.set(node, newPeer(this.timing, nowMs));
     }
   }
 
@@ -282,7 +282,7 @@ export class Keeper {
 
   #judgeAll(nowMs: number, maySuspect: boolean): void {
     for (const [node, peer] of this.peers) {
-      if (!peer.known && nowMs >= this.firstMs) {
+      if (!peer.known && nowMs >= peer.firstMs) {
         peer.known = true;
         this.#emitPeer(node, peer);
       }
@@ -441,8 +441,9 @@ function lowest(summary: Summary): bigint {
   return summary.members & -summary.members;
 }
 
-function newPeer({ heartbeatMs, askMs }: KeeperTiming): KeeperPeer {
+function newPeer({ heartbeatMs, suspectMs, askMs }: KeeperTiming, nowMs: number): KeeperPeer {
   return {
+    firstMs: nowMs + suspectMs + heartbeatMs,
     questions: askMs === undefined ? null : new Questions(heartbeatMs, askMs),
     boot: 0,
     candidate: 0,

@@ -266,7 +266,7 @@ export class SimNode {
   /** Applies a new cluster.xml: the farm and the heartbeats continue with these nodes, as in src/host/module.ts. */
   setNodes(nodes: readonly number[]): void {
     this.config = { ...this.config, nodes };
-    this.keeper?.setNodes(nodes);
+    this.keeper?.setNodes(nodes, this.nowMs);
     this.when(() => {
       // Pending actions of the previous farm do not concern the new one.
       this.agentLife++;
