@@ -84,6 +84,11 @@ export class Checks {
     row[to] = this.world.nowMs;
   }
 
+  /** Notes that the others have taken a node out of cluster.xml. They forget everything that they have heard of it. */
+  forget(node: number): void {
+    this.heardAt[node]?.fill(Number.NEGATIVE_INFINITY);
+  }
+
   /**
    * Returns, for each node, the nodes from which it can get news at present. A link counts if a heartbeat has
    * arrived over it in the last two intervals.
@@ -260,8 +265,9 @@ export class Checks {
     if (best === null) return 'nobody has a lease';
     // The node that a cut leaves out stays silent, even if no other one has any power.
     const members = nodesOf(best.members);
-    const wired = this.world.nodes.filter(({ id }) =>
-      members.every((member) => this.world.isWired(id, member)),
+    const { world } = this;
+    const wired = world.nodes.filter(({ id }) =>
+      members.every((member) => world.carriesBeats(id, member) && world.carriesBeats(member, id)),
     );
     for (let group = 0; group < best.owners.length; group++) {
       const total = Object.values(best.powers[group] ?? {}).reduce((sum, power) => sum + power, 0);

@@ -357,6 +357,7 @@ export class World {
   /** Takes a node out of the cluster.xml of all others, or puts it back. The node keeps calling them. */
   setRemoved(node: number, writer: number, on: boolean): void {
     this.removed = on ? { node, writer } : null;
+    if (on) this.checks.forget(node);
     const all = this.nodes.map(({ id }) => id);
     const nodes = on ? all.filter((id) => id !== node) : all;
     for (const other of this.nodes) if (other.id !== node) other.setNodes(nodes);

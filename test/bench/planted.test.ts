@@ -157,8 +157,9 @@ describe('writes: a network that takes 10 ms longer', { skip }, () => {
   });
 
   test("resync: the application's waits", async () => {
+    // The application must run for a while, because the median of its first few writes is a matter of chance.
     const times = async () =>
-      (await rig.underLoad(0, () => Promise.resolve())).operations.map(({ us }) => us);
+      (await rig.underLoad(750, () => Promise.resolve())).operations.map(({ us }) => us);
     isPlanted(await added(times), 10);
   });
 });
