@@ -225,14 +225,20 @@ export class Checks {
     if (known === undefined) {
       this.#views.set(name, view);
       const before = this.#views.get(`${view.epoch - 1}.${view.leader}`);
-      if (before !== undefined) checkMoves(before, view, this.#servedAlone());
+      if (before !== undefined) checkMoves(before, view, this.#servedAlone(view));
     } else if (known !== view) throw new Violation('one name, two views', name);
   }
 
-  /** Returns a test of whether a node's filter is the only one in the world that lets new clients of a bucket in. */
-  #servedAlone(): (group: number, bucket: number, node: number) => boolean {
-    const owned = this.world.nodes.map((node) => node.filter.own);
+  /**
+   * Returns a test of whether a node's filter is the only one in the world that lets new clients of a bucket in. A
+   * node that enforces a better view than `next` does not count: it never accepts `next`, so it loses nothing.
+   */
+  #servedAlone(next: View): (group: number, bucket: number, node: number) => boolean {
+    const { nodes } = this.world;
+    const owned = nodes.map((node) => node.filter.own);
+    const isAhead = nodes.map(({ installedView: view }) => view !== null && isBetter(view, next));
     return (group, bucket, id) =>
+      isAhead[id] === false &&
       owned.every((own, node) => {
         const word = own[group]?.[bucket >> 5] ?? 0;
         return (((word >>> (bucket & 31)) & 1) === 1) === (node === id);
