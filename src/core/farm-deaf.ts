@@ -10,7 +10,14 @@
  */
 import { isEmpty } from './bits.ts';
 import { farmRules } from './farm-rules.ts';
-import { type FarmState, isRunning, oneWayBeats, peerOf, type Work } from './farm-state.ts';
+import {
+  type FarmState,
+  isRunning,
+  oneWayBeats,
+  type Peer,
+  peerOf,
+  type Work,
+} from './farm-state.ts';
 import { type FarmTiming, summaryFlag } from './farm-types.ts';
 
 /** Decides whether this node leaves the farm to the others. */
@@ -34,6 +41,15 @@ export function hasYielded(work: Work): boolean {
   if (isEmpty(work.owned)) return true;
   const stand = heirsOf(work).some((node) => peerOf(work, node).viewMembers !== 0n);
   return stand && work.nowMs - work.yieldsMs >= work.out.rules.handOverMs(work.config.timing);
+}
+
+/**
+ * Returns true if the peer hears nobody, and serves only until the others can. Such a node has no leader, and no
+ * other node can hold it back.
+ */
+export function letsGo(peer: Peer): boolean {
+  const isOpen = (peer.flags & summaryFlag.open) !== 0;
+  return peer.reach === 'heard' && isOpen && peer.viewMembers === 0n;
 }
 
 /** Returns since when this node has heard nobody. */

@@ -15,6 +15,7 @@ import {
   sameMaps,
   unionMaps,
 } from './bits.ts';
+import { letsGo } from './farm-deaf.ts';
 import { farmRules } from './farm-rules.ts';
 import { channelMs, openWitnessed, speakerOf, takeView } from './farm-member.ts';
 import { inputsOf, membersNow, nextView, sameContent, withHeirs } from './farm-next.ts';
@@ -76,15 +77,6 @@ export function refreshFollowers(work: Work): void {
     }
   }
   dropDeadClaims(work);
-}
-
-/**
- * Returns true if the peer hears nobody, and serves only until the others can. Such a node has no leader, and no
- * other node can hold it back (farm-deaf.ts).
- */
-function letsGo(peer: Peer): boolean {
-  const isOpen = (peer.flags & summaryFlag.open) !== 0;
-  return peer.reach === 'heard' && isOpen && peer.viewMembers === 0n;
 }
 
 /**

@@ -28,6 +28,7 @@ import {
   type Work,
 } from './farm-state.ts';
 import { type Snapshot, summaryFlag, type View, type ViewName } from './farm-types.ts';
+import { rivalWarnedOf } from './farm-warning.ts';
 
 /** Changes the role, and records the change. No other code sets the role. */
 export function setRole(work: Work, to: FarmRole, why: string): void {
@@ -131,7 +132,7 @@ function newLead(work: Work): Lead {
  * this node's own view: this node went its own way, and is called back. The view of a node that does not hear this
  * one has priority. That node cannot be told anything, so this node and its followers must give way.
  */
-export function rivalHeard(work: Work, own: View): ViewName | null {
+function rivalHeard(work: Work, own: View): ViewName | null {
   const { me, timing } = work.config;
   let best: ViewName | null = null;
   let deaf: ViewName | null = null;
@@ -162,6 +163,11 @@ export function rivalHeard(work: Work, own: View): ViewName | null {
 
 function better(name: ViewName, other: ViewName | null): ViewName {
   return other === null || isBetter(name, other) ? name : other;
+}
+
+/** Returns a rival view that this node, or one that it speaks with, hears at present. */
+export function rivalInEarshot(work: Work, own: View): ViewName | null {
+  return rivalHeard(work, own) ?? rivalWarnedOf(work);
 }
 
 /**
@@ -197,7 +203,7 @@ export function judgeStanding(work: Work): void {
     work.settled = false;
     return;
   }
-  work.excludedBy = rivalHeard(work, view) ?? rivalToldOf(work, view);
+  work.excludedBy = rivalInEarshot(work, view) ?? rivalToldOf(work, view);
   if (work.excludedBy !== null) {
     work.standsMs = null;
     work.settled = false;

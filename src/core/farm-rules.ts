@@ -33,6 +33,8 @@ export interface FarmRules {
   readonly mayAdopt: (state: FarmState, view: View) => boolean;
   /** Whether a node must own nothing because a node that it hears announces a view without it. */
   readonly excludes: (rival: ViewName, own: View, oneWay: boolean) => boolean;
+  /** Whether a node must own nothing because another one warns of a view without it. */
+  readonly heedsWarning: (isOutOfReach: boolean) => boolean;
   /** Whether a peer can be a member, as far as this node hears it. */
   readonly mayInclude: (peer: Peer) => boolean;
   /** Whether the report of a holder covers the buckets that it gave up with the view `since`. */
@@ -70,6 +72,7 @@ export const farmRules: FarmRules = {
   // wins.
   excludes: (rival, own, oneWay) =>
     (oneWay && rival.leader !== own.leader) || isBetter(rival, nameOf(own)),
+  heedsWarning: (isOutOfReach) => isOutOfReach,
   mayInclude: (peer) => isBoth(peer),
   reportCounts: (reportEpoch, since) => reportEpoch >= since,
   // A client that was accepted just before may still be in its handshake, without a socket.

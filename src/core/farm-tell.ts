@@ -4,7 +4,7 @@
  * went to every node, the messages would grow with the cube of the nodes.
  */
 import { bitOf, unionMaps } from './bits.ts';
-import { rivalHeard } from './farm-member.ts';
+import { rivalInEarshot } from './farm-member.ts';
 import {
   type FarmState,
   isBoth,
@@ -20,6 +20,7 @@ import {
   type Work,
 } from './farm-state.ts';
 import type { StatusMessage } from './farm-types.ts';
+import { warningOf } from './farm-warning.ts';
 
 /** Returns the status that this node would send next. */
 function statusOf(work: Work): StatusMessage {
@@ -43,14 +44,14 @@ function statusOf(work: Work): StatusMessage {
     heard,
     both,
     open: open | (heard & joining(work)),
-    // A follower reports only what it hears itself. Anything that it learned from its leader would return there as
-    // news.
+    // A follower does not report the exclusion of its leader, because it would return there as news.
     excludedBy:
       work.view === null
         ? null
         : work.follows === me
           ? work.excludedBy
-          : rivalHeard(work, work.view),
+          : rivalInEarshot(work, work.view),
+    warning: warningOf(work),
     epochMax: work.epochMax,
     installed: work.installed,
     followMark: work.followMark,
@@ -86,6 +87,8 @@ function isNewsForAll(work: Work, node: number, now: StatusMessage, told: Status
     whom(now) !== whom(told) ||
     now.followers[node] !== told.followers[node] ||
     (now.follows === me && !sameName(now.excludedBy, told.excludedBy)) ||
+    now.warning?.epoch !== told.warning?.epoch ||
+    now.warning?.members !== told.warning?.members ||
     // A node does not settle while one outside its view may be serving.
     (now.open !== told.open && ((now.open ^ told.open) & ~(work.view?.members ?? 0n)) !== 0n) ||
     now.powers.some((power, g) => power !== told.powers[g])

@@ -114,6 +114,8 @@ export interface StatusMessage {
   readonly open: bigint;
   /** The rival view because of which it owns nothing; null if there is none. */
   readonly excludedBy: ViewName | null;
+  /** Null if it has nothing to warn of. Absent if it has an older version. */
+  readonly warning?: Warning | null | undefined;
   readonly epochMax: number;
   /** The view that its filter enforces; null if there is none. */
   readonly installed: ViewName | null;
@@ -125,6 +127,12 @@ export interface StatusMessage {
   readonly closeMark: number;
   /** Its filter remembers UDP sessions. Absent if it has an older version. */
   readonly sessions?: boolean | undefined;
+}
+
+/** "I hear a server that serves under this view, and it does not hear me." */
+export interface Warning {
+  readonly epoch: number;
+  readonly members: bigint;
 }
 
 export interface ViewName {

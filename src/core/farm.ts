@@ -37,6 +37,7 @@
  * own nothing. farm-deaf.ts: what to do when this node alone hears nobody. farm-lead.ts: claims, and issuing views.
  * farm-next.ts: the next view. farm-table.ts: from a view to the filter. farm-tell.ts: what to report to whom.
  * farm-standby.ts: what is prepared for the loss of a member. farm-balancing.ts: servers with different rules.
+ * farm-warning.ts: news of a server that only others hear.
  * src/host/farm.ts performs the effects and reports the status.
  * docs/internals/farm-core.md explains the reasons.
  */

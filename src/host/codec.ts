@@ -97,6 +97,10 @@ const statusSchema = z.object({
   both: mask,
   open: mask,
   excludedBy: viewName.nullable(),
+  warning: z
+    .object({ epoch: counter, members: mask.min(1n) })
+    .nullable()
+    .optional(),
   epochMax: counter,
   installed: viewName.nullable(),
   followMark: z.number(),

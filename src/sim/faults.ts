@@ -79,9 +79,7 @@ export function planFault(
       );
       return;
     case 'deaf': {
-      const set = (on: boolean) => () => {
-        for (let from = 0; from < count; from++) if (from !== id) world.setCut(from, id, on);
-      };
+      const set = (on: boolean) => () => cutInto(world, id, on);
       pair(`${id}`, set(true), set(false));
       return;
     }
@@ -208,6 +206,11 @@ export function setDeaf(world: World, id: number, on: boolean): void {
   for (const { id: from } of world.nodes) if (from !== id) world.setBlocked(from, id, on);
 }
 
+/** Drops everything that other servers send to this one. */
+function cutInto(world: World, id: number, on: boolean): void {
+  for (const { id: from } of world.nodes) if (from !== id) world.setCut(from, id, on);
+}
+
 function cutPair(world: World, a: number, b: number, on: boolean): void {
   world.setCut(a, b, on);
   world.setCut(b, a, on);
@@ -274,6 +277,37 @@ export function planStandby(world: World): void {
     }
   };
   world.do(1200, '', watch);
+}
+
+/**
+ * Makes one server deaf and cuts a second one off from it, so that only a third one can know that both serve. Further
+ * faults strike early enough for that knowledge to count. Chance seldom draws all this at once.
+ */
+export function planHearsay(world: World): void {
+  const { chance } = world;
+  const count = world.nodes.length;
+  const id = chance.below(count);
+  const other = (id + 1 + chance.below(count - 1)) % count;
+  const deafen = chance.pick([setDeaf, cutInto]);
+  const untilMs = 2690;
+  world.do(chance.between(800, 1200), `pairCut ${id}-${other}`, () =>
+    cutPair(world, id, other, true),
+  );
+  world.do(chance.between(800, 1200), `${deafen === setDeaf ? 'hearsNobody' : 'deaf'} n${id}`, () =>
+    deafen(world, id, true),
+  );
+  world.do(untilMs, 'both end', () => {
+    cutPair(world, id, other, false);
+    deafen(world, id, false);
+  });
+  for (let left = 1 + chance.below(2); left > 0; left--) {
+    planFault(
+      world,
+      chance.pick(faultKinds),
+      chance.between(700, 1300),
+      chance.pick([1650, untilMs]),
+    );
+  }
 }
 
 function freeze(world: World, id: number, on: boolean): void {

@@ -6,7 +6,7 @@ import { farmRules } from '../core/farm-rules.ts';
 import { nobody } from '../core/farm-types.ts';
 import { shares } from '../core/table.ts';
 import type { FarmRules } from '../core/farm-rules.ts';
-import { type FaultKind, planStandby, planStandstill } from './faults.ts';
+import { type FaultKind, planHearsay, planStandby, planStandstill } from './faults.ts';
 import type { KeeperGuards } from './keeper.ts';
 import type { SimOptions } from './run.ts';
 
@@ -75,6 +75,13 @@ export const mutants: readonly Mutant[] = [
     ]),
     // The lease would end a moment later.
     guards: { givesWay: false },
+  },
+  {
+    ...plant('a warning about a server that hears nobody is ignored', ['two answers'], {
+      heedsWarning: () => false,
+    }),
+    faults: [],
+    scene: planHearsay,
   },
   plant('a leader includes a node that does not hear it', ['not served', 'served, then not'], {
     mayInclude: (peer) => peer.reach !== 'silent',

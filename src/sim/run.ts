@@ -8,6 +8,7 @@ import {
   type FaultKind,
   faultKinds,
   planFault,
+  planHearsay,
   planStandby,
   setDeaf,
 } from './faults.ts';
@@ -42,6 +43,7 @@ export const variants = {
   plain: {},
   ask: { asks: true },
   standby: { asks: true, faults: [], scene: planStandby },
+  hearsay: { faults: [], scene: planHearsay },
 } as const satisfies Record<string, SimOptions>;
 
 /** The farm must be whole within this time after the last fault. A peer without a channel expires in it. */

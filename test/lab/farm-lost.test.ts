@@ -86,6 +86,37 @@ describe('servers that are not heard or not known', { skip, timeout: 300_000 }, 
     assert.deepEqual(await served(traffic), all);
   });
 
+  test('one server hears nothing and a second is cut off from it: a third that starts warns the second', async () => {
+    const third = farm.cluster.client(farm.host('s3'));
+    const owns = (name: string, count: number): Promise<unknown> =>
+      farm.cluster.until(
+        `${name} to own ${count} buckets`,
+        ([status]) =>
+          status?.modules.every((module) =>
+            module.farm?.groups.every(({ buckets }) => buckets === count),
+          ) === true,
+        [farm.host(name)],
+      );
+    await third.command('invisible', 'stop');
+    await farm.settled(['s1', 's2']);
+    const [s2, s3] = ['s2', 's3'].map((name) => farm.host(name).address());
+    await shell(
+      's1',
+      `nft add table inet beats
+       nft add chain inet beats input '{ type filter hook input priority 0; }'
+       nft add chain inet beats output '{ type filter hook output priority 0; }'
+       nft add rule inet beats input ip saddr '{ ${s2}, ${s3} }' drop
+       nft add rule inet beats output ip daddr ${s2} drop`,
+    );
+    await owns('s1', 4096);
+    await owns('s2', 4096);
+    await third.command('invisible', 'start');
+    await owns('s2', 0);
+    assert.deepEqual(await served(await Traffic.start(farm, { timeoutMs: 900 })), ['s1']);
+    await unblock('s1');
+    await farm.settled(all);
+  });
+
   test('the server that leads gets another address: all serve on, and both sides name it', async () => {
     const traffic = await Traffic.start(farm, { timeoutMs: 900 });
     const addr = farm.host('s1').address();

@@ -1,7 +1,7 @@
 /**
  * Tests the farm under faults. SIM_SEED=n replays one seed and prints its last transitions, and
- * SIM_SEEDS=n sets the number of seeds (2,000). SIM_VARIANT=ask or standby applies both to that
- * variant. A seed that has ever failed is added to regressions.json with what it found.
+ * SIM_SEEDS=n sets the number of seeds (2,000). SIM_VARIANT=ask, standby or hearsay applies both to
+ * that variant. A seed that has ever failed is added to regressions.json with what it found.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -21,7 +21,7 @@ const chunk = 250;
  * longer than running all others.
  */
 const finders = [
-  8, 21, 28, 39, 47, 57, 92, 129, 148, 161, 170, 173, 259, 324, 365, 394, 531, 756, 7728,
+  8, 21, 28, 39, 47, 57, 92, 129, 148, 161, 170, 173, 204, 259, 324, 365, 394, 531, 756, 7728,
 ];
 const regressions = JSON.parse(
   readFileSync(new URL('../../../test/sim/regressions.json', import.meta.url), 'utf8'),
@@ -66,6 +66,10 @@ if (replay !== undefined) {
 
     it('faults while heirs take over: one answer at most, whole again after', () => {
       for (let seed = 1; seed <= seeds / 20; seed++) mustHold(seed, 'standby');
+    });
+
+    it('a server that only a third one hears: one answer at most, whole again after', () => {
+      for (let seed = 1; seed <= seeds / 20; seed++) mustHold(seed, 'hearsay');
     });
 
     it('seeds that once failed', () => {
