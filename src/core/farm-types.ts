@@ -129,7 +129,7 @@ export interface StatusMessage {
   readonly sessions?: boolean | undefined;
 }
 
-/** "I hear a server that serves under this view, and it does not hear me." */
+/** "I hear a server that may serve under this view, and it does not hear me." */
 export interface Warning {
   readonly epoch: number;
   readonly members: bigint;
