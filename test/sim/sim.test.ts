@@ -21,7 +21,8 @@ const chunk = 250;
  * longer than running all others.
  */
 const finders = [
-  8, 21, 28, 39, 47, 57, 92, 129, 148, 161, 170, 173, 204, 259, 324, 365, 394, 531, 756, 7728,
+  8, 21, 28, 39, 47, 57, 92, 129, 148, 161, 170, 173, 204, 259, 324, 365, 394, 404, 531, 609, 756,
+  7728,
 ];
 const regressions = JSON.parse(
   readFileSync(new URL('../../../test/sim/regressions.json', import.meta.url), 'utf8'),
