@@ -68,6 +68,10 @@ void Engine::configure(const Config& config, int64_t now) {
   if (config.heartbeat_ns != config_.heartbeat_ns) {
     next_send_ = now;
     tally_.restart(now, config.heartbeat_ns);
+    // The share of lost heartbeats is shown beside the tally, so it must cover the same time.
+    for (Peer& peer : peers_) {
+      for (Link& link : peer.links) link.received = link.lost = link.longest_burst = 0;
+    }
   }
   if (config.ask_ns != config_.ask_ns) {
     // A new heartbeat tells the peers before any question does.

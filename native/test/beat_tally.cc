@@ -126,3 +126,18 @@ TEST_CASE("tally: another interval starts it again") {
   CHECK(node.tally.heartbeat_ns == static_cast<uint64_t>(100 * ms));
   CHECK(node.tally.since_ns == static_cast<uint64_t>(node.local(world.now)));
 }
+
+TEST_CASE("tally: another interval also forgets the heartbeats that were lost before") {
+  const auto world = lossy(4, 1);
+  Node& node = (*world)[0];
+  REQUIRE(node.stats().rows[0].lost > 0);
+  world->drops = [](const Datagram&) { return false; };
+  world->run(1000 * ms);
+  node.config.heartbeat_ns = 100 * ms;
+  node.engine->configure(node.config, node.local(world->now));
+  world->run(1000 * ms);
+  CHECK(node.stats().rows[0].lost == 0);
+  CHECK(node.stats().rows[0].longest_burst == 0);
+  CHECK(node.stats().rows[0].received > 0);
+  CHECK(node.stats().rows[0].received < 30);
+}

@@ -26,6 +26,12 @@ function quantile(counts: Counts, part: number): number {
   return 0;
 }
 
+/** Longer runs of losses are counted together with those of this length (native/beat/tally.h). */
+const longestBurst = 16;
+
+const burstText = ([length, count]: Counts[number]): string =>
+  `${count} x ${length}${length === longestBurst ? ' or more' : ''}`;
+
 function networksText(nodes: readonly DetectionStatus[]): string {
   const rows = nodes.flatMap(({ node, peers }) =>
     peers.flatMap((peer) =>
@@ -34,7 +40,7 @@ function networksText(nodes: readonly DetectionStatus[]): string {
         node,
         name,
         `${rough((100 * lost) / Math.max(1, received + lost))} %`,
-        bursts.map(([length, count]) => `${count} x ${length}`).join(', '),
+        bursts.map(burstText).join(', '),
         `${(jitterUs / 1000).toFixed(2)} ms`,
         String(silences.suspected),
         String(peer.silences.suspected),
@@ -111,9 +117,11 @@ function askText(
   // A lease ends this long after the first question for its echo was due (lease_limit in native/beat/lease.h).
   const spareMs = Math.floor(suspectMs - 1.5 * heartbeatMs - Math.min(20, suspectMs / 10));
   const timers = `a timer was up to ${rough(lateMs)} ms late, and leases lapsed ${plural(lapsed, 'time')}`;
+  const wrongly =
+    suspected === 0 ? '' : `a running server was suspected ${plural(suspected, 'time')}, `;
   const verdict =
     lateMs >= spareMs || suspected > 0
-      ? `ask is too short for these servers: ${timers}. Raise ask or remove it.`
+      ? `ask is too short for these servers: ${wrongly}${timers}. Raise ask or remove it.`
       : `ask was long enough in this sample: ${timers}.`;
   return (
     'The table and the proposal apply only without ask; with it, slost_count does not make a server suspect.\n' +

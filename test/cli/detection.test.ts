@@ -96,7 +96,11 @@ describe('holdfast detection', () => {
   for (const [lateUs, suspected, verdict] of [
     [32_768, 0, /ask was long enough in this sample: a timer was up to 33 ms late.*\n$/],
     [40_960, 0, /ask is too short .* up to 41 ms late.* Raise ask or remove it\.\n$/],
-    [2048, 1, /ask is too short .* Raise ask or remove it\.\n$/],
+    [
+      2048,
+      1,
+      /ask is too short .* was suspected \d times?, a timer .* Raise ask or remove it\.\n$/,
+    ],
   ] as const) {
     test(`with ask: the verdict on ${lateUs} us and ${suspected} suspicions comes last`, async () => {
       const node = cluster([]);
