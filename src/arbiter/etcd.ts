@@ -63,6 +63,13 @@ export class EtcdRegister implements Register {
     this.text = `etcd ${options.config.endpoints.join(' ')}`;
   }
 
+  leaveAddress(addr: string): void {
+    const pools = Object.values(this.#agents).flatMap((one) => [one.sockets, one.freeSockets]);
+    for (const socket of pools.flatMap((pool) => Object.values(pool)).flat()) {
+      if (socket?.localAddress === addr) socket.destroy();
+    }
+  }
+
   read(module: string): Promise<ArbiterAnswer> {
     return this.#ask({ kind: 'read', module });
   }

@@ -29,6 +29,8 @@ export interface Register {
   swap(module: string, from: ArbiterRecord | null, to: ArbiterRecord): Promise<ArbiterAnswer>;
   /** Opens the connection ahead of the first question, which may be a claim for which clients wait. */
   prepare?(): void;
+  /** Replaces connections from an address that this server no longer has. They would stay open, but get no answers. */
+  leaveAddress?(addr: string): void;
   /** One line for the status, e.g. "witness w1 (10.0.0.9:9530)". */
   readonly text: string;
   /** Set if a swap may take longer than the time limit, because the other server must be switched off first. */

@@ -69,6 +69,12 @@ export class WitnessRegister implements Register {
     if (this.#attempt === 0) this.#dial();
   }
 
+  leaveAddress(addr: string): void {
+    if (this.#socket?.localAddress !== addr) return;
+    this.#drop(`this server no longer has the address ${addr}`);
+    this.#dial();
+  }
+
   read(module: string): Promise<ArbiterAnswer> {
     return this.#ask({ kind: 'read', module });
   }

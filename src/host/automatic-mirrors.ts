@@ -62,6 +62,9 @@ export class AutomaticMirrors {
       const isHere = arbiter?.type === 'static' && arbiter.node === options.me;
       return isHere || arbiter?.type === 'fence' ? this.register() : null;
     });
+    options.fabric.links.subscribe((event) => {
+      if (event.kind === 'addr' && !event.added) this.#register?.leaveAddress?.(event.addr);
+    });
   }
 
   async host(

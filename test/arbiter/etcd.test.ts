@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { createServer, type Server } from 'node:http';
 import { once } from 'node:events';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, connect, createServer as createRelay } from 'node:net';
+import { pipeline } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { describe, it, type TestContext } from 'node:test';
 import { EtcdRegister } from '../../src/arbiter/etcd.ts';
@@ -24,6 +25,27 @@ describe('a register in etcd', { skip: noEtcd }, () => {
     const both = await world.client({ endpoints: [away, 'http://127.0.0.1:2'] }).read('db');
     assert.ok(both.outcome === 'unreachable');
     assert.match(both.why, /127\.0\.0\.1:1: .*ECONNREFUSED.*; .*127\.0\.0\.1:2: .*ECONNREFUSED/);
+  });
+
+  it('gives up its connection when this server loses the address', async (t) => {
+    const world = await EtcdWorld.make(t);
+    let connections = 0;
+    const relay = createRelay((near) => {
+      connections += 1;
+      const far = connect(Number(new URL(world.endpoint).port), '127.0.0.1');
+      pipeline(near, far, near, () => undefined);
+    }).listen(0, '127.0.0.1');
+    t.after(() => relay.close());
+    await once(relay, 'listening');
+    const { port } = relay.address() as AddressInfo;
+    const register = world.client({ endpoints: [`http://127.0.0.1:${port}`] });
+    const counts = [];
+    for (const lost of ['192.0.2.1', '192.0.2.1', '127.0.0.1']) {
+      register.leaveAddress?.(lost);
+      assert.deepEqual(await register.read('db'), { outcome: 'record', record: null });
+      counts.push(connections);
+    }
+    assert.deepEqual(counts, [1, 1, 2]);
   });
 
   it('says that the JSON gateway is off', async (t) => {
