@@ -197,16 +197,17 @@ export class MirrorEngine {
     await checkPaths(rfsOf(this.#config()));
     if (role === 'prim') return;
     // If a VLAN or bond appears late, a failed start would count as a fault of the module.
-    const { listen } = this.#ports.places(this.#config(), heard.primary);
+    // The wait also ends if cluster.xml gives this server another address in the meantime.
+    const listen = (): string => this.#ports.places(this.#config(), heard.primary).listen;
     await untilListening(
-      () => this.#ports.whyNotListening(listen),
+      () => this.#ports.whyNotListening(listen()),
       (early) => this.#setEarly(early),
       this.#hooks.mayWait,
     );
   }
 
   #setEarly(early: HoldfastError | null): void {
-    const isNews = early !== null && this.#early === null;
+    const isNews = early !== null && early.message !== this.#early?.message;
     if (early === null && this.#early === null) return;
     this.#early = early;
     if (isNews) this.#ports.record('check', `waiting: ${early.line()}`, {});

@@ -129,7 +129,8 @@ async function mirrorsLeftOn(
     const all = await Promise.all(servers.map((name) => client.onNode(name).modules()));
     const left = all.flatMap((modules, index) =>
       modules.flatMap(({ name, replica }) => {
-        if (replica === null) return [];
+        // An engine that has not started yet will take its addresses from the new cluster.xml.
+        if (replica === null || Object.keys(replica.engine).length === 0) return [];
         const used = addressesInUse(replica.engine);
         const isConcerned = servers[index] === node || replica.peer === node;
         return (used?.includes(former) ?? isConcerned) ? [{ name, mayMove: used !== null }] : [];
