@@ -16,7 +16,8 @@ export function lackOfRight(error: unknown, paths: Paths): HoldfastError | null 
     const isRefused = process.getuid?.() !== 0 && refusals.has(code);
     return isRefused ? forbidden(`use ${path ?? 'what this command needs'}`) : null;
   }
-  if (error.code !== 'HF-API-010') return null;
+  // Any other error that wraps a refused access to a file, such as one about a key.
+  if (error.code !== 'HF-API-010') return lackOfRight(error.cause, paths);
   const isRefused =
     refusals.has((error.cause as NodeJS.ErrnoException | undefined)?.code) ||
     isHidden(paths.agentSocket) ||

@@ -5,6 +5,8 @@ import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
+import { lackOfRight } from '../../src/cli/rights.ts';
+import { HoldfastError } from '../../src/errors.ts';
 import { packageRoot } from '../../src/version.ts';
 import { temporaryPaths } from '../module/helpers.ts';
 
@@ -57,6 +59,16 @@ test('the agent is for root: by its socket, and where its folder cannot be seen'
   chmodSync(dirname(paths.agentSocket), 0o700);
   assert.match(asUser(paths, 'status').stderr, says);
   assert.match(asUser(paths, 'confcheck').stderr, says);
+});
+
+test('a key that this user may not read is no reason to join again', { skip }, (t) => {
+  const paths = server(t);
+  mkdirSync(paths.pki, { mode: 0o700 });
+  const cause = Object.assign(new Error('EACCES'), { code: 'EACCES', path: paths.pki });
+  const error = new HoldfastError('HF-CLUSTER-014', { file: paths.pki, reason: '' }, null, cause);
+  assert.equal(lackOfRight(error, paths), null, 'root lacks no right');
+  t.mock.method(process as { getuid: () => number }, 'getuid', () => nobody);
+  assert.equal(lackOfRight(error, paths)?.code, 'HF-CLI-017');
 });
 
 test('a cluster is made by root', { skip }, (t) => {
