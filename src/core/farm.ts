@@ -273,7 +273,7 @@ function onStart(work: Work, event: FarmEvent & { readonly kind: 'start' }): voi
   }
   work.powers = adopt?.powers.length === groupsOf(work) ? adopt.powers : work.powers;
   work.draining = adopt?.draining ?? false;
-  setRole(work, 'listening', adopt === null ? 'started' : 'took over from the previous agent');
+  setRole(work, 'listening', adopt === null ? 'started' : 'continues from its former state');
 }
 
 function onStop(work: Work): void {

@@ -69,7 +69,7 @@ export const agentErrors = {
   'HF-AGENT-014': {
     sentence:
       'this server has none of the addresses that cluster.xml gives for {node} ({addrs}), so it takes no part in the cluster and starts no module',
-    hint: 'It takes part automatically as soon as it has one of them. If this is a copy of {node} (a clone or a restored snapshot), remove Holdfast from it, or remove /etc/holdfast and /var/lib/holdfast and let it join as a new server. If {node} has a new address, change cluster.xml with `holdfast cluster config` on another server. The only server of a cluster adopts a new address automatically, unless it has several new ones or another server answers at the former one; then edit /etc/holdfast/cluster.xml, and run `systemctl restart holdfast`.',
+    hint: 'It takes part automatically as soon as it has one of them. If this is a copy of {node} (a clone or a restored snapshot), remove Holdfast from it, or remove /etc/holdfast and /var/lib/holdfast and let it join as a new server. If {node} has a new address, run `holdfast cluster readdress {node} ADDRESS` on the server with ca.key. The only server of a cluster adopts a new address automatically, unless it has several new ones or another server answers at the former one; then edit /etc/holdfast/cluster.xml, and run `systemctl restart holdfast`.',
     http: 409,
   },
   'HF-AGENT-015': {
@@ -91,7 +91,7 @@ export const agentErrors = {
   'HF-AGENT-018': {
     sentence:
       'this server does not have the address {addr}, which the others use for it on network {lan}',
-    hint: 'Restore the address (as a static address, or with a reservation on the DHCP server), or write the new one into cluster.xml with `holdfast cluster config`.',
+    hint: 'Restore the address (as a static address, or with a reservation on the DHCP server), or give the cluster the new one with `holdfast cluster readdress`.',
     http: 409,
   },
   'HF-AGENT-020': {
@@ -153,6 +153,12 @@ export const agentErrors = {
     sentence:
       '{module} answers no clients on this server, because {node} shares them by different rules',
     hint: "Give all servers the same `<rule>` elements with `holdfast config {module} -f FILE -H '*'`. Otherwise, two servers would answer the same client.",
+    http: 409,
+  },
+  'HF-AGENT-031': {
+    sentence:
+      '{module} answers no clients on this server, because the other servers continue without it',
+    hint: 'Run `holdfast status` on each server to see which of them hear each other. This server joins the farm again by itself once heartbeats pass in both directions.',
     http: 409,
   },
   'HF-AGENT-050': {

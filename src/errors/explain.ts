@@ -1,4 +1,4 @@
-/** Finds the code and the hint that belong to a sentence with which a mirror explains a decision. */
+/** Finds the code and the hint that belong to a sentence with which a module explains a decision. */
 import { agentErrors } from './agent.ts';
 import { formerSentences } from './former.ts';
 import { mirrorErrors } from './mirror.ts';
@@ -30,12 +30,16 @@ const wide: ReadonlySet<string> = new Set([
   'node',
   'dir',
   'addrs',
+  'devices',
 ]);
 
 /** Errors that `why` also reports, although they do not come from the rules of the mirror. */
 const apart = {
   'HF-AGENT-014': agentErrors['HF-AGENT-014'],
   'HF-AGENT-015': agentErrors['HF-AGENT-015'],
+  'HF-AGENT-028': agentErrors['HF-AGENT-028'],
+  'HF-AGENT-030': agentErrors['HF-AGENT-030'],
+  'HF-AGENT-031': agentErrors['HF-AGENT-031'],
   'HF-MIRROR-016': mirrorErrors['HF-MIRROR-016'],
   'HF-MIRROR-017': mirrorErrors['HF-MIRROR-017'],
   'HF-MIRROR-018': mirrorErrors['HF-MIRROR-018'],

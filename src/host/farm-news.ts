@@ -15,6 +15,11 @@ export class FarmNews {
     this.#nameOf = nameOf;
   }
 
+  /** Call this when the farm continues with a view that the journal has recorded before. */
+  resume(members: bigint): void {
+    this.#members = nodesOf(members).map(this.#nameOf);
+  }
+
   /** Returns the data of a record in a form that JSON can express, and remembers the members of a view. */
   told(data: Data): Data {
     const { members } = data;

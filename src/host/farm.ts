@@ -18,6 +18,7 @@ import { homesOf } from '../core/farm-next.ts';
 import { silentTables } from '../core/farm-table.ts';
 import { snapshotOf, speakerOf } from '../core/farm-member.ts';
 import { farmDeadline, farmInit, farmStep, type FarmState } from '../core/farm.ts';
+import { HoldfastError } from '../errors.ts';
 import type { DevicePart, FarmDevice, PartRule, PartVip } from './device.ts';
 import type { DrainResult, EventRecord, FarmStatus } from './face.ts';
 import { FarmAnnouncing } from './farm-announcing.ts';
@@ -159,9 +160,16 @@ export class Farm {
     if (!this.#abandoned) this.bar('rules', this.#balancing.judge(this.#state));
   }
 
+  /** Returns the reasons outside its application for which this server answers no clients. */
   why(): readonly string[] {
-    const { error } = this.#balancing;
-    return error === null ? [] : [error.message];
+    const module = this.#config.name;
+    const devices = this.#bars.has('link') ? this.linklessDevices().join(', ') : '';
+    const isLeftOut = this.#state.role === 'excluded' || this.#bars.has('stranded');
+    return [
+      devices === '' ? null : new HoldfastError('HF-AGENT-028', { module, devices }),
+      this.#balancing.error,
+      isLeftOut ? new HoldfastError('HF-AGENT-031', { module }) : null,
+    ].flatMap((error) => error?.message ?? []);
   }
 
   /** Returns the devices of the virtual IPs if none of them has a link, otherwise an empty list. */
@@ -181,7 +189,7 @@ export class Farm {
     this.#busy = true;
     try {
       for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
-        if (next.kind === 'start') this.#setRunning(true);
+        if (next.kind === 'start') this.#onStart(next.adopt);
         if (next.kind === 'stop') this.#setRunning(false);
         const [state, effects] = farmStep(this.#state, next);
         this.#state = state;
@@ -206,6 +214,11 @@ export class Farm {
 
   get #view(): Snapshot['view'] {
     return this.#kept?.view ?? null;
+  }
+
+  #onStart(adopt: Snapshot | null): void {
+    if (!this.#running) this.#news.resume(adopt?.view?.members ?? 0n);
+    this.#setRunning(true);
   }
 
   #setRunning(on: boolean): void {

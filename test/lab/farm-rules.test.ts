@@ -64,3 +64,21 @@ describe('other rules in a running farm', { skip, timeout: 240_000 }, () => {
     await traffic.mark();
   });
 });
+
+test('the first takeover after a change that moved nothing is reported', {
+  skip,
+  timeout: 120_000,
+}, async (t) => {
+  const farm = await Farm.up({ modes: [mode] });
+  t.after(() => farm.down());
+  const xml = farm.host('s1').readFile(`/etc/holdfast/modules/${mode}/conf/userconfig.xml`);
+  const more = xml.replace('<rule ', '<rule port="9" proto="tcp" filter="on_addr"/><rule ');
+  const epochs = await calm(farm, all);
+  for (const name of all) await farm.cluster.client(farm.host(name)).applyConfig(mode, more);
+  assert.deepEqual(await calm(farm, all), epochs);
+  await farm.host('s3').power();
+  await eventually('s1 to report the takeover', async () => {
+    const said = await farm.cluster.cli(farm.host('s1'), ['why', mode]);
+    return /s1 took over clients of s3 .* clients waited/.test(said) ? true : null;
+  });
+});
