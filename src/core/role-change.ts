@@ -105,12 +105,15 @@ class Story {
     const isPhase = this.#context.mode === 'mirror' || 'cause' in data;
     const to = text(data['to']) || text(data['phase']);
     if (kind === 'transition' && isPhase && to !== '') this.#onPhase(event, to);
+    else if (kind === 'transition') this.#onRole(event, to);
   }
 
-  onTakeover({ kind, node, from, text: told, beganWallMs, endedWallMs }: Takeover): void {
+  onTakeover(takeover: Takeover): void {
+    const { kind, node, from, text: told, beganWallMs, endedWallMs, beganEarlier } = takeover;
     // After a stop, nobody knows whether clients waited, and a secondary has none.
     if (kind === 'restart' && !(this.#isServing && this.#isBack)) return;
-    this.#set(kind, node, endedWallMs, told, endedWallMs - beganWallMs);
+    const waitedMs = beganEarlier === true ? undefined : endedWallMs - beganWallMs;
+    this.#set(kind, node, endedWallMs, told, waitedMs);
     if (kind !== 'failure' || this.#context.mode !== 'farm') return;
     for (const lost of from?.split(', ') ?? []) this.#gone.set(lost, told);
   }
@@ -176,6 +179,21 @@ class Story {
     this.#members = null;
     this.#gone.clear();
     this.#tell('stop', event, 'stopped the module', cause);
+  }
+
+  /** A server that the others leave out gets no view that says so. Only its role shows it. */
+  #onRole({ wallMs, data }: PastEvent, to: string): void {
+    if (!this.#isServing) return;
+    const { node, clock } = this.#context;
+    if (to === 'excluded') {
+      const told = `the other servers continued without ${node} at ${clock(wallMs)}`;
+      this.#gone.set(node, told);
+      this.#set('loss', node, wallMs, told);
+    } else if (data.from === 'excluded' && this.#gone.has(node)) {
+      const told = `${node} returned at ${clock(wallMs)}, after ${this.#gone.get(node)}`;
+      this.#gone.delete(node);
+      this.#set('join', node, wallMs, told);
+    }
   }
 
   /** Views count only while this server serves: those before merely tell it who is there. */

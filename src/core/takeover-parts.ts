@@ -32,6 +32,11 @@ export interface Takeover {
   readonly endedWallMs: number;
   /** What happened, why, and how long clients waited. */
   readonly text: string;
+  /**
+   * Present if this server did not notice the failure itself. Clients then began to wait at an unknown time before
+   * `beganWallMs`.
+   */
+  readonly beganEarlier?: true;
   /** The parts follow each other without gaps and add up to the whole. */
   readonly parts: readonly TakeoverPart[];
 }
@@ -53,6 +58,7 @@ export interface Course {
   readonly from: string;
   readonly cause: string;
   readonly marks: Mark[];
+  readonly beganEarlier?: true;
 }
 
 export function begin(
@@ -90,16 +96,20 @@ export function finish(course: Course, end: PastEvent, context: TakeoverContext)
     beganWallMs: Math.round(end.wallMs) - ms,
     endedWallMs: Math.round(end.wallMs),
     text: sentence(course, parts, { ms, at: context.clock(end.wallMs) }, context),
+    ...(course.beganEarlier === true ? { beganEarlier: true } : {}),
     parts,
   };
 }
 
+/** Shorter times would be rounded to 0.0 s. */
+const briefMs = 50;
+
 function seconds(ms: number): string {
-  return ms < 50 ? 'less than 0.1 s' : `${(ms / 1000).toFixed(1)} s`;
+  return ms < briefMs ? 'less than 0.1 s' : `${(ms / 1000).toFixed(1)} s`;
 }
 
 function sentence(
-  { kind, from, cause }: Course,
+  { kind, from, cause, beganEarlier }: Course,
   parts: readonly TakeoverPart[],
   { ms, at }: { readonly ms: number; readonly at: string },
   { node, mode }: TakeoverContext,
@@ -114,8 +124,12 @@ function sentence(
     const reason = cause === '' ? '' : ` (${cause})`;
     return `${node} served again at ${at} after an interruption${reason}; ${down}`;
   }
-  // A server that is not silent may answer clients until its lease ends.
-  const limited = silence === undefined ? waited.replace('waited', 'waited at most') : waited;
   const what = mode === 'farm' ? `clients of ${from}` : `from ${from}`;
-  return `${node} took over ${what} at ${at}${because}; ${limited}`;
+  const took = `${node} took over ${what} at ${at}${because}`;
+  if (beganEarlier === true) {
+    return `${took}; ${node} had not noticed a failure, so it cannot tell how long clients waited`;
+  }
+  // A server that is not silent may answer clients until its lease ends.
+  const isLimit = silence === undefined && ms >= briefMs;
+  return `${took}; ${isLimit ? `clients waited at most ${seconds(ms)}` : waited}`;
 }

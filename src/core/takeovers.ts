@@ -236,7 +236,10 @@ function onFarmTookOver(reading: Reading, event: PastEvent): void {
       : begin('failure', lost.join(', '), said, silent.heardMs, 'silence', said);
   if (silent !== undefined) mark(course, silent.atMs, 'decision', 'the servers agreed');
   mark(course, viewMs, 'address', 'the filter took over the clients');
-  reading.found.push(finish(course, event, reading.context));
+  // If only the leader has lost contact with a server, the others learn of it from the view.
+  const isNoticed = silent !== undefined || hungMs !== undefined;
+  const known: Course = isNoticed ? course : { ...course, beganEarlier: true };
+  reading.found.push(finish(known, event, reading.context));
 }
 
 /** Older versions did not store the members of a view. One that follows a silence is taken for its consequence. */

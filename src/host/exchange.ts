@@ -21,6 +21,7 @@ import { FarmLinks } from './farm-links.ts';
 import { clusterTimes } from './farm-timing.ts';
 import type { ModuleNumbers } from './module-numbers.ts';
 import { helloSchema, ownHello, standsIn } from './greeting.ts';
+import { silentText } from './lease-text.ts';
 import { LostHeartbeats } from './lost-heartbeats.ts';
 import type { FarmHooks } from './module-ports.ts';
 import { RegisterCalls } from './register-calls.ts';
@@ -380,7 +381,7 @@ export class Exchange {
         `module.${name}.lease`,
         !event.renewing,
         'critical',
-        `the virtual IPs of ${name} are silent on this server: ${event.why}`,
+        silentText(name, event.why),
       );
       pair?.onLease(event.renewing);
       if (!event.renewing && event.why === 'agent_hung') {

@@ -22,6 +22,8 @@ interface Counts {
   readonly actions: Map<string, number>;
   /** For each bound, the number of takeovers that took no longer. */
   readonly within: number[];
+  /** The takeovers whose duration is known, and its sum. */
+  timed: number;
   seconds: number;
 }
 
@@ -69,7 +71,7 @@ export class Tally {
         'Time that clients waited when this server took over.',
         {
           buckets: bounds.map((bound, at) => [bound, within[at] ?? 0]),
-          count: byKind.failure + byKind.handover,
+          count: counts.timed,
           sum: seconds,
         },
         { module },
@@ -91,6 +93,7 @@ export class Tally {
       lastWallMs: {},
       actions: new Map<string, number>(actions.map((action) => [action, 0])),
       within: bounds.map(() => 0),
+      timed: 0,
       seconds: 0,
     };
     this.#modules.set(name, counts);
@@ -98,10 +101,12 @@ export class Tally {
   }
 }
 
-function count(counts: Counts, { kind, beganWallMs, endedWallMs }: Takeover): void {
+function count(counts: Counts, takeover: Takeover): void {
+  const { kind, beganWallMs, endedWallMs, beganEarlier } = takeover;
   counts.byKind[kind]++;
   counts.lastWallMs[kind] = endedWallMs;
-  if (kind === 'restart') return;
+  if (kind === 'restart' || beganEarlier === true) return;
+  counts.timed++;
   const seconds = (endedWallMs - beganWallMs) / 1000;
   counts.seconds += seconds;
   for (const [at, bound] of bounds.entries()) {

@@ -157,6 +157,29 @@ describe('the last change of a farm', () => {
     assert.equal(s1.view(60, 's1', 's2').last()?.text, `s2 returned at 60, after ${lost}`);
   });
 
+  test('a server that the others leave out tells that, and its return', () => {
+    const s1 = running().add(5, 'transition', '', { from: 'listening', to: 'leading' });
+    assert.equal(s1.last()?.kind, 'start');
+    const out = 'the other servers continued without s1 at 6';
+    s1.add(6, 'transition', '', { from: 'leading', to: 'excluded' });
+    assert.deepEqual([s1.last()?.kind, s1.last()?.text], ['loss', out]);
+    s1.add(9, 'transition', '', { from: 'excluded', to: 'leading' });
+    assert.equal(s1.view(9.1, 's1', 's2').last()?.text, `s1 returned at 9, after ${out}`);
+  });
+
+  test('a server that did not notice the failure itself names no time that clients waited', () => {
+    const s1 = running().view(6, 's1');
+    const last = s1.add(6.002, 'view', '', { tookOver: ['s2'] }).last();
+    assert.match(last?.text ?? '', /^s1 took over clients of s2 .* cannot tell how long/);
+    assert.equal(last?.waitedMs, null);
+  });
+
+  test('a short wait for a server whose agent hung has only one upper limit', () => {
+    const s1 = running().add(6, 'peer', '', { node: 's2', reach: 'both', hung: true }, null);
+    s1.view(6.01, 's1').add(6.012, 'view', '', { tookOver: ['s2'] });
+    assert.match(s1.last()?.text ?? '', /; clients waited less than 0\.1 s$/);
+  });
+
   test('servers that join, leave, drain and stop', () => {
     const s1 = running();
     assert.equal(s1.view(5, 's1', 's2', 's3').last()?.text, 's3 joined the farm at 5');

@@ -34,6 +34,8 @@ describe('servers that are not heard or not known', { skip, timeout: 300_000 }, 
         )
         .join('\n'),
     );
+  const why = (name: string): Promise<string> =>
+    farm.cluster.cli(farm.host(name), ['why', 'invisible']);
   const unblock = (name: string): Promise<void> => shell(name, 'nft delete table inet beats');
   /**
    * Gives a server another address on the heartbeat network. The routes are restored, as by a
@@ -80,9 +82,12 @@ describe('servers that are not heard or not known', { skip, timeout: 300_000 }, 
     await alerted(farm, 's2', /^peer\.0\.oneway$/);
     await farm.settled(['s2', 's3']);
     assert.deepEqual(await served(traffic), ['s2', 's3']);
+    assert.match(await why('s1'), /continued without s1 at /);
+    assert.match(await why('s1'), /HF-AGENT-031/);
     await unblock('s1');
     await alerted(farm, 's1', /^peer\.1\.heartbeats$/, false);
     await farm.settled(all);
+    assert.doesNotMatch(await why('s1'), /HF-AGENT-031/);
     assert.deepEqual(await served(traffic), all);
   });
 

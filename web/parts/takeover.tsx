@@ -36,7 +36,7 @@ export function TakeoverItem({ takeover }: { readonly takeover: Takeover }) {
         <span class="muted">
           {node}, <Time at={endedWallMs} />
         </span>
-        <b class="whole">{duration(ms)}</b>
+        <b class="whole">{takeover.beganEarlier ? `more than ${duration(ms)}` : duration(ms)}</b>
       </header>
       {/* The heading has the time already. */}
       <p>{upper(plain(text).replace(/ at \d\d:\d\d:\d\d/, ''))}</p>
