@@ -124,4 +124,8 @@ export const cliErrors = {
     sentence: '{module} was not made by `holdfast watch`',
     hint: '`holdfast stop -m {module}` stops it together with its application; `holdfast module uninstall {module}` then removes it.',
   },
+  'HF-CLI-037': {
+    sentence: '{module} did not start on {node}, and is stopped there',
+    hint: 'Run `holdfast why {module}` there for the reason and the next step.',
+  },
 } as const;

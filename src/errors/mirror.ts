@@ -164,7 +164,7 @@ export const mirrorErrors = {
   },
   'HF-MIRROR-031': {
     sentence: 'the replication engine of {module} refused {verb}: {reason} (CONTENT)',
-    hint: 'If this server has the right data, run `holdfast prim -m {module}` here; the other server then begins with empty directories. If the other server has the data, move the files elsewhere, and start the module here again.',
+    hint: 'If this server has the right data, run `holdfast prim -m {module}` here; the other server then begins with empty directories. If the other server has the data, run `holdfast second fullsync -m {module}` here, which makes these files equal to those of the primary, or move them elsewhere and start the module again.',
     http: 409,
   },
   'HF-MIRROR-040': {

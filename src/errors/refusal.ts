@@ -92,7 +92,7 @@ export const refusalErrors = {
   'HF-MIRROR-121': {
     sentence:
       'waiting for `primforce`: only this server had the data of epoch {epoch}, and it {copy}',
-    hint: 'The disk failed while this copy was the only one. Repair the disk, restore damaged files from a backup, then run `holdfast primforce -m {module}` here.',
+    hint: 'This copy was the only current one when its disk failed, or when the module was uninstalled. Repair a failed disk and restore damaged files from a backup. Then run `holdfast primforce -m {module}` here.',
     http: 409,
   },
   'HF-MIRROR-175': {

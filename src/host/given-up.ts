@@ -39,6 +39,12 @@ export class StoppedByOrder {
   }
 }
 
+/** That maxloop was reached does not say what went wrong. The failed action and its cause come next in `why`. */
+function reasonOf([last = 'no automatic action helped', ...earlier]: readonly string[]): string {
+  const causes = last.includes('called by maxloop') ? earlier.slice(0, 2) : [];
+  return causes.length === 0 ? last : `${last}; before that: ${causes.join('; ')}`;
+}
+
 export class GivenUp {
   readonly #ports: GivenUpPorts;
   /** In /run, so that it ends with the boot. */
@@ -61,7 +67,7 @@ export class GivenUp {
     for (const [name, hosted] of this.#ports.modules()) {
       // Only automatic actions count, and an order of an operator begins a new count.
       const isNew = hosted.stopped && !this.has(name) && hosted.status().loopCount > 0;
-      if (isNew) this.add(name, hosted.why()[0] ?? 'no automatic action helped');
+      if (isNew) this.add(name, reasonOf(hosted.why()));
       else if (!hosted.stopped) this.forget(name);
       const why = this.#why.get(name);
       const text = `${name} is stopped until you run \`holdfast start -m ${name}\`: ${why}`;

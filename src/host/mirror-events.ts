@@ -126,7 +126,7 @@ export function eventText(name: string, values: EngineAnswer): string {
     case 'insync':
       return 'in sync';
     case 'rolled_back':
-      return `rolled back: ${count(values, 'files')} files had changes that only this server had`;
+      return `rolled back: ${count(values, 'files')} files may have had changes that only this server had`;
     case 'quarantined':
       return `what was rolled back is listed in the quarantine ${count(values, 'folder')}`;
     case 'changed_meanwhile':

@@ -1,11 +1,16 @@
 /** start, stop, restart, stopstart, forcestop. */
 import type { Command } from 'commander';
+import type { AgentClient } from '../../api/client.ts';
 import type { ModuleVerb } from '../../host/face.ts';
 import { moduleLine } from '../format.ts';
 import { act, chosenModule, type CommonOptions, onNodes, type Run, withModule } from '../run.ts';
+import { startOnNodes } from '../started.ts';
 
 const verbs: readonly (readonly [ModuleVerb, string])[] = [
-  ['start', 'start a module, and wait until its scripts have ended'],
+  [
+    'start',
+    'start a module, and wait until its scripts have ended; the command fails if the module ends up stopped',
+  ],
   ['stop', 'stop a module: close its virtual IP, then stop the application'],
   ['restart', 'restart the application; the module stays in its state'],
   ['stopstart', 'stop a module, then start it again'],
@@ -17,13 +22,11 @@ export function controlCommands(program: Command, run: Run): void {
   for (const [verb, summary] of verbs) {
     const command = withModule(program.command(verb).description(summary));
     act(run, command, async (options: CommonOptions, argument) => {
-      await onNodes(
-        run,
-        options,
-        async (client) =>
-          client.command(await chosenModule(client, verb, options.module ?? argument), verb),
-        (module) => moduleLine(module, run.io.color),
-      );
+      const order = async (client: AgentClient) =>
+        client.command(await chosenModule(client, verb, options.module ?? argument), verb);
+      if (verb === 'stop' || verb === 'forcestop') {
+        await onNodes(run, options, order, (module) => moduleLine(module, run.io.color));
+      } else await startOnNodes(run, options, order);
     });
   }
 }

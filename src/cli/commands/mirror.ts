@@ -11,12 +11,12 @@ import {
   chosenModule,
   type CommonOptions,
   oneAgent,
-  onNodes,
   printJson,
   type Run,
   withModule,
   withNodes,
 } from '../run.ts';
+import { startOnNodes } from '../started.ts';
 
 interface PrimOptions extends CommonOptions {
   readonly alone?: boolean;
@@ -62,12 +62,8 @@ export function mirrorCommands(program: Command, run: Run): void {
     .option('-m, --module <module>', 'the same as the argument');
   act(run, second, async (options: CommonOptions, ...words) => {
     const { way, argument } = secondWords(words);
-    await onNodes(
-      run,
-      options,
-      async (client) =>
-        client.second(await chosenModule(client, 'second', options.module ?? argument), way),
-      (module) => moduleLine(module, run.io.color),
+    await startOnNodes(run, options, async (client) =>
+      client.second(await chosenModule(client, 'second', options.module ?? argument), way),
     );
   });
   const verify = withModule(

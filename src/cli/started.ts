@@ -1,0 +1,21 @@
+/** Runs an order that should leave a module running, and fails if it has ended up stopped. */
+import type { AgentClient } from '../api/client.ts';
+import { HoldfastError } from '../errors.ts';
+import type { ModuleStatus } from '../host/face.ts';
+import { moduleLine } from './format.ts';
+import { type CommonOptions, fromNodes, type Run, tellAnswers, tellFailure } from './run.ts';
+
+/** The status is printed in either case, because it has the reasons. */
+export async function startOnNodes(
+  run: Run,
+  options: CommonOptions,
+  call: (client: AgentClient) => Promise<ModuleStatus>,
+): Promise<void> {
+  const answers = await fromNodes(run, options, call);
+  tellAnswers(run, options, answers, (module) => moduleLine(module, run.io.color));
+  for (const { node, result } of answers) {
+    if (result?.state !== 'STOP' || result.readiness !== 'NotReady') continue;
+    const values = { module: result.name, node: node === '' ? 'this server' : node };
+    tellFailure(run, options, new HoldfastError('HF-CLI-037', values));
+  }
+}
