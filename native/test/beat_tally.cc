@@ -132,10 +132,10 @@ TEST_CASE("tally: another interval also forgets the heartbeats that were lost be
   Node& node = (*world)[0];
   REQUIRE(node.stats().rows[0].lost > 0);
   world->drops = [](const Datagram&) { return false; };
-  world->run(1000 * ms);
+  world->run(world->now + 1000 * ms);
   node.config.heartbeat_ns = 100 * ms;
   node.engine->configure(node.config, node.local(world->now));
-  world->run(1000 * ms);
+  world->run(world->now + 1000 * ms);
   CHECK(node.stats().rows[0].lost == 0);
   CHECK(node.stats().rows[0].longest_burst == 0);
   CHECK(node.stats().rows[0].received > 0);
