@@ -43,12 +43,14 @@ std::string text_at(const Napi::Object& object, const char* key) {
  */
 class SocketWalk : public Napi::AsyncWorker {
  public:
-  SocketWalk(Napi::Env env, Fd socket, SessionMemory sessions, std::span<const uint8_t> config)
+  SocketWalk(Napi::Env env, Fd socket, SessionMemory sessions, std::span<const uint8_t> config,
+             WhichSockets which)
       : Napi::AsyncWorker(env),
         promise_(Napi::Promise::Deferred::New(env)),
         socket_(std::move(socket)),
         sessions_(std::move(sessions)),
-        config_(config.begin(), config.end()) {}
+        config_(config.begin(), config.end()),
+        which_(which) {}
 
   Napi::Promise promise() const { return promise_.Promise(); }
 
@@ -56,8 +58,8 @@ class SocketWalk : public Napi::AsyncWorker {
   void Execute() override {
     std::string why;
     const auto& config = *reinterpret_cast<const farm_config*>(config_.data());
-    if (!walk_sockets(socket_.get(), config, &maps_, &why) ||
-        !walk_sessions(sessions_, config, &maps_, &why)) {
+    if (!walk_sockets(socket_.get(), config, which_, &maps_, &why) ||
+        (which_ == WhichSockets::all && !walk_sessions(sessions_, config, &maps_, &why))) {
       SetError(why);
     }
   }
@@ -77,6 +79,7 @@ class SocketWalk : public Napi::AsyncWorker {
   Fd socket_;
   SessionMemory sessions_;
   std::vector<uint8_t> config_;
+  WhichSockets which_;
   std::vector<BucketMap> maps_;
 };
 
@@ -177,7 +180,7 @@ class FilterHandle : public Napi::ObjectWrap<FilterHandle> {
     return result;
   }
 
-  /* (config: Uint8Array) => Promise<Uint8Array[]>, one bucket map per table. */
+  /* (config: Uint8Array, halfOpenOnly?: boolean) => Promise<Uint8Array[]>, one map per table. */
   Napi::Value sockets(const Napi::CallbackInfo& call) {
     auto config = bytes_of(call[0]);
     if (config.size() != sizeof(farm_config)) return fail(call.Env(), "wrong size");
@@ -186,7 +189,8 @@ class FilterHandle : public Napi::ObjectWrap<FilterHandle> {
     if (!socket.valid()) return fail(call.Env(), why);
     SessionMemory sessions =
         open_sessions(filter_->object(), *reinterpret_cast<const farm_config*>(config.data()));
-    auto* walk = new SocketWalk(call.Env(), std::move(socket), std::move(sessions), config);
+    const auto which = call[1].ToBoolean() ? WhichSockets::half_open : WhichSockets::all;
+    auto* walk = new SocketWalk(call.Env(), std::move(socket), std::move(sessions), config, which);
     Napi::Promise promise = walk->promise();
     walk->Queue(); /* deletes itself when done */
     return promise;

@@ -29,8 +29,9 @@ constexpr unsigned every_state = (1u << (tcp_new_syn_recv + 1)) - 2;
  * of such sockets for a minute. Sockets that still wait for the client's FIN are reported as
  * FIN_WAIT2 and are included (tw_substate in the kernel's net/ipv4/inet_diag.c).
  */
-constexpr unsigned wanted_states =
+constexpr unsigned open_states =
     every_state & ~(1u << TCP_LISTEN) & ~(1u << TCP_CLOSE) & ~(1u << TCP_TIME_WAIT);
+constexpr unsigned half_open_states = 1u << TCP_SYN_RECV | 1u << tcp_new_syn_recv;
 
 bool is_v4_mapped(const uint32_t* a) {
   return a[0] == 0 && a[1] == 0 && a[2] == htonl(0xffff);
@@ -47,7 +48,7 @@ int vip_of(const farm_config& config, bool v4, const uint32_t* addr) {
   return -1;
 }
 
-bool ask(int socket, uint8_t family, std::string* why) {
+bool ask(int socket, uint8_t family, unsigned states, std::string* why) {
   struct {
     nlmsghdr header;
     inet_diag_req_v2 request;
@@ -57,7 +58,7 @@ bool ask(int socket, uint8_t family, std::string* why) {
   message.header.nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
   message.request.sdiag_family = family;
   message.request.sdiag_protocol = IPPROTO_TCP;
-  message.request.idiag_states = wanted_states;
+  message.request.idiag_states = states;
   if (send(socket, &message, sizeof(message), 0) == sizeof(message)) return true;
   *why = sentence("cannot ask for the list of sockets", errno);
   return false;
@@ -146,11 +147,12 @@ bool mark_socket(const farm_config& config, const DiagSocket& socket,
   return place.has_value();
 }
 
-bool walk_sockets(int socket, const farm_config& config, std::vector<BucketMap>* maps,
-                  std::string* why) {
+bool walk_sockets(int socket, const farm_config& config, WhichSockets which,
+                  std::vector<BucketMap>* maps, std::string* why) {
+  const unsigned states = which == WhichSockets::all ? open_states : half_open_states;
   maps->assign(config.table_count, BucketMap(bucket_map_bytes, 0));
   for (uint8_t family : {uint8_t{AF_INET}, uint8_t{AF_INET6}}) {
-    if (!ask(socket, family, why)) return false;
+    if (!ask(socket, family, states, why)) return false;
     if (int error = read_dump(socket, config, maps)) {
       if (family == AF_INET6 && error == ENOENT) return true; /* the kernel has no IPv6 */
       *why = sentence("the list of sockets could not be read", error);

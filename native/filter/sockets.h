@@ -19,6 +19,9 @@ inline constexpr size_t bucket_map_bytes = FARM_BUCKETS / 8;
 /** Opens a sock_diag socket in the network namespace of the calling thread. */
 Fd open_sock_diag(std::string* why);
 
+/** The sockets that a walk considers: all of them, or those whose handshake is not complete. */
+enum class WhichSockets : uint8_t { all, half_open };
+
 /**
  * Goes through the TCP sockets (IPv4 and IPv6) and marks the bucket of each one whose local address
  * is a VIP, in the table of the first matching rule. Includes half-open sockets, but not those in
@@ -27,8 +30,8 @@ Fd open_sock_diag(std::string* why);
  * @param config contains the VIPs, the rules and the hash key
  * @param maps receives one BucketMap per table
  */
-bool walk_sockets(int socket, const farm_config& config, std::vector<BucketMap>* maps,
-                  std::string* why);
+bool walk_sockets(int socket, const farm_config& config, WhichSockets which,
+                  std::vector<BucketMap>* maps, std::string* why);
 
 /** A socket as reported by sock_diag. Addresses and ports are in network order. */
 struct DiagSocket {

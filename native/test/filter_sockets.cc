@@ -125,7 +125,9 @@ TEST_CASE("sockets: the kernel's own list is walked to its end") {
   auto socket = holdfast::filter::open_sock_diag(&why);
   REQUIRE_MESSAGE(socket.valid(), why);
   std::vector<BucketMap> maps;
-  CHECK_MESSAGE(holdfast::filter::walk_sockets(socket.get(), *config, &maps, &why), why);
+  CHECK_MESSAGE(holdfast::filter::walk_sockets(socket.get(), *config,
+                                               holdfast::filter::WhichSockets::all, &maps, &why),
+                why);
   CHECK(maps.size() == 2);
 }
 

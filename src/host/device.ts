@@ -23,6 +23,7 @@ import {
   type FilterRule,
   type FilterTable,
   type FilterVip,
+  type WhichSockets,
 } from '../native/filter.ts';
 import type { Link, LinkAddress } from '../native/link.ts';
 import { quietKernel } from './quiet.ts';
@@ -307,10 +308,10 @@ export class FarmDevice {
    * Returns the buckets in which this node still has TCP sockets, for each group of the module.
    * Empty if the module has no part here.
    */
-  async socketBuckets(module: string): Promise<readonly Uint8Array[]> {
+  async socketBuckets(module: string, which?: WhichSockets): Promise<readonly Uint8Array[]> {
     const part = this.#parts.get(module);
     if (part === undefined) return [];
-    const maps = await this.#filter.socketBuckets(this.#merge());
+    const maps = await this.#filter.socketBuckets(this.#merge(), which);
     const first = this.#places.get(module)?.table ?? 0;
     return maps.slice(first, first + part.tables.length);
   }

@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { ModuleConfig } from '../config/model.ts';
+import { isEmpty } from '../core/bits.ts';
 import type { BalancingRule } from '../core/farm-balancing.ts';
 import type {
   CompiledTable,
@@ -387,10 +388,22 @@ export class Farm {
     this.#timer = setTimeout(() => this.dispatch({ kind: 'tick' }), delayMs);
   }
 
+  /** Returns true if this node may still have connections in buckets that it no longer owns. */
+  isHolding(): boolean {
+    return this.#tables.some((table) => countFlag(table.flags, tableFlag.hold) > 0);
+  }
+
+  /** Returns true if this node has answered a client's SYN and is still waiting for its ACK. */
+  async hasHalfOpen(): Promise<boolean> {
+    const maps = await Promise.all(
+      this.#places.map(({ device }) => device.socketBuckets(this.#config.name, 'halfOpen')),
+    );
+    return !isEmpty(maps.flat());
+  }
+
   /** Counts connections regularly, but only while there are buckets that are merely held. */
   #watchSockets(): void {
-    const holding = this.#tables.some((table) => countFlag(table.flags, tableFlag.hold) > 0);
-    if (holding === (this.#scan !== null)) return;
+    if (this.isHolding() === (this.#scan !== null)) return;
     if (this.#scan !== null) {
       clearInterval(this.#scan);
       this.#scan = null;

@@ -22,6 +22,7 @@ import { HoldfastError } from '../errors.ts';
 import { ModuleChecks } from './checks.ts';
 import type { ModuleStatus } from './face.ts';
 import { type Farm, type Orders, ordersOf } from './farm.ts';
+import { Handshakes } from './handshakes.ts';
 import { checkStopped, type Hosted } from './hosted.ts';
 import { ReadyWatch } from './ready-watch.ts';
 import type { LightAddresses } from './light.ts';
@@ -37,12 +38,6 @@ import { farmToAdopt, keepForNext, type ModuleRuntime, RuntimeFile, unsettled } 
  * A start command returns after this time at the latest, even if the application does not answer.
  */
 const startAnswerMs = 60_000;
-/**
- * Time from giving up the last bucket to stopping the application. Handshakes that are waiting for
- * the client's next packet become connections in this time, and the application can end them
- * properly.
- */
-const handshakeMs = 500;
 /** A farm whose network is missing is tried again after this time. */
 const joinAgainMs = 1000;
 
@@ -74,7 +69,7 @@ export class HostedModule implements Hosted {
    */
   #answered = false;
   /** Runs from giving up the last bucket to the end of `closing`. */
-  #handshakes: NodeJS.Timeout | null = null;
+  readonly #handshakes = new Handshakes();
   #joining: NodeJS.Timeout | undefined = undefined;
   #busy = false;
   #abandoned = false;
@@ -237,7 +232,7 @@ export class HostedModule implements Hosted {
     this.#abandoned = true;
     this.#patience.end();
     if (this.#timer !== null) clearTimeout(this.#timer);
-    if (this.#handshakes !== null) clearTimeout(this.#handshakes);
+    this.#handshakes.cancel();
     clearTimeout(this.#joining);
     this.#ready.watch(null);
     this.#checks.abandon();
@@ -280,6 +275,7 @@ export class HostedModule implements Hosted {
         const before = this.#state;
         const [state, effects] = stepModule(before, next);
         this.#state = state;
+        if (state.phase !== 'closing') this.#handshakes.cancel();
         // Save before the effects, so that the next agent knows the intended phase if this one
         // dies.
         if (
@@ -425,14 +421,11 @@ export class HostedModule implements Hosted {
 
   /** Ends `closing` once this node owns no buckets and no clients are on their way. */
   #checkClosed(): void {
-    if (this.#state.phase !== 'closing' || this.#handshakes !== null) return;
-    if (this.#farm !== null && this.#farm.owned() > 0) return;
-    const done = () => {
-      this.#handshakes = null;
-      this.#dispatch({ kind: 'closed' });
-    };
-    if (this.#answered) this.#handshakes = setTimeout(done, handshakeMs);
-    else done();
+    const farm = this.#farm;
+    if (this.#state.phase !== 'closing' || (farm !== null && farm.owned() > 0)) return;
+    const done = () => this.#dispatch({ kind: 'closed' });
+    if (farm === null || !(this.#answered || farm.isHolding())) done();
+    else this.#handshakes.finish(farm, this.#answered, done);
   }
 
   #save(): void {

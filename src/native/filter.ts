@@ -144,13 +144,16 @@ export interface Filter {
    * Returns, for each table, the buckets that still have a local TCP socket or a live UDP session: bit n of the
    * 512-byte map is bucket n. Walks sock_diag outside the JavaScript thread.
    */
-  socketBuckets(config: FilterConfig): Promise<readonly Uint8Array[]>;
+  socketBuckets(config: FilterConfig, which?: WhichSockets): Promise<readonly Uint8Array[]>;
   /**
    * Detaches and unpins the filter. The VIPs must be removed first. If the process ends without this call, the
    * filter stays in place.
    */
   detach(): void;
 }
+
+/** `halfOpen` selects only TCP connections whose handshake is not complete. The default is `all`. */
+export type WhichSockets = 'all' | 'halfOpen';
 
 export interface OpenFilterOptions {
   readonly device: string;
@@ -175,7 +178,7 @@ export interface NativeFilter {
   commit(config: Uint8Array): number;
   counters(): Float64Array;
   claim(vip: number): { readonly atMs: number; readonly mac: readonly number[] } | null;
-  sockets(config: Uint8Array): Promise<Uint8Array[]>;
+  sockets(config: Uint8Array, halfOpenOnly?: boolean): Promise<Uint8Array[]>;
   detach(): void;
   testRun(
     program: 'xdp' | 'tc' | 'host' | 'egress',
@@ -292,10 +295,10 @@ class FilterImpl implements Filter {
     return { mac, atMs: found.atMs };
   }
 
-  async socketBuckets(config: FilterConfig): Promise<readonly Uint8Array[]> {
+  async socketBuckets(config: FilterConfig, which?: WhichSockets): Promise<readonly Uint8Array[]> {
     const packed = packConfig(config);
     try {
-      return await this.#native.sockets(packed);
+      return await this.#native.sockets(packed, which === 'halfOpen');
     } catch (error) {
       throw new HoldfastError('HF-NATIVE-013', { reason: because(error) }, null, error);
     }
