@@ -155,11 +155,16 @@ static __always_inline void farm_count(const struct farm_verdict* v) {
   struct farm_counters* n = bpf_map_lookup_elem(&counters, &zero);
   if (!n) return;
   __u64 reason = v->reason;
-  __u64 rule = v->rule;
   FARM_IN_REGISTER(reason);
-  FARM_IN_REGISTER(rule);
   if (reason < FARM_REASON_COUNT) n->reasons[reason]++;
+  __u64 rule = v->rule;
   if (rule >= FARM_RULES) return;
+  /*
+   * The compiler may reload the index from the stack after the check, and Linux 6.1 then no longer
+   * knows its bound. A mask that the compiler cannot remove restores it.
+   */
+  FARM_IN_REGISTER(rule);
+  rule &= FARM_RULES - 1;
   if (v->action == FARM_ACCEPT) {
     n->rules[rule].accepted++;
   } else {

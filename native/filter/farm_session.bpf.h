@@ -20,17 +20,19 @@
  * Handles a datagram of this session and returns whether the session belongs to this server. If
  * `begins` is set, an unknown session starts here.
  */
-__attribute__((noinline)) __u32 farm_session_met(const struct farm_session_key* key, __u64 place,
+__attribute__((noinline)) __u32 farm_session_met(const struct farm_session_key* of, __u64 place,
                                                  __u32 side, __u32 begins) {
-  if (!key) return 0;
+  if (!of) return 0;
+  /* Linux 6.1 does not accept the pointer argument of a global function as the key of a map. */
+  const struct farm_session_key key = *of;
   __u64 now = bpf_ktime_get_boot_ns();
   __u32 since = farm.since[side & 1][FARM_PLACE_TABLE(place)][FARM_PLACE_BUCKET(place)];
-  struct farm_session* known = bpf_map_lookup_elem(&lasting, key);
+  struct farm_session* known = bpf_map_lookup_elem(&lasting, &key);
   bool lasts = known;
-  if (!known) known = bpf_map_lookup_elem(&fleeting, key);
+  if (!known) known = bpf_map_lookup_elem(&fleeting, &key);
   struct farm_session anew = {.first_ns = now, .last_ns = now};
   if (!known) {
-    if (begins) bpf_map_update_elem(&fleeting, key, &anew, BPF_ANY);
+    if (begins) bpf_map_update_elem(&fleeting, &key, &anew, BPF_ANY);
     return begins;
   }
   if (!farm_session_lives(known, now, since)) {
@@ -40,8 +42,8 @@ __attribute__((noinline)) __u32 farm_session_met(const struct farm_session_key* 
   known->last_ns = now;
   if (!lasts && now - known->first_ns >= FARM_SESSION_LASTS_NS) {
     anew.first_ns = known->first_ns;
-    bpf_map_update_elem(&lasting, key, &anew, BPF_ANY);
-    bpf_map_delete_elem(&fleeting, key);
+    bpf_map_update_elem(&lasting, &key, &anew, BPF_ANY);
+    bpf_map_delete_elem(&fleeting, &key);
   }
   return 1;
 }
