@@ -3,7 +3,7 @@
  * holdfast_V_amd64.deb and holdfast-witness_V_amd64.deb.
  *
  *   --version  the version of the packages and of their programs (default: the one in package.json)
- *   --node     the Node.js that becomes part of the package (default: the one that builds)
+ *   --node     the Node.js that becomes part of the package (default: the one that tools/runtime.json pins)
  *   --out      the folder for the packages (default: build/packages)
  */
 import { readFileSync } from 'node:fs';
@@ -37,7 +37,7 @@ await runMain(async () => {
     throw new StepError(`the packages are for amd64, and this machine is ${process.arch}`);
   }
   await build(['build', 'package']);
-  const node = fromCaller(options.node) ?? process.execPath;
+  const node = fromCaller(options.node);
   const out = fromCaller(options.out) ?? join(root, 'build/packages');
   for (const file of buildPackages({ version, node, out })) say(file);
 });

@@ -57,15 +57,18 @@ await runMain(async () => {
     throw new StepError(`no test file matches ${patterns.join(' ')}`);
   say(`${files.length} test files`);
 
-  // The tests that do without the first version begin while that is still being compiled.
-  const late = files.filter((file) => mentions(file, /first-version\.mjs/));
+  // The tests that do without the first version and Debian 13 begin while those are still being made.
+  const withFirst = files.filter((file) => mentions(file, /first-version\.mjs/));
+  const withTrixie = files.filter((file) => mentions(file, /trixie: true/));
+  const late = [...new Set([...withFirst, ...withTrixie])];
   const early = files.filter((file) => !late.includes(file));
   const needsServers = files.some((file) => mentions(file, /\/servers\.js'/));
-  const firstVersion = late.length === 0 || job(10, 'first-version.mjs', 'firstVersion');
+  const firstVersion = withFirst.length === 0 || job(10, 'first-version.mjs', 'firstVersion');
   const roots = !needsServers || job(0, 'debian-roots.mjs', 'debianRoots');
   const packages =
     (!needsServers && checks.length === 0) || job(0, 'test-packages.mjs', 'testPackages');
   if (!(await packages) || !(await roots)) process.exit(1);
+  const trixie = withTrixie.length === 0 || job(10, 'debian-roots.mjs', 'trixieRoot');
 
   // One check after the other, and only when the first version is built: the tests need processor time, too.
   const checked = (async () => {
@@ -76,6 +79,7 @@ await runMain(async () => {
   })();
   const results = [
     await runTests(early),
+    await trixie,
     (await firstVersion) && (await runTests(late)),
     ...(await checked),
   ];

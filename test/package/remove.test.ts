@@ -22,7 +22,7 @@ async function traces(server: DebianServer): Promise<string[]> {
     find / /run /sys/fs/bpf -xdev -path /var/lib/dpkg -prune -o -ipath '*holdfast*' -print
     grep -h holdfast /etc/passwd /etc/group || true
     findmnt -ln -o TARGET,FSTYPE | grep -E '^/srv/|holdfast' || true
-    ps -eo comm= | grep -E 'holdfast|node|postgres' || true
+    ps -eo comm= | grep -E 'holdfast|node|MainThread|postgres' || true
     ip -o address | grep -F '${server.lab.vip()}/' || true
     ip -o link | grep -vE '^[0-9]+: (lo|eth[0-9]@)' || true
     ip -o link | grep xdp || true`);

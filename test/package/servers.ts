@@ -1,9 +1,9 @@
 /**
- * Bare Debian 12 servers with systemd, on which the packages are installed as a user would do it. They have no
+ * Bare Debian servers with systemd, on which the packages are installed as a user would do it. They have no
  * compiler, no Node.js, and nothing else of this machine. `npm run test:package` makes what they need.
  */
 import assert from 'node:assert/strict';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setMacros } from '../../src/lab/cluster.ts';
 import type { ExecOptions, Host, HostProcess } from '../../src/lab/host.ts';
@@ -17,6 +17,10 @@ export { skip } from '../lab/support.ts';
 /** The versions of which there are packages. The next one has the same programs under a higher number. */
 export const thisVersion = version;
 export const nextVersion = version.replace(/\d+$/, (patch) => String(Number(patch) + 1));
+
+/** The version of Node.js in the packages. */
+export const pinnedNode =
+  /"nodejs=(.*)=/.exec(readFileSync(join(packageRoot, 'tools/runtime.json'), 'utf8'))?.[1] ?? '';
 
 export type PackageName = 'holdfast' | 'holdfast-witness';
 
@@ -33,6 +37,8 @@ export const deb = (of = thisVersion, name: PackageName = 'holdfast'): string =>
 export interface ServerOptions {
   /** Whether nginx, PostgreSQL and needrestart are installed. None of them is enabled. */
   readonly applications?: boolean;
+  /** Whether it runs Debian 13 with nginx, instead of Debian 12. */
+  readonly trixie?: boolean;
   /** Files and folders of this machine to mount read-only, by their path on the server. */
   readonly mounts?: Readonly<Record<string, string>>;
 }
@@ -73,10 +79,11 @@ export class DebianServer extends SystemdHost {
   }
 
   protected override root(): Root {
-    const { applications = false, mounts = {} } = this.#options;
+    const { applications = false, trixie = false, mounts = {} } = this.#options;
+    const bookworm = applications ? 'applications' : 'bare';
     const readOnly = Object.entries({ '/packages': packagesFolder, ...mounts });
     return {
-      lower: join(roots, applications ? 'applications' : 'bare'),
+      lower: join(roots, trixie ? 'trixie' : bookworm),
       mounts: [
         ['/srv', '/srv', 'rw'],
         ...readOnly.map(([inside, outside]) => [outside, inside, 'ro'] as const),

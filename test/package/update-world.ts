@@ -1,12 +1,20 @@
 /** Two servers and a witness that were installed from the first version, with a farm, a database and their clients. */
 import assert from 'node:assert/strict';
+import { basename, join as joinPath } from 'node:path';
 import { Committer } from '../../src/demo/client.ts';
 import { account, makeTable } from '../../src/demo/mirror.ts';
 import type { ModuleStatus, NodeStatus } from '../../src/host/face.ts';
 import type { LoadGenerator } from '../../src/lab/clients.ts';
 import type { Host } from '../../src/lab/host.ts';
 import { eventually } from '../lab/support.ts';
-import { DebianLab, type DebianServer, installModule, token } from './servers.ts';
+import {
+  DebianLab,
+  type DebianServer,
+  deb,
+  installModule,
+  packagesFolder,
+  token,
+} from './servers.ts';
 
 export const patienceMs = 120_000;
 const dir = '/srv/db';
@@ -95,7 +103,9 @@ export class UpdateWorld {
 
   static async boot(checkout: string): Promise<UpdateWorld> {
     const mounts = { '/checkout': checkout, '/usr/bin/node': process.execPath };
-    const server = { applications: true, mounts };
+    // Here, this version has the Node.js of the checkout, and only the next one has the pinned Node.js.
+    const ownNode = { [deb()]: joinPath(packagesFolder, 'own-node', basename(deb())) };
+    const server = { applications: true, mounts: { ...mounts, ...ownNode } };
     return new UpdateWorld(await DebianLab.up([server, server, { mounts }], { lans: 2 }));
   }
 

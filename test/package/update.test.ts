@@ -7,7 +7,13 @@ import type { ServerReport } from '../../src/cli/rolling-text.ts';
 import type { Attempt } from '../../src/host/notify/face.ts';
 import { packageRoot } from '../../src/version.ts';
 import { eventually } from '../lab/support.ts';
-import { type DebianServer, skip as needsRoot, nextVersion, thisVersion } from './servers.ts';
+import {
+  type DebianServer,
+  skip as needsRoot,
+  nextVersion,
+  pinnedNode,
+  thisVersion,
+} from './servers.ts';
 import {
   becomes,
   changeCluster,
@@ -23,6 +29,9 @@ const builder = (await import(
 const skip = needsRoot || (builder.whyNoFirstVersion() ?? false);
 
 const daemonOf = (server: DebianServer): Promise<string> => server.property('holdfast', 'MainPID');
+
+const metricsOf = (server: DebianServer): Promise<string> =>
+  server.sh('curl -sS --unix-socket /run/holdfast/agent.sock http://agent/api/v1/metrics');
 
 /** Asserts that a command fails with an error, and returns what it said. */
 async function refused(server: DebianServer, line: string, error: RegExp): Promise<string> {
@@ -89,6 +98,12 @@ describe('an update under load', { skip, timeout: 900_000 }, () => {
     }
   }
 
+  async function assertAgentsRun(node: string): Promise<void> {
+    for (const server of world.servers) {
+      assert.equal(/nodejs="(.*?)"/.exec(await metricsOf(server))?.[1], node);
+    }
+  }
+
   async function assertUpgraded(version: string, primary: DebianServer): Promise<void> {
     for (const server of world.servers) {
       const { release, modules } = await statusOf(server);
@@ -103,10 +118,7 @@ describe('an update under load', { skip, timeout: 900_000 }, () => {
     await installOnBoth(t, '0.1.0', thisVersion);
     const cluster = await s2.holdfast('cluster', 'status');
     assert.match(cluster, /^s1 runs 0\.1\.0, installed .*\ns2 runs 0\.1\.0, installed /m);
-    assert.match(
-      await s2.sh('curl -sS --unix-socket /run/holdfast/agent.sock http://agent/api/v1/metrics'),
-      /^holdfast_upgrade_pending\{runs="0\.1\.0".*\} 1$/m,
-    );
+    assert.match(await metricsOf(s2), /^holdfast_upgrade_pending\{runs="0\.1\.0".*\} 1$/m);
   });
 
   step('upgrade on the primary restarts both servers, with one swap', async (t) => {
@@ -123,8 +135,13 @@ describe('an update under load', { skip, timeout: 900_000 }, () => {
     await assertUpgraded(thisVersion, s2);
   });
 
-  step('both servers install the next version, and nothing moves', (t) =>
-    installOnBoth(t, thisVersion, nextVersion),
+  step(
+    'both servers install the next version with its newer Node.js, and nothing moves',
+    async (t) => {
+      await assertAgentsRun(process.versions.node);
+      await installOnBoth(t, thisVersion, nextVersion);
+      await assertAgentsRun(pinnedNode);
+    },
   );
 
   step('an upgrade excludes a second one, survives its session, and pages nobody', async (t) => {
@@ -162,6 +179,7 @@ describe('an update under load', { skip, timeout: 900_000 }, () => {
   step('on the way back, upgrade stops at a server whose farm does not start', async () => {
     await world.stopClients();
     await Promise.all(world.servers.map((server) => server.install(thisVersion)));
+    await assertAgentsRun(process.versions.node);
     const daemon = await daemonOf(s1);
     s2.writeFile('/run/broken', '');
     for (let round = 0; round < 2; round++) {

@@ -15,9 +15,10 @@ import { cannotRun } from './pair.ts';
 /** Runs a test file in a separate process, with another build of the engine. */
 async function runWith(program: string, file: string): Promise<void> {
   const { NODE_TEST_CONTEXT: _context, ...env } = process.env;
+  const flags = ['--enable-source-maps', '--test', '--test-reporter=tap'];
   // setarch -R turns off address space randomisation, which TSan may not support. The engine
   // inherits this setting.
-  const child = spawn('setarch', ['-R', process.execPath, '--enable-source-maps', '--test', file], {
+  const child = spawn('setarch', ['-R', process.execPath, ...flags, file], {
     stdio: ['ignore', 'pipe', 'pipe'],
     env: {
       HOLDFAST_FSX_SECONDS: '25',

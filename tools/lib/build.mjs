@@ -46,7 +46,7 @@ function stampIs(path, value) {
 }
 
 /** The packages with an addon that the product loads: name, addon, main file, and the file with the license. */
-const addons = [
+export const addons = [
   ['fs-ext', 'build/Release/fs_ext.node', 'fs-ext.js', 'LICENSE.txt'],
   ['raw-socket', 'build/Release/raw.node', 'index.js', 'README.md'],
 ];

@@ -10,7 +10,8 @@ import {
   statSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { checkNode, copy, copyLicenses, layOutRelease, write } from './release.mjs';
+import { copy, copyLicenses, layOutRelease, write } from './release.mjs';
+import { runtimeOf } from './runtime.mjs';
 import { quietly, root, StepError } from './step.mjs';
 
 export const packageNames = ['holdfast', 'holdfast-witness'];
@@ -61,7 +62,7 @@ function unit(name) {
 }
 
 function layOutServer(folder, scratch, version, node) {
-  layOutRelease(join(folder, 'usr/lib/holdfast/installed'), { version, node: node.program });
+  layOutRelease(join(folder, 'usr/lib/holdfast/installed'), { version, node });
   const doc = 'usr/share/doc/holdfast';
   const files = {
     'packaging/holdfast.sh': 'usr/bin/holdfast',
@@ -120,9 +121,9 @@ function changelog(version, seconds) {
 /** Returns the name of the file of a package. */
 export const debName = (name, version) => `${name}_${version}_amd64.deb`;
 
-/** Builds both packages into the folder `out`, and returns their paths. */
+/** Builds both packages into the folder `out`, and returns their paths. Without `node`, Node.js is the pinned one. */
 export function buildPackages({ version, node, out }) {
-  const checked = checkNode(node);
+  const runtime = runtimeOf(node);
   const seconds = sourceDate();
   const scratch = mkdtempSync(join(root, 'build/package-'));
   const umask = process.umask(0o022);
@@ -130,7 +131,7 @@ export function buildPackages({ version, node, out }) {
     const source = join(scratch, 'source');
     copy('packaging/debian', join(source, 'debian'));
     write(join(source, 'debian/changelog'), changelog(version, seconds));
-    layOutServer(join(source, 'holdfast'), scratch, version, checked);
+    layOutServer(join(source, 'holdfast'), scratch, version, runtime);
     layOutWitness(join(source, 'holdfast-witness'), version);
     // Nothing of the caller's environment may find its way into the packages.
     quietly('debhelper', 'env', [

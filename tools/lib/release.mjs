@@ -1,9 +1,7 @@
 /** Lays out a release: the files of a built checkout that a server needs, with a Node.js of their own. */
-import { spawnSync } from 'node:child_process';
 import {
   chmodSync,
   cpSync,
-  existsSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -11,9 +9,8 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { bundleOptions } from './build.mjs';
-import { needNode } from './machine.mjs';
-import { quietly, root, StepError } from './step.mjs';
+import { addons, bundleOptions } from './build.mjs';
+import { quietly, root } from './step.mjs';
 
 const engines = [
   ...['beat.node', 'filter.node', 'link.node', 'process.node'],
@@ -25,7 +22,7 @@ const folders = ['dist/programs', 'dist/page', 'modules', 'schema'];
 /** The benchmarks read these. */
 const benchFolders = ['bench/report/assets', 'test/fixtures/modules'];
 /** The addons that load in only one major version of Node.js. */
-const boundAddons = ['fs-ext', 'raw-socket'];
+const boundAddons = addons.map(([name]) => name);
 /** The packages that the programs load at run time. All others are in the bundles. */
 const unbundled = [...boundAddons, '@peculiar/x509', 'benchmark', 'uplot'];
 
@@ -70,42 +67,6 @@ function isLoaded(path) {
   }
   if (path.includes('/lodash/')) return /\/(lodash\.js|package\.json)$/.test(path);
   return /\.([cm]?js|css|json|node)$/.test(path);
-}
-
-/** Throws unless this program is a Node.js that can run the release. Returns the file with its license. */
-export function checkNode(node) {
-  const ask = (script) =>
-    spawnSync(node, ['-p', script], { cwd: root, encoding: 'utf8', timeout: 60_000 });
-  const answer = ask(
-    '[process.versions.node, process.versions.modules, process.execPath].join("\\n")',
-  );
-  const [version, abi, program] = (answer.stdout ?? '').trim().split('\n');
-  if (answer.status !== 0 || program === undefined) {
-    throw new StepError(`${node} is not a Node.js that runs on this machine`);
-  }
-  needNode(version);
-  const loads = ask(boundAddons.map((name) => `require('${name}')`).join());
-  if (abi !== process.versions.modules || loads.status !== 0) {
-    throw new StepError(
-      `${node} is Node.js ${version}, but the addons were built for ${process.versions.node}. ` +
-        `Build with that Node.js instead: PATH=${dirname(program)}:$PATH npm run package`,
-    );
-  }
-  if (/libnode\b/.test(spawnSync('ldd', [program], { encoding: 'utf8' }).stdout ?? '')) {
-    throw new StepError(
-      `${node} needs the library libnode of its distribution, so it cannot be part of the package. ` +
-        'Name a build from https://nodejs.org/en/download with --node',
-    );
-  }
-  const places = ['LICENSE', 'share/doc/nodejs/LICENSE', 'share/doc/nodejs/copyright'];
-  const paths = places.map((place) => join(dirname(dirname(program)), place));
-  const license = paths.find((path) => existsSync(path));
-  if (license === undefined) {
-    throw new StepError(
-      `the license of ${node} must be shipped with it, but ${paths[0]} is missing`,
-    );
-  }
-  return { program, license };
 }
 
 /** Copies the licenses of all packages whose code is in a release. */
@@ -171,6 +132,11 @@ export function layOutRelease(folder, { version, node }) {
       copy(`bin/${file}`, join(folder, 'bin', file));
     }
   }
-  cpSync(node, join(folder, 'bin/node'));
+  cpSync(node.program, join(folder, 'bin/node'));
+  for (const library of node.libraries) cpSync(library, join(folder, 'lib', basename(library)));
+  for (const [addon, file] of addons) {
+    const path = join('node_modules', addon, file);
+    cpSync(join(node.addonsRoot, path), join(folder, path));
+  }
   bundleBenchmarks(join(folder, 'dist/bench'));
 }

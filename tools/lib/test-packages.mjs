@@ -39,8 +39,10 @@ export function testPackages() {
   if (existsSync(stamp) && readFileSync(stamp, 'utf8') === hash) return;
   rmSync(folder, { recursive: true, force: true });
   for (const each of [version, nextVersion]) {
-    buildPackages({ version: each, node: process.execPath, out: folder });
+    buildPackages({ version: each, out: folder });
   }
+  // The test of updates begins with the Node.js of the checkout.
+  buildPackages({ version, node: process.execPath, out: join(folder, 'own-node') });
   writeFileSync(dateFile, String(sourceDate()));
   writeFileSync(stamp, hash);
 }
