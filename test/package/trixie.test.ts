@@ -49,7 +49,8 @@ describe('the packages on Debian 13', { skip }, () => {
 
   test('a farm serves', async () => {
     const clients = await farmWithClients([one, other]);
-    await assertServed(clients).finally(() => clients.stop());
+    await assertServed(clients);
+    await clients.stop();
     await one.holdfast('stop', 'web', '-H', '*');
   });
 
@@ -62,6 +63,8 @@ describe('the packages on Debian 13', { skip }, () => {
         'server { listen 8080; root /srv/data; }',
       );
     }
+    // The timeouts of the farm are too long for the template of a mirror.
+    await editCluster(one, (xml) => xml.replace(/<lans\b[^>]*>/, '<lans>'));
     await installModule(one, 'mirror', 'site', { VIP: vip, SERVICES: 'nginx' });
     // A server of a busy machine that is merely slow must not count as lost.
     await one.sh(`cd /etc/holdfast/modules/site/conf; sed -i 's/timing="default"/timing="wan"/' userconfig.xml

@@ -4,6 +4,7 @@
  * the tests of the native engines: either without sanitizers, or with sanitizers and fuzzers.
  * What has failed is also appended to the file that HOLDFAST_FAILURES names, if it is set.
  */
+import { setMaxListeners } from 'node:events';
 import { appendFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { run } from 'node:test';
@@ -116,6 +117,21 @@ function nativeTests(kind, verdict) {
 }
 
 /**
+ * Runs a group of files. In Node.js 20, `timeout` limits each file. In 24, it limits each test, and a file that hangs
+ * would run for ever, so the group is also cancelled if it has been silent for longer than that.
+ */
+async function* runGroup(options) {
+  const silence = new AbortController();
+  setMaxListeners(0, silence.signal);
+  const timer = setTimeout(() => silence.abort(), timeoutMs * 1.05).unref();
+  for await (const event of run({ ...options, timeout: timeoutMs, signal: silence.signal })) {
+    timer.refresh();
+    yield event;
+  }
+  clearTimeout(timer);
+}
+
+/**
  * Joins the events of all groups into one stream with one summary. The runner ends each run with
  * diagnostics such as "tests 12" and "pass 12", which are added up and reported at the end.
  */
@@ -124,7 +140,7 @@ async function* inTurn(runs, native, verdict) {
   const seconds = new Map();
   for (const { after, ...options } of runs) {
     await native?.[after];
-    for await (const event of run({ ...options, timeout: timeoutMs })) {
+    for await (const event of runGroup(options)) {
       // A test marked as todo is a known problem, and its failure is counted as such.
       const isOpen = event.data?.todo !== undefined && event.data.todo !== false;
       if (event.type === 'test:fail' && !isOpen) {
