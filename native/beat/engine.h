@@ -175,6 +175,8 @@ class Engine {
   void renew_leases(int64_t now);
   void renew_by_view(Module& module, int64_t now);
   void renew_of_mirror(Module& module, int64_t now);
+  bool is_overtaken(const ModuleConfig& ours) const;
+  void report_lease(Module& module, LeaseWhy why, int64_t now);
   void renewed(const Module& module, int64_t end, int64_t now);
   void take_consents(uint32_t node, const Heartbeat& beat, int64_t echoed);
   /**

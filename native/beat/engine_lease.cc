@@ -47,10 +47,10 @@ void Engine::change_rule(Module& module, const ModuleConfig& next, int64_t now) 
 void Engine::renew_leases(int64_t now) {
   for (uint32_t i = 0; i < module_count_; i++) {
     Module& module = modules_[i];
-    if (module.config.slots == 0 || config_.lease_map == nullptr) continue;
+    if (module.config.slots == 0) continue;
     switch (module.config.rule) {
       case LeaseRule::view:
-        renew_by_view(module, now);
+        if (config_.lease_map != nullptr) renew_by_view(module, now);
         break;
       case LeaseRule::off:
         write_slots(module.config.slots, 0);
@@ -63,8 +63,39 @@ void Engine::renew_leases(int64_t now) {
   }
 }
 
+/**
+ * Returns whether the other server of a mirror says that it holds a later epoch. The last words of
+ * a silent server do not count, because an operator may have overruled them since.
+ */
+bool Engine::is_overtaken(const ModuleConfig& ours) const {
+  const Peer& peer = peers_[ours.peer];
+  if (peer.reach == Reach::silent) return false;
+  return std::any_of(peer.modules, peer.modules + peer.module_count, [&](const WireModule& theirs) {
+    return theirs.key == ours.key && lease_overtaken({ours.view_members, ours.view_epoch},
+                                                     {theirs.view_members, theirs.view_epoch});
+  });
+}
+
+void Engine::report_lease(Module& module, LeaseWhy why, int64_t now) {
+  if (module.reported && module.why == why) return;
+  module.reported = true;
+  module.why = why;
+  emit_lease(module, now);
+}
+
 void Engine::renew_of_mirror(Module& module, int64_t now) {
   const ModuleConfig& ours = module.config;
+  // The clock of a paused virtual machine stops, so its lease can outlive a takeover.
+  if (is_overtaken(ours)) {
+    write_slots(ours.slots, 0);
+    module.lease_end = module.consented_ns = 0;
+    return report_lease(module, LeaseWhy::excluded_by_view, now);
+  }
+  // A server without virtual IPs has no leases. Its agent only learns whether it is overtaken.
+  if (config_.lease_map == nullptr) {
+    if (module.why == LeaseWhy::excluded_by_view) report_lease(module, LeaseWhy::ok, now);
+    return;
+  }
   const MirrorLeaseInput in = {now,
                                last_send_,
                                static_cast<int64_t>(ours.lease_ns),
@@ -83,9 +114,7 @@ void Engine::renew_of_mirror(Module& module, int64_t now) {
   if (!ok && !module.reported && early) return;
   // The reason for an expired lease is reported only once: the one that applied when it expired.
   if (module.reported && ok == (module.why == LeaseWhy::ok)) return;
-  module.reported = true;
-  module.why = verdict.why;
-  emit_lease(module, now);
+  report_lease(module, verdict.why, now);
 }
 
 /** Counts a renewal, and also counts it as a lapse if the address was silent before it. */
@@ -115,10 +144,7 @@ void Engine::renew_by_view(Module& module, int64_t now) {
     renewed(module, verdict.end_ns, now);
     module.lease_end = verdict.end_ns;
   }
-  if (module.reported && module.why == verdict.why) return;
-  module.reported = true;
-  module.why = verdict.why;
-  emit_lease(module, now);
+  report_lease(module, verdict.why, now);
 }
 
 /**

@@ -1,6 +1,7 @@
 #pragma once
 #include <algorithm>
 #include <bit>
+#include <compare>
 #include <cstdint>
 
 #include "beat/ask.h"
@@ -18,8 +19,8 @@ enum class LeaseWhy : uint8_t {
   ok = 0,
   agent_hung = 1,
   not_echoed = 2,
-  excluded_by_view = 3,
-  no_consent = 4,  // for a mirror: no heartbeat of the peer consents to the lease
+  excluded_by_view = 3,  // for a mirror: the peer holds a later epoch
+  no_consent = 4,        // for a mirror: no heartbeat of the peer consents to the lease
 };
 
 /** What the rules need to know about one other node. */
@@ -150,6 +151,22 @@ inline LeaseVerdict lease_verdict(const LeaseInput& in, const LeasePeer* peers) 
     end = std::min(end, lease_limit(in, peer, member, (in.spoken & bit) != 0));
   }
   return {end, end > in.now_ns ? LeaseWhy::ok : LeaseWhy::not_echoed};
+}
+
+/**
+ * The epoch that a server of a mirror holds, ordered like the records of the arbiter. A register
+ * that was created anew has a higher incarnation, but may have lower epochs than the old one.
+ */
+struct HeldEpoch {
+  uint64_t incarnation;  // 0 = the server holds no epoch, or its agent is too old to say so
+  uint64_t epoch;
+
+  auto operator<=>(const HeldEpoch&) const = default;
+};
+
+/** Returns whether the holder of `theirs` has replaced the holder of `ours`. */
+inline bool lease_overtaken(const HeldEpoch& ours, const HeldEpoch& theirs) {
+  return ours.incarnation != 0 && theirs > ours;
 }
 
 /** What the two lease rules of a mirror need to know. */

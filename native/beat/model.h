@@ -67,10 +67,10 @@ struct ModuleConfig {
   uint32_t key;
   uint32_t flags;
   uint64_t view_epoch;
-  uint64_t view_members;
-  uint64_t slots;  // bit n = slot n of the lease map
+  uint64_t view_members;  // for a mirror: the incarnation of HeldEpoch in lease.h
+  uint64_t slots;         // bit n = slot n of the lease map
   LeaseRule rule;
-  uint32_t peer;  // for the rule `peer`
+  uint32_t peer;  // for the rules `own` and `peer`
   union {
     uint64_t lease_ns;  // for the rules `own` and `peer`
     // For the rule `view`: nodes that only the agents can still reach. Their heartbeats are lost,

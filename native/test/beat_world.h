@@ -71,7 +71,7 @@ class Node final : public Port {
 
   World& world;
   const uint32_t id;
-  const int64_t clock;
+  int64_t clock;
   Tally tally{};
   std::unique_ptr<Engine> engine;
   Config config;
@@ -166,6 +166,19 @@ class World {
   void resume(Node& node) {
     node.paused = false;
     node.wakes_at = now;
+  }
+
+  /**
+   * Resumes a node whose clock has stood still since `since`. The first `kept` of the datagrams
+   * that were sent to it meanwhile arrive now, and the others are lost.
+   */
+  void resume_guest(Node& node, int64_t since, size_t kept) {
+    node.clock -= now - since;
+    node.wakes_at += now - since;
+    node.paused = false;
+    node.waiting.resize(std::min(kept, node.waiting.size()));
+    for (const auto& one : node.waiting) flying.push({now, order++, one.first});
+    node.waiting.clear();
   }
 
   /** Delivers a datagram as if it had just arrived. */

@@ -19,7 +19,7 @@ import {
   settleDoubts,
   type Work,
 } from './mirror-state.ts';
-import type { ArbiterAnswer, ArbiterRecord, Asked } from './mirror-types.ts';
+import type { ArbiterAnswer, ArbiterRecord, Asked, MirrorState } from './mirror-types.ts';
 import { isCall } from './mirror-writer.ts';
 
 /** Returns true if no question may be asked at present: one is unanswered, or the last one has just failed. */
@@ -154,7 +154,7 @@ function badness(work: Work, record: ArbiterRecord | null): string | null {
 }
 
 /** Returns true if the register names the peer, or may come to do so. The lease must then depend on the peer. */
-export function mayNamePeer(work: Work): boolean {
+export function mayNamePeer(work: MirrorState): boolean {
   const { peer } = work.config;
   const { durable, asked, unsure } = work;
   const swaps = [durable.record, asked?.to ?? null, ...unsure];

@@ -44,6 +44,8 @@ export interface MirrorRules {
   readonly leaseNeedsConsent: boolean;
   /** Core: the address opens only when the grace period is over, however late the claim came. */
   readonly openNeedsGrace: boolean;
+  /** Core: the heartbeats say who holds the epoch, which ends a lease that a stopped clock has kept valid. */
+  readonly laterEpochEndsLease: boolean;
 }
 
 export type MirrorRule = keyof MirrorRules;
@@ -67,6 +69,7 @@ export const mirrorRules: MirrorRules = {
   consentEndsFirst: true,
   leaseNeedsConsent: true,
   openNeedsGrace: true,
+  laterEpochEndsLease: true,
 };
 
 /** Returns all rules with one of them switched off. */

@@ -73,9 +73,12 @@ export function tellBeats(work: Work): void {
   // During the grace period, the virtual IP may still belong to the other server.
   const isServing = phase === 'prim' || (phase === 'primGate' && !isSet(work, 'grace'));
   const needsConsent = mayNamePeer(work) && work.out.rules.leaseNeedsConsent;
+  const { record } = durable;
+  const isHolder = phase !== 'stopped' && record?.primary === work.config.me;
   const announce: MirrorEffect & { kind: 'announce' } = {
     kind: 'announce',
-    epoch: durable.record?.epoch ?? 0,
+    epoch: record?.epoch ?? 0,
+    ...(isHolder && work.out.rules.laterEpochEndsLease ? { incarnation: record.incarnation } : {}),
     running: phase !== 'stopped',
     serving: phase === 'prim',
     consent: mayConsent(work),

@@ -248,10 +248,13 @@ export type MirrorEffect =
    * lease off: the filter is shut at once. peer: the lease is renewed for leaseMs from the send time of this
    * server's newest heartbeat that a *consenting* heartbeat of the peer echoes. own: the lease is renewed as long
    * as the agent confirms that it is alive.
+   * incarnation: that of the register, only if this server holds the epoch. The peer's lease then ends at once if
+   * it belongs to an earlier record.
    */
   | {
       readonly kind: 'announce';
       readonly epoch: number;
+      readonly incarnation?: number;
       readonly running: boolean;
       readonly serving: boolean;
       readonly consent: boolean;

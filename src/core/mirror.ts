@@ -33,7 +33,8 @@
  *  4. A promise is durable before the server serves or accepts data under it. Older data is refused.
  *  5. The virtual IP answers on one server only. While R.inSync contains the peer, the lease depends on the
  *     consent of the peer. A claiming server first withdraws its consent, and opens the virtual IP no earlier
- *     than G after its last consent.
+ *     than G after its last consent. If the clock of the former primary stood still meanwhile, its lease ends with
+ *     the first heartbeat of the new one.
  *  6. A register that is older than what this server knows has no effect here.
  *  7. The application runs only in the prim… phases. The virtual IP opens when the application answers and the
  *     grace period has passed. It closes before the application is told to stop.

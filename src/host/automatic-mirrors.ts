@@ -12,8 +12,9 @@ import { type Fabric, moduleKey } from './fabric.ts';
 import { gatewayOf } from './gateway.ts';
 import type { MirrorPorts, MirrorPortsOptions } from './mirror-ports.ts';
 import { type MirrorRecord, MirrorRuntimeFile } from './mirror-state.ts';
-import { clearAddresses, MirrorVip } from './mirror-vip.ts';
+import { clearAddresses, MirrorVip, type MirrorVipPorts } from './mirror-vip.ts';
 import { AutomaticMirror } from './automatic.ts';
+import { untilConfirmed } from './automatic-ask.ts';
 import type { CheckPorts } from './checks.ts';
 import { peerOf, type MirrorAddress } from './automatic-ports.ts';
 import { AutomaticRecord, MemoryFile } from './automatic-state.ts';
@@ -86,6 +87,12 @@ export class AutomaticMirrors {
     const runtime = new MemoryFile(paths.run, name).read();
     const leaseSlot = fabric.takeSlot(name, runtime?.leaseSlot ?? null);
     const voice = new Voice(this.#options, name, leaseSlot, peer);
+    const confirmed = (): Promise<void> | null => {
+      const { lease } = voice;
+      // Under any other rule, the peer cannot take over. A new primary therefore never waits here.
+      if (lease?.rule !== 'peer') return null;
+      return untilConfirmed(this.register() ?? register, name, me, lease.leaseMs);
+    };
     return AutomaticMirror.open(
       { config, peer, record, epochs },
       {
@@ -101,7 +108,7 @@ export class AutomaticMirrors {
         },
         consent: (on) => voice.consent(on),
         send: (to, message) => exchange.sendPair(to, name, message),
-        openVip: (current) => this.#openVip(current, leaseSlot, mirror),
+        openVip: (current) => this.#openVip(current, leaseSlot, mirror, confirmed),
         clearVip: (current) => this.#clearVip(current, mirror),
         watch: (ready, current, report) =>
           watchReady(ready, current, this.#options.node, paths, report),
@@ -128,7 +135,7 @@ export class AutomaticMirrors {
       formerSlot: () => new MirrorRuntimeFile(paths.run, name).read()?.leaseSlot,
       takeSlot: (wanted) => fabric.takeSlot(name, wanted ?? null),
       addresses: () => fabric.link.addresses(),
-      open: (config, leaseSlot) => this.#openVip(config, leaseSlot, mirror),
+      open: (config, leaseSlot) => this.#openVip(config, leaseSlot, mirror, () => null),
       clear: (config) => this.#clearVip(config, mirror),
       // No other server can be primary, because the operator has decided so. This lease is renewed
       // without a peer.
@@ -143,7 +150,12 @@ export class AutomaticMirrors {
   }
 
   /** Opens the devices of the virtual IPs. Throws HF-AGENT-008. */
-  #openVip(config: ModuleConfig, leaseSlot: number, mirror: MirrorPorts): MirrorAddress | null {
+  #openVip(
+    config: ModuleConfig,
+    leaseSlot: number,
+    mirror: MirrorPorts,
+    confirmed: MirrorVipPorts['confirmed'],
+  ): MirrorAddress | null {
     if (config.vip === null) return null;
     const { fabric, me, node, alert, clusterOf } = this.#options;
     return new MirrorVip(config, {
@@ -155,6 +167,7 @@ export class AutomaticMirrors {
       nowMs: mirror.nowMs,
       serverOf: (mac) => fabric.serverOf(mac),
       gatewayOf,
+      confirmed,
       record: (text, data) => mirror.record('peer', text, data),
       alert,
     });
@@ -214,11 +227,15 @@ class Voice {
     this.#peer = peer;
   }
 
+  get lease(): BeatModule['lease'] | null {
+    return this.#said?.lease ?? null;
+  }
+
   announce(effect: Announce): Promise<void> {
-    const { epoch, running, serving, consent, lease, leaseMs } = effect;
+    const { epoch, incarnation = 0, running, serving, consent, lease, leaseMs } = effect;
     const rules = {
       off: { rule: 'off' },
-      own: { rule: 'own', leaseMs },
+      own: { rule: 'own', peer: this.#peer, leaseMs },
       peer: { rule: 'peer', peer: this.#peer, leaseMs },
     } as const;
     // An address that is not supposed to answer needs no alert about its lease.
@@ -232,7 +249,7 @@ class Voice {
         (serving ? moduleFlag.ready : 0) |
         (consent ? moduleFlag.consent : 0),
       viewEpoch: epoch,
-      viewMembers: 0n,
+      viewMembers: BigInt(incarnation),
       leaseSlots: [this.#slot],
       lease: rules[lease],
     });

@@ -27,6 +27,11 @@ export interface PeerGatePorts {
    */
   readonly suspect: (times: SuspectTimes) => void;
   readonly news: (news: PeerNews) => void;
+  /**
+   * Called when a silent peer is heard again without having restarted. If it was paused, it may have
+   * answered for the virtual IP just now.
+   */
+  readonly resumed: () => void;
 }
 
 /**
@@ -78,6 +83,8 @@ export class PeerGate {
   }
 
   #tell(news: PeerNews): void {
+    const wasSilent = this.#told?.reach === 'silent' && this.#told.boot === news.boot;
+    if (wasSilent && news.reach !== 'silent') this.#ports.resumed();
     this.#told = news;
     this.#ports.news(news);
   }

@@ -18,7 +18,7 @@ type Of<K extends MirrorEffect['kind']> = Extract<MirrorEffect, { kind: K }>;
 export interface MirrorAddress {
   /** Resolves when the change is in force; never rejects. */
   perform(vip: Of<'vip'>['vip']): Promise<void>;
-  /** Announces the addresses to the neighbours again after the lease has been renewed. */
+  /** Announces the addresses to the neighbours again, if they are open. */
   reannounce(): void;
   /**
    * If nothing has been done yet, makes sure that the addresses are not on this server, and that no

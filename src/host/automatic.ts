@@ -5,6 +5,7 @@
  */
 import { randomInt } from 'node:crypto';
 import type { ModuleConfig } from '../config/model.ts';
+import { mayNamePeer } from '../core/mirror-arbiter.ts';
 import { checkedMirror } from '../core/mirror-checked.ts';
 import type { MirrorDriver } from '../core/mirror-driver.ts';
 import { loopCount } from '../core/mirror-loops.ts';
@@ -128,6 +129,7 @@ export class AutomaticMirror implements Hosted {
         mirror.record('peer', text, times);
       },
       news: (news) => this.#loop.take({ kind: 'peer', ...news }),
+      resumed: () => (mayNamePeer(this.#loop.state) ? undefined : this.#vip?.reannounce()),
     });
     this.#ready = new ReadyWatch(ports.watch, (answer) =>
       this.#loop.take({ kind: 'health', ...answer }),

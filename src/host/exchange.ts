@@ -25,6 +25,7 @@ import { silentText } from './lease-text.ts';
 import { LostHeartbeats } from './lost-heartbeats.ts';
 import type { FarmHooks } from './module-ports.ts';
 import { RegisterCalls } from './register-calls.ts';
+import { ReturningPeers } from './returning.ts';
 import type { PeerNews } from './automatic-peer.ts';
 import { parsePairMessage } from './automatic-wire.ts';
 import { lansOf, type PeerTable, reachText } from './peers.ts';
@@ -79,6 +80,7 @@ export class Exchange {
   #onPeerNews: () => void = () => {};
   readonly #inquiries: Inquiries;
   readonly #lostHeartbeats: LostHeartbeats;
+  readonly #returning: ReturningPeers;
 
   /**
    * Sends questions to the register on another node, and answers questions to the one on this node.
@@ -87,6 +89,7 @@ export class Exchange {
 
   constructor(ports: ExchangePorts) {
     this.#ports = ports;
+    this.#returning = new ReturningPeers(ports.fabric.link);
     this.registers = new RegisterCalls((node, message) => ports.channel.send(node, message));
     ports.channel.onMessage((from, message) => this.#onMessage(from, message));
     ports.channel.onSignature(({ id }, signature) => ports.peerTable.onSignature(id, signature));
@@ -332,9 +335,11 @@ export class Exchange {
     const { channel, me } = this.#ports;
     if (event.kind === 'peer' && event.reach !== 'silent') channel.kick(event.node);
     if (event.kind !== 'lan') return;
-    const lans = lansOf(this.#ports.cluster(), me);
-    const addr = lans[event.lan]?.nodes.find((at) => at.node === event.node)?.addr;
-    if (addr !== undefined) channel.setPath(event.node, addr, event.up);
+    const nodes = lansOf(this.#ports.cluster(), me)[event.lan]?.nodes;
+    const [own, peer] = [me, event.node].map((id) => nodes?.find(({ node }) => node === id));
+    if (own === undefined || peer === undefined) return;
+    this.#returning.onPath(own.laddr, peer.addr, event.up);
+    channel.setPath(event.node, peer.addr, event.up);
   }
 
   #feedFarms(event: Extract<BeatEvent, { node: number }>, news: News): void {

@@ -30,6 +30,11 @@ export interface MirrorVipPorts {
   readonly serverOf: (mac: string) => string | null;
   /** Returns the gateway of the default route through a device, or null if there is none. */
   readonly gatewayOf: (device: string, addr: string) => string | null;
+  /**
+   * Resolves when the lease can be relied on even if this server has just been paused. Returns null
+   * if no other server can have taken over.
+   */
+  readonly confirmed: () => Promise<void> | null;
   readonly record: (text: string, data: Readonly<Record<string, unknown>>) => void;
   readonly alert: (id: string, on: boolean, severity: Alert['severity'], message: string) => void;
 }
@@ -90,6 +95,7 @@ export class MirrorVip {
       ...ports,
       owner: `the primary of ${config.name}`,
       announce: () => this.#announceAll(),
+      isShared: true,
       claim: (addr) =>
         this.#places
           .find(({ vips }) => vips.some((vip) => vip.addr === addr))
@@ -138,8 +144,8 @@ export class MirrorVip {
   }
 
   /**
-   * Announces the addresses to the neighbours again, because the lease is renewed again or a device
-   * has returned.
+   * Announces the addresses to the neighbours again, because the lease is renewed again, or a device
+   * or the other server has returned.
    */
   reannounce(): void {
     if (this.#is === 'open' && !this.#abandoned) this.#startAnnouncing(0);
@@ -284,7 +290,12 @@ export class MirrorVip {
       place.nextMs = place.isUnheard ? nowMs + retryMs : planned;
     }
     const nextMs = Math.min(...this.#places.map((place) => place.nextMs));
-    this.#timer = setTimeout(() => this.#announceDue(), Math.max(1, nextMs - nowMs)).unref();
+    const repeat = async (): Promise<void> => {
+      await this.#ports.confirmed();
+      if (this.#timer === timer) this.#announceDue();
+    };
+    const timer = setTimeout(() => void repeat(), Math.max(1, nextMs - nowMs)).unref();
+    this.#timer = timer;
   }
 
   #announceAll(): void {

@@ -30,6 +30,10 @@ export interface NeighbourPorts {
   readonly claim: (addr: string) => FilterClaim | null;
   /** Announces the addresses again. */
   readonly announce: () => void;
+  /** True if the addresses move between servers, so that another one may have them by right. */
+  readonly isShared?: boolean;
+  /** Is awaited before the addresses are claimed again; see MirrorVipPorts. */
+  readonly confirmed?: () => Promise<void> | null;
 }
 
 /** How long to wait for the answer to a single request. */
@@ -88,7 +92,7 @@ export class NeighbourWatch {
     if (sinceMs < (askAtMs.at(-1) ?? 0)) {
       for (const atMs of askAtMs) {
         const isLast = atMs === askAtMs.at(-1);
-        this.#later(atMs - sinceMs, () => this.#askGateways(isLast));
+        this.#later(atMs - sinceMs, () => this.#askGateways(isLast, atMs === 0));
       }
     }
     // If another machine answered before, or not all addresses have been probed, the next check
@@ -147,8 +151,12 @@ export class NeighbourWatch {
   async #look(): Promise<void> {
     const spell = this.#spell;
     try {
+      const didPeerAnswer = this.#doesPeerAnswer();
       await this.#lookAround(true);
-      if (spell === this.#spell && this.#foreign.size > 0) this.#defend();
+      // The epoch decides between two servers. The one that remains then brings the neighbours back.
+      if (this.#doesPeerAnswer() || (this.#foreign.size === 0 && !didPeerAnswer)) return;
+      await this.#ports.confirmed?.();
+      if (spell === this.#spell) this.#defend();
     } finally {
       // Continues even if no request could be sent, because a device may be down for a while.
       if (spell === this.#spell) {
@@ -156,6 +164,11 @@ export class NeighbourWatch {
         this.#lookAgain(this.#foreign.size === 0 ? lookMs : leftMs > 0 ? leftMs : defendMs);
       }
     }
+  }
+
+  #doesPeerAnswer(): boolean {
+    const { isShared = false, serverOf } = this.#ports;
+    return isShared && [...this.#foreign.values()].some((mac) => serverOf(mac) !== null);
   }
 
   /**
@@ -228,13 +241,17 @@ export class NeighbourWatch {
   }
 
   /** Asks the gateways. With `isLast`, those that have not answered by now are reported. */
-  async #askGateways(isLast: boolean): Promise<void> {
+  async #askGateways(isLast: boolean, isFirst = false): Promise<void> {
     const spell = this.#spell;
     const { link, gatewayOf, record, alert } = this.#ports;
     let isMissing = false;
     for (const { device, addr } of this.#list) {
       const gateway = gatewayOf(device, addr);
       if (gateway === null || this.#known.has(addr)) continue;
+      // The request tells the gateway where the address is, just as an announcement does.
+      // oxlint-disable-next-line no-await-in-loop
+      if (!isFirst) await this.#ports.confirmed?.();
+      if (spell !== this.#spell) return;
       // The kernel refuses to ask from the address while its lease is not valid. That also counts as no answer.
       // oxlint-disable-next-line no-await-in-loop
       const mac = await link.ask(device, addr, gateway, askMs).catch(() => null);

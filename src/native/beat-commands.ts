@@ -119,7 +119,7 @@ export function encodeModules(modules: readonly BeatModule[]): Buffer {
     if (lease.rule === 'view' || lease.rule === 'off') return;
     assert(lease.leaseMs >= 1 && lease.leaseMs <= leaseMsMax, 'leaseMs');
     body.setBigUint64(at + 40, nsOf(lease.leaseMs), true);
-    if (lease.rule === 'own') return;
+    if (lease.peer === undefined) return;
     assert(lease.peer >= 0 && lease.peer < nodesMax, 'peer is a node id');
     body.setUint32(at + 36, lease.peer, true);
   });

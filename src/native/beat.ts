@@ -70,8 +70,11 @@ export type BeatLease =
     }
   /** The leases are not renewed, and their slots are 0. */
   | { readonly rule: 'off' }
-  /** The leases are renewed as long as the agent confirms at least every leaseMs that it is alive. */
-  | { readonly rule: 'own'; readonly leaseMs: number }
+  /**
+   * The leases are renewed as long as the agent confirms at least every leaseMs that it is alive. Under this rule and
+   * the next, they end at once if the peer holds a later epoch.
+   */
+  | { readonly rule: 'own'; readonly peer?: number; readonly leaseMs: number }
   /**
    * The leases are renewed until leaseMs after the send time of this node's newest heartbeat that a consenting
    * heartbeat of the peer echoes. That heartbeat must not name a later epoch than the one announced here.
@@ -84,7 +87,10 @@ export interface BeatModule {
   readonly key: number;
   readonly flags: number;
   readonly viewEpoch: number;
-  /** The members of that view: bit n is the node with id n. */
+  /**
+   * The members of that view: bit n is the node with id n. A mirror has no view. It gives the incarnation of the
+   * register if this server holds the epoch, and otherwise 0.
+   */
   readonly viewMembers: bigint;
   /** Lease slots that are renewed for this module; may be empty. */
   readonly leaseSlots: readonly number[];

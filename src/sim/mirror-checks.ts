@@ -4,7 +4,7 @@
  *    acknowledged change, durably.
  * I2 Two servers never acknowledge different changes: all acknowledged changes form one log, and each of them is in
  *    the log of the server that acknowledges it.
- * I3 Two servers never answer for the virtual IP at the same time.
+ * I3 Two servers never answer for the virtual IP at the same time, except just after the clock of one stood still.
  * I4 When all faults are over, there are one primary and one secondary in sync, without an operator.
  */
 import { shownOf } from '../core/mirror-shown.ts';
@@ -22,10 +22,13 @@ export class MirrorChecks {
   silentMs = 0;
   /** The original could not reach the arbiter for longer than a copy waits for it. */
   mayCopiesServe = false;
+  /** How long a replaced server may answer after its clock stood still. If no heartbeat reaches it, that is a lease. */
+  afterPauseMs: number;
   #lastAnswerMs = Number.POSITIVE_INFINITY;
 
   constructor(world: MirrorWorld) {
     this.#world = world;
+    this.afterPauseMs = world.setting.timing.leaseMs;
   }
 
   /** Checks I3. */
@@ -34,7 +37,9 @@ export class MirrorChecks {
     const [a, b] = nodes;
     const one = a.answers;
     const other = b.answers;
-    if (one && other) throw new Violation('two answers', 'both servers answer for the address');
+    if (one && other && !nodes.some((node) => this.#isExcused(node))) {
+      throw new Violation('two answers', 'both servers answer for the address');
+    }
     if (copies.length > 0 && !this.mayCopiesServe && copies.some(({ answers }) => answers)) {
       throw new Violation('two answers', 'a copy of a server answers for the address');
     }
@@ -42,6 +47,10 @@ export class MirrorChecks {
     const { nowMs } = this.#world;
     this.silentMs = Math.max(this.silentMs, nowMs - this.#lastAnswerMs);
     this.#lastAnswerMs = nowMs;
+  }
+
+  #isExcused({ id, clock }: MirrorNode): boolean {
+    return this.#world.newest?.primary !== id && clock.nowMs <= clock.stoppedMs + this.afterPauseMs;
   }
 
   acknowledged(node: MirrorNode, lsn: number, entry: Entry): void {

@@ -38,9 +38,15 @@ export const mirrorFaults = [
  * the server that knows more is away. move: a new arbiter takes its place, and one server learns of it before the
  * other. copy: a copy of a server is switched on. Nothing can be guaranteed if the original stands still, or cannot
  * reach the arbiter, for longer than the copy waits. It is therefore combined with faults of the network between
- * the two servers.
+ * the two servers. guestPause: a server freezes together with its clock, so that its lease can outlive a takeover.
  */
-export type MirrorFault = (typeof mirrorFaults)[number] | 'wipe' | 'restore' | 'move' | 'copy';
+export type MirrorFault =
+  | (typeof mirrorFaults)[number]
+  | 'wipe'
+  | 'restore'
+  | 'move'
+  | 'copy'
+  | 'guestPause';
 
 /** Plans one fault, which begins at fromMs and is over by untilMs. */
 export function planMirrorFault(
@@ -130,6 +136,12 @@ export function slowDisk(node: MirrorNode, ms: number): void {
   if (isNews) node.take({ kind: 'stall', why });
 }
 
+/** Pauses or resumes a virtual machine. Its hypervisor either keeps the packets that arrive meanwhile, or drops them. */
+export function pauseGuest(node: MirrorNode, on: boolean, drops: boolean): void {
+  if (drops) cutAll(node.world, 1 - node.id, node.id, on, false);
+  node.freeze(on, true);
+}
+
 interface Plan {
   readonly pair: (what: string, set: (on: boolean) => void) => void;
   readonly once: (what: string, act: () => void) => void;
@@ -185,6 +197,10 @@ function planOnNode(
       return pair(name, (on) => node.pause(node.engines, on));
     case 'freeze':
       return pair(name, (on) => node.freeze(on));
+    case 'guestPause': {
+      const drops = chance.is(0.5);
+      return pair(name, (on) => pauseGuest(node, on, drops));
+    }
     case 'engineLoss':
       return once(name, () => node.loseEngine());
     case 'diskSlow': {

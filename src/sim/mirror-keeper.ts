@@ -18,6 +18,8 @@ export interface MirrorBeat {
   /** Whether this heartbeat renews the receiver's lease, if the receiver knows of this epoch. */
   readonly consent: boolean;
   readonly epoch: number;
+  /** The incarnation of the register if the sender holds that epoch, and otherwise 0. */
+  readonly incarnation: number;
   /** The newest heartbeat that the sender has heard from the receiver. */
   readonly echoBoot: number;
   readonly echoSentMs: number;
@@ -67,6 +69,7 @@ export class MirrorKeeper {
   #peerSeq = 0;
   #peerSentMs = 0;
   #peerHung = false;
+  #peerHolds = { incarnation: 0, epoch: 0 };
   #heardMs = never;
   /**
    * Send time of this node's newest heartbeat that the peer echoed, and of the newest one that it echoed with
@@ -124,6 +127,7 @@ export class MirrorKeeper {
     this.#peerSeq = beat.seq;
     this.#peerSentMs = beat.sentMs;
     this.#peerHung = beat.hung;
+    this.#peerHolds = beat;
     this.#heardMs = Math.max(this.#heardMs, arrivedMs);
     this.#up = true;
     if (beat.echoBoot === this.boot) {
@@ -176,13 +180,28 @@ export class MirrorKeeper {
       hung: this.hung,
       consent: this.announced.consent,
       epoch: this.announced.epoch,
+      incarnation: this.announced.incarnation ?? 0,
       echoBoot: this.#peerBoot,
       echoSentMs: this.#peerSentMs,
     });
   }
 
+  #isOvertaken(): boolean {
+    const { incarnation, epoch } = this.announced;
+    const theirs = this.#peerHolds;
+    if (!this.#up || incarnation === undefined) return false;
+    return theirs.incarnation === incarnation
+      ? theirs.epoch > epoch
+      : theirs.incarnation > incarnation;
+  }
+
   #renew(): void {
     const { lease } = this.announced;
+    if (lease !== 'off' && this.#isOvertaken()) {
+      this.leaseEndMs = 0;
+      this.#consentedMs = never;
+      return;
+    }
     if (lease === 'off' || this.hung) return;
     const from = lease === 'own' ? this.#lastSendMs : this.#consentedMs;
     this.leaseEndMs = from + this.timing.leaseMs;

@@ -1,4 +1,4 @@
-/** The parts of a simulated process: the actions that it performs in order, and its timer. */
+/** The parts of a simulated process: the actions that it performs in order, its clock, and its timer. */
 import type { MirrorWorld } from './mirror-world.ts';
 
 const waitingMax = 100_000;
@@ -45,6 +45,41 @@ export class Lane {
     if (this.#pauses === 0) return act();
     if (this.#waiting.length >= waitingMax) throw new Error('a process waits for too much');
     this.#waiting.push(act);
+  }
+}
+
+/** The clock of a server. It has its own start and rate, and stands still while a hypervisor pauses the server. */
+export class Clock {
+  readonly #world: MirrorWorld;
+  readonly #rate: number;
+  #baseMs: number;
+  #stands = false;
+  /** What the clock showed when it last stopped. */
+  stoppedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(world: MirrorWorld) {
+    this.#world = world;
+    this.#rate = 1 + world.chance.between(-1, 1) * world.setting.skew;
+    this.#baseMs = world.chance.between(1000, 1e6);
+  }
+
+  get nowMs(): number {
+    return this.#stands ? this.stoppedMs : this.#baseMs + this.#world.nowMs * this.#rate;
+  }
+
+  /** Returns how long the running clock takes to reach a time. */
+  until(atMs: number): number {
+    return (atMs - this.nowMs) / this.#rate;
+  }
+
+  stop(): void {
+    this.stoppedMs = this.nowMs;
+    this.#stands = true;
+  }
+
+  run(): void {
+    if (this.#stands) this.#baseMs = this.stoppedMs - this.#world.nowMs * this.#rate;
+    this.#stands = false;
   }
 }
 

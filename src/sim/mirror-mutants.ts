@@ -11,11 +11,11 @@ export interface MirrorMutant {
   readonly rule: MirrorRule;
   /**
    * What finds the bug. seeds: the simulator. walks: random walks through the explorer's states. copies, snapshots,
-   * consent: a scenario in test/sim/mirror-copies.test.ts, mirror-snapshots.test.ts or mirror-consent.test.ts.
+   * consent, pause: a scenario in the test of that name, such as test/sim/mirror-copies.test.ts.
    * Otherwise, one path given by the names of its moves, which is too long for an exhaustive search and too rare
    * for chance. With the rule in place, that path is impossible.
    */
-  readonly by: 'seeds' | 'walks' | 'copies' | 'snapshots' | 'consent' | readonly string[];
+  readonly by: 'seeds' | 'walks' | 'copies' | 'snapshots' | 'consent' | 'pause' | readonly string[];
   /** Faults that reveal it, if a mixture of all faults would take too long. */
   readonly faults?: readonly MirrorFault[];
 }
@@ -111,6 +111,7 @@ export const mirrorMutants: readonly MirrorMutant[] = [
   },
   { name: 'a primary renews its lease by itself', rule: 'leaseNeedsConsent', by: 'seeds' },
   { name: 'the address opens without a grace period', rule: 'openNeedsGrace', by: 'seeds' },
+  { name: 'a paused primary uses up its lease', rule: 'laterEpochEndsLease', by: 'pause' },
 ];
 
 export function seedOptions({ rule, faults }: MirrorMutant): MirrorSimOptions {

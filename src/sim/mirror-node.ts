@@ -18,7 +18,7 @@ import {
 import { SimApp } from './mirror-app.ts';
 import { blankCopy, type CopyDisk, losePower } from './mirror-copy.ts';
 import { type Done, type EngineHost, SimEngine, type StreamMessage } from './mirror-engine.ts';
-import { Alarm, Lane } from './mirror-lane.ts';
+import { Alarm, Clock, Lane } from './mirror-lane.ts';
 import { type Announced, type MirrorBeat, MirrorKeeper, silent } from './mirror-keeper.ts';
 import type { MirrorWorld } from './mirror-world.ts';
 
@@ -26,8 +26,7 @@ export class MirrorNode {
   readonly id: number;
   readonly world: MirrorWorld;
   readonly config: MirrorConfig;
-  readonly #rate: number;
-  readonly #base: number;
+  readonly clock: Clock;
   up = false;
   /** The whole server stands still. */
   frozen = false;
@@ -78,8 +77,7 @@ export class MirrorNode {
     this.isCopy = isCopy;
     this.name = isCopy ? `copy of n${id}` : `n${id}`;
     this.config = world.setting.config(id);
-    this.#rate = 1 + world.chance.between(-1, 1) * world.setting.skew;
-    this.#base = world.chance.between(1000, 1e6);
+    this.clock = new Clock(world);
     this.#driver = this.#newDriver();
     this.app = new SimApp(world);
     this.engine = this.#newEngine();
@@ -90,7 +88,7 @@ export class MirrorNode {
   }
 
   get nowMs(): number {
-    return this.#base + this.world.nowMs * this.#rate;
+    return this.clock.nowMs;
   }
 
   /** True if this server would answer a client of the virtual IP at this moment. */
@@ -102,14 +100,11 @@ export class MirrorNode {
     return this.up && this.engines.awake;
   }
 
-  #local(ms: number): number {
-    return ms / this.#rate;
-  }
-
   powerOn(): void {
     if (this.up) return;
     this.up = true;
     this.frozen = false;
+    this.clock.run();
     for (const lane of [this.agent, this.beats, this.engines]) lane.begin();
     this.vip = 'off';
     this.#leaseEndMs = 0;
@@ -135,15 +130,17 @@ export class MirrorNode {
     this.world.checks.copyChanged(this);
   }
 
-  freeze(on: boolean): void {
+  freeze(on: boolean, stopsClock = false): void {
     if (!this.up || this.frozen === on) return;
     this.frozen = on;
     const lanes = [this.agent, this.beats, this.engines];
     if (on) {
+      if (stopsClock) this.clock.stop();
       this.#agentStoppedMs = this.agentAliveMs;
       for (const lane of lanes) lane.pause();
       return;
     }
+    this.clock.run();
     // The threads of a server that wakes up run in any order.
     for (let first = this.world.chance.below(3); lanes.length > 0; first = 0) {
       this.#resume(lanes.splice(first, 1)[0]);
@@ -203,7 +200,7 @@ export class MirrorNode {
     const next = keeper.tick(this.nowMs, this.agentAliveMs);
     this.#syncLease();
     const { life } = this.beats;
-    const ms = Math.max(0.01, this.#local(next - this.nowMs));
+    const ms = Math.max(0.01, this.clock.until(next));
     this.world.after(ms, () => {
       if (this.keeper === keeper && this.beats.life === life && keeper.nextWakeMs === next) {
         this.#wakeKeeper();
@@ -372,7 +369,7 @@ export class MirrorNode {
         stepped: (next, event) => this.#stepped(next, event),
         perform: (effect) => this.#perform(effect),
         consent: (on) => this.#consent(on),
-        wake: (atMs) => tick.set(atMs === null ? null : this.#local(atMs - this.nowMs)),
+        wake: (atMs) => tick.set(atMs === null ? null : this.clock.until(atMs)),
         rested: () => {},
       },
       this.world.setting.rules,

@@ -342,6 +342,7 @@ test('silence counts when it has lasted, hearing counts at once', (t) => {
   const told: string[] = [];
   let polled = (): void => {};
   const gate = new PeerGate({
+    resumed: () => {},
     nowMs: () => nowMs,
     suspectMs: () => 1000,
     detectMs: () => 200,
@@ -378,6 +379,7 @@ test('a peer that ceases to hear this server counts when that has lasted', (t) =
   let nowMs = 1000;
   const told: string[] = [];
   const gate = new PeerGate({
+    resumed: () => {},
     nowMs: () => nowMs,
     suspectMs: () => 1000,
     detectMs: () => 200,

@@ -43,6 +43,7 @@ export class World {
   readonly probed: string[] = [];
   probing: Promise<void> = Promise.resolve();
   asking: Promise<void> = Promise.resolve();
+  confirmed: () => Promise<void> | null = () => null;
   refuses = false;
   mute = false;
   isUp = true;
@@ -106,6 +107,7 @@ export class World {
       },
       nowMs: () => this.nowMs,
       serverOf: (mac) => (mac === peerMac ? 'db1' : null),
+      confirmed: () => this.confirmed(),
       gatewayOf: () => this.gateway,
       record: (text) => this.records.push(text),
       alert: (id, on, _severity, message) => {

@@ -78,6 +78,7 @@ const vip = new MirrorVip(config, {
   nowMs: () => beat.nowMs(),
   serverOf: (mac) => (env('VIP_PEER_MACS').includes(mac) ? 'the peer' : null),
   gatewayOf,
+  confirmed: () => null,
   record: (text) => print({ record: text }),
   alert: (id, on, _severity, message) => print({ alert: id, on, message }),
 });

@@ -13,7 +13,8 @@ const seeds = 40;
 
 /** Runs this sequence up to the moment at which the new primary serves. */
 function lateClaim(seed: number, rules: MirrorRules): void {
-  const world = wholeMirror(seed, mirrorProfiles.default, rules);
+  // The grace period must suffice by itself, because the heartbeats with the later epoch may be lost.
+  const world = wholeMirror(seed, mirrorProfiles.default, { ...rules, laterEpochEndsLease: false });
   const [primary, second] = world.nodes;
   const epoch = (): number | undefined => world.register.record?.epoch;
   const before = epoch();
