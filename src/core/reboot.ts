@@ -65,6 +65,8 @@ export interface RebootState {
   readonly phase: RebootPhase;
   /** When the phase ends even if nothing happens; null while idle. */
   readonly byMs: number | null;
+  /** How many more ticks the phase `recording` waits for the disk after the one at `byMs`. */
+  readonly waits?: number;
   /** The disk has a record of this boot, so that its end will be counted. */
   readonly isTraced: boolean;
 }
@@ -82,6 +84,8 @@ export type RebootEvent = { readonly nowMs: number } /** A module needs a reboot
     }
   /** The answer to `write`. `ok`: the record is durable. */
   | { readonly kind: 'written'; readonly record: RebootRecord; readonly ok: boolean }
+  /** The record is durable, but `written` may still be waiting for the logs. */
+  | { readonly kind: 'stored'; readonly record: RebootRecord }
   /** No module is running any more. */
   | { readonly kind: 'left' }
   /** An operator has given an order for a module. */
@@ -122,6 +126,8 @@ export interface RebootRules {
   readonly oncePerBoot: boolean;
   /** A disk that does not answer prevents no reboot. */
   readonly limitsRecording: boolean;
+  /** Time in which the agent was blocked does not count against the disk. */
+  readonly excusesBlocking: boolean;
   /** A new agent continues with the reboot of the previous one. */
   readonly carriesOn: boolean;
   /** Ages are measured in running time and not by the wall clock. */
@@ -134,11 +140,17 @@ export const rebootRules: RebootRules = {
   countsSilence: true,
   oncePerBoot: true,
   limitsRecording: true,
+  excusesBlocking: true,
   carriesOn: true,
   ignoresWallClock: true,
 };
 
-const recordMs = 5000;
+/**
+ * The disk gets 5 s, in many short waits. A write makes no progress while the agent is blocked, and however long that
+ * lasts, it uses up only one of them.
+ */
+const recordWaits = 50;
+const recordWaitMs = 100;
 /** The running time is written this often while reboots count. A power failure loses no more of it. */
 const keepMs = 10 * 60_000;
 /** The longest `within`, in running time: older reboots are forgotten. */
@@ -168,7 +180,7 @@ export function beginReboots(
     const idle: RebootState = { record: found, phase: 'idle', byMs: null, isTraced };
     const reboot = currentReboot(found);
     if (reboot === null || found.gaveUp || !rules.carriesOn) return [idle, []];
-    const recording: RebootState = { ...idle, phase: 'recording', byMs: nowMs + recordMs };
+    const recording = toRecording(idle, nowMs, rules);
     // An orderly end of the previous agent has closed the record.
     const [state, effects] = write(recording, nowMs, { isOpen: true });
     return [state, [{ kind: 'tell', reboot }, ...effects]];
@@ -213,6 +225,8 @@ export function stepReboots(
       const isAnswer = state.phase === 'recording' && currentReboot(record) !== null;
       return isAnswer ? next(traced, nowMs, rules) : [traced, []];
     }
+    case 'stored':
+      return [event.record.isOpen ? { ...state, isTraced: true } : state, []];
     case 'left':
       return state.phase === 'leaving' ? next(state, nowMs, rules) : [state, []];
     case 'order': {
@@ -233,7 +247,8 @@ export function stepReboots(
     case 'end':
       return state.record.isOpen ? write(state, nowMs, { isOpen: false }) : [state, []];
     case 'tick':
-      if (state.byMs !== null) return nowMs >= state.byMs ? next(state, nowMs, rules) : [state, []];
+      if (state.byMs !== null)
+        return nowMs >= state.byMs ? onDue(state, nowMs, rules) : [state, []];
       return nowMs >= (rebootDeadline(state) ?? Infinity) ? write(state, nowMs, {}) : [state, []];
   }
 }
@@ -304,11 +319,22 @@ function onWant(
   // A reboot of this boot that was given up counts once.
   const others = record.reboots.filter(({ boot }) => boot !== record.boot || !rules.oncePerBoot);
   const reboots = [...others, reboot];
-  const byMs = rules.limitsRecording ? nowMs + recordMs : Infinity;
-  const wanted: RebootState = { ...state, phase: 'recording', byMs };
+  const wanted = toRecording(state, nowMs, rules);
   const [recording, effects] = write(wanted, nowMs, { reboots, gaveUp: false, isOpen: true });
   if (rules.recordsFirst) return [recording, [{ kind: 'tell', reboot }, ...effects]];
   return next(recording, nowMs, rules);
+}
+
+function toRecording(state: RebootState, nowMs: number, rules: RebootRules): RebootState {
+  const waits = rules.excusesBlocking ? recordWaits - 1 : 0;
+  const byMs = rules.limitsRecording ? nowMs + (recordWaits - waits) * recordWaitMs : Infinity;
+  return { ...state, phase: 'recording', byMs, waits };
+}
+
+function onDue(state: RebootState, nowMs: number, rules: RebootRules): Step {
+  const { phase, waits = 0 } = state;
+  if (phase !== 'recording' || waits === 0) return next(state, nowMs, rules);
+  return [{ ...state, byMs: nowMs + recordWaitMs, waits: waits - 1 }, []];
 }
 
 /** Enters the next phase, because the current one is complete or has taken too long. */

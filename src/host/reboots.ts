@@ -239,6 +239,7 @@ export class Reboots {
     }
     const writing = this.#file.write(record);
     this.#written = writing;
+    void writing.then(({ ok }) => ok && this.#take({ kind: 'stored', record }));
     void Promise.all([writing, this.#ports.told()]).then(([{ ok }]) =>
       this.#take({ kind: 'written', record, ok }),
     );

@@ -1,6 +1,6 @@
 /**
  * A server whose application keeps failing, for the machine of core/reboot.ts: its disk may stop taking writes, its
- * power is pulled, its agent killed, and its wall clock jumps. The world knows what really happened, and throws a
+ * power is pulled, its agent killed or blocked, and its wall clock jumps. The world knows what really happened, and throws a
  * Violation if the machine reboots too often, refuses without reason, never gets to the reboot, or cannot explain it.
  */
 import {
@@ -50,6 +50,8 @@ export class RebootWorld {
   /** The part of it that never reached the disk, and when the disk was last up to date. */
   #lostMs = 0;
   #writtenMs = 0;
+  /** Until then, the agent runs no timer, and its writes make no progress. */
+  #blockedMs = 0;
   #durableMs = 0;
   /** The ends of boots that should count since the last order of an operator. */
   #ends: { readonly ranMs: number; readonly knownMs: number; readonly byHoldfast: boolean }[] = [];
@@ -127,7 +129,7 @@ export class RebootWorld {
     this.#wake += 1;
     const wake = this.#wake;
     if (at === null) return;
-    this.#after(Math.max(1, at - this.#clockMs + 1), () => {
+    this.#after(Math.max(1, at - this.#clockMs + 1, this.#blockedMs - this.#nowMs), () => {
       if (wake === this.#wake) this.#take({ kind: 'tick' });
     });
   }
@@ -150,7 +152,8 @@ export class RebootWorld {
     this.#kept = record;
     const boot = this.#boot;
     // Writes reach the disk in their order.
-    this.#writtenMs = Math.max(this.#writtenMs, this.#nowMs) + this.chance.below(20);
+    this.#writtenMs =
+      Math.max(this.#writtenMs, this.#nowMs, this.#blockedMs) + this.chance.below(20);
     const agent = this.#agent;
     this.#after(this.#writtenMs - this.#nowMs, () => {
       if (boot !== this.#boot) return;
@@ -161,7 +164,10 @@ export class RebootWorld {
         this.#disk = record;
         this.#durableMs = this.#nowMs;
       }
-      if (agent === this.#agent) this.#take({ kind: 'written', record, ok });
+      if (agent !== this.#agent) return;
+      if (ok) this.#take({ kind: 'stored', record });
+      // The logs may be on another disk, which is slow.
+      this.#answer(this.chance.unit() < 0.2 ? 7 * second : 0, { kind: 'written', record, ok });
     });
   }
 
@@ -200,7 +206,11 @@ export class RebootWorld {
     this.#falling = false;
     this.#kept = null;
     this.#diskWorks = this.chance.unit() < 0.9;
+    // The application may fail at once, while the agent is still loading its packet filter.
+    const isBlocked = this.chance.unit() < 0.1;
+    if (isBlocked) this.#blockedMs = this.#nowMs + 8 * second;
     this.#begin();
+    if (isBlocked) this.#after(0, () => this.#falling || this.#want());
   }
 
   #refused(why: string): void {
@@ -256,6 +266,10 @@ export class RebootWorld {
     });
   }
 
+  #want(): void {
+    this.#take({ kind: 'want', module: 'web', cause: 'x', wallMs: this.#wallMs, limits });
+  }
+
   #pull(): void {
     this.#agent += 1;
     this.#restart(false);
@@ -266,7 +280,7 @@ export class RebootWorld {
     const refusals = this.refusals;
     const boot = this.#boot;
     if (this.#state?.phase !== 'idle') return;
-    this.#take({ kind: 'want', module: 'web', cause: 'x', wallMs: this.#wallMs, limits });
+    this.#want();
     const soonMs = this.chance.below(limits.graceMs);
     const accident = this.chance.below(6);
     if (accident < 3) {

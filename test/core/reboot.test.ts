@@ -42,6 +42,7 @@ describe('core/reboot', () => {
     countsSilence: 'limit',
     oncePerBoot: 'refusal',
     limitsRecording: 'progress',
+    excusesBlocking: 'blame',
     carriesOn: 'progress',
     ignoresWallClock: 'limit',
   } as const satisfies Record<keyof RebootRules, string>;
