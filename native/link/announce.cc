@@ -26,7 +26,12 @@ namespace {
  */
 constexpr int probes = 3;
 
-/** Opens a packet socket bound to a device. With ethertype 0, the socket is only for sending. */
+/**
+ * Opens a packet socket bound to a device. With ethertype 0, the socket is only for sending. It
+ * joins no multicast group, because that reprograms the card, and some cards receive nothing
+ * meanwhile. Answers to an IPv6 probe go to ff02::1, which the kernel has joined on every device
+ * with IPv6.
+ */
 Result<Fd> open_packet(const std::string& device, uint16_t ethertype) {
   sockaddr_ll address{};
   address.sll_family = AF_PACKET;
@@ -41,10 +46,6 @@ Result<Fd> open_packet(const std::string& device, uint16_t ethertype) {
   if (bind(fd.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0) {
     return Result<Fd>::failure(errno, "bind");
   }
-  // Answers to an IPv6 probe are sent to ff02::1. A device without IPv6 addresses would not receive
-  // them otherwise.
-  packet_mreq all_nodes{address.sll_ifindex, PACKET_MR_MULTICAST, 6, {0x33, 0x33, 0, 0, 0, 1}};
-  setsockopt(fd.get(), SOL_PACKET, PACKET_ADD_MEMBERSHIP, &all_nodes, sizeof all_nodes);
   return Result<Fd>::success(std::move(fd));
 }
 
