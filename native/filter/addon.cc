@@ -90,6 +90,7 @@ class FilterHandle : public Napi::ObjectWrap<FilterHandle> {
                        {InstanceMethod<&FilterHandle::info>("info"),
                         InstanceMethod<&FilterHandle::commit>("commit"),
                         InstanceMethod<&FilterHandle::mend>("mend"),
+                        InstanceMethod<&FilterHandle::choose>("choose"),
                         InstanceMethod<&FilterHandle::counters>("counters"),
                         InstanceMethod<&FilterHandle::claim>("claim"),
                         InstanceMethod<&FilterHandle::sockets>("sockets"),
@@ -131,6 +132,12 @@ class FilterHandle : public Napi::ObjectWrap<FilterHandle> {
     std::string why;
     if (!filter_->commit(bytes_of(call[0]), &why)) return fail(call.Env(), why);
     return number(call.Env(), static_cast<uint64_t>(filter_->last_copy_ns()));
+  }
+
+  /* (hook: string, mayReset: boolean). See Filter::choose. */
+  Napi::Value choose(const Napi::CallbackInfo& call) {
+    filter_->choose(call[0].As<Napi::String>().Utf8Value(), call[1].ToBoolean());
+    return call.Env().Undefined();
   }
 
   /* () => { mended: string[], failed: string, decides: boolean }. See Filter::mend. */
@@ -201,7 +208,7 @@ class FilterHandle : public Napi::ObjectWrap<FilterHandle> {
     return call.Env().Undefined();
   }
 
-  /* (program: 'xdp'|'tc'|'host'|'egress', packet, repeat) => { verdict, ns, packet } */
+  /* (program: 'xdp'|'tc'|'host'|'egress', packet, repeat, flags?) => { verdict, ns, packet } */
   Napi::Value test_run(const Napi::CallbackInfo& call) {
     Napi::Env env = call.Env();
     std::string name = call[0].As<Napi::String>().Utf8Value();
@@ -211,6 +218,7 @@ class FilterHandle : public Napi::ObjectWrap<FilterHandle> {
                         : name == "host" ? object.host
                                          : object.egress;
     TestRun run;
+    if (call[3].IsNumber()) run.flags = call[3].As<Napi::Number>();
     std::string why;
     if (!filter::test_run(program.get(), bytes_of(call[1]), call[2].As<Napi::Number>(), &run,
                           &why)) {

@@ -4,7 +4,7 @@
  * that exactly one server answers it. There are four programs:
  *
  * - farm_xdp decides on ingress, in native or generic XDP.
- * - farm_tc makes the same decisions on tc ingress if XDP is not available.
+ * - farm_tc makes the same decisions on tc ingress if XDP is not used.
  * - farm_host runs on tc ingress after farm_xdp, so that frames with a rewritten MAC count as ours.
  * - farm_egress runs on tc egress. It stops packets from a VIP whose lease has lapsed, and corrects
  *   their MAC in ARP and neighbour discovery.

@@ -45,7 +45,9 @@ static __always_inline __u32 farm_word_at(const __u8* p) {
  */
 static __always_inline int farm_put(void* ctx, const bool tc, __u32 off, const void* from,
                                     const __u32 len) {
-  if (tc) return (int)bpf_skb_store_bytes(ctx, off, from, len, BPF_F_RECOMPUTE_CSUM);
+  /* The checksum that a card reports (CHECKSUM_COMPLETE) does not cover the Ethernet header. */
+  const bool ether = __builtin_constant_p(off) && off == 0;
+  if (tc) return (int)bpf_skb_store_bytes(ctx, off, from, len, ether ? 0 : BPF_F_RECOMPUTE_CSUM);
   struct xdp_md* xdp = ctx;
   void* to = farm_at((void*)(long)xdp->data, (void*)(long)xdp->data_end, off, len);
   if (!to) return -1;

@@ -12,17 +12,10 @@
 #include "common/clock.h"
 #include "filter/pins.h"
 #include "filter/sessions.h"
-#include "filter/veth.h"
 
 namespace holdfast::filter {
 
 namespace {
-
-/*
- * A packet spends microseconds in the program. 4 ms also covers a short pause of the CPU by a
- * hypervisor. (Waiting for an RCU grace period would be exact, but takes 16 ms.)
- */
-constexpr int64_t buffer_rest_ns = 4 * ns_per_ms;
 
 const char* check(const farm_config& c) {
   if (c.vip_count > FARM_VIPS || c.rule_count > FARM_RULES || c.table_count > FARM_TABLES) {
@@ -51,11 +44,6 @@ void copy_tables(uint8_t (*to)[FARM_BUCKETS], const uint8_t (*from)[FARM_BUCKETS
   memcpy(to, from, size_t{count} * FARM_BUCKETS);
 }
 
-std::string lost_on_veth(const Device& device) {
-  return "the other end of the veth " + device.name +
-         " has no XDP program: what native XDP sends back would be lost";
-}
-
 void remove_pins(const std::string& dir) {
   unlink((dir + "/xdp_link").c_str());
   unpin_object(dir);
@@ -74,6 +62,8 @@ std::unique_ptr<Filter> Filter::open(const OpenOptions& options, std::string* wh
   }
   uint64_t hash = hash_file(options.object_path);
   filter->chooses_ = options.hook == "auto";
+  filter->wanted_ = options.hook;
+  filter->settled_mtu_ = filter->device_.mtu;
   if (options.hook == "none") {
     filter->leases_ = create_node_map(lease_map);
     filter->standby_ = create_node_map(standby_map);
@@ -83,8 +73,7 @@ std::unique_ptr<Filter> Filter::open(const OpenOptions& options, std::string* wh
     }
     return filter;
   }
-  std::string note;
-  if (!ensure_bpffs(options.pin_dir, &note, why)) return nullptr;
+  if (!ensure_bpffs(options.pin_dir, &filter->mount_note_, why)) return nullptr;
   filter->dir_ = device_dir(options.pin_dir, options.device);
   if (mkdir(filter->dir_.c_str(), 0700) != 0 && errno != EEXIST) {
     *why = sentence("cannot make the folder " + filter->dir_, errno);
@@ -104,12 +93,12 @@ std::unique_ptr<Filter> Filter::open(const OpenOptions& options, std::string* wh
     filter->pending_ = true;
     return filter;
   }
-  if (!note.empty()) filter->reasons_.push_back(note);
-  if (!filter->attach(options.hook, why)) {
-    filter->detach();
-    return nullptr;
+  if (filter->attach(why)) {
+    if (filter->chooses_ || options.hook == hook_name(filter->hook_)) return filter;
+    *why = filter->reasons_.empty() ? "there is no hook " + options.hook : filter->reasons_.back();
   }
-  return filter;
+  filter->detach();
+  return nullptr;
 }
 
 /*
@@ -161,52 +150,19 @@ void Filter::remember_reasons() {
 /*
  * Attaches the egress guard, then the filter. Both pass everything as long as no VIP is configured.
  */
-bool Filter::attach(const std::string& wanted, std::string* why) {
-  if (!attach_guard(why)) return false;
-  for (Hook hook : {Hook::xdp_native, Hook::xdp_generic}) {
-    if (wanted != "auto" && wanted != hook_name(hook)) continue;
-    std::string refusal = object_.xdp_refused;
-    if (wanted == "auto" && hook == Hook::xdp_native && !can_send_back(device_.index)) {
-      refusal = lost_on_veth(device_);
-    } else if (object_.xdp.valid()) {
-      link_ = attach_xdp(device_, object_.xdp.get(), hook, &refusal);
-    }
-    if (link_.valid()) {
-      hook_ = hook;
-      break;
-    }
-    if (reasons_.empty() || reasons_.back() != refusal) reasons_.push_back(refusal);
-    *why = refusal;
-  }
-  if (!link_.valid()) {
-    if (wanted != "auto" && wanted != "tc") return false;
-    hook_ = Hook::tc;
-  }
-  remember_reasons();
-  attached_ = attach_ingress(why) && pin(why);
-  return attached_;
+bool Filter::attach(std::string* why) {
+  link_.reset();
+  unlink((dir_ + "/xdp_link").c_str());
+  hook_ = Hook::tc;
+  may_reset_ = true;
+  settled_mtu_ = 0;
+  attached_ = attach_guard(why) && attach_ingress(why) && pin(why);
+  return attached_ && settle(why);
 }
 
 bool Filter::attach_ingress(std::string* why) {
   const Fd& program = hook_ == Hook::tc ? object_.tc : object_.host;
   return ingress_.attach(device_, program.get(), why) == 0;
-}
-
-/*
- * Switches from XDP to tc. The tc program is attached before the XDP program is removed, so every
- * packet is decided.
- */
-bool Filter::leave_xdp(std::string* why) {
-  const Hook former = hook_;
-  hook_ = Hook::tc;
-  if (!attach_ingress(why) || !pin(why)) {
-    hook_ = former;
-    return false;
-  }
-  reasons_.push_back(lost_on_veth(device_));
-  remember_reasons();
-  detach_xdp();
-  return true;
 }
 
 /*
@@ -243,9 +199,8 @@ bool Filter::pin(std::string* why) {
  * attachments disappeared with the old device.
  */
 bool Filter::attach_anew(std::string* why) {
-  link_.reset();
   pending_ = false;
-  if (attach("auto", why)) return true;
+  if (attach(why)) return true;
   device_.index = 0; /* makes the next commit try again */
   return false;
 }
@@ -269,8 +224,11 @@ bool Filter::replace(std::string* why) {
   }
   remember_reasons();
   pending_ = !(attach_ingress(why) && attach_guard(why) && pin(why));
-  if (!pending_ && hook_ == Hook::tc) detach_xdp();
-  return !pending_;
+  if (pending_) return false;
+  if (hook_ == Hook::tc) detach_xdp();
+  /* The configuration is in force either way. If the move fails, mend() tries again. */
+  if (settled_mtu_ != device_.mtu) settle(why);
+  return true;
 }
 
 /*
@@ -304,8 +262,8 @@ bool Filter::commit(std::span<const uint8_t> bytes, std::string* why) {
   const int former = device_.index;
   if (!dir_.empty() && !find_device(why)) return false;
   farm_state* state = object_.state.get();
-  int64_t wait = static_cast<int64_t>(state->flipped_ns) + buffer_rest_ns - boot_ns();
-  if (wait > 0 && wait <= buffer_rest_ns) {
+  int64_t wait = static_cast<int64_t>(state->flipped_ns) + packet_rest_ns - boot_ns();
+  if (wait > 0 && wait <= packet_rest_ns) {
     timespec rest = to_timespec(wait);
     nanosleep(&rest, nullptr);
   }
@@ -357,18 +315,8 @@ farm_claim Filter::claim(uint32_t vip) const {
   claim.at_ns = __atomic_load_n(&state->claims[vip].at_ns, __ATOMIC_ACQUIRE);
   memcpy(claim.mac, state->claims[vip].mac, sizeof claim.mac);
   // A claim before that time may concern another address that had this index.
-  const uint64_t since = state->flipped_ns + static_cast<uint64_t>(buffer_rest_ns);
+  const uint64_t since = state->flipped_ns + static_cast<uint64_t>(packet_rest_ns);
   return claim.at_ns > since ? claim : farm_claim{};
-}
-
-void Filter::detach_xdp() {
-  unlink((dir_ + "/xdp_link").c_str());
-  /*
-   * This detaches the link even if another process still has it open, such as one of ours that is
-   * ending.
-   */
-  if (link_.valid()) bpf_link_detach(link_.get());
-  link_.reset();
 }
 
 void Filter::detach() {

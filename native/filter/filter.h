@@ -5,11 +5,18 @@
 #include <string>
 #include <vector>
 
+#include "common/clock.h"
 #include "filter/hook.h"
 #include "filter/object.h"
 #include "filter/tc.h"
 
 namespace holdfast::filter {
+
+/*
+ * A packet spends microseconds in the program. 4 ms also covers a short pause of the CPU by a
+ * hypervisor. (Waiting for an RCU grace period would be exact, but takes 16 ms.)
+ */
+inline constexpr int64_t packet_rest_ns = 4 * ns_per_ms;
 
 struct OpenOptions {
   std::string device;
@@ -36,6 +43,13 @@ class Filter {
   bool adopted() const { return adopted_; }
 
   /**
+   * Moves the filter to the wanted hook, or to tc if that cannot be used; reasons() then says why.
+   * While the filter has VIPs, a move that could reset the card needs `may_reset`. The filter of
+   * another version moves at the first commit.
+   */
+  void choose(const std::string& wanted, bool may_reset);
+
+  /**
    * Activates a configuration with a single store. The bytes must have the exact layout of
    * farm_config, and the device's MAC is filled in here. Blocks for up to 4 ms if the last commit
    * was that recent, because packets that still use the older configuration must be finished before
@@ -45,7 +59,7 @@ class Filter {
 
   /**
    * Checks whether everything that the filter needs in the kernel is still there, and restores what
-   * is missing: programs, links, pins, and the device's current MAC address.
+   * is missing: programs, links, pins, and the device's current MAC address. Also follows the MTU.
    * @param mended receives the name of each thing that was missing and has been restored.
    * @return false if something cannot be restored.
    */
@@ -79,9 +93,14 @@ class Filter {
  private:
   Filter() = default;
   bool adopt(uint64_t hash);
-  bool attach(const std::string& wanted, std::string* why);
+  bool attach(std::string* why);
   bool replace(std::string* why);
   bool attach_anew(std::string* why);
+  std::string against_native(const std::string& driver) const;
+  Hook target(std::string* reason) const;
+  bool has_vips() const;
+  bool settle(std::string* why);
+  bool enter_xdp(Hook hook, std::string* refusal, std::string* why);
   bool leave_xdp(std::string* why);
   bool attach_ingress(std::string* why);
   bool attach_guard(std::string* why);
@@ -101,8 +120,16 @@ class Filter {
   std::vector<std::string> reasons_;
   bool adopted_ = false;
   bool attached_ = false;
-  /* True if the best available hook is used because none was requested by name. */
+  /* Says that a bpffs had to be mounted, if so. */
+  std::string mount_note_;
+  /* "auto" or the name of a hook. */
+  std::string wanted_;
+  /* False if the filter was opened at a named hook, which is then used even on a one-sided veth. */
   bool chooses_ = true;
+  /* True if the next move may reset the card. */
+  bool may_reset_ = false;
+  /* The MTU for which the hook was chosen, or 0 if it must be chosen again. */
+  int settled_mtu_ = 0;
   /* True if another version is still attached. This one replaces it at the first commit. */
   bool pending_ = false;
   int64_t last_copy_ns_ = 0;

@@ -2,7 +2,9 @@
 
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
+#include <linux/ethtool.h>
 #include <linux/if_link.h>
+#include <linux/sockios.h>
 #include <net/if.h>
 #include <net/if_arp.h>
 #include <sys/ioctl.h>
@@ -10,6 +12,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <vector>
 
 #include "filter/pins.h"
 
@@ -34,6 +37,23 @@ std::string xdp_refusal(const Device& device, Hook hook, int error) {
     default:
       return sentence(mode + " XDP on " + device.name + " failed", error);
   }
+}
+
+ifreq request_for(const std::string& name) {
+  ifreq request{};
+  name.copy(request.ifr_name, sizeof(request.ifr_name) - 1);
+  return request;
+}
+
+int mtu_of(const Fd& socket, const std::string& name) {
+  ifreq request = request_for(name);
+  return ioctl(socket.get(), SIOCGIFMTU, &request) == 0 ? request.ifr_mtu : 0;
+}
+
+bool set_mtu(const Fd& socket, const std::string& name, int mtu) {
+  ifreq request = request_for(name);
+  request.ifr_mtu = mtu;
+  return ioctl(socket.get(), SIOCSIFMTU, &request) == 0;
 }
 
 }  // namespace
@@ -78,7 +98,35 @@ bool read_device(const Fd& socket, const std::string& name, Device* device, std:
     return false;
   }
   memcpy(device->mac.data(), request.ifr_hwaddr.sa_data, device->mac.size());
+  device->mtu = mtu_of(socket, name);
   return true;
+}
+
+std::string driver_of(const Fd& socket, const std::string& name) {
+  ethtool_drvinfo info{};
+  info.cmd = ETHTOOL_GDRVINFO;
+  ifreq request = request_for(name);
+  request.ifr_data = reinterpret_cast<char*>(&info);
+  if (ioctl(socket.get(), SIOCETHTOOL, &request) != 0) return "";
+  return {info.driver, strnlen(info.driver, sizeof info.driver)};
+}
+
+void with_standard_mtu(const Fd& socket, const Device& device, const std::function<void()>& work) {
+  std::vector<Device> large{device};
+  if (struct if_nameindex* all = if_nameindex()) {
+    for (const auto* each = all; each->if_index != 0; each++) {
+      const int mtu = mtu_of(socket, each->if_name);
+      if (mtu > ETH_DATA_LEN) large.push_back({.name = each->if_name, .mtu = mtu});
+    }
+    if_freenameindex(all);
+  }
+  set_mtu(socket, device.name, ETH_DATA_LEN);
+  work();
+  const auto restore = [&](const Device& each) {
+    return mtu_of(socket, each.name) > ETH_DATA_LEN || set_mtu(socket, each.name, each.mtu);
+  };
+  /* A device may refuse its MTU until the one below it has been restored. */
+  while (std::erase_if(large, restore) > 0) continue;
 }
 
 XdpState query_xdp(int ifindex) {
@@ -130,7 +178,11 @@ Fd attach_pass(const std::string& name, std::string* why) {
       {.code = BPF_ALU64 | BPF_MOV | BPF_K, .dst_reg = 0, .src_reg = 0, .off = 0, .imm = XDP_PASS},
       {.code = BPF_JMP | BPF_EXIT, .dst_reg = 0, .src_reg = 0, .off = 0, .imm = 0},
   };
-  Fd program(bpf_prog_load(BPF_PROG_TYPE_XDP, "farm_pass", "GPL", pass, 2, nullptr));
+  /* Without BPF_F_XDP_HAS_FRAGS (Linux 5.18), the program limits the MTU of the other end. */
+  LIBBPF_OPTS(bpf_prog_load_opts, jumbo, .prog_flags = 1u << 5);
+  int fd = bpf_prog_load(BPF_PROG_TYPE_XDP, "farm_pass", "GPL", pass, 2, &jumbo);
+  if (fd < 0) fd = bpf_prog_load(BPF_PROG_TYPE_XDP, "farm_pass", "GPL", pass, 2, nullptr);
+  const Fd program(fd);
   if (!program.valid()) {
     *why = sentence("the kernel refuses a program that passes everything", errno);
     return {};

@@ -67,15 +67,14 @@ bool Filter::mend(std::vector<std::string>* mended, std::string* why) {
     mended->push_back("the MAC address that it has now");
   }
   if (hook_ != Hook::tc && !decides()) {
-    link_.reset();
-    reasons_.clear();
-    if (!attach("auto", why)) return false;
+    if (!attach(why)) return false;
     mended->push_back("its XDP program");
   }
   if (chooses_ && hook_ == Hook::xdp_native && !can_send_back(device_.index)) {
-    if (!leave_xdp(why)) return false;
+    if (!settle(why)) return false;
     mended->push_back("the way back for its answers");
   }
+  if (settled_mtu_ != device_.mtu && !settle(why)) return false;
   const Fd& ingress = hook_ == Hook::tc ? object_.tc : object_.host;
   if (!ingress_.runs(device_.index, ingress.get())) {
     if (!attach_ingress(why) || !pin(why)) return false;

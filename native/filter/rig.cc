@@ -25,7 +25,7 @@ bool test_run(int program, std::span<const uint8_t> packet, uint32_t repeat, Tes
   LIBBPF_OPTS(bpf_test_run_opts, options, .data_in = packet.data(), .data_out = run->packet.data(),
               .data_size_in = static_cast<__u32>(packet.size()),
               .data_size_out = static_cast<__u32>(run->packet.size()),
-              .repeat = static_cast<int>(repeat));
+              .repeat = static_cast<int>(repeat), .flags = run->flags);
   int error = bpf_prog_test_run_opts(program, &options);
   if (error != 0) {
     *why = sentence("the test run failed", -error);

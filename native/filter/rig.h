@@ -12,6 +12,7 @@ namespace holdfast::filter {
 struct TestRun {
   uint32_t verdict = 0;        /* XDP_* or TC_ACT_* */
   uint32_t ns = 0;             /* mean time per run */
+  uint32_t flags = 0;          /* set by the caller: flags of BPF_PROG_TEST_RUN */
   std::vector<uint8_t> packet; /* the packet after the program ran */
 };
 

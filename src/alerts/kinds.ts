@@ -182,8 +182,8 @@ const servers: readonly AlertKind[] = [
   {
     number: 126,
     id: 'device.{device}.hook',
-    meaning: 'The packet filter does not run at its fastest hook.',
-    hint: 'Nothing needs to be done unless {device} must handle millions of packets a second.',
+    meaning: 'The packet filter does not run at the hook that the configuration names.',
+    hint: 'Clients are still served. Remove the cause, then stop and start the modules of {device}, or remove `hook` from their configurations.',
   },
   {
     number: 127,

@@ -174,6 +174,7 @@ export interface VipInterface {
    */
   readonly cards: readonly string[];
   readonly check: boolean;
+  readonly hook: 'auto' | 'tc' | 'xdp-native' | 'xdp-generic';
   readonly arpreroute: boolean;
   readonly arpIntervalMs: number;
   /** The repeated announcements of `arpreroute` end after this time. */

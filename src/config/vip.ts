@@ -123,10 +123,14 @@ class VipReader {
     const real = childOf(element, 'real_interface');
     const virtual = childOf(element, 'virtual_interface');
     const cards = this.#cards(element);
+    if (this.#mode === 'light' && fields.given(element, 'hook')) {
+      fields.problems.warning('HF-CONFIG-239', fields.line(element, 'hook'));
+    }
     return {
       name: cards[0] ?? null,
       cards,
       check: fields.on(element, 'check'),
+      hook: fields.oneOf(element, 'hook', ['auto', 'tc', 'xdp-native', 'xdp-generic']),
       arpreroute: fields.on(element, 'arpreroute'),
       arpIntervalMs: fields.msWithin(element, 'arpinterval', [1000, '1s'], [86_400_000, '1d']),
       arpElapseMs: fields.ms(element, 'arpelapse'),

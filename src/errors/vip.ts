@@ -87,6 +87,10 @@ export const vipErrors = {
     sentence: '<{element}> cannot be used in mode="light", which has no other servers',
     hint: 'Remove it, or write mode="farm".',
   },
+  'HF-CONFIG-239': {
+    sentence: 'hook of <interface> has no effect in a light module',
+    hint: 'Only farms and mirrors have a packet filter. Remove the attribute.',
+  },
   'HF-CONFIG-102': {
     sentence: '<vip> in mode="farm" has no <virtual_interface>',
     hint: 'Add <interface_list> with <virtual_interface> and its <virtual_addr>, or remove <vip>.',

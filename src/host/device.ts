@@ -23,9 +23,11 @@ import {
   type FilterRule,
   type FilterTable,
   type FilterVip,
+  type OpenFilterOptions,
   type WhichSockets,
 } from '../native/filter.ts';
 import type { Link, LinkAddress } from '../native/link.ts';
+import { DeviceHook } from './device-hook.ts';
 import { quietKernel } from './quiet.ts';
 
 /**
@@ -97,7 +99,7 @@ export interface DeviceOptions {
   readonly hashKey: Uint8Array;
   readonly me: number;
   readonly link: Link;
-  readonly openFilter: (options: { device: string; pinDir: string }) => Filter;
+  readonly openFilter: (options: OpenFilterOptions) => Filter;
 }
 
 interface PartPlace {
@@ -107,6 +109,7 @@ interface PartPlace {
 }
 
 export class FarmDevice {
+  readonly hook: DeviceHook;
   readonly #options: DeviceOptions;
   readonly #filter: Filter;
   readonly #parts = new Map<string, DevicePart>();
@@ -125,8 +128,10 @@ export class FarmDevice {
   constructor(options: DeviceOptions, gathering: boolean) {
     this.#gathering = gathering;
     this.#options = options;
-    quietKernel(options.device);
-    this.#filter = options.openFilter({ device: options.device, pinDir: options.pinDir });
+    const { device, pinDir } = options;
+    quietKernel(device);
+    this.#filter = options.openFilter({ device, pinDir, hook: 'tc' });
+    this.hook = new DeviceHook(this.#filter, gathering);
   }
 
   /** Returns the current name, because a device may be renamed while it is in use. */
@@ -218,6 +223,7 @@ export class FarmDevice {
   release(): void {
     if (!this.#gathering) return;
     this.#gathering = false;
+    this.hook.release();
     this.#commit();
     for (const [module, part] of this.#parts) this.#addAddresses(module, part);
   }
@@ -226,6 +232,7 @@ export class FarmDevice {
    * Removes the addresses and rules of a module. Returns true if no module is left on the device.
    */
   removePart(module: string): boolean {
+    this.hook.forget(module);
     const part = this.#parts.get(module);
     if (part !== undefined) {
       this.#removeAddresses(module, part);

@@ -6,7 +6,6 @@ import type { ClusterConfig, ModuleConfig } from '../config/model.ts';
 import type { FarmNews } from '../core/farm-types.ts';
 import { systemErrorText } from '../errors/words.ts';
 import type { Beat, BeatEvent } from '../native/beat.ts';
-import type { FilterInfo } from '../native/filter.ts';
 import type { Alerts } from './alerts.ts';
 import type { Message as PairMessage } from '../core/mirror-types.ts';
 import { parseFarmMessage } from './codec.ts';
@@ -139,7 +138,6 @@ export class Exchange {
     const cluster = this.#ports.cluster();
     const { lans } = this.#ports.clusterOf(config.name);
     const devices = fabric.devicesFor(config, this.#ports.node, lans);
-    for (const device of devices) this.#alertHook(device.info());
     // The device's MAC address may not have been known when this server last introduced itself.
     this.greetAll();
     const farm = new Farm(
@@ -218,13 +216,7 @@ export class Exchange {
 
   /** Closes the devices of a farm that no other module uses. */
   closeFarm(farm: Farm): void {
-    const { fabric, alerts } = this.#ports;
-    const devices = farm.remove();
-    fabric.closeDevices(devices);
-    const used = fabric.devices();
-    for (const device of devices) {
-      if (!used.includes(device)) alerts.clear(`device.${device.name}.hook`);
-    }
+    this.#ports.fabric.closeDevices(farm.remove());
   }
 
   /** Tells a farm that is starting what is known about the peers. */
@@ -476,15 +468,6 @@ export class Exchange {
     const listener = this.#ports.module(name);
     if (told !== null) listener?.farm?.dispatch({ kind: 'message', from, message: told });
     if (said !== null) listener?.pair?.onMessage(from, said);
-  }
-
-  #alertHook({ device, hook, reasons }: FilterInfo): void {
-    this.#ports.alerts.set(
-      `device.${device}.hook`,
-      hook !== 'xdp-native',
-      'warning',
-      `the filter of ${device} runs at ${hook}, not at its fastest hook: ${reasons.join('; ')}`,
-    );
   }
 
   /** Replaces node ids in a text of the core with the names that people know. */

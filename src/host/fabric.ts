@@ -10,7 +10,7 @@ import { isNear, nearest } from '../config/reach.ts';
 import { HoldfastError } from '../errors.ts';
 import type { Beat, BeatConfig, BeatModule } from '../native/beat.ts';
 import { nameKey } from '../native/beat-commands.ts';
-import type { Filter } from '../native/filter.ts';
+import type { Filter, OpenFilterOptions } from '../native/filter.ts';
 import type { Link, LinkAddress } from '../native/link.ts';
 import { type DeviceUpkeep, FarmDevice } from './device.ts';
 import { Links } from './links.ts';
@@ -28,7 +28,7 @@ export interface FabricOptions {
   readonly beat: Beat;
   readonly link: Link;
   readonly peers: PeerTable;
-  readonly openFilter: (options: { device: string; pinDir: string }) => Filter;
+  readonly openFilter: (options: OpenFilterOptions) => Filter;
   /** The folder for pinned BPF objects. */
   readonly pinDir: string;
   readonly clusterId: string;
@@ -126,7 +126,8 @@ export class Fabric {
     lans: readonly Lan[] = this.#cluster.lans,
   ): readonly FarmDevice[] {
     const { name: module } = config;
-    const names = (config.vip?.interfaces ?? []).map((iface) => {
+    const interfaces = config.vip?.interfaces ?? [];
+    const names = interfaces.map((iface) => {
       const name = iface.name ?? this.#deviceOf(config, iface, lans);
       if (name === null) throw new HoldfastError('HF-AGENT-008', { node, module });
       return name;
@@ -137,6 +138,12 @@ export class Fabric {
       throw new HoldfastError('HF-AGENT-020', { device: missing, module });
     }
     const devices = names.map((name) => this.#open(name));
+    const isMirror = config.service.mode === 'mirror';
+    const wishes = interfaces.map(({ hook }) => (hook === 'auto' && isMirror ? 'any' : hook));
+    for (const device of devices) {
+      const own = wishes.filter((_wish, at) => devices[at] === device);
+      this.#settling.watch(device.name, () => device.hook.ask(module, own));
+    }
     const device = names.find((name) => !this.#gathering && !this.#settling.isReady(name));
     if (device !== undefined) throw new HoldfastError('HF-AGENT-021', { device });
     return devices;
@@ -290,7 +297,7 @@ export class Fabric {
     // filters use.
     this.lookAfter();
     const options = { device: name, pinDir, hashKey, me, link, openFilter };
-    const device = this.#settling.watch(name, () => new FarmDevice(options, this.#gathering));
+    const device = new FarmDevice(options, this.#gathering);
     this.#devices.add(device);
     // The first filter pins the lease map. Before that, there was nothing to renew.
     this.#configureBeat();

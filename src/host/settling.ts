@@ -1,5 +1,5 @@
 /**
- * Some network cards (ixgbe, i40e, mlx5) reset when a program is attached to them, and the link is down for
+ * Some network cards (ixgbe, i40e, mlx5) reset when native XDP is attached to them, and the link is down for
  * seconds. A module that starts during that time would mistake the silence of the other servers for their death.
  */
 

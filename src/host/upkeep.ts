@@ -37,7 +37,7 @@ const soonMs = 5;
 
 export interface UpkeepPorts {
   readonly paths: Paths;
-  readonly fabric: Pick<Fabric, 'lookAfter' | 'links' | 'ownMacs' | 'link'>;
+  readonly fabric: Pick<Fabric, 'lookAfter' | 'devices' | 'links' | 'ownMacs' | 'link'>;
   readonly me: number;
   readonly cluster: () => ClusterConfig;
   readonly alerts: Pick<Alerts, 'set'>;
@@ -96,6 +96,8 @@ class DeviceCare {
   readonly #ports: UpkeepPorts;
   /** Devices on which something could not be restored. */
   #broken: ReadonlySet<string> = new Set();
+  /** The hook of each device at the last look. */
+  #hooks: ReadonlyMap<string, string> = new Map();
   #macs: string;
 
   constructor(ports: UpkeepPorts) {
@@ -122,9 +124,29 @@ class DeviceCare {
       if (!broken.has(device)) alerts.set(alertId(device), false, 'critical', '');
     }
     this.#broken = broken;
+    this.#lookAtHooks();
     const macs = this.#ownMacs();
     if (macs !== this.#macs) greetAll();
     this.#macs = macs;
+  }
+
+  /** Records moves of a filter. A hook is an alert only if the configuration names another one. */
+  #lookAtHooks(): void {
+    const { fabric, alerts, record } = this.#ports;
+    const alert = (device: string, text: string): void =>
+      alerts.set(`device.${device}.hook`, text !== '', 'warning', text);
+    const hooks = new Map<string, string>();
+    for (const one of fabric.devices()) {
+      const { device, hook, reasons } = one.info();
+      hooks.set(device, hook);
+      if ((this.#hooks.get(device) ?? hook) !== hook) {
+        const text = [`the filter of ${device} has moved to ${hook}`, ...reasons].join('; ');
+        record(text, { device, hook });
+      }
+      alert(device, one.hook.unmet());
+    }
+    for (const device of this.#hooks.keys()) if (!hooks.has(device)) alert(device, '');
+    this.#hooks = hooks;
   }
 
   #ownMacs(): string {

@@ -94,11 +94,11 @@ export interface FilterConfig {
   readonly macs: readonly (string | null)[];
 }
 
-/** What was attached, and why nothing better was. */
+/** What was attached, and why. */
 export interface FilterInfo {
   readonly device: string;
   readonly hook: Hook;
-  /** One sentence for each better hook that could not be used. */
+  /** Sentences that say why the wanted hook is not used. */
   readonly reasons: readonly string[];
   /** True when a filter pinned by an earlier process was taken over without a gap. */
   readonly adopted: boolean;
@@ -135,6 +135,11 @@ export interface Filter {
    * stays in force, even on a device that was created again.
    */
   mend(): FilterUpkeep;
+  /**
+   * Moves the filter to a hook without a gap, or to tc if that hook cannot be used. While the filter has VIPs, a
+   * move that could reset the card needs `mayReset`. The filter of another version moves at the first commit.
+   */
+  choose(hook: Hook | 'auto', mayReset: boolean): void;
   /** Replaces the whole configuration with a single store, so that no packet sees half of it. */
   commit(config: FilterConfig): void;
   counters(): FilterCounters;
@@ -162,7 +167,7 @@ export interface OpenFilterOptions {
    * device.
    */
   readonly pinDir: string;
-  /** The default is the best hook that works. An adopted filter stays where it is. */
+  /** The default is native XDP where it is harmless, and otherwise tc. An adopted filter stays where it is. */
   readonly hook?: Hook | 'auto';
   /** The default is build/Release/farm.bpf.o of this package. */
   readonly objectPath?: string;
@@ -174,6 +179,7 @@ export interface OpenFilterOptions {
 export interface NativeFilter {
   info(): FilterInfo;
   mend(): FilterUpkeep;
+  choose(hook: Hook | 'auto', mayReset: boolean): void;
   /** Returns how long it took to copy and activate the configuration, in ns. */
   commit(config: Uint8Array): number;
   counters(): Float64Array;
@@ -184,6 +190,7 @@ export interface NativeFilter {
     program: 'xdp' | 'tc' | 'host' | 'egress',
     packet: Uint8Array,
     repeat: number,
+    flags?: number,
   ): { verdict: number; ns: number; packet: Uint8Array };
   setLease(slot: number, until: bigint): void;
   setStandby(at: number, word: bigint): void;
@@ -263,6 +270,10 @@ class FilterImpl implements Filter {
 
   mend(): FilterUpkeep {
     return this.#native.mend();
+  }
+
+  choose(hook: Hook | 'auto', mayReset: boolean): void {
+    this.#native.choose(hook, mayReset);
   }
 
   commit(config: FilterConfig): void {

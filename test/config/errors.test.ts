@@ -151,6 +151,7 @@ describe('the registry of configuration errors', () => {
       '210',
       '211',
       '231',
+      '239',
     ]);
     const untried = Object.keys(errorRegistry)
       .filter((code) => code.startsWith('HF-CONFIG-') && !tried.has(code))

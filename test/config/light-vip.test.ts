@@ -20,6 +20,13 @@ describe('the virtual IP of a light module', () => {
     assert.deepEqual(places(asked.warnings), ['231:1']);
   });
 
+  it('has no packet filter, and a warning says so if the file names a hook', () => {
+    assert.deepEqual(
+      places(parse('eth0" hook="tc').warnings).map((place) => place.slice(0, 3)),
+      ['239'],
+    );
+  });
+
   const spellings = [
     'eth0 eth1',
     'eth0,eth1',

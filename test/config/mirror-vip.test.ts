@@ -38,6 +38,14 @@ describe('the virtual IP of a mirror', () => {
     for (const next of others) assert.equal(stopNeededFor(first, next), null);
   });
 
+  it('has a hook that changes only while it is stopped', () => {
+    const named = (hook: string) => parse(real(addr('10.0.0.100'), `hook="${hook}"`));
+    const native = config(named(' xdp-native '));
+    assert.equal(native.vip?.interfaces[0]?.hook, 'xdp-native');
+    assert.notEqual(stopNeededFor(native, config(named('tc'))), null);
+    assert.throws(() => config(named('fast')));
+  });
+
   it('becomes the model: on one side, with the MAC of the device', () => {
     const { vip } = config(
       parse(
@@ -58,6 +66,7 @@ describe('the virtual IP of a mirror', () => {
         name: 'bond0',
         cards: ['bond0'],
         check: true,
+        hook: 'auto',
         arpreroute: true,
         arpIntervalMs: 30_000,
         arpElapseMs: 300_000,

@@ -17,6 +17,7 @@ const well: DeviceUpkeep = { mended: [], failed: '' };
 function server(t: TestContext) {
   t.mock.timers.enable({ apis: ['setInterval', 'setTimeout'] });
   const made = { found: well, looks: 0, mac: '02:00:00:00:00:01', greeted: 0 };
+  const filters: { hook: string; reasons: string[]; unmet: string }[] = [];
   const alerts = new Map<string, string>();
   const records: string[] = [];
   let tell = (_event: LinkEvent): void => undefined;
@@ -29,6 +30,11 @@ function server(t: TestContext) {
         made.found = { ...found, mended: [] };
         return [{ device: 'eth0', ...found }];
       },
+      devices: () =>
+        filters.map((one) => ({
+          info: () => ({ device: 'eth0', ...one }),
+          hook: { unmet: () => one.unmet },
+        })),
       links: {
         subscribe: (listener: typeof tell) => {
           tell = listener;
@@ -51,7 +57,7 @@ function server(t: TestContext) {
     },
     record: (text) => records.push(text),
   });
-  return { made, alerts, records, tell: (event: LinkEvent) => tell(event) };
+  return { made, filters, alerts, records, tell: (event: LinkEvent) => tell(event) };
 }
 
 test('what cannot be put back on a device is an alert until it can', (t) => {
@@ -68,6 +74,20 @@ test('what cannot be put back on a device is an alert until it can', (t) => {
   assert.deepEqual(records, [
     'another program removed its XDP program on eth0; it has been restored',
   ]);
+});
+
+test('a move of the filter is an event, and an alert only while a module names another hook', (t) => {
+  const { filters, alerts, records } = server(t);
+  const look = (...now: typeof filters) => {
+    filters.splice(0, 1, ...now);
+    t.mock.timers.tick(1000);
+    return [...alerts].join();
+  };
+  assert.equal(look({ hook: 'xdp-native', reasons: [], unmet: '' }), '');
+  assert.equal(look({ hook: 'tc', reasons: ['the MTU is too large'], unmet: '' }), '');
+  assert.equal(look({ hook: 'tc', reasons: [], unmet: 'why' }), 'device.eth0.hook,warning why');
+  assert.equal(look(), '');
+  assert.deepEqual(records, ['the filter of eth0 has moved to tc; the MTU is too large']);
 });
 
 test('what the kernel reports as removed is looked after at once, other things each second', (t) => {

@@ -64,10 +64,7 @@ describe('the alerts of a mirror', { skip, timeout: 240_000 }, () => {
     assert.match(story.text, /^db: s2 took over from s1 at .*; clients waited \d+\.\d s$/);
     // Longer than the hold-down of what follows from it.
     await delay(11_000);
-    assert.deepEqual(
-      received.filter(({ key }) => !key.endsWith('.hook')),
-      [story],
-    );
+    assert.deepEqual(received, [story]);
     assert.match(
       (await holdfast(pair.b, 'alert', 'list')).stdout,
       /s2\/module\.db\.alone .* a part of the alert/,

@@ -31,7 +31,8 @@ describe('300 open connections', { skip, timeout: 240_000 }, () => {
   let drained: Promise<DrainedModule[]>;
   let agents: readonly string[];
   before(async () => {
-    farm = await Farm.up({ on: ['s1', 's2'] });
+    // Without XDP at the switch, the filters run at tc, as they do on real cards.
+    farm = await Farm.up({ on: ['s1', 's2'], lab: { xdpPass: false } });
     agents = await farm.agents();
     await farm.owned('spread', even);
     sniffer = await farm.lab.sniff();

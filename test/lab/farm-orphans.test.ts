@@ -17,7 +17,8 @@ const everyone = ['s1', 's2', 's3'];
 describe('a server whose power is pulled', { skip, timeout: 240_000 }, () => {
   let farm: Farm;
   before(async () => {
-    farm = await Farm.up({ on: ['s1'] });
+    // Without XDP at the switch, the filters run at tc, as they do on real cards.
+    farm = await Farm.up({ on: ['s1'], lab: { xdpPass: false } });
   });
   after(async () => farm?.down());
 

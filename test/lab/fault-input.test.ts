@@ -234,7 +234,6 @@ describe('bad input and broken surroundings', { skip, timeout: 300_000 }, () => 
     const second = (await farm.status(mode, 's3')).farm;
     assert.equal(second?.hook, 'tc');
     assert.match(second?.hookReasons.join() ?? '', /another XDP program/);
-    await alerted(farm, 's3', /^device\.eth0\.hook$/);
     const mended = (await farm.status(mode, 's2')).farm;
     assert.equal(mended?.hook, 'xdp-native');
     assert.match(mended?.hookReasons.join() ?? '', /bpffs/);

@@ -136,7 +136,7 @@ describe('a device with virtual IPs', { skip }, () => {
       assert.match(mended.join(), /the device was made anew/);
       assert.match(addresses(), /10\.9\.0\.100\/32 .*fd09::100\/128 /s);
       assert.match(shell('bridge fdb show dev d0'), new RegExp(farmMac));
-      assert.match(shell('ip -d link show d0'), /xdp/);
+      assert.equal(openFilter({ device: 'd0', pinDir }).info().adopted, true);
     });
   });
 

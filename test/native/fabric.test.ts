@@ -23,14 +23,16 @@ const cluster = config(
   parseClusterConfig(`<cluster><lans><lan name="net">
     <node name="a" addr="10.9.0.1"/><node name="b" addr="10.9.0.2"/></lan></lans></cluster>`),
 );
-const farm = config(
-  parseModuleConfig(
-    `<safe><service mode="farm"><vip><interface_list><interface>
+const farmWith = (attributes: string) =>
+  config(
+    parseModuleConfig(
+      `<safe><service mode="farm"><vip><interface_list><interface ${attributes}>
       <virtual_interface type="vmac_invisible"><virtual_addr addr="10.9.0.100"/></virtual_interface>
       </interface></interface_list></vip></service></safe>`,
-    { name: 'web', cluster },
-  ),
-);
+      { name: 'web', cluster },
+    ),
+  );
+const farm = farmWith('');
 
 /** Creates the fabric of server a, whose device d0 has the address from cluster.xml. */
 function fabricOf(t: TestContext, link: Link, options: Partial<FabricOptions> = {}): Fabric {
@@ -77,7 +79,9 @@ describe('a network card that begins anew when a program is attached to it', { s
       beat: beat as Beat,
       openFilter: (options) => {
         const filter = openFilter(options);
-        card.up = false;
+        filter.choose = () => {
+          card.up = false;
+        };
         return filter;
       },
     });
@@ -94,6 +98,28 @@ describe('a network card that begins anew when a program is attached to it', { s
       ['d0'],
     );
     fabric.closeDevices(fabric.devices());
+    link.close();
+    shell('ip link del d0');
+  });
+});
+
+describe('a device on which native XDP is harmless', { skip }, () => {
+  if (!root) return;
+
+  test('has the filter at tc for a mirror, at XDP for a farm, and where `hook` says', (t) => {
+    shell(`ip link add d0 type veth peer name d1; ip link set d1 up; ip link set d0 up
+      ip addr add 10.9.0.1/24 dev d0`);
+    const pass = loadFilterAddon().attachPass('d1');
+    const link = openLink();
+    const fabric = fabricOf(t, link);
+    fabric.release();
+    const mirror = { ...farm, name: 'db', service: { ...farm.service, mode: 'mirror' } } as const;
+    const hooks = [mirror, farm, farmWith('hook="tc"')].map(
+      (module) => fabric.devicesFor(module, 'a')[0]?.info().hook,
+    );
+    assert.deepEqual(hooks, ['tc', 'xdp-native', 'tc']);
+    fabric.closeDevices(fabric.devices());
+    pass.close();
     link.close();
     shell('ip link del d0');
   });

@@ -7,6 +7,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { loadFilterAddon } from '../../src/native/filter.ts';
+import { openLink } from '../../src/native/link.ts';
 
 export type FarCommand =
   | { readonly op: 'shell'; readonly line: string }
@@ -24,12 +25,20 @@ export type FarCommand =
   | { readonly op: 'part'; readonly local: number }
   /** Closes a connection with a reset. */
   | { readonly op: 'reset'; readonly local: number }
+  /** Sends datagrams without a pause, until `ebb`, whose answer is the number of echoes. */
+  | { readonly op: 'flood'; readonly addr: string; readonly port: number }
+  | { readonly op: 'ebb' }
+  /** Begins to probe for addresses. `probed` waits for the end, and answers which are in use. */
+  | { readonly op: 'probe'; readonly addrs: readonly string[] }
+  | { readonly op: 'probed' }
   /** Tests all addresses at the same time: whether a connection opens and a datagram is echoed. */
   | {
       readonly op: 'answers';
       readonly addrs: readonly string[];
       readonly tcp: number;
       readonly udp: number;
+      /** The size of the datagram; 1 by default. */
+      readonly bytes?: number;
     };
 
 const patienceMs = 700;
@@ -63,7 +72,25 @@ function echo(socket: Socket): Promise<boolean> {
   });
 }
 
-function datagram(addr: string, port: number): Promise<boolean> {
+let probes: readonly Promise<unknown>[] = [];
+let ebb = (): number => 0;
+
+function flood(addr: string, port: number): void {
+  let echoes = 0;
+  const socket = createSocket('udp4').on('message', () => echoes++);
+  const send = (): void => {
+    socket.send('?', port, addr, () => undefined);
+    next = setImmediate(send);
+  };
+  let next = setImmediate(send);
+  ebb = () => {
+    clearImmediate(next);
+    socket.close();
+    return echoes;
+  };
+}
+
+function datagram(addr: string, port: number, bytes = 1): Promise<boolean> {
   return new Promise((done) => {
     const socket = createSocket(addr.includes(':') ? 'udp6' : 'udp4');
     const finish = (answered: boolean): void => {
@@ -74,7 +101,7 @@ function datagram(addr: string, port: number): Promise<boolean> {
     const timer = setTimeout(() => finish(false), patienceMs);
     socket.on('message', () => finish(true));
     socket.on('error', () => finish(false));
-    socket.send('?', port, addr);
+    socket.send('?'.repeat(bytes), port, addr);
   });
 }
 
@@ -104,11 +131,22 @@ async function answer(command: FarCommand): Promise<unknown> {
       socket?.resetAndDestroy();
       return socket !== undefined && once(socket, 'close');
     }
+    case 'flood':
+      return flood(command.addr, command.port);
+    case 'ebb':
+      return ebb();
+    case 'probe': {
+      const link = openLink();
+      probes = command.addrs.map((addr) => link.probe('c0', addr, patienceMs));
+      return true;
+    }
+    case 'probed':
+      return (await Promise.all(probes)).map((mac) => mac !== null);
     case 'answers':
       return Promise.all(
         command.addrs.flatMap((addr) => [
           open(addr, command.tcp).then((local) => local !== 0),
-          datagram(addr, command.udp),
+          datagram(addr, command.udp, command.bytes),
         ]),
       );
     default:

@@ -323,11 +323,11 @@ describe('the filter on a cable', { skip }, async () => {
     }
   });
 
-  test('a driver without native XDP: generic, and the reason', () => {
+  test('a driver without native XDP: tc, and the reason', () => {
     const filter = openFilter({ device: 'lo', pinDir });
     try {
-      assert.equal(filter.info().hook, 'xdp-generic');
-      assert.deepEqual(filter.info().reasons, ['the driver of lo has no native XDP']);
+      assert.equal(filter.info().hook, 'tc');
+      assert.deepEqual(filter.info().reasons, ['native XDP is not known to be harmless on lo']);
     } finally {
       filter.detach();
     }
@@ -374,13 +374,13 @@ describe('the filter on a cable', { skip }, async () => {
     shell('ip link del v0; ip link add v0 type veth peer name v1');
     const filter = openFilter({ device: 'v0', pinDir });
     // The other end of the pair has no program, so native XDP would not work.
-    assert.deepEqual([filter.info().hook, filter.info().adopted], ['xdp-generic', false]);
+    assert.deepEqual([filter.info().hook, filter.info().adopted], ['tc', false]);
     filter.commit(config(own));
     // The device is replaced while the filter is open. The next commit attaches the filter to the
     // new one.
     shell('ip link del v0; ip link add v0 type veth peer name v1');
     filter.commit(config(own));
-    assert.match(shell('ip -d link show v0'), /xdp/);
+    assert.equal(openFilter({ device: 'v0', pinDir }).info().adopted, true);
     assert.deepEqual(filter.mend(), { mended: [], failed: '', decides: true });
     filter.detach();
     shell('ip link del v0');

@@ -117,7 +117,7 @@ describe('a filter of which something is taken away', { skip }, async () => {
       assert.match(next.info().reasons.join(), lost);
       filter.detach();
       const fresh = serving();
-      assert.equal(fresh.info().hook, 'xdp-generic');
+      assert.equal(fresh.info().hook, 'tc');
       await pair.forget();
       assert.deepEqual(await pair.answers(), all);
       fresh.detach();
@@ -163,7 +163,7 @@ describe('a filter of which something is taken away', { skip }, async () => {
       ...whole,
       mended: ['the filter itself, since the device was made anew'],
     });
-    assert.match(shell('ip -d link show v0'), /xdp/);
+    assert.equal(openFilter({ device: 'v0', pinDir }).info().adopted, true);
     assert.deepEqual(filter.mend(), whole);
     filter.detach();
     shell('ip link del v0');

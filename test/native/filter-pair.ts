@@ -104,9 +104,9 @@ export class Pair {
   /**
    * Returns which answers the client gets from the virtual IPs: TCP and UDP, over IPv4 and IPv6.
    */
-  answers(): Promise<unknown> {
+  answers(bytes = 1): Promise<unknown> {
     const addrs = [near.vip4, near.vip6];
-    return this.ask({ op: 'answers', addrs, tcp: tcpPort, udp: udpPort });
+    return this.ask({ op: 'answers', addrs, tcp: tcpPort, udp: udpPort, bytes });
   }
 
   /**

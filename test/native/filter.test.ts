@@ -77,6 +77,20 @@ describe('filter fixtures', { skip }, () => {
       }
     });
   }
+  test('tc keeps the checksum that a card has reported for an accepted packet', (t) => {
+    // With BPF_F_TEST_SKB_CHECKSUM_COMPLETE, the run fails if that checksum has become wrong.
+    const check = (packet: Uint8Array) => filter.testRun('tc', packet, 1, 4);
+    try {
+      check(new Uint8Array(64));
+    } catch {
+      return t.skip('this kernel cannot check it');
+    }
+    filter.setLease(leaseSlot, forever);
+    for (const fixture of fixtures.filter(({ expect }) => expect.reason === 'accepted_own')) {
+      filter.commit(packConfig(world(fixture.world)));
+      assert.doesNotThrow(() => check(fixture.packet), fixture.name);
+    }
+  });
   for (const [at, program] of (['xdp', 'tc'] as const).entries()) {
     test(`${program}: in invisible mode an owner asks of each connection once in a while`, () => {
       filter.commit(packConfig(world({ flags: 5, holder: 2 })));
