@@ -1,5 +1,5 @@
 # beat.node is the addon that the agent loads. holdfastd is the process that contains the heartbeat
-# thread and keeps the agent running. It links the C++ runtime statically, so it only needs libc.
+# thread and keeps the agent running. It links the C++ runtime statically, so it only needs libc and libgcc.
 {
   'variables': {
     'beat_files': [
@@ -27,7 +27,7 @@
     {
       'target_name': 'holdfastd',
       'type': 'executable',
-      'includes': ['../common.gypi'],
+      'includes': ['../common.gypi', '../program.gypi'],
       'sources': [
         '<@(beat_files)',
         'holdfastd.cc',
@@ -35,7 +35,6 @@
         'process.cc',
         'releases.cc',
       ],
-      'ldflags': ['-static-libstdc++', '-static-libgcc'],
     },
   ],
   'conditions': [

@@ -5,7 +5,6 @@
 // process.
 
 #include <fcntl.h>
-#include <linux/mount.h>
 #include <net/if.h>
 #include <sched.h>
 #include <sys/file.h>
@@ -16,6 +15,9 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
+
+// Before glibc 2.36, this header compiles only after sys/mount.h.
+#include <linux/mount.h>
 
 #include <cerrno>
 #include <csignal>

@@ -4,9 +4,8 @@
     {
       'target_name': 'holdfast-probe',
       'type': 'executable',
-      'includes': ['../common.gypi'],
+      'includes': ['../common.gypi', '../program.gypi'],
       'sources': ['commands.cc', 'disk.cc', 'ends.cc', 'main.cc', 'userspace.cc', 'watchdog.cc'],
-      'ldflags': ['-pthread', '-static-libstdc++', '-static-libgcc'],
     },
   ],
 }

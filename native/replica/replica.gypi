@@ -1,5 +1,5 @@
 # holdfast-replica: holder and worker of one mirror's replication in one executable. Its C++ run-time
-# is linked in; it needs libc and the system's OpenSSL (TLS 1.3), which the distribution keeps patched.
+# is linked in; it needs libc, libgcc and the system's OpenSSL (TLS 1.3), which the distribution keeps patched.
 {
   'variables': {
     'replica_files': [
@@ -125,21 +125,19 @@
     {
       'target_name': 'holdfast-replica',
       'type': 'executable',
-      'includes': ['../common.gypi'],
+      'includes': ['../common.gypi', '../program.gypi'],
       'dependencies': ['replica_engine'],
       'sources': ['worker/main.cc'],
       'libraries': ['-lssl', '-lcrypto'],
-      'ldflags': ['-static-libstdc++', '-static-libgcc', '-pthread'],
     },
     {
       # The same with bugs that tests plant (faults.h). Not part of an installed server.
       'target_name': 'holdfast-replica-faulty',
       'type': 'executable',
-      'includes': ['../common.gypi'],
+      'includes': ['../common.gypi', '../program.gypi'],
       'dependencies': ['replica_engine'],
       'sources': ['worker/main.cc', 'wire/faults_planted.cc'],
       'libraries': ['-lssl', '-lcrypto'],
-      'ldflags': ['-static-libstdc++', '-static-libgcc', '-pthread'],
     },
   ],
 }

@@ -1,11 +1,11 @@
 # holdfast-witness: an arbiter's register, which runs on a separate machine. It links the C++ runtime
-# statically, so it only needs libc and the system's OpenSSL (TLS 1.3).
+# statically, so it only needs libc, libgcc and the system's OpenSSL (TLS 1.3).
 {
   'targets': [
     {
       'target_name': 'holdfast-witness',
       'type': 'executable',
-      'includes': ['../common.gypi'],
+      'includes': ['../common.gypi', '../program.gypi'],
       'sources': [
         'arguments.cc',
         'clusters.cc',
@@ -24,7 +24,6 @@
       ],
       'defines': ['HOLDFAST_VERSION="<!(node -p "require(\'./package.json\').version")"'],
       'libraries': ['-lssl', '-lcrypto'],
-      'ldflags': ['-static-libstdc++', '-static-libgcc'],
     },
   ],
 }

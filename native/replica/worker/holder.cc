@@ -115,7 +115,7 @@ int start_worker(Holder& holder) {
 /** Logs how the worker ended. */
 void log_death(Holder& holder) {
   siginfo_t info{};
-  if (waitid(P_PIDFD, id_t(holder.worker.get()), &info, WEXITED | WNOHANG) != 0) info = {};
+  if (waitid(by_pidfd, id_t(holder.worker.get()), &info, WEXITED | WNOHANG) != 0) info = {};
   if (holder.quit) return;
   // If another holder had started the worker, nothing but its death is known.
   const char* how = "ended";

@@ -1,5 +1,6 @@
 #pragma once
 #include <sys/types.h>
+#include <sys/wait.h>
 
 #include <cstdint>
 #include <span>
@@ -16,6 +17,9 @@
  * mirror, so there is little in it that could fail.
  */
 namespace holdfast::replica {
+
+/** P_PIDFD of waitid(2), which glibc declares only since 2.36. */
+inline constexpr auto by_pidfd = static_cast<idtype_t>(3);
 
 /** The descriptors that a worker, or a holder for a running worker, is started with. */
 inline constexpr int listener_fd = 3;  // control listener

@@ -2,6 +2,10 @@
 
 #include <fcntl.h>
 #include <sys/mount.h>
+#include <sys/syscall.h>
+
+// Before glibc 2.36, this header compiles only after sys/mount.h.
+#include <linux/mount.h>
 
 #include <cerrno>
 #include <cstdio>
@@ -13,6 +17,12 @@
 namespace holdfast::replica {
 
 namespace {
+
+/** Makes a system call of the new mount API, for which glibc has functions only since 2.36. */
+template <typename... Arguments>
+int call(long number, Arguments... arguments) {
+  return static_cast<int>(syscall(number, arguments...));
+}
 
 /** Decodes \ooo, which mountinfo uses for space, tab, newline and backslash. */
 std::string unescape(const std::string& text) {
@@ -90,15 +100,15 @@ std::optional<MountInfo> mount_at(const std::string& path) {
 }
 
 int mount_read_only(const std::string& path) {
-  Fd tree(open_tree(AT_FDCWD, path.c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC));
+  Fd tree(call(SYS_open_tree, AT_FDCWD, path.c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC));
   if (!tree.valid()) return errno;
   mount_attr attributes{};
   // Not executable, because the engine could not write to a program that is running.
   attributes.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOEXEC;
   attributes.propagation = MS_PRIVATE;
-  if (mount_setattr(tree.get(), "", AT_EMPTY_PATH, &attributes, sizeof attributes) != 0)
+  if (call(SYS_mount_setattr, tree.get(), "", AT_EMPTY_PATH, &attributes, sizeof attributes) != 0)
     return errno;
-  if (move_mount(tree.get(), "", AT_FDCWD, path.c_str(), MOVE_MOUNT_F_EMPTY_PATH) != 0)
+  if (call(SYS_move_mount, tree.get(), "", AT_FDCWD, path.c_str(), MOVE_MOUNT_F_EMPTY_PATH) != 0)
     return errno;
   return 0;
 }
@@ -120,10 +130,11 @@ int unmount(const std::string& path, int wait_ms, bool& lazy) {
 
 int abort_fuse(uint32_t device_minor) {
   // Uses a detached mount of fusectl, because /sys/fs/fuse/connections may be empty.
-  Fd context(fsopen("fusectl", FSOPEN_CLOEXEC));
+  Fd context(call(SYS_fsopen, "fusectl", FSOPEN_CLOEXEC));
   if (!context.valid()) return errno;
-  if (fsconfig(context.get(), FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) != 0) return errno;
-  Fd root(fsmount(context.get(), FSMOUNT_CLOEXEC, 0));
+  if (call(SYS_fsconfig, context.get(), FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) != 0)
+    return errno;
+  Fd root(call(SYS_fsmount, context.get(), FSMOUNT_CLOEXEC, 0));
   if (!root.valid()) return errno;
   const std::string name = std::to_string(device_minor) + "/abort";
   Fd file(openat(root.get(), name.c_str(), O_WRONLY | O_CLOEXEC));

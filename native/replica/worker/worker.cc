@@ -224,7 +224,7 @@ std::string Worker::status() {
  * has.
  */
 void Worker::start_holder() {
-  (void)waitid(P_PIDFD, id_t(holder_.get()), nullptr, WEXITED | WNOHANG);
+  (void)waitid(by_pidfd, id_t(holder_.get()), nullptr, WEXITED | WNOHANG);
   holder_.reset();
   auto pair = store_pair();
   auto self = open_pidfd(getpid());
