@@ -96,6 +96,7 @@
       'includes': ['../common.gypi'],
       'sources': [
         '<@(replica_files)',
+        'files/abilities.cc',
         'files/foreign_changes.cc',
         'files/scan.cc',
         'worker/addresses.cc',

@@ -421,6 +421,8 @@ export interface ReplicatedDir {
   readonly skip: readonly SkipPattern[];
   /** Paths below the directory that must exist before it is replicated. */
   readonly toCheck: readonly string[];
+  /** The SELinux context of all files in the mount. Without it, the policy chooses one. */
+  readonly context?: string;
   readonly line: number;
 }
 
@@ -446,10 +448,7 @@ export interface RfsConfig {
   readonly ack: 'fsync' | 'strict';
   /** Size of the ring, which keeps changes in memory until the peer has them. */
   readonly ringBytes: number;
-  /**
-   * Size of the journal on the secondary's disk, which holds changes until they are in the
-   * directory.
-   */
+  /** Size of the secondary's journal, which holds changes until they are in the directory. */
   readonly journalBytes: number;
   readonly sendTimeoutMs: number;
   readonly lockTimeoutMs: number;

@@ -306,7 +306,8 @@ function readDirectory(element: Element, fields: Fields): ReplicatedDir {
     const values = { limit: patternsMax, what: `${what} of ${dir}` };
     problems.error('HF-CONFIG-089', element.line, values);
   }
-  return { dir, skip, toCheck, line: element.line };
+  const context = fields.text(element, 'context');
+  return { dir, skip, toCheck, ...(context === '' ? {} : { context }), line: element.line };
 }
 
 function whyNotDirectory(dir: string): string | null {

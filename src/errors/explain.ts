@@ -44,6 +44,7 @@ const apart = {
   'HF-MIRROR-017': mirrorErrors['HF-MIRROR-017'],
   'HF-MIRROR-018': mirrorErrors['HF-MIRROR-018'],
   'HF-MIRROR-031': mirrorErrors['HF-MIRROR-031'],
+  'HF-MIRROR-044': mirrorErrors['HF-MIRROR-044'],
 } as const;
 
 const all = Object.entries({ ...refusalErrors, ...apart });

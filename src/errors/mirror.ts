@@ -188,4 +188,14 @@ export const mirrorErrors = {
     hint: 'Nothing was changed. Install the newer version on this server again.',
     http: 409,
   },
+  'HF-MIRROR-044': {
+    sentence: '{module} cannot keep a copy on this server: {reason}',
+    hint: 'Put the directory on a suitable file system (see docs/operate/install.md#platforms), and start {module} again.',
+    http: 409,
+  },
+  'HF-MIRROR-045': {
+    sentence: 'the SELinux policy does not know {context}, the context of {dir}',
+    hint: 'Correct `<replicated context>` in userconfig.xml, or install the policy that defines it.',
+    http: 409,
+  },
 } as const;

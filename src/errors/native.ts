@@ -6,7 +6,7 @@ export const nativeErrors = {
   },
   'HF-NATIVE-010': {
     sentence: 'cannot attach the packet filter to {device}: {reason}',
-    hint: 'This requires root (or CAP_BPF, CAP_NET_ADMIN and CAP_SYS_ADMIN), kernel 5.15 or newer, and an Ethernet device.',
+    hint: 'This requires root (or CAP_BPF, CAP_NET_ADMIN and CAP_SYS_ADMIN), a suitable kernel (see docs/operate/install.md#platforms), and an Ethernet device.',
   },
   'HF-NATIVE-011': {
     sentence: 'the packet filter cannot hold this configuration: {reason}',

@@ -145,6 +145,11 @@ export const refusalErrors = {
     hint: 'Mount its file system; the start then continues automatically. If the data was moved to another disk or restored, run `holdfast second fullsync -m {module}` here: it compares the data with the other server and fetches what differs. If no other server has the data, `holdfast primforce -m {module}` accepts the data that is there.',
     http: 409,
   },
+  'HF-MIRROR-176': {
+    sentence: 'waiting: the file system of {dir} does not support {reason}',
+    hint: 'Put the directory on a suitable file system (see docs/operate/install.md#platforms); the start then continues automatically.',
+    http: 409,
+  },
   'HF-MIRROR-128': {
     sentence: 'waiting: {reason}',
     hint: 'Fix the reported problem; the start then continues automatically.',

@@ -7,7 +7,7 @@
 import type { MirrorState, MirrorVerb } from '../core/mirror.ts';
 
 /** Returns why the directories cannot be used, or null if no reason is known. */
-export type LookAtData = (force: boolean) => Promise<string | null>;
+export type LookAtData = (force: boolean, probe: boolean) => Promise<string | null>;
 
 /**
  * How often the directories are checked while the mirror waits, so that it continues by itself once
@@ -79,8 +79,11 @@ export class AutomaticData {
   }
 
   async #looked(force: boolean): Promise<string | null> {
+    // The probe of a file system creates files, so it runs only while the core cannot open the copy.
+    const { phase, data } = this.#state();
+    const probe = phase === 'stopped' || data !== null;
     // If a check hangs, later callers wait for the same check instead of starting another one.
-    const look = this.#looks.get(force) ?? this.#look(force);
+    const look = this.#looks.get(force) ?? this.#look(force, probe);
     this.#looks.set(force, look);
     const done = look.finally(() => this.#looks.delete(force));
     let timer: NodeJS.Timeout | null = null;

@@ -105,8 +105,8 @@ export class AutomaticEngine {
    * reason is known. This includes a distant copy that was made primary, because the register does
    * not distinguish it from this copy.
    */
-  async look(force: boolean): Promise<string | null> {
-    const why = await this.mirror.look(force);
+  async look(force: boolean, probe = false): Promise<string | null> {
+    const why = await this.mirror.look(force, probe);
     const config = this.#config();
     const distant = config.rfs?.distant ?? [];
     if (distant.length === 0 && this.mirror.superblock().copy === 'none') {

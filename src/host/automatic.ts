@@ -162,7 +162,7 @@ export class AutomaticMirror implements Hosted {
     });
     this.#data = new AutomaticData(
       () => this.#openVip(),
-      async (force) => (this.#hasData ? this.#engine.look(force) : null),
+      async (force, probe) => (this.#hasData ? this.#engine.look(force, probe) : null),
       () => this.#loop.state,
       (why) => this.#loop.take({ kind: 'data', why }),
     );

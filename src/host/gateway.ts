@@ -29,7 +29,7 @@ export function gateway4(table: string, device: string): string | null {
       : [],
   );
   const word = bestOf(routes);
-  // Little endian, as on x86-64 and arm64, which this software supports.
+  // Little endian, as on x86-64 and arm64.
   return word === null ? null : [...Buffer.from(word, 'hex')].toReversed().join('.');
 }
 

@@ -218,7 +218,7 @@ export class MirrorEngine {
    * Returns why the directories could not be opened while no engine has them open, or null if no reason is known.
    * `force` is for a primary by force, which accepts whatever is there.
    */
-  async look(force: boolean): Promise<string | null> {
+  async look(force: boolean, probe = false): Promise<string | null> {
     const config = this.#config();
     const rfs = rfsOf(config);
     try {
@@ -227,11 +227,8 @@ export class MirrorEngine {
       return error instanceof Error ? error.message : String(error);
     }
     const dirs = rfs.directories.map(({ dir }) => dir);
-    const found = await this.#ports.engine.look(
-      engineFolder(this.#ports.paths, config.name),
-      dirs,
-      force,
-    );
+    const state = engineFolder(this.#ports.paths, config.name);
+    const found = await this.#ports.engine.look(state, dirs, force, probe);
     return found?.text ?? null;
   }
 

@@ -312,6 +312,7 @@ export function openValues(
   const files = ports.keyFiles;
   const port = ports.port(config);
   const [first] = rfs.directories;
+  const contexts = rfs.directories.map(({ context = '' }) => ['context', context] as const);
   return [
     ['role', role],
     ['set', ports.set(config.name)],
@@ -319,6 +320,8 @@ export function openValues(
     ['epoch', String(epoch)],
     ['state', engineFolder(ports.paths, config.name)],
     ...rfs.directories.map(({ dir }) => ['dir', dir] as const),
+    // An older engine refuses this key, so it is sent only if it is needed.
+    ...(contexts.some(([, context]) => context !== '') ? contexts : []),
     ['peer', hostPort(peer, port)],
     ['listen', hostPort(listen, port)],
     ...(role === 'prim' ? distant : []).map((addr) => ['distant', hostPort(addr, port)] as const),

@@ -36,7 +36,12 @@ export interface EngineAccess {
   start(options: ReplicaStart): Promise<void>;
   connect(socket: string, options: ReplicaClientOptions): Promise<EngineClient>;
   /** @see lookAtDirectories */
-  look(state: string, dirs: readonly string[], force: boolean): Promise<LookRefusal | null>;
+  look(
+    state: string,
+    dirs: readonly string[],
+    force: boolean,
+    probe: boolean,
+  ): Promise<LookRefusal | null>;
   /** @see findHolders */
   holders(dirs: readonly string[]): Promise<readonly Holder[]>;
 }

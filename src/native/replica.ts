@@ -102,6 +102,7 @@ const refusals: Readonly<Record<string, ErrorCode>> = {
   VOLUME: 'HF-MIRROR-029',
   CONTENT: 'HF-MIRROR-031',
   EMEDIUMTYPE: 'HF-MIRROR-043',
+  FILESYSTEM: 'HF-MIRROR-044',
 };
 
 export interface ReplicaClientOptions {
@@ -303,14 +304,22 @@ const lookRefused = 3;
 /**
  * Checks, without changing anything, whether these directories could be opened for the copy in the state folder
  * `state`, on which no engine is running. `force` checks for `primforce`, which accepts whatever is there. Resolves
- * to null if no problem is known, even if the executable cannot be run. May wait for a disk.
+ * to null if no problem is known, even if the executable cannot be run. May wait for a disk. `probe` also tries the
+ * file systems of new directories with temporary files; no engine may open them meanwhile.
  */
 export async function lookAtDirectories(
   state: string,
   dirs: readonly string[],
   force: boolean,
+  probe = false,
 ): Promise<LookRefusal | null> {
-  const args = ['--look', state, ...(force ? ['--force'] : []), ...dirs];
+  const args = [
+    '--look',
+    state,
+    ...(force ? ['--force'] : []),
+    ...(probe ? ['--probe'] : []),
+    ...dirs,
+  ];
   const { error, stdout } = await execute(replicaProgram, args, { cwd: '/' });
   const [, code, text] = /^(\S+) (.*)\n$/s.exec(stdout) ?? [];
   const isRefused = error?.code === lookRefused && code !== undefined && text !== undefined;

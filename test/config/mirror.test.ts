@@ -196,6 +196,18 @@ describe('userconfig.xml of a mirror', () => {
     assert.equal(config(parse(wide)).rfs?.directories.length, 16);
   });
 
+  it('takes an SELinux context for a directory, and no other options of a mount', () => {
+    const withContext = (value: string) =>
+      parse(edited(mirrorXml, [confXml, confXml.replace('dir=', `context="${value}" dir=`)]));
+    for (const value of ['u:r:t', 'system_u:object_r:container_file_t:s0-s0:c1,c5.c9']) {
+      const contexts = config(withContext(` ${value} `)).rfs?.directories.map((one) => one.context);
+      assert.deepEqual(contexts, [undefined, value]);
+    }
+    for (const value of ['', 'postgresql_db_t', 'u:r:t,suid', 'u:r:t:s0&quot;,suid']) {
+      assert.match(withContext(value).errors[0]?.line() ?? '', /an SELinux context/, value);
+    }
+  });
+
   it('takes a profile of times, and figures in its place', () => {
     const heart = (attributes: string) =>
       config(parse(edited(mirrorXml, ['<heart ', `<heart ${attributes} `]))).heart;

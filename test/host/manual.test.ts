@@ -269,6 +269,19 @@ test('what keeps it from opening is said, and leaves it stopped', async (t) => {
   assert.equal(w.engine.running, false);
 });
 
+test('the engine is told of SELinux contexts only if there is one', async (t) => {
+  const w = world(t);
+  const mirror = await w.agent();
+  await mirror.second();
+  assert.ok(!w.engine.opened().has('context'));
+  await mirror.command('stop');
+  const rfs = w.config.rfs ?? assert.fail();
+  const directories = [{ ...(rfs.directories[0] ?? assert.fail()), context: 'u:r:t' }];
+  mirror.setConfig({ ...w.config, rfs: { ...rfs, directories } });
+  await mirror.second();
+  assert.equal(w.engine.opened().get('context'), 'u:r:t');
+});
+
 test('an application that does not start is stopped, and its directories are closed', async (t) => {
   const w = world(t);
   w.script('start_second', 'exit 3');

@@ -136,6 +136,36 @@ describe('faults of a mirror that decides', { skip, timeout: 600_000 }, () => {
     assert.equal((await pair.status(b)).state, 'SECOND');
   });
 
+  test('an unsuitable file system is named, and the mirror starts once it is replaced', async () => {
+    const name = 'unfit';
+    const data = '/run/data4';
+    const there = (host: Host) => pair.cluster.client(host).module(name);
+    for (const host of [a, b]) await pair.sh(host, `mkdir ${data}; mount -t ramfs none ${data}`);
+    await pair.cluster.install(name, 'test/fixtures/modules/lab_pair', (xml) =>
+      xml
+        .replace('value="/run/data"', `value="${data}"`)
+        .replace('<replicated ', '<replicated context="system_u:object_r:var_t:s0" ')
+        .replace(/<vip [^]*<\/vip>/, '')
+        .replace(/<ready [^]*?\/>/, '')
+        .replaceAll(/<\/?user.*>|<var .*>/g, ''),
+    );
+    for (const host of [a, b]) await pair.sh(host, `rm /etc/holdfast/modules/${name}/bin/*`);
+    await pair.cluster.startModule(name);
+    for (const host of [a, b]) {
+      const reason = `waiting: the file system of ${data} does not support file handles`;
+      await eventually('the reason', async () =>
+        (await there(host)).why.includes(reason) ? true : null,
+      );
+    }
+    await assert.rejects(pair.cluster.client(a).prim(name, false), /does not support file handles/);
+    for (const host of [a, b]) await pair.sh(host, `umount -l ${data}`);
+    await eventually('both in sync', async () => {
+      const both = await Promise.all([a, b].map(there));
+      return both.every(({ readiness }) => readiness === 'Ready') ? true : null;
+    });
+    for (const host of [b, a]) await pair.cluster.client(host).command(name, 'stop');
+  });
+
   test('a secondary whose disk is full is given up by a new epoch, and not before', async () => {
     const full = 'full';
     const small = '/run/data3';

@@ -4,8 +4,8 @@
 #include <cstdint>
 
 /**
- * The FUSE protocol: linux/fuse.h, and what is newer than that header on the oldest system on which
- * this is built (7.38). Source: include/uapi/linux/fuse.h of Linux 6.18.
+ * The FUSE protocol. Only what Linux 5.14 has (7.34) is taken from linux/fuse.h, and everything
+ * newer is declared here. Source: include/uapi/linux/fuse.h of Linux 6.18.
  */
 namespace holdfast::replica {
 

@@ -274,9 +274,9 @@ Server::~Server() {
   stop(false);
 }
 
-int Server::mount(uint8_t volume, const char* path, Fd& kept) {
+int Server::mount(uint8_t volume, const char* path, Fd& kept, const std::string& context) {
   if (impl_->bad_rule != 0) return impl_->bad_rule;
-  Result<Fd> fuse = Session::mount(path, "holdfast");
+  Result<Fd> fuse = Session::mount(path, "holdfast", context);
   if (!fuse.ok()) return fuse.error;
   kept.reset(dup(fuse.value.get()));
   auto session = std::make_unique<Session>(volume, std::move(fuse.value), path);

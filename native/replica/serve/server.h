@@ -67,9 +67,9 @@ class Server {
    * Mounts the volume (its number in the tree) over `path` and agrees with the kernel on the
    * protocol. `kept` becomes a second descriptor of the connection, for the holder. The kernel does
    * not use anything from an earlier connection, so `start` forgets all opens. Returns 0 or errno.
-   * EINVAL may also mean that a rule in `skip` is invalid.
+   * EINVAL may also mean that a rule in `skip` or the SELinux `context` is invalid.
    */
-  int mount(uint8_t volume, const char* path, Fd& kept);
+  int mount(uint8_t volume, const char* path, Fd& kept, const std::string& context = {});
   /**
    * Continues a connection of an earlier process, with the protocol that `shared` says was agreed
    * on. Returns EOPNOTSUPP if it is unknown which requests that process had read but not answered.

@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdio>
 #include <cstring>
 #include <memory>
 
@@ -18,11 +17,11 @@ namespace {
 // FLOCK_LOCKS (the kernel manages the locks itself), AUTO_INVAL_DATA (nothing else changes a file),
 // passthrough (writes and stores to mappings would bypass the server), OVER_IO_URING (faster, but
 // requests that a worker had taken before it died could not be recovered).
-constexpr uint64_t wanted = FUSE_ASYNC_READ | FUSE_ATOMIC_O_TRUNC | FUSE_BIG_WRITES |
+constexpr uint32_t wanted = FUSE_ASYNC_READ | FUSE_ATOMIC_O_TRUNC | FUSE_BIG_WRITES |
                             FUSE_DONT_MASK | FUSE_DO_READDIRPLUS | FUSE_READDIRPLUS_AUTO |
                             FUSE_ASYNC_DIO | FUSE_PARALLEL_DIROPS | FUSE_POSIX_ACL |
                             FUSE_MAX_PAGES | FUSE_CACHE_SYMLINKS | FUSE_EXPLICIT_INVAL_DATA |
-                            FUSE_HANDLE_KILLPRIV_V2 | FUSE_SETXATTR_EXT | FUSE_INIT_EXT;
+                            FUSE_HANDLE_KILLPRIV_V2 | FUSE_SETXATTR_EXT;
 
 unsigned long mount_flags(const char* path) {
   struct statvfs there {};
@@ -38,15 +37,14 @@ unsigned long mount_flags(const char* path) {
 
 }  // namespace
 
-Result<Fd> Session::mount(const char* path, const char* name) {
+Result<Fd> Session::mount(const char* path, const char* name, const std::string& context) {
   Fd fuse(open("/dev/fuse", O_RDWR | O_CLOEXEC));
   if (!fuse.valid()) return Result<Fd>::failure(errno, "open(/dev/fuse)");
-  char options[160];
-  std::snprintf(options, sizeof options,
-                "fd=%d,rootmode=40000,user_id=0,group_id=0,default_permissions,allow_other,"
-                "max_read=%u",
-                fuse.get(), fuse_max_write);
-  if (::mount(name, path, "fuse.holdfast", mount_flags(path), options) != 0) {
+  std::string options = "rootmode=40000,user_id=0,group_id=0,default_permissions,allow_other";
+  options += ",fd=" + std::to_string(fuse.get()) + ",max_read=" + std::to_string(fuse_max_write);
+  // The quotes keep the commas between categories from ending the option.
+  if (!context.empty()) options += ",context=\"" + context + '"';
+  if (::mount(name, path, "fuse.holdfast", mount_flags(path), options.c_str()) != 0) {
     return Result<Fd>::failure(errno, "mount");
   }
   return Result<Fd>::success(std::move(fuse));
@@ -84,12 +82,10 @@ int Session::answer_init(const uint8_t* request, size_t size, Shared* shared) {
     answer(head.unique, EPROTO);
     return EPROTO;
   }
-  const uint64_t offered = in.flags | (in.flags & FUSE_INIT_EXT ? uint64_t{in.flags2} << 32 : 0);
-  const uint64_t flags = offered & wanted;
+  const uint32_t flags = in.flags & wanted;
   out.minor = std::min<uint32_t>(in.minor, out.minor);
   out.max_readahead = std::max<uint32_t>(in.max_readahead, 1u << 20);
-  out.flags = static_cast<uint32_t>(flags);
-  out.flags2 = static_cast<uint32_t>(flags >> 32);
+  out.flags = flags;
   out.max_background = 64;
   out.congestion_threshold = 48;
   out.max_write = flags & FUSE_MAX_PAGES ? fuse_max_write : 32 * 4096;

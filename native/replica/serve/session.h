@@ -28,8 +28,9 @@ class Session {
   /**
    * Opens /dev/fuse and mounts it over `path`, with the mount flags (nosuid, nodev …) that apply
    * there. `mount` shows `name` as the source. The kernel then sends INIT and waits for the answer.
+   * Unless `context` is empty, SELinux gives it to all files of the mount.
    */
-  static Result<Fd> mount(const char* path, const char* name);
+  static Result<Fd> mount(const char* path, const char* name, const std::string& context);
   /** Reads and answers INIT, and stores what was agreed in `shared`. Returns 0 or errno. */
   int negotiate(Shared* shared);
   /** Answers an INIT request of `size` bytes, including its header. Returns 0 or errno. */

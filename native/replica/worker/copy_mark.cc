@@ -8,6 +8,7 @@
 
 #include "common/fd.h"
 #include "replica/apply/target.h"
+#include "replica/files/abilities.h"
 #include "replica/files/scan.h"
 #include "replica/files/tree.h"
 #include "replica/state/marks.h"
@@ -111,8 +112,12 @@ Failure older_directory(const std::string& dir) {
   return Failure::of("VOLUME", dir + " is older than this copy: its disk was put back");
 }
 
+Failure unsuitable_directory(const std::string& dir, const std::string& missing) {
+  return Failure::of("FILESYSTEM", "the file system of " + dir + " does not support " + missing);
+}
+
 Failure look_at_directories(const std::string& state, const std::vector<std::string>& dirs,
-                            bool force) {
+                            bool force, bool probe) {
   for (size_t volume = 0; volume < dirs.size(); volume++) {
     const std::string& dir = dirs[volume];
     const auto mount = mount_at(dir);
@@ -121,6 +126,10 @@ Failure look_at_directories(const std::string& state, const std::vector<std::str
     if (!root.valid()) return Failure::of(errno, dir + " cannot be opened");
     const auto found = find_mark(root.get(), mark_note(state, volume));
     if (!found.ok()) return Failure::of(found.error, dir + ": " + found.call);
+    if (probe && (found.value == Found::first || (force && found.value == Found::other))) {
+      const std::string missing = missing_abilities(root.get()).value;
+      if (!missing.empty()) return unsuitable_directory(dir, missing);
+    }
     const bool older = found.value == Found::same && is_older(state, volume, root.get());
     if (found.value != Found::other && !older) continue;
     const auto empty = is_empty(root.get());

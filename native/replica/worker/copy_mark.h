@@ -41,10 +41,14 @@ std::string mark_note(const std::string& state, size_t volume);
  * Returns why these directories could not be opened for the copy with the state folder `state`,
  * which need not exist. Changes nothing. VOLUME: a directory is not the copy's. With `force` that
  * is an error only if the directory is empty. Directories with a mount of this product over them
- * are not checked.
+ * are not checked. With `probe`, the file systems of directories that are new to the copy are
+ * probed as well (abilities.h); no engine may open them meanwhile.
  */
 Failure look_at_directories(const std::string& state, const std::vector<std::string>& dirs,
-                            bool force);
+                            bool force, bool probe = false);
+
+/** Returns FILESYSTEM with a text for the operator. */
+Failure unsuitable_directory(const std::string& dir, const std::string& missing);
 
 /** Returns VOLUME with a text for the operator. */
 Failure other_directory(const std::string& dir);

@@ -104,8 +104,12 @@ Failure Front::mount_all() {
   for (size_t i = 0; i < volumes_.count(); i++) {
     Fd kept;
     if (Failure failure = volumes_.take_away(i, 0); failure.failed()) return failure;
-    const int error = server_->mount(uint8_t(i), volumes_.dir(i).c_str(), kept);
-    if (error != 0) return Failure::of(error, "mounting over " + volumes_.dir(i));
+    const std::string label = volumes_.selinux_context(i);
+    const int error = server_->mount(uint8_t(i), volumes_.dir(i).c_str(), kept, label);
+    if (error != 0) {
+      const std::string with = label.empty() ? "" : " with the SELinux context " + label;
+      return Failure::of(error, "mounting over " + volumes_.dir(i) + with);
+    }
     if (const int lost = context_.store.keep(StoreKind::fuse, i, kept.get()); lost != 0)
       return Failure::of(lost, "keeping the mount of " + volumes_.dir(i));
     if (Failure failure = volumes_.remember_mount(i); failure.failed()) return failure;

@@ -18,12 +18,13 @@
  * soon as it has created SOCKET, it lets go of the caller's stdin, stdout and stderr. Errors before
  * that are reported on stderr, with exit code 1 or 2.
  *
- * holdfast-replica --look STATE [--force] DIR...
+ * holdfast-replica --look STATE [--force] [--probe] DIR...
  *
  * Checks whether these directories could be opened for the copy with the state folder STATE, and
  * changes nothing. Exits with 0, or with 3 if they could not; stdout then gives the reason: a code,
  * a space and a sentence. No engine may be running for that copy. With --force, checks as for a
- * primary that is opened by force and therefore accepts what is there (copy_mark.h).
+ * primary that is opened by force and therefore accepts what is there (copy_mark.h). With --probe,
+ * also probes the file systems of new directories, which changes their ctime.
  *
  * holdfast-replica --holders DIR...
  *
@@ -68,16 +69,19 @@ int start_holder(const Options& options) {
 
 int look(int count, char** arguments) {
   bool force = false;
+  bool probe = false;
   std::vector<std::string> dirs;
   for (int i = 3; i < count; i++) {
     const std::string word = arguments[i];
     if (word == "--force")
       force = true;
+    else if (word == "--probe")
+      probe = true;
     else
       dirs.push_back(word);
   }
   if (count < 3 || dirs.empty()) return 2;
-  const Failure failure = look_at_directories(arguments[2], dirs, force);
+  const Failure failure = look_at_directories(arguments[2], dirs, force, probe);
   if (!failure.failed()) return 0;
   printf("%s %s\n", failure.code.c_str(), failure.text.c_str());
   return 3;

@@ -9,21 +9,30 @@ namespace holdfast::replica {
 Failure Returning::find_changes(Tree& tree, Ids& ids) {
   if (context_.resume) return {};
   if (Failure failure = volumes_.protect(); failure.failed()) return failure;
+  if (protected_) return {};
+  search(tree, ids);
+  // The probe comes second, because the search would take it for somebody else's change.
+  for (size_t i = 0; i < volumes_.count(); i++)
+    if (Failure failure = volumes_.probe(i, tree.root_fd(uint8_t(i))); failure.failed())
+      return failure;
+  return {};
+}
+
+void Returning::search(Tree& tree, Ids& ids) {
   const Faults* planted = planted_faults();
-  if (protected_ || (planted != nullptr && planted->changes_unseen)) return {};
+  if (planted != nullptr && planted->changes_unseen) return;
   const auto note = read_attendance(line_.state);
   // Nothing is known about a new copy, or about one that an older version left.
-  if (note.error == ENOENT) return {};
+  if (note.error == ENOENT) return;
   if (!note.ok()) {
     context_.events.warning("when this copy was left cannot be read: everything is compared",
                             note.error);
     changes_.marked.everything = true;
-    return {};
+    return;
   }
   const Moment now = Moment::now();
   changes_ = find_foreign_changes(
       tree, ids, [&](size_t volume) { return changed_since(note.value, now, volume); });
-  return {};
 }
 
 Failure Returning::keep_changes(Lsn lsn) {

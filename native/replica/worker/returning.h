@@ -20,7 +20,10 @@ class Returning {
    * opened.
    */
   void look_at_mounts() { protected_ = context_.resume || volumes_.all_mounted(); }
-  /** Protects the directories and finds what others have changed since an engine left them. */
+  /**
+   * Protects the directories, finds what others have changed since an engine left them, and probes
+   * their file systems.
+   */
   Failure find_changes(Tree& tree, Ids& ids);
   /**
    * Durably saves what was found, so that the next engine need not find it again. `lsn` is the last
@@ -41,6 +44,8 @@ class Returning {
   void hand_over() { attendance_.pause(); }
 
  private:
+  void search(Tree& tree, Ids& ids);
+
   RoleContext& context_;
   const OpenLine& line_;
   Volumes& volumes_;

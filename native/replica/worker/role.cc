@@ -54,10 +54,11 @@ Failure read_choice(const Request& request, std::string_view key, std::string_vi
 
 bool known_key(std::string_view key) {
   constexpr std::string_view keys[] = {
-      "role",     "set",     "node",        "epoch",       "state",   "dir",     "peer",
-      "listen",   "cert",    "key",         "ca",          "async",   "ack",     "ring",
-      "journal",  "skip",    "sendtimeout", "locktimeout", "threads", "tocheck", "resyncrate",
-      "fullsync", "discard", "force",       "marks",       "distant", "decided", "from"};
+      "role",    "set",     "node",       "epoch",    "state",       "dir",
+      "peer",    "listen",  "cert",       "key",      "ca",          "async",
+      "ack",     "ring",    "journal",    "skip",     "sendtimeout", "locktimeout",
+      "threads", "tocheck", "resyncrate", "fullsync", "discard",     "force",
+      "marks",   "distant", "decided",    "from",     "context"};
   for (const auto& known : keys)
     if (key == known) return true;
   return false;
@@ -86,6 +87,16 @@ Failure check_paths(const OpenLine& line) {
         return Failure::of(EINVAL, "dir=" + dir + " is inside dir=" + line.dirs[j]);
   }
   if (!line.state.starts_with('/')) return Failure::of(EINVAL, "state= is not an absolute path");
+  return {};
+}
+
+Failure check_contexts(const OpenLine& line) {
+  if (!line.contexts.empty() && line.contexts.size() != line.dirs.size())
+    return Failure::of(EINVAL, "context= is needed for each dir=, or for none");
+  // A quote would end the context, and begin other options of the mount.
+  for (const std::string& context : line.contexts)
+    if (context.find('"') != context.npos)
+      return Failure::of(EINVAL, "context=" + context + " contains a quote");
   return {};
 }
 
@@ -136,6 +147,7 @@ Failure parse_open(const Request& request, OpenLine& out) {
   out.cert = request.get("cert");
   out.key = request.get("key");
   out.ca = request.get("ca");
+  out.contexts = request.all("context");
   out.skip = request.all("skip");
   out.tocheck = request.all("tocheck");
   constexpr uint64_t gib = 1u << 30;
@@ -156,6 +168,7 @@ Failure parse_open(const Request& request, OpenLine& out) {
       read_choice(request, "async", "none", "second", out.async_second),
       read_choice(request, "ack", "fsync", "strict", out.strict),
       check_paths(out),
+      check_contexts(out),
       check_needed(request, out),
   };
   for (const Failure& failure : checks)

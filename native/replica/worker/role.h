@@ -53,6 +53,7 @@ struct OpenLine {
   bool discard = false;       // second: roll back what was acknowledged alone (loser of a fork)
   bool force = false;         // prim: even if the copy failed, is outdated or is in a resync
   bool decided = false;  // prim: only `alone` lets it go on without the peer, even if that failed
+  std::vector<std::string> contexts;  // for SELinux: none, or one for each of `dirs`, maybe empty
   std::vector<std::string> skip;
   std::vector<std::string> tocheck;  // paths that must exist, such as one on a separate mount
 };

@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "replica/files/abilities.h"
 #include "replica/worker/attendance.h"
 #include "replica/worker/copy_mark.h"
 #include "replica/worker/mounts.h"
@@ -141,6 +142,22 @@ Failure Volumes::open_one(size_t volume, Fd& out) {
   return error == 0 ? Failure{} : Failure::of(error, "keeping " + path);
 }
 
+std::string Volumes::selinux_context(size_t volume) const {
+  const bool applies =
+      volume < line_.contexts.size() && access("/sys/fs/selinux/context", F_OK) == 0;
+  return applies ? line_.contexts[volume] : std::string();
+}
+
+Failure Volumes::probe(size_t volume, int root) {
+  if (context_.resume) return {};
+  const auto missing = missing_abilities(root);
+  // A full disk must not prevent a start. The next one tries again.
+  if (!missing.ok())
+    context_.events.warning("the file system of " + dir(volume) + " cannot be probed",
+                            missing.error);
+  return missing.value.empty() ? Failure{} : unsuitable_directory(dir(volume), missing.value);
+}
+
 /** Marks a new directory as this copy's. Fails with VOLUME if the copy was in another one. */
 Failure Volumes::check_mark(size_t volume, int root) {
   const std::string note = mark_note(line_.state, volume);
@@ -149,6 +166,8 @@ Failure Volumes::check_mark(size_t volume, int root) {
   if (found.value == Found::other) return other_directory(dir(volume));
   if (!context_.resume && is_older(line_.state, volume, root)) return older_directory(dir(volume));
   if (found.value == Found::same) return {};
+  // An unsuitable directory is not marked, so that the operator can put another one in its place.
+  if (Failure failure = probe(volume, root); failure.failed()) return failure;
   // If this fails, on a full disk for example, the copy works without the mark, and the next start
   // tries again.
   if (const int error = make_mark(root, note); error != 0)

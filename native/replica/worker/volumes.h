@@ -30,6 +30,13 @@ class Volumes {
    * (copy_mark.h).
    */
   Failure open(Tree& tree);
+  /**
+   * Fails with FILESYSTEM if the file system of an open directory cannot hold a copy. This changes
+   * the directory's ctime (abilities.h).
+   */
+  Failure probe(size_t volume, int root);
+  /** Returns the context for the mount. It is empty if there is none, or if SELinux is disabled. */
+  std::string selinux_context(size_t volume) const;
 
   /** Returns true if what this mirror mounted over the directory is still there. */
   bool mounted(size_t volume) const;
