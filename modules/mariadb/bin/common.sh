@@ -102,7 +102,7 @@ socket=$SOCKETS/mysqld.sock
 programs() {
     # Enterprise Linux keeps it where no shell looks.
     server=$(PATH=$PATH:/usr/libexec && { command -v mariadbd || command -v mysqld; }) && return 0
-    echo "MariaDB is not installed on this server (apt install mariadb-server, or dnf install mariadb-server)" >&2
+    echo "MariaDB is not installed on this server (apt install mariadb-server)" >&2
     return 1
 }
 

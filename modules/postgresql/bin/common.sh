@@ -168,7 +168,7 @@ programs() {
         esac
         [ -n "$version" ] || return 0
     fi
-    echo "PostgreSQL $what not installed on this server (Debian, Ubuntu: apt install postgresql; Enterprise Linux: dnf install postgresql-server)" >&2
+    echo "PostgreSQL $what not installed on this server (apt install postgresql)" >&2
     return 1
 }
 

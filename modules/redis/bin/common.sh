@@ -105,7 +105,7 @@ programs() {
         id -u "$user" >/dev/null 2>&1 || user=valkey
         return 0
     done
-    echo "Neither Redis nor Valkey is installed on this server (Debian, Ubuntu: apt install redis-server)" >&2
+    echo "Neither Redis nor Valkey is installed on this server (apt install redis-server)" >&2
     return 1
 }
 
