@@ -54,7 +54,7 @@ describe('the package on the two servers of a farm', { skip }, () => {
 
   test('a kernel that is too old, or of another architecture, is refused before anything changes', async () => {
     const refusals = {
-      '--uname-2.6': /Linux 5\.15 or newer is needed, and this server runs 2\.6/,
+      '--uname-2.6': /Linux 2\.6\S* is too old/,
       i686: /needs an x86_64 kernel, and this one is i686/,
     };
     for (const [machine, sentence] of Object.entries(refusals)) {
