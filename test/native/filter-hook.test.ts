@@ -97,6 +97,20 @@ describe('the hook of a filter', { skip }, async () => {
     });
   }
 
+  test('XDP goes on deciding for as long as tc refuses the filter', async (t) => {
+    const filter = serving(t, { tcx: false });
+    pair.lease(true);
+    filter.commit(config(0));
+    const place = `dev ${device} ingress prio 1`;
+    shell(`tc filter del ${place}; tc filter add ${place} protocol arp u32 match u32 0 0`);
+    filter.choose('tc', false);
+    await pair.forget();
+    const answers = await pair.answers();
+    shell(`tc filter del ${place}`);
+    assert.deepEqual(answers, [false, false, false, false]);
+    assert.deepEqual([hasXdp(device), filter.mend(), hasXdp(device)], [true, whole, false]);
+  });
+
   for (const former of ['xdp-native', 'xdp-generic'] as const) {
     test(`an update moves a mirror from ${former} to tc, and its connections stay`, async (t) => {
       serving(t, { hook: former });
