@@ -67,7 +67,7 @@ describe('console', { timeout: 90_000 }, () => {
     }
   });
 
-  test('64 streams fit into 80 MB, also if a browser does not read', async () => {
+  test('64 streams fit into 48 MB of private memory, also if a browser does not read', async () => {
     const open = await Promise.all(Array.from({ length: 64 }, () => stream()));
     const slow: IncomingMessage = await console.open('GET', 'api/v1/flood', { cookie });
     slow.on('error', () => null);
@@ -77,9 +77,10 @@ describe('console', { timeout: 90_000 }, () => {
       sent = console.agent.flooded;
       return sent === before;
     });
+    // The code of Node.js is shared with the agent, and its size depends on the version.
     const [, rss] =
-      /VmRSS:\s+(\d+) kB/.exec(readFileSync(`/proc/${console.process.pid}/status`, 'utf8')) ?? [];
-    assert.ok(Number(rss) < 80_000, `${rss} kB`);
+      /RssAnon:\s+(\d+) kB/.exec(readFileSync(`/proc/${console.process.pid}/status`, 'utf8')) ?? [];
+    assert.ok(Number(rss) < 48_000, `${rss} kB`);
     slow.destroy();
     await console.agent.change({ people: [] });
     await Promise.all(open.map(({ ended }) => ended));

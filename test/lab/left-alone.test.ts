@@ -51,7 +51,8 @@ describe('what is well is left alone', { skip, timeout: 900_000 }, () => {
       }),
     );
     await world.client.applyConfig('nginx', xml);
-    const agent = await world.sh('ps -C node -o rss=');
+    // Node.js 24 calls its process MainThread.
+    const agent = await world.sh('ps -C node,MainThread -o rss=');
     assert.ok(Number(agent) < 400_000, `the agent uses ${agent.trim()} KiB`);
   });
 

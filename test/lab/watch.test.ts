@@ -25,7 +25,7 @@ describe('holdfast watch', { skip: lacksForSystemd('nginx'), timeout: 240_000 },
     server = await SystemdHost.alone();
     const unit = readFileSync(join(packageRoot, 'packaging/holdfast.service'), 'utf8')
       .replaceAll('/opt/holdfast', packageRoot)
-      .replace('/usr/bin/node', process.execPath);
+      .replaceAll('/usr/bin/node', process.execPath);
     server.writeFile('/etc/systemd/system/holdfast.service', unit);
     await server.exec(['systemctl', 'daemon-reload']);
     await server.exec(['systemctl', 'start', 'nginx']);

@@ -12,7 +12,7 @@ import type { Service } from './services.ts';
 /** The steps of README.md, with the checkout in place of /opt/holdfast. */
 const install = `
 set -e
-[ -e /usr/bin/node ] || ln -s ${process.execPath} /usr/bin/node
+[ /usr/bin/node -ef ${process.execPath} ] || ln -sf ${process.execPath} /usr/bin/node
 [ -e /opt/holdfast ] || ln -s ${packageRoot} /opt/holdfast
 ln -sf /opt/holdfast/bin/holdfast /usr/local/bin/holdfast
 cp /opt/holdfast/packaging/holdfast.service /etc/systemd/system/
