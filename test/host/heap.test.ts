@@ -23,6 +23,7 @@ function newSpaceMib(before: string): number {
 
 test('the space for new objects does not grow', () => {
   const heap = new URL('../../src/host/heap.js', import.meta.url).href;
-  assert.ok(newSpaceMib('') >= 8);
-  assert.ok(newSpaceMib(`import ${JSON.stringify(heap)};`) <= 2);
+  assert.ok(newSpaceMib('') >= 16);
+  // A Node.js without a startup snapshot has reached 4 MiB before the program begins.
+  assert.ok(newSpaceMib(`import ${JSON.stringify(heap)};`) <= 4);
 });
