@@ -4,6 +4,7 @@
 #include <bpf/libbpf.h>
 #include <pthread.h>
 #include <sys/mman.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -11,8 +12,10 @@
 #include <csignal>
 #include <cstdarg>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <memory>
+#include <string_view>
 #include <vector>
 
 #include "filter/pins.h"
@@ -56,28 +59,51 @@ uint64_t hash_file(const std::string& path) {
 
 namespace {
 
-/*
- * The last warning from libbpf on this thread, which explains why the verifier or the loader
- * refused a program.
- */
+/* What libbpf has reported on this thread, which explains why a program was refused. */
 thread_local std::string last_warning;
+thread_local std::string verifier_said;
+
+/*
+ * Returns the end of the verifier's log as one line: the last instructions, the objection and the
+ * statistics.
+ */
+std::string last_lines(std::string_view log) {
+  constexpr int lines = 5;
+  constexpr size_t line_chars = 160; /* the rest of a longer one is the state of the registers */
+  std::string text;
+  for (int kept = 0; kept < lines && !log.empty();) {
+    const size_t start = log.rfind('\n') + 1;
+    const std::string line(log.substr(start, line_chars));
+    log = log.substr(0, start == 0 ? 0 : start - 1);
+    if (line.empty() || line.find("PROG LOAD LOG") != std::string::npos) continue;
+    text = kept++ == 0 ? line : line + " | " + text;
+  }
+  return text;
+}
 
 int keep_warning(libbpf_print_level level, const char* format, va_list args) {
-  if (level != LIBBPF_WARN) return 0;
-  char line[512];
-  vsnprintf(line, sizeof(line), format, args);
-  std::string text = line;
-  while (!text.empty() && text.back() == '\n') text.pop_back();
-  /* The verifier's log arrives as one long warning that begins like this. Only its end matters. */
-  if (text.find("BEGIN PROG LOAD LOG") != std::string::npos) {
-    size_t unknown = text.find("unknown func");
-    if (unknown != std::string::npos) {
-      last_warning = text.substr(unknown, text.find('\n', unknown) - unknown);
-    }
-  } else if (last_warning.rfind("unknown func", 0) != 0) {
+  char* printed = nullptr;
+  if (level != LIBBPF_WARN || vasprintf(&printed, format, args) < 0) return 0;
+  std::string_view text = printed;
+  while (text.ends_with('\n')) text.remove_suffix(1);
+  /* The verifier's log arrives as one warning, which can have megabytes. */
+  if (text.find("BEGIN PROG LOAD LOG") != std::string_view::npos) {
+    verifier_said = last_lines(text);
+  } else {
     last_warning = text;
   }
+  free(printed);
   return 0;
+}
+
+std::string refusal(int error) {
+  utsname system{};
+  uname(&system);
+  const std::string what =
+      std::string("the kernel refuses the filter program (Linux ") + system.release + ")";
+  /* The verifier's usual error is EACCES, and "Permission denied" would mislead root. */
+  if (!verifier_said.empty()) return what + "; its verifier ends with: " + verifier_said;
+  return sentence(what, error) + (last_warning.empty() ? "" : " (" + last_warning + ")");
 }
 
 /**
@@ -107,6 +133,7 @@ using Loaded = std::unique_ptr<bpf_object, Closer>;
 
 Loaded load(const std::string& path, int leases, int standby, bool with_xdp, std::string* why) {
   last_warning.clear();
+  verifier_said.clear();
   LIBBPF_OPTS(bpf_object_open_opts, options, .object_name = "farm");
   Loaded object(bpf_object__open_file(path.c_str(), &options));
   if (!object) {
@@ -126,8 +153,7 @@ Loaded load(const std::string& path, int leases, int standby, bool with_xdp, std
   if (error == 0) error = bpf_map__reuse_fd(votes, standby);
   if (error == 0) error = bpf_object__load(object.get());
   if (error != 0) {
-    *why = sentence("the kernel refuses the filter program", -error);
-    if (!last_warning.empty()) *why += " (" + last_warning + ")";
+    *why = refusal(-error);
     return nullptr;
   }
   return object;

@@ -13,7 +13,7 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { release, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import {
@@ -275,7 +275,9 @@ describe('the filter on a cable', { skip }, async () => {
       assert.equal(next.info().hook, 'xdp-native', 'until its first commit');
       next.commit(config(0));
       assert.equal(next.info().hook, 'tc');
-      assert.match(next.info().reasons.at(-1) ?? '', /refuses the filter program/);
+      const reason = next.info().reasons.at(-1) ?? '';
+      assert.ok(reason.includes(`refuses the filter program (Linux ${release()})`), reason);
+      assert.match(reason, /its verifier ends with: .*unknown opcode 00/);
       assert.deepEqual(await pair.answers(), none, 'the old one decides nothing any more');
       next.commit(config(own));
       assert.deepEqual(await pair.answers(), all);
