@@ -3,7 +3,7 @@
  * format, and runs the tests of dist/test/ and of the native engines. `npm run test:long` runs the
  * tests that take minutes each: random runs, series of faults, sanitizers and fuzzers. `npm test --
  * PATTERN …` builds and then runs only the test files whose path contains one of the patterns, long
- * or not. The tests in test/package are left to `npm run test:package`.
+ * or not. The tests in test/package and test/vm have commands of their own.
  */
 import { join, relative } from 'node:path';
 import { build, filesBelow } from './lib/build.mjs';
@@ -34,7 +34,8 @@ const long = new RegExp(
 function testFiles(patterns, isLong) {
   return filesBelow(join(root, 'dist/test'))
     .filter(
-      (file) => file.endsWith('.test.js') && !file.startsWith(join(root, 'dist/test/package/')),
+      (file) =>
+        file.endsWith('.test.js') && !/^dist\/test\/(package|vm)\//.test(relative(root, file)),
     )
     .filter((file) => {
       const path = relative(root, file).replace(/\.js$/, '.ts');

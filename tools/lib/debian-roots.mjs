@@ -35,38 +35,65 @@ bootstrap trixie "$1/trixie" nginx
 rm "$1/trixie/etc/dpkg/dpkg.cfg.d/unsafe"
 `;
 
-const bookworm = `${prelude}
+/** Defines `inside FOLDER COMMAND…`, and `add_packages FOLDER PACKAGE…`, which starts no service. */
+export const chrootFunctions = `
+inside() (
+  folder=$1; shift
+  unshare --net --pid --fork --mount-proc --root="$folder" \\
+    env -i PATH=/usr/sbin:/usr/bin LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive "$@"
+)
+
+add_packages() (
+  folder=$1; shift
+  mkdir -p "$folder/tmp/debs/partial"
+  apt-get install -y -qq --download-only --no-install-recommends -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= \\
+    -o Debug::NoLocking=1 -o APT::Sandbox::User=root -o "Dir::State::status=$folder/var/lib/dpkg/status" \\
+    -o "Dir::Cache::archives=$folder/tmp/debs" "$@"
+  printf '#!/bin/sh\\nexit 101\\n' > "$folder/usr/sbin/policy-rc.d"
+  chmod +x "$folder/usr/sbin/policy-rc.d"
+  inside "$folder" sh -c 'apt-get install -y -qq --no-install-recommends /tmp/debs/*.deb'
+  rm -r "$folder/tmp/debs" "$folder/usr/sbin/policy-rc.d"
+)
+`;
+
+const bookworm = `${prelude}${chrootFunctions}
 bare=$1/bare applications=$1/applications
 bootstrap bookworm "$bare"
 
 rm -rf "$applications"
 cp -a "$bare" "$applications"
-mkdir -p "$applications/tmp/debs/partial"
-apt-get install -y -qq --download-only --no-install-recommends -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= \\
-  -o Debug::NoLocking=1 -o APT::Sandbox::User=root -o "Dir::State::status=$applications/var/lib/dpkg/status" \\
-  -o "Dir::Cache::archives=$applications/tmp/debs" needrestart nginx-light postgresql
-printf '#!/bin/sh\\nexit 101\\n' > "$applications/usr/sbin/policy-rc.d"
-chmod +x "$applications/usr/sbin/policy-rc.d"
-unshare --net --pid --fork --mount-proc --root="$applications" \\
-  env -i PATH=/usr/sbin:/usr/bin LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive \\
-  sh -c 'apt-get install -y -qq --no-install-recommends /tmp/debs/*.deb'
+add_packages "$applications" needrestart nginx-light postgresql
 # A test that wants needrestart runs it.
-rm -r "$applications/tmp/debs" "$applications/usr/sbin/policy-rc.d" "$applications/etc/apt/apt.conf.d/99needrestart"
+rm "$applications/etc/apt/apt.conf.d/99needrestart"
 rm "$bare/etc/dpkg/dpkg.cfg.d/unsafe" "$applications/etc/dpkg/dpkg.cfg.d/unsafe"
 `;
 
-/** Runs a script unless its root directories are there, in build/debian-roots or in HOLDFAST_DEBIAN_ROOTS. */
-function make(system, script, stampName) {
-  const folder = resolve(process.env['HOLDFAST_DEBIAN_ROOTS'] || join(root, 'build/debian-roots'));
+export const rootsFolder = resolve(
+  process.env['HOLDFAST_DEBIAN_ROOTS'] || join(root, 'build/debian-roots'),
+);
+
+/**
+ * Runs a script that fills a folder, unless a stamp there shows that the same script has done so. Its arguments are
+ * that folder and the one with the root directories.
+ */
+export function makeOnce(system, script, stampName, folder = rootsFolder) {
   const stamp = join(folder, stampName);
   const wanted = createHash('sha256').update(script).digest('hex');
   if (existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted) return;
   mkdirSync(folder, { recursive: true });
   writeFileSync(stamp, '');
   // What debootstrap mounts is gone when it ends, however it ends.
-  quietly(`${system} for the servers`, 'unshare', ['--mount', 'sh', '-c', script, 'sh', folder]);
+  quietly(`${system} for the servers`, 'unshare', [
+    '--mount',
+    'sh',
+    '-c',
+    script,
+    'sh',
+    folder,
+    rootsFolder,
+  ]);
   writeFileSync(stamp, wanted);
 }
 
-export const debianRoots = () => make('Debian 12', bookworm, 'made');
-export const trixieRoot = () => make('Debian 13', trixie, 'made-trixie');
+export const debianRoots = () => makeOnce('Debian 12', bookworm, 'made');
+export const trixieRoot = () => makeOnce('Debian 13', trixie, 'made-trixie');

@@ -1,0 +1,224 @@
+/**
+ * A virtual server with Debian's kernel. qemu runs on a host of the lab and takes over its cables and addresses, so the
+ * lab's clients and faults work as usual, and nothing outlives the lab.
+ *
+ * The cards eth0 (virtio) and eth3 (e1000, switched off) lead to the first network, and eth1 to the second. eth2 leads
+ * only to the host, and carries the commands of the tests.
+ */
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type AgentClient, connectAgent } from '../../src/api/client.ts';
+import type { Host, HostProcess } from '../../src/lab/host.ts';
+import { clientRange } from '../../src/lab/plan.ts';
+import { eventually } from '../lab/support.ts';
+import { machine, qemu, vmFolder } from './qemu.ts';
+
+/** The limit of every wait. Times mean nothing under emulation, so it only ends a test that hangs. */
+export const limitMs = 600_000;
+
+/** They hold /, /var/lib/holdfast and /srv. With separate disks, a flush of one cannot hide a missing flush of another. */
+const disks = ['system', 'state', 'data'] as const;
+
+const control = { host: '10.52.0.1', guest: '10.52.0.2' };
+
+const cabling = `
+sysctl -qw net.ipv6.conf.all.disable_ipv6=1
+for n in 0 1 2 3; do ip tuntap add tap$n mode tap; ip link set tap$n mtu 9000 up; done
+for n in 0 1; do
+  ip address flush dev eth$n
+  ip link add lan$n up type bridge mcast_snooping 0
+  ip link set eth$n address 02:00:00:00:00:0$n mtu 9000 master lan$n
+  ip link set tap$n master lan$n
+done
+ip link set tap3 master lan0
+ip address add ${control.host}/24 dev tap2`;
+
+/** Like `eventually`, but slowly, because each look costs a guest processor time. A look that fails counts as false. */
+export async function until(what: string, isDone: () => Promise<boolean>): Promise<void> {
+  let failure = '';
+  const look = async (): Promise<true | null> => {
+    try {
+      if (await isDone()) return true;
+    } catch (error) {
+      failure = String(error);
+    }
+    return sleep(1000, null);
+  };
+  await eventually(what, look, limitMs).catch((cause: unknown) => {
+    throw new Error(`${String(cause)}${failure}`, { cause });
+  });
+}
+
+export class Guest {
+  readonly host: Host;
+  readonly name: string;
+  readonly fileSystem: 'ext4' | 'xfs';
+  readonly agent: AgentClient;
+  readonly #folder: string;
+  /** The servers of the disks, and qemu. */
+  readonly #processes: HostProcess[] = [];
+  #login: HostProcess | null = null;
+
+  constructor(host: Host, fileSystem: Guest['fileSystem']) {
+    this.host = host;
+    this.name = host.name;
+    this.fileSystem = fileSystem;
+    this.#folder = join(host.lab.dir, `${host.name}.guest`);
+    this.agent = connectAgent({ socketPath: this.#path('agent') });
+  }
+
+  #path(name: string): string {
+    return join(this.#folder, name);
+  }
+
+  /** Boots for the first time: with the disks that `save` has left in a folder, or else with a fresh Debian. */
+  async create(saved?: string): Promise<void> {
+    mkdirSync(this.#folder);
+    await this.host.exec(['sh', '-ec', cabling]);
+    if (saved === undefined) {
+      execFileSync('cp', [join(vmFolder, 'image/disk'), this.#path('system')]);
+      for (const disk of disks.slice(1)) {
+        execFileSync('truncate', ['-s', '2G', this.#path(disk)]);
+        execFileSync(`mkfs.${this.fileSystem}`, ['-q', this.#path(disk)]);
+      }
+    } else {
+      execFileSync('cp', [...disks.map((disk) => join(saved, this.name, disk)), this.#folder]);
+    }
+    await this.boot();
+    if (saved === undefined) await this.#configureNetworks();
+  }
+
+  /** Copies the disks into a folder. The guest must be paused. */
+  save(folder: string): void {
+    mkdirSync(join(folder, this.name), { recursive: true });
+    execFileSync('cp', [...disks.map((disk) => this.#path(disk)), join(folder, this.name)]);
+  }
+
+  /** Returns the commands that connect a device to the first network. */
+  connecting(device: string): string {
+    const clients = this.host.lab.host('clients');
+    return `
+      ip link set ${device} up
+      ip address add ${this.host.address(0, 4)}/16 dev ${device}
+      ip address add ${this.host.address(0, 6)}/64 dev ${device} nodad
+      ip route add ${clientRange(0, 4)} via ${clients.address(0, 4)}
+      ip route add ${clientRange(0, 6)} via ${clients.address(0, 6)}`;
+  }
+
+  async #configureNetworks(): Promise<void> {
+    const script = `${this.connecting('eth0')}
+      ip link set eth1 up
+      ip address add ${this.host.address(1)}/16 dev eth1\n`;
+    await this.sh('tee -a /etc/guest-setup | sh -e', script);
+  }
+
+  async boot(): Promise<void> {
+    const image = (name: string): string => join(vmFolder, 'image', name);
+    const options = machine(
+      image('kernel'),
+      image('initrd'),
+      `root=/dev/vda rootfstype=ext4 rw net.ifnames=0 systemd.hostname=${this.name}`,
+    );
+    for (const disk of disks) {
+      options.push('-drive', `if=virtio,format=raw,file=nbd:unix:${await this.#serveDisk(disk)}`);
+    }
+    for (const [n, model] of ['virtio-net', 'virtio-net', 'virtio-net', 'e1000'].entries()) {
+      options.push('-netdev', `tap,id=tap${n},ifname=tap${n},script=no,downscript=no`);
+      options.push('-device', `${model},netdev=tap${n},mac=${this.host.mac(n)},romfile=`);
+    }
+    options.push(
+      '-device',
+      'virtio-rng',
+      '-monitor',
+      `unix:${this.#path('monitor')},server,nowait`,
+    );
+    this.#processes.push(await this.#start([qemu, ...options]));
+    await this.logIn();
+  }
+
+  /**
+   * Serves a disk whose write cache is volatile: nbdkit keeps all writes to itself until the guest asks for a flush.
+   * The second filter only spares this machine's own disk those flushes. Returns the socket.
+   */
+  async #serveDisk(disk: string): Promise<string> {
+    const [socket, ready] = [this.#path(`${disk}.nbd`), this.#path(`${disk}.pid`)];
+    for (const file of [socket, ready]) rmSync(file, { force: true });
+    const server = ['nbdkit', '--foreground', '--threads=1', '--unix', socket, '--pidfile', ready];
+    const layers = ['--filter=cache', '--filter=fua', 'file', this.#path(disk)];
+    this.#processes.push(
+      await this.#start([...server, ...layers, 'cache=writeback', 'fuamode=discard']),
+    );
+    await eventually(`the disk ${disk}`, async () => this.host.exists(ready) || null);
+    return socket;
+  }
+
+  #start(argv: readonly string[]): Promise<HostProcess> {
+    return this.host.spawn(argv, { out: this.#path('console'), stdio: 'ignore' });
+  }
+
+  #ssh(...options: readonly string[]): string[] {
+    const settings = [
+      'BatchMode=yes',
+      'StrictHostKeyChecking=no',
+      'UserKnownHostsFile=/dev/null',
+      'LogLevel=quiet',
+      'ConnectTimeout=30',
+      'KexAlgorithms=curve25519-sha256',
+    ];
+    return [
+      ...['ssh', '-F', 'none', '-i', join(vmFolder, 'image/key'), '-S', this.#path('ssh')],
+      ...[...settings.map((setting) => `-o${setting}`), ...options, `root@${control.guest}`],
+    ];
+  }
+
+  /** Opens the connection that all commands share, and that leads to the agent's socket. */
+  async logIn(): Promise<void> {
+    this.#login?.kill('SIGKILL');
+    this.#login = null;
+    for (const socket of ['ssh', 'agent']) rmSync(this.#path(socket), { force: true });
+    const forward = `${this.#path('agent')}:/run/holdfast/agent.sock`;
+    await until(`${this.name} to boot`, async () => {
+      if (this.#login?.child.exitCode !== null) {
+        this.#login = await this.#start(this.#ssh('-M', '-N', '-L', forward));
+      }
+      return this.host.exists(this.#path('ssh'));
+    }).catch((cause: unknown) => {
+      throw new Error(`${this.name} did not boot:\n${this.console().slice(-3000)}`, { cause });
+    });
+  }
+
+  /** Cuts the power before it returns: the memory and all unflushed writes are lost. */
+  async cutPower(): Promise<void> {
+    // All are frozen first, so that neither the guest nor a disk can react to the end of the other.
+    const running = this.#processes.splice(0);
+    for (const one of running) one.kill('SIGSTOP');
+    for (const one of [...running, this.#login]) one?.kill('SIGKILL');
+    await Promise.all(running.map(({ ended }) => ended));
+  }
+
+  /** Pauses the guest and its clock, or lets them continue. */
+  async monitor(command: 'stop' | 'cont'): Promise<void> {
+    await once(connect(this.#path('monitor')).end(`${command}\n`).resume(), 'close');
+  }
+
+  /** Runs a script as root, and returns its output. Rejects if it fails. */
+  async sh(script: string, input = ''): Promise<string> {
+    const argv = [...this.#ssh(), `set -e; exec 2>&1; ${script}`];
+    return (await this.host.exec(argv, { input, timeoutMs: limitMs })).stdout.trim();
+  }
+
+  /** Copies a file of this machine to the guest, and makes it executable. */
+  async copy(file: string, to: string): Promise<void> {
+    const argv = ['sh', '-c', '"$@" <"$0"', file, ...this.#ssh(), `cat >${to} && chmod 755 ${to}`];
+    await this.host.exec(argv, { timeoutMs: limitMs });
+  }
+
+  /** Returns everything that the guest has written to its console, over all boots. */
+  console(): string {
+    return readFileSync(this.#path('console'), 'utf8');
+  }
+}

@@ -1,0 +1,113 @@
+/** Cuts the power of a mirror's servers under a writing client. Their disks forget everything that was not flushed. */
+import assert from 'node:assert/strict';
+import { after, before, describe, test } from 'node:test';
+import { GuestCluster, type Roles } from './cluster.ts';
+import { compileLibrary } from './compile.ts';
+import type { Guest } from './guest.ts';
+import { assertEqualCopies, startLedger } from './ledger.ts';
+import type { Writer } from './writer.ts';
+
+describe('power cuts on disks that forget', () => {
+  let cluster: GuestCluster;
+  let writer: Writer;
+  let cuts = 0;
+
+  before(async () => {
+    cluster = await GuestCluster.up();
+    // The limit makes a resync last long enough to be interrupted.
+    writer = await startLedger(cluster, (xml) => xml.replace('<rfs ', '<rfs reiallowedbw="1024" '));
+  });
+  after(() => cluster?.lab.down());
+
+  async function cut(...guests: readonly Guest[]): Promise<void> {
+    await Promise.all(guests.map((guest) => guest.cutPower()));
+    cuts++;
+  }
+
+  const assertNothingLost = async (): Promise<void> => assert.deepEqual(await writer.lost(), []);
+
+  /** Boots both, but lets only one reach the networks until it serves from its own disks. Returns what is lost. */
+  async function returnWithout(late: Guest): Promise<string[]> {
+    await cluster.lab.cutAll(late.name);
+    await cluster.onBoth((guest) => guest.boot());
+    try {
+      return await writer.lost();
+    } finally {
+      await cluster.lab.heal();
+    }
+  }
+
+  const scenarios: Record<string, (roles: Roles) => Promise<void>> = {
+    async 'the secondary, and then both during its resync'({ primary, secondary }) {
+      const firstBlock = 'head -c 4096 /srv/data/bulk | cksum';
+      await cut(secondary);
+      await primary.sh(
+        'dd if=/dev/urandom of=/srv/data/bulk bs=1M count=16 conv=notrunc,fsync; sync /srv/data',
+      );
+      const [head, whole] = [
+        await primary.sh(firstBlock),
+        await primary.sh('cksum /srv/data/bulk'),
+      ];
+      await Promise.all([assertNothingLost(), secondary.boot()]);
+      await cluster.until(
+        'the resync to write',
+        async () => (await secondary.sh(firstBlock)) === head,
+      );
+      assert.equal((await secondary.agent.module('ledger')).pair?.copy, 'inconsistent');
+      await cut(primary, secondary);
+      await cluster.onBoth((guest) => guest.boot());
+      assert.equal(await primary.sh('cksum /srv/data/bulk'), whole);
+    },
+    async 'the primary'({ primary }) {
+      await cut(primary);
+      await Promise.all([assertNothingLost(), primary.boot()]);
+    },
+    async 'both, and the secondary returns first'({ primary, secondary }) {
+      await cut(primary, secondary);
+      assert.deepEqual(await returnWithout(primary), []);
+    },
+    async 'both, and the primary returns first'({ primary, secondary }) {
+      await cut(primary, secondary);
+      assert.deepEqual(await returnWithout(secondary), []);
+    },
+  };
+
+  for (const round of [1, 2]) {
+    for (const [title, scenario] of Object.entries(scenarios)) {
+      for (const fileSystem of ['ext4', 'xfs']) {
+        test(`round ${round}, primary on ${fileSystem}: ${title}`, async (t) => {
+          const { primary } = await cluster.inSync('ledger');
+          if (primary.fileSystem !== fileSystem) await primary.agent.swap('ledger', true);
+          const roles = await cluster.inSync('ledger');
+          assert.equal(roles.primary.fileSystem, fileSystem);
+          await writer.goesOn();
+          await scenario(roles);
+          await assertEqualCopies(cluster);
+          await assertNothingLost();
+          t.diagnostic(
+            `${cuts} cuts so far have lost none of ${writer.acknowledged.length} acknowledged writes`,
+          );
+        });
+      }
+    }
+  }
+
+  test('a planted bug is found: the secondary does not flush its journal', async (t) => {
+    const library = compileLibrary('unflushed', cluster.lab.dir);
+    await cluster.onBoth(async (guest) => {
+      await guest.copy(library, '/opt/unflushed.so');
+      await guest.sh('echo /opt/unflushed.so >/etc/ld.so.preload; sync');
+    });
+    await (await cluster.inSync('ledger')).secondary.agent.command('ledger', 'stopstart');
+    let lost: string[] = [];
+    // A checkpoint just before the cut flushes the journal by chance.
+    for (let attempt = 0; attempt < 5 && lost.length === 0; attempt++) {
+      const { primary, secondary } = await cluster.inSync('ledger');
+      await writer.goesOn();
+      await cut(primary, secondary);
+      lost = await returnWithout(primary);
+    }
+    assert.notDeepEqual(lost, []);
+    t.diagnostic(`${lost.length} acknowledged writes were lost`);
+  });
+});

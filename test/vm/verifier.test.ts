@@ -1,0 +1,69 @@
+/**
+ * Loads every BPF object of the build on Debian's kernels. Whether an older verifier accepts a program depends on the
+ * compiler's choice of registers, so any edit can change its verdict. The guests have neither a disk nor a network.
+ */
+import assert from 'node:assert/strict';
+import { execFileSync, spawn } from 'node:child_process';
+import { copyFileSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import { collect } from '../../src/lab/tool.ts';
+import { packageRoot } from '../../src/version.ts';
+import { compileBpf } from './compile.ts';
+import { machine, qemu, vmFolder } from './qemu.ts';
+
+const built = join(packageRoot, 'build/Release');
+const objects = readdirSync(built).filter((name) => name.endsWith('.bpf.o'));
+
+const init = `#!/bin/sh
+echo "Linux $(uname -r)"
+for object in *.bpf.o; do
+  if bpftool prog loadall $object /pins/\${object%%.*} 2>log; then
+    echo "accepted $object"
+  else
+    tail -n 15 log
+    echo "refused $object"
+  fi
+done
+# This waits until the console has sent everything.
+stty sane
+`;
+
+const pack = `
+programs="/bin/sh $(which bpftool stty tail uname)"
+cp -L --parents $programs $(ldd $programs | grep -o '/[^ :]* ' | sort -u) .
+mkdir pins
+find . ! -name initrd | cpio --quiet -o -H newc >initrd`;
+
+describe("the verifiers of Debian's kernels", { concurrency: true }, () => {
+  const folder = mkdtempSync(join(tmpdir(), 'holdfast-verifier-'));
+  before(() => {
+    for (const name of objects) copyFileSync(join(built, name), join(folder, name));
+    compileBpf('unchecked', folder);
+    writeFileSync(join(folder, 'init'), init, { mode: 0o755 });
+    execFileSync('sh', ['-ec', pack], { cwd: folder });
+  });
+  after(() => rmSync(folder, { recursive: true }));
+
+  for (const series of ['6.1', '6.12']) {
+    test(`Linux ${series} accepts all programs, and refuses a planted one`, async () => {
+      // The kernel panics when its first process ends, and that ends qemu.
+      const options = machine(
+        join(vmFolder, 'kernels', series),
+        join(folder, 'initrd'),
+        'panic=-1',
+      );
+      const { stdout, stderr } = await collect(
+        spawn(qemu, [...options, '-no-reboot']),
+        null,
+        400_000,
+      );
+      assert.ok(objects.includes('farm.bpf.o'));
+      const verdicts = [...objects.map((name) => `accepted ${name}`), 'refused unchecked.bpf.o'];
+      for (const line of [`Linux ${series}.`, ...verdicts]) {
+        assert.ok(stdout.includes(line), `"${line}" is missing:\n${stdout}${stderr}`);
+      }
+    });
+  }
+});

@@ -1,0 +1,50 @@
+/** A client that stores one number after the other in an application, and remembers which were acknowledged. */
+import assert from 'node:assert/strict';
+import { createInterface } from 'node:readline';
+import type { GuestCluster } from './cluster.ts';
+
+export interface Store {
+  /** A command that stores the number $n, and succeeds if the application has acknowledged it. */
+  readonly write: string;
+  /** A command that prints all numbers, one on each line. */
+  readonly read: string;
+}
+
+export class Writer {
+  readonly acknowledged: string[] = [];
+  readonly #cluster: GuestCluster;
+  readonly #store: Store;
+
+  private constructor(cluster: GuestCluster, store: Store) {
+    this.#cluster = cluster;
+    this.#store = store;
+  }
+
+  /** The client writes until the lab ends. */
+  static async start(cluster: GuestCluster, store: Store): Promise<Writer> {
+    const writer = new Writer(cluster, store);
+    const loop = `while n=$((n + 1)); do ${store.write} >/dev/null 2>&1 && echo $n; sleep 0.4; done`;
+    const { child } = await cluster.client.spawn(['sh', '-c', loop]);
+    assert.ok(child.stdout !== null);
+    createInterface({ input: child.stdout }).on('line', (line) => writer.acknowledged.push(line));
+    await writer.goesOn();
+    return writer;
+  }
+
+  /** Waits for further acknowledgements. */
+  goesOn(): Promise<void> {
+    const wanted = this.acknowledged.length + 6;
+    return this.#cluster.until(
+      'writes to be acknowledged',
+      async () => this.acknowledged.length >= wanted,
+    );
+  }
+
+  /** Waits until the application serves, and returns the acknowledged numbers that it does not have. */
+  async lost(): Promise<string[]> {
+    await this.goesOn();
+    const expected = [...this.acknowledged];
+    const stored = new Set((await this.#cluster.ask(this.#store.read)).split('\n'));
+    return expected.filter((number) => !stored.has(number));
+  }
+}
