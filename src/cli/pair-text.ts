@@ -25,7 +25,7 @@ export function pairRows(pair: AutomaticStatus): readonly Row[] {
   const because = arbiter.why === '' ? '' : `: ${arbiter.why}`;
   return [
     ['arbiter', `${arbiter.text}, ${arbiterStates[arbiter.state]}${because}`],
-    ['register', recordText(pair.record)],
+    ['register', recordText(pair)],
     ...(pair.copy === 'inSync' ? [] : [['own copy', copyWords[pair.copy]] as const]),
     ['other server', `${peer.node} ${peerText(peer)}`],
     ...(vip === null ? [] : [['address', vipText(vip)] as const]),
@@ -37,7 +37,8 @@ export function pairRows(pair: AutomaticStatus): readonly Row[] {
   ];
 }
 
-function recordText(record: AutomaticStatus['record']): string {
+function recordText({ record, arbiter }: AutomaticStatus): string {
+  if (record === null && arbiter.state === 'unknown') return 'not read yet';
   if (record === null) return 'empty: no server has been primary yet';
   const { epoch, primary, inSync } = record;
   return `epoch ${epoch}, primary ${primary}, up to date: ${inSync.join(' and ')}`;

@@ -269,6 +269,12 @@ describe('what a mirror that decides shows', () => {
     assert.match((await cli(n1, ['status'])).out, /db +mirror +PRIM \(Ready\) +yes +with n2/);
   });
 
+  test('a register that has not been read is not called empty', async () => {
+    const arbiter = { text: 'witness w1', state: 'unknown', why: '' } as const;
+    const { n1 } = servers(mirror({ record: null, arbiter }));
+    assert.match((await cli(n1, ['status', 'db'])).out, /register +not read yet\n/);
+  });
+
   test('what is not as it should be', async () => {
     const { n1 } = servers(
       mirror({
