@@ -73,6 +73,8 @@ describe('network devices', () => {
       return true;
     });
     await order('start');
+    const [{ agent }] = cluster.guests;
+    if ((await agent.module('mirror')).pair?.record === null) await agent.prim('mirror', false);
     for (const mode of modes) await cluster.balanced(mode);
     await cluster.inSync('mirror');
   }
