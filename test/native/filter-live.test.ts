@@ -277,7 +277,7 @@ describe('the filter on a cable', { skip }, async () => {
       assert.equal(next.info().hook, 'tc');
       const reason = next.info().reasons.at(-1) ?? '';
       assert.ok(reason.includes(`refuses the filter program (Linux ${release()})`), reason);
-      assert.match(reason, /its verifier ends with: .*unknown opcode 00/);
+      assert.match(reason, /its verifier ends with: .*(insn code|opcode).* \| processed \d+ insns/);
       assert.deepEqual(await pair.answers(), none, 'the old one decides nothing any more');
       next.commit(config(own));
       assert.deepEqual(await pair.answers(), all);
