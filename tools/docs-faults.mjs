@@ -3,8 +3,8 @@
  * faults`.
  */
 import { readFileSync } from 'node:fs';
-import { rows, scenarios } from '../dist/test/lab/rows/catalogue.js';
-import { nameOf } from '../dist/test/lab/rows/scenario.js';
+import { rows, scenarios } from '../dist/test/support/lab/rows/catalogue.js';
+import { nameOf } from '../dist/test/support/lab/rows/scenario.js';
 
 const file = new URL('../docs/reference/faults.json', import.meta.url);
 
@@ -20,7 +20,7 @@ record after it has synced it. Before, during and after each fault, the test che
 - At the end, one server is primary and the other one is in sync: **the mirror recovers automatically**, without an order from an operator.
 
 A fault has no figures if one of these checks failed in any round. \`npm run bench -- faults\` runs all of them and writes the figures. The tests
-\`test/lab/fault-rows-*.test.ts\` run those that are not marked *long*, and check the behaviour, not the figures.
+\`test/long/lab/fault-rows-*.test.ts\` run those that are not marked *long*, and check the behaviour, not the figures.
 
 - *reported*: from the fault to the first line about it in the event journal of a server. A missed heartbeat is reported long before it counts.
 - *address*: the longest time without an answer to an echo request to the virtual IP.

@@ -1,11 +1,11 @@
 /**
  * `npm run soak [-- MINUTES [SEED]] [SWITCH]`: runs two replicating servers with random faults for a
- * long time (test/replica/nemesis.ts). The default is 60 minutes. Needs root. A switch selects
+ * long time (test/support/replica/nemesis.ts). The default is 60 minutes. Needs root. A switch selects
  * another test:
  *
- *   --mirror       an automatic mirror with plain files as its application (test/lab/pair-nemesis.ts)
+ *   --mirror       an automatic mirror with plain files as its application (test/support/lab/pair-nemesis.ts)
  *   --postgresql   the same with PostgreSQL
- *   --calm         loads that must not cause a takeover (test/lab/pair-calm.test.ts), each for that
+ *   --calm         loads that must not cause a takeover (test/long/lab/pair-calm.test.ts), each for that
  *                  long
  *
  * By default, the seed is taken from the clock, and it is printed. With the same seed, the test makes
@@ -14,12 +14,12 @@
 import { build } from './lib/build.mjs';
 import { inForeground, runMain, StepError } from './lib/step.mjs';
 
-const replica = 'dist/test/replica/nemesis.test.js';
-const mirror = 'dist/test/lab/pair-nemesis.test.js';
+const replica = 'dist/test/long/replica/nemesis.test.js';
+const mirror = 'dist/test/long/lab/pair-nemesis.test.js';
 const switches = {
   '--mirror': { file: mirror, workload: 'files' },
   '--postgresql': { file: mirror, workload: 'postgresql' },
-  '--calm': { file: 'dist/test/lab/pair-calm.test.js' },
+  '--calm': { file: 'dist/test/long/lab/pair-calm.test.js' },
 };
 
 await runMain(async () => {

@@ -26,13 +26,13 @@ const goals: readonly Goal[] = [
     what: 'table flip at 4096 buckets',
     toReach: '< 1 ms, no packet misjudged',
     ids: ['filter-flip'],
-    also: `misjudged packets: ${testLink('native/filter-live.test.ts')}`,
+    also: `misjudged packets: ${testLink('system/native/filter-live.test.ts')}`,
   },
   {
     what: 'rebalance under load',
     toReach: '0 connections reset, 0 requests answered twice',
     ids: [],
-    also: `test: ${testLink('lab/farm-moves.test.ts')}`,
+    also: `test: ${testLink('long/lab/farm-moves.test.ts')}`,
   },
   {
     what: 'farm: power of a server pulled',
@@ -67,7 +67,7 @@ const goals: readonly Goal[] = [
     what: 'false failovers, 60 s of stress on all cores',
     toReach: '0 in every profile',
     ids: ['detection-false'],
-    also: `test: ${testLink('lab/pair-calm.test.ts')}`,
+    also: `test: ${testLink('long/lab/pair-calm.test.ts')}`,
   },
   {
     what: '4 KiB write, synced, on two servers',

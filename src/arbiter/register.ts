@@ -1,7 +1,7 @@
 /**
  * The register of an arbiter. It holds one small record for each mirror. A record changes only by a
  * compare-and-swap of the whole record, which is durable before it is answered. Several kinds of registers share
- * this interface, and one test suite checks that all of them keep its promises (test/arbiter/contract.ts).
+ * this interface, and one test suite checks that all of them keep its promises (test/support/arbiter/contract.ts).
  */
 import type { ArbiterConfig } from '../config/index.ts';
 import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror-types.ts';

@@ -11,7 +11,7 @@ export interface MirrorMutant {
   readonly rule: MirrorRule;
   /**
    * What finds the bug. seeds: the simulator. walks: random walks through the explorer's states. copies, snapshots,
-   * consent, pause: a scenario in the test of that name, such as test/sim/mirror-copies.test.ts.
+   * consent, pause: a scenario in the test of that name, such as test/unit/sim/mirror-copies.test.ts.
    * Otherwise, one path given by the names of its moves, which is too long for an exhaustive search and too rare
    * for chance. With the rule in place, that path is impossible.
    */

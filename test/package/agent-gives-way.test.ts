@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { LoadGenerator } from '../../src/lab/clients.ts';
-import { eventually } from '../lab/support.ts';
+import { eventually } from '../support/lab/support.ts';
 import {
   afterCheck,
   assertServed,

@@ -7,8 +7,8 @@ import { LoadGenerator } from '../../src/lab/clients.ts';
 import type { Host } from '../../src/lab/host.ts';
 import { builtFile } from '../../src/native/load.ts';
 import { packageRoot } from '../../src/version.ts';
-import { module, Pair } from '../lab/pair-support.ts';
-import { eventually, everybody, skip } from '../lab/support.ts';
+import { module, Pair } from '../support/lab/pair-support.ts';
+import { eventually, everybody, skip } from '../support/lab/support.ts';
 
 const program = (name: string): string => join(packageRoot, `dist/programs/${name}.js`);
 const command = [process.execPath, program('holdfast'), 'upgrade', 'agent'];

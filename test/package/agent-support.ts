@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { connectAgent } from '../../src/api/client.ts';
 import type { NodeStatus } from '../../src/host/face.ts';
 import { LoadGenerator } from '../../src/lab/clients.ts';
-import { assertUnharmed, eventually, everybody } from '../lab/support.ts';
+import { assertUnharmed, eventually, everybody } from '../support/lab/support.ts';
 import { type DebianServer, installModule } from './servers.ts';
 
 export const base = '/usr/lib/holdfast';

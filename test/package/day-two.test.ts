@@ -12,8 +12,8 @@ import { setMacros } from '../../src/lab/cluster.ts';
 import type { Host } from '../../src/lab/host.ts';
 import { toolPath } from '../../src/lab/tool.ts';
 import { packageRoot } from '../../src/version.ts';
-import { dir, module, Pair, type Writer } from '../lab/pair-support.ts';
-import { assertUnharmed, everybody, eventually, onAll, skip } from '../lab/support.ts';
+import { dir, module, Pair, type Writer } from '../support/lab/pair-support.ts';
+import { assertUnharmed, everybody, eventually, onAll, skip } from '../support/lab/support.ts';
 
 const farm = 'web';
 const program = join(packageRoot, 'dist/programs/holdfast.js');

@@ -1,7 +1,7 @@
 /** What the tests of installing and removing ask a server. */
 import { connectAgent } from '../../src/api/client.ts';
 import type { NodeStatus } from '../../src/host/face.ts';
-import { eventually } from '../lab/support.ts';
+import { eventually } from '../support/lab/support.ts';
 import type { DebianServer } from './servers.ts';
 
 /** Waits until the agent of a server answers with a status that fulfils a condition. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { LoadGenerator } from '../../src/lab/clients.ts';
-import { assertUnharmed, eventually, everybody } from '../lab/support.ts';
+import { assertUnharmed, eventually, everybody } from '../support/lab/support.ts';
 import { editCluster, packageState, untilReady, untilStatus } from './install-support.ts';
 import {
   DebianLab,

@@ -9,7 +9,7 @@ import type { Lab } from '../../src/lab/lab.ts';
 import { firstLine } from '../../src/lab/tool.ts';
 import { witnessPort, witnessState } from '../../src/lab/witness.ts';
 import { packageRoot } from '../../src/version.ts';
-import { agentCommand, eventually, skip as needsRoot } from '../lab/support.ts';
+import { agentCommand, eventually, skip as needsRoot } from '../support/lab/support.ts';
 
 const builder = (await import(
   pathToFileURL(join(packageRoot, 'tools/lib/first-version.mjs')).href

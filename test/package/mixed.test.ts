@@ -10,8 +10,8 @@ import type { Host, HostProcess } from '../../src/lab/host.ts';
 import { Lab } from '../../src/lab/lab.ts';
 import { toolPath } from '../../src/lab/tool.ts';
 import { replicaProgram } from '../../src/native/replica.ts';
-import { dir, module, Pair, type Writer } from '../lab/pair-support.ts';
-import { assertUnharmed, everybody, modes } from '../lab/support.ts';
+import { dir, module, Pair, type Writer } from '../support/lab/pair-support.ts';
+import { assertUnharmed, everybody, modes } from '../support/lab/support.ts';
 import {
   formCluster,
   holdfast,

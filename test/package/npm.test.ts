@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { setMacros } from '../../src/lab/cluster.ts';
 import { Lab } from '../../src/lab/lab.ts';
 import { packageRoot } from '../../src/version.ts';
-import { eventually } from '../lab/support.ts';
+import { eventually } from '../support/lab/support.ts';
 import { DebianLab, type DebianServer, skip, thisVersion } from './servers.ts';
 
 /** The settings of the npm that runs the tests must not apply to those that the tests run. */

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { Host } from '../../src/lab/host.ts';
-import { module, Pair, type Writer } from '../lab/pair-support.ts';
-import { skip } from '../lab/support.ts';
+import { module, Pair, type Writer } from '../support/lab/pair-support.ts';
+import { skip } from '../support/lab/support.ts';
 
 describe('the secondary returns with another address', { skip, timeout: 300_000 }, () => {
   let pair: Pair;

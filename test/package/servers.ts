@@ -10,9 +10,9 @@ import type { ExecOptions, Host, HostProcess } from '../../src/lab/host.ts';
 import { Lab, type LabOptions } from '../../src/lab/lab.ts';
 import type { Output, SpawnOptions } from '../../src/lab/tool.ts';
 import { packageRoot, version } from '../../src/version.ts';
-import { type Root, SystemdHost } from '../lab/systemd-host.ts';
+import { type Root, SystemdHost } from '../support/lab/systemd-host.ts';
 
-export { skip } from '../lab/support.ts';
+export { skip } from '../support/lab/support.ts';
 
 /** The versions of which there are packages. The next one has the same programs under a higher number. */
 export const thisVersion = version;

@@ -1,7 +1,7 @@
 /** Installs the packages that were built on Debian 12 on Debian 13, and serves a farm and a mirror there. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { eventually } from '../lab/support.ts';
+import { eventually } from '../support/lab/support.ts';
 import { assertServed, farmWithClients } from './agent-support.ts';
 import { editCluster } from './install-support.ts';
 import {

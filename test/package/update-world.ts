@@ -6,7 +6,7 @@ import { account, makeTable } from '../../src/demo/mirror.ts';
 import type { ModuleStatus, NodeStatus } from '../../src/host/face.ts';
 import type { LoadGenerator } from '../../src/lab/clients.ts';
 import type { Host } from '../../src/lab/host.ts';
-import { eventually } from '../lab/support.ts';
+import { eventually } from '../support/lab/support.ts';
 import {
   DebianLab,
   type DebianServer,

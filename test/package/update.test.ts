@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url';
 import type { ServerReport } from '../../src/cli/rolling-text.ts';
 import type { Attempt } from '../../src/host/notify/face.ts';
 import { packageRoot } from '../../src/version.ts';
-import { eventually } from '../lab/support.ts';
+import { eventually } from '../support/lab/support.ts';
 import {
   type DebianServer,
   skip as needsRoot,

@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url';
 import { clusterKeys } from '../../src/api/pki.ts';
 import { witnessJoin } from '../../src/api/witness.ts';
 import { packageRoot } from '../../src/version.ts';
-import type * as Fixture from '../api/fixture.ts';
+import type * as Fixture from '../support/api/fixture.ts';
 
 const load = (path: string): Promise<unknown> => import(pathToFileURL(path).href);
 const builder = (await load(join(packageRoot, 'tools/lib/first-version.mjs'))) as {
@@ -16,7 +16,7 @@ const builder = (await load(join(packageRoot, 'tools/lib/first-version.mjs'))) a
 const skip = builder.whyNoFirstVersion() ?? false;
 
 test('holdfast-witness joins a server of the first version', { skip }, async (t) => {
-  const file = join(builder.firstVersion(), 'dist/test/api/fixture.js');
+  const file = join(builder.firstVersion(), 'dist/test/support/api/fixture.js');
   const cluster = await ((await load(file)) as typeof Fixture).TestCluster.make(['a']);
   t.after(() => cluster.close());
   const { cluster: service, keys } = cluster.node(0);

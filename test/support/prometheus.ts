@@ -1,7 +1,7 @@
 /** Provides Prometheus' own checks, and what the rules and the dashboard ask of the metrics. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { read, root } from '../house/source.ts';
+import { read, root } from './house/source.ts';
 
 export const rulesFile = 'packaging/prometheus/holdfast.rules.yml';
 export const dashboardFile = 'packaging/grafana/holdfast.json';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, test } from 'node:test';
 import { portName } from '../../src/lab/plan.ts';
 import { toolPath } from '../../src/lab/tool.ts';
-import { assertSingle, assertUnharmed, everybody, modes, onAll } from '../lab/support.ts';
+import { assertSingle, assertUnharmed, everybody, modes, onAll } from '../support/lab/support.ts';
 import { GuestCluster } from './cluster.ts';
 import { compileBpf } from './compile.ts';
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { builtFile } from '../../src/native/load.ts';
-import { assertSameOutcomes } from '../replica/posix-outcomes.ts';
+import { assertSameOutcomes } from '../support/replica/posix-outcomes.ts';
 import { GuestCluster } from './cluster.ts';
 import { assertEqualCopies, startLedger } from './ledger.ts';
 import type { Writer } from './writer.ts';

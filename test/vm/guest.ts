@@ -14,7 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type AgentClient, connectAgent } from '../../src/api/client.ts';
 import type { Host, HostProcess } from '../../src/lab/host.ts';
 import { clientRange } from '../../src/lab/plan.ts';
-import { eventually } from '../lab/support.ts';
+import { eventually } from '../support/lab/support.ts';
 import { machine, qemu, vmFolder } from './qemu.ts';
 
 /** The limit of every wait. Times mean nothing under emulation, so it only ends a test that hangs. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { setMacros } from '../../src/lab/cluster.ts';
-import { assertSingle, everybody } from '../lab/support.ts';
+import { assertSingle, everybody } from '../support/lab/support.ts';
 import { GuestCluster, slowModule } from './cluster.ts';
 import { limitMs } from './guest.ts';
 import { Writer } from './writer.ts';

@@ -1,9 +1,0 @@
-/**
- * Tests the rows of the fault table about networks and about the neighbour tables of other hosts
- * (rows/network.ts, rows/neighbours.ts).
- */
-import { neighbourRows } from './rows/neighbours.ts';
-import { networkRows } from './rows/network.ts';
-import { rowsOf } from './rows/suite.ts';
-
-rowsOf('networks of a mirror', [...networkRows, ...neighbourRows]);

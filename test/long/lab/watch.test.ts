@@ -1,0 +1,134 @@
+/** Tests `holdfast watch` as a new user meets it: a server with systemd and nginx, and Holdfast just installed. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { WatchedService } from '../../../src/api/answers/watched.ts';
+import { exchange } from '../../../src/api/client.ts';
+import { packageRoot } from '../../../src/version.ts';
+import { lacksForSystemd, SystemdHost } from '../../support/lab/systemd-host.ts';
+
+const program = [process.execPath, join(packageRoot, 'dist/programs/holdfast.js')];
+
+async function eventually(look: () => Promise<boolean>, what: string): Promise<void> {
+  const end = performance.now() + 60_000;
+  while (!(await look())) {
+    if (performance.now() > end) throw new Error(`did not happen: ${what}`);
+    await delay(100);
+  }
+}
+
+describe('holdfast watch', { skip: lacksForSystemd('nginx'), timeout: 240_000 }, () => {
+  let server: SystemdHost;
+  before(async () => {
+    server = await SystemdHost.alone();
+    const unit = readFileSync(join(packageRoot, 'packaging/holdfast.service'), 'utf8')
+      .replaceAll('/opt/holdfast', packageRoot)
+      .replaceAll('/usr/bin/node', process.execPath);
+    server.writeFile('/etc/systemd/system/holdfast.service', unit);
+    await server.exec(['systemctl', 'daemon-reload']);
+    await server.exec(['systemctl', 'start', 'nginx']);
+  });
+  after(() => server?.down());
+
+  const holdfast = (...args: string[]) =>
+    server.exec([...program, ...args], { check: false, timeoutMs: 120_000 });
+  const mainPid = () => server.property('nginx', 'MainPID');
+  const kill = () =>
+    server.exec(['systemctl', 'kill', '--kill-whom=all', '--signal=KILL', 'nginx']);
+  const resource = async (name: string) => {
+    const { stdout, code } = await holdfast('status', '-m', 'nginx', '--json');
+    if (code !== 0) return null; // No agent is running at the moment.
+    return (JSON.parse(stdout) as { resources: Record<string, string> }).resources[name];
+  };
+
+  test('an unknown name and a dry run change nothing', async () => {
+    assert.match(
+      (await holdfast('watch')).stdout,
+      /^nginx +80 .* no +A high performance web server/m,
+    );
+    assert.match((await holdfast('watch', 'ngnix')).stderr, /did you mean nginx\?/);
+    const dry = await holdfast('watch', 'nginx', '--dry-run');
+    assert.match(dry.stdout, /<unit ident="nginx" name="nginx.service"[^]*<http ident="port80"/);
+    assert.equal(server.exists('/etc/holdfast/cluster.xml'), false);
+  });
+
+  test('one command makes a watched service, without restarting it; a second one changes nothing', async () => {
+    const pid = await mainPid();
+    const { stdout, stderr, code } = await holdfast('watch', 'NGINX');
+    assert.equal(code, 0, stderr);
+    assert.match(stdout, /the only one of a new cluster[^]*nginx {2}UP \(Ready\)\nwatched: +nginx/);
+    const again = await holdfast('watch', 'nginx.service');
+    assert.match(again.stdout, /watched already, by the module nginx: nothing was changed/);
+    assert.equal(await mainPid(), pid);
+  });
+
+  test('a killed nginx comes back', async () => {
+    const pid = await mainPid();
+    await kill();
+    await eventually(async () => !['0', pid].includes(await mainPid()), 'another nginx');
+    await eventually(async () => (await resource('http.port80')) === 'up', 'its answer');
+  });
+
+  test('maintenance: nothing happens until it ends, whatever becomes of the agent', async () => {
+    const off = await holdfast('checker', 'off', '-m', 'nginx', '--for', '2h', '--reason', 'disk');
+    assert.match(off.stdout, /maintenance until .* \(disk\)/);
+    await kill();
+    await eventually(async () => (await resource('unit.nginx')) === 'down', 'the failure is shown');
+    await server.exec(['systemctl', 'kill', '--kill-whom=all', '--signal=KILL', 'holdfast']);
+    await eventually(async () => (await resource('unit.nginx')) === 'down', 'the next agent');
+    assert.equal(await mainPid(), '0');
+    await server.exec(['systemctl', 'enable', 'nginx']);
+    await server.power();
+    await server.boot();
+    await kill();
+    await eventually(async () => (await resource('unit.nginx')) === 'down', 'the next boot');
+    assert.match((await holdfast('why', 'nginx')).stdout, /maintenance until .* \(disk\)/);
+    assert.match((await holdfast('status')).stdout, /alerts:\n.*nginx: maintenance until/);
+    assert.equal(await mainPid(), '0');
+    await holdfast('checker', 'on', '-m', 'nginx');
+    await eventually(async () => (await mainPid()) !== '0', 'nginx is back');
+  });
+
+  test('a mistyped check restarts nothing, and an alert names it', async () => {
+    await eventually(async () => (await resource('http.port80')) === 'up', 'nginx answers');
+    const pid = await mainPid();
+    const path = '/etc/holdfast/modules/nginx/conf/userconfig.xml';
+    const xml = server.readFile(path);
+    server.writeFile(path, xml.replace('name="nginx.service"', 'name="ngnix.service"'));
+    assert.equal((await holdfast('config', 'nginx')).code, 0);
+    await eventually(async () => (await resource('unit.nginx')) === 'down', 'the check fails');
+    const { stdout } = await holdfast('status');
+    assert.match(stdout, /no action follows from unit\.nginx \(systemd does not know this unit\)/);
+    assert.equal(await mainPid(), pid);
+    server.writeFile(path, xml);
+    assert.equal((await holdfast('config', 'nginx')).code, 0);
+    await eventually(async () => (await resource('unit.nginx')) === 'up', 'the check succeeds');
+    assert.doesNotMatch((await holdfast('status')).stdout, /no action follows/);
+    assert.equal(await mainPid(), pid);
+  });
+
+  test('unwatch leaves the service running', async () => {
+    await eventually(async () => (await resource('unit.nginx')) === 'up', 'nginx runs');
+    const pid = await mainPid();
+    assert.match((await holdfast('unwatch', 'nginx')).stdout, /nginx is removed/);
+    assert.equal(await mainPid(), pid);
+    assert.match((await holdfast('status')).stdout, /no module is installed/);
+  });
+
+  test('the API watches a service as the command does, without restarting it', async () => {
+    const pid = await mainPid();
+    const order = async (unit: string): Promise<WatchedService> => {
+      const call = { method: 'POST', path: '/api/v1/watch', json: { unit } } as const;
+      const answer = await exchange({ socketPath: server.agentSocket }, call);
+      return JSON.parse(answer.toString()) as WatchedService;
+    };
+    await assert.rejects(order('ngnix.service'), { code: 'HF-CLI-030' });
+    const { module, changed, checks } = await order('nginx.service');
+    assert.deepEqual([module, changed, checks], ['nginx', true, ['port 80 (http)']]);
+    await eventually(async () => (await resource('http.port80')) === 'up', 'nginx is watched');
+    assert.equal((await order('nginx.service')).changed, false);
+    assert.equal(await mainPid(), pid);
+  });
+});

@@ -1,0 +1,95 @@
+/**
+ * Tests that ready-made modules find the programs of distributions that use other names or paths.
+ */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test, type TestContext } from 'node:test';
+import { packageRoot } from '../../../src/version.ts';
+import { temporaryPaths } from '../../support/module/helpers.ts';
+
+/** Runs shell code with the functions of a module, on a server with these additional programs. */
+function setup(t: TestContext, module: string, programs: Readonly<Record<string, string>>) {
+  const folder = temporaryPaths(t).etc;
+  const [bin, data] = [join(folder, 'programs'), join(folder, 'data')];
+  for (const each of [bin, data]) mkdirSync(each, { recursive: true });
+  for (const [name, says] of Object.entries(programs)) {
+    writeFileSync(join(bin, name), `#!/bin/sh\necho '${says}'\n`);
+    chmodSync(join(bin, name), 0o755);
+  }
+  const common = join(packageRoot, 'modules', module, 'bin/common.sh');
+  const run = (lines: string): string =>
+    execFileSync('/bin/sh', ['-c', `. ${common}\nPATH=${bin}\n${lines}`], {
+      encoding: 'utf8',
+      env: { PATH: '/usr/bin:/bin', DIR: folder, SAFEUSERVAR: folder, SOCKETS: folder },
+    }).trim();
+  return { bin, data, run };
+}
+
+test('redis: Valkey does as well', (t) => {
+  const { bin, run } = setup(t, 'redis', {
+    'valkey-server': '',
+    'valkey-cli': 'PONG',
+    timeout: '',
+  });
+  assert.equal(
+    run('programs && echo "$server $client $user"'),
+    `${bin}/valkey-server valkey-cli valkey`,
+  );
+});
+
+test('postgresql: the programs of Enterprise Linux, if they are of the version of the data', (t) => {
+  const { bin, data, run } = setup(t, 'postgresql', { postgres: 'postgres (PostgreSQL) 97.4' });
+  writeFileSync(join(data, 'PG_VERSION'), '97\n');
+  assert.equal(run('programs && echo "$bin"'), bin);
+  writeFileSync(join(data, 'PG_VERSION'), '9\n');
+  assert.equal(run('programs 2>&1 || true').match(/PostgreSQL 9 is not installed/)?.length, 1);
+});
+
+test('postgresql: another C library than that of the other server is named', (t) => {
+  const { data, run } = setup(t, 'postgresql', { getconf: 'glibc 2.36' });
+  assert.equal(run('compare_libc'), '');
+  assert.equal(readFileSync(join(data, 'holdfast-libc'), 'utf8'), 'glibc 2.36\n');
+  assert.equal(run('compare_libc'), '');
+  writeFileSync(join(data, 'holdfast-libc'), 'glibc 2.28\n');
+  assert.match(
+    run('compare_libc'),
+    /^WARNING: .* built with glibc 2\.28.* has glibc 2\.36.*REINDEX/,
+  );
+});
+
+test('light: a service that does not start leaves its own messages in the log', (t) => {
+  const { bin, run } = setup(t, 'light', {
+    journalctl: 'unknown directive "bro" in nginx.conf:86',
+  });
+  writeFileSync(join(bin, 'systemctl'), '#!/bin/sh\n[ "$1" != start ]\n', { mode: 0o755 });
+  assert.equal(
+    run('SERVICES=nginx.service; start_services || echo "failed"'),
+    'starting nginx.service\nunknown directive "bro" in nginx.conf:86\nfailed',
+  );
+});
+
+test('modules are copied and changed one by one, so each has all of its functions: the same text in each', () => {
+  const functionsOf = (module: string): ReadonlyMap<string, string> => {
+    const text = readFileSync(join(packageRoot, 'modules', module, 'bin/common.sh'), 'utf8')
+      // Only the names of the application's processes may differ.
+      .replace(/^.*\) echo "\$process" ;;$/m, '')
+      .replace(/has no data of .* in data/, '');
+    const found = text.matchAll(/^(\w+)\(\) \{\n[^]*?^\}$/gm);
+    return new Map(Array.from(found, ([body, name = '']) => [name, body]));
+  };
+  const same = (one: string, other: string, names: readonly string[]): void => {
+    const [a, b] = [functionsOf(one), functionsOf(other)];
+    for (const name of names) {
+      assert.ok(a.has(name), `${one}: ${name}`);
+      assert.equal(b.get(name), a.get(name), `${name} of ${one} and ${other}`);
+    }
+  };
+  const processes = ['members', 'working', 'started', 'note', 'wait_end', 'kill_all', 'may_begin'];
+  same('redis', 'mariadb', [...processes, 'own_data', 'as_user']);
+  same('redis', 'nginx_sqlite', [...processes, 'own_data', 'as_user']);
+  same('redis', 'postgresql', ['wait_end', 'kill_all', 'may_begin']);
+  same('farm', 'mirror', [...functionsOf('farm').keys()]);
+  same('farm', 'light', [...functionsOf('farm').keys()]);
+});

@@ -1,0 +1,52 @@
+/** Tests packaging/libexec/forward-agent.js with a small agent, and with all of its paths in a temporary folder. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { packageRoot } from '../../../src/version.ts';
+
+function prepare(t: TestContext, agent: string) {
+  const folder = mkdtempSync(join(tmpdir(), 'forward-'));
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  const program = readFileSync(join(packageRoot, 'packaging/libexec/forward-agent.js'), 'utf8');
+  const moved = program.replaceAll(/\/(run|etc|usr\/lib)\/holdfast\//g, `${folder}/`);
+  writeFileSync(join(folder, 'agent.mjs'), moved);
+  writeFileSync(join(folder, 'agent.from-source.js'), agent);
+  const start = () => {
+    const stdio = ['pipe', 'pipe', 'inherit', 'pipe', 'pipe'] as const;
+    const child = spawn(process.execPath, ['agent.mjs'], { cwd: folder, stdio: [...stdio] });
+    t.after(() => child.kill('SIGKILL'));
+    return child;
+  };
+  return { folder, start };
+}
+
+test('a crash loop does not renew the time in which the sign of life is given', async (t) => {
+  const { folder, start } = prepare(t, 'process.exit(1);');
+  const trial = async (): Promise<string> => {
+    await once(start(), 'exit');
+    return readFileSync(join(folder, 'forwarded.json'), 'utf8');
+  };
+  assert.equal(await trial(), await trial());
+});
+
+test('an agent that is still starting gets the order to stop once it is ready', async (t) => {
+  const { start } = prepare(
+    t,
+    `console.log('starting');
+    process.stdin.once('data', () => {
+      process.on('SIGTERM', () => process.exit(7));
+      const { createServer } = process.getBuiltinModule('node:http');
+      createServer((_, answer) => answer.end()).listen('agent.sock');
+    });`,
+  );
+  const child = start();
+  assert.ok(child.stdout !== null && child.stdin !== null);
+  await once(child.stdout, 'data');
+  child.kill('SIGTERM');
+  child.stdin.write('go on\n');
+  assert.deepEqual(await once(child, 'exit'), [7, null]);
+});

@@ -1,0 +1,57 @@
+/**
+ * Reads which versions of the system's libraries the programs and addons require. The limits are
+ * those of docs/operate/install.md#platforms.
+ */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { readdirSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { test } from 'node:test';
+import { builtFile } from '../../../src/native/load.ts';
+
+/** The newest version of each family of symbols. Those of the C++ runtime belong to GCC 11. */
+const limits: Readonly<Record<string, string>> = {
+  GLIBC: '2.34',
+  GLIBCXX: '3.4.29',
+  CXXABI: '1.3.13',
+  GCC: '7.0.0',
+  LIBBPF: '1.0.0',
+  OPENSSL: '3.0.0',
+};
+
+/** Returns the symbols that a file imports, each as NAME@FAMILY_VERSION. */
+function imports(file: string): string[] {
+  const out = execFileSync('nm', ['--dynamic', file], { encoding: 'utf8' });
+  return out.match(/\w+@\w\S+/g) ?? [];
+}
+
+function isTooNew(symbol: string): boolean {
+  const [, family = '', version = ''] = /@(\w+)_([\d.]+)$/.exec(symbol) ?? [];
+  const limit = limits[family];
+  return limit === undefined || version.localeCompare(limit, 'en', { numeric: true }) > 0;
+}
+
+const programs = ['holdfastd', 'holdfast-probe', 'holdfast-replica', 'holdfast-witness'];
+const addons = readdirSync(dirname(builtFile('holdfastd'))).filter((name) =>
+  name.endsWith('.node'),
+);
+const files = [
+  ...[...programs, 'lab_tool', 'replica_tool', ...addons].map((name) => builtFile(name)),
+  'node_modules/fs-ext/build/Release/fs_ext.node',
+  'node_modules/raw-socket/build/Release/raw.node',
+];
+
+test('no program and no addon requires a newer library than the manual says', () => {
+  assert.ok(addons.includes('filter.node'));
+  const found = files.flatMap((file) => {
+    const symbols = imports(file);
+    assert.ok(symbols.length > 0, `${file} has no symbol versions`);
+    return symbols.filter(isTooNew).map((symbol) => `${file}: ${symbol}`);
+  });
+  assert.deepEqual(found, []);
+});
+
+test('a newer version and an unknown library are noticed', () => {
+  const newer = ['fsopen@GLIBC_2.36', 'wait@GLIBCXX_3.4.30', 'a@LIBBPF_1.1.0', 'b@ZLIB_1.2.0'];
+  assert.deepEqual([...newer, 'c@GLIBC_2.4', 'd@GLIBC_2.34'].filter(isTooNew), newer);
+});

@@ -1,0 +1,103 @@
+/**
+ * Tests the farm under faults. SIM_SEED=n replays one seed and prints its last transitions, and
+ * SIM_SEEDS=n sets the number of seeds (2,000). SIM_VARIANT=ask, standby or hearsay applies both to
+ * that variant. A seed that has ever failed is added to regressions.json with what it found.
+ */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { describe, it } from 'node:test';
+import { mutants } from '../../../src/sim/mutants.ts';
+import { runSeed, type SimResult, variants } from '../../../src/sim/run.ts';
+
+type Variant = keyof typeof variants;
+
+const chosen = (process.env['SIM_VARIANT'] ?? 'plain') as Variant;
+assert.ok(chosen in variants, `SIM_VARIANT must be one of ${Object.keys(variants).join(', ')}`);
+const replay = process.env['SIM_SEED'];
+const seeds = Number(process.env['SIM_SEEDS'] ?? 2000);
+const chunk = 250;
+/**
+ * Seeds that found planted bugs. They are tried first, because searching for such seeds takes
+ * longer than running all others.
+ */
+const finders = [
+  8, 21, 28, 39, 47, 57, 92, 129, 148, 161, 170, 173, 204, 259, 324, 365, 394, 404, 531, 609, 756,
+  7728,
+];
+const regressions = JSON.parse(
+  readFileSync(new URL('../../../../test/unit/sim/regressions.json', import.meta.url), 'utf8'),
+) as readonly { readonly seed: number; readonly variant?: Variant; readonly found: string }[];
+
+function report({ seed, text, trace }: SimResult, variant = chosen): string {
+  return [`SIM_VARIANT=${variant} SIM_SEED=${seed}: ${text}`, ...trace].join('\n');
+}
+
+function mustHold(seed: number, variant = chosen): SimResult {
+  const result = runSeed(seed, variants[variant]);
+  assert.ok(result.ok, report(result, variant));
+  return result;
+}
+
+if (replay !== undefined) {
+  it(`replays seed ${replay}`, (t) => {
+    t.diagnostic(report(mustHold(Number(replay))));
+  });
+} else {
+  describe('farm under faults', () => {
+    for (let first = 1; first <= seeds; first += chunk) {
+      const last = Math.min(first + chunk - 1, seeds);
+      it(`seeds ${first} to ${last}: one answer at most, whole again after`, (t) => {
+        let events = 0;
+        let near = 0;
+        let far = 0;
+        for (let seed = first; seed <= last; seed++) {
+          const result = mustHold(seed);
+          events += result.events;
+          near = Math.max(near, result.longestNearMs);
+          far = Math.max(far, result.longestFarMs);
+        }
+        const both = `two answers for at most ${near.toFixed(0)} ms after a heal`;
+        t.diagnostic(`${events} events; ${both}, ${far.toFixed(0)} ms where only others join them`);
+      });
+    }
+
+    it('servers that ask before they judge: one answer at most, whole again after', () => {
+      for (let seed = 1; seed <= seeds / 50; seed++) mustHold(seed, 'ask');
+    });
+
+    it('faults while heirs take over: one answer at most, whole again after', () => {
+      for (let seed = 1; seed <= seeds / 20; seed++) mustHold(seed, 'standby');
+    });
+
+    it('a server that only a third one hears: one answer at most, whole again after', () => {
+      for (let seed = 1; seed <= seeds / 20; seed++) mustHold(seed, 'hearsay');
+    });
+
+    it('seeds that once failed', () => {
+      for (const { seed, variant = 'plain' } of regressions) mustHold(seed, variant);
+    });
+
+    it('two runs of a seed are the same', () => {
+      for (const seed of [3, 14, 159]) {
+        const [a, b] = [runSeed(seed), runSeed(seed)];
+        assert.deepEqual(a, b);
+      }
+      assert.notEqual(runSeed(3).hash, runSeed(14).hash);
+    });
+  });
+
+  describe('planted bugs are found', () => {
+    for (const mutant of mutants) {
+      it(mutant.name, (t) => {
+        const all = Array.from({ length: seeds }, (_, at) => at + 1);
+        for (const seed of [...finders, ...all]) {
+          const result = runSeed(seed, mutant);
+          if (result.rule === null || !mutant.breaks.includes(result.rule)) continue;
+          t.diagnostic(`seed ${seed}: ${result.text}`);
+          return;
+        }
+        assert.fail(`not found by ${seeds} seeds`);
+      });
+    }
+  });
+}
