@@ -9,9 +9,9 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { handMade, temporaryPaths } from '../../support/module/helpers.ts';
+import { lacks } from '../../support/privileges.ts';
 
-test('50 monitors', async (t) => {
-  if (process.getuid?.() !== 0) return t.skip('pings need root');
+test('50 monitors', { skip: lacks('namespaces') }, async (t) => {
   const http = createHttpServer((_request, response) => response.end('all is well'));
   const smtp = createServer((socket) => {
     socket.on('error', () => undefined).on('data', () => socket.end('221 bye\r\n'));

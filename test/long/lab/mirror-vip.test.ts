@@ -10,8 +10,9 @@ import { toolPath } from '../../../src/lab/tool.ts';
 import type { BeatLease } from '../../../src/native/beat.ts';
 import { packageRoot } from '../../../src/version.ts';
 import type { PuppetOrder } from '../../support/lab/vip-puppet.ts';
+import { lacksForLab } from '../../support/privileges.ts';
 
-const skip = process.getuid?.() === 0 ? false : 'needs root: it builds network namespaces';
+const skip = lacksForLab();
 
 type Line = Readonly<Record<string, unknown>>;
 

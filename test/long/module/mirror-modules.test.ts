@@ -24,6 +24,9 @@ import { startTicks } from '../../../src/module/process.ts';
 import { runScript, type ScriptAction, succeeded } from '../../../src/module/scripts.ts';
 import { eventually, temporaryPaths } from '../../support/module/helpers.ts';
 import { configOf, decided, Host, repository } from '../../support/module/host.ts';
+import { lacks } from '../../support/privileges.ts';
+
+const skip = lacks('namespaces');
 
 /*
  * Tests the ready-made mirrors with the real servers, each in its own network namespace. The other
@@ -181,7 +184,7 @@ function isReady(host: Host): boolean {
 
 test('postgresql syncs file by file, unless a takeover has just synced everything', async (t) => {
   const app = apps.find(({ name }) => name === 'postgresql');
-  if (process.getuid?.() !== 0) return t.skip('network namespaces need root');
+  if (skip !== false) return t.skip(skip);
   if (app === undefined || !existsSync(app.program)) return t.skip('needs postgresql');
   const dir = dataFolder(t);
   const host = await Host.create(t, app.name, folderOf(app), varsOf(t, app, dir));
@@ -228,7 +231,7 @@ test('postgresql syncs file by file, unless a takeover has just synced everythin
 
 test('postgresql: a recovery longer than START is waited for by the health gate', async (t) => {
   const app = apps.find(({ name }) => name === 'postgresql');
-  if (process.getuid?.() !== 0) return t.skip('network namespaces need root');
+  if (skip !== false) return t.skip(skip);
   if (app === undefined || !existsSync(app.program)) return t.skip('needs postgresql');
   const vars = { ...varsOf(t, app, dataFolder(t)), START: '0' };
   const host = await Host.create(t, app.name, folderOf(app), vars);
@@ -244,8 +247,9 @@ test('postgresql: a recovery longer than START is waited for by the health gate'
 
 // These two servers are stopped with a signal, and the script waits until they have ended.
 for (const app of apps.filter(({ name }) => name === 'mariadb' || name === 'redis')) {
-  test(`${app.name}: a server is stopped when its files are closed, however much memory it had`, async (t) => {
-    if (process.getuid?.() !== 0) return t.skip('network namespaces need root');
+  test(`${app.name}: a server is stopped when its files are closed, however much memory it had`, {
+    skip: lacks('namespaces'),
+  }, async (t) => {
     const dir = dataFolder(t);
     const host = await Host.create(t, app.name, folderOf(app), varsOf(t, app, dir));
     mkdirSync(join(dir, 'data'));
@@ -277,8 +281,7 @@ for (const app of apps) {
     }
   });
 
-  test(`${app.name} serves, through all it may meet`, async (t) => {
-    if (process.getuid?.() !== 0) return t.skip('network namespaces need root');
+  test(`${app.name} serves, through all it may meet`, { skip }, async (t) => {
     if (!existsSync(app.program)) return t.skip(`needs ${app.install}`);
     const dir = dataFolder(t);
     const host = await Host.create(t, app.name, folderOf(app), varsOf(t, app, dir));
@@ -348,8 +351,9 @@ for (const app of apps) {
     assert.equal(existsSync(join(dir, 'data')), false);
   });
 
-  test(`${app.name} is taken over with all that was acknowledged`, async (t) => {
-    if (process.getuid?.() !== 0) return t.skip('network namespaces need root');
+  test(`${app.name} is taken over with all that was acknowledged`, {
+    skip: lacks('namespaces'),
+  }, async (t) => {
     if (!existsSync(app.program)) return t.skip(`needs ${app.install}`);
     const [here, there] = [dataFolder(t), dataFolder(t)];
     const one = await Host.create(t, app.name, folderOf(app), varsOf(t, app, here));

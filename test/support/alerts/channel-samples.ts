@@ -4,8 +4,9 @@ import { DeliveryError, type Message } from '../../../src/alerts/message.ts';
 import type { ChannelConfig } from '../../../src/config/alerts-model.ts';
 import { parseClusterConfig } from '../../../src/config/index.ts';
 import { clusterXml, config } from '../config/fixtures.ts';
+import { lacks } from '../privileges.ts';
 
-export const forRoot = { skip: process.getuid?.() !== 0 && 'needs root' };
+export const forRoot = { skip: lacks('namespaces') };
 /** The time limit for a receiver that never answers. No test expects anything to succeed within it. */
 export const impatient = { limitMs: 150 };
 

@@ -12,8 +12,9 @@ import type { Host } from '../../../src/lab/host.ts';
 import { Lab, type LabOptions } from '../../../src/lab/lab.ts';
 import type { Family } from '../../../src/lab/plan.ts';
 import { toolPath } from '../../../src/lab/tool.ts';
+import { lacksForLab } from '../privileges.ts';
 
-export const skip = process.getuid?.() === 0 ? false : 'needs root: it builds network namespaces';
+export const skip = lacksForLab();
 
 /** Matches the command line of an agent on its host. */
 export const agentCommand = /^\S*node \S*\/agent\.js/;

@@ -11,6 +11,7 @@ import { Lab, type LabOptions } from '../../../src/lab/lab.ts';
 import { isAlive, type ProcessId, processId, signal, until } from '../../../src/lab/tool.ts';
 import { packageRoot } from '../../../src/version.ts';
 import { systemdInit, systemdPath } from './systemd-root.ts';
+import { lacksForLab } from '../privileges.ts';
 
 const bootMs = 60_000;
 const endMs = 10_000;
@@ -28,7 +29,8 @@ const programs = {
 
 /** The option `skip` of tests that need such a server: false, or the reason why they cannot run here. */
 export function lacksForSystemd(...needed: readonly (keyof typeof programs)[]): string | false {
-  if (process.getuid?.() !== 0) return 'needs root: it builds network namespaces';
+  const lacking = lacksForLab();
+  if (lacking !== false) return lacking;
   const missing = (['systemd', ...needed] as const).filter((name) => !existsSync(programs[name]));
   if (missing.length === 0) return false;
   return `needs packages that are not installed: apt-get install ${missing.join(' ')}`;

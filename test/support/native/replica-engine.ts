@@ -26,19 +26,13 @@ import {
   replicaProgram,
   startReplica,
 } from '../../../src/native/replica.ts';
+import { lacks } from '../privileges.ts';
 
 /** HOLDFAST_REPLICA can name another executable, for example one with sanitizers. */
 const program = process.env['HOLDFAST_REPLICA'] ?? replicaProgram;
 
 /** The reason why these tests cannot run here, or false if they can. */
-export const cannotRun: string | false =
-  process.getuid?.() !== 0
-    ? 'mounting needs root'
-    : !existsSync('/dev/fuse')
-      ? 'there is no /dev/fuse'
-      : !existsSync(program)
-        ? 'holdfast-replica is not built'
-        : false;
+export const cannotRun: string | false = lacks('namespaces', 'FUSE');
 
 export interface World {
   readonly folder: string;

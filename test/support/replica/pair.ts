@@ -5,7 +5,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -20,6 +20,7 @@ import {
   replicaProgram,
   startReplica,
 } from '../../../src/native/replica.ts';
+import { lacks } from '../privileges.ts';
 
 /** The program that contains the native parts of the tests. */
 export const tool = builtFile('replica_tool');
@@ -30,14 +31,7 @@ const program = process.env['HOLDFAST_REPLICA_PROGRAM'] ?? replicaProgram;
 export const faultyProgram = builtFile('holdfast-replica-faulty');
 
 /** The reason why these tests cannot run here, or false if they can. */
-export const cannotRun: string | false =
-  process.getuid?.() !== 0
-    ? 'mounting needs root'
-    : !existsSync('/dev/fuse')
-      ? 'there is no /dev/fuse'
-      : !existsSync(replicaProgram) || !existsSync(tool)
-        ? 'holdfast-replica and replica_tool are not built'
-        : false;
+export const cannotRun: string | false = lacks('namespaces', 'FUSE');
 
 export interface Ended {
   readonly code: number | null;

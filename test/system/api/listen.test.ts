@@ -7,10 +7,11 @@ import { after, before, describe, test } from 'node:test';
 import Fastify, { type FastifyInstance } from 'fastify';
 import { listenConsole } from '../../../src/api/listen.ts';
 import { makeRoot } from '../../support/api/fixture.ts';
+import { lacks } from '../../support/privileges.ts';
 
 const own = { uid: 61_100, gid: 61_100 };
 
-describe('the socket of the console', { skip: process.getuid?.() !== 0 }, () => {
+describe('the socket of the console', { skip: lacks('namespaces') }, () => {
   const { paths, remove } = makeRoot();
   const path = paths.consoleSocket;
   let app: FastifyInstance;

@@ -4,8 +4,9 @@ import { test } from 'node:test';
 import { contestantsOf } from '../../../bench/filter/contestants.ts';
 import { command, makeRig, receiver } from '../../../bench/filter/rig.ts';
 import { loadFilterAddon } from '../../../src/native/filter.ts';
+import { lacks } from '../../support/privileges.ts';
 
-const skip = process.getuid?.() === 0 ? false : 'needs root';
+const skip = lacks('namespaces', 'BPF');
 
 test('each contestant receives packets, and leaves nothing behind for the next', { skip }, () => {
   const addon = loadFilterAddon();

@@ -23,8 +23,9 @@ import type { Host } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';
 import { firstLine, toolPath } from '../../../src/lab/tool.ts';
 import { loadFilterAddon } from '../../../src/native/filter.ts';
+import { lacksForLab } from '../../support/privileges.ts';
 
-const skip = process.getuid?.() === 0 ? false : 'needs root';
+const skip = lacksForLab();
 
 function isPlanted(added: number, planted: number): void {
   assert.ok(Math.abs(added / planted - 1) <= 0.2, `${added.toFixed(1)} for ${planted}`);

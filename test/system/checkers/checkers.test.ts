@@ -23,6 +23,7 @@ import type { CheckConfig, ReadyConfig } from '../../../src/config/model.ts';
 import { startTicks } from '../../../src/module/process.ts';
 import type { LinkAddress, LinkDevice, LinkEvent } from '../../../src/native/link.ts';
 import { eventually, handMade, lineOf, temporaryPaths } from '../../support/module/helpers.ts';
+import { lacks } from '../../support/privileges.ts';
 
 const patience = { failures: 1, delayMs: 0, onTimeout: 'fail', repair: null } as const;
 const base = { ident: 'x', when: 'both', action: 'restart', line: 1, ...patience } as const;
@@ -183,8 +184,9 @@ test('ready gate over http: opens by status, closes after failures in a row', as
 });
 
 for (const kind of ['tcp', 'http']) {
-  test(`ready gate at a virtual IP, ${kind}: only this server counts, and only while it has the address`, (t) => {
-    if (process.getuid?.() !== 0) return t.skip('network namespaces need root');
+  test(`ready gate at a virtual IP, ${kind}: only this server counts, and only while it has the address`, {
+    skip: lacks('namespaces'),
+  }, () => {
     const agent = fileURLToPath(new URL('../../support/checkers/gate-agent.js', import.meta.url));
     const steps = [
       ['true', 'down: the virtual IP 10.7.0.1 is not on this server yet'],
@@ -370,8 +372,9 @@ test('custom: one that does not stay up makes its resource down', async (t) => {
   });
 });
 
-test('ping: answers, silence and nonsense, IPv4 and IPv6, without leaks', async (t) => {
-  if (process.getuid?.() !== 0) return t.skip('raw sockets need root');
+test('ping: answers, silence and nonsense, IPv4 and IPv6, without leaks', {
+  skip: lacks('namespaces'),
+}, async () => {
   const pinger = new Pinger();
   const files = (): number => readdirSync('/proc/self/fd').length;
   const ping = (addr: string, ms = 5000): Promise<string | null> =>
@@ -394,8 +397,7 @@ test('ping: answers, silence and nonsense, IPv4 and IPv6, without leaks', async 
   assert.equal(await pinger.ping('127.0.0.1', AbortSignal.abort()), 'given up');
 });
 
-test('splitbrain: one witness that answers is enough', async (t) => {
-  if (process.getuid?.() !== 0) return t.skip('raw sockets need root');
+test('splitbrain: one witness that answers is enough', { skip: lacks('namespaces') }, async (t) => {
   const { check, next } = setup(t);
   check({ ...base, kind: 'splitbrain', exec: 'ping', arg: '127.0.0.1  ::1' });
   assert.deepEqual(await next(1), { resource: 'splitbrain.x', state: 'up', reason: 'answers' });

@@ -21,9 +21,10 @@ import { startServerCheck } from '../../../src/checkers/server-checks.ts';
 import type { ServerCheckConfig } from '../../../src/config/server-checks.ts';
 import { builtFile } from '../../../src/native/load.ts';
 import { eventually, temporaryPaths } from '../../support/module/helpers.ts';
+import { lacks } from '../../support/privileges.ts';
 
 const base = { ident: 'x', when: 'both', failures: 1, onTimeout: 'fail', intervalMs: 50 } as const;
-const cannotMount = process.getuid?.() === 0 ? false : 'needs root: it mounts file systems';
+const cannotMount = lacks('namespaces');
 
 const anyProbe = { name: 'holdfast-probe', nameRegex: null, atLeast: 1, atMost: -1 };
 

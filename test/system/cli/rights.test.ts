@@ -9,6 +9,7 @@ import { lackOfRight } from '../../../src/cli/rights.ts';
 import { HoldfastError } from '../../../src/errors.ts';
 import { packageRoot } from '../../../src/version.ts';
 import { temporaryPaths } from '../../support/module/helpers.ts';
+import { lacks } from '../../support/privileges.ts';
 
 const nobody = 65534;
 
@@ -37,8 +38,7 @@ function server(t: TestContext) {
   return paths;
 }
 
-const isRoot = process.getuid?.() === 0;
-const skip = isRoot ? false : 'only root can become another user';
+const skip = lacks('namespaces');
 const says = /^error\[HF-CLI-017\] only root may .*\nhint: Run the command with sudo/;
 
 test('the agent is for root: by its socket, and where its folder cannot be seen', {

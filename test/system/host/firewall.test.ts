@@ -7,8 +7,9 @@ import { execFileSync } from 'node:child_process';
 import { describe, it } from 'node:test';
 import type { ClusterConfig } from '../../../src/config/model.ts';
 import { checkFirewall, missingRules, type Rulesets } from '../../../src/host/firewall-check.ts';
+import { lacks } from '../../support/privileges.ts';
 
-const skip = process.getuid?.() === 0 ? false : 'network namespaces need root';
+const skip = lacks('namespaces');
 const web = [{ addr: '10.0.0.100', ports: [[80, 80]] }] as const;
 const only = 'tcp flags & (syn | ack) == ack accept';
 

@@ -18,8 +18,9 @@ import { Lab } from '../../../src/lab/lab.ts';
 import { allStates, loadState, saveState } from '../../../src/lab/state.ts';
 import { isAlive, processId, signal, until } from '../../../src/lab/tool.ts';
 import { packageRoot } from '../../../src/version.ts';
+import { lacksForLab } from '../../support/privileges.ts';
 
-const skip = process.getuid?.() === 0 ? false : 'needs root: it builds network namespaces';
+const skip = lacksForLab();
 const module = JSON.stringify(join(packageRoot, 'dist/src/lab/lab.js'));
 
 /** Starts a process that builds a lab, prints {name, dir, processes}, and then runs `then`. */

@@ -4,8 +4,9 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { packageRoot } from '../../../src/version.ts';
+import { lacksForLab } from '../../support/privileges.ts';
 
-const skip = process.getuid?.() === 0 ? false : 'needs root: it builds network namespaces';
+const skip = lacksForLab();
 const name = `hfcli${randomBytes(3).toString('hex')}`;
 
 function holdfast(...words: string[]) {

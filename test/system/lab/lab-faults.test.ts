@@ -5,8 +5,9 @@ import type { Readable } from 'node:stream';
 import type { LoadGenerator, LoadStats } from '../../../src/lab/clients.ts';
 import { Lab } from '../../../src/lab/lab.ts';
 import { toolPath } from '../../../src/lab/tool.ts';
+import { lacksForLab } from '../../support/privileges.ts';
 
-const skip = process.getuid?.() === 0 ? false : 'needs root: it builds network namespaces';
+const skip = lacksForLab();
 
 /**
  * Returns whether `seen` is within 5 standard deviations of n p. The probability of a larger

@@ -6,8 +6,9 @@ import type { LoadGenerator, LoadStats } from '../../../src/lab/clients.ts';
 import type { Host, HostProcess } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';
 import { toolPath } from '../../../src/lab/tool.ts';
+import { lacksForLab } from '../../support/privileges.ts';
 
-const skip = process.getuid?.() === 0 ? false : 'needs root: it builds network namespaces';
+const skip = lacksForLab();
 
 export async function serve(host: Host): Promise<HostProcess> {
   const argv = [toolPath(), 'serve', `name=${host.name}`, 'tcp=80', 'udp=53'];

@@ -7,8 +7,9 @@ import { toolPath } from '../../../src/lab/tool.ts';
 import { packageRoot } from '../../../src/version.ts';
 import { module, Pair } from '../../support/lab/pair-support.ts';
 import { eventually } from '../../support/lab/support.ts';
+import { lacksForLab } from '../../support/privileges.ts';
 
-const skip = process.getuid?.() === 0 ? false : 'needs root: it builds network namespaces';
+const skip = lacksForLab();
 
 describe('a mirror with the times of the profile fast', { skip, timeout: 180_000 }, () => {
   let pair: Pair;

@@ -7,8 +7,9 @@ import { test } from 'node:test';
 import type { Host } from '../../../src/lab/host.ts';
 import { module, Pair } from '../../support/lab/pair-support.ts';
 import { eventually } from '../../support/lab/support.ts';
+import { lacksForLab } from '../../support/privileges.ts';
 
-const skip = process.getuid?.() === 0 ? false : 'needs root: it builds network namespaces';
+const skip = lacksForLab();
 
 const sh = (host: Host, script: string) => host.exec(['sh', '-ec', script]);
 const pin = (host: Host, addr: string, at: Host) =>

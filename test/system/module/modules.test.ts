@@ -9,6 +9,7 @@ import { startTicks } from '../../../src/module/process.ts';
 import { runScript, type ScriptName } from '../../../src/module/scripts.ts';
 import { eventually, scriptRun, temporaryPaths } from '../../support/module/helpers.ts';
 import { byHand, configOf, decided, Host, repository } from '../../support/module/host.ts';
+import { lacks } from '../../support/privileges.ts';
 
 /*
  * Tests the ready-made modules with the real applications, each in its own network namespace. The
@@ -59,8 +60,9 @@ for (const [name, folder] of Object.entries(mirrors)) {
   });
 }
 
-test('nginx_farm serves with the name of its server, through all it may meet', async (t) => {
-  if (process.getuid?.() !== 0) return t.skip('network namespaces need root');
+test('nginx_farm serves with the name of its server, through all it may meet', {
+  skip: lacks('namespaces'),
+}, async (t) => {
   if (!existsSync('/usr/sbin/nginx')) return t.skip('needs nginx (apt install nginx-light)');
   const host = await Host.create(t, 'nginx_farm', modules.nginx_farm);
   const { dirs } = host;
@@ -118,8 +120,9 @@ test('nginx_farm serves with the name of its server, through all it may meet', a
   await host.run('stop_both', true);
 });
 
-test('two nginx_farm modules on one port serve the clients of their own virtual IP only', async (t) => {
-  if (process.getuid?.() !== 0) return t.skip('network namespaces need root');
+test('two nginx_farm modules on one port serve the clients of their own virtual IP only', {
+  skip: lacks('namespaces'),
+}, async (t) => {
   if (!existsSync('/usr/sbin/nginx')) return t.skip('needs nginx (apt install nginx-light)');
   const sites = { '10.7.0.100': 'shop', '10.7.0.101': 'wiki', 'fd07::102': 'blog' };
   const hosts: Host[] = [];
@@ -145,8 +148,9 @@ test('two nginx_farm modules on one port serve the clients of their own virtual 
   }
 });
 
-test('nginx_farm with a configuration of an older version listens on all addresses', async (t) => {
-  if (process.getuid?.() !== 0) return t.skip('network namespaces need root');
+test('nginx_farm with a configuration of an older version listens on all addresses', {
+  skip: lacks('namespaces'),
+}, async (t) => {
   if (!existsSync('/usr/sbin/nginx')) return t.skip('needs nginx (apt install nginx-light)');
   const host = await Host.create(t, 'nginx_farm', modules.nginx_farm, { VIP: '' });
   await host.run('start_both');
@@ -155,8 +159,7 @@ test('nginx_farm with a configuration of an older version listens on all address
   }
 });
 
-test('nginx_farm says why it did not start', async (t) => {
-  if (process.getuid?.() !== 0) return t.skip('network namespaces need root');
+test('nginx_farm says why it did not start', { skip: lacks('namespaces') }, async (t) => {
   if (!existsSync('/usr/sbin/nginx')) return t.skip('needs nginx (apt install nginx-light)');
   const host = await Host.create(t, 'nginx_farm', modules.nginx_farm);
   rmSync(join(host.dirs.conf, 'nginx.conf'));
@@ -218,8 +221,9 @@ esac\n`;
   run('start_both', false, 1);
 });
 
-test('the echo application answers over TCP and UDP, from the address that was asked', async (t) => {
-  if (process.getuid?.() !== 0) return t.skip('network namespaces need root');
+test('the echo application answers over TCP and UDP, from the address that was asked', {
+  skip: lacks('namespaces'),
+}, async (t) => {
   const host = await Host.create(t, 'echo_farm', modules.echo_farm);
   await host.run('prestart');
   await host.run('start_both');

@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { getPriority } from 'node:os';
 import { describe, it } from 'node:test';
 import { builtFile } from '../../../src/native/load.ts';
+import { lacks } from '../../support/privileges.ts';
 
 /** Prints its own niceness and that of a program that it starts. With exit code 64, it is not started again. */
 const agent = `
@@ -19,7 +20,7 @@ function nicenessUnder(niceness: number): string | undefined {
   return /^niceness (.*)$/m.exec(stdout)?.[1];
 }
 
-const skip = process.getuid?.() === 0 ? false : 'a higher priority needs root';
+const skip = lacks('namespaces');
 
 describe('the agent of holdfastd', { skip }, () => {
   it('has priority over the programs that it starts', () => {

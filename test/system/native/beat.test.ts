@@ -13,9 +13,9 @@ import {
   timing,
 } from '../../support/native/beat-hosts.ts';
 import type { Line, Network } from '../../support/native/beat-hosts.ts';
+import { lacks } from '../../support/privileges.ts';
 
-const root = process.getuid?.() === 0;
-const skip = root ? false : 'network namespaces need root';
+const skip = lacks('namespaces');
 const slow = { timeout: 60_000 };
 
 function isPeer(reach: string, hung = false): Line {

@@ -8,9 +8,9 @@ import { type DevicePart, FarmDevice, type PartVip } from '../../../src/host/dev
 import { type Filter, loadFilterAddon, openFilter } from '../../../src/native/filter.ts';
 import { openLink } from '../../../src/native/link.ts';
 import { pinDir, shell } from '../../support/native/filter-pair.ts';
+import { lacks } from '../../support/privileges.ts';
 
-const root = process.getuid?.() === 0;
-const skip = root ? false : 'network namespaces and BPF need root';
+const skip = lacks('namespaces', 'BPF');
 const farmMac = '5a:fe:0a:09:00:64';
 const vip4 = '10.9.0.100';
 const vip6 = 'fd09::100';
@@ -41,7 +41,7 @@ function withoutDescriptors(work: () => void): void {
 }
 
 describe('a device with virtual IPs', { skip }, () => {
-  if (!root) return;
+  if (skip !== false) return;
   loadFilterAddon().sandbox();
   const link = openLink();
   const cable = (): string =>

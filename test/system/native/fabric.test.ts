@@ -15,9 +15,9 @@ import { type Link, openLink } from '../../../src/native/link.ts';
 import { config } from '../../support/config/fixtures.ts';
 import { temporaryPaths } from '../../support/module/helpers.ts';
 import { pinDir, shell } from '../../support/native/filter-pair.ts';
+import { lacks } from '../../support/privileges.ts';
 
-const root = process.getuid?.() === 0;
-const skip = root ? false : 'network namespaces and BPF need root';
+const skip = lacks('namespaces', 'BPF');
 
 const cluster = config(
   parseClusterConfig(`<cluster><lans><lan name="net">
@@ -60,7 +60,7 @@ function fabricOf(t: TestContext, link: Link, options: Partial<FabricOptions> = 
 }
 
 describe('a network card that begins anew when a program is attached to it', { skip }, () => {
-  if (!root) return;
+  if (skip !== false) return;
   loadFilterAddon().sandbox();
 
   test('a module waits for its link, and until the others behind it can have been heard', (t) => {
@@ -104,7 +104,7 @@ describe('a network card that begins anew when a program is attached to it', { s
 });
 
 describe('a device on which native XDP is harmless', { skip }, () => {
-  if (!root) return;
+  if (skip !== false) return;
 
   test('has the filter at tc for a mirror, at XDP for a farm, and where `hook` says', (t) => {
     shell(`ip link add d0 type veth peer name d1; ip link set d1 up; ip link set d0 up
@@ -126,7 +126,7 @@ describe('a device on which native XDP is harmless', { skip }, () => {
 });
 
 describe('a server without its address of cluster.xml', { skip }, () => {
-  if (!root) return;
+  if (skip !== false) return;
   loadFilterAddon().sandbox();
 
   // Without the MAC address, the other servers could not forward packets to this one, and clients

@@ -26,8 +26,9 @@ import {
   type World,
   world,
 } from '../../support/native/filter-world.ts';
+import { lacks } from '../../support/privileges.ts';
 
-const skip = process.getuid?.() === 0 ? false : 'loading BPF programs needs root';
+const skip = lacks('namespaces', 'BPF');
 const directed: World = { mode: 'vmac_directed', flags: 1 };
 const toAll = { to: broadcast, from: clientMac };
 /** Returns an ARP packet of a host that claims to be `spa`. */

@@ -22,9 +22,9 @@ import {
   shell,
   udpPort,
 } from '../../support/native/filter-pair.ts';
+import { lacks } from '../../support/privileges.ts';
 
-const root = process.getuid?.() === 0;
-const skip = root ? false : 'network namespaces and BPF need root';
+const skip = lacks('namespaces', 'BPF');
 const { own } = bucketFlag;
 const all = [true, true, true, true];
 const whole = { mended: [], failed: '', decides: true };
@@ -54,7 +54,7 @@ function updated(t: TestContext, name: string) {
 }
 
 describe('the hook of a filter', { skip }, async () => {
-  if (!root) return;
+  if (skip !== false) return;
   const pair = await Pair.make(loadFilterAddon());
   after(() => pair.close());
   // The driver of a tap device has native XDP, and is as unknown to Holdfast as that of a card.

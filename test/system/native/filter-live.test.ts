@@ -40,16 +40,16 @@ import {
 import { ether, flag, ip4, tcp } from '../../support/native/filter-packets.ts';
 import { bucketOf } from '../../support/native/filter-siphash.ts';
 import { peerMac } from '../../support/native/filter-world.ts';
+import { lacks } from '../../support/privileges.ts';
 
-const root = process.getuid?.() === 0;
-const skip = root ? false : 'network namespaces and BPF need root';
+const skip = lacks('namespaces', 'BPF');
 const hooks: readonly Hook[] = ['xdp-native', 'xdp-generic', 'tc'];
 const { own, hold, quiet } = bucketFlag;
 const all = [true, true, true, true];
 const none = [false, false, false, false];
 
 describe('the filter on a cable', { skip }, async () => {
-  if (!root) return;
+  if (skip !== false) return;
   const addon = loadFilterAddon();
   const pair = await Pair.make(addon);
   after(() => pair.close());

@@ -8,9 +8,9 @@ import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { bucketFlag, loadFilterAddon, openFilter } from '../../../src/native/filter.ts';
 import { config, device, Pair, pinDir, shell } from '../../support/native/filter-pair.ts';
+import { lacks } from '../../support/privileges.ts';
 
-const root = process.getuid?.() === 0;
-const skip = root ? false : 'network namespaces and BPF need root';
+const skip = lacks('namespaces', 'BPF');
 const { own } = bucketFlag;
 const all = [true, true, true, true];
 const none = [false, false, false, false];
@@ -20,7 +20,7 @@ const egress = 'its tc program for what goes out';
 const pins = `what is pinned in ${join(pinDir, device)}`;
 
 describe('a filter of which something is taken away', { skip }, async () => {
-  if (!root) return;
+  if (skip !== false) return;
   const pair = await Pair.make(loadFilterAddon());
   after(() => pair.close());
   /** Opens a filter that serves all buckets. */

@@ -28,8 +28,9 @@ import {
   vip4,
   world,
 } from '../../support/native/filter-world.ts';
+import { lacks } from '../../support/privileges.ts';
 
-const skip = process.getuid?.() === 0 ? false : 'loading BPF programs needs root';
+const skip = lacks('namespaces', 'BPF');
 const { own, hold, quiet, sessions } = bucketFlag;
 const macs = [ownMac, peerMac, thirdMac];
 const sends = { xdp: 3, tc: 7 } as const;

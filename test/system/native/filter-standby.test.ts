@@ -6,8 +6,9 @@ import { bucketFlag, filterObjectPath, loadFilterAddon } from '../../../src/nati
 import { v4, v6 } from '../../support/native/filter-fixtures-ip.ts';
 import { flag, tcp, udp } from '../../support/native/filter-packets.ts';
 import { leaseSlot, viewTag, world } from '../../support/native/filter-world.ts';
+import { lacks } from '../../support/privileges.ts';
 
-const skip = process.getuid?.() === 0 ? false : 'loading BPF programs needs root';
+const skip = lacks('namespaces', 'BPF');
 const { own, heir, bound, kept } = bucketFlag;
 const pledgedTag = viewTag - 64;
 const owner = 1;

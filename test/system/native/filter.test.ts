@@ -17,8 +17,9 @@ import { questionFixtures } from '../../support/native/filter-fixtures-questions
 import { sipHash } from '../../support/native/filter-siphash.ts';
 import { flag, tcp } from '../../support/native/filter-packets.ts';
 import { type Fixture, leaseSlot, thirdMac, world } from '../../support/native/filter-world.ts';
+import { lacks } from '../../support/privileges.ts';
 
-const skip = process.getuid?.() === 0 ? false : 'loading BPF programs needs root';
+const skip = lacks('namespaces', 'BPF');
 const forever = 1n << 62n;
 const fixtures = [...ipFixtures, ...directedFixtures, ...questionFixtures, ...neighbourFixtures];
 

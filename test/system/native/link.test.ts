@@ -9,8 +9,9 @@ import { Lab } from '../../../src/lab/lab.ts';
 import { toolPath } from '../../../src/lab/tool.ts';
 import { packageRoot } from '../../../src/version.ts';
 import type { LinkAddress, LinkDevice, LinkEvent } from '../../../src/native/link.ts';
+import { lacksForLab } from '../../support/privileges.ts';
 
-const skip = process.getuid?.() === 0 ? false : 'needs root: it builds network namespaces';
+const skip = lacksForLab();
 
 interface Answer {
   readonly result?: unknown;

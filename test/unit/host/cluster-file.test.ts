@@ -8,6 +8,7 @@ import { test } from 'node:test';
 import { loadCluster, storeCluster } from '../../../src/host/cluster-file.ts';
 import { packageRoot } from '../../../src/version.ts';
 import { temporaryPaths } from '../../support/module/helpers.ts';
+import { lacks } from '../../support/privileges.ts';
 
 const xmlOf = (...names: readonly string[]): string =>
   `<cluster><lans><lan name="net">${names
@@ -44,8 +45,9 @@ test('an edit by hand neither keeps a server from starting nor changes who is wh
   await assert.rejects(loadCluster(paths), { code: 'HF-AGENT-002' });
 });
 
-test('before `cluster init` the agent says what to do, and neither holdfastd nor systemd starts it again', (t) => {
-  if (process.getuid?.() !== 0) return t.skip('a network namespace needs root');
+test('before `cluster init` the agent says what to do, and neither holdfastd nor systemd starts it again', {
+  skip: lacks('namespaces'),
+}, (t) => {
   const root = mkdtempSync(join(tmpdir(), 'hf-start-'));
   t.after(() => rmSync(root, { recursive: true, force: true }));
   const agent = join(packageRoot, 'dist/programs/agent.js');

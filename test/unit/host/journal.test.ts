@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { Journal, type JournalOptions } from '../../../src/host/journal.ts';
 import { eventually, temporaryPaths } from '../../support/module/helpers.ts';
+import { lacks } from '../../support/privileges.ts';
 
 interface Setup {
   readonly options: JournalOptions;
@@ -175,8 +176,9 @@ test('what is too large or cannot be said in JSON is cut, not thrown', async (t)
   await journal.close();
 });
 
-test('a full disk costs no record while memory lasts, and is said once', async (t) => {
-  if (process.getuid?.() !== 0) return t.skip('mounting a small tmpfs needs root');
+test('a full disk costs no record while memory lasts, and is said once', {
+  skip: lacks('namespaces'),
+}, async (t) => {
   const { options, troubles } = setup(t, {}, '64k');
   const journal = await Journal.open(options);
   journal.append({ kind: 'check', text: 'before' });
@@ -203,8 +205,9 @@ test('a full disk costs no record while memory lasts, and is said once', async (
   await again.close();
 });
 
-test('records beyond what memory holds for a full disk are counted as lost', async (t) => {
-  if (process.getuid?.() !== 0) return t.skip('mounting a small tmpfs needs root');
+test('records beyond what memory holds for a full disk are counted as lost', {
+  skip: lacks('namespaces'),
+}, async (t) => {
   const { options } = setup(t, { segmentBytes: 8000 }, '64k');
   mkdirSync(options.folder, { recursive: true });
   const filler = join(options.folder, '../filler');

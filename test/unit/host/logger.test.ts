@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { createLogger, type Logger, type LoggerOptions } from '../../../src/host/logger.ts';
 import { eventually, temporaryPaths } from '../../support/module/helpers.ts';
+import { lacks } from '../../support/privileges.ts';
 
 interface Setup {
   readonly logger: Logger;
@@ -113,8 +114,9 @@ test('the file is rotated within its bounds and tail survives a restart', async 
   assert.match(readFileSync(file, 'utf8'), /message 99.*\n.*after restart"\n$/);
 });
 
-test('a full disk is said once, and the log goes on when there is room', async (t) => {
-  if (process.getuid?.() !== 0) return t.skip('mounting a small tmpfs needs root');
+test('a full disk is said once, and the log goes on when there is room', {
+  skip: lacks('namespaces'),
+}, async (t) => {
   const { logger, file, troubles } = setup(t, {}, '64k');
   logger.info('before');
   assert.ok(await logger.flush());

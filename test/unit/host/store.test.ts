@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { DurableFile, type StoreKind } from '../../../src/host/store.ts';
 import { temporaryPaths } from '../../support/module/helpers.ts';
+import { lacks } from '../../support/privileges.ts';
 
 interface View {
   readonly epoch: number;
@@ -107,8 +108,9 @@ test('a crash between the steps of a write leaves the former value', async (t) =
   assert.match(rest.stored.damage?.message ?? '', /missing/);
 });
 
-test('a full disk is a result, the former value stays, and writes go on when there is room', async (t) => {
-  if (process.getuid?.() !== 0) return t.skip('mounting a small tmpfs needs root');
+test('a full disk is a result, the former value stays, and writes go on when there is room', {
+  skip: lacks('namespaces'),
+}, async (t) => {
   const { state } = temporaryPaths(t, '64k');
   mkdirSync(state, { recursive: true });
   const path = join(state, 'view.json');

@@ -30,6 +30,7 @@ import {
 } from '../../../src/module/package.ts';
 import { readZip, writeZip, type ZipEntry } from '../../../src/module/zip.ts';
 import { handMade, temporaryPaths } from '../../support/module/helpers.ts';
+import { lacks } from '../../support/privileges.ts';
 
 const limits = { entries: 100, bytes: 1_000_000 };
 
@@ -343,8 +344,9 @@ test('packaging refuses what an archive must not hold', async (t) => {
   await assert.rejects(packageModule(paths, 'web'), code('HF-MODULE-012'));
 });
 
-test('an installation on a full disk leaves the former module as it was', async (t) => {
-  if (process.getuid?.() !== 0) return t.skip('mounting a small tmpfs needs root');
+test('an installation on a full disk leaves the former module as it was', {
+  skip: lacks('namespaces'),
+}, async (t) => {
   const paths = temporaryPaths(t, '256k');
   await installPackage(paths, 'web', archive(file('bin/old', 'old')), false);
   const random = Buffer.alloc(600_000);
