@@ -4,12 +4,12 @@
  * `npm run test:package -- PATTERN …` runs only the test files whose path contains one of the patterns; `lintian` and
  * `reproducible` name those two checks. What has been built is kept below build/.
  */
-import { existsSync, readFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { join } from 'node:path';
 import { beside } from './lib/beside.mjs';
-import { build, filesBelow } from './lib/build.mjs';
+import { build } from './lib/build.mjs';
 import { inMemory } from './lib/memory.mjs';
 import { root, runMain, say, StepError } from './lib/step.mjs';
+import { compiled, matches, mentions, needsFirstVersion, testFiles } from './lib/tiers.mjs';
 
 /** Runs a function of a file in tools/lib in a process of its own. Resolves with whether it has succeeded. */
 async function job(nice, file, name) {
@@ -25,44 +25,29 @@ async function job(nice, file, name) {
   return code === 0;
 }
 
-/** Returns whether a test file, or a file beside it that it imports, mentions something. */
-function mentions(file, pattern, seen = new Set()) {
-  if (seen.has(file) || !existsSync(file)) return false;
-  seen.add(file);
-  const text = readFileSync(file, 'utf8');
-  const imports = [...text.matchAll(/\bfrom\s'(\.\/[^']+)'/g)].map(([, path]) =>
-    join(dirname(file), path),
-  );
-  return pattern.test(text) || imports.some((next) => mentions(next, pattern, seen));
-}
-
 async function runTests(files) {
   if (files.length === 0) return true;
   const runner = ['--enable-source-maps', join(root, 'tools/lib/tests.mjs')];
-  return (await inMemory(process.execPath, [...runner, ...files])) === 0;
+  return (await inMemory(process.execPath, [...runner, ...files.map(compiled)])) === 0;
 }
 
 await runMain(async () => {
   if (process.getuid() !== 0)
     throw new StepError('these tests boot servers, which only root can do');
   const patterns = process.argv.slice(2);
-  const isWanted = (name) =>
-    patterns.length === 0 || patterns.some((pattern) => name.includes(pattern));
-  await build(['build', 'lab', 'package', 'package-test', 'test']);
-  const files = filesBelow(join(root, 'dist/test/package')).filter(
-    (file) => file.endsWith('.test.js') && isWanted(relative(root, file).replace(/\.js$/, '.ts')),
-  );
-  const checks = ['lintian', 'reproducible'].filter(isWanted);
+  const files = testFiles(['package'], patterns);
+  const checks = ['lintian', 'reproducible'].filter((name) => matches(name, patterns));
   if (files.length + checks.length === 0)
     throw new StepError(`no test file matches ${patterns.join(' ')}`);
+  await build(['build', 'lab', 'package', 'package-test', 'test']);
   say(`${files.length} test files`);
 
   // The tests that do without the first version and Debian 13 begin while those are still being made.
-  const withFirst = files.filter((file) => mentions(file, /first-version\.mjs/));
+  const withFirst = files.filter(needsFirstVersion);
   const withTrixie = files.filter((file) => mentions(file, /trixie: true/));
   const late = [...new Set([...withFirst, ...withTrixie])];
   const early = files.filter((file) => !late.includes(file));
-  const needsServers = files.some((file) => mentions(file, /\/servers\.js'/));
+  const needsServers = files.some((file) => mentions(file, /\/servers\.ts'/));
   const firstVersion = withFirst.length === 0 || job(10, 'first-version.mjs', 'firstVersion');
   const roots = !needsServers || job(0, 'debian-roots.mjs', 'debianRoots');
   const packages =

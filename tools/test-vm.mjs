@@ -2,12 +2,12 @@
  * `npm run test:vm`: runs the tests of test/vm, which boot Debian's own kernels under qemu. `npm run test:vm --
  * PATTERN …` runs only the files whose path contains one of the patterns. Kernels and disks are kept in build/vm.
  */
-import { join, relative } from 'node:path';
-import { build, filesBelow } from './lib/build.mjs';
+import { build } from './lib/build.mjs';
 import { debianKernels } from './lib/debian-kernels.mjs';
 import { guestImage } from './lib/guest-image.mjs';
-import { inForeground, root, runMain, StepError } from './lib/step.mjs';
+import { inForeground, runMain, StepError } from './lib/step.mjs';
 import { testPackages } from './lib/test-packages.mjs';
+import { compiled, testFiles } from './lib/tiers.mjs';
 
 const isVerifier = (file) => file.endsWith('/verifier.test.ts');
 
@@ -15,10 +15,7 @@ await runMain(async () => {
   if (process.getuid() !== 0)
     throw new StepError('these tests boot servers, which only root can do');
   const patterns = process.argv.slice(2);
-  const files = filesBelow(join(root, 'test/vm'))
-    .map((file) => relative(root, file))
-    .filter((file) => file.endsWith('.test.ts'))
-    .filter((file) => patterns.length === 0 || patterns.some((pattern) => file.includes(pattern)));
+  const files = testFiles(['vm'], patterns);
   if (files.length === 0) throw new StepError(`no test file matches ${patterns.join(' ')}`);
 
   const needsServers = !files.every(isVerifier);
@@ -28,8 +25,7 @@ await runMain(async () => {
     guestImage();
     testPackages();
   }
-  const compiled = files.map((file) => join(root, 'dist', file.replace(/\.ts$/, '.js')));
   // Two guests keep two processors busy, and some files take longer than the usual runner allows.
   const runner = ['--enable-source-maps', '--test', '--test-concurrency=1', '--test-reporter=spec'];
-  return inForeground(process.execPath, [...runner, ...compiled]);
+  return inForeground(process.execPath, [...runner, ...files.map(compiled)]);
 });

@@ -3,6 +3,7 @@
  * gigabytes, and on a slow or busy disk some of them would wait for minutes.
  */
 import { chmodSync, mkdtempSync, readFileSync, rmSync, statfsSync } from 'node:fs';
+import { missingPrivileges } from './privileges.mjs';
 import { inForeground, say } from './step.mjs';
 
 const shm = '/dev/shm';
@@ -38,12 +39,13 @@ function hasRoom() {
 }
 
 /**
- * Runs a command whose TMPDIR is in memory, if this process is root and there is enough memory.
+ * Runs a command whose TMPDIR is in memory, if this process may mount and there is enough memory.
  * Resolves with its exit code.
  */
 export async function inMemory(command, args) {
-  if (process.getuid() !== 0 || process.env['TMPDIR'] !== undefined || !hasRoom()) {
-    say('the tests write to the disk: not root, TMPDIR is set, or too little memory');
+  const mayMount = !(await missingPrivileges()).includes('namespaces');
+  if (!mayMount || process.env['TMPDIR'] !== undefined || !hasRoom()) {
+    say('the tests write to the disk: mounting is not allowed, TMPDIR is set, or memory is short');
     return inForeground(command, args);
   }
   const folder = mkdtempSync(`${shm}/hf-`);

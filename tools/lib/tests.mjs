@@ -2,32 +2,29 @@
  * `node tools/lib/tests.mjs [--native plain|sanitized] FILE …`: runs the compiled test files that
  * tools/test.mjs has selected, in the environment that it has prepared. With --native, it also runs
  * the tests of the native engines: either without sanitizers, or with sanitizers and fuzzers.
- * What has failed is also appended to the file that HOLDFAST_FAILURES names, if it is set.
  */
-import { setMaxListeners } from 'node:events';
-import { appendFileSync } from 'node:fs';
-import { Readable } from 'node:stream';
+import { PassThrough } from 'node:stream';
 import { run } from 'node:test';
 import { spec as SpecReporter } from 'node:test/reporters';
 import { beside } from './beside.mjs';
-import { runMain, StepError } from './step.mjs';
+import { runMain } from './step.mjs';
+import { causeOf, failureChars, Verdict } from './verdict.mjs';
 
+/** The limit for one file. */
 const timeoutMs = 20 * 60_000;
-/** How much is repeated of what a failure said. */
-const failureChars = 2500;
-/** Tests that start this program themselves do not inherit it. */
-const failuresFile = process.env['HOLDFAST_FAILURES'];
-delete process.env['HOLDFAST_FAILURES'];
+/** How often an inconclusive test is repeated. */
+const repeats = 2;
 
 /**
  * Tests that run alone, because they observe all labs of the machine, load it, or take
  * measurements.
  */
 const alone = /^lab\/(lab-cleanup|overload|pair-calm)|^bench\/planted/;
-/** Tests that check less on a busy machine. They leave two thirds of the processor time idle. */
+/** Tests that a busy machine would make inconclusive. They leave two thirds of the processor time idle. */
 const calm = /^lab\/(fault-rows|healing|lab-faults|lab-cli|left-alone)/;
 /** Tests that run clusters in network namespaces. */
 const lab = /^(lab\/|console\/(failover|new|orders))/;
+const isUnit = (file) => file.includes('/test/unit/');
 
 /**
  * Groups of test files, which run one after the other. `atOnce` is the number of files that run at
@@ -35,10 +32,18 @@ const lab = /^(lab\/|console\/(failover|new|orders))/;
  * waits: two of them leave a third of two cores to the compilers.
  */
 const groups = [
-  { atOnce: 2, has: (name) => lab.test(name) && !calm.test(name) && !alone.test(name) },
-  { atOnce: 2, has: (name) => !lab.test(name) && !alone.test(name), after: 'engine' },
+  {
+    atOnce: 2,
+    has: (name, file) => lab.test(name) && !isUnit(file) && !calm.test(name) && !alone.test(name),
+  },
+  { atOnce: 4, has: (_, file) => isUnit(file) },
+  {
+    atOnce: 2,
+    has: (name, file) => !lab.test(name) && !isUnit(file) && !alone.test(name),
+    after: 'engine',
+  },
   { atOnce: 3, has: (name) => calm.test(name), after: 'tests' },
-  { atOnce: 1, has: (name) => alone.test(name) },
+  { atOnce: 1, has: (name) => alone.test(name), after: 'tests' },
 ];
 
 /**
@@ -50,6 +55,9 @@ const longest = [
   'lab/left-alone',
   'replica/nemesis',
   'replica/prefix',
+  'sim/farm-seeds',
+  'sim/mirror-seeds',
+  'sim/mirror-explore',
   'sim/sim',
   'sim/mirror',
   'lab/replica-apps',
@@ -69,32 +77,13 @@ const longest = [
 
 /** Returns a name like "lab/farm-moves" for a compiled test file or its source. */
 function nameOf(file) {
-  return file.replace(/^.*\/test\/|\.test\.[jt]s$/g, '');
+  return file.replace(/^.*\/test\/((unit|smoke|system|long)\/)?|\.test\.[jt]s$/g, '');
 }
 
 /** Returns the position in the order above. All other files follow, in their original order. */
 function place(file) {
   const at = longest.indexOf(nameOf(file));
   return at < 0 ? longest.length : at;
-}
-
-/** Lists the slowest test files: "lab/farm-moves 61 s, …". */
-function slowestText(seconds) {
-  const slowest = [...seconds]
-    .filter(([, each]) => each >= 10)
-    .toSorted(([, one], [, other]) => other - one);
-  return slowest.map(([name, each]) => `${name} ${each.toFixed(0)} s`).join(', ');
-}
-
-function noteFailure(what, said) {
-  if (failuresFile !== undefined) appendFileSync(failuresFile, `✖ ${what}\n${said}\n`);
-}
-
-/** Notes a failed test, unless it is a suite that only repeats the failure of one of its tests. */
-function noteFailedTest({ name, file = '', details: { error } }) {
-  if (error?.failureType === 'subtestsFailed') return;
-  const cause = error?.cause ?? error;
-  noteFailure(`${nameOf(file)}: ${name}`, String(cause?.stack ?? cause).slice(0, failureChars));
 }
 
 /**
@@ -108,66 +97,70 @@ function nativeTests(kind, verdict) {
     if (code === 0) return;
     // The lines of the suites that passed do not help.
     const rest = said.replace(/^holdfast: .* in [\d.]+ s\n/gm, '').slice(-failureChars);
-    verdict.native = `${rest}(exit code ${code})`;
-    noteFailure('the native tests', verdict.native);
+    verdict.fail('the native tests', `${rest}(exit code ${code})`);
   };
   if (kind === 'plain') return { tests: step('--variant', 'plain') };
   const engine = step('holdfast-replica');
   return { engine, tests: engine.then(() => step('--sanitized')) };
 }
 
-/**
- * Runs a group of files. In Node.js 20, `timeout` limits each file. In 24, it limits each test, and a file that hangs
- * would run for ever, so the group is also cancelled if it has been silent for longer than that.
- */
-async function* runGroup(options) {
-  const silence = new AbortController();
-  setMaxListeners(0, silence.signal);
-  const timer = setTimeout(() => silence.abort(), timeoutMs * 1.05).unref();
-  for await (const event of run({ ...options, timeout: timeoutMs, signal: silence.signal })) {
-    timer.refresh();
-    yield event;
+const isEnd = ({ type }) => type === 'test:pass' || type === 'test:fail';
+
+/** A test says this if it has failed while the machine was too busy for the failure to mean anything. */
+const isInconclusive = ({ type, data }) =>
+  type === 'test:fail' && String(causeOf(data)?.message).startsWith('inconclusive: ');
+
+/** Runs one file, and yields its events without the totals at their end. */
+async function* eventsOf(file, options = {}) {
+  const limit = new AbortController();
+  const timer = setTimeout(() => limit.abort(new Error('the file has run out of time')), timeoutMs);
+  for await (const event of run({ files: [file], signal: limit.signal, ...options })) {
+    const isTotal =
+      event.type === 'test:diagnostic' &&
+      event.data.nesting === 0 &&
+      /^\w+ [\d.]+$/.test(event.data.message);
+    if (!isTotal && event.type !== 'test:summary') yield event;
   }
   clearTimeout(timer);
 }
 
-/**
- * Joins the events of all groups into one stream with one summary. The runner ends each run with
- * diagnostics such as "tests 12" and "pass 12", which are added up and reported at the end.
- */
-async function* inTurn(runs, native, verdict) {
-  const totals = new Map();
-  const seconds = new Map();
-  for (const { after, ...options } of runs) {
-    await native?.[after];
-    for await (const event of runGroup(options)) {
-      // A test marked as todo is a known problem, and its failure is counted as such.
-      const isOpen = event.data?.todo !== undefined && event.data.todo !== false;
-      if (event.type === 'test:fail' && !isOpen) {
-        verdict.failed = true;
-        noteFailedTest(event.data);
-      }
-      if (/^test:(pass|fail)$/.test(event.type) && event.data.nesting === 0 && event.data.file) {
-        const name = nameOf(event.data.file);
-        const ms = event.data.details.duration_ms;
-        seconds.set(name, (seconds.get(name) ?? 0) + ms / 1000);
-      }
-      const count = /^(\w+) ([\d.]+)$/.exec(event.data?.message ?? '');
-      if (event.type === 'test:diagnostic' && event.data.nesting === 0 && count !== null) {
-        totals.set(count[1], (totals.get(count[1]) ?? 0) + Number(count[2]));
-        continue;
-      }
-      if (event.type !== 'test:plan' || event.data.nesting > 0) yield event;
+/** Runs a file, and passes its events to `show`. Returns the names of its inconclusive tests, which are not counted. */
+async function runFile(file, verdict, show) {
+  const startedMs = performance.now();
+  const open = [];
+  for await (const event of eventsOf(file)) {
+    const { data } = event;
+    const isOpenSuite =
+      isEnd(event) && open.length > 0 && data.details.error?.failureType === 'subtestsFailed';
+    if (isInconclusive(event)) open.push(data.name);
+    if (isInconclusive(event) || isOpenSuite) {
+      const details = { ...data.details, error: undefined };
+      show({ type: 'test:pass', data: { ...data, details, skip: 'inconclusive; see the end' } });
+      continue;
     }
+    if (isEnd(event)) verdict.count(nameOf(file), event);
+    show(event);
   }
-  const slowest = slowestText(seconds);
-  if (slowest !== '') {
-    yield { type: 'test:diagnostic', data: { nesting: 0, message: `slowest: ${slowest}` } };
+  verdict.took(nameOf(file), (performance.now() - startedMs) / 1000);
+  return open;
+}
+
+/** Repeats one test of a file until it has a result, and counts that. Returns a line for the report. */
+async function repeat(file, name, verdict) {
+  const testNamePatterns = [new RegExp(`^${name.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')}$`)];
+  let result;
+  for (let left = repeats; left > 0; left--) {
+    const ends = [];
+    for await (const event of eventsOf(file, { testNamePatterns })) {
+      if (isEnd(event) && event.data.skip === undefined) ends.push(event);
+    }
+    result =
+      ends.find(({ type }) => type === 'test:fail') ?? ends.find(({ data }) => data.name === name);
+    result ??= { type: 'test:fail', data: { name, details: { error: 'it did not run' } } };
+    if (!isInconclusive(result)) break;
   }
-  for (const [name, total] of totals) {
-    const message = `${name} ${name === 'duration_ms' ? total.toFixed(0) : total}`;
-    yield { type: 'test:diagnostic', data: { nesting: 0, message } };
-  }
+  verdict.count(nameOf(file), result);
+  return `repeated alone: ${name}: ${causeOf(result.data) ?? 'it passed'}`;
 }
 
 await runMain(async () => {
@@ -176,17 +169,34 @@ await runMain(async () => {
   const files = args
     .slice(kind === null ? 0 : 2)
     .toSorted((one, other) => place(one) - place(other));
-  const runs = groups
-    .map(({ atOnce, has, after }) => ({
-      files: files.filter((file) => has(nameOf(file))),
-      concurrency: atOnce,
-      after,
-    }))
-    .filter((each) => each.files.length > 0);
-  const verdict = { failed: false, native: '' };
+  const verdict = new Verdict();
   const native = kind === null ? null : nativeTests(kind, verdict);
-  const report = Readable.from(inTurn(runs, native, verdict)).compose(new SpecReporter());
-  for await (const text of report) process.stdout.write(text);
-  if (verdict.native !== '') throw new StepError(`the native tests failed:\n${verdict.native}`);
-  return verdict.failed ? 1 : 0;
+  const report = new PassThrough({ objectMode: true });
+  report.pipe(new SpecReporter()).pipe(process.stdout);
+  const show = (event) => report.write(event);
+  const tell = (message) => show({ type: 'test:diagnostic', data: { nesting: 0, message } });
+
+  const inconclusive = [];
+  for (const { atOnce, has, after } of groups) {
+    const queue = files.filter((file) => has(nameOf(file), file));
+    await native?.[after];
+    const work = async () => {
+      for (let file = queue.shift(); file !== undefined; file = queue.shift()) {
+        // The reports of files that run side by side must not mix.
+        const held = [];
+        const names = await runFile(
+          file,
+          verdict,
+          files.length === 1 ? show : (event) => held.push(event),
+        );
+        held.forEach(show);
+        inconclusive.push(...names.map((name) => [file, name]));
+      }
+    };
+    await Promise.all(Array.from({ length: atOnce }, work));
+  }
+  for (const [file, name] of inconclusive) tell(await repeat(file, name, verdict));
+  verdict.summary().forEach(tell);
+  report.end();
+  return verdict.hasFailed ? 1 : 0;
 });

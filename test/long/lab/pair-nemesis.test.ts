@@ -33,11 +33,10 @@ const workloads: readonly (readonly [name: string, make: () => Workload, lacks?:
 
 describe('nemesis of a mirror that decides', { skip }, () => {
   for (const [name, make, needed] of workloads) {
-    const isOther =
-      (process.env['HOLDFAST_WORKLOAD'] ?? name) !== name && 'another one is asked for';
+    if ((process.env['HOLDFAST_WORKLOAD'] ?? name) !== name) continue;
     const absent = needed !== undefined && !existsSync(needed) && `needs ${needed}`;
     const title = `${name}: whatever happens, service comes back and nothing acknowledged is lost`;
-    test(title, { skip: isOther || absent }, async (t) => {
+    test(title, { skip: absent }, async (t) => {
       t.diagnostic(`first seed ${firstSeed}`);
       const startedMs = performance.now();
       const problems: string[] = [];

@@ -105,7 +105,7 @@ describe('files', () => {
       'bin',
       '.ci',
     ];
-    const top = ['README.md', 'CHANGELOG.md', 'package.json', 'binding.gyp'];
+    const top = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'package.json', 'binding.gyp'];
     const all = sources([...folders, ...top], ['']);
     // Pictures are no text.
     const texts = all.filter(({ text }) => !text.includes('\0'));

@@ -21,7 +21,8 @@ const replay = process.env['MIRROR_SEED'];
 const storm = process.env['MIRROR_STORM'] === '1';
 const chunk = 1000;
 const first = Number(process.env['MIRROR_FIRST'] ?? 1);
-const seeds = Number(process.env['MIRROR_SEEDS'] ?? 16_000);
+const seeds = Number(process.env['MIRROR_SEEDS'] ?? 1600);
+const storms = Math.ceil(seeds / 4);
 const regressions = JSON.parse(
   readFileSync(
     new URL('../../../../test/unit/sim/mirror-regressions.json', import.meta.url),
@@ -59,12 +60,12 @@ if (replay !== undefined) {
       });
     }
 
-    it('4000 storms, the application writes by itself: nothing lost, one answer, whole again', () => {
-      for (let seed = 1; seed <= 4000; seed++) mustHold(seed, { storm: true, ownWrites: true });
+    it(`${storms} storms, the application writes by itself: nothing lost, one answer, whole again`, () => {
+      for (let seed = 1; seed <= storms; seed++) mustHold(seed, { storm: true, ownWrites: true });
     });
 
     it('a mirror without replicated directories', () => {
-      for (let seed = 1; seed <= 500; seed++) mustHold(seed, { noData: true });
+      for (let seed = 1; seed <= Math.ceil(seeds / 32); seed++) mustHold(seed, { noData: true });
     });
 
     for (const { seed, found, storm = false } of regressions) {

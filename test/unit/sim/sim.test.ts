@@ -1,6 +1,6 @@
 /**
  * Tests the farm under faults. SIM_SEED=n replays one seed and prints its last transitions, and
- * SIM_SEEDS=n sets the number of seeds (2,000). SIM_VARIANT=ask, standby or hearsay applies both to
+ * SIM_SEEDS=n sets the number of seeds (200). SIM_VARIANT=ask, standby or hearsay applies both to
  * that variant. A seed that has ever failed is added to regressions.json with what it found.
  */
 import assert from 'node:assert/strict';
@@ -14,7 +14,8 @@ type Variant = keyof typeof variants;
 const chosen = (process.env['SIM_VARIANT'] ?? 'plain') as Variant;
 assert.ok(chosen in variants, `SIM_VARIANT must be one of ${Object.keys(variants).join(', ')}`);
 const replay = process.env['SIM_SEED'];
-const seeds = Number(process.env['SIM_SEEDS'] ?? 2000);
+const seeds = Number(process.env['SIM_SEEDS'] ?? 200);
+const searchSeeds = Math.max(seeds, 2000);
 const chunk = 250;
 /**
  * Seeds that found planted bugs. They are tried first, because searching for such seeds takes
@@ -89,14 +90,14 @@ if (replay !== undefined) {
   describe('planted bugs are found', () => {
     for (const mutant of mutants) {
       it(mutant.name, (t) => {
-        const all = Array.from({ length: seeds }, (_, at) => at + 1);
+        const all = Array.from({ length: searchSeeds }, (_, at) => at + 1);
         for (const seed of [...finders, ...all]) {
           const result = runSeed(seed, mutant);
           if (result.rule === null || !mutant.breaks.includes(result.rule)) continue;
           t.diagnostic(`seed ${seed}: ${result.text}`);
           return;
         }
-        assert.fail(`not found by ${seeds} seeds`);
+        assert.fail(`not found by ${searchSeeds} seeds`);
       });
     }
   });

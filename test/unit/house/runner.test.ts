@@ -1,0 +1,72 @@
+/** Tests that the runner never reports more than the tests have shown, and that no test is left out. */
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { root, sources } from '../../support/house/source.ts';
+
+/** Runs a test file with this body, in which `attempt` counts the runs of the file. */
+function run(body: string, env: Record<string, string> = {}) {
+  const folder = mkdtempSync(join(tmpdir(), 'holdfast-runner-'));
+  const file = join(folder, 'one.test.mjs');
+  const head = `import { describe, test } from 'node:test';
+    import { appendFileSync, statSync } from 'node:fs';
+    appendFileSync('${folder}/runs', '.');
+    const attempt = statSync('${folder}/runs').size;`;
+  try {
+    writeFileSync(file, head + body);
+    return spawnSync(process.execPath, [`${root}tools/lib/tests.mjs`, file], {
+      encoding: 'utf8',
+      env,
+    });
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
+test('skipped tests and suites are counted with their reason, and fail where skips are refused', () => {
+  const body = `test('a', () => {}); test('b', (t) => t.skip('there is no disk'));
+    describe('c', { skip: 'there is no disk' }, () => test('d', () => {}));`;
+  const { status, stdout } = run(body);
+  assert.match(stdout, /2 skipped: there is no disk\n.*pass 1\n.*skipped 2\n/s);
+  assert.equal(status, 0);
+  assert.equal(run(body, { HOLDFAST_NO_SKIPS: '1' }).status, 1);
+});
+
+const busy = `throw new Error('inconclusive: the machine was busy');`;
+const row = (body: string, other = ''): string =>
+  `describe('rows', () => { test('a (1)', (t) => { ${body} }); test('b', () => { ${other} }); });`;
+
+test('an inconclusive test is repeated without the others, and passes if it then holds', () => {
+  const { status, stdout } = run(row(`if (attempt < 3) ${busy}`, 'if (attempt > 1) throw 1;'), {
+    HOLDFAST_NO_SKIPS: '1',
+  });
+  assert.match(stdout, /pass 2\n.*fail 0\n/);
+  assert.equal(status, 0);
+});
+
+for (const [title, body] of Object.entries({
+  'a test stays inconclusive': row(busy),
+  'a repeated test fails': row(`if (attempt === 1) ${busy} if (attempt === 2) throw 1;`),
+  'a repeated test does not run': row(`if (attempt === 1) ${busy} t.skip();`),
+  'a test fails beside an inconclusive one': row(`if (attempt === 1) ${busy}`, 'throw 1;'),
+  'a test fails only the first time': row('if (attempt === 1) throw 1;'),
+  'a file is killed': row('', `process.kill(process.pid, 'SIGKILL');`),
+})) {
+  test(`the run fails if ${title}`, () => {
+    const { status, stdout } = run(body);
+    assert.match(stdout, /\bfail 1\n/);
+    assert.equal(status, 1);
+  });
+}
+
+test('each test file is in a tier that runs as a whole, or in exactly one share', async () => {
+  const { shares } = (await import(`${root}tools/lib/tiers.mjs`)) as { shares: () => string[][] };
+  const isTest = (path: string): boolean => path.endsWith('.test.ts');
+  const rest = sources(['test'], ['.ts'])
+    .map(({ path }) => path)
+    .filter((path) => isTest(path) && !/^test\/(unit|smoke|system|vm)\//.test(path));
+  assert.deepEqual(shares().flat().filter(isTest).sort(), rest.sort());
+});

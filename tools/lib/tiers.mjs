@@ -1,0 +1,58 @@
+/** Finds test files. A tier is a folder of test/, and CONTRIBUTING.md says what belongs in each. */
+import { existsSync, readFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
+import { filesBelow } from './build.mjs';
+import { root } from './step.mjs';
+
+/** Returns whether a name contains one of the patterns. Without patterns, every name matches. */
+export const matches = (name, patterns) =>
+  patterns.length === 0 || patterns.some((pattern) => name.includes(pattern));
+
+/** Returns paths like "test/unit/core/farm.test.ts". A pattern may leave out the tier, as in "test/core". */
+export function testFiles(tiers, patterns = []) {
+  const wanted = patterns.map((pattern) =>
+    pattern
+      .replace(`${root}/`, '')
+      .replace(/^(\.\/)?(dist\/)?/, '')
+      .replace(/\.js$/, '.ts'),
+  );
+  return tiers.flatMap((tier) =>
+    filesBelow(join(root, 'test', tier))
+      .map((file) => relative(root, file))
+      .filter((file) => file.endsWith('.test.ts'))
+      .filter((file) => matches(file, wanted) || matches(file.replace(`/${tier}/`, '/'), wanted)),
+  );
+}
+
+export const compiled = (file) => join(root, 'dist', file.replace(/\.ts$/, '.js'));
+
+/** Returns whether a test file, or a file beside it that it imports, mentions something. */
+export function mentions(file, pattern, seen = new Set()) {
+  if (seen.has(file) || !existsSync(join(root, file))) return false;
+  seen.add(file);
+  const text = readFileSync(join(root, file), 'utf8');
+  const imports = [...text.matchAll(/\bfrom\s'(\.\/[^']+)'/g)].map(([, path]) =>
+    join(dirname(file), path),
+  );
+  return pattern.test(text) || imports.some((next) => mentions(next, pattern, seen));
+}
+
+export const needsFirstVersion = (file) => mentions(file, /first-version\.mjs/);
+export const needsSanitizers = (file) => file.endsWith('/sanitized.test.ts');
+
+/**
+ * Divides the long and the package tests into shares of similar length. Tests that need the same costly build stay
+ * together. Each share is a program of tools/ with its arguments.
+ */
+export function shares() {
+  const [long, packaged] = [testFiles(['long']), testFiles(['package'])];
+  const plain = long.filter((file) => !needsSanitizers(file));
+  const quarters = [0, 1, 2, 3].map((part) => plain.filter((_, at) => at % 4 === part));
+  return [
+    ...quarters.map((files) => ['test.mjs', '--long', ...files]),
+    ['test.mjs', '--long', ...long.filter(needsSanitizers)],
+    ['test-package.mjs', ...packaged.filter(needsFirstVersion)],
+    ['test-package.mjs', ...packaged.filter((file) => !needsFirstVersion(file))],
+    ['test-package.mjs', 'lintian', 'reproducible'],
+  ];
+}
