@@ -10,17 +10,21 @@ const file = new URL('../docs/reference/faults.json', import.meta.url);
 
 const head = `# Faults survived
 
-This page lists the faults that a mirror survives, and what each of them costs. Every row is an automated test with two servers and a witness in
+This page lists what each fault does to a mirror, and what it costs. Those marked **not survived** cut the clients off although a server could serve them.
+Every row is an automated test with two servers and a witness in
 network namespaces on one machine. The servers have two networks, the profile \`default\`, and an application behind the virtual IP that acknowledges a
-record after it has synced it. Before, during and after each fault, the test checks the following:
+record after it has synced it. Some settings differ from the defaults and shorten the waits: \`sendtimeout\` is 3 s instead of 30, \`locktimeout\` is 2 s instead of 100, and
+\`<ready>\` asks every 100 ms. Restarts are not limited. Before, during and after each fault, the test checks the following:
 
 - Three clients write records and remember which ones were acknowledged: **no acknowledged record is lost**.
 - Every answer contains the start time of its application and the current time: **two applications never answer at the same time**.
 - A sniffer and a prober watch the virtual IP: **no request is answered by two servers**.
-- At the end, one server is primary and the other one is in sync: **the mirror recovers automatically**, without an order from an operator.
+- At the end, one server is primary and the other one is in sync: **the mirror recovers** once the fault has ended, and needs an operator only where the row says so.
 
-A fault has no figures if one of these checks failed in any round. \`npm run bench -- faults\` runs all of them and writes the figures. The tests
-\`test/long/lab/fault-rows-*.test.ts\` run those that are not marked *long*, and check the behaviour, not the figures.
+A fault has no figures if one of these checks failed in any round, or if it has not been measured in its present form.
+\`npm run bench -- faults\` runs all of them and writes the figures. The tests
+\`test/long/lab/fault-rows-*.test.ts\` run those that are not marked *long*, and check the behaviour, not the figures. If roles change unexpectedly
+while the test machine stands still, the test is repeated alone, and fails if that keeps happening.
 
 - *reported*: from the fault to the first line about it in the event journal of a server. A missed heartbeat is reported long before it counts.
 - *address*: the longest time without an answer to an echo request to the virtual IP.

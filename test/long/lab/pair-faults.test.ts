@@ -4,7 +4,8 @@ import { after, before, beforeEach, describe, test } from 'node:test';
 import type { LoadGenerator } from '../../../src/lab/clients.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { dir, module, Pair } from '../../support/lab/pair-support.ts';
-import { agentCommand, engineCommand, eventually, skip } from '../../support/lab/support.ts';
+import { eventually, skip } from '../../support/lab/support.ts';
+import { killAgent } from '../../support/lab/fault-support.ts';
 
 describe('faults of a mirror that decides', { skip, timeout: 600_000 }, () => {
   let pair: Pair;
@@ -39,30 +40,6 @@ describe('faults of a mirror that decides', { skip, timeout: 600_000 }, () => {
 
   const answeredBy = (host: Host): Promise<unknown> =>
     load.until(({ clientsByServer }) => clientsByServer[host.name] === 5, 30_000);
-
-  /** Waits for answers from the other server, then prints how long there were none. */
-  async function movesTo(host: Host, what: string): Promise<void> {
-    await answeredBy(host);
-    const { longestGapUs, doubles } = await load.stats();
-    assert.equal(doubles, 0);
-    console.log(`${what}: ${Math.round(longestGapUs / 1000)} ms without an answer`);
-  }
-
-  test('a primary that is cut off from everybody ends its service, and the other takes over', async (t) => {
-    await load.mark('isolated');
-    const writer = await pair.writer(a, 'isolated');
-    t.after(() => pair.lab.heal());
-    await pair.lab.cutAll(a.name);
-    await movesTo(b, 'primary isolated');
-    await pair.becomes(b, 'ALONE Ready');
-    await pair.becomes(a, 'WAIT NotReady');
-    await pair.assertWritten(b, writer.last(), 'isolated');
-    assert.equal((await pair.status(a)).pair?.vip?.open, false);
-    await pair.lab.heal();
-    await pair.becomes(a, 'SECOND Ready');
-    await pair.becomes(b, 'PRIM Ready');
-    await pair.assertWritten(a, writer.last(), 'isolated');
-  });
 
   test('a secondary that is cut off does not take over, and costs the writer a moment', async (t) => {
     await load.mark('second isolated');
@@ -99,30 +76,7 @@ describe('faults of a mirror that decides', { skip, timeout: 600_000 }, () => {
     });
   });
 
-  test('an engine of which nothing is left: the other server takes over', async () => {
-    await load.mark('engine');
-    // Both processes are stopped first, because each would start the other one again.
-    assert.equal(a.kill(engineCommand, 'SIGSTOP'), 2);
-    assert.equal(a.kill(engineCommand), 2);
-    await movesTo(b, 'engine of the primary killed');
-    await pair.becomes(a, 'SECOND Ready');
-    await pair.becomes(b, 'PRIM Ready');
-  });
-
-  test('an engine of the secondary of which nothing is left is started again', async () => {
-    await load.mark('second engine');
-    const writer = await pair.writer(a, 'second-engine');
-    assert.equal(b.kill(engineCommand, 'SIGSTOP'), 2);
-    assert.equal(b.kill(engineCommand), 2);
-    await pair.goesOn(writer, 20);
-    await pair.becomes(b, 'SECOND Ready');
-    await pair.becomes(a, 'PRIM Ready');
-    assert.equal((await load.stats()).moves, 0);
-    writer.process.kill('SIGKILL');
-    await pair.assertWritten(b, writer.last(), 'second-engine');
-  });
-
-  test('an application that ceases to answer is started again', async () => {
+  test('an application that is killed is started again, and the restart is counted', async () => {
     assert.equal(a.kill(/lab_tool serve/), 1);
     // The restart counter is checked, because the virtual IP may be closed too briefly to be
     // noticed.
@@ -166,7 +120,7 @@ describe('faults of a mirror that decides', { skip, timeout: 600_000 }, () => {
     for (const host of [b, a]) await pair.cluster.client(host).command(name, 'stop');
   });
 
-  test('a secondary whose disk is full is given up by a new epoch, and not before', async () => {
+  test('a secondary whose disk is full is given up by a new epoch', async () => {
     const full = 'full';
     const small = '/run/data3';
     const there = (host: Host) => pair.cluster.client(host).module(full);
@@ -251,20 +205,11 @@ describe('faults of a mirror that decides', { skip, timeout: 600_000 }, () => {
     await pair.cluster.client(b).failover(module, true);
   });
 
-  test('after both lost their power the service comes back by itself, with all data', async () => {
-    const writer = await pair.writer(a, 'both');
-    await Promise.all([a.power(), b.power()]);
-    const count = writer.last();
-    await Promise.all([pair.boot(a), pair.boot(b)]);
-    await pair.settled();
-    for (const host of [a, b]) await pair.assertWritten(host, count, 'both');
-  });
-
   test('agents that are killed at any moment lose nothing', async () => {
     const writer = await pair.writer(a, 'kills');
     for (let round = 0; round < 4; round++) {
       const host = round % 2 === 0 ? a : b;
-      host.kill(agentCommand);
+      await killAgent(host);
       await pair.goesOn(writer);
     }
     await pair.becomes(a, 'PRIM Ready');

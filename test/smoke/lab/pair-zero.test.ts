@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { LabCluster, setMacros } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';
@@ -41,15 +42,13 @@ describe('a mirror from nothing', { skip: absent, timeout: 400_000 }, () => {
   const ask = (words: string): Promise<string> =>
     sh(lab.host('user'), `curl -fsS --max-time 2 ${words} http://${vip}/notes`);
 
-  test('a witness joins, and cluster.xml names it', async () => {
-    const w1 = lab.host('w1');
-    const token = /hf1\.\S+/.exec(await cli(db1, 'cluster', 'token'))?.[0] ?? '';
-    const joined = await cli(
-      w1,
-      ...['witness', 'join', db1.address(), '--token', token, '--name', 'w1'],
+  const answers = (host: Host): Promise<true> =>
+    eventually(`an answer of ${host.name}`, async () =>
+      (await ask('-i').catch(() => '')).includes(`X-Holdfast-Node: ${host.name}`) ? true : null,
     );
-    const line = /<arbiter .*\/>/.exec(joined)?.[0].replace('ADDRESS', w1.address()) ?? '';
-    assert.match(line, /type="witness" name="w1"/);
+
+  async function runWitness(): Promise<void> {
+    const w1 = lab.host('w1');
     const main = join(process.cwd(), 'dist/programs/holdfast.js');
     const listen = `${w1.address()}:9530`;
     await w1.spawn([process.execPath, main, 'witness', 'run', '--listen', listen]);
@@ -59,6 +58,18 @@ describe('a mirror from nothing', { skip: absent, timeout: 400_000 }, () => {
         () => null,
       ),
     );
+  }
+
+  test('a witness joins, and cluster.xml names it', async () => {
+    const w1 = lab.host('w1');
+    const token = /hf1\.\S+/.exec(await cli(db1, 'cluster', 'token'))?.[0] ?? '';
+    const joined = await cli(
+      w1,
+      ...['witness', 'join', db1.address(), '--token', token, '--name', 'w1'],
+    );
+    const line = /<arbiter .*\/>/.exec(joined)?.[0].replace('ADDRESS', w1.address()) ?? '';
+    assert.match(line, /type="witness" name="w1"/);
+    await runWitness();
     const xml = await cli(db1, 'cluster', 'config');
     db1.writeFile('/run/new.xml', xml.replace('</lans>', `</lans>\n  ${line}`));
     await cli(db1, 'cluster', 'config', '/run/new.xml');
@@ -86,9 +97,7 @@ describe('a mirror from nothing', { skip: absent, timeout: 400_000 }, () => {
   test('the plug of the primary: the user goes on with the other server, with every note', async () => {
     const startMs = performance.now();
     await db1.power();
-    await eventually('an answer of db2', async () =>
-      (await ask('-i').catch(() => '')).includes('X-Holdfast-Node: db2') ? true : null,
-    );
+    await answers(db2);
     console.log(`notes: ${Math.round(performance.now() - startMs)} ms without an answer`);
     assert.equal(await ask(''), '1 one\n');
     assert.equal(await ask('-d two'), '2\n');
@@ -117,5 +126,36 @@ describe('a mirror from nothing', { skip: absent, timeout: 400_000 }, () => {
     assert.ok(alerts.includes('module.notes.arbiter'), alerts.join());
     assert.equal(await ask('-d three'), '3\n');
     await becomes(db1, 'PRIM Ready');
+  });
+
+  test('when the witness is back, roles can change again', async () => {
+    await runWitness();
+    for (const host of [db1, db2]) {
+      await eventually(`the witness to answer ${host.name}`, async () =>
+        (await cluster.client(host).module('notes')).pair?.arbiter.state === 'ok' ? true : null,
+      );
+    }
+    await cli(db1, 'swap', 'notes');
+    await becomes(db2, 'PRIM Ready');
+    await becomes(db1, 'SECOND Ready');
+    await answers(db2);
+  });
+
+  test('without the witness nobody takes over; when it is back, somebody does', async () => {
+    const status = () => cluster.client(db1).module('notes');
+    const epoch = (await status()).pair?.record?.epoch ?? Infinity;
+    assert.ok(lab.host('w1').kill(/holdfast-witness/) > 0);
+    await db2.power();
+    await eventually('the secondary to miss the arbiter', async () =>
+      /arbiter/.exec((await status()).why.join()),
+    );
+    // This is longer than a takeover takes.
+    await delay(2000);
+    assert.equal((await status()).state, 'SECOND');
+    await runWitness();
+    await answers(db1);
+    await becomes(db1, 'ALONE Ready');
+    assert.equal(await ask(''), '1 one\n2 two\n3 three\n');
+    assert.ok(((await status()).pair?.record?.epoch ?? 0) > epoch);
   });
 });

@@ -1,11 +1,11 @@
-/** Tests that neighbours with an old entry for a virtual IP learn its new location. */
+/** Tests what a starting farm reports, and that neighbours with an old entry for its virtual IP learn the new location. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { assertMetrics } from '../../support/prometheus.ts';
 import { eventually, Farm, onAll, skip, waysOf } from '../../support/lab/support.ts';
 
-describe('neighbours that know a virtual IP from before', { skip, timeout: 120_000 }, () => {
+describe('a farm that starts', { skip, timeout: 120_000 }, () => {
   let farm: Farm;
   before(async () => {
     farm = await Farm.up({ on: ['s3'] });
@@ -44,37 +44,7 @@ describe('neighbours that know a virtual IP from before', { skip, timeout: 120_0
     assertMetrics([await farm.cluster.client(farm.host('s3')).metrics()], 'farm');
   });
 
-  test('learn of a farm that starts with it', async () => {
-    const former = farm.host('s3');
-    for (const mode of farm.modes) await farm.cluster.client(former).command(mode, 'stop');
-    await remember(former.mac());
-    await farm.members(['s1', 's2']);
-    await learn(farm.host('s1').mac(), farm.host('s2').mac());
-  });
-
-  test('learn of a device that comes back later with another MAC address', async () => {
-    await farm.members(['s1']);
-    // By then, the announcements because of the departed server are over.
-    await delay(3000);
-    const mac = '02:68:66:00:00:77';
-    await remember(farm.host('s1').mac());
-    // With this setting, the kernel does not remove addresses, so nothing has to be restored when
-    // the link comes up.
-    const keep = 'sysctl -qw net.ipv6.conf.eth0.keep_addr_on_down=1';
-    const script = `${keep}; ip link set eth0 down; ip link set eth0 address ${mac}; sleep 4; ip link set eth0 up`;
-    await farm.host('s1').exec(['sh', '-c', script]);
-    await learn(mac);
-  });
-});
-
-describe('a server whose application still starts', { skip, timeout: 120_000 }, () => {
-  let farm: Farm;
-  before(async () => {
-    farm = await Farm.up({ on: ['s1'], modes: ['invisible'] });
-  });
-  after(async () => farm?.down());
-
-  test('does not say that it serves', async () => {
+  test('a server whose application still starts does not say that it serves', async () => {
     const host = farm.host('s2');
     const script = '/etc/holdfast/modules/invisible/bin/start_both';
     const wait = '2i while [ ! -e /run/go ]; do sleep 0.05; done';
@@ -90,5 +60,28 @@ describe('a server whose application still starts', { skip, timeout: 120_000 }, 
     await eventually('it to serve', async () => {
       return (await farm.status('invisible', 's2')).farm?.serving === true || null;
     });
+    await farm.members(['s3']);
+  });
+
+  test('neighbours learn of a farm that starts with a virtual IP that they know from before', async () => {
+    const former = farm.host('s3');
+    for (const mode of farm.modes) await farm.cluster.client(former).command(mode, 'stop');
+    await remember(former.mac());
+    await farm.members(['s1', 's2']);
+    await learn(farm.host('s1').mac(), farm.host('s2').mac());
+  });
+
+  test('neighbours learn of a device that comes back later with another MAC address', async () => {
+    await farm.members(['s1']);
+    // By then, the announcements because of the departed server are over.
+    await delay(3000);
+    const mac = '02:68:66:00:00:77';
+    await remember(farm.host('s1').mac());
+    // With this setting, the kernel does not remove addresses, so nothing has to be restored when
+    // the link comes up.
+    const keep = 'sysctl -qw net.ipv6.conf.eth0.keep_addr_on_down=1';
+    const script = `${keep}; ip link set eth0 down; ip link set eth0 address ${mac}; sleep 4; ip link set eth0 up`;
+    await farm.host('s1').exec(['sh', '-c', script]);
+    await learn(mac);
   });
 });

@@ -89,6 +89,12 @@ export async function strike(world: Watched, service: Service, fault: Fault): Pr
     await world.until(`${name} to answer again`, () => world.isWell(service), restartMs);
     healedMs = uptime() * 1000 - beganMs;
   } else {
+    const alert = `module.${name}.${found.monitor.replaceAll('.', ':')}`;
+    await world.until(`${name} to show ${fault.shows}`, async () =>
+      fault.shows === 'WAIT'
+        ? (await client.module(name)).state === 'WAIT'
+        : (await client.status()).alerts.some(({ id }) => id === alert),
+    );
     if (fault.result === 'reported')
       assert.ok(await world.succeeds(ask), `${name} does not answer`);
     if (fault.undo !== undefined) await world.sh(fault.undo(service));

@@ -16,6 +16,8 @@ export interface Fault {
   readonly result: 'healed' | 'reported' | 'lasting';
   /** What Holdfast does, as the table says it. */
   readonly reaction: string;
+  /** What the status must show while a fault lasts that no restart heals. */
+  readonly shows?: 'an alert' | 'WAIT';
   /** A shell script. */
   readonly strike: (service: Service) => string;
   /** Ends a fault that a restart does not heal. */
@@ -52,10 +54,11 @@ export const faults: readonly Fault[] = [
     strike: ({ port }) => `ss -K -ltn 'sport = :${port}' && ! ss -Hltn 'sport = :${port}' | grep .`,
   },
   {
-    name: 'has a disk that is full',
+    name: 'has a disk with only 4 KiB left',
     monitors: ['filesystem'],
     result: 'reported',
     reaction: 'keeps running, with an alert',
+    shows: 'an alert',
     strike: ({ name }) =>
       `cd /run/disks/${name} && fallocate -l $(($(stat -f -c '%a * %S' .) - 4096)) filler`,
     undo: ({ name }) => `rm /run/disks/${name}/filler`,
@@ -65,6 +68,7 @@ export const faults: readonly Fault[] = [
     monitors: ['disk'],
     result: 'lasting',
     reaction: 'needs the disk; an alert says so',
+    shows: 'an alert',
     strike: ({ name }) => `pkill -STOP -f '^bindfs .*/run/disks/${name} '`,
     undo: ({ name }) => `pkill -CONT -f '^bindfs .*/run/disks/${name} '`,
   },
@@ -73,6 +77,7 @@ export const faults: readonly Fault[] = [
     monitors: ['intf'],
     result: 'lasting',
     reaction: 'waits until the link is back',
+    shows: 'WAIT',
     strike: () => 'ip link set eth0 down',
     undo: () => 'ip link set eth0 up',
   },

@@ -89,10 +89,7 @@ export const rows: readonly Row[] = [
   {
     number: 10,
     fault: 'both servers lose their power, both return',
-    proofs: [
-      [faults, 'after both lost their power the service comes back by itself'],
-      ['test/system/replica/resync-return.test.ts', 'both pulled, both back as they were'],
-    ],
+    proofs: [['test/system/replica/resync-return.test.ts', 'both pulled, both back as they were']],
   },
   {
     number: 11,
@@ -114,7 +111,7 @@ export const rows: readonly Row[] = [
     fault: 'the witness is down, then a server fails',
     proofs: [
       [
-        'test/system/lab/pair-witness.test.ts',
+        'test/smoke/lab/pair-zero.test.ts',
         'without the witness nobody takes over; when it is back',
       ],
     ],
@@ -141,16 +138,13 @@ export const rows: readonly Row[] = [
   {
     number: 18,
     fault: 'the primary is cut off from all',
-    proofs: [[faults, 'a primary that is cut off from everybody ends its service']],
+    proofs: [[sim, 'the primary is cut off from everything: it is silent, the other answers']],
   },
   { number: 19, fault: 'the servers are cut, and the witness sees the secondary only' },
   {
     number: 20,
     fault: 'one of two networks is down',
-    proofs: [
-      ['test/long/lab/fault-network.test.ts', 'one of two networks down: an alert'],
-      [sim, 'the connection of the engines alone: the primary goes on alone'],
-    ],
+    proofs: [[sim, 'the connection of the engines alone: the primary goes on alone']],
   },
   {
     number: 21,
@@ -161,7 +155,7 @@ export const rows: readonly Row[] = [
     number: 22,
     fault: 'loss of 1, 5, 10, 20, 30 % on all links',
     proofs: [[sim, '10 % of everything is lost for a minute']],
-    note: 'Seconds here, a minute of simulated time there; not 24 hours.',
+    note: 'The loss lasts 5 s in the lab and a minute in the simulator. The lab checks that clients are served after it, not during it.',
   },
   {
     number: 23,
@@ -240,10 +234,13 @@ export const rows: readonly Row[] = [
         'native/test/beat_detector.cc',
         'detector: clocks that drift apart for hours keep the point within a few ms',
       ],
-      ['native/test/beat_engine.cc', 'engine: two nodes reach each other, whatever their clocks'],
-      ['test/unit/core/mirror-timing.test.ts', 'default and fast: the address is free in time'],
+      ['test/unit/sim/mirror.test.ts', 'nothing lost, one answer, whole again'],
+      [
+        'test/unit/core/mirror-timing.test.ts',
+        'suspicion, head start, lease and grace follow one another',
+      ],
     ],
-    note: 'Hosts of a lab share the kernel’s clock; the rates are those of the heartbeat engine’s simulated clocks. The grace allows 1 %.',
+    note: 'Hosts of a lab share the kernel’s clock, so only simulated clocks have different rates. The grace allows 1 %.',
   },
   { number: 36, fault: 'no processor time' },
   {
@@ -267,7 +264,7 @@ export const rows: readonly Row[] = [
     number: 39,
     fault: 'the data disk is full',
     proofs: [
-      [faults, 'a secondary whose disk is full is given up by a new epoch, and not before'],
+      [faults, 'a secondary whose disk is full is given up by a new epoch'],
       [
         'test/long/replica/resync-cut.test.ts',
         'the disk of the target fills: it is made equal when there is room',
@@ -278,6 +275,7 @@ export const rows: readonly Row[] = [
     number: 40,
     fault: 'write errors on the primary',
     proofs: [
+      ['native/test/replica_marks.cc', 'marks: a failing disk fails the guard'],
       [
         'test/unit/core/mirror-orders.test.ts',
         'a primary whose disk failed gives way to a secondary that has everything',
@@ -289,6 +287,10 @@ export const rows: readonly Row[] = [
     number: 41,
     fault: 'write errors on the secondary',
     proofs: [
+      [
+        'native/test/replica_receiver.cc',
+        'receiver: a journal that cannot be written ends this copy',
+      ],
       [
         'native/test/replica_receiver.cc',
         'receiver: a change that cannot be applied ends this copy',
@@ -306,11 +308,6 @@ export const rows: readonly Row[] = [
     fault: 'fsync fails once',
     proofs: [
       [
-        'native/test/replica_receiver.cc',
-        'receiver: a journal that cannot be written ends this copy',
-      ],
-      ['native/test/replica_marks.cc', 'marks: a failing disk fails the guard'],
-      [
         'native/test/replica_link.cc',
         'link: a local failure is said once and is in the superblock',
       ],
@@ -320,6 +317,7 @@ export const rows: readonly Row[] = [
     number: 45,
     fault: 'writes that were not synced are lost at a power cut, or torn',
     proofs: [
+      ['test/vm/power-cuts.test.ts', 'power cuts on disks that forget'],
       [
         'native/test/replica_power.cc',
         'power: all that was acknowledged is found, and nothing that was never sent',
@@ -330,7 +328,7 @@ export const rows: readonly Row[] = [
       ],
       ['test/system/replica/marks.test.ts', 'what differs after a loss of power is marked'],
     ],
-    note: 'On images of their own, whose unsynced pages are thrown away; the lab’s own power cut loses no page.',
+    note: 'The lab’s own power cut loses no page, so these faults shut down an ext4 image, which discards its unwritten pages. `npm run test:vm` also cuts the power of virtual servers, on ext4 and XFS, whose disks forget everything that was not flushed.',
   },
   { number: 46, fault: 'bit rot on one copy' },
   {
@@ -389,7 +387,11 @@ export const rows: readonly Row[] = [
   {
     number: 51,
     fault: 'a virtual machine is paused',
-    proofs: [[sim, 'the whole server stands still for 60 s']],
+    proofs: [
+      ['test/vm/pause.test.ts', 'a primary that was paused for 15 s'],
+      [sim, 'the whole server stands still for 60 s'],
+    ],
+    note: 'A lab stops only processes, and the kernel ends the lease on time. A paused virtual machine also stops its clock, and may answer for up to two heartbeats after it resumes; `npm run test:vm` tests that.',
   },
   {
     number: 52,
@@ -402,6 +404,7 @@ export const rows: readonly Row[] = [
     number: 53,
     fault: 'two versions side by side',
     proofs: [
+      ['test/package/mixed.test.ts', 'a cluster of the first version, joined by this one'],
       [
         'test/unit/host/store.test.ts',
         'a lower version is read, a higher one is refused and left in place',
@@ -411,7 +414,7 @@ export const rows: readonly Row[] = [
         'a node of the CA that cluster.xml does not name, and another protocol',
       ],
     ],
-    note: 'There is one release so far: what speaks another version is refused.',
+    note: '`npm run test:package` runs this version beside the first one. Servers without a common version of a protocol refuse each other.',
   },
   {
     number: 54,
@@ -422,8 +425,8 @@ export const rows: readonly Row[] = [
         'test/unit/api/peers.test.ts',
         'a certificate of another CA, none, an older TLS, and no TLS',
       ],
-      ['native/test/beat_engine.cc', 'engine: faults are events when they come and when they go'],
-      ['test/unit/host/timing.test.ts', 'is refused where the cluster detects later'],
+      ['test/long/lab/module-changes.test.ts', 'ports that differ raise an alert'],
+      ['test/long/lab/farm-rules.test.ts', 'a server with another filter stays out and says why'],
     ],
   },
   {
@@ -455,7 +458,13 @@ export const rows: readonly Row[] = [
   {
     number: 58,
     fault: 'a fence device is out of reach',
-    note: 'A mirror decides by its arbiter and its lease; nothing waits for a fence device.',
+    proofs: [
+      [
+        'test/unit/arbiter/fence-agent.test.ts',
+        'an agent that hangs is ended, with what it started',
+      ],
+    ],
+    note: 'With the arbiter `fence`, there is no takeover until the power switch answers; only the call of the switch is tested for this. The other arbiters use no such device.',
   },
   {
     number: 59,
@@ -470,8 +479,11 @@ export const rows: readonly Row[] = [
   },
   {
     number: 60,
-    fault: 'farm: a member dies, half of it is cut off, a member flaps',
+    fault:
+      'farm: a member loses a network or dies, the farm is split, members come and go at random',
     proofs: [
+      ['test/long/lab/fault-network.test.ts', 'one of two networks down: an alert'],
+      ['test/system/lab/farm-link.test.ts', 'a server that only the clients do not reach'],
       [
         'test/long/lab/fault-power.test.ts',
         'the power of the leader is pulled, then that of the next',

@@ -3,6 +3,7 @@
  * the programs on a server use a preloaded library that adds the value in a file
  * (test/fixtures/clock/shift.cc).
  */
+import assert from 'node:assert/strict';
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Host } from '../../../../src/lab/host.ts';
@@ -39,6 +40,9 @@ async function jumps(world: World, ms: number): Promise<void> {
   await world.stays();
   const ids = await world.lab.cut(world.primary.name, world.secondary.name);
   await world.alone();
+  const [newest] = await world.pair.cluster.client(host).events({ limit: 1 });
+  const hours = Math.round(((newest?.wallMs ?? 0) - Date.now()) / hourMs);
+  assert.equal(hours, ms / hourMs, 'the agent sees the shifted clock');
   for (const id of ids) await world.lab.heal(id);
   await world.pair.settled();
 }

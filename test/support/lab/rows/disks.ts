@@ -80,36 +80,22 @@ async function primaryFull(world: World): Promise<void> {
 
 async function secondaryFull(world: World): Promise<void> {
   const host = world.secondary;
+  // A failed copy is not used until an operator, or a restart, confirms that it has been repaired.
+  world.undo(() => cycle(world, host));
   await fill(world, host);
   const script = `dd if=/dev/zero of=${dir}/more bs=64k count=32 conv=fsync 2>&1; rm -f ${dir}/more`;
   const done = world.pair.sh(world.primary, script);
   await world.alone();
   await done;
-  // A failed copy is not used until an operator, or a restart, confirms that it has been repaired.
-  world.undo(() => cycle(world, host));
 }
 
-async function frozen(world: World, host: Host, ms: number): Promise<void> {
+/** Suspends the disk of a server until `meanwhile` has ended. */
+async function frozen(host: Host, meanwhile: () => Promise<void>): Promise<void> {
   await host.exec(['fsfreeze', '-f', disk], { timeoutMs });
   try {
-    await delay(ms);
+    await meanwhile();
   } finally {
     await host.exec(['fsfreeze', '-u', disk], { timeoutMs });
-  }
-  await world.served();
-}
-
-/**
- * Suspends the disk. Operations that have begun do not end, and the other server takes over
- * meanwhile.
- */
-async function hangs(world: World): Promise<void> {
-  const { primary } = world;
-  await primary.exec(['fsfreeze', '-f', disk], { timeoutMs });
-  try {
-    await world.moves();
-  } finally {
-    await primary.exec(['fsfreeze', '-u', disk], { timeoutMs });
   }
 }
 
@@ -163,6 +149,8 @@ async function bothPulled(world: World): Promise<void> {
 }
 
 async function primaryPulled(world: World): Promise<void> {
+  // A primary that noticed the failure of its disk would begin to hand the service over.
+  await world.lab.pause(world.primary.name);
   await pull(world.primary);
   await world.power(world.primary);
   await world.moves();
@@ -209,20 +197,20 @@ export const diskRows: readonly Scenario[] = [
   {
     row: 39,
     title: 'the data disk of the primary is full',
-    expected: 'the application receives ENOSPC; nothing is lost',
+    expected: 'a write that needs more space fails with ENOSPC; nothing is lost',
     act: primaryFull,
   },
   {
     row: 39,
     title: 'the data disk of the secondary is full',
     expected:
-      'the primary continues alone; the other server follows after it has free space and is started again',
+      'the primary continues alone; the other server follows after it has free space and is rebooted',
     act: secondaryFull,
   },
   {
     row: 40,
     title: 'everything on the data disk of the primary fails (EIO)',
-    expected: 'the primary stops serving, and the other server takes over',
+    expected: 'the other server takes over; this one follows after a repair and a reboot',
     act: async (world) => {
       await broken(world, world.primary);
       await world.moves();
@@ -239,7 +227,7 @@ export const diskRows: readonly Scenario[] = [
     row: 41,
     title: 'everything on the data disk of the secondary fails (EIO)',
     expected:
-      'the primary continues alone; the other server is brought up to date after the repair',
+      'the primary continues alone; the other server is brought up to date after a repair and a reboot',
     act: async (world) => {
       await broken(world, world.secondary);
       await world.alone();
@@ -250,7 +238,11 @@ export const diskRows: readonly Scenario[] = [
       row: 42,
       title: `the data disk of the secondary stands still for ${seconds} s`,
       expected: 'writes continue: the journal accepts them, or the primary continues alone',
-      act: (world) => frozen(world, world.secondary, seconds * 1000),
+      act: (world) =>
+        frozen(world.secondary, async () => {
+          await delay(seconds * 1000);
+          await world.keeps();
+        }),
       ...(seconds === 30 ? { isLong: true } : {}),
     }),
   ),
@@ -258,20 +250,22 @@ export const diskRows: readonly Scenario[] = [
     row: 43,
     title: 'the data disk of the primary stands still for 4 s',
     expected: 'writes wait for the disk',
-    act: (world) => frozen(world, world.primary, 4000),
+    act: async (world) => {
+      await frozen(world.primary, () => world.unserved(4000));
+      await world.keeps();
+    },
   },
   {
     row: 43,
     title: `the data disk of the primary stands still for longer than \`disktimeout\` (${diskTimeoutMs / 1000} s)`,
     expected: 'the other server takes over; this one follows when its disk is back',
     isLong: true,
-    act: hangs,
+    act: (world) => frozen(world.primary, () => world.moves()),
   },
   {
     row: 44,
     title: 'one sync of the primary’s data fails',
-    expected:
-      'the sync is not repeated: the primary stops serving, and the other server takes over',
+    expected: 'the other server takes over; this one follows after `stop` and `start`',
     act: async (world) => {
       await syncFails(world, world.primary);
       await world.moves();
@@ -281,7 +275,7 @@ export const diskRows: readonly Scenario[] = [
     row: 44,
     title: 'one sync of the secondary’s data fails',
     expected:
-      'the copy no longer counts; the primary continues alone until the copy is equal again',
+      'the copy no longer counts; the primary continues alone, and the other server follows after `stop` and `start`',
     act: async (world) => {
       await syncFails(world, world.secondary);
       await world.alone();

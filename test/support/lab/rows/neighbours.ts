@@ -56,7 +56,7 @@ async function foreignHost(world: World): Promise<Host> {
     await world.alerted(primary, duplicate(world), false);
   });
   await claims(foreign, [world.lab.vip(1)]);
-  await world.alerted(primary, duplicate(world));
+  assert.match(await world.alerted(primary, duplicate(world)), new RegExp(foreign.mac()));
   return foreign;
 }
 
@@ -113,6 +113,7 @@ async function locked(world: World): Promise<void> {
   try {
     await swap(world);
     await world.alerted(world.secondary, gateway(world));
+    await world.unserved(500);
   } finally {
     await router.exec(['nft', 'delete', 'table', 'arp', 'locked']);
   }
@@ -153,7 +154,8 @@ export const neighbourRows: readonly Scenario[] = [
   {
     row: 31,
     title: 'another host has the virtual IP, and says so',
-    expected: 'the address is defended; an alert names the other host; nothing moves',
+    expected:
+      'clients are cut off until the address is defended; an alert names the other host; nothing moves',
     act: async (world) => {
       await foreignHost(world);
       await world.served(world.primary);
@@ -164,7 +166,7 @@ export const neighbourRows: readonly Scenario[] = [
     row: 31,
     title: 'another host insists on the virtual IP, ten times a second for 15 s',
     expected:
-      'clients use the server that announced itself last; the address is defended every 10 s',
+      '**not survived**: clients go to the other host for as long as it insists; there is an alert, and the address is defended every 10 s',
     isLong: true,
     act: insists,
   },
@@ -177,7 +179,8 @@ export const neighbourRows: readonly Scenario[] = [
   {
     row: 32,
     title: 'the clients’ router drops all ARP that contradicts its entry; the service is swapped',
-    expected: 'an alert after 20 s; clients are served after the router is repaired',
+    expected:
+      '**not survived**: there is an alert after 20 s, and no client is served until the router is repaired and has renewed its entry',
     isLong: true,
     act: locked,
   },

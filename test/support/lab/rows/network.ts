@@ -9,6 +9,7 @@ import type { World } from './world.ts';
 
 const goesOn = 'nothing moves';
 const noTakeover = 'there is no takeover';
+const mayMove = 'clients may wait for seconds, and the service may move';
 const wins = 'the primary continues alone; the other server reports why it does not take over';
 const takenOver =
   'its virtual IP falls silent, and the other server takes over; this one follows afterwards';
@@ -31,11 +32,18 @@ async function isolated(world: World): Promise<void> {
   await world.lab.cutAll(world.primary.name);
   await world.moves();
   await world.pair.becomes(world.primary, 'WAIT NotReady', 60_000);
+  assert.equal((await world.pair.status(world.primary)).pair?.vip?.open, false);
+}
+
+/** Pulls the cable between a server and the clients, and waits for the alert of the other server. */
+async function clientCable(world: World, host: Host): Promise<void> {
+  const { a, b } = world.pair;
+  await world.lab.unplug(host.name, 0);
+  await (host === a ? world.alerted(b, 'lan.net1.0') : world.alerted(a, 'lan.net1.1'));
 }
 
 async function lossOf(world: World, percent: number, ms: number): Promise<void> {
-  const ends = [world.primary, world.secondary, world.lab.host('wit')];
-  for (const { name } of ends.slice(0, 2)) await world.lab.loss(name, percent);
+  for (const { name } of [world.primary, world.secondary]) await world.lab.loss(name, percent);
   await delay(ms);
   // Enough heartbeats get through in time, but TCP may be much slower, so the service is checked
   // after the loss has ended.
@@ -49,9 +57,7 @@ async function lossOf(world: World, percent: number, ms: number): Promise<void> 
  */
 async function bursts(world: World, burstMs: number): Promise<void> {
   for (let i = 0; i < 5; i++) {
-    const ids = await world.lab.cut(world.primary.name, world.secondary.name);
-    await delay(burstMs);
-    for (const id of ids) await world.lab.heal(id);
+    await world.lasts(burstMs, () => cutBoth(world));
     await delay(700);
   }
   await world.keeps();
@@ -86,7 +92,7 @@ async function narrow(world: World): Promise<void> {
   await world.frames(world.primary, [world.secondary], rule);
   await bulk(world, 1);
   await delay(6000);
-  await world.served(world.primary);
+  await world.keeps();
 }
 
 /** Returns how many datagrams a server has counted as one of these kinds. */
@@ -131,7 +137,7 @@ async function switchReboot(world: World, ms: number): Promise<void> {
     );
     return shown.every((one) => /NotReady|Transient/.test(one)) ? true : null;
   });
-  await delay(ms);
+  await world.unserved(ms);
   await world.lab.heal();
   await world.served();
 }
@@ -164,18 +170,32 @@ export const networkRows: readonly Scenario[] = [
   },
   {
     row: 20,
-    title: 'the cable of one of two networks of the primary is pulled, the one without the data',
+    title:
+      'the secondary’s cable to the clients and the witness is pulled; the network of the data stays',
     expected: `${goesOn}; an alert`,
     act: async (world) => {
-      await world.lab.unplug(world.secondary.name, 0);
-      await delay(3000);
-      await world.served(world.primary);
+      await clientCable(world, world.secondary);
+      await world.stays(1000);
     },
   },
   {
     row: 20,
-    title: 'the cable of the network that carries the data is pulled',
-    expected: 'the primary continues alone under a new epoch; there is no takeover',
+    title:
+      'the primary’s cable to the clients and the witness is pulled; the network of the data stays',
+    expected:
+      '**not survived**: there is an alert but no takeover, and no client is served until the cable is back',
+    act: async (world) => {
+      await clientCable(world, world.primary);
+      await world.unserved(3000);
+      await world.lab.heal();
+      await world.keeps();
+    },
+  },
+  {
+    row: 20,
+    title: 'the primary’s cable to the network of the data is pulled',
+    expected:
+      'writes wait for `sendtimeout`, then the primary continues alone under a new epoch; there is no takeover',
     act: async (world) => {
       await world.lab.unplug(world.primary.name, 1);
       await world.alone();
@@ -206,7 +226,7 @@ export const networkRows: readonly Scenario[] = [
     (percent): Scenario => ({
       row: 22,
       title: `${percent} % of the frames of both servers are lost, on both networks, for 5 s`,
-      expected: noTakeover,
+      expected: `writes are delayed; ${noTakeover}`,
       act: async (world) => {
         await lossOf(world, percent, 5000);
         await world.keeps();
@@ -218,7 +238,7 @@ export const networkRows: readonly Scenario[] = [
     (percent): Scenario => ({
       row: 22,
       title: `${percent} % of the frames of both servers are lost, on both networks, for 5 s`,
-      expected: 'any takeover is orderly',
+      expected: mayMove,
       act: (world) => lossOf(world, percent, 5000),
       isLong: true,
     }),
@@ -245,7 +265,7 @@ export const networkRows: readonly Scenario[] = [
     ([ms = 0, jitter = 0]): Scenario => ({
       row: 24,
       title: `both servers are ${ms} ± ${jitter} ms away from everybody and ${2 * ms} from each other`,
-      expected: ms > 500 ? 'any takeover is orderly' : noTakeover,
+      expected: ms > 500 ? mayMove : noTakeover,
       act: async (world) => {
         await world.clients(10_000);
         world.undo(() => world.clients());
@@ -257,7 +277,8 @@ export const networkRows: readonly Scenario[] = [
   ),
   {
     row: 25,
-    title: 'a quarter of all frames comes twice, and out of order by up to 20 ms',
+    title:
+      'a quarter of the frames of each server comes twice, and all are delayed by 0 to 40 ms, which reorders them',
     expected: noTakeover,
     act: async (world) => {
       for (const { name } of [world.primary, world.secondary]) {
@@ -270,20 +291,21 @@ export const networkRows: readonly Scenario[] = [
   },
   {
     row: 26,
-    title: '10 % of the heartbeats of the primary and 1 % of the segments to it are changed',
-    expected: 'changed packets are refused and counted; nothing moves',
+    title:
+      '10 % of the heartbeats of the primary and 1 % of the other server’s TCP segments are changed',
+    expected: 'changed heartbeats are refused and counted; nothing moves',
     act: corrupt,
   },
   {
     row: 27,
     title: 'frames of the primary above 1400 bytes vanish; heartbeats pass',
-    expected: 'the replication stalls, and the primary continues alone',
+    expected: 'writes wait for `sendtimeout`, then the primary continues alone',
     act: blackHole,
   },
   {
     row: 28,
     title: 'what the primary sends to the other server is held to 1 Mbit/s, under bulk writes',
-    expected: 'writes are slower, or the primary continues alone; there is no takeover',
+    expected: 'writes wait behind the bulk, or the primary continues alone; there is no takeover',
     isLong: true,
     act: narrow,
   },
@@ -303,7 +325,7 @@ export const networkRows: readonly Scenario[] = [
   {
     row: 30,
     title: 'the cables of the primary go down and up each second, five times',
-    expected: 'any takeover is orderly; there is one primary afterwards',
+    expected: `${mayMove}; there is one primary afterwards`,
     act: (world) => flapping(world, 5),
   },
 ];

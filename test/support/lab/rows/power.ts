@@ -1,11 +1,22 @@
 /** Rows of the fault table about whole servers. */
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
-import { module } from '../pair-support.ts';
+import { dir, module } from '../pair-support.ts';
 import type { Scenario } from './scenario.ts';
 import type { World } from './world.ts';
+import { eventually } from '../support.ts';
 
 const takenOver = 'the other server takes over; this one follows when it is back';
+
+/** Checks that the secondary says why it does not take over, and that nobody serves. */
+async function refuses(
+  world: World,
+  why = new RegExp(`waiting for ${world.primary.name}`),
+): Promise<void> {
+  await world.says(world.secondary, why);
+  await world.unserved(2000);
+  assert.doesNotMatch(await world.pair.shown(world.secondary), /PRIM|ALONE/);
+}
 
 /** The secondary is outdated when the primary loses its power, so only an outdated copy is left. */
 async function staleAlone(world: World): Promise<void> {
@@ -13,9 +24,7 @@ async function staleAlone(world: World): Promise<void> {
   await world.alone();
   await world.power(world.primary);
   await world.lab.heal();
-  await world.says(world.secondary, new RegExp(`waiting for ${world.primary.name}`));
-  await delay(1000);
-  assert.doesNotMatch(await world.pair.shown(world.secondary), /PRIM|ALONE/);
+  await refuses(world);
 }
 
 async function staleReturns(world: World): Promise<void> {
@@ -23,9 +32,7 @@ async function staleReturns(world: World): Promise<void> {
   await world.alone();
   await world.power(world.primary);
   await world.boot(world.secondary);
-  await world.says(world.secondary, new RegExp(`waiting for ${world.primary.name}`));
-  await delay(1000);
-  assert.doesNotMatch(await world.pair.shown(world.secondary), /PRIM|ALONE/);
+  await refuses(world);
 }
 
 async function together(world: World): Promise<void> {
@@ -39,9 +46,28 @@ async function shutDown(world: World): Promise<void> {
   const daemon = world.pair.cluster.daemons.get(host.name);
   assert.equal(daemon?.kill('SIGTERM'), true);
   await world.moves();
-  await daemon?.ended;
+  assert.equal(await daemon?.ended, 0);
   await host.power();
   await world.boot(host);
+}
+
+async function duringResync(world: World): Promise<void> {
+  const { primary, secondary, pair } = world;
+  const file = `${dir}/while`;
+  await world.power(secondary);
+  await world.alone();
+  await primary.exec(['sh', '-c', `head -c 20000000 /dev/urandom >${file}; sync ${file}`]);
+  world.undo(() => pair.sh(primary, `rm -f ${file}`));
+  // Only half of the file gets through, so the resynchronisation cannot end before the power fails.
+  await world.frames(primary, [secondary], 'meta length > 1400 quota over 10 mbytes drop');
+  await world.boot(secondary);
+  await eventually('the resynchronisation to write', async () =>
+    (await pair.sh(secondary, `test -s ${file}`)).code === 0 ? true : null,
+  );
+  await world.power(primary);
+  await refuses(world, /inconsistent/);
+  await world.boot(primary);
+  await world.served(primary);
 }
 
 export const powerRows: readonly Scenario[] = [
@@ -67,60 +93,44 @@ export const powerRows: readonly Scenario[] = [
   {
     row: 9,
     title: 'the primary is shut down in order (SIGTERM) and switched on again',
-    expected: 'it stops cleanly, and the other server takes over at once; this one follows',
+    expected: 'it stops cleanly, and the other server takes over; this one follows',
     act: shutDown,
   },
   {
     row: 10,
     title: 'both plugs are pulled at once, both servers are switched on at once',
-    expected:
-      'the first server that was in sync and reaches the witness serves; the copies do not diverge',
+    expected: 'one of them serves, and the other one follows',
     act: together,
   },
   {
     row: 11,
     title: 'both lose their power, one after the other; only the first comes back',
     expected:
-      'it refuses, and reports which server it is waiting for; after that server returns, all is well',
+      'it refuses, and reports which server it is waiting for; no client is served until that one returns',
     act: staleReturns,
   },
   {
     row: 12,
     title: 'the primary is alone, since the two are cut; it loses its power, the cut ends',
-    expected: 'the other server does not take over, and reports which server it is waiting for',
+    expected:
+      'the other server does not take over, and reports which server it is waiting for; no client is served until that one returns',
     isLong: true,
     act: staleAlone,
   },
   {
     row: 49,
     title: 'the primary loses its power while the other server is brought up to date',
-    expected: 'the other server does not take over; when the primary is back, all is well',
-    act: async (world) => {
-      await world.power(world.secondary);
-      await world.alone();
-      const argv = [
-        'sh',
-        '-c',
-        'head -c 20000000 /dev/urandom >/run/data/while; sync /run/data/while',
-      ];
-      await world.primary.exec(argv);
-      world.undo(() => world.pair.sh(world.primary, 'rm -f /run/data/while'));
-      await world.boot(world.secondary);
-      await world.pair.becomes(world.secondary, 'SECOND Transient', 60_000);
-      await world.primary.power();
-      await world.boot(world.primary);
-      await world.served();
-    },
+    expected: 'the other server does not take over; no client is served until the primary is back',
+    act: duringResync,
   },
   {
     row: 51,
-    title: 'every process of the primary stands still for 60 s, as a virtual machine may',
+    title: 'every process of the primary stands still for 60 s, while its kernel runs on',
     expected: takenOver,
     isLong: true,
     act: async (world) => {
       await world.lab.pause(world.primary.name);
-      await world.moves();
-      await delay(60_000);
+      await Promise.all([world.moves(), delay(60_000)]);
     },
   },
   {
@@ -128,7 +138,7 @@ export const powerRows: readonly Scenario[] = [
     title: 'every process of the primary stands still for 0.5 s',
     expected: 'nothing moves',
     act: async (world) => {
-      await world.pausedFor(500);
+      await world.lasts(500, () => world.lab.pause(world.primary.name));
       await world.stays(500);
     },
   },

@@ -29,21 +29,23 @@ async function witnessAndPrimary(world: World): Promise<void> {
   await arbiterState(world, 'silent');
   await world.power(world.primary);
   await world.says(world.secondary, /arbiter/);
+  // This is more than twice as long as a takeover takes.
+  await world.unserved(3000);
   assert.equal((await world.pair.status(world.secondary)).state, 'SECOND');
   await world.pair.startWitness();
   await world.moves();
 }
 
 async function emptyWitness(world: World): Promise<void> {
-  const incarnation = async (): Promise<number> =>
-    (await world.pair.status(world.primary)).pair?.record?.incarnation ?? 0;
+  const incarnation = async (host = world.primary): Promise<number> =>
+    (await world.pair.status(host)).pair?.record?.incarnation ?? 0;
   const former = await incarnation();
   world.pair.stopWitness();
   const argv = ['sh', '-c', 'rm -r /var/lib/holdfast/witness/*/records'];
   await world.lab.host('wit').exec(argv);
   await world.pair.startWitness();
   await eventually('the register to be written anew', async () =>
-    (await incarnation()) > former ? true : null,
+    Math.min(await incarnation(), await incarnation(world.secondary)) > former ? true : null,
   );
   await world.served(world.primary);
 }
@@ -75,6 +77,7 @@ async function swaps(world: World, count: number): Promise<void> {
     await world.pair.cluster.client(world.primary).swap(module, true);
     await world.pair.settled();
     await world.moves();
+    if (i === 0) await world.readJournals();
     [world.primary, world.secondary] = [world.secondary, world.primary];
   }
 }
@@ -93,7 +96,7 @@ async function failoverInFailover(world: World): Promise<void> {
 async function starved(world: World): Promise<void> {
   await world.lab.slow(world.primary.name, 20);
   await delay(4000);
-  await world.served();
+  await world.keeps();
 }
 
 async function fewFiles(world: World): Promise<void> {
@@ -115,8 +118,7 @@ export const processRows: readonly Scenario[] = [
   {
     row: 1,
     title: 'the application is killed',
-    expected:
-      'it is restarted on the same server; if it soon fails again, the other one takes over',
+    expected: 'it is restarted on the same server',
     act: async (world) => {
       await world.killed(world.primary, programs.application);
       await world.stays();
@@ -155,7 +157,7 @@ export const processRows: readonly Scenario[] = [
     expected: goesOn,
     act: async (world) => {
       await world.killed(world.primary, programs.worker);
-      await world.served(world.primary);
+      await world.keeps();
     },
   },
   {
@@ -170,13 +172,14 @@ export const processRows: readonly Scenario[] = [
   {
     row: 3,
     title: 'both processes of the secondary’s replication engine are killed',
-    expected: 'they are restarted, and the copy is brought up to date',
+    expected:
+      'writes wait for a while; the processes are restarted, and the copy is brought up to date',
     act: async (world) => {
       await world.killed(world.secondary, programs.engine);
       // The module restarts on the secondary. The primary notices this and may continue alone for
       // that time.
       for (let i = 0; i < 50 && (await world.epoch()) === world.begunEpoch; i++) await delay(100);
-      await world.served(world.primary);
+      await world.keeps();
     },
   },
   {
@@ -184,7 +187,7 @@ export const processRows: readonly Scenario[] = [
     title: 'all of Holdfast on the primary stands still (SIGSTOP) for 0.5 s',
     expected: goesOn,
     act: async (world) => {
-      await world.pausedFor(500, programs.holdfast);
+      await world.lasts(500, () => world.pause(world.primary, programs.holdfast));
       await world.stays(500);
     },
   },
@@ -195,8 +198,7 @@ export const processRows: readonly Scenario[] = [
     isLong: true,
     act: async (world) => {
       await world.pause(world.primary, programs.holdfast);
-      await world.moves();
-      await delay(8000);
+      await Promise.all([world.moves(), delay(10_000)]);
     },
   },
   {
@@ -205,8 +207,7 @@ export const processRows: readonly Scenario[] = [
     expected: takenOver,
     act: async (world) => {
       await world.lab.pause(world.primary.name);
-      await world.moves();
-      await delay(8000);
+      await Promise.all([world.moves(), delay(10_000)]);
     },
   },
   {
@@ -238,13 +239,15 @@ export const processRows: readonly Scenario[] = [
       world.pair.stopWitness();
       world.undo(() => world.pair.startWitness());
       await arbiterState(world, 'silent');
+      const alert = await world.alerted(world.primary, `module.${module}.arbiter`);
+      assert.match(alert, /a failure would not be survived/);
       await world.stays(1000);
     },
   },
   {
     row: 14,
     title: 'the witness is killed, then the primary loses its power',
-    expected: 'the other server takes over only when the witness is back',
+    expected: 'no client is served until the witness is back; then the other server takes over',
     isLong: true,
     act: witnessAndPrimary,
   },
@@ -308,7 +311,8 @@ export const processRows: readonly Scenario[] = [
   },
   {
     row: 50,
-    title: 'the server that takes over loses its power meanwhile; both come back',
+    title:
+      'the server that takes over loses its power right after its new epoch is granted; both come back',
     expected: 'one is primary, the other follows',
     isLong: true,
     act: failoverInFailover,
@@ -322,7 +326,7 @@ export const processRows: readonly Scenario[] = [
   {
     row: 57,
     title: 'the secondary is stopped in order, the primary writes on, it is started',
-    expected: 'no write waits; the secondary receives what it lacks, and follows',
+    expected: 'the primary continues alone; the secondary receives what it lacks, and follows',
     isLong: true,
     act: stopped,
   },

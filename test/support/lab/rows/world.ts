@@ -8,7 +8,6 @@
  */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
-import os from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { LoadGenerator, Sniffer } from '../../../../src/lab/clients.ts';
@@ -18,6 +17,8 @@ import { dir, module, Pair } from '../pair-support.ts';
 import { type Answer, parseAnswer, twoAnswerers, wrongRecords } from '../set-check.ts';
 import { agentCommand, engineCommand, eventually } from '../support.ts';
 import { type Measured, measuredOf } from './measure.ts';
+import { Inconclusive } from '../../inconclusive.ts';
+import type { EventRecord } from '../../../../src/host/face.ts';
 
 export const programs = {
   agent: agentCommand,
@@ -38,13 +39,15 @@ const mostTold = 20;
  * link has lost.
  */
 const quietMs = 2000;
-/** How late a timed fault or a program of the lab may be before the result becomes meaningless. */
+/** How late a timed fault or a program of the lab may be before that can explain a takeover. */
 const lateMs = 150;
 /**
  * How long a client waits for an answer before it tries again. A lost request makes the measured
  * outage longer by this time.
  */
 const patienceMs = 400;
+/** The number of clients that write. Each of them waits for one answer at a time. */
+const writers = 3;
 
 export interface WorldOptions {
   /** Called on a server before its data is mounted, each time that the server is powered on. */
@@ -67,6 +70,7 @@ export class World {
   primary: Host;
   secondary: Host;
   #answers: Answer[] = [];
+  readonly #events: EventRecord[] = [];
   #clients: HostProcess | null = null;
   #probe!: LoadGenerator;
   #sniffer!: Sniffer;
@@ -74,8 +78,12 @@ export class World {
   readonly #told = new Set<string>();
   /** The epoch when the fault began. */
   #epoch = 0;
-  /** Whether a fault lasted longer than intended. */
-  #isLate = false;
+  /** The number of answers before the fault. */
+  #earlier = 0;
+  /** How much longer than intended a timed fault has lasted. */
+  #overrunMs = 0;
+  /** Whether the row excludes a takeover, which is then checked again after the recovery. */
+  #isKept = false;
 
   readonly #remove: () => void;
 
@@ -156,13 +164,14 @@ export class World {
     await this.served();
   }
 
-  /** Waits until an alert of a server has been raised or has ended. */
-  async alerted(host: Host, id: string, isOn = true): Promise<void> {
-    await eventually(
+  /** Waits until an alert of a server has been raised or has ended. Returns its message, if any. */
+  alerted(host: Host, id: string, isOn = true): Promise<string> {
+    return eventually(
       `alert ${id} of ${host.name} to be ${isOn ? 'on' : 'over'}`,
       async () => {
         const { alerts } = await this.pair.cluster.client(host).status();
-        return alerts.some((one) => one.id === id) === isOn ? true : null;
+        const found = alerts.find((one) => one.id === id);
+        return (found !== undefined) === isOn ? (found?.message ?? '') : null;
       },
       awaitMs,
     );
@@ -201,8 +210,17 @@ export class World {
     );
   }
 
+  /** Checks for `ms` that no record is acknowledged, except for those that were already under way. */
+  async unserved(ms: number): Promise<void> {
+    const fromNs = Number(process.hrtime.bigint());
+    await delay(ms);
+    const { length } = this.#answers.filter(({ kind, sentNs }) => kind === 'w' && sentNs > fromNs);
+    assert.ok(length <= writers, `${length} records were acknowledged`);
+  }
+
   /** Checks that the other server has taken over, and that clients can write there. */
   async moves(): Promise<void> {
+    this.#isKept = false;
     await this.served(this.secondary);
     const shown = await this.pair.shown(this.secondary);
     assert.match(shown, /^(PRIM|ALONE)/, shown);
@@ -217,12 +235,15 @@ export class World {
   /** Checks that clients are served and that the other server has not taken over. */
   async keeps(): Promise<void> {
     await this.served();
-    if (!(await this.#isCalm())) return;
+    this.#isKept = true;
+    const { name } = this.secondary;
+    if (this.#answers.slice(this.#earlier).some(({ run }) => run.startsWith(`${name}@`)))
+      await this.#disturbed(`${name} has answered clients`);
     // The agent may still be restarting.
     const shown = await eventually(`${this.primary.name} to tell its state`, () =>
       this.pair.shown(this.primary).catch(() => null),
     );
-    if (!/^(PRIM|ALONE)/.test(shown)) assert.fail(`${shown}\n${await this.#stories()}`);
+    if (!/^(PRIM|ALONE)/.test(shown)) await this.#disturbed(`${this.primary.name} is ${shown}`);
   }
 
   /** Checks, after `ms`, that clients are served and that no new epoch has begun. */
@@ -230,32 +251,25 @@ export class World {
     await delay(ms);
     await this.keeps();
     const epoch = await this.epoch();
-    if (epoch !== this.#epoch && (await this.#isCalm()))
-      assert.fail(`epoch ${epoch}, not ${this.#epoch}\n${await this.#stories()}`);
+    if (epoch !== this.#epoch) await this.#disturbed(`epoch ${epoch}, not ${this.#epoch}`);
   }
 
-  /**
-   * Returns whether the machine has enough time for the lab. If it does not, heartbeats may be
-   * delayed more than the fault intends, and only the service, its data and its recovery are
-   * checked.
-   */
-  async #isCalm(): Promise<boolean> {
+  /** Fails because the roles have changed. If the machine itself stood still, they may have had to. */
+  async #disturbed(what: string): Promise<never> {
     const { worstTickUs } = await this.#probe.stats();
-    const isBusy = (os.loadavg()[0] ?? 0) > 3 * os.cpus().length;
-    return !this.#isLate && !isBusy && worstTickUs / 1000 <= lateMs;
+    const stallMs = Math.round(Math.max(worstTickUs / 1000, this.#overrunMs));
+    const failure = `${what}\n${await this.pair.stories()}`;
+    if (stallMs > lateMs) throw new Inconclusive(`the lab was ${stallMs} ms late`, failure);
+    assert.fail(failure);
   }
 
-  /**
-   * Suspends processes of the primary for `ms`, by default all of them. On a busy machine, it may
-   * take longer, and the other server may then take over.
-   */
-  async pausedFor(ms: number, match?: RegExp): Promise<void> {
+  /** Begins a fault of the lab and ends it after `ms`, or later on a busy machine. */
+  async lasts(ms: number, begin: () => Promise<unknown>): Promise<void> {
     const beganMs = performance.now();
-    if (match === undefined) await this.lab.pause(this.primary.name);
-    else await this.pause(this.primary, match);
+    await begin();
     await delay(ms);
     await this.lab.heal();
-    this.#isLate = performance.now() - beganMs > ms + lateMs;
+    this.#overrunMs = Math.max(this.#overrunMs, performance.now() - beganMs - ms);
   }
 
   /** Waits until a server reports a matching reason for its state. */
@@ -281,10 +295,10 @@ export class World {
     });
   }
 
-  async #stories(): Promise<string> {
-    const hosts = [this.pair.a, this.pair.b];
-    const told = await Promise.all(hosts.map((host) => this.pair.story(host).catch(String)));
-    return hosts.map(({ name }, at) => `${name}:\n${told[at]}`).join('\n');
+  /** Keeps the newest events of both servers. A fault with hundreds of events must do so early as well. */
+  async readJournals(): Promise<void> {
+    for (const host of [this.pair.a, this.pair.b])
+      this.#events.push(...(await this.pair.cluster.client(host).events({ limit: 200 })));
   }
 
   /** Suspends processes of a server until the fault is over. */
@@ -361,11 +375,16 @@ export class World {
    */
   async run(act: (world: World) => Promise<void>): Promise<Measured> {
     await this.#begin();
-    const from = this.#answers.length - 1;
+    const { secondary } = this;
     const { atUs } = await this.#probe.mark('fault');
     const faultNs = Number(process.hrtime.bigint());
+    let doubt: Inconclusive | null = null;
     try {
       await act(this);
+    } catch (error) {
+      // The data is checked first, so that a repetition cannot hide its loss.
+      if (!(error instanceof Inconclusive)) throw error;
+      doubt = error;
     } finally {
       await this.#heal();
     }
@@ -373,20 +392,18 @@ export class World {
     await this.served();
     const endNs = Number(process.hrtime.bigint());
     const stats = await this.#probe.stats();
-    const events = await Promise.all(
-      [this.pair.a, this.pair.b].map((host) =>
-        this.pair.cluster.client(host).events({ limit: 200 }),
-      ),
-    );
+    await this.readJournals();
     await this.#check();
+    if (doubt !== null) throw doubt;
+    if (this.#isKept) await this.keeps();
     return measuredOf({
-      answers: this.#answers.slice(Math.max(0, from - 1000)),
+      answers: this.#answers.slice(Math.max(0, this.#earlier - 1000)),
       faultNs,
       endNs,
       faultBootMs: atUs / 1000,
       silentMs: stats.longestGapUs / 1000,
-      events: events.flat(),
-      moved: (await this.pair.status(this.secondary)).state === 'PRIM',
+      events: this.#events.splice(0),
+      moved: (await this.pair.status(secondary)).state === 'PRIM',
     });
   }
 
@@ -419,7 +436,9 @@ export class World {
       : [this.pair.b, this.pair.a];
     if (isServed) await this.served(this.primary);
     this.#epoch = await this.epoch();
-    this.#isLate = false;
+    this.#earlier = this.#answers.length;
+    this.#overrunMs = 0;
+    this.#isKept = false;
   }
 
   async #heal(): Promise<void> {
@@ -445,7 +464,7 @@ export class World {
     // Each problem is reported only for the fault that caused it.
     for (const problem of problems) this.#told.add(problem);
     if (problems.length > 0)
-      assert.fail([...problems.slice(0, mostTold), await this.#stories()].join('\n'));
+      assert.fail([...problems.slice(0, mostTold), await this.pair.stories()].join('\n'));
   }
 
   /** Checks, after all faults, that both copies are equal. */
@@ -455,6 +474,6 @@ export class World {
     await this.#begin(false);
     const { differing, differences } = await this.pair.cluster.client(this.primary).verify(module);
     if (differing === 0) return;
-    assert.fail(`${differing}: ${JSON.stringify(differences)}\n${await this.#stories()}`);
+    assert.fail(`${differing}: ${JSON.stringify(differences)}\n${await this.pair.stories()}`);
   }
 }
