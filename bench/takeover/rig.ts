@@ -45,7 +45,7 @@ const gapMaxMs = 60_000;
  * If a server still answers its clients this long after its fault, they stay with it, because it
  * has kept the address.
  */
-const keptMs = 5000;
+export const keptMs = 5000;
 
 /** The interval at which the clients are observed during a takeover. */
 const lookMs = 10;

@@ -15,6 +15,7 @@ import {
   epochsAt,
   killAgent,
   lastAnswerMs,
+  type Phase,
   processesOf,
   ready,
   silentMs,
@@ -61,18 +62,27 @@ describe('faults of a server', { skip, timeout: 300_000 }, () => {
     for (const name of all) assert.deepEqual(await epochsAt(farm, name), epochs, name);
   });
 
+  /** Checks that the others take over without a double answer, and that they alone answer from then on. */
+  async function assertReplaced(traffic: Traffic, name: string): Promise<Phase> {
+    const others = all.filter((other) => other !== name);
+    await farm.settled(others);
+    await traffic.healthy();
+    const takeover = await traffic.mark();
+    await traffic.healthy();
+    const { servers, seen } = await traffic.mark();
+    assert.deepEqual(Object.keys(servers).sort(), others);
+    assert.equal(seen.synAcksByMac[farm.host(name).mac()] ?? 0, 0);
+    return takeover;
+  }
+
   test('holdfastd and its agent killed for good: silent by the kernel, then taken in again', async () => {
     const traffic = await Traffic.start(farm, { timeoutMs: 200 });
     await farm.settled(all);
     const host = farm.host('s2');
-    const killedUs = await traffic.strike(() => {
+    await traffic.strike(() => {
       for (const id of processesOf(host).all) signal(id, 'SIGKILL');
     });
-    await farm.settled(['s1', 's3']);
-    await traffic.healthy();
-    const without = await traffic.mark();
-    const last = lastAnswerMs(without.seen, host, killedUs);
-    assert.ok(last <= silentMs, `it answered ${last} ms after its death`);
+    await assertReplaced(traffic, 's2');
 
     await farm.cluster.startAgent(host);
     await farm.settled(all);
@@ -88,12 +98,8 @@ describe('faults of a server', { skip, timeout: 300_000 }, () => {
     const host = farm.host('s1');
     const ids = processesOf(host).all;
     assert.equal(ids.length, 2);
-    const stoppedUs = await traffic.strike(() => farm.lab.pause('s1', ids));
-    await delay(10_000);
-    const meanwhile = await traffic.mark();
-    const last = lastAnswerMs(meanwhile.seen, host, stoppedUs);
-    assert.ok(last <= silentMs, `it answered ${last} ms after it was stopped`);
-    await traffic.healthy();
+    await traffic.strike(() => farm.lab.pause('s1', ids));
+    await Promise.all([assertReplaced(traffic, 's1'), delay(10_000)]);
 
     await farm.lab.heal();
     await farm.settled(all);
@@ -110,13 +116,11 @@ describe('faults of a server', { skip, timeout: 300_000 }, () => {
     const others = all.filter((other) => other !== name);
     const stoppedUs = await traffic.strike(strike);
     for (const other of others) await alerted(farm, other, /^peer\.\d+\.hung$/);
-    await farm.settled(others);
-    await traffic.healthy();
-    const without = await traffic.mark();
-    const last = lastAnswerMs(without.seen, host, stoppedUs);
-    // The last sign of life may be older than the fault by up to an eighth of the deadline.
-    assert.ok(last >= agentDeadlineMs * 0.85 - 200, `it fell silent ${last} ms after the fault`);
-    assert.ok(last <= agentDeadlineMs + silentMs, `it answered ${last} ms after the fault`);
+    const { seen } = await assertReplaced(traffic, name);
+    assert.ok(
+      lastAnswerMs(seen, host, stoppedUs) > silentMs,
+      'its lease was renewed without the agent',
+    );
 
     await resume();
     await farm.settled(all);

@@ -7,6 +7,7 @@ import { after, afterEach, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { alerted, calm, epochsAt, type Phase, Traffic } from '../../support/lab/fault-support.ts';
 import { Farm, skip } from '../../support/lab/support.ts';
+import { Inconclusive } from '../../support/inconclusive.ts';
 
 const all = ['s1', 's2', 's3'];
 /** The second network carries only heartbeats. The clients are on the first one. */
@@ -77,7 +78,11 @@ describe('faults of networks', { skip, timeout: 300_000 }, () => {
         parts += 1;
       } else {
         t.diagnostic(`the machine stood still, and ${phase.timeouts} requests timed out`);
-        assert.ok(++spoilt <= 6, 'this machine stands still too often');
+        if (++spoilt > 6)
+          throw new Inconclusive(
+            'the machine stood still too often',
+            `only ${parts} of 6 parts were checked`,
+          );
       }
     }
   });

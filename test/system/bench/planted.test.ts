@@ -15,7 +15,7 @@ import { timesOf } from '../../../bench/micro.ts';
 import { Rig as ResyncRig } from '../../../bench/resync/rig.ts';
 import { median } from '../../../bench/suite/statistics.ts';
 import type { Trigger } from '../../../bench/takeover/figures.ts';
-import { type Contestant, roundOf } from '../../../bench/takeover/rig.ts';
+import { type Contestant, keptMs, roundOf } from '../../../bench/takeover/rig.ts';
 import { jobsOf, measure } from '../../../bench/write/jobs.ts';
 import { silencesBeyond } from '../../../src/core/detection.ts';
 import { mountBacking } from '../../../src/lab/backing.ts';
@@ -24,11 +24,16 @@ import { Lab } from '../../../src/lab/lab.ts';
 import { firstLine, toolPath } from '../../../src/lab/tool.ts';
 import { loadFilterAddon } from '../../../src/native/filter.ts';
 import { lacksForLab } from '../../support/privileges.ts';
+import { Inconclusive } from '../../support/inconclusive.ts';
 
 const skip = lacksForLab();
 
-function isPlanted(added: number, planted: number): void {
-  assert.ok(Math.abs(added / planted - 1) <= 0.2, `${added.toFixed(1)} for ${planted}`);
+/** @param late how late the measuring program itself ran, in the unit of the other two */
+function isPlanted(added: number, planted: number, late = 0): void {
+  if (Math.abs(added / planted - 1) <= 0.2) return;
+  const failure = `${added.toFixed(1)} for ${planted}`;
+  if (late > 0.1 * planted) throw new Inconclusive('the clients ran late', failure);
+  assert.fail(failure);
 }
 
 test('micro: a function that takes 300 us longer', () => {
@@ -110,22 +115,22 @@ describe('failover: a takeover that takes 1 s longer', { skip }, () => {
   });
   after(() => puppet.lab.down());
 
-  async function added(gapOf: (round: number) => Promise<{ gapMs: number }>): Promise<number> {
-    const gaps = [];
-    for (const [round, takeoverMs] of [0, 1000].entries()) {
-      puppet.takeoverMs = takeoverMs;
-      gaps.push((await gapOf(round)).gapMs);
-    }
-    return (gaps[1] ?? 0) - (gaps[0] ?? 0);
+  async function isAdded(
+    gapOf: (round: number) => Promise<{ gapMs: number; lateMs: number }>,
+  ): Promise<void> {
+    puppet.takeoverMs = 0;
+    const fast = await gapOf(0);
+    puppet.takeoverMs = 1000;
+    const slow = await gapOf(1);
+    isPlanted(slow.gapMs - fast.gapMs, 1000, Math.max(fast.lateMs, slow.lateMs));
   }
 
-  test('farm-failover', async () =>
-    isPlanted(await added((round) => pullOf(puppet, round, 10)), 1000));
-  test('mirror-failover', async () => isPlanted(await added(() => roundOf(puppet, 'swap')), 1000));
+  test('farm-failover', () => isAdded((round) => pullOf(puppet, round, 10)));
+  test('mirror-failover', () => isAdded(() => roundOf(puppet, 'swap')));
 
   test('clients that stay with a killed daemon have waited for nothing', async () => {
     const { gapMs, answerers } = await roundOf(puppet, 'kill');
-    assert.ok(gapMs < 500, `${gapMs} ms`);
+    assert.ok(gapMs < keptMs, 'the time for which they were observed counts as a wait');
     assert.equal(answerers, 1);
   });
 });

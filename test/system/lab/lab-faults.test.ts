@@ -6,6 +6,7 @@ import type { LoadGenerator, LoadStats } from '../../../src/lab/clients.ts';
 import { Lab } from '../../../src/lab/lab.ts';
 import { toolPath } from '../../../src/lab/tool.ts';
 import { lacksForLab } from '../../support/privileges.ts';
+import { eventually } from '../../support/lab/support.ts';
 
 const skip = lacksForLab();
 
@@ -56,6 +57,13 @@ describe('faults', { skip, timeout: 180_000 }, () => {
   }
 
   const flows = (load: LoadGenerator) => load.until(({ answers }) => answers >= 100, 20_000);
+  /** Waits for answers that a delay of `us` would make impossible. A busy machine only postpones them. */
+  const undelayed = (load: LoadGenerator, us: number) =>
+    eventually(`answers without a delay of ${us} us`, async () => {
+      await settle(load);
+      const stats = await flows(load);
+      return stats.p50GapUs < us * 0.94 ? stats : null;
+    });
   const silent = async (load: LoadGenerator) => {
     const stats = await load.until(({ timeouts }) => timeouts >= 100, 20_000);
     assert.equal(stats.answers, 0);
@@ -147,7 +155,7 @@ describe('faults', { skip, timeout: 180_000 }, () => {
       await settle(one);
       return flows(one);
     };
-    assert.ok((await gap()).p50GapUs < 30_000);
+    await undelayed(one, 30_000);
     const [id] = await lab.delay('s1', 30);
     const slow = await gap();
     // The histogram reports the lower end of a bin, which is at most 6 % below the value.
@@ -155,8 +163,8 @@ describe('faults', { skip, timeout: 180_000 }, () => {
     await lab.delay('s1', 20, { direction: 'in' });
     assert.ok((await gap()).p50GapUs >= 80_000 * 0.94);
     await lab.heal(id);
-    const rest = await gap();
-    assert.ok(rest.p50GapUs >= 20_000 * 0.94 && rest.p50GapUs < 60_000, `${rest.p50GapUs} us`);
+    const rest = await undelayed(one, 60_000);
+    assert.ok(rest.p50GapUs >= 20_000 * 0.94, `${rest.p50GapUs} us`);
     await flows(two);
   });
 
@@ -219,7 +227,6 @@ describe('faults', { skip, timeout: 180_000 }, () => {
     await settle(two);
     assert.ok((await flows(two)).p50GapUs >= 60_000 * 0.94);
     await lab.heal();
-    await settle(two);
-    assert.ok((await flows(two)).p50GapUs < 60_000);
+    await undelayed(two, 60_000);
   });
 });

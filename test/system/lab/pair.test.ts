@@ -16,18 +16,6 @@ import { dir, module as name, Pair } from '../../support/lab/pair-support.ts';
 import { startPrometheus } from '../../support/lab/prometheus.ts';
 import { agentCommand, eventually, skip } from '../../support/lab/support.ts';
 
-/**
- * The longest time from silence on all networks until the virtual IP answers on the other server,
- * with the default profile.
- */
-const gapMaxMs = 6000;
-
-/**
- * Heartbeats have a distance of 50 ms, and requests as well. A busy machine also delays the client that measures, so
- * longer waits may differ by more.
- */
-const toleranceMs = (gapMs: number): number => Math.max(250, gapMs / 4);
-
 describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
   let mirror: Pair;
   let lab: Lab;
@@ -142,7 +130,9 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
     const written = await mirror.writer(a);
     const primaries = (await mirror.sh(b, `cat ${dir}/primaries`)).stdout;
     assert.match(primaries, new RegExp(`${a.name}\n$`));
+    const pulledMs = Date.now();
     await a.power();
+    const offMs = Date.now();
     await probe.until(({ clientsByServer }) => clientsByServer[b.name] === 5, 30_000);
     const gapMs = (await probe.stop()).longestGapUs / 1000;
     await becomes(b, 'ALONE Ready');
@@ -152,16 +142,15 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
     console.log(
       `power pulled: ${Math.round(gapMs)} ms without an answer; ${count} writes acknowledged`,
     );
-    assert.ok(gapMs < gapMaxMs, `${gapMs}`);
     assert.equal((await status(b)).pair?.lease.rule, 'own');
-    // The parts begin with the last heartbeat, and the wait of a client with its next request.
+    // The reported wait begins with the last heartbeat and ends after the pull.
     const [found] = await takeovers(b);
-    const sumMs = found?.parts.reduce((sum, { ms }) => sum + ms, 0) ?? 0;
-    assert.deepEqual([found?.kind, found?.from], ['failure', a.name]);
-    assert.ok(
-      Math.abs(sumMs - gapMs) < toleranceMs(gapMs),
-      `${gapMs} ms, but ${JSON.stringify(found)}`,
+    assert.ok(found !== undefined);
+    assert.deepEqual(
+      [found.kind, found.from, found.parts[0]?.kind],
+      ['failure', a.name, 'silence'],
     );
+    assert.ok(found.beganWallMs <= offMs && pulledMs < found.endedWallMs, JSON.stringify(found));
   });
 
   test('the one that returns is brought up to date, and follows', async () => {

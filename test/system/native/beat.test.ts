@@ -291,7 +291,8 @@ describe('holdfastd and the lease map', { skip, ...slow }, () => {
     // The new agent has not announced anything yet, but the lease continues.
     await a.next({ kind: 'lease', renewing: true });
     assert.ok(leaseMs(7) > before);
-    assert.ok(leaseMs(7) > (await nowMs()));
+    const now = await nowMs();
+    assert.ok(leaseMs(7) > now);
   });
 
   it('of a mirror: lives by the consent of the peer, and off is in force when announced says so', async () => {
@@ -301,7 +302,8 @@ describe('holdfastd and the lease map', { skip, ...slow }, () => {
     await a.next({ kind: 'module', node: 1, viewEpoch: 6 });
     a.announce({ viewEpoch: 6, viewMembers: '0', leaseSlots: [9], lease });
     await a.next({ kind: 'lease', renewing: true, why: 'ok' });
-    assert.ok(leaseMs(9) > (await nowMs()));
+    const now = await nowMs();
+    assert.ok(leaseMs(9) > now);
     // Without the consent of the peer, the lease expires, and the agent is notified.
     b.announce({ flags: 1, viewEpoch: 6, viewMembers: '0', lease: { rule: 'off' } });
     b.send({ op: 'announced' });
