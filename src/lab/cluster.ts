@@ -1,11 +1,10 @@
 /**
- * Runs a real cluster in a lab, set up as an administrator would do it: `holdfast cluster init` on
- * the first host, `join` on the others, and modules installed through the API.
+ * Runs a real cluster in a lab. Its agents boot from prepared keys and a prepared cluster.xml, and modules are installed
+ * through the API.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type AgentClient, connectAgent } from '../api/client.ts';
-import { parseClusterConfig, renderClusterXml } from '../config/cluster.ts';
 import type { ClusterConfig } from '../config/model.ts';
 import { HoldfastError } from '../errors.ts';
 import type { NodeStatus } from '../host/face.ts';
@@ -26,7 +25,6 @@ export type ClusterTiming = Partial<
 const waitMs = 30_000;
 /** How long a server may take to report its events after a test has failed. */
 const storyMs = 5_000;
-const clusterXml = '/etc/holdfast/cluster.xml';
 
 /**
  * Returns the pause between two rounds of questions to the agents. Each status describes all servers, so frequent
@@ -68,46 +66,17 @@ export class LabCluster {
       agent,
     );
     LabCluster.newest = cluster;
-    const [first, ...others] = cluster.hosts;
-    if (first === undefined) return cluster;
-    await cluster.#found(first, timing);
-    for (const host of others) {
-      await cluster.#join(first, host);
-      await cluster.startAgent(host);
-    }
+    // It is loaded only here, so that the other commands of the lab start sooner.
+    const { prepareCluster } = await import('./prepared.ts');
+    await prepareCluster(cluster.hosts, timing);
+    await Promise.all(cluster.hosts.map((host) => cluster.startAgent(host)));
     await cluster.connected();
     return cluster;
   }
 
-  /**
-   * Creates a cluster of many hosts. All of them join before their agents start, so that an agent does not have to
-   * apply a new cluster.xml for each later host. Each agent has a session of its own.
-   */
-  static async startLarge(lab: Lab, timing: ClusterTiming = {}): Promise<LabCluster> {
-    const hosts = lab.summary().hosts.map(({ name }) => lab.host(name));
-    const cluster = new LabCluster(lab, hosts, { ownSession: true });
-    LabCluster.newest = cluster;
-    const [first, ...others] = hosts;
-    if (first === undefined) return cluster;
-    await cluster.#found(first, timing);
-    for (const host of others) await cluster.#join(first, host);
-    const xml = first.readFile(clusterXml);
-    for (const host of others) host.writeFile(clusterXml, xml);
-    await Promise.all(others.map((host) => cluster.startAgent(host)));
-    await cluster.connected();
-    return cluster;
-  }
-
-  async #found(first: Host, timing: ClusterTiming): Promise<void> {
-    await this.cli(first, ['cluster', 'init', '--node', first.name, ...this.#lans(first)]);
-    retime(first, timing);
-    await this.startAgent(first);
-  }
-
-  async #join(first: Host, host: Host): Promise<void> {
-    const { token } = await this.client(first).issueToken();
-    const words = ['cluster', 'join', first.address(), '--token', token, '--node', host.name];
-    await this.cli(host, [...words, ...this.#lans(host)]);
+  /** Creates a cluster of many hosts. Each agent has a session of its own. */
+  static startLarge(lab: Lab, timing: ClusterTiming = {}): Promise<LabCluster> {
+    return LabCluster.start(lab, timing, undefined, { ownSession: true });
   }
 
   /** Stands for a cluster that the caller sets up on these hosts. */
@@ -258,13 +227,6 @@ export class LabCluster {
       ),
     ];
   }
-
-  #lans(host: Host): string[] {
-    return Array.from({ length: this.lab.summary().lans }, (_, lan) => [
-      '--lan',
-      `net${lan + 1}=${host.address(lan)}`,
-    ]).flat();
-  }
 }
 
 /** Returns the result of a promise, or rejects if it takes longer than storyMs. */
@@ -287,11 +249,4 @@ export function setMacros(xml: string, values: Readonly<Record<string, string>>)
       text.replace(new RegExp(`(<macro name="${name}" value=")[^"]*`), `$1${value}`),
     xml,
   );
-}
-
-function retime(host: Host, timing: ClusterTiming): void {
-  if (Object.keys(timing).length === 0) return;
-  const { config } = parseClusterConfig(host.readFile(clusterXml), {});
-  if (config === null) throw new Error('cluster init wrote a cluster.xml that cannot be read');
-  host.writeFile(clusterXml, renderClusterXml({ ...config, ...timing }));
 }

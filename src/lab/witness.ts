@@ -38,8 +38,8 @@ export async function addWitness(cluster: LabCluster, host: Host): Promise<HostP
   if (server === undefined) throw new Error('a cluster without servers has no witness');
   const client = cluster.client(server);
   const { token } = await client.issueToken();
-  const words = ['witness', 'join', server.address(), '--token', token, '--name', host.name];
-  await cluster.cli(host, [...words, '--state', witnessState]);
+  const words = ['join', server.address(), '--token', token, '--name', host.name, '--no-start'];
+  await host.exec([builtFile('holdfast-witness'), ...words, '--state', witnessState]);
   const witness = await startWitness(host);
   const line = `<arbiter type="witness" name="${host.name}" addr="${host.address()}"/>`;
   const xml = await client.clusterXml();
