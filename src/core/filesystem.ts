@@ -45,10 +45,8 @@ export function wasMadeReadOnly(mountinfo: string, folder: string): boolean {
   for (const line of mountinfo.split('\n')) {
     // Format of proc(5): "36 35 98:0 /mnt1 /mnt2 rw,noatime master:1 - ext3 /dev/root rw,errors=continue".
     const [own = '', ofSystem = ''] = line.split(' - ');
-    const [, , , , escaped = '', options = ''] = own.split(' ');
-    const point = escaped.replace(/\\(\d{3})/g, (_, code: string) =>
-      String.fromCharCode(Number.parseInt(code, 8)),
-    );
+    const options = own.split(' ')[5] ?? '';
+    const point = mountPointOf(line);
     const isAbove = point === '/' || folder === point || folder.startsWith(`${point}/`);
     // Of several mounts on the same directory, the last one is visible.
     if (point === '' || !isAbove || (found !== null && point.length < found.point.length)) continue;
@@ -57,4 +55,11 @@ export function wasMadeReadOnly(mountinfo: string, folder: string): boolean {
     found = { point, made: isClosed && options.split(',').includes('rw') };
   }
   return found?.made ?? false;
+}
+
+/** Returns the mount point in a line of /proc/PID/mountinfo. */
+export function mountPointOf(line: string): string {
+  return (line.split(' ')[4] ?? '').replace(/\\(\d{3})/g, (_, code: string) =>
+    String.fromCharCode(Number.parseInt(code, 8)),
+  );
 }

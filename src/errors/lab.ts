@@ -64,6 +64,10 @@ export const labErrors = {
     sentence: 'lab {name} has processes that cannot be stopped from here',
     hint: 'It was probably started in another container. Stop it there.',
   },
+  'HF-LAB-017': {
+    sentence: 'the folder {folder} of a former lab was not removed: {reason}',
+    hint: 'Unmount what is mounted there, or remove the obstacle. The next `lab up` or `lab down` then removes the folder.',
+  },
   'HF-LAB-020': {
     sentence: 'waited {waitMs} ms for {what} without success; the agents report: {last}',
     hint: 'Each agent writes its output to NAME.agent.log in the directory of the lab.',

@@ -75,8 +75,7 @@ function downCommand(lab: Command): void {
     .description('stop a lab and everything in it, and remove what crashed labs left behind')
     .argument('[name]', 'the lab; optional if `lab up` has started only one')
     .action(async (name: string | undefined, _: unknown, command: Command) => {
-      const swept = await Lab.sweep();
-      for (const left of swept) write(command, `${left}: left over, removed\n`);
+      const swept = await Lab.sweep((left) => write(command, `${left}: left over, removed\n`));
       if (name !== undefined) {
         if (!swept.includes(name)) await Lab.named(name).down();
         return;

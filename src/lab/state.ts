@@ -1,14 +1,17 @@
 import {
+  existsSync,
   lstatSync,
   mkdirSync,
   readdirSync,
   readFileSync,
+  realpathSync,
   renameSync,
   rmSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
+import { mountPointOf } from '../core/filesystem.ts';
 import { HoldfastError } from '../errors.ts';
 import type { Fault } from './faults.ts';
 import { alone, attempt, isDeserted, lockFile } from './locks.ts';
@@ -82,12 +85,17 @@ function isOurs(folder: string): boolean {
   );
 }
 
+/** Returns the paths of everything in the folder of all labs. */
+function entries(): readonly string[] {
+  const folder = labsFolder();
+  return isOurs(folder) ? readdirSync(folder).map((name) => join(folder, name)) : [];
+}
+
 /** Returns every lab that has a folder on this machine, whether it is up or left over. */
 export function allStates(): readonly LabState[] {
-  const folder = labsFolder();
-  if (!isOurs(folder)) return [];
-  const names = readdirSync(folder).filter((name) => !name.endsWith(gone));
-  return names.flatMap((name) => loadState(join(folder, name)) ?? []);
+  return entries()
+    .filter((dir) => !dir.endsWith(gone))
+    .flatMap((dir) => loadState(dir) ?? []);
 }
 
 /** The suffix of a lab's folder while it is being removed. */
@@ -95,38 +103,45 @@ const gone = '.gone';
 
 /**
  * Removes the folder of a lab without living processes. It is renamed first: otherwise, a process
- * that is just trying to take the lab's lock would create that file again.
+ * that is just trying to take the lab's lock would create that file again. This also frees the name of the lab. A
+ * folder that cannot be removed is skipped with a warning.
  */
 function removeFolder(dir: string): void {
   try {
     renameSync(dir, dir + gone);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
-    throw error;
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') skip(dir, String(error));
+    return;
   }
   removeGone(dir + gone);
 }
 
 /** Removes a folder and its contents, even if another process is removing it at the same time. */
 function removeGone(path: string): void {
+  // rmSync would descend into a mount, and delete files that do not belong to the lab.
+  const mount = mountIn(path);
+  if (mount !== undefined) return skip(path, `a file system is mounted at ${mount}`);
   const tries = 5;
   for (let left = tries - 1; ; left--) {
     try {
       rmSync(path, { recursive: true, force: true, maxRetries: 3 });
       return;
     } catch (error) {
-      if (left === 0) throw error;
+      if (left === 0) return skip(path, String(error));
     }
   }
 }
 
-/** Removes the rest of folders whose removal was interrupted. */
-function removeRest(): void {
-  const folder = labsFolder();
-  if (!isOurs(folder)) return;
-  for (const name of readdirSync(folder)) {
-    if (name.endsWith(gone)) removeGone(join(folder, name));
-  }
+/** Returns a mount point at or below a path. It does not touch the mount, whose server may be dead. */
+function mountIn(path: string): string | undefined {
+  const real = join(realpathSync(dirname(path)), basename(path));
+  const points = readFileSync('/proc/self/mountinfo', 'utf8').split('\n').map(mountPointOf);
+  return points.find((point) => `${point}/`.startsWith(`${real}/`));
+}
+
+function skip(folder: string, reason: string): void {
+  const { code, message, hint } = new HoldfastError('HF-LAB-017', { folder, reason });
+  process.stderr.write(`warning[${code}] ${message}\nhint: ${hint}\n`);
 }
 
 /**
@@ -219,12 +234,14 @@ function isLeftOver(state: LabState): boolean {
 }
 
 /**
- * Removes the remains of crashed labs and returns their names. A lab that another command is
+ * Removes the remains of crashed labs and returns their names, even if a folder had to stay. A lab that another command is
  * building, changing or ending is left alone, whatever its state.
+ * @param onRemoved is told of each lab of which nothing remains
  */
-export async function sweep(): Promise<readonly string[]> {
+export async function sweep(onRemoved?: (name: string) => void): Promise<readonly string[]> {
   const removed: string[] = [];
-  removeRest();
+  // The removal of these folders was interrupted, or had to be skipped.
+  for (const path of entries()) if (path.endsWith(gone)) removeGone(path);
   for (const { dir } of allStates().filter((state) => !isUp(state))) {
     const release = attempt(lockFile(dir));
     if (typeof release === 'string') continue;
@@ -233,6 +250,7 @@ export async function sweep(): Promise<readonly string[]> {
       if (state === null || !isLeftOver(state)) continue;
       await removeLab(state);
       removed.push(state.name);
+      if (!existsSync(dir) && !existsSync(dir + gone)) onRemoved?.(state.name);
     } finally {
       release();
     }

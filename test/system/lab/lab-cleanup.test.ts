@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
   chownSync,
@@ -57,6 +57,30 @@ describe('cleaning up', { skip, timeout: 120_000 }, () => {
       await Lab.sweep();
       assert.equal(existsSync(dir), false);
     }
+  });
+
+  test('a lab with a mount in it is skipped with a warning, and nothing beneath the mount is deleted', (t) => {
+    const folder = mkdtempSync(join(tmpdir(), 'holdfast-mount-'));
+    t.after(() => rmSync(folder, { recursive: true }));
+    const script = `
+      mkdir data real; echo precious >data/file
+      ln -s real link; export TMPDIR=$PWD/link
+      "$@" up --bare >/dev/null
+      point=$(echo real/holdfast-lab/*/)'a mount'
+      mkdir "$point"; mount --bind data "$point"
+      "$@" down; "$@" up --bare >/dev/null; "$@" down
+      umount real/holdfast-lab/*/'a mount'
+      "$@" up --bare >/dev/null; "$@" down
+      cat data/file; ls real/holdfast-lab`;
+    const lab = [process.execPath, join(packageRoot, 'dist/programs/holdfast.js'), 'lab'];
+    const args = ['--pid', '--fork', '--mount-proc', 'sh', '-ec', script, 'sh', ...lab];
+    const { status, stdout, stderr } = spawnSync('unshare', args, {
+      cwd: folder,
+      encoding: 'utf8',
+    });
+    assert.equal(status, 0, stderr);
+    assert.equal(stdout, 'precious\nnames.lock\n');
+    assert.match(stderr, /^(warning\[HF-LAB-017\] .* mounted at .*\/a mount\nhint: .*\n){3}$/);
   });
 
   test('an owner that forgets its lab is not kept from ending', async () => {
