@@ -3,17 +3,28 @@
  * three servers with 1,000 clients: one server joins, one leaves, and one loses its power. Then it runs
  * PostgreSQL on a mirror of two servers, whose primary loses its power while a client commits. The last lines of
  * each part show what the clients observed. With `--once`, the demo ends by itself, with exit code 1 if a
- * promise was broken.
+ * promise was broken. Without the privileges for a lab, it plays the same story in the simulator.
  */
 import { clientCount, farmLines, showFarm } from './demo/farm.ts';
 import { mirrorHosts, mirrorLines, showMirror } from './demo/mirror.ts';
 import { say } from './demo/report.ts';
+import { showSimulation } from './demo/simulated.ts';
 import { HoldfastError } from './errors.ts';
 import { Lab } from './lab/lab.ts';
+import { missingPrivileges } from './lab/privileges.ts';
 
 const labs: Lab[] = [];
 
 async function main(): Promise<void> {
+  const missing = missingPrivileges();
+  if (missing.length > 0) {
+    const names = new Intl.ListFormat('en-GB').format(missing);
+    say(`The real demo needs ${names}, which this process cannot use.`);
+    say('To see it, run `npm start` as root on a Linux machine or in a privileged container.');
+    say('What follows is a simulation of the same story.\n');
+    process.exitCode = showSimulation() ? 0 : 1;
+    return;
+  }
   const once = process.argv.includes('--once');
   const end = (): void => {
     void down().finally(() => process.exit(130));

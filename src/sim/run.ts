@@ -84,20 +84,33 @@ export interface JointStart {
   readonly wholeMs: number;
 }
 
-/** Starts `count` servers within `spreadMs`, on a network without faults, and counts what that takes. */
-export function runJointStart(count: number, seed: number, spreadMs: number): JointStart {
+/** Returns `count` equal servers, still switched off, on a network without faults. */
+export function calmFarm(count: number, seed: number, rules: FarmRules = farmRules): World {
   const nodes = Array.from({ length: count }, (_unused, node) => node);
   const groups = [{ name: 'g0', powers: Object.fromEntries(nodes.map((node) => [node, 1])) }];
-  const world = new World(
+  return new World(
     seed,
     count,
     (me) => ({ me, nodes, groups, timing }),
-    farmRules,
+    rules,
     calmNetwork,
     allGuards,
     { ...inquiryRules, frees: true, vouches: true },
     admissionRules,
   );
+}
+
+/** Starts the clients, and what watches them and their connections. */
+export function startClients(world: World): void {
+  world.at(20, { kind: 'clients' });
+  world.at(50, { kind: 'packets' });
+  world.at(400, { kind: 'walk' });
+  world.at(5, { kind: 'sample' });
+}
+
+/** Starts `count` servers within `spreadMs`, on a network without faults, and counts what that takes. */
+export function runJointStart(count: number, seed: number, spreadMs: number): JointStart {
+  const world = calmFarm(count, seed);
   for (const node of world.nodes) {
     world.do(world.chance.between(0, spreadMs), `n${node.id} on`, () => node.powerOn());
   }
@@ -274,10 +287,7 @@ function play(world: World, options: SimOptions): void {
   const { chance } = world;
   const added = new Chance(world.seed ^ 0x1b873593);
   const faults = options.faults ?? faultKinds.filter(() => chance.is(0.4));
-  world.at(20, { kind: 'clients' });
-  world.at(50, { kind: 'packets' });
-  world.at(400, { kind: 'walk' });
-  world.at(5, { kind: 'sample' });
+  startClients(world);
   for (const node of world.nodes) {
     world.do(chance.between(0, 300), `n${node.id} on`, () => node.powerOn());
   }

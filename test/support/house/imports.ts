@@ -33,7 +33,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   console: ['api', ...leafs],
   lab: ['api', 'host', ...belowHost],
   cli: ['lab', 'api', 'host', ...belowHost],
-  demo: ['lab', 'api', 'host', ...belowHost],
+  demo: ['sim', 'lab', 'api', 'host', ...belowHost],
 };
 
 /**
