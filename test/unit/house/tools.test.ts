@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
@@ -12,6 +12,7 @@ describe('packages of the machine', () => {
   let folder = '';
   beforeEach(async () => {
     folder = await mkdtemp(join(tmpdir(), 'holdfast-tools-'));
+    await mkdir(join(folder, 'usr/sbin'), { recursive: true });
   });
   afterEach(() => rm(folder, { recursive: true }));
 
@@ -25,14 +26,14 @@ describe('packages of the machine', () => {
   }
 
   /** Runs code that can use the functions of the tools. A StepError leads to exit code 1. */
-  function tool(code: string) {
+  function tool(code: string, path = `${folder}:/usr/bin:/bin`) {
     const text = `
       import { needNode, needPackages, packagesOf } from '${root}tools/lib/machine.mjs';
       import { runMain } from '${root}tools/lib/step.mjs';
       await runMain(() => { ${code} });`;
     const run = spawnSync(process.execPath, ['--input-type=module', '-e', text], {
       encoding: 'utf8',
-      env: { PATH: folder },
+      env: { PATH: path, DPKG_ROOT: folder },
     });
     return { out: run.stdout, err: run.stderr, code: run.status };
   }
@@ -57,58 +58,28 @@ describe('packages of the machine', () => {
     assert.ok(!existsSync(join(folder, 'asked')));
   });
 
-  test('root: what is missing is installed, with one line', async () => {
+  test('root: what is missing is named, and then installed', async () => {
     const there = await packagesOf('bench', 'test');
     const lines = there.filter((name) => name !== 'keepalived').map((name) => `${name} installed`);
     await machine(['keepalived config-files', ...lines]);
     const { out, err, code } = tool("needPackages(['bench', 'test'], true);");
-    assert.equal(out, 'holdfast: apt-get install --no-install-recommends keepalived\n');
+    assert.match(out, /^holdfast: apt-get install --no-install-recommends keepalived\n/);
     assert.equal(err, '');
     assert.equal(code, 0);
-    assert.equal(await asked(), 'update -qq\ninstall -y -qq --no-install-recommends keepalived\n');
+    assert.match(await asked(), /^update -qq\n.*\ninstall [a-z -]* keepalived\n$/s);
   });
 
-  test('root: services that the tests do not need are masked before their package is installed', async () => {
-    const there = (await packagesOf('test')).filter((name) => name !== 'snmpd');
-    await machine(there.map((name) => `${name} installed`));
-    await script('systemctl', `echo "$@" >>'${join(folder, 'asked')}'`);
-    assert.equal(tool("needPackages(['test'], true);").code, 0);
-    assert.match(await asked(), /^mask snmpd\.service\nupdate -qq\ninstall .* snmpd\n$/);
-  });
-
-  /** Creates a systemctl that lists these unit files, and records its orders. */
-  const systemd = (units: string, state = 'running'): Promise<void> =>
-    script(
-      'systemctl',
-      `case $1 in list-unit-files) echo '${units}' ;; is-system-running) echo ${state} ;; is-active) ;; *) echo "$@" >>'${join(folder, 'asked')}' ;; esac`,
-    );
-
-  test('root: a new PostgreSQL does not start and is left disabled, even if apt fails', async () => {
-    for (const aptExit of [0, 100]) {
-      await rm(join(folder, 'asked'), { force: true });
-      await Promise.all([machine([], aptExit), systemd('')]);
-      assert.match(tool("needPackages(['demo'], true);").out, /enable --now postgresql/);
-      assert.match(
-        await asked(),
-        /^mask --runtime (postgresql\.service)\nupdate -qq\n(install .*\n)?unmask --runtime \1\ndisable \1\n$/,
-      );
-    }
-    assert.match(
-      tool("needPackages(['demo'], false);").err,
-      /\n {2}sudo systemctl disable --now postgresql\.service\n/,
-    );
-  });
-
-  test('root: nothing is masked at run time if systemd is installed but does not run', async () => {
-    await Promise.all([machine([]), systemd('', 'offline')]);
-    assert.equal(tool("needPackages(['demo'], true);").code, 0);
-    assert.match(await asked(), /^update -qq\ninstall .*\ndisable postgresql\.service\n$/);
-  });
-
-  test('root: a service that another package has brought before is not touched', async () => {
-    await Promise.all([machine([]), systemd('postgresql.service enabled enabled')]);
-    assert.equal(tool("needPackages(['demo'], true);").code, 0);
-    assert.match(await asked(), /^update -qq\ninstall .* postgresql\n$/);
+  test('root: the policy of the machine comes back after an installation that was killed', async () => {
+    const policy = join(folder, 'usr/sbin/policy-rc.d');
+    const install = `process.env.TMPDIR = '${folder}'; needPackages(['demo'], true);`;
+    await script('usr/sbin/policy-rc.d', 'exit 104');
+    await machine([]);
+    await script('apt-get', '[ -z "$HOLDFAST_INSTALLING" ] || kill -KILL $PPID');
+    assert.match(tool(install).err, /interrupted/);
+    assert.equal(spawnSync(policy, ['nginx', 'start']).status, 104);
+    await machine([]);
+    assert.equal(tool(install).code, 0);
+    assert.equal(await readFile(policy, 'utf8'), '#!/bin/sh\nexit 104\n');
   });
 
   test('not root: the exact line, and exit code 1', async () => {
@@ -117,7 +88,7 @@ describe('packages of the machine', () => {
     assert.equal(out, '');
     assert.match(err, /only root can install them/);
     const all = (await packagesOf('bench', 'test')).join(' ');
-    const line = `  sudo apt-get update && sudo apt-get install --no-install-recommends ${all}`;
+    const line = `  sudo sh tools/lib/apt-install.sh ${all}`;
     assert.ok(err.split('\n').includes(line), err);
     assert.equal(code, 1);
     assert.ok(!existsSync(join(folder, 'asked')));
@@ -126,12 +97,12 @@ describe('packages of the machine', () => {
   test('apt fails: its output and what to run', async () => {
     await machine([], 100);
     const { err, code } = tool("needPackages(['bench'], true);");
-    assert.match(err, /^noise\nholdfast: apt-get update failed; .* keepalived [a-z0-9 -]*\n$/);
+    assert.match(err, /^noise\nholdfast: apt-get failed; .* keepalived [a-z0-9 -]*\n$/);
     assert.equal(code, 1);
   });
 
   test('another distribution: the names, and on', () => {
-    const { out, code } = tool("needPackages(['bench'], true);");
+    const { out, code } = tool("needPackages(['bench'], true);", folder);
     assert.match(out, /not a Debian or Ubuntu machine; needed are: [a-z0-9 -]*keepalived/);
     assert.equal(code, 0);
   });
