@@ -2,7 +2,6 @@
 # Each folder's own .gypi lists its sources; addon.cc is the only file there that sees napi.h.
 {
   'variables': {
-    'native_tests%': 0,
     'sanitize%': '',
   },
   'includes': [

@@ -1,227 +1,134 @@
 /**
  * `node tools/native-tests.mjs [SUITE …] [--variant plain|asan|tsan]`: builds and runs the doctest
  * suites of the native engines: without sanitizers, with ASan + UBSan, and with TSan.
- * native/test/suites.json defines the suites:
+ * native/Makefile defines the suites. Without arguments, all variants run, and then `--fuzzers`.
  *
- *   sources, tests   paths below native/; file names may contain `*`
- *   flags, libs      options for the compiler
- *   program          not a test but a program with sanitizers, which tests of dist/test/ run
- *   threaded         the test cases to run with TSan, as a doctest filter; all if absent, none if ""
+ *   --sanitized              leaves out the variant without sanitizers
+ *   holdfast-replica         builds the engine with sanitizers, which tests of dist/test/ run
+ *   --fuzzers [NAME …]       runs the fuzzers with inputs that are the same every time
+ *   --fuzz SECONDS [NAME …]  lets each fuzzer search for that long
  *
- * Object files are kept in build/native-tests/, and are compiled again when a file below native/
- * that they include has changed. Without sanitizers, the engine's objects are those of the product.
- *
- * `--fuzz SECONDS [NAME …]` runs the fuzzers instead, each for that long (tools/lib/fuzz.mjs).
- * Without any arguments, both run, and the fuzzers try a fixed number of inputs, which are the same
- * every time. `--sanitized` does the same, but leaves out the suites without sanitizers.
+ * Cases that need a privilege which this process lacks are skipped. With HOLDFAST_NO_SKIPS=1, that
+ * is a failure.
  */
-import { spawn, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { execFileSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
 import { beside } from './lib/beside.mjs';
 import { makeNative } from './lib/build.mjs';
-import { fuzz, fuzzAlike } from './lib/fuzz.mjs';
-import { root, runMain, say, StepError } from './lib/step.mjs';
+import { fuzz, fuzzAlike, withFixedAddresses } from './lib/fuzz.mjs';
+import { listSuites, make } from './lib/make.mjs';
+import { quietly, root, runMain, say, StepError } from './lib/step.mjs';
 
-const native = join(root, 'native');
-const warnings = ['-Wall', '-Wextra', '-Wshadow', '-Wconversion', '-Werror'];
-// -g1 provides the line numbers that a sanitizer reports. More debug information would take a third
-// of the compile time.
-const common = [
-  '-std=c++20',
-  '-fno-exceptions',
-  '-D_GNU_SOURCE',
-  '-g1',
-  `-I${native}`,
-  ...warnings,
-];
-// Without exceptions, a failed REQUIRE ends the whole test binary.
-const doctest = [
-  '-DDOCTEST_CONFIG_NO_EXCEPTIONS_BUT_WITH_ALL_ASSERTS',
-  '-DDOCTEST_CONFIG_SUPER_FAST_ASSERTS',
-];
-const variants = {
-  plain: ['-O1'],
-  asan: [
-    '-O1',
-    '-fsanitize=address,undefined',
-    '-fno-sanitize-recover=all',
-    '-fno-omit-frame-pointer',
-  ],
-  // GCC warns that TSan does not support fences. The variables that they order are atomics here.
-  tsan: ['-O1', '-fsanitize=thread', '-Wno-tsan'],
-};
-// With ASan and UBSan, only the engine is instrumented: the tests are compiled without them, and
-// used for both variants. TSan must see every atomic in the headers that the engine and the tests
-// share.
-const testsAs = { asan: 'plain' };
+const allVariants = ['plain', 'asan', 'tsan'];
+const engine = 'holdfast-replica';
 
 /** While labs run at the same time, the compiler can wait, but the tests have deadlines. */
 const testsNice = 5;
 
-function expand(pattern) {
-  if (!pattern.includes('*')) return [pattern];
-  const folder = dirname(pattern);
-  const [head, tail] = basename(pattern).split('*');
-  return readdirSync(join(native, folder))
-    .filter((name) => name.startsWith(head) && name.endsWith(tail))
-    .map((name) => join(folder, name))
-    .sort();
-}
-
-/**
- * Returns the object file that the build of the product made from a source, or null if there is
- * none.
- */
-function shipped(source) {
-  const path = join(root, 'build/Release/obj.target/replica_engine/native', source);
-  const object = path.replace(/\.cc$/, '.o');
-  return existsSync(object) ? object : null;
-}
-
-/** Returns whether the object is newer than every file in its dependency list. */
-function fresh(object) {
-  const list = object.replace(/\.\w+$/, '.d');
-  if (!existsSync(object) || !existsSync(list)) return false;
-  const made = statSync(object).mtimeMs;
-  return readFileSync(list, 'utf8')
-    .replace(/^[^:]*:/, '')
-    .split(/[\s\\]+/)
-    .filter((file) => file !== '')
-    .every((file) => existsSync(file) && statSync(file).mtimeMs <= made);
-}
-
-function compile(source, object, flags) {
-  const args = [...flags, '-MMD', '-c', join(native, source), '-o', object];
-  return new Promise((done, fail) => {
-    const child = spawn('g++', args, { stdio: 'inherit', cwd: root });
-    child.on('error', (error) => fail(new StepError(`g++: ${error.message}`)));
-    child.on('exit', (code) => {
-      if (code === 0) done();
-      else fail(new StepError(`native/${source} does not compile (${basename(dirname(object))})`));
-    });
-  });
-}
-
-/**
- * Precompiles the header that most sources include, unless that is up to date, and returns the
- * flags for using it. `header` itself does not exist: the compiler first looks for a file with this
- * name and `.gch`.
- */
-async function precompile(header, flags) {
-  const object = `${header}.gch`;
-  if (!fresh(object)) await compile('common/precompiled.h', object, [...flags, '-x', 'c++-header']);
-  return [...flags, '-include', header];
-}
-
-async function inParallel(jobs) {
-  const queue = [...jobs];
-  const worker = async () => {
-    for (let job = queue.shift(); job !== undefined; job = queue.shift()) await job();
+function readArguments() {
+  const options = {
+    variant: { type: 'string' },
+    sanitized: { type: 'boolean' },
+    fuzzers: { type: 'boolean' },
+    fuzz: { type: 'string' },
   };
-  await Promise.all(Array.from({ length: availableParallelism() }, worker));
-}
-
-async function buildSuite(name, suite, variant) {
-  // Suites that compile with the same flags share their objects.
-  const own = suite.flags === undefined ? '' : `-${name}`;
-  const tests = suite.program ? [] : ['test/main.cc', ...suite.tests.flatMap(expand)];
-  const kindOf = (as, more) => ({
-    folder: join(root, 'build/native-tests', `${as}${own}`),
-    flags: [...common, ...variants[as], ...(suite.flags ?? []), ...more],
-  });
-  const kinds = {
-    engine: kindOf(variant, []),
-    tests: kindOf(testsAs[variant] ?? variant, doctest),
-  };
-  for (const { folder } of Object.values(kinds)) mkdirSync(folder, { recursive: true });
-  // The engine comes first: if both contain the same inline function, the linker uses the one of
-  // the engine.
-  const sources = [...(suite.sources ?? []).flatMap(expand), ...tests];
-  const ships = variant === 'plain' && suite.flags === undefined;
-  const objects = sources.map((source) => {
-    const kind = source.startsWith('test/') ? kinds.tests : kinds.engine;
-    const file = `${source.replaceAll('/', '-').replace(/\.cc$/, '')}.o`;
-    return {
-      source,
-      kind,
-      made: ships ? shipped(source) : null,
-      object: join(kind.folder, file),
-    };
-  });
-  const stale = objects.filter(({ made, object }) => made === null && !fresh(object));
-  const included = new Map();
-  await inParallel(
-    Object.entries(kinds)
-      .filter(([, kind]) => stale.some((each) => each.kind === kind))
-      .map(([what, kind]) => async () => {
-        included.set(kind, await precompile(join(kind.folder, `${what}.h`), kind.flags));
-      }),
-  );
-  await inParallel(stale.map((o) => () => compile(o.source, o.object, included.get(o.kind))));
-  const binary = join(kinds.engine.folder, suite.program ? name : `${name}_test`);
-  const inputs = objects.map(({ made, object }) => made ?? object);
-  const linkedMs = existsSync(binary) ? statSync(binary).mtimeMs : 0;
-  if (inputs.some((object) => statSync(object).mtimeMs > linkedMs)) {
-    const args = [...variants[variant], ...inputs, '-o', binary, '-pthread', ...(suite.libs ?? [])];
-    const link = spawnSync('g++', args, { stdio: 'inherit' });
-    if (link.status !== 0) throw new StepError(`${basename(binary)} does not link (${variant})`);
+  try {
+    return parseArgs({ options, allowPositionals: true });
+  } catch (error) {
+    throw new StepError(error.message);
   }
-  return binary;
 }
 
-async function runBinary(binary, what, filter) {
+/** The plain suites link the objects of the product. */
+function buildProduct() {
+  if (existsSync(join(root, 'build/Makefile'))) makeNative('the engines that ship');
+  else quietly('build', process.execPath, ['tools/build.mjs']);
+}
+
+/** Returns the reason for each case that is skipped for lack of a privilege (native/test/privileges.h). */
+function listSkips(command, args) {
+  const listing = ['--list-test-cases', '--no-skip', '--reporters=xml'];
+  const xml = execFileSync(command, [...args, ...listing], { encoding: 'utf8' });
+  return [...xml.matchAll(/ testsuite="([^"]+)".* skipped="true"/g)].map(([, reason]) => reason);
+}
+
+/** Runs a suite, prints its result, and adds it to `totals`. */
+async function runSuite(what, [command, ...args], totals) {
   const started = Date.now();
-  // setarch -R turns off address space randomisation, which newer kernels do in a way that TSan
-  // does not support.
-  const words = ['-R', binary, '--no-version', ...filter];
-  const { code, said } = await beside(testsNice, 'setarch', words);
+  const { code, said } = await beside(testsNice, command, args);
   if (code !== 0) {
     process.stdout.write(said);
-    throw new StepError(
+    totals.failures.push(
       `${what} failed (${typeof code === 'number' ? `exit code ${code}` : code})`,
     );
+    return;
   }
-  const cases = /test cases:\s*(\d+)/.exec(said)?.[1] ?? '?';
   const seconds = ((Date.now() - started) / 1000).toFixed(1);
-  say(`${what}: ${cases} test cases in ${seconds} s`);
+  const passed = Number(/test cases:\s*(\d+)/.exec(said)?.[1]);
+  const skips = listSkips(command, args);
+  const skipped = skips.length > 0 ? `, ${skips.length} skipped` : '';
+  say(`${what}: ${passed} test cases in ${seconds} s${skipped}`);
+  totals.passed += passed;
+  totals.skips.push(...skips);
+}
+
+/** Prints the totals, and throws if the run has failed. */
+function conclude({ passed, skips, failures }) {
+  for (const reason of new Set(skips)) {
+    const count = skips.filter((each) => each === reason).length;
+    say(
+      `${count} native test ${count === 1 ? 'case was' : 'cases were'} skipped, because ${reason}.`,
+    );
+  }
+  if (failures.length > 0) throw new StepError(failures.join('; '));
+  if (passed + skips.length > 0) say(`native tests: ${passed} passed, ${skips.length} skipped`);
+  if (skips.length > 0 && process.env['HOLDFAST_NO_SKIPS']?.trim() === '1') {
+    throw new StepError('native test cases were skipped, which HOLDFAST_NO_SKIPS=1 does not allow');
+  }
+}
+
+async function runSuites(named, variants) {
+  const suites = listSuites();
+  const known = [...suites.keys(), engine];
+  const names = named.length > 0 ? named : known;
+  for (const name of names) {
+    if (!known.includes(name)) throw new StepError(`no suite ${name} in native/Makefile`);
+  }
+  const totals = { passed: 0, skips: [], failures: [] };
+  const chosen = names.filter((name) => name !== engine);
+  if (variants.includes('plain') && chosen.length > 0) buildProduct();
+  // The suites run one at a time, while the next ones are being built.
+  let running = Promise.resolve();
+  for (const variant of variants) {
+    for (const name of chosen) {
+      const filter = variant === 'tsan' ? suites.get(name) : '*';
+      if (filter === '') continue;
+      const words = [
+        await make(`${variant}/${name}_test`),
+        '--no-version',
+        `--test-case=${filter}`,
+      ];
+      const command = variant === 'plain' ? words : withFixedAddresses(words);
+      running = running.then(() =>
+        runSuite(`native tests of ${name} (${variant})`, command, totals),
+      );
+    }
+    if (variant !== 'plain' && names.includes(engine)) await make(`${variant}/${engine}`);
+  }
+  await running;
+  conclude(totals);
 }
 
 await runMain(async () => {
-  const suites = JSON.parse(readFileSync(join(native, 'test/suites.json'), 'utf8'));
-  const isSanitized = process.argv[2] === '--sanitized';
-  const args = process.argv.slice(isSanitized ? 3 : 2);
-  const everything = args.length === 0;
-  const fuzzAt = args.indexOf('--fuzz');
-  if (fuzzAt >= 0) {
-    const [, seconds] = args.splice(fuzzAt, 2);
-    return fuzz(args, Number(seconds));
+  const { values, positionals: names } = readArguments();
+  if (values.fuzz !== undefined) return fuzz(names, Number(values.fuzz));
+  if (values.fuzzers) return fuzzAlike(names);
+  if (values.variant !== undefined) {
+    if (!allVariants.includes(values.variant)) throw new StepError(`no variant ${values.variant}`);
+    return runSuites(names, [values.variant]);
   }
-  const at = args.indexOf('--variant');
-  const usual = Object.keys(variants).filter((variant) => !isSanitized || variant !== 'plain');
-  const only = at < 0 ? usual : args.splice(at, 2).slice(1);
-  const names = args.length > 0 ? args : Object.keys(suites);
-  if (only.includes('plain') && existsSync(join(root, 'build/Makefile'))) {
-    makeNative('the engine that ships', 'replica_engine');
-  }
-  // One binary runs while the next one is being built.
-  let running = Promise.resolve();
-  for (const name of names) {
-    if (suites[name] === undefined)
-      throw new StepError(`no suite ${name} in native/test/suites.json`);
-    for (const variant of only) {
-      if (variants[variant] === undefined) throw new StepError(`no variant ${variant}`);
-      const threaded = variant === 'tsan' ? suites[name].threaded : undefined;
-      if (threaded === '' || (suites[name].program && variant === 'plain')) continue;
-      const binary = await buildSuite(name, suites[name], variant);
-      if (suites[name].program) continue;
-      const filter = threaded === undefined ? [] : [`--test-case=${threaded}`];
-      await running;
-      running = runBinary(binary, `native tests of ${name} (${variant})`, filter);
-      running.catch(() => {}); // awaited later
-    }
-  }
-  await running;
-  return everything ? fuzzAlike() : 0;
+  await runSuites(names, values.sanitized ? ['asan', 'tsan'] : allVariants);
+  return names.length === 0 ? fuzzAlike([]) : 0;
 });

@@ -37,32 +37,4 @@
       ],
     },
   ],
-  'conditions': [
-    ['native_tests==1', {
-      'targets': [
-        {
-          'target_name': 'beat_test',
-          'type': 'executable',
-          'includes': ['../common.gypi'],
-          'defines': ['DOCTEST_CONFIG_NO_EXCEPTIONS_BUT_WITH_ALL_ASSERTS'],
-          'sources': [
-            '<@(beat_files)',
-            '../test/main.cc',
-            '../test/beat_ask.cc',
-            '../test/beat_attack.cc',
-            '../test/beat_detector.cc',
-            '../test/beat_engine.cc',
-            '../test/beat_keeper.cc',
-            '../test/beat_lease.cc',
-            '../test/beat_lease_world.cc',
-            '../test/beat_sha256.cc',
-            '../test/beat_shared.cc',
-            '../test/beat_standby.cc',
-            '../test/beat_trial.cc',
-            '../test/beat_wire.cc',
-          ],
-        },
-      ],
-    }],
-  ],
 }

@@ -1,4 +1,4 @@
-# link.node: addresses, neighbours and announcements. native/test/suites.json lists the tests of its engine.
+# link.node: addresses, neighbours and announcements. native/Makefile lists the tests of its engine.
 {
   'variables': {
     'link_engine_files': [

@@ -18,6 +18,7 @@
 #include "link/monitor.h"
 #include "link/netlink.h"
 #include "link/notify.h"
+#include "test/privileges.h"
 
 using namespace holdfast::link;
 
@@ -232,10 +233,10 @@ TEST_CASE("the service manager is told, by a path or an abstract name") {
   unsetenv("NOTIFY_SOCKET");
 }
 
-// The remaining tests use a new network namespace. Without the right to create one, they are
-// skipped.
 TEST_CASE("addresses of a real device, seen by the monitor" *
-          doctest::skip(geteuid() != 0 || unshare(CLONE_NEWNET) != 0)) {
+          holdfast::needs(holdfast::Privilege::network)) {
+  // The test must never go on with the devices of the machine.
+  if (unshare(CLONE_NEWNET) != 0) std::abort();
   Monitor monitor;
   std::atomic<int> rings{0};
   REQUIRE(monitor

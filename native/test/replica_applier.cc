@@ -8,6 +8,7 @@
 #include "replica/apply/applier.h"
 #include "replica/files/orphanage.h"
 #include "replica/files/scan.h"
+#include "test/privileges.h"
 #include "test/replica_copy.h"
 
 using namespace holdfast;
@@ -94,8 +95,8 @@ constexpr FileId id_a = 1001, id_b = 1002, id_c = 1003;
 
 }  // namespace
 
-TEST_CASE("applier: outside a replay, what is not as it must be stops it and changes nothing") {
-  if (skipped()) return;
+TEST_CASE("applier: outside a replay, what is not as it must be stops it and changes nothing" *
+          needs(Privilege::files)) {
   SUBCASE("a name that is taken") {
     World world;
     const Fd stray(openat(world.root.get(), "a", O_CREAT | O_RDWR, 0600));
@@ -130,8 +131,8 @@ TEST_CASE("applier: outside a replay, what is not as it must be stops it and cha
   }
 }
 
-TEST_CASE("applier: a new file has exactly the mode, the owner and the ACLs that it was given") {
-  if (skipped()) return;
+TEST_CASE("applier: a new file has exactly the mode, the owner and the ACLs that it was given" *
+          needs(Privilege::files)) {
   World world;
   REQUIRE(mkdirat(world.root.get(), "in", 0755) == 0);
   const Fd in(openat(world.root.get(), "in", O_RDONLY | O_DIRECTORY));
@@ -167,8 +168,8 @@ TEST_CASE("applier: a new file has exactly the mode, the owner and the ACLs that
   }
 }
 
-TEST_CASE("applier: a folder goes with what was never replicated in it, but with nothing else") {
-  if (skipped()) return;
+TEST_CASE("applier: a folder goes with what was never replicated in it, but with nothing else" *
+          needs(Privilege::files)) {
   World world;
   Script script;
   script.create(id_a, 1, "a", S_IFDIR | 0755);
@@ -192,8 +193,8 @@ TEST_CASE("applier: a folder goes with what was never replicated in it, but with
   CHECK(world.attributes("b/c").st_nlink == 1);
 }
 
-TEST_CASE("applier: the orphanage leaves no trace, and keeps a file that a record still knows") {
-  if (skipped()) return;
+TEST_CASE("applier: the orphanage leaves no trace, and keeps a file that a record still knows" *
+          needs(Privilege::files)) {
   World world;
   const Fd stray(openat(world.root.get(), "a", O_CREAT | O_RDWR, 0600));
   const timespec times[2] = {{5, 0}, {77, 5}};
@@ -226,8 +227,8 @@ TEST_CASE("applier: the orphanage leaves no trace, and keeps a file that a recor
   CHECK(world.attributes(".").st_mtim.tv_sec == 33);
 }
 
-TEST_CASE("applier: ids of removed files go when no replay can need them") {
-  if (skipped()) return;
+TEST_CASE("applier: ids of removed files go when no replay can need them" *
+          needs(Privilege::files)) {
   World world;
   Script script;
   script.create(id_a, 1, "a", S_IFREG | 0644);
@@ -256,8 +257,8 @@ TEST_CASE("applier: ids of removed files go when no replay can need them") {
   CHECK(world.life.ids.get(id_b, entry));
 }
 
-TEST_CASE("applier: whoever submits waits while too much is queued, and is let go by stop") {
-  if (skipped()) return;
+TEST_CASE("applier: whoever submits waits while too much is queued, and is let go by stop" *
+          needs(Privilege::files)) {
   struct Slow final : ApplierSink {
     std::mutex mutex;
     std::condition_variable changed;

@@ -8,6 +8,7 @@
 #include "replica/apply/applier.h"
 #include "replica/apply/changes.h"
 #include "replica/wire/faults.h"
+#include "test/privileges.h"
 #include "test/replica_copy.h"
 #include "test/replica_seeds.h"
 
@@ -113,7 +114,7 @@ bool is_found(const Faults& faults, uint64_t runs, bool folders_only = false) {
 
 }  // namespace
 
-TEST_CASE("applier: a history in order makes exactly what it says") {
+TEST_CASE("applier: a history in order makes exactly what it says" * needs(Privilege::files)) {
   for_seeds(100, [](uint64_t seed) {
     History::Options options;
     options.volumes = 1 + static_cast<int>(seed % 2);
@@ -126,11 +127,13 @@ TEST_CASE("applier: a history in order makes exactly what it says") {
   });
 }
 
-TEST_CASE("applier: a replay converges from wherever the file system is") {
+TEST_CASE("applier: a replay converges from wherever the file system is" *
+          needs(Privilege::files)) {
   for_seeds(1500, [](uint64_t seed) { return converge(seed); });
 }
 
-TEST_CASE("applier: a replay converges when folders change places all the time") {
+TEST_CASE("applier: a replay converges when folders change places all the time" *
+          needs(Privilege::files)) {
   for_seeds(1000, [](uint64_t seed) { return converge(seed, nullptr, true); });
 }
 
@@ -158,7 +161,8 @@ static void apply_and_be_killed(const Copy& copy, const History& history, bool r
   close(began[1]);
 }
 
-TEST_CASE("applier: killed at any moment, also in the replay, it converges in the end") {
+TEST_CASE("applier: killed at any moment, also in the replay, it converges in the end" *
+          needs(Privilege::files)) {
   for_seeds(100, [](uint64_t seed) {
     std::mt19937_64 random(seed);
     History history(seed, {});
@@ -173,8 +177,7 @@ TEST_CASE("applier: killed at any moment, also in the replay, it converges in th
   });
 }
 
-TEST_CASE("applier: bugs that are planted are found") {
-  if (skipped()) return;
+TEST_CASE("applier: bugs that are planted are found" * needs(Privilege::files)) {
   Faults reordered, lost, careless, stays;
   reordered.reorder_apply = true;
   lost.lose_mtime = true;

@@ -10,6 +10,7 @@
 #include "replica/files/scan.h"
 #include "replica/state/marks_file.h"
 #include "replica/worker/attendance.h"
+#include "test/privileges.h"
 #include "test/replica_scratch.h"
 
 using namespace holdfast;
@@ -159,11 +160,8 @@ TEST_CASE("attendance: it is noted while a role is open, and when it ends") {
   CHECK(read_attendance(scratch.path).error == ENOENT);
 }
 
-TEST_CASE("foreign changes: whatever was done to a file or a folder, and nothing else") {
-  if (!is_root()) {
-    MESSAGE("skipped: file handles need root");
-    return;
-  }
+TEST_CASE("foreign changes: whatever was done to a file or a folder, and nothing else" *
+          needs(Privilege::files)) {
   Known known;
   const int root = known.root;
   CHECK_FALSE(known.find().any());

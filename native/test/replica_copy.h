@@ -102,9 +102,4 @@ inline std::string differences(const Life& life, const History& history) {
   return Comparison(life.tree, life.ids, history).run();
 }
 
-inline bool skipped() {
-  if (!is_root()) MESSAGE("skipped: file handles need root");
-  return !is_root();
-}
-
 }  // namespace holdfast::replica::test

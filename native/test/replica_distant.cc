@@ -37,6 +37,7 @@ struct Far {
     out.rejoining = &files;
     out.note_ms = 10;
     if (lost_after_ms > 0) out.lock_timeout_ms = lost_after_ms;
+    if (silent_after_ms > 0) out.send_timeout_ms = silent_after_ms;
     out.marks_wait = [] { return true; };
     out.compare_streams = [this] { link().reached(main); };
     out.peer_has = [this](Lsn lsn) { told = lsn; };
@@ -74,7 +75,7 @@ struct Far {
     return await([&] { return status().in_sync && status().durable == status().last; });
   }
 
-  int64_t lost_after_ms = 0;
+  int64_t lost_after_ms = 0, silent_after_ms = 0;
   Files files;
   std::atomic<Lsn> main{0}, told{0};
   Primary primary;
@@ -274,6 +275,9 @@ TEST_CASE("distant: an epoch begins in its stream too, and the copy hears of it 
 TEST_CASE("distant: stopped in order, what it lacks is dirty, and it stops at once") {
   Peer peer;
   Far far;
+  // The connection does not time out during the test, so a stop that waited for the copy would not
+  // end.
+  far.lost_after_ms = far.silent_after_ms = 3'600'000;
   Far::follow(peer);
   far.start(peer.address());
   far.offer_all(1 << 20);
@@ -281,11 +285,15 @@ TEST_CASE("distant: stopped in order, what it lacks is dirty, and it stops at on
   const Lsn had = far.status().durable;
   peer.deaf = true;
   far.offer_all(64 << 20);
-  const int64_t began = boot_ns();
-  far.link().begin_stop();
-  far.link().stop(0);
-  // A stop that waited for the copy would last until the connection times out.
-  CHECK(boot_ns() - began < far.options("").send_timeout_ms * ns_per_ms / 2);
+  std::atomic<bool> stopped{false};
+  std::thread stopper([&] {
+    far.link().begin_stop();
+    far.link().stop(0);
+    stopped = true;
+  });
+  CHECK(far.await([&] { return stopped.load(); }));
+  peer.deaf = false;
+  stopper.join();
   Lsn since = 0;
   CHECK_FALSE(far.link().settle(since));
   CHECK(since >= had);

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "replica/apply/applier.h"
+#include "test/privileges.h"
 #include "test/replica_place.h"
 
 using namespace holdfast;
@@ -66,8 +67,8 @@ constexpr int all = 6;
 
 }  // namespace
 
-TEST_CASE("folders: one that has come above its new parent has its place at the end") {
-  if (skipped()) return;
+TEST_CASE("folders: one that has come above its new parent has its place at the end" *
+          needs(Privilege::files)) {
   Folders at;
   at.put(1, "x", x, "");
   for (int n = 0; n < all; n++) REQUIRE(at.change(n) == "");
@@ -83,8 +84,8 @@ TEST_CASE("folders: one that has come above its new parent has its place at the 
   CHECK(!at.changes->waits());
 }
 
-TEST_CASE("folders: a replay that is cut short while one waits is begun again") {
-  if (skipped()) return;
+TEST_CASE("folders: a replay that is cut short while one waits is begun again" *
+          needs(Privilege::files)) {
   for (int cut = 0; cut <= all; cut++) {
     CAPTURE(cut);
     Folders at;
@@ -96,8 +97,8 @@ TEST_CASE("folders: a replay that is cut short while one waits is begun again") 
   }
 }
 
-TEST_CASE("folders: a replay does not begin again behind the record that made one wait") {
-  if (skipped()) return;
+TEST_CASE("folders: a replay does not begin again behind the record that made one wait" *
+          needs(Privilege::files)) {
   Folders at;
   at.put(1, "x", x, "");
   const Lsn first = at.tail.lsn;
@@ -127,8 +128,7 @@ TEST_CASE("folders: a replay does not begin again behind the record that made on
   CHECK(at.there("h/p/h/c/b"));
 }
 
-TEST_CASE("folders: one that waits is moved by a later record, or goes") {
-  if (skipped()) return;
+TEST_CASE("folders: one that waits is moved by a later record, or goes" * needs(Privilege::files)) {
   for (const bool goes : {false, true}) {
     CAPTURE(goes);
     Folders at;
@@ -155,8 +155,8 @@ TEST_CASE("folders: one that waits is moved by a later record, or goes") {
   }
 }
 
-TEST_CASE("folders: in a resync it is told, and stays for the source to state again") {
-  if (skipped()) return;
+TEST_CASE("folders: in a resync it is told, and stays for the source to state again" *
+          needs(Privilege::files)) {
   Folders at;
   at.put(1, "x", x, "");
   at.begin(ApplyMode::resync);

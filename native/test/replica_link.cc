@@ -367,11 +367,14 @@ TEST_CASE("link: a cut lasts as long as was asked, and loses nothing") {
   REQUIRE(primary.events.await("peer state=connected"));
   // A slow first handshake counts as a loss, too.
   const size_t lost = primary.events.count("peer state=lost");
-  const int64_t start = boot_ns();
-  primary.link.cut(300);
+  primary.link.cut(100'000);
   const Lsn lsn = primary.add(10);
+  primary.link.push();
+  CHECK(primary.events.await("peer state=lost", lost + 1));
+  CHECK(peer.received() < lsn);
+  // A short cut replaces the long one, and ends by itself.
+  primary.link.cut(100);
   CHECK(primary.sync(lsn) == 0);
-  CHECK(boot_ns() - start >= 300 * ns_per_ms);
   CHECK(primary.events.count("peer state=lost") == lost + 1);
   CHECK(peer.durable() == lsn);
 }

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "replica/files/scan.h"
+#include "test/privileges.h"
 #include "test/replica_place.h"
 
 using namespace holdfast;
@@ -20,8 +21,7 @@ std::string item(const std::string& name, const std::string& value) {
 
 }  // namespace
 
-TEST_CASE("statements: a file has no name until its name comes") {
-  if (skipped()) return;
+TEST_CASE("statements: a file has no name until its name comes" * needs(Privilege::files)) {
   for (const ApplyMode mode : {ApplyMode::normal, ApplyMode::replay, ApplyMode::resync}) {
     CAPTURE(static_cast<int>(mode));
     Place p(mode);
@@ -43,8 +43,8 @@ TEST_CASE("statements: a file has no name until its name comes") {
   }
 }
 
-TEST_CASE("statements: a file without a name takes another one's place, in one step") {
-  if (skipped()) return;
+TEST_CASE("statements: a file without a name takes another one's place, in one step" *
+          needs(Privilege::files)) {
   for (const ApplyMode mode : {ApplyMode::normal, ApplyMode::replay, ApplyMode::resync}) {
     CAPTURE(static_cast<int>(mode));
     Place p(mode);
@@ -67,8 +67,8 @@ TEST_CASE("statements: a file without a name takes another one's place, in one s
   }
 }
 
-TEST_CASE("statements: what has no name yet survives a replay, and gets it twice if need be") {
-  if (skipped()) return;
+TEST_CASE("statements: what has no name yet survives a replay, and gets it twice if need be" *
+          needs(Privilege::files)) {
   Place p;
   REQUIRE(p.inode(f, S_IFREG | 0640) == "");
   REQUIRE(p.write(f, "whole") == "");
@@ -91,8 +91,8 @@ TEST_CASE("statements: what has no name yet survives a replay, and gets it twice
   CHECK(!p.there(".holdfast"));
 }
 
-TEST_CASE("statements: a file that was withdrawn can be replicated again, with its id") {
-  if (skipped()) return;
+TEST_CASE("statements: a file that was withdrawn can be replicated again, with its id" *
+          needs(Privilege::files)) {
   for (const ApplyMode mode : {ApplyMode::normal, ApplyMode::replay, ApplyMode::resync}) {
     CAPTURE(static_cast<int>(mode));
     Place p(mode);
@@ -113,8 +113,8 @@ TEST_CASE("statements: a file that was withdrawn can be replicated again, with i
   }
 }
 
-TEST_CASE("statements: what is in a folder that goes is asked about as well") {
-  if (skipped()) return;
+TEST_CASE("statements: what is in a folder that goes is asked about as well" *
+          needs(Privilege::files)) {
   Place p(ApplyMode::resync);
   p.put_folder(1, "d", d);
   p.put_folder(d, "e", e);
@@ -138,8 +138,8 @@ TEST_CASE("statements: what is in a folder that goes is asked about as well") {
   CHECK(!p.there(".holdfast"));
 }
 
-TEST_CASE("statements: a server that becomes primary drops what has no name yet") {
-  if (skipped()) return;
+TEST_CASE("statements: a server that becomes primary drops what has no name yet" *
+          needs(Privilege::files)) {
   Place p;
   REQUIRE(p.inode(f, S_IFREG | 0640) == "");
   p.put(1, "a", g, "stays");
@@ -149,8 +149,7 @@ TEST_CASE("statements: a server that becomes primary drops what has no name yet"
   CHECK(p.text("a") == "stays");
 }
 
-TEST_CASE("statements: an entry makes a name be that file, or nothing") {
-  if (skipped()) return;
+TEST_CASE("statements: an entry makes a name be that file, or nothing" * needs(Privilege::files)) {
   for (const ApplyMode mode : {ApplyMode::normal, ApplyMode::replay, ApplyMode::resync}) {
     CAPTURE(static_cast<int>(mode));
     Place p(mode);
@@ -180,8 +179,8 @@ TEST_CASE("statements: an entry makes a name be that file, or nothing") {
   }
 }
 
-TEST_CASE("statements: in a resync a file that lost its last name keeps its id and content") {
-  if (skipped()) return;
+TEST_CASE("statements: in a resync a file that lost its last name keeps its id and content" *
+          needs(Privilege::files)) {
   Place p(ApplyMode::resync);
   p.put(1, "a", f, "text");
   REQUIRE(p.unlink(1, "a", f) == "");
@@ -199,8 +198,8 @@ TEST_CASE("statements: in a resync a file that lost its last name keeps its id a
   CHECK(p.missing.empty());
 }
 
-TEST_CASE("statements: what is missing is told, and what was stated each time") {
-  if (skipped()) return;
+TEST_CASE("statements: what is missing is told, and what was stated each time" *
+          needs(Privilege::files)) {
   Place p(ApplyMode::resync);
   REQUIRE(p.write(f, "x") == "");
   REQUIRE(p.write(f, "y") == "");
@@ -245,8 +244,8 @@ TEST_CASE("statements: what is missing is told, and what was stated each time") 
   CHECK(normal.listing(d, {}) != "");
 }
 
-TEST_CASE("statements: a folder that would have to go below itself is told") {
-  if (skipped()) return;
+TEST_CASE("statements: a folder that would have to go below itself is told" *
+          needs(Privilege::files)) {
   Place p(ApplyMode::resync);
   p.put_folder(1, "d", d);
   p.put_folder(d, "e", e);
@@ -261,8 +260,8 @@ TEST_CASE("statements: a folder that would have to go below itself is told") {
   CHECK(p.there("e/d"));
 }
 
-TEST_CASE("statements: a foreign file is taken for the right one only when it is safe") {
-  if (skipped()) return;
+TEST_CASE("statements: a foreign file is taken for the right one only when it is safe" *
+          needs(Privilege::files)) {
   Place p(ApplyMode::resync);
   p.put_foreign("a", "seed");
   p.put_foreign("b", "twice");
@@ -290,8 +289,8 @@ TEST_CASE("statements: a foreign file is taken for the right one only when it is
   CHECK(p.missing.back().file == d);
 }
 
-TEST_CASE("statements: a listing removes what is the mirror's, and nothing else, for good") {
-  if (skipped()) return;
+TEST_CASE("statements: a listing removes what is the mirror's, and nothing else, for good" *
+          needs(Privilege::files)) {
   Place p(ApplyMode::resync);
   p.put(1, "a", f, "f");
   p.put(1, "m", g, "local");
@@ -332,8 +331,8 @@ TEST_CASE("statements: a listing removes what is the mirror's, and nothing else,
   CHECK(p.life->ids.get(f, gone));
 }
 
-TEST_CASE("statements: what a record removed is told to be so; what has no name yet stays") {
-  if (skipped()) return;
+TEST_CASE("statements: what a record removed is told to be so; what has no name yet stays" *
+          needs(Privilege::files)) {
   Place p(ApplyMode::resync);
   p.put(1, "a", f, "f");
   REQUIRE(p.unlink(1, "a", f) == "");
@@ -354,8 +353,7 @@ TEST_CASE("statements: what a record removed is told to be so; what has no name 
   CHECK(!p.there(".holdfast"));
 }
 
-TEST_CASE("statements: an inode is exactly so") {
-  if (skipped()) return;
+TEST_CASE("statements: an inode is exactly so" * needs(Privilege::files)) {
   Place p;
   p.put(1, "a", f, "long text");
   const auto value = [&](const char* name) {

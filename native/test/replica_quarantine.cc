@@ -2,6 +2,7 @@
 
 #include "replica/apply/quarantine.h"
 #include "replica/apply/undo_paths.h"
+#include "test/privileges.h"
 #include "test/replica_target.h"
 
 using namespace holdfast;
@@ -62,8 +63,8 @@ struct Ending {
 
 }  // namespace
 
-TEST_CASE("quarantine: what only this server had is kept, what the source removed is not") {
-  if (skipped()) return;
+TEST_CASE("quarantine: what only this server had is kept, what the source removed is not" *
+          needs(Privilege::files)) {
   Ending end;
   end.world.write("old", "the source removed it");
   end.world.write("shared", "the source has it elsewhere");
@@ -100,8 +101,8 @@ TEST_CASE("quarantine: what only this server had is kept, what the source remove
   CHECK(!end.target.life.ids.get(own_file, entry));
 }
 
-TEST_CASE("quarantine: a directory goes with all that is in it, under the name that it had") {
-  if (skipped()) return;
+TEST_CASE("quarantine: a directory goes with all that is in it, under the name that it had" *
+          needs(Privilege::files)) {
   Ending end;
   REQUIRE(mkdir(end.world.at("d").c_str(), 0755) == 0);
   REQUIRE(mkdir(end.world.at("d/e f").c_str(), 0755) == 0);
@@ -125,8 +126,8 @@ TEST_CASE("quarantine: a directory goes with all that is in it, under the name t
   CHECK(end.there("d"));
 }
 
-TEST_CASE("quarantine: another file of the same path, and one that is in the way of a folder") {
-  if (skipped()) return;
+TEST_CASE("quarantine: another file of the same path, and one that is in the way of a folder" *
+          needs(Privilege::files)) {
   Ending end;
   end.world.write("x", "first");
   end.know("x", own_file);
@@ -143,8 +144,8 @@ TEST_CASE("quarantine: another file of the same path, and one that is in the way
   CHECK(end.world.read(folder + "files/x~1") == "second");
 }
 
-TEST_CASE("quarantine: what was written over is noted with its ranges, and stays") {
-  if (skipped()) return;
+TEST_CASE("quarantine: what was written over is noted with its ranges, and stays" *
+          needs(Privilege::files)) {
   Ending end;
   REQUIRE(mkdir(end.world.at("d").c_str(), 0755) == 0);
   end.world.write("d/f", "0123456789");
@@ -159,8 +160,7 @@ TEST_CASE("quarantine: what was written over is noted with its ranges, and stays
                            "\n"));
 }
 
-TEST_CASE("quarantine: of nothing there is no folder") {
-  if (skipped()) return;
+TEST_CASE("quarantine: of nothing there is no folder" * needs(Privilege::files)) {
   Ending end;
   end.world.write("old", "the source removed it");
   end.know("old", old_file);

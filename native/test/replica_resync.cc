@@ -5,6 +5,7 @@
 #include <random>
 
 #include "replica/resync/resync.h"
+#include "test/privileges.h"
 #include "test/replica_resync_world.h"
 #include "test/replica_seeds.h"
 
@@ -124,11 +125,11 @@ std::string dirty_only(uint64_t seed) {
 
 }  // namespace
 
-TEST_CASE("resync: what records made dirty makes the copies equal") {
+TEST_CASE("resync: what records made dirty makes the copies equal" * needs(Privilege::files)) {
   for_seeds(120, dirty_only);
 }
 
-TEST_CASE("resync: what only the target did goes back, by its marks") {
+TEST_CASE("resync: what only the target did goes back, by its marks" * needs(Privilege::files)) {
   for_seeds(120, [](uint64_t seed) -> std::string {
     World world(seed);
     Rejoin rejoin(world.source, world.target);
@@ -148,7 +149,7 @@ TEST_CASE("resync: what only the target did goes back, by its marks") {
   });
 }
 
-TEST_CASE("resync: everything compared by hash, when nothing is known") {
+TEST_CASE("resync: everything compared by hash, when nothing is known" * needs(Privilege::files)) {
   for_seeds(60, [](uint64_t seed) -> std::string {
     World world(seed);
     Rejoin rejoin(world.source, world.target);
@@ -167,7 +168,7 @@ TEST_CASE("resync: everything compared by hash, when nothing is known") {
   });
 }
 
-TEST_CASE("resync: a first copy, from nothing but the roots") {
+TEST_CASE("resync: a first copy, from nothing but the roots" * needs(Privilege::files)) {
   for_seeds(60, [](uint64_t seed) -> std::string {
     History history(seed, World::options_of(seed));
     const Copy here(history), there(history);
@@ -186,7 +187,8 @@ TEST_CASE("resync: a first copy, from nothing but the roots") {
   });
 }
 
-TEST_CASE("resync: while the application goes on, nothing old goes over what is new") {
+TEST_CASE("resync: while the application goes on, nothing old goes over what is new" *
+          needs(Privilege::files)) {
   for_seeds(60, [](uint64_t seed) -> std::string {
     World world(seed);
     Rejoin rejoin(world.source, world.target, seed % 2 == 0 ? 4u << 20 : 1u << 20);
@@ -208,7 +210,7 @@ TEST_CASE("resync: while the application goes on, nothing old goes over what is 
   });
 }
 
-TEST_CASE("resync: what is lost on the way is dirty again") {
+TEST_CASE("resync: what is lost on the way is dirty again" * needs(Privilege::files)) {
   for_seeds(60, [](uint64_t seed) -> std::string {
     World world(seed);
     Rejoin rejoin(world.source, world.target);

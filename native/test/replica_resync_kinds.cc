@@ -7,6 +7,7 @@
 
 #include <random>
 
+#include "test/privileges.h"
 #include "test/replica_resync_two.h"
 
 using namespace holdfast;
@@ -24,8 +25,7 @@ std::string first_copy(Two& two, ResyncOptions options = {}) {
 
 }  // namespace
 
-TEST_CASE("resync: a first copy of every kind of file") {
-  if (skipped()) return;
+TEST_CASE("resync: a first copy of every kind of file" * needs(Privilege::files)) {
   Two two;
   const int root = two.root();
   put(root, "file", "content");
@@ -58,8 +58,7 @@ TEST_CASE("resync: a first copy of every kind of file") {
   CHECK(fstatat(two.target_root(), ".holdfast", &now, 0) != 0);
 }
 
-TEST_CASE("resync: extended attributes, few and many, and ACLs") {
-  if (skipped()) return;
+TEST_CASE("resync: extended attributes, few and many, and ACLs" * needs(Privilege::files)) {
   Two two;
   put(two.root(), "few", "x");
   put(two.root(), "many", "y");
@@ -98,8 +97,8 @@ TEST_CASE("resync: extended attributes, few and many, and ACLs") {
   CHECK(compare_trees(two) == "");
 }
 
-TEST_CASE("resync: ten thousand names in a directory, in ranges; what is too many goes") {
-  if (skipped()) return;
+TEST_CASE("resync: ten thousand names in a directory, in ranges; what is too many goes" *
+          needs(Privilege::files)) {
   Two two;
   for (int n = 0; n < 10'000; n++) put(two.root(), ("f" + std::to_string(n)).c_str(), "");
   mkdirat(two.target_root(), "foreign", 0700);
@@ -113,8 +112,8 @@ TEST_CASE("resync: ten thousand names in a directory, in ranges; what is too man
   CHECK(rejoin.dirty.totals().memory == 0);
 }
 
-TEST_CASE("resync: what is reported does not pile up: the next names wait") {
-  if (skipped()) return;
+TEST_CASE("resync: what is reported does not pile up: the next names wait" *
+          needs(Privilege::files)) {
   Two two;
   for (int n = 0; n < 40; n++) {
     const std::string folder = "d" + std::to_string(n);
@@ -143,8 +142,7 @@ TEST_CASE("resync: what is reported does not pile up: the next names wait") {
   CHECK(rejoin.wire.most_used() <= 1u << 20);
 }
 
-TEST_CASE("resync: holes stay holes, and no zeros travel") {
-  if (skipped()) return;
+TEST_CASE("resync: holes stay holes, and no zeros travel" * needs(Privilege::files)) {
   Two two;
   const Fd fd(openat(two.root(), "sparse", O_RDWR | O_CREAT, 0600));
   REQUIRE(ftruncate(fd.get(), off_t(1) << 40) == 0);
@@ -187,8 +185,7 @@ TEST_CASE("resync: holes stay holes, and no zeros travel") {
   CHECK(std::string(text, 3) == "end");
 }
 
-TEST_CASE("resync: no more travels and is read than what is dirty") {
-  if (skipped()) return;
+TEST_CASE("resync: no more travels and is read than what is dirty" * needs(Privilege::files)) {
   Two two;
   const std::string content(8u << 20, 'c');
   put(two.root(), "large", content);
@@ -217,8 +214,7 @@ TEST_CASE("resync: no more travels and is read than what is dirty") {
   CHECK(compare_trees(two) == "");
 }
 
-TEST_CASE("resync: a new file is sent once") {
-  if (skipped()) return;
+TEST_CASE("resync: a new file is sent once" * needs(Privilege::files)) {
   Two two;
   put(two.root(), "large", std::string(6u << 20, 'c'));
   two.scan();
@@ -229,8 +225,8 @@ TEST_CASE("resync: a new file is sent once") {
   CHECK(compare_trees(two) == "");
 }
 
-TEST_CASE("resync: a transported copy is adopted; only what differs is sent") {
-  if (skipped()) return;
+TEST_CASE("resync: a transported copy is adopted; only what differs is sent" *
+          needs(Privilege::files)) {
   Two two;
   const std::string content(4u << 20, 'c');
   std::string other = content;
@@ -256,8 +252,7 @@ TEST_CASE("resync: a transported copy is adopted; only what differs is sent") {
   CHECK(rejoin.resync.progress().sent_bytes < (5u << 20));
 }
 
-TEST_CASE("resync: what is not replicated is not stated") {
-  if (skipped()) return;
+TEST_CASE("resync: what is not replicated is not stated" * needs(Privilege::files)) {
   Two two;
   put(two.root(), "replicated", "r");
   put(two.root(), "local", "l");
@@ -284,8 +279,8 @@ TEST_CASE("resync: what is not replicated is not stated") {
   CHECK(content_of(two.target_root(), "local") == "theirs");
 }
 
-TEST_CASE("resync: a large directory that changes all the time is stated as it is") {
-  if (skipped()) return;
+TEST_CASE("resync: a large directory that changes all the time is stated as it is" *
+          needs(Privilege::files)) {
   Two two;
   for (int n = 0; n < 1500; n++) put(two.root(), ("f" + std::to_string(n)).c_str(), "");
   two.scan();
@@ -324,8 +319,7 @@ TEST_CASE("resync: a large directory that changes all the time is stated as it i
   CHECK(compare_trees(two) == "");
 }
 
-TEST_CASE("resync: stopped and begun again") {
-  if (skipped()) return;
+TEST_CASE("resync: stopped and begun again" * needs(Privilege::files)) {
   Two two;
   for (int n = 0; n < 600; n++) put(two.root(), ("f" + std::to_string(n)).c_str(), "data");
   two.scan();
@@ -344,8 +338,8 @@ TEST_CASE("resync: stopped and begun again") {
   CHECK(compare_trees(two) == "");
 }
 
-TEST_CASE("resync: a comparison of everything goes on where it was stopped") {
-  if (skipped()) return;
+TEST_CASE("resync: a comparison of everything goes on where it was stopped" *
+          needs(Privilege::files)) {
   constexpr uint64_t files = 6000;
   Two two;
   for (uint64_t n = 0; n < files; n++) put(two.root(), ("f" + std::to_string(n)).c_str(), "data");
@@ -364,8 +358,8 @@ TEST_CASE("resync: a comparison of everything goes on where it was stopped") {
   CHECK(compare_trees(two) == "");
 }
 
-TEST_CASE("resync: a log without room is waited for, and stopping does not wait for it") {
-  if (skipped()) return;
+TEST_CASE("resync: a log without room is waited for, and stopping does not wait for it" *
+          needs(Privilege::files)) {
   Two two;
   put(two.root(), "file", std::string(1u << 20, 'x'));
   two.scan();
@@ -380,8 +374,8 @@ TEST_CASE("resync: a log without room is waited for, and stopping does not wait 
   CHECK(compare_trees(two) == "");
 }
 
-TEST_CASE("resync: hostile reports are refused, answers to others are not taken") {
-  if (skipped()) return;
+TEST_CASE("resync: hostile reports are refused, answers to others are not taken" *
+          needs(Privilege::files)) {
   Two two;
   Rejoin rejoin(two.source, two.target);
   const auto report = [&](MissingBody body, const std::string& name) {
@@ -415,8 +409,8 @@ TEST_CASE("resync: hostile reports are refused, answers to others are not taken"
   CHECK(rejoin.dirty.empty());
 }
 
-TEST_CASE("resync: a local failure ends it, and what was not stated stays dirty") {
-  if (skipped()) return;
+TEST_CASE("resync: a local failure ends it, and what was not stated stays dirty" *
+          needs(Privilege::files)) {
   Two two;
   put(two.root(), "file", "x");
   two.scan();

@@ -54,8 +54,4 @@ class Scratch {
   }
 };
 
-inline bool is_root() {
-  return geteuid() == 0;
-}
-
 }  // namespace holdfast::replica::test

@@ -35,7 +35,6 @@ inline uint64_t number_of(const char* variable, uint64_t otherwise) {
 /** `run(seed)` returns an error, or "" if it succeeded. */
 template <typename Run>
 void for_seeds(uint64_t runs, Run run) {
-  if (skipped()) return;
   const uint64_t first = number_of("HOLDFAST_SEED", 1);
   const uint64_t end = first + number_of("HOLDFAST_RUNS", runs / one_of());
   for (uint64_t seed = first; seed < end; seed++) {

@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "replica/files/skip.h"
+#include "test/privileges.h"
 #include "test/replica_acl.h"
 #include "test/replica_server_world.h"
 
@@ -47,8 +48,7 @@ size_t open_on(const struct stat& real) {
 
 }  // namespace
 
-TEST_CASE("records say what is true after each change, in order") {
-  if (!is_root()) return;
+TEST_CASE("records say what is true after each change, in order" * needs(Privilege::fuse)) {
   World w;
   w.mount();
   umask(022);
@@ -95,8 +95,7 @@ TEST_CASE("records say what is true after each change, in order") {
   CHECK(eventually([&] { return w.log->balanced(); }));
 }
 
-TEST_CASE("what inherits ACLs is in one record with them") {
-  if (!is_root()) return;
+TEST_CASE("what inherits ACLs is in one record with them" * needs(Privilege::fuse)) {
   World w;
   w.mount();
   REQUIRE(mkdir(w.path("d").c_str(), 0755) == 0);
@@ -129,8 +128,7 @@ TEST_CASE("what inherits ACLs is in one record with them") {
   CHECK(eventually([&] { return w.log->balanced(); }));
 }
 
-TEST_CASE("a change that fails here is in no record") {
-  if (!is_root()) return;
+TEST_CASE("a change that fails here is in no record" * needs(Privilege::fuse)) {
   World w;
   w.mount();
   REQUIRE(mkdir(w.path("d").c_str(), 0755) == 0);
@@ -148,8 +146,7 @@ TEST_CASE("a change that fails here is in no record") {
   CHECK(eventually([&] { return w.log->balanced(); }));
 }
 
-TEST_CASE("fsync waits for the peer, once, and only for what is new") {
-  if (!is_root()) return;
+TEST_CASE("fsync waits for the peer, once, and only for what is new" * needs(Privilege::fuse)) {
   World w;
   w.mount();
   const Fd fd = open_file(w.path("a"), O_CREAT | O_RDWR);
@@ -180,8 +177,8 @@ TEST_CASE("fsync waits for the peer, once, and only for what is new") {
   w.log->hold_syncs = false;
 }
 
-TEST_CASE("fsync of a file whose last change is not known waits for the peer, each time") {
-  if (!is_root()) return;
+TEST_CASE("fsync of a file whose last change is not known waits for the peer, each time" *
+          needs(Privilege::fuse)) {
   World w;
   close(openat(w.under.get(), "old", O_CREAT | O_WRONLY | O_CLOEXEC, 0600));
   w.mount();
@@ -199,8 +196,8 @@ TEST_CASE("fsync of a file whose last change is not known waits for the peer, ea
   second.join();
 }
 
-TEST_CASE("what lost its last name while nobody had it open can be opened, read and synced") {
-  if (!is_root()) return;
+TEST_CASE("what lost its last name while nobody had it open can be opened, read and synced" *
+          needs(Privilege::fuse)) {
   World w;
   w.mount();
   REQUIRE(mkdir(w.path("d").c_str(), 0755) == 0);
@@ -222,8 +219,7 @@ TEST_CASE("what lost its last name while nobody had it open can be opened, read 
   CHECK(w.log->failures() == 0);
 }
 
-TEST_CASE("a write with O_DSYNC, or with RWF_DSYNC, waits for the peer") {
-  if (!is_root()) return;
+TEST_CASE("a write with O_DSYNC, or with RWF_DSYNC, waits for the peer" * needs(Privilege::fuse)) {
   World w;
   w.mount();
   const Fd fd = open_file(w.path("a"), O_CREAT | O_RDWR);
@@ -237,8 +233,7 @@ TEST_CASE("a write with O_DSYNC, or with RWF_DSYNC, waits for the peer") {
   application.join();
 }
 
-TEST_CASE("strict: each change waits for the receipt") {
-  if (!is_root()) return;
+TEST_CASE("strict: each change waits for the receipt" * needs(Privilege::fuse)) {
   World w;
   w.log->is_strict = true;
   w.mount();
@@ -251,8 +246,7 @@ TEST_CASE("strict: each change waits for the receipt") {
   application.join();
 }
 
-TEST_CASE("a full log delays changes and loses none; reads go on") {
-  if (!is_root()) return;
+TEST_CASE("a full log delays changes and loses none; reads go on" * needs(Privilege::fuse)) {
   World w;
   w.mount();
   const Fd fd = open_file(w.path("a"), O_CREAT | O_RDWR);
@@ -276,8 +270,8 @@ TEST_CASE("a full log delays changes and loses none; reads go on") {
   CHECK(eventually([&] { return w.log->balanced(); }));
 }
 
-TEST_CASE("what is written to a file without a name is sent when it gets one") {
-  if (!is_root()) return;
+TEST_CASE("what is written to a file without a name is sent when it gets one" *
+          needs(Privilege::fuse)) {
   World w;
   w.mount();
   const Fd fd = open_file(w.dir, O_TMPFILE | O_RDWR, 0600);
@@ -308,8 +302,8 @@ TEST_CASE("what is written to a file without a name is sent when it gets one") {
   CHECK(w.log->take().empty());
 }
 
-TEST_CASE("a file that is made stays open for what follows, until it has no name") {
-  if (!is_root()) return;
+TEST_CASE("a file that is made stays open for what follows, until it has no name" *
+          needs(Privilege::fuse)) {
   World w;
   w.mount();
   struct stat real {};
@@ -337,8 +331,8 @@ TEST_CASE("a file that is made stays open for what follows, until it has no name
   CHECK(open <= 64);
 }
 
-TEST_CASE("set-user-id goes with a write of somebody who may not keep it") {
-  if (!is_root()) return;
+TEST_CASE("set-user-id goes with a write of somebody who may not keep it" *
+          needs(Privilege::fuse)) {
   World w;
   w.mount();
   const Fd fd = open_file(w.path("a"), O_CREAT | O_RDWR, 0777);
@@ -364,8 +358,8 @@ TEST_CASE("set-user-id goes with a write of somebody who may not keep it") {
   CHECK(attributes.body<AttributesBody>().mode == 0777);
 }
 
-TEST_CASE("paths that are not replicated are in no record, until they are moved out") {
-  if (!is_root()) return;
+TEST_CASE("paths that are not replicated are in no record, until they are moved out" *
+          needs(Privilege::fuse)) {
   World w;
   w.options.skip = {"=tmp", ".*\\.swp"};
   w.mount();
@@ -394,8 +388,8 @@ TEST_CASE("paths that are not replicated are in no record, until they are moved 
   CHECK(back[0].flags == flag_last_name);
 }
 
-TEST_CASE("a file that is moved in over another one takes its place by one record") {
-  if (!is_root()) return;
+TEST_CASE("a file that is moved in over another one takes its place by one record" *
+          needs(Privilege::fuse)) {
   World w;
   w.options.skip = {".*\\.new"};
   w.mount();
@@ -448,8 +442,7 @@ TEST_CASE("rules of what is not replicated") {
   CHECK(!only.matches("x", true));
 }
 
-TEST_CASE("the product's own folder cannot be seen or made") {
-  if (!is_root()) return;
+TEST_CASE("the product's own folder cannot be seen or made" * needs(Privilege::fuse)) {
   World w;
   REQUIRE(mkdirat(w.under.get(), ".holdfast", 0700) == 0);
   w.mount();

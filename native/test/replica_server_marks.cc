@@ -9,6 +9,7 @@
 
 #include "replica/state/marks.h"
 #include "replica/state/marks_file.h"
+#include "test/privileges.h"
 #include "test/replica_server_world.h"
 
 using namespace holdfast;
@@ -168,8 +169,8 @@ void make_files(MarkedWorld& m) {
 
 }  // namespace
 
-TEST_CASE("what a change touches is marked on disk before its record is made") {
-  if (!is_root()) return;
+TEST_CASE("what a change touches is marked on disk before its record is made" *
+          needs(Privilege::fuse)) {
   MarkedWorld m;
   make_files(m);
   CHECK(m.records > 0);
@@ -185,8 +186,7 @@ TEST_CASE("what a change touches is marked on disk before its record is made") {
   CHECK(m.read().generations == 1);
 }
 
-TEST_CASE("a mark after the write is found out, by every kind of change") {
-  if (!is_root()) return;
+TEST_CASE("a mark after the write is found out, by every kind of change" * needs(Privilege::fuse)) {
   Faults faults;
   faults.mark_after_write = true;
   MarkedWorld m(&faults);
@@ -197,8 +197,7 @@ TEST_CASE("a mark after the write is found out, by every kind of change") {
   CHECK(m.uncovered == m.records.load());
 }
 
-TEST_CASE("what is cut off is marked, and no more than the whole file") {
-  if (!is_root()) return;
+TEST_CASE("what is cut off is marked, and no more than the whole file" * needs(Privilege::fuse)) {
   MarkedWorld m;
   make_files(m);
   const FileId id = m.id_of("t");
@@ -214,8 +213,8 @@ TEST_CASE("what is cut off is marked, and no more than the whole file") {
   CHECK(m.has(MarkWhat::data, id, 999));
 }
 
-TEST_CASE("a file without a name is marked as long as a crash may bring its name back") {
-  if (!is_root()) return;
+TEST_CASE("a file without a name is marked as long as a crash may bring its name back" *
+          needs(Privilege::fuse)) {
   MarkedWorld m;
   make_files(m);
   const FileId id = m.id_of("u");
@@ -228,8 +227,8 @@ TEST_CASE("a file without a name is marked as long as a crash may bring its name
   CHECK(m.has(MarkWhat::data, id, 3));
 }
 
-TEST_CASE("what is not replicated is not marked, until it goes from one side to the other") {
-  if (!is_root()) return;
+TEST_CASE("what is not replicated is not marked, until it goes from one side to the other" *
+          needs(Privilege::fuse)) {
   MarkedWorld m;
   make_files(m);
   const FileId inside = m.id_of("local/x");
@@ -249,8 +248,7 @@ TEST_CASE("what is not replicated is not marked, until it goes from one side to 
   CHECK(m.uncovered == 0);
 }
 
-TEST_CASE("where marks cannot be written nothing is changed") {
-  if (!is_root()) return;
+TEST_CASE("where marks cannot be written nothing is changed" * needs(Privilege::fuse)) {
   MarkedWorld m;
   make_files(m);
   m.age();

@@ -4,6 +4,7 @@
 #include <sys/un.h>
 #include <sys/xattr.h>
 
+#include "test/privileges.h"
 #include "test/replica_server_world.h"
 
 using namespace holdfast;
@@ -227,8 +228,8 @@ std::vector<Case> cases() {
 
 }  // namespace
 
-TEST_CASE("a change goes on where a killed server stopped: made once, in the log once") {
-  if (!is_root()) return;
+TEST_CASE("a change goes on where a killed server stopped: made once, in the log once" *
+          needs(Privilege::fuse)) {
   for (const KillAt at : {KillAt::reserve, KillAt::before_append, KillAt::after_append,
                           KillAt::before_answer, KillAt::after_answer}) {
     for (const Case& c : cases()) {
@@ -251,8 +252,8 @@ TEST_CASE("a change goes on where a killed server stopped: made once, in the log
   }
 }
 
-TEST_CASE("a file that becomes replicated gets its name once, wherever the server is killed") {
-  if (!is_root()) return;
+TEST_CASE("a file that becomes replicated gets its name once, wherever the server is killed" *
+          needs(Privilege::fuse)) {
   const auto tmpfile = [](const std::string& dir) {
     const Fd fd(open(dir.c_str(), O_TMPFILE | O_RDWR, 0600));
     if (!fd.valid() || write(fd.get(), "text", 4) != 4) return -1;
@@ -302,8 +303,7 @@ TEST_CASE("a file that becomes replicated gets its name once, wherever the serve
   }
 }
 
-TEST_CASE("a file that is open and has no name survives the server") {
-  if (!is_root()) return;
+TEST_CASE("a file that is open and has no name survives the server" * needs(Privilege::fuse)) {
   Scene scene;
   const std::string dir = scene.world.dir;
   int fd = -1;
@@ -329,8 +329,8 @@ TEST_CASE("a file that is open and has no name survives the server") {
 }
 
 TEST_CASE(
-    "an answer that waits for the peer outlives several servers, and its change is made once") {
-  if (!is_root()) return;
+    "an answer that waits for the peer outlives several servers, and its change is made once" *
+    needs(Privilege::fuse)) {
   struct {
     const char* name;
     bool strict;
@@ -370,8 +370,7 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("what waits for room in the log outlives several servers") {
-  if (!is_root()) return;
+TEST_CASE("what waits for room in the log outlives several servers" * needs(Privilege::fuse)) {
   constexpr int writers = 12;  // more than the server has threads
   Scene scene;
   scene.also_killed = 2;
@@ -405,8 +404,8 @@ TEST_CASE("what waits for room in the log outlives several servers") {
 }
 
 TEST_CASE(
-    "what was answered is not done again: its bytes are still there, and the file has gone on") {
-  if (!is_root()) return;
+    "what was answered is not done again: its bytes are still there, and the file has gone on" *
+    needs(Privilege::fuse)) {
   Scene scene;
   const std::string path = scene.world.path("f");
   REQUIRE(make_file(path) == 0);
@@ -428,8 +427,8 @@ TEST_CASE(
   CHECK(scene.world.server->status().again == 1);
 }
 
-TEST_CASE("a sync that has failed stays failed, though its server dies before it is answered") {
-  if (!is_root()) return;
+TEST_CASE("a sync that has failed stays failed, though its server dies before it is answered" *
+          needs(Privilege::fuse)) {
   Scene scene;
   const std::string path = scene.world.path("f");
   REQUIRE(make_file(path) == 0);

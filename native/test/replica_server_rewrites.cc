@@ -5,6 +5,7 @@
 #include <random>
 
 #include "replica/serve/rewrites.h"
+#include "test/privileges.h"
 #include "test/replica_server_world.h"
 
 using namespace holdfast;
@@ -39,8 +40,8 @@ struct Rewritten {
 
 }  // namespace
 
-TEST_CASE("rewrites: the record of a page that is written again contains only what is new") {
-  if (!is_root()) return;
+TEST_CASE("rewrites: the record of a page that is written again contains only what is new" *
+          needs(Privilege::fuse)) {
   Rewritten file;
   std::fill_n(&file.bytes[1024], 512, 2);
   CHECK(file.write_page() == std::pair<uint64_t, size_t>{1024, 512});
@@ -50,8 +51,8 @@ TEST_CASE("rewrites: the record of a page that is written again contains only wh
   CHECK(least <= 64);
 }
 
-TEST_CASE("rewrites: after any other change to the file, the whole page is sent") {
-  if (!is_root()) return;
+TEST_CASE("rewrites: after any other change to the file, the whole page is sent" *
+          needs(Privilege::fuse)) {
   Rewritten file;
   const int fd = file.fd.get();
   SUBCASE("truncation") {

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "test/privileges.h"
 #include "test/replica_server_world.h"
 
 using namespace holdfast;
@@ -57,8 +58,8 @@ struct SmallWorld {
 
 }  // namespace
 
-TEST_CASE("a store into a hole of a mapping is refused at once when the disk is full") {
-  if (!is_root()) return;
+TEST_CASE("a store into a hole of a mapping is refused at once when the disk is full" *
+          needs(Privilege::fuse)) {
   SmallWorld s;
   s.fill();
   const int status = s.in_child([](volatile char* at) { return at[0] = 1, true; });
@@ -70,8 +71,8 @@ TEST_CASE("a store into a hole of a mapping is refused at once when the disk is 
   CHECK(byte == 0);
 }
 
-TEST_CASE("a store into a hole of a mapping keeps its room when others fill the disk") {
-  if (!is_root()) return;
+TEST_CASE("a store into a hole of a mapping keeps its room when others fill the disk" *
+          needs(Privilege::fuse)) {
   SmallWorld s;
   struct stat before {};
   REQUIRE(fstat(s.hole.get(), &before) == 0);

@@ -202,12 +202,6 @@ class MemoryLog final : public Log {
   std::atomic<int> failures_{0};
 };
 
-inline bool is_root() {
-  if (geteuid() == 0) return true;
-  MESSAGE("skipped: mounting needs root");
-  return false;
-}
-
 /**
  * Creates a private mount namespace, once per process, with a tmpfs at `base` that contains the
  * directory.

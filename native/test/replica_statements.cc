@@ -5,6 +5,7 @@
 
 #include <set>
 
+#include "test/privileges.h"
 #include "test/replica_seeds.h"
 #include "test/replica_source.h"
 
@@ -253,18 +254,19 @@ std::string first_copy(uint64_t seed, bool foreign, size_t& adopted) {
 
 }  // namespace
 
-TEST_CASE("statements: what two servers did apart from each other becomes one") {
+TEST_CASE("statements: what two servers did apart from each other becomes one" *
+          needs(Privilege::files)) {
   for_seeds(600, [](uint64_t seed) { return after_a_fork(seed); });
 }
 
-TEST_CASE("statements: the listing of the roots makes a first copy") {
+TEST_CASE("statements: the listing of the roots makes a first copy" * needs(Privilege::files)) {
   size_t adopted = 0;
   for_seeds(150, [&](uint64_t seed) { return first_copy(seed, false, adopted); });
   CHECK(adopted == 0);
 }
 
-TEST_CASE("statements: files that are there already are taken for the source's") {
-  if (skipped()) return;
+TEST_CASE("statements: files that are there already are taken for the source's" *
+          needs(Privilege::files)) {
   size_t adopted = 0;
   for_seeds(150, [&](uint64_t seed) { return first_copy(seed, true, adopted); });
   CHECK(adopted > 0);

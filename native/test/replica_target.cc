@@ -5,6 +5,7 @@
 
 #include <csignal>
 
+#include "test/privileges.h"
 #include "test/replica_rejoin.h"
 
 using namespace holdfast;
@@ -100,8 +101,7 @@ void check_heard(Returned& target, Source& source, Lsn last) {
 
 }  // namespace
 
-TEST_CASE("target: what is dirty is stated, and both are one again") {
-  if (skipped()) return;
+TEST_CASE("target: what is dirty is stated, and both are one again" * needs(Privilege::files)) {
   Source source(1, {});
   Returned target(source.history);
   together(target, source, 60);
@@ -136,8 +136,8 @@ TEST_CASE("target: what is dirty is stated, and both are one again") {
   check_equal(target, source);
 }
 
-TEST_CASE("target: what more it may have had is said until it is in sync, and no longer") {
-  if (skipped()) return;
+TEST_CASE("target: what more it may have had is said until it is in sync, and no longer" *
+          needs(Privilege::files)) {
   Source source(4, {});
   Returned target(source.history);
   together(target, source, 40);
@@ -161,8 +161,8 @@ TEST_CASE("target: what more it may have had is said until it is in sync, and no
   check_equal(target, source);
 }
 
-TEST_CASE("target: changes and statements in any order, processes that are killed in between") {
-  if (skipped()) return;
+TEST_CASE("target: changes and statements in any order, processes that are killed in between" *
+          needs(Privilege::files)) {
   for (uint64_t seed = 1; seed <= 12; seed++) {
     CAPTURE(seed);
     Source source(seed, {});
@@ -200,8 +200,8 @@ TEST_CASE("target: changes and statements in any order, processes that are kille
   }
 }
 
-TEST_CASE("target: what it lacks it reports until the source has heard of it") {
-  if (skipped()) return;
+TEST_CASE("target: what it lacks it reports until the source has heard of it" *
+          needs(Privilege::files)) {
   Source source(5, {});
   Returned target(source.history);
   const uint64_t told = reported(target, source);
@@ -221,8 +221,8 @@ TEST_CASE("target: what it lacks it reports until the source has heard of it") {
   check_heard(target, source, last);
 }
 
-TEST_CASE("target: what an earlier process was heard to report, another one reports again") {
-  if (skipped()) return;
+TEST_CASE("target: what an earlier process was heard to report, another one reports again" *
+          needs(Privilege::files)) {
   Source source(5, {});
   Returned target(source.history);
   const uint64_t told = reported(target, source);
@@ -241,8 +241,8 @@ TEST_CASE("target: what an earlier process was heard to report, another one repo
   check_heard(target, source, last);
 }
 
-TEST_CASE("target: killed right behind the end of the resync, it ends it by itself") {
-  if (skipped()) return;
+TEST_CASE("target: killed right behind the end of the resync, it ends it by itself" *
+          needs(Privilege::files)) {
   for (uint64_t seed = 1; seed <= 6; seed++) {
     CAPTURE(seed);
     Source source(seed, {});
@@ -284,8 +284,7 @@ TEST_CASE("target: killed right behind the end of the resync, it ends it by itse
   }
 }
 
-TEST_CASE("target: the source dies in the middle: back to what it was") {
-  if (skipped()) return;
+TEST_CASE("target: the source dies in the middle: back to what it was" * needs(Privilege::files)) {
   Faults skipping;
   skipping.undo_skipped = true;
   const Faults* const both[] = {nullptr, &skipping};
@@ -348,8 +347,7 @@ TEST_CASE("target: the source dies in the middle: back to what it was") {
   }
 }
 
-TEST_CASE("target: taking back that was cut short is begun again") {
-  if (skipped()) return;
+TEST_CASE("target: taking back that was cut short is begun again" * needs(Privilege::files)) {
   Source source(9, {});
   Returned target(source.history);
   together(target, source, 50);
@@ -367,8 +365,7 @@ TEST_CASE("target: taking back that was cut short is begun again") {
   CHECK(target.differences(then) == "");
 }
 
-TEST_CASE("target: the journal wraps, several times") {
-  if (skipped()) return;
+TEST_CASE("target: the journal wraps, several times" * needs(Privilege::files)) {
   Source source(3, {});
   Returned target(source.history);
   together(target, source, 30);
@@ -398,8 +395,8 @@ TEST_CASE("target: the journal wraps, several times") {
   check_equal(target, source);
 }
 
-TEST_CASE("target: no room for the undo log: it says so, and is what it was") {
-  if (skipped()) return;
+TEST_CASE("target: no room for the undo log: it says so, and is what it was" *
+          needs(Privilege::files)) {
   Source source(3, {});
   Returned target(source.history);
   together(target, source, 30);

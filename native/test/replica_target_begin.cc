@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 
+#include "test/privileges.h"
 #include "test/replica_rejoin.h"
 
 using namespace holdfast;
@@ -20,8 +21,8 @@ bool left_with(Source& source, Leave reason) {
 
 }  // namespace
 
-TEST_CASE("target: a copy that only lacks what the ring has is outdated until the end is there") {
-  if (skipped()) return;
+TEST_CASE("target: a copy that only lacks what the ring has is outdated until the end is there" *
+          needs(Privilege::files)) {
   Source source(2, {});
   Returned target(source.history);
   REQUIRE(target.start() == 0);
@@ -62,8 +63,8 @@ TEST_CASE("target: a copy that only lacks what the ring has is outdated until th
   CHECK(target.differences(source.history) == "");
 }
 
-TEST_CASE("target: an outdated copy is in sync with a primary that waited for it") {
-  if (skipped()) return;
+TEST_CASE("target: an outdated copy is in sync with a primary that waited for it" *
+          needs(Privilege::files)) {
   Source source(2, {});
   Returned target(source.history);
   target.change_super([](SuperState& state) { state.state = DiskState::outdated; });
@@ -76,8 +77,8 @@ TEST_CASE("target: an outdated copy is in sync with a primary that waited for it
   CHECK(target.on_disk().state == DiskState::in_sync);
 }
 
-TEST_CASE("target: a primary that was not stopped in order says what it may have changed") {
-  if (skipped()) return;
+TEST_CASE("target: a primary that was not stopped in order says what it may have changed" *
+          needs(Privilege::files)) {
   Source source(6, {});
   Returned target(source.history);
   target.change_super([](SuperState& state) {
@@ -126,8 +127,8 @@ TEST_CASE("target: a primary that was not stopped in order says what it may have
   CHECK(marked.value.generations == 0);
 }
 
-TEST_CASE("target: only one of several frames makes the source look for new files") {
-  if (skipped()) return;
+TEST_CASE("target: only one of several frames makes the source look for new files" *
+          needs(Privilege::files)) {
   constexpr uint64_t changes = 150, regions = 30;
   Source source(6, {});
   Returned target(source.history);
@@ -157,8 +158,7 @@ TEST_CASE("target: only one of several frames makes the source look for new file
   CHECK(source.first_new == std::vector<FileId>{first_new, 0, 0});
 }
 
-TEST_CASE("target: without its marks, everything may have changed") {
-  if (skipped()) return;
+TEST_CASE("target: without its marks, everything may have changed" * needs(Privilege::files)) {
   Source source(6, {});
   Returned target(source.history);
   target.change_super([](SuperState& state) {
@@ -173,8 +173,7 @@ TEST_CASE("target: without its marks, everything may have changed") {
   CHECK(source.everything);
 }
 
-TEST_CASE("target: a resync that cannot begin leaves the copy as it is") {
-  if (skipped()) return;
+TEST_CASE("target: a resync that cannot begin leaves the copy as it is" * needs(Privilege::files)) {
   Source source(7, {});
   Returned target(source.history);
   REQUIRE(target.start() == 0);
@@ -199,8 +198,7 @@ TEST_CASE("target: a resync that cannot begin leaves the copy as it is") {
   CHECK(source.await([&] { return source.ready == run + 1; }));
 }
 
-TEST_CASE("target: frames of a resync that make no sense") {
-  if (skipped()) return;
+TEST_CASE("target: frames of a resync that make no sense" * needs(Privilege::files)) {
   Source source(8, {});
   Returned target(source.history);
   REQUIRE(target.start() == 0);

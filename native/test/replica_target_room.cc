@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "replica/files/scan.h"
+#include "test/privileges.h"
 #include "test/replica_rejoin.h"
 
 using namespace holdfast;
@@ -91,8 +92,8 @@ void remove_quarantine(const Returned& target) {
 
 }  // namespace
 
-TEST_CASE("target: a resync that gave up its way back can be left anywhere, and begun again") {
-  if (skipped()) return;
+TEST_CASE("target: a resync that gave up its way back can be left anywhere, and begun again" *
+          needs(Privilege::files)) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     CAPTURE(seed);
     Source source(seed, {});
@@ -124,8 +125,8 @@ TEST_CASE("target: a resync that gave up its way back can be left anywhere, and 
   }
 }
 
-TEST_CASE("target: a resync without a way back continues if its undo log cannot be removed") {
-  if (skipped()) return;
+TEST_CASE("target: a resync without a way back continues if its undo log cannot be removed" *
+          needs(Privilege::files)) {
   Source source(5, {});
   Returned target(source.history);
   begin(target, source);
@@ -148,8 +149,8 @@ TEST_CASE("target: a resync without a way back continues if its undo log cannot 
   check_equal(target, source);
 }
 
-TEST_CASE("target: stopped while it gives up its way back, a copy counts as failed") {
-  if (skipped()) return;
+TEST_CASE("target: stopped while it gives up its way back, a copy counts as failed" *
+          needs(Privilege::files)) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     CAPTURE(seed);
     Source source(seed, {});
@@ -173,8 +174,8 @@ TEST_CASE("target: stopped while it gives up its way back, a copy counts as fail
   }
 }
 
-TEST_CASE("target: without its undo log a copy counts as failed, and is made equal") {
-  if (skipped()) return;
+TEST_CASE("target: without its undo log a copy counts as failed, and is made equal" *
+          needs(Privilege::files)) {
   Source source(3, {});
   Returned target(source.history);
   begin(target, source);
@@ -189,8 +190,8 @@ TEST_CASE("target: without its undo log a copy counts as failed, and is made equ
   check_equal(target, source);
 }
 
-TEST_CASE("target: what a failed replay has left in the orphanage does not keep a copy shut") {
-  if (skipped()) return;
+TEST_CASE("target: what a failed replay has left in the orphanage does not keep a copy shut" *
+          needs(Privilege::files)) {
   Source source(4, {});
   Returned target(source.history);
   begin(target, source);
@@ -224,8 +225,8 @@ TEST_CASE("target: what a failed replay has left in the orphanage does not keep 
   check_equal(target, source);
 }
 
-TEST_CASE("target: made primary without a way back, it keeps what has no place") {
-  if (skipped()) return;
+TEST_CASE("target: made primary without a way back, it keeps what has no place" *
+          needs(Privilege::files)) {
   uint64_t quarantined = 0;
   for (uint64_t seed = 1; seed <= 6; seed++) {
     CAPTURE(seed);

@@ -7,6 +7,7 @@
 
 #include "replica/files/scan.h"
 #include "replica/files/tree.h"
+#include "test/privileges.h"
 #include "test/replica_scratch.h"
 
 using namespace holdfast;
@@ -47,11 +48,8 @@ ino_t inode_of(int fd) {
 
 }  // namespace
 
-TEST_CASE("tree: files of every type are reached by id, whatever they are called by now") {
-  if (!is_root()) {
-    MESSAGE("skipped: file handles need root");
-    return;
-  }
+TEST_CASE("tree: files of every type are reached by id, whatever they are called by now" *
+          needs(Privilege::files)) {
   World world;
   const int root = world.root.get();
   REQUIRE(mkdirat(root, "folder", 0755) == 0);
@@ -77,11 +75,7 @@ TEST_CASE("tree: files of every type are reached by id, whatever they are called
   CHECK(world.tree.sync_all() == 0);
 }
 
-TEST_CASE("tree: a file that is gone is ESTALE once nobody holds it") {
-  if (!is_root()) {
-    MESSAGE("skipped: file handles need root");
-    return;
-  }
+TEST_CASE("tree: a file that is gone is ESTALE once nobody holds it" * needs(Privilege::files)) {
   World world;
   REQUIRE(Fd(openat(world.root.get(), "a", O_CREAT | O_RDWR, 0600)).valid());
   const FileId id = world.know("a");
@@ -93,11 +87,8 @@ TEST_CASE("tree: a file that is gone is ESTALE once nobody holds it") {
   CHECK(world.tree.open(id).error == ESTALE);
 }
 
-TEST_CASE("tree: a file that is gone is ESTALE also while its inode number is being used again") {
-  if (!is_root()) {
-    MESSAGE("skipped: file handles need root");
-    return;
-  }
+TEST_CASE("tree: a file that is gone is ESTALE also while its inode number is being used again" *
+          needs(Privilege::files)) {
   World world("/var/tmp");
   struct statfs where;
   REQUIRE(fstatfs(world.root.get(), &where) == 0);
@@ -118,11 +109,7 @@ TEST_CASE("tree: a file that is gone is ESTALE also while its inode number is be
   CHECK(other == 0);
 }
 
-TEST_CASE("tree: at most so many descriptors stay open") {
-  if (!is_root()) {
-    MESSAGE("skipped: file handles need root");
-    return;
-  }
+TEST_CASE("tree: at most so many descriptors stay open" * needs(Privilege::files)) {
   World world;
   std::vector<std::weak_ptr<OpenFile>> seen;
   for (int i = 0; i < 200; i++) {
@@ -138,11 +125,7 @@ TEST_CASE("tree: at most so many descriptors stay open") {
   CHECK(open > 0);
 }
 
-TEST_CASE("scan: whether a file is replicated is what its name says") {
-  if (!is_root()) {
-    MESSAGE("skipped: file handles need root");
-    return;
-  }
+TEST_CASE("scan: whether a file is replicated is what its name says" * needs(Privilege::files)) {
   World world;
   const int root = world.root.get();
   for (const char* name : {"kept", "kept.new", "early", "late.new", "folder/x", "tmp/x"}) {

@@ -7,6 +7,7 @@
 #include <functional>
 #include <optional>
 
+#include "test/privileges.h"
 #include "test/replica_seeds.h"
 #include "test/replica_small_disk.h"
 #include "test/replica_target.h"
@@ -162,7 +163,8 @@ std::string there_and_back(uint64_t seed, const CutShort& cut_short) {
 
 }  // namespace
 
-TEST_CASE("undo: the way back from anywhere in a resync ends where it began") {
+TEST_CASE("undo: the way back from anywhere in a resync ends where it began" *
+          needs(Privilege::files)) {
   const auto killed = [](const Copy& copy, const char* table, std::mt19937_64& random) {
     for (size_t kills = random() % 3; kills > 0; kills--) {
       take_back_and_be_killed(copy, table, static_cast<unsigned>(random() % 4000));
@@ -171,8 +173,8 @@ TEST_CASE("undo: the way back from anywhere in a resync ends where it began") {
   for_seeds(600, [&](uint64_t seed) { return there_and_back(seed, killed); });
 }
 
-TEST_CASE("undo: a way back that finds the disk full, again and again, is gone to its end") {
-  if (skipped()) return;
+TEST_CASE("undo: a way back that finds the disk full, again and again, is gone to its end" *
+          needs(Privilege::mounts)) {
   SmallDisk disk;
   uint64_t full = 0;
   const auto without_room = [&](const Copy& copy, const char* table, std::mt19937_64&) {

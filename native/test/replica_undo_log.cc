@@ -5,6 +5,7 @@
 #include <fstream>
 
 #include "replica/apply/undo_file.h"
+#include "test/privileges.h"
 #include "test/replica_target.h"
 
 using namespace holdfast;
@@ -48,8 +49,8 @@ void batch(Target& target, const Bytes& bytes, size_t first, size_t end) {
 
 }  // namespace
 
-TEST_CASE("undo: what was saved is not saved again, and what was not there is not saved") {
-  if (skipped()) return;
+TEST_CASE("undo: what was saved is not saved again, and what was not there is not saved" *
+          needs(Privilege::files)) {
   World world;
   world.write("f", std::string(100'000, 'a'));
   Target target(world.copy);
@@ -74,8 +75,8 @@ TEST_CASE("undo: what was saved is not saved again, and what was not there is no
   CHECK(world.read("f") == std::string(100'000, 'a'));
 }
 
-TEST_CASE("undo: holes are saved as holes, and reading for it leaves the access time") {
-  if (skipped()) return;
+TEST_CASE("undo: holes are saved as holes, and reading for it leaves the access time" *
+          needs(Privilege::files)) {
   World world;
   world.write("f", "begin");
   REQUIRE(truncate(world.at("f").c_str(), off_t{1} << 32) == 0);
@@ -102,8 +103,8 @@ TEST_CASE("undo: holes are saved as holes, and reading for it leaves the access 
   CHECK(std::string(begin) == "begin");
 }
 
-TEST_CASE("undo: directories that went into one another come apart again") {
-  if (skipped()) return;
+TEST_CASE("undo: directories that went into one another come apart again" *
+          needs(Privilege::files)) {
   World world;
   // a/b becomes b/x, in several batches. The first one already saves the name "x".
   REQUIRE(mkdir(world.at("a").c_str(), 0755) == 0);
@@ -124,8 +125,8 @@ TEST_CASE("undo: directories that went into one another come apart again") {
   CHECK(first.difference(Picture(target.life)) == "");
 }
 
-TEST_CASE("undo: a full disk is reported, and what is saved later counts") {
-  if (skipped()) return;
+TEST_CASE("undo: a full disk is reported, and what is saved later counts" *
+          needs(Privilege::files)) {
   World world;
   world.write("f", std::string(3'000'000, 'a'));
   Target target(world.copy);
@@ -151,8 +152,8 @@ TEST_CASE("undo: a full disk is reported, and what is saved later counts") {
   CHECK(world.read("f") == std::string(3'000'000, 'a'));
 }
 
-TEST_CASE("undo: a torn last batch was never applied; damage before the end is said") {
-  if (skipped()) return;
+TEST_CASE("undo: a torn last batch was never applied; damage before the end is said" *
+          needs(Privilege::files)) {
   World world;
   world.write("f", std::string(100'000, 'a'));
   Bytes bytes;

@@ -6,6 +6,7 @@
 #include "replica/files/locks.h"
 #include "replica/files/verify.h"
 #include "replica/wire/log.h"
+#include "test/privileges.h"
 #include "test/replica_copy.h"
 
 using namespace holdfast;
@@ -106,8 +107,7 @@ constexpr auto end_kind = static_cast<uint32_t>(Check::end);
 
 }  // namespace
 
-TEST_CASE("verify: equal copies are equal, and the end says so") {
-  if (skipped()) return;
+TEST_CASE("verify: equal copies are equal, and the end says so" * needs(Privilege::files)) {
   for (uint64_t seed = 1; seed <= 20; seed++) {
     Pair pair(seed);
     const std::vector<CheckResult> results = pair.compared();
@@ -117,8 +117,7 @@ TEST_CASE("verify: equal copies are equal, and the end says so") {
   }
 }
 
-TEST_CASE("verify: each kind of difference is found, where it is") {
-  if (skipped()) return;
+TEST_CASE("verify: each kind of difference is found, where it is" * needs(Privilege::files)) {
   uint64_t seed = 1;
   const auto is_file = [](const Node& n) { return n.type() == S_IFREG && n.content.size() > 10; };
   while (Pair(seed).any(is_file) == 0) seed++;
@@ -166,8 +165,8 @@ TEST_CASE("verify: each kind of difference is found, where it is") {
   CHECK(results[0].error == 0);
 }
 
-TEST_CASE("verify: what a comparison without an end found does not count for the next") {
-  if (skipped()) return;
+TEST_CASE("verify: what a comparison without an end found does not count for the next" *
+          needs(Privilege::files)) {
   Pair pair(3);
   const FileId id = pair.any([](const Node& n) { return n.type() == S_IFREG; });
   REQUIRE(id != 0);
@@ -188,8 +187,7 @@ TEST_CASE("verify: what a comparison without an end found does not count for the
   CHECK(results[2].differences == 1);
 }
 
-TEST_CASE("verify: large files are compared in pieces, sizes too") {
-  if (skipped()) return;
+TEST_CASE("verify: large files are compared in pieces, sizes too" * needs(Privilege::files)) {
   Pair pair(3);
   const FileId id = pair.any([](const Node& n) { return n.type() == S_IFREG; });
   REQUIRE(id != 0);
@@ -214,8 +212,7 @@ TEST_CASE("verify: large files are compared in pieces, sizes too") {
   CHECK(found);
 }
 
-TEST_CASE("verify: a log without room is waited for, and then given up") {
-  if (skipped()) return;
+TEST_CASE("verify: a log without room is waited for, and then given up" * needs(Privilege::files)) {
   Pair pair(5);
   Collector log(pair.history.tail);
   log.room = 3;
@@ -228,8 +225,8 @@ TEST_CASE("verify: a log without room is waited for, and then given up") {
   CHECK(run_verify(pair.here.tree, pair.here.ids, pair.locks, log, {}, progress, 1) == ECANCELED);
 }
 
-TEST_CASE("verify: an abandoned comparison has no end, and the changes after it are applied") {
-  if (skipped()) return;
+TEST_CASE("verify: an abandoned comparison has no end, and the changes after it are applied" *
+          needs(Privilege::files)) {
   Pair pair(3);
   const FileId id = pair.any([](const Node& n) { return n.type() == S_IFREG; });
   REQUIRE(id != 0);
@@ -263,8 +260,7 @@ TEST_CASE("verify: an abandoned comparison has no end, and the changes after it 
   CHECK(found == "after");
 }
 
-TEST_CASE("verify: hashing a directory can be stopped") {
-  if (skipped()) return;
+TEST_CASE("verify: hashing a directory can be stopped" * needs(Privilege::files)) {
   Pair pair(3);
   const std::atomic<bool> stop{true};
   Hash hash;
@@ -273,8 +269,8 @@ TEST_CASE("verify: hashing a directory can be stopped") {
   CHECK(hash_entries(pair.here.tree, pair.here.ids, *root, hash, entries, &stop) == ECANCELED);
 }
 
-TEST_CASE("verify: a hole is not read, and is equal to written zeros but not to data") {
-  if (skipped()) return;
+TEST_CASE("verify: a hole is not read, and is equal to written zeros but not to data" *
+          needs(Privilege::files)) {
   Pair pair(3);
   const FileId id = pair.any([](const Node& n) { return n.type() == S_IFREG; });
   REQUIRE(id != 0);
@@ -300,8 +296,8 @@ TEST_CASE("verify: a hole is not read, and is equal to written zeros but not to 
   CHECK(pair.compared().size() == 2);
 }
 
-TEST_CASE("verify: reading is limited only while the application makes requests") {
-  if (skipped()) return;
+TEST_CASE("verify: reading is limited only while the application makes requests" *
+          needs(Privilege::files)) {
   Pair pair(3);
   const FileId id = pair.any([](const Node& n) { return n.type() == S_IFREG; });
   REQUIRE(id != 0);

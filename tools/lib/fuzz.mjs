@@ -1,34 +1,30 @@
 /**
  * Runs the fuzzers of the native engines: libFuzzer with ASan and UBSan, built with clang.
- * native/test/fuzz/fuzzers.json lists the sources of each fuzzer and how many inputs `npm test`
- * tries. The fuzzer itself is native/test/fuzz/NAME_fuzz.cc. It starts from the stored inputs in
+ * Each fuzzer is native/test/fuzz/NAME_fuzz.cc. It starts from the stored inputs in
  * test/fixtures/fuzz/NAME/ and from those that earlier runs found, in build/fuzz/NAME/.
  */
-import { spawn } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { spawn, spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { make } from './make.mjs';
 import { root, say, StepError } from './step.mjs';
 
-const native = join(root, 'native');
-const flags = [
-  '-std=c++20',
-  '-fno-exceptions',
-  '-D_GNU_SOURCE',
-  '-g1',
-  '-O1',
-  `-I${native}`,
-  '-fsanitize=fuzzer,address,undefined',
-  '-fno-sanitize-recover=all',
-  '-fno-omit-frame-pointer',
-  '-pthread',
-];
+/** The fuzzers, and how many inputs each one tries in a repeatable run. */
+const fuzzers = { replica_journal: 2000, replica_record: 500_000, replica_stream: 1200 };
 
-function fuzzers() {
-  return JSON.parse(readFileSync(join(native, 'test/fuzz/fuzzers.json'), 'utf8'));
+const namedOrAll = (names) => (names.length > 0 ? names : Object.keys(fuzzers));
+
+/**
+ * Returns a command line that runs without address space randomisation, which newer kernels do in a
+ * way that sanitizers do not support. In a container that forbids this, the command is unchanged.
+ * @param {string[]} words
+ */
+export function withFixedAddresses(words) {
+  return spawnSync('setarch', ['-R', 'true']).status === 0 ? ['setarch', '-R', ...words] : words;
 }
 
 /** Runs a program. Resolves with its output on stderr and its exit code. */
-function heard(program, args) {
+function heard([program, ...args]) {
   return new Promise((done, fail) => {
     const child = spawn(program, args, { stdio: ['ignore', 'inherit', 'pipe'] });
     let said = '';
@@ -39,16 +35,8 @@ function heard(program, args) {
 }
 
 async function buildFuzzer(name) {
-  const sources = fuzzers()[name]?.sources;
-  if (sources === undefined) throw new StepError(`no fuzzer ${name}`);
-  const folder = join(root, 'build/fuzz', name);
-  mkdirSync(folder, { recursive: true });
-  const binary = join(folder, 'fuzzer');
-  const inputs = [`test/fuzz/${name}_fuzz.cc`, ...sources].map((file) => join(native, file));
-  const { code, said } = await heard('clang++', [...flags, ...inputs, '-o', binary]);
-  process.stderr.write(said);
-  if (code !== 0) throw new StepError(`the fuzzer ${name} does not compile`);
-  return { folder, binary };
+  if (!Object.hasOwn(fuzzers, name)) throw new StepError(`no fuzzer ${name}`);
+  return { folder: join(root, 'build/fuzz', name), binary: await make(`fuzz/${name}_fuzz`) };
 }
 
 async function runFuzzer(name, { folder, binary }, corpus, limits) {
@@ -59,7 +47,7 @@ async function runFuzzer(name, { folder, binary }, corpus, limits) {
   const startedMs = performance.now();
   // A fuzzer learns from the values that the code compares, and addresses are among them. So it
   // repeats its inputs only without address space randomisation.
-  const { code, said } = await heard('setarch', ['-R', binary, ...args, ...inputs]);
+  const { code, said } = await heard(withFixedAddresses([binary, ...args, ...inputs]));
   if (code !== 0) {
     process.stderr.write(said);
     throw new StepError(
@@ -79,7 +67,7 @@ export async function fuzz(names, seconds) {
   if (!Number.isInteger(seconds) || seconds < 1) {
     throw new StepError('--fuzz needs a number of seconds, 1 or more');
   }
-  for (const name of names.length > 0 ? names : Object.keys(fuzzers())) {
+  for (const name of namedOrAll(names)) {
     const made = await buildFuzzer(name);
     await runFuzzer(name, made, join(made.folder, 'corpus'), [`-max_total_time=${seconds}`]);
   }
@@ -87,16 +75,16 @@ export async function fuzz(names, seconds) {
 }
 
 /**
- * Runs all fuzzers at the same time, each with the same inputs every time, so that the result
- * depends only on the source code.
+ * Runs the named fuzzers, or all of them, at the same time. Each gets the same inputs every time, so
+ * that the result depends only on the source code.
  */
-export async function fuzzAlike() {
+export async function fuzzAlike(names) {
   await Promise.all(
-    Object.entries(fuzzers()).map(async ([name, { inputs }]) => {
+    namedOrAll(names).map(async (name) => {
       const made = await buildFuzzer(name);
       const corpus = join(made.folder, 'alike');
       rmSync(corpus, { recursive: true, force: true });
-      await runFuzzer(name, made, corpus, ['-seed=1', '-reload=0', `-runs=${inputs}`]);
+      await runFuzzer(name, made, corpus, ['-seed=1', '-reload=0', `-runs=${fuzzers[name]}`]);
     }),
   );
   return 0;
