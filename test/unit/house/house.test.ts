@@ -186,7 +186,7 @@ describe('dependencies', () => {
 
 describe('documents', () => {
   test('links lead somewhere', () => {
-    const documents = sources(['docs', 'README.md', 'CHANGELOG.md'], ['.md']);
+    const documents = sources(['docs', 'README.md', 'CHANGELOG.md', 'CONTRIBUTING.md'], ['.md']);
     none(deadLinks(documents, (path) => existsSync(join(root, path))));
   });
 });
