@@ -131,8 +131,16 @@ function given(
     ];
   }
   if (record.inSync.includes(node)) {
+    // The record is only remembered. The other server alone can say that it has not continued since.
+    if ((there?.pair?.record ?? null) === null) {
+      return [
+        `MAY BE DISCARDED: everything that ${peer} has acknowledged alone since epoch ${record.epoch}, the last that ${node} knows.`,
+        '  Try `holdfast prim` first: it asks the arbiter, and refuses if a change would be lost.',
+      ];
+    }
+    const same = own.pair?.arbiter.state === 'ok' ? ' `holdfast prim` does the same.' : '';
     return [
-      `No acknowledged change is discarded: ${node} is up to date in epoch ${record.epoch}. \`holdfast prim\` does the same.`,
+      `No acknowledged change is discarded: ${node} is up to date in epoch ${record.epoch}.${same}`,
     ];
   }
   const holders = record.inSync.join(' and ');

@@ -214,6 +214,19 @@ describe('primforce', () => {
     assert.match(err, /No acknowledged change is discarded: n1 is up to date in epoch 7/);
   });
 
+  test('a remembered record promises nothing unless the other server confirms it', async () => {
+    for (const isAway of [true, false]) {
+      const { n1, n2 } = servers(mirror({ role: 'none' }), mirror({ role: 'none', record: null }));
+      if (isAway) n2.failure = away();
+      const { err } = await cli(n1, ['primforce']);
+      assert.match(
+        err,
+        /MAY BE DISCARDED: everything that n2 has acknowledged alone since epoch 7/,
+      );
+      assert.doesNotMatch(err, /No acknowledged change/);
+    }
+  });
+
   test('a server without a copy is not up to date, whatever the record says', async () => {
     const empty = () => mirror({ role: 'none', copy: 'none' }, { state: 'WAIT' });
     const { err } = await cli(servers(empty(), empty()).n1, ['primforce', '--yes']);
