@@ -71,6 +71,8 @@ function trust(work: Work): void {
     clearTimer(work, 'headStart', 'look');
   }
   work.dissentMs = null;
+  // The primary repairs a bad register, and only another look shows that it has done so.
+  if (work.arbiterBad !== null) return askRead(work);
   // An unanswered claim may still take effect, so keep reading the register until another epoch has made it void.
   if (work.unsure.length === 0) return;
   if (!work.read) askRead(work);

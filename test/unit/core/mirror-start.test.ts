@@ -122,6 +122,20 @@ describe('mirror: start', () => {
     assert.ok((pair.register?.epoch ?? 0) > 7);
   });
 
+  it('the secondary stops reporting an empty register once `primforce` has filled it', () => {
+    const pair = runningPair();
+    for (const node of [1, 0] as const) pair.order(node, 'stop');
+    pair.pass(60_000);
+    pair.register = null;
+    for (const node of [1, 0] as const) pair.order(node, 'start');
+    pair.pass(60_000);
+    assert.match(pair.at(1).state.arbiterBad ?? '', /register is empty/);
+    pair.order(0, 'primforce');
+    pair.pass(60_000);
+    assert.equal(pair.both, 'PRIM Ready, SECOND Ready');
+    assert.equal(pair.at(1).state.arbiterBad, null);
+  });
+
   it('one of two that were in sync goes alone when the other does not answer', () => {
     const pair = runningPair();
     pair.pull(0);
