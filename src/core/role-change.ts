@@ -270,6 +270,8 @@ function isLater(one: RoleChange, other: RoleChange): boolean {
   if (one.kind === 'follow' || other.kind === 'follow') return one.kind !== 'follow';
   if (one.epoch === null || other.epoch === null) return one.wallMs > other.wallMs;
   if (one.epoch !== other.epoch) return one.epoch > other.epoch;
+  // A primary that was paused learns only afterwards that it has been replaced.
+  if ([one.kind, other.kind].toSorted().join() === 'failure,leave') return one.kind === 'failure';
   // Within one epoch, the secondary can only stop after the primary has begun to serve.
   if ((one.kind === 'stop') !== (other.kind === 'stop')) return one.kind === 'stop';
   return one.wallMs > other.wallMs;

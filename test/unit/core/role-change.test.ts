@@ -83,6 +83,16 @@ describe('the last change of a mirror', () => {
     assertBothTell(...pair(), 's1 became primary at 3602: anna ordered `prim`');
   });
 
+  test('a takeover stays the last change when a paused primary learns of it', () => {
+    const [s1, s2] = pair();
+    s2.add(10.8, 'peer', 's1 is suspect', { suspectMs: 800, heardMs: 10_000 });
+    rise(s2, 11);
+    s1.move(25, 'primForcing primClosing', 's2 holds epoch 3', 3);
+    const text = s2.last()?.text ?? '';
+    assert.match(text, /^s2 took over from s1/);
+    assertBothTell(s1, s2, text);
+  });
+
   test('a takeover stays the last change when the lost server has returned', () => {
     const [s1, s2] = pair();
     s2.add(10.8, 'peer', 's1 is suspect', { suspectMs: 800, heardMs: 10_000 });
