@@ -118,6 +118,7 @@ export function stopNeededFor(now: ModuleConfig, next: ModuleConfig): string | n
     JSON.stringify(config.vip ?? null, (key, item: unknown) =>
       key === 'line' || key === 'idleMs' ? undefined : item,
     );
-  if (addresses(now) !== addresses(next)) return 'virtual interfaces and addresses';
+  if (addresses(now) !== addresses(next))
+    return 'virtual interfaces and addresses, including their hook';
   return null;
 }

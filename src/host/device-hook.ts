@@ -51,8 +51,13 @@ export class DeviceHook {
     for (const [module, wishes] of this.#wishes) {
       const wish = wishes.find((one) => isNamed(one) && one !== hook);
       if (wish === undefined) continue;
-      const isRefused = wish === this.#wanted() && reasons.length > 0;
-      const why = isRefused ? reasons.join('; ') : 'another <interface> has asked for that';
+      const wanted = this.#wanted();
+      const [rival] = [...this.#wishes].find(([, each]) => each.includes(wanted)) ?? [];
+      const why =
+        wish === wanted
+          ? reasons.join('; ') ||
+            `the module that needed that has stopped, so stop and start ${module}`
+          : `another <interface>, of ${rival}, has asked for hook="${wanted}"`;
       return `${module} asks for hook="${wish}", but the filter of ${device} runs at ${hook}: ${why}`;
     }
     return '';

@@ -31,7 +31,7 @@ export function stopNeededFor(now: ModuleConfig, next: ModuleConfig): string | n
   const [own] = now.farmLans;
   if (own !== undefined && !next.farmLans.includes(own)) return 'farm networks';
   if (differs(withoutLines(now.vip?.interfaces), withoutLines(next.vip?.interfaces))) {
-    return 'virtual interfaces and addresses';
+    return 'virtual interfaces and addresses, including their hook';
   }
   const names = (config: ModuleConfig) => config.vip?.groups.map((group) => group.name) ?? [];
   if (differs(names(now), names(next))) return 'load-balancing groups';
