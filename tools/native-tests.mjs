@@ -12,7 +12,8 @@
  * is a failure.
  */
 import { execFileSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { accessSync, constants, existsSync, statfsSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { beside } from './lib/beside.mjs';
@@ -38,6 +39,17 @@ function readArguments() {
     return parseArgs({ options, allowPositionals: true });
   } catch (error) {
     throw new StepError(error.message);
+  }
+}
+
+/** The suites keep their files in /dev/shm, which a container may limit to 64 MiB or reserve for root. */
+function canUseSharedMemory() {
+  try {
+    accessSync('/dev/shm', constants.W_OK);
+    const { blocks, bsize } = statfsSync('/dev/shm');
+    return blocks * bsize > 64 << 20;
+  } catch {
+    return false;
   }
 }
 
@@ -123,6 +135,7 @@ async function runSuites(named, variants) {
 
 await runMain(async () => {
   const { values, positionals: names } = readArguments();
+  if (!canUseSharedMemory()) process.env['HOLDFAST_TEST_FOLDER'] ??= tmpdir();
   if (values.fuzz !== undefined) return fuzz(names, Number(values.fuzz));
   if (values.fuzzers) return fuzzAlike(names);
   if (values.variant !== undefined) {
