@@ -25,9 +25,16 @@ describe('a mirror from nothing', { skip: absent, timeout: 400_000 }, () => {
   before(async () => {
     lab = await Lab.up({ hosts: ['db1', 'db2', 'w1', 'user'], lans: 2, clients: 0 });
     vip = lab.vip(1);
-    // Runs `cluster init` and `cluster join`, and starts an agent on each server.
-    cluster = await LabCluster.start(lab, {}, ['db1', 'db2']);
-    [db1, db2] = cluster.hosts as [Host, Host];
+    [db1, db2] = [lab.host('db1'), lab.host('db2')];
+    cluster = LabCluster.of(lab, [db1, db2]);
+    const as = (host: Host): string[] =>
+      `--node ${host.name} --lan net1=${host.address(0)} --lan net2=${host.address(1)}`.split(' ');
+    await cluster.cli(db1, ['cluster', 'init', ...as(db1)]);
+    await cluster.startAgent(db1);
+    const { token } = await cluster.client(db1).issueToken();
+    await cluster.cli(db2, ['cluster', 'join', db1.address(), '--token', token, ...as(db2)]);
+    await cluster.startAgent(db2);
+    await cluster.connected();
   });
   after(async () => lab?.down());
 
