@@ -37,5 +37,5 @@ describe('a server that heals itself', { skip, timeout: 1_200_000 }, () => {
     }
   }
 
-  test('the table is written', { skip: process.env['UPDATE'] !== '1' }, () => writeTable(cells));
+  if (process.env['UPDATE'] === '1') test('the table is written', () => writeTable(cells));
 });
