@@ -1,4 +1,4 @@
-# process.node: starts programs without copying the agent. test/native/process.test.ts tests it.
+# process.node: starts programs without copying the agent. test/unit/native/process.test.ts tests it.
 {
   'targets': [
     {

@@ -1,5 +1,5 @@
 // replica_tool: tests that a replicated directory behaves like a local one, and that the other
-// server has the same data as this one had. Used only by test/replica and the lab.
+// server has the same data as this one had. Used only by the tests and the lab.
 
 #include <csignal>
 #include <cstdio>

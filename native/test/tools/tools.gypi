@@ -1,7 +1,7 @@
 {
   'targets': [
     {
-      # Checks that the marks cover all differences between two servers. For test/replica; not installed.
+      # Checks that the marks cover all differences between two servers. For the tests; not installed.
       'target_name': 'replica_marked',
       'type': 'executable',
       'includes': ['../../common.gypi'],
