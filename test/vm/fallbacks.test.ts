@@ -15,6 +15,8 @@ describe('a mirror on Linux 6.1', () => {
 
   before(async () => {
     cluster = await GuestCluster.up();
+    // The POSIX comparison goes to the limits of ext4, and XFS cannot hold its longest symbolic link.
+    await cluster.guests[1].sh('umount /srv; mkfs.ext4 -qF /dev/vdc; mount /dev/vdc /srv');
     // A context for SELinux must do no harm under AppArmor.
     const context = 'context="system_u:object_r:var_t:s0"';
     writer = await startLedger(cluster, (xml) => xml.replace('<replicated ', `$&${context} `));

@@ -154,7 +154,10 @@ describe('the hook of a filter', { skip }, async () => {
     hook.ask('dns', ['xdp-native']);
     assert.deepEqual(state(), [true, '']);
     hook.ask('mail', ['tc']);
-    assert.match(state().join(), /^false,dns asks for hook="xdp-native".* at tc: another .* of mail/);
+    assert.match(
+      state().join(),
+      /^false,dns asks for hook="xdp-native".* at tc: another .* of mail/,
+    );
     hook.forget('mail');
     assert.match(hook.unmet(), /has stopped, so stop and start dns$/);
     hook.ask('shop', ['auto']);
