@@ -24,7 +24,8 @@ const alone = /^lab\/(lab-cleanup|overload|pair-calm)|^bench\/planted/;
 const calm = /^lab\/(fault-rows|healing|lab-faults|lab-cli|left-alone)/;
 /** Tests that run clusters in network namespaces. */
 const lab = /^(lab\/|console\/(failover|new|orders))/;
-const isUnit = (file) => file.includes('/test/unit/');
+/** The two smoke tests begin first, so that only one unit test runs beside them. */
+const isQuick = (file) => /\/dist\/test\/(unit|smoke)\//.test(file);
 
 /**
  * Groups of test files, which run one after the other. `atOnce` is the number of files that run at
@@ -34,12 +35,12 @@ const isUnit = (file) => file.includes('/test/unit/');
 const groups = [
   {
     atOnce: 2,
-    has: (name, file) => lab.test(name) && !isUnit(file) && !calm.test(name) && !alone.test(name),
+    has: (name, file) => lab.test(name) && !isQuick(file) && !calm.test(name) && !alone.test(name),
   },
-  { atOnce: 4, has: (_, file) => isUnit(file) },
+  { atOnce: 3, has: (_, file) => isQuick(file) },
   {
     atOnce: 2,
-    has: (name, file) => !lab.test(name) && !isUnit(file) && !alone.test(name),
+    has: (name, file) => !lab.test(name) && !isQuick(file) && !alone.test(name),
     after: 'engine',
   },
   { atOnce: 3, has: (name) => calm.test(name), after: 'tests' },
@@ -57,7 +58,12 @@ const longest = [
   'replica/prefix',
   'sim/farm-seeds',
   'sim/mirror-seeds',
+  'lab/pair-zero',
+  'lab/farm-orphans',
   'sim/mirror-explore',
+  'sim/light',
+  'sim/mirror-copies',
+  'sim/mirror-rows',
   'sim/sim',
   'sim/mirror',
   'lab/replica-apps',

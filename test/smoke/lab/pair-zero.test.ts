@@ -12,7 +12,7 @@ import type { Host } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';
 import { eventually, skip } from '../../support/lab/support.ts';
 
-const absent = existsSync('/usr/sbin/nginx') ? skip : 'needs nginx (apt install nginx-light)';
+const absent = skip || (!existsSync('/usr/sbin/nginx') && 'needs nginx (apt install nginx-light)');
 const dir = '/srv/notes';
 
 describe('a mirror from nothing', { skip: absent, timeout: 400_000 }, () => {

@@ -35,7 +35,7 @@ interface Posted {
 }
 
 async function until(isSo: () => boolean): Promise<void> {
-  while (!isSo()) await delay(10);
+  while (!isSo()) await delay(10, undefined, { ref: false });
 }
 
 describe('a new agent', { timeout: 60_000 }, () => {

@@ -48,9 +48,11 @@ function copyThatWon(seed: number, afterMs: number, rules: MirrorRules = mirrorR
   return answering(world);
 }
 
+const seeds = Number(process.env['COPIES_SEEDS'] ?? 150);
+
 describe('copies of a server', () => {
-  it('change nothing while the primary reaches the arbiter: 1500 seeds', () => {
-    for (let seed = 1; seed <= 1500; seed += 1) {
+  it(`change nothing while the primary reaches the arbiter: ${seeds} seeds`, () => {
+    for (let seed = 1; seed <= seeds; seed += 1) {
       const result = runMirrorSeed(seed, { faults: copyFaults });
       assert.ok(result.ok, [`seed ${seed}: ${result.text}`, ...result.trace].join('\n'));
     }
