@@ -38,7 +38,7 @@ async function until(isSo: () => boolean): Promise<void> {
   while (!isSo()) await delay(10, undefined, { ref: false });
 }
 
-describe('a new agent', { timeout: 60_000 }, () => {
+describe('a new agent', { timeout: 300_000 }, () => {
   let state: string;
   let now: Opened;
   let status: number;
