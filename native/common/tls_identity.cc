@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 #include <unistd.h>
 
 #include <array>
@@ -29,6 +30,18 @@ std::string read_text(const std::string& path) {
 
 Texts read_all(const TlsFiles& files) {
   return {read_text(files.cert), read_text(files.key), read_text(files.ca)};
+}
+
+/**
+ * OpenSSL decodes a certificate's extensions at their first use. Doing that before threads share
+ * the context keeps one handshake from writing what another one reads.
+ */
+void decode_extensions(SSL_CTX* context) {
+  (void)X509_get_extension_flags(SSL_CTX_get0_certificate(context));
+  auto* authorities = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context));
+  for (int i = 0; i < sk_X509_num(authorities); i++)
+    (void)X509_get_extension_flags(sk_X509_value(authorities, i));
+  sk_X509_pop_free(authorities, X509_free);
 }
 
 /**
@@ -111,6 +124,8 @@ Result<bool> TlsIdentity::open(const TlsFiles& files) {
     wrong = "key";
   } else if (SSL_CTX_load_verify_file(context_, files.ca.c_str()) != 1) {
     wrong = "ca";
+  } else {
+    decode_extensions(context_);
   }
   ERR_clear_error();
   if (wrong != nullptr) return Result<bool>::failure(EKEYREJECTED, wrong);
