@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { clusterKeys, loadCa, loadKeys, makeRequest, signRequest } from '../../../src/api/pki.ts';
 import { parseClusterConfig, renderClusterXml } from '../../../src/config/cluster.ts';
 import type { ArbiterConfig } from '../../../src/config/model.ts';
+import { HoldfastError } from '../../../src/errors.ts';
 import type { ModuleStatus } from '../../../src/host/face.ts';
 import { LabCluster, setMacros } from '../../../src/lab/cluster.ts';
 import type { AgentOptions, Host, HostProcess } from '../../../src/lab/host.ts';
@@ -263,7 +264,12 @@ export class Pair {
   /** Starts the module on both servers: `a` becomes the primary, and `b` follows. */
   async ready(): Promise<void> {
     await this.cluster.startModule(module);
-    await this.cluster.client(this.a).prim(module, false);
+    try {
+      await this.cluster.client(this.a).prim(module, false);
+    } catch (error) {
+      // On a busy machine, the arbiter's first answer may be late. The order stands until it comes.
+      if (!(error instanceof HoldfastError) || error.code !== 'HF-MIRROR-116') throw error;
+    }
     await this.becomes(this.a, 'PRIM Ready');
     await this.becomes(this.b, 'SECOND Ready');
   }
