@@ -49,21 +49,12 @@ describe('faults of networks', { skip, timeout: 300_000 }, () => {
     await assertUnmoved(await traffic.mark(), epochs);
   });
 
-  /** Counts how often a heartbeat thread could not run for half a lease, although it has real-time priority. */
-  async function standstills(): Promise<number> {
-    const found = await Promise.all(
-      all.map((name) => farm.cluster.client(farm.host(name)).detection()),
-    );
-    const late = found.flatMap(({ latenessUs }) => latenessUs).filter(([us]) => us >= 75_000);
-    return late.reduce((sum, [, count]) => sum + count, 0);
-  }
-
   test('a fifth of all packets of one network lost for 60 s: nothing moves', async (t) => {
     const traffic = await Traffic.start(farm, { timeoutMs: 900 });
     // If the machine itself stands still, leases rightly expire. Such a part of the minute shows nothing.
     let spoilt = 0;
     for (let parts = 0; parts < 6; ) {
-      const before = await standstills();
+      const before = await farm.standstills();
       const epochs = await calm(farm, all);
       await traffic.mark();
       for (const name of all) await farm.lab.loss(name, 20, { lan: spare });
@@ -73,7 +64,7 @@ describe('faults of networks', { skip, timeout: 300_000 }, () => {
       // A packet that was lost just now counts only after its timeout.
       await traffic.healthy();
       const phase = await traffic.mark();
-      if ((await standstills()) === before) {
+      if ((await farm.standstills()) === before) {
         await assertUnmoved(phase, epochs);
         parts += 1;
       } else {

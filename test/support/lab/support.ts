@@ -181,6 +181,13 @@ export class Farm {
     return statuses.map(({ node, startedWallMs }) => `${node} since ${startedWallMs}`);
   }
 
+  /** Counts how often a heartbeat thread could not run for half a lease, although it has real-time priority. */
+  async standstills(): Promise<number> {
+    const found = await onAll(this.cluster.hosts, (host) => this.cluster.client(host).detection());
+    const late = found.flatMap(({ latenessUs }) => latenessUs).filter(([us]) => us >= 75_000);
+    return late.reduce((sum, [, count]) => sum + count, 0);
+  }
+
   async status(mode: Mode, name: string): Promise<ModuleStatus> {
     return this.cluster.client(this.host(name)).module(mode);
   }

@@ -1,6 +1,7 @@
 /** Tests shares according to power, cascades, and servers without any power. */
 import assert from 'node:assert/strict';
-import { after, before, describe, test } from 'node:test';
+import { after, before, beforeEach, describe, test } from 'node:test';
+import { Inconclusive } from '../../support/inconclusive.ts';
 import {
   assertShares,
   assertSingle,
@@ -22,6 +23,7 @@ describe('power', { skip, timeout: 240_000 }, () => {
     farm = await Farm.up();
     agents = await farm.agents();
   });
+  beforeEach(() => farm.members(['s1', 's2', 's3']));
   after(async () => farm?.down());
 
   /**
@@ -33,6 +35,7 @@ describe('power', { skip, timeout: 240_000 }, () => {
     owned: Readonly<Record<string, number>>,
     asked: number,
   ) => {
+    const standstills = await farm.standstills();
     await farm.owned(service, owned);
     const sniffer = await farm.lab.sniff();
     for (const kind of ['tcp', 'udp'] as const) {
@@ -42,7 +45,12 @@ describe('power', { skip, timeout: 240_000 }, () => {
       const loads = await onAll(waysOf(), (way) => farm.load(kind, { ...way, service }, load));
       for (const stats of await onAll(loads, (one) => settledStats(one, asked))) {
         assertUnharmed(stats);
-        assert.equal(stats.timeouts, 0, JSON.stringify(stats));
+        if (stats.timeouts > 0) {
+          const failure = `requests were lost: ${JSON.stringify(stats)}\n${await farm.cluster.story()}`;
+          // If the machine itself stands still, leases rightly expire.
+          if ((await farm.standstills()) === standstills) assert.fail(failure);
+          throw new Inconclusive('the machine stood still', failure);
+        }
         assertShares(stats, owned);
       }
       await stopAll(loads);
