@@ -197,7 +197,10 @@ function removeEmptyFolders(folder) {
 function buildTypeScript() {
   mkdirSync(join(root, 'dist'), { recursive: true });
   tidyDist();
-  quietly('types and compile', process.execPath, ['node_modules/typescript/bin/tsc', '-p', '.']);
+  // Checkers repeat much of each other's work, so the default of four only pays with that many processors.
+  const checkers = String(Math.min(4, os.availableParallelism()));
+  const tsc = ['node_modules/typescript/bin/tsc', '-p', '.', '--checkers', checkers];
+  quietly('types and compile', process.execPath, tsc);
 }
 
 /** Programs that are started often: the name in dist/programs/ and the file in dist/src/. */
