@@ -11,17 +11,10 @@ import {
   without,
 } from '../../../src/core/mirror.ts';
 import { explore } from '../../../src/sim/explore.ts';
-import {
-  callHarm,
-  callMoves,
-  type CallMutant,
-  callMutants,
-  callStart,
-  type CallState,
-  callText,
-} from '../../../src/sim/mirror-call-model.ts';
+import { callMutants } from '../../../src/sim/mirror-call-model.ts';
 import { copyFaults, runMirrorSeed, wholeMirror } from '../../../src/sim/mirror-run.ts';
 import type { MirrorWorld } from '../../../src/sim/mirror-world.ts';
+import { copiesOf } from '../../support/sim/explorations.ts';
 
 const { timing } = wholeMirror(1).node(0).config;
 
@@ -71,24 +64,9 @@ describe('copies of a server', () => {
 });
 
 describe('the protocol of servers with one identity', () => {
-  const model = (mutant: CallMutant | null = null) => ({
-    start: callStart(2),
-    moves: (state: CallState) => callMoves(state, 8, mutant),
-    text: callText,
-    harm: callHarm,
-    statesMax: 400_000,
-  });
-
-  it('one alone serves: an original and two copies, all states of 8 epochs', (t) => {
-    const result = explore(model());
-    t.diagnostic(`${result.states} states, depth ${result.depth}`);
-    assert.equal(result.harm, null, result.trace.join(' > '));
-    assert.ok(result.exhausted);
-  });
-
   for (const mutant of callMutants) {
     it(`without one rule two serve: ${mutant}`, (t) => {
-      const result = explore(model(mutant));
+      const result = explore(copiesOf(mutant));
       assert.equal(result.harm, 'two serve');
       t.diagnostic(result.trace.join(' > '));
     });

@@ -17,17 +17,15 @@ const replay = process.env['SIM_SEED'];
 const seeds = Number(process.env['SIM_SEEDS'] ?? 200);
 const searchSeeds = Math.max(seeds, 2000);
 const chunk = 250;
-/**
- * Seeds that found planted bugs. They are tried first, because searching for such seeds takes
- * longer than running all others.
- */
-const finders = [
-  8, 21, 28, 39, 47, 57, 92, 129, 148, 161, 170, 173, 204, 259, 324, 365, 394, 404, 531, 609, 756,
-  7728,
-];
-const regressions = JSON.parse(
-  readFileSync(new URL('../../../../test/unit/sim/regressions.json', import.meta.url), 'utf8'),
-) as readonly { readonly seed: number; readonly variant?: Variant; readonly found: string }[];
+const read = (name: string): unknown =>
+  JSON.parse(readFileSync(new URL(`../../../../test/unit/sim/${name}`, import.meta.url), 'utf8'));
+/** For each planted bug, a seed that has found it. It is tried first, because the search takes long. */
+const finders = read('finders.json') as Record<string, number>;
+const regressions = read('regressions.json') as readonly {
+  readonly seed: number;
+  readonly variant?: Variant;
+  readonly found: string;
+}[];
 
 function report({ seed, text, trace }: SimResult, variant = chosen): string {
   return [`SIM_VARIANT=${variant} SIM_SEED=${seed}: ${text}`, ...trace].join('\n');
@@ -91,7 +89,11 @@ if (replay !== undefined) {
     for (const mutant of mutants) {
       it(mutant.name, (t) => {
         const all = Array.from({ length: searchSeeds }, (_, at) => at + 1);
-        for (const seed of [...finders, ...all]) {
+        for (const seed of new Set([
+          finders[mutant.name] ?? 1,
+          ...Object.values(finders),
+          ...all,
+        ])) {
           const result = runSeed(seed, mutant);
           if (result.rule === null || !mutant.breaks.includes(result.rule)) continue;
           t.diagnostic(`seed ${seed}: ${result.text}`);

@@ -358,7 +358,7 @@ export const rows: readonly Row[] = [
     fault: 'a crash at each step of the protocol',
     proofs: [
       [
-        'test/unit/sim/mirror-explore.test.ts',
+        'test/system/sim/mirror-states.test.ts',
         'comes to what the protocol comes to, and to all of it',
       ],
       ['test/unit/sim/mirror.test.ts', 'nothing lost, one answer, whole again'],
