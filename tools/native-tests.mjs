@@ -30,7 +30,7 @@ const testsNice = 5;
 
 function readArguments() {
   const options = {
-    variant: { type: 'string' },
+    variant: { type: 'string', multiple: true },
     sanitized: { type: 'boolean' },
     fuzzers: { type: 'boolean' },
     fuzz: { type: 'string' },
@@ -139,8 +139,9 @@ await runMain(async () => {
   if (values.fuzz !== undefined) return fuzz(names, Number(values.fuzz));
   if (values.fuzzers) return fuzzAlike(names);
   if (values.variant !== undefined) {
-    if (!allVariants.includes(values.variant)) throw new StepError(`no variant ${values.variant}`);
-    return runSuites(names, [values.variant]);
+    const unknown = values.variant.find((variant) => !allVariants.includes(variant));
+    if (unknown !== undefined) throw new StepError(`no variant ${unknown}`);
+    return runSuites(names, values.variant);
   }
   await runSuites(names, values.sanitized ? ['asan', 'tsan'] : allVariants);
   return names.length === 0 ? fuzzAlike([]) : 0;

@@ -9,7 +9,7 @@ import { needPackages } from './lib/machine.mjs';
 import { inMemory } from './lib/memory.mjs';
 import { missingPrivileges } from './lib/privileges.mjs';
 import { runMain, say, StepError } from './lib/step.mjs';
-import { compiled, needsSanitizers, testFiles } from './lib/tiers.mjs';
+import { compiled, sanitizerOf, testFiles } from './lib/tiers.mjs';
 
 /** The groups of tools/packages.json that each tier needs, besides the compilers. */
 const groupsOf = {
@@ -35,9 +35,9 @@ await runMain(async () => {
   if (isWhole && tier === undefined) lintAndFormat();
 
   say(files.length === 1 ? files[0] : `${files.length} test files`);
-  let native = [];
-  if (isWhole && tier === 'system') native = ['--native', 'plain'];
-  if (files.some(needsSanitizers)) native = ['--native', 'sanitized'];
+  const variants =
+    isWhole && tier === 'system' ? ['plain'] : files.map(sanitizerOf).filter(Boolean);
+  const native = variants.length === 0 ? [] : ['--native', variants.join()];
   // Passed as an option, it applies to the runner and all test files, but not to the agents that
   // they start.
   const runner = ['--enable-source-maps', 'tools/lib/tests.mjs'];

@@ -1,7 +1,7 @@
 /**
- * `node tools/lib/tests.mjs [--native plain|sanitized] FILE …`: runs the compiled test files that
+ * `node tools/lib/tests.mjs [--native VARIANT,…] FILE …`: runs the compiled test files that
  * tools/test.mjs has selected, in the environment that it has prepared. With --native, it also runs
- * the tests of the native engines: either without sanitizers, or with sanitizers and fuzzers.
+ * the tests of the native engines in these variants, and the fuzzers along with `asan`.
  */
 import { PassThrough } from 'node:stream';
 import { run } from 'node:test';
@@ -60,6 +60,7 @@ const longest = [
   'sim/mirror-seeds',
   'lab/pair-zero',
   'lab/farm-orphans',
+  'sim/mirror-states',
   'sim/mirror-explore',
   'sim/light',
   'sim/mirror-copies',
@@ -96,7 +97,7 @@ function place(file) {
  * Runs the tests of the native engines. They compile for minutes, with a low priority. `engine` is
  * ready first: it is the engine with sanitizers, which some of the test files run.
  */
-function nativeTests(kind, verdict) {
+function nativeTests(variants, verdict) {
   const step = async (...names) => {
     const { code, said } = await beside(19, process.execPath, ['tools/native-tests.mjs', ...names]);
     process.stdout.write(said);
@@ -105,9 +106,12 @@ function nativeTests(kind, verdict) {
     const rest = said.replace(/^holdfast: .* in [\d.]+ s\n/gm, '').slice(-failureChars);
     verdict.fail('the native tests', `${rest}(exit code ${code})`);
   };
-  if (kind === 'plain') return { tests: step('--variant', 'plain') };
-  const engine = step('holdfast-replica');
-  return { engine, tests: engine.then(() => step('--sanitized')) };
+  const options = variants.flatMap((variant) => ['--variant', variant]);
+  const engine = step('holdfast-replica', ...options);
+  const tests = engine
+    .then(() => step(...options))
+    .then(() => variants.includes('asan') && step('--fuzzers'));
+  return { engine, tests };
 }
 
 const isEnd = ({ type }) => type === 'test:pass' || type === 'test:fail';
@@ -171,12 +175,12 @@ async function repeat(file, name, verdict) {
 
 await runMain(async () => {
   const args = process.argv.slice(2);
-  const kind = args[0] === '--native' ? args[1] : null;
+  const variants = args[0] === '--native' ? args[1].split(',') : null;
   const files = args
-    .slice(kind === null ? 0 : 2)
+    .slice(variants === null ? 0 : 2)
     .toSorted((one, other) => place(one) - place(other));
   const verdict = new Verdict();
-  const native = kind === null ? null : nativeTests(kind, verdict);
+  const native = variants === null ? null : nativeTests(variants, verdict);
   const report = new PassThrough({ objectMode: true });
   report.pipe(new SpecReporter()).pipe(process.stdout);
   const show = (event) => report.write(event);

@@ -38,7 +38,8 @@ export function mentions(file, pattern, seen = new Set()) {
 }
 
 export const needsFirstVersion = (file) => mentions(file, /first-version\.mjs/);
-export const needsSanitizers = (file) => file.endsWith('/sanitized.test.ts');
+/** Returns the variant of the native build that a test file needs, if it needs one with a sanitizer. */
+export const sanitizerOf = (file) => /\/sanitized-(\w+)\.test\.ts$/.exec(file)?.[1];
 
 /**
  * Divides the long and the package tests into shares of similar length. Tests that need the same costly build stay
@@ -46,11 +47,11 @@ export const needsSanitizers = (file) => file.endsWith('/sanitized.test.ts');
  */
 export function shares() {
   const [long, packaged] = [testFiles(['long']), testFiles(['package'])];
-  const plain = long.filter((file) => !needsSanitizers(file));
+  const plain = long.filter((file) => !sanitizerOf(file));
   const quarters = [0, 1, 2, 3].map((part) => plain.filter((_, at) => at % 4 === part));
   return [
     ...quarters.map((files) => ['test.mjs', '--long', ...files]),
-    ['test.mjs', '--long', ...long.filter(needsSanitizers)],
+    ...long.filter(sanitizerOf).map((file) => ['test.mjs', '--long', file]),
     ['test-package.mjs', ...packaged.filter(needsFirstVersion)],
     ['test-package.mjs', ...packaged.filter((file) => !needsFirstVersion(file))],
     ['test-package.mjs', 'lintian', 'reproducible'],

@@ -36,7 +36,7 @@ async function runWith(program: string, file: string): Promise<void> {
   assert.match(said, /# pass 1\b/, said);
 }
 
-for (const variant of ['asan', 'tsan']) {
+export function describeEngineWith(variant: 'asan' | 'tsan'): void {
   const program = join(root, 'build/native-tests', variant, 'holdfast-replica');
   const skip =
     cannotRun ||
