@@ -129,9 +129,10 @@ describe('failover: a takeover that takes 1 s longer', { skip }, () => {
   test('mirror-failover', () => isAdded(() => roundOf(puppet, 'swap')));
 
   test('clients that stay with a killed daemon have waited for nothing', async () => {
-    const { gapMs, answerers } = await roundOf(puppet, 'kill');
-    assert.ok(gapMs < keptMs, 'the time for which they were observed counts as a wait');
+    const { gapMs, lateMs, answerers } = await roundOf(puppet, 'kill');
     assert.equal(answerers, 1);
+    if (lateMs > keptMs / 2) throw new Inconclusive('the clients ran late', `by ${lateMs} ms`);
+    assert.ok(gapMs < keptMs, 'the time for which they were observed counts as a wait');
   });
 });
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import {
   existsSync,
   mkdirSync,
@@ -124,22 +124,18 @@ data = sys.stdin.buffer.read()
 z = zipfile.ZipFile(io.BytesIO(data)); assert z.testzip() is None
 assert z.read('conf/long') == b'abc' * 50000
 assert z.getinfo('bin/start_both').external_attr >> 16 == 0o100755
-out = io.BytesIO(); w = zipfile.ZipFile(out, 'w', zipfile.ZIP_DEFLATED)
-for i in z.infolist(): w.writestr(i, z.read(i.filename), zipfile.ZIP_DEFLATED)
-w.close(); sys.stdout.buffer.write(out.getvalue())`;
-  const packed = await packageModule(paths, 'web');
-  const python = spawnSync('python3', ['-c', script], { input: packed });
-  if (python.error === undefined) {
-    assert.equal(python.status, 0, String(python.stderr));
-    await installPackage(paths, 'again', python.stdout, false);
-    assert.equal(readFileSync(join(moduleDirs(paths, 'again').conf, 'long')).length, 150_000);
-  }
+out = sys.stdout.buffer if sys.argv[1] == 'piped' else io.BytesIO()
+with zipfile.ZipFile(out, 'w', zipfile.ZIP_DEFLATED) as w:
+  for i in z.infolist(): w.writestr(i, z.read(i.filename), zipfile.ZIP_DEFLATED)
+if sys.argv[1] != 'piped': sys.stdout.buffer.write(out.getvalue())`;
+  const input = await packageModule(paths, 'web');
   // A zip archive that was written to a pipe has data descriptors, and no sizes in its local
   // headers.
-  if (existsSync('/usr/bin/zip')) {
-    const piped = execFileSync('/usr/bin/zip', ['-qr', '-', 'conf', 'bin'], { cwd: root });
-    await installPackage(paths, 'piped', piped, false);
-    assert.equal(readFileSync(join(moduleDirs(paths, 'piped').conf, 'long')).length, 150_000);
+  for (const name of ['again', 'piped']) {
+    const archive = execFileSync('python3', ['-c', script, name], { input });
+    assert.equal(archive.includes('PK\x07\x08'), name === 'piped');
+    await installPackage(paths, name, archive, false);
+    assert.equal(readFileSync(join(moduleDirs(paths, name).conf, 'long')).length, 150_000);
   }
 });
 
