@@ -2,9 +2,9 @@
  * Provides a file system in memory for the temporary files of tests. The tests write and sync
  * gigabytes, and on a slow or busy disk some of them would wait for minutes.
  */
-import { chmodSync, mkdtempSync, readFileSync, rmSync, statfsSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { missingPrivileges } from './privileges.mjs';
-import { inForeground, say } from './step.mjs';
+import { inForeground, root, say } from './step.mjs';
 
 const shm = '/dev/shm';
 const imageGiB = 8;
@@ -13,29 +13,21 @@ const imageGiB = 8;
  * is small.
  */
 const neededKiB = 12 << 20;
-const tmpfsMagic = 0x01021994;
 
-// An ext4 file system, as mirrors use it, on a loop device. The mount is visible only to this
-// command and ends with it.
+// An ext4 file system, as mirrors use it, on a loop device. The command also gets shared memory of
+// its own, because killed databases leave theirs behind. All of this ends with the command.
 const script = `
-image=$1/image
-mkdir "$1/t" && truncate -s ${imageGiB}G "$image" &&
-  mkfs.ext4 -q "$image" && mount -o loop,discard "$image" "$1/t" &&
-  chmod 1777 "$1/t" && export TMPDIR="$1/t" ||
+mount -t tmpfs -o size=75% tests ${shm} && mkdir ${shm}/tests &&
+  truncate -s ${imageGiB}G ${shm}/image && mkfs.ext4 -q ${shm}/image &&
+  mount -o loop,discard ${shm}/image ${shm}/tests && rm ${shm}/image &&
+  chmod 1777 ${shm}/tests && export TMPDIR=${shm}/tests ||
   echo 'holdfast: no file system in memory, the tests write to the disk'
-rm -f "$image"
-shift
 exec "$@"`;
 
 function hasRoom() {
-  try {
-    const { type, bavail, bsize } = statfsSync(shm);
-    const free = /^MemAvailable: +(\d+) kB$/m.exec(readFileSync('/proc/meminfo', 'utf8'))?.[1];
-    const isWide = bavail * bsize >= imageGiB * 2 ** 30;
-    return type === tmpfsMagic && isWide && Number(free) >= neededKiB;
-  } catch {
-    return false;
-  }
+  const free = /^MemAvailable: +(\d+) kB$/m.exec(readFileSync('/proc/meminfo', 'utf8'))?.[1];
+  // The new mount would hide a checkout below it.
+  return Number(free) >= neededKiB && !root.startsWith(`${shm}/`);
 }
 
 /**
@@ -48,13 +40,6 @@ export async function inMemory(command, args) {
     say('the tests write to the disk: mounting is not allowed, TMPDIR is set, or memory is short');
     return inForeground(command, args);
   }
-  const folder = mkdtempSync(`${shm}/hf-`);
-  // Databases run as other users and need access to the folder.
-  chmodSync(folder, 0o711);
-  try {
-    const words = ['-m', '--propagation', 'private', 'sh', '-c', script, 'sh', folder];
-    return await inForeground('unshare', [...words, command, ...args]);
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+  const words = ['--mount', '--ipc', '--propagation', 'private', 'sh', '-c', script, 'sh'];
+  return inForeground('unshare', [...words, command, ...args]);
 }

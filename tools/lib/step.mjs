@@ -22,8 +22,12 @@ export async function runMain(main) {
   try {
     process.exitCode = (await main()) ?? 0;
   } catch (error) {
-    if (!(error instanceof StepError)) throw error;
-    process.stderr.write(`holdfast: ${error.message}\n`);
+    const isForeign = error.code === 'EACCES' && error.path?.startsWith(root);
+    if (!(error instanceof StepError) && !isForeign) throw error;
+    const message = isForeign
+      ? `you may not change ${error.path}. If another user has built this checkout, build it as that user again, or take it over with chown -R.`
+      : error.message;
+    process.stderr.write(`holdfast: ${message}\n`);
     process.exitCode = 1;
   }
 }

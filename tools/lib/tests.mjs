@@ -3,6 +3,7 @@
  * tools/test.mjs has selected, in the environment that it has prepared. With --native, it also runs
  * the tests of the native engines in these variants, and the fuzzers along with `asan`.
  */
+import { resolve } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { run } from 'node:test';
 import { spec as SpecReporter } from 'node:test/reporters';
@@ -124,6 +125,8 @@ const isInconclusive = ({ type, data }) =>
 async function* eventsOf(file, options = {}) {
   const limit = new AbortController();
   const timer = setTimeout(() => limit.abort(new Error('the file has run out of time')), timeoutMs);
+  const end = () => limit.abort();
+  process.on('exit', end);
   for await (const event of run({ files: [file], signal: limit.signal, ...options })) {
     const isTotal =
       event.type === 'test:diagnostic' &&
@@ -132,13 +135,33 @@ async function* eventsOf(file, options = {}) {
     if (!isTotal && event.type !== 'test:summary') yield event;
   }
   clearTimeout(timer);
+  process.off('exit', end);
+}
+
+/**
+ * Returns what is wrong with a file in which no test has failed, or null. node:test accepts a file that exits halfway
+ * with code 0, and overlooks a crash after an inconclusive test.
+ */
+function flawOf(file, events) {
+  const own = events.filter(({ data }) => resolve(data.name ?? '') !== resolve(file));
+  const ends = own.filter(isEnd);
+  if (ends.every(({ data }) => data.details.type === 'suite' && data.skip === undefined))
+    return 'it has reported no test';
+  if (own.filter(({ type }) => type === 'test:enqueue').length > ends.length)
+    return 'it has ended before its last test';
+  const late = ({ type, data }) =>
+    type === 'test:diagnostic' && data.message.includes('activity after the test ended');
+  return own.find(late)?.data.message ?? null;
 }
 
 /** Runs a file, and passes its events to `show`. Returns the names of its inconclusive tests, which are not counted. */
 async function runFile(file, verdict, show) {
   const startedMs = performance.now();
   const open = [];
+  const events = [];
+  let hasFailed = false;
   for await (const event of eventsOf(file)) {
+    events.push(event);
     const { data } = event;
     const isOpenSuite =
       isEnd(event) && open.length > 0 && data.details.error?.failureType === 'subtestsFailed';
@@ -149,8 +172,11 @@ async function runFile(file, verdict, show) {
       continue;
     }
     if (isEnd(event)) verdict.count(nameOf(file), event);
+    hasFailed ||= event.type === 'test:fail';
     show(event);
   }
+  const flaw = hasFailed ? null : flawOf(file, events);
+  if (flaw !== null) verdict.fail(`${nameOf(file)}: ${flaw}`, '');
   verdict.took(nameOf(file), (performance.now() - startedMs) / 1000);
   return open;
 }
@@ -174,6 +200,8 @@ async function repeat(file, name, verdict) {
 }
 
 await runMain(async () => {
+  // Unlike death by the signal, an exit also ends the test files, and their labs with them.
+  process.on('SIGTERM', () => process.exit(143));
   const args = process.argv.slice(2);
   const variants = args[0] === '--native' ? args[1].split(',') : null;
   const files = args

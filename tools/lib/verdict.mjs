@@ -34,13 +34,14 @@ export class Verdict {
   /** Counts an event of node:test that ends a test or a suite. */
   count(file, { type, data }) {
     const what = `${file}: ${data.name}`;
+    const skip = data.skip ?? data.todo;
     if (type === 'test:fail') {
       // Such a suite only repeats a failure that has been counted.
       if (data.details.error?.failureType === 'subtestsFailed' && this.hasFailed) return;
       const cause = causeOf(data);
       this.fail(what, String(cause?.stack ?? cause).slice(0, failureChars));
-    } else if (data.skip !== undefined) {
-      const reason = data.skip === true ? 'no reason was given' : data.skip;
+    } else if (skip !== undefined) {
+      const reason = skip === true ? 'no reason was given' : skip;
       const isRefused = process.env['HOLDFAST_NO_SKIPS'] === '1' && !expectedSkip.test(reason);
       if (isRefused) this.fail(`${what} was skipped unexpectedly`, reason);
       else this.#skips.push(reason);

@@ -1,7 +1,9 @@
 /** Tests that the runner never reports more than the tests have shown, and that no test is left out. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -27,10 +29,10 @@ function run(body: string, env: Record<string, string> = {}) {
 }
 
 test('skipped tests and suites are counted with their reason, and fail where skips are refused', () => {
-  const body = `test('a', () => {}); test('b', (t) => t.skip('there is no disk'));
+  const body = `test('a', () => {}); test('b', (t) => t.skip('there is no disk')); test.todo('e');
     describe('c', { skip: 'there is no disk' }, () => test('d', () => {}));`;
   const { status, stdout } = run(body);
-  assert.match(stdout, /2 skipped: there is no disk\n.*pass 1\n.*skipped 2\n/s);
+  assert.match(stdout, /2 skipped: there is no disk\n.*pass 1\n.*skipped 3\n/s);
   assert.equal(status, 0);
   assert.equal(run(body, { HOLDFAST_NO_SKIPS: '1' }).status, 1);
 });
@@ -38,6 +40,8 @@ test('skipped tests and suites are counted with their reason, and fail where ski
 const busy = `throw new Error('inconclusive: the machine was busy');`;
 const row = (body: string, other = ''): string =>
   `describe('rows', () => { test('a (1)', (t) => { ${body} }); test('b', () => { ${other} }); });`;
+const later = (body: string): string => `test('a', () => { if (attempt === 1) ${busy} });
+  test('b', (t, done) => { setTimeout(() => { ${body} }, 100); });`;
 
 test('an inconclusive test is repeated without the others, and passes if it then holds', () => {
   const { status, stdout } = run(row(`if (attempt < 3) ${busy}`, 'if (attempt > 1) throw 1;'), {
@@ -54,6 +58,13 @@ for (const [title, body] of Object.entries({
   'a test fails beside an inconclusive one': row(`if (attempt === 1) ${busy}`, 'throw 1;'),
   'a test fails only the first time': row('if (attempt === 1) throw 1;'),
   'a file is killed': row('', `process.kill(process.pid, 'SIGKILL');`),
+  'a file is killed after an inconclusive test': later(`process.kill(process.pid, 'SIGKILL')`),
+  'a file exits halfway': later('process.exit(0)'),
+  'a file throws after its tests': later(
+    `done(); setTimeout(() => { throw new Error('late'); }, 50)`,
+  ),
+  'a file exits before it has reported anything': row('throw 1;', 'process.exit(0);'),
+  'a suite is empty': `describe('rows', () => {});`,
 })) {
   test(`the run fails if ${title}`, () => {
     const { status, stdout } = run(body);
@@ -61,6 +72,18 @@ for (const [title, body] of Object.entries({
     assert.equal(status, 1);
   });
 }
+
+test('a runner that is told to end also ends its test files', { timeout: 120_000 }, async (t) => {
+  const server = createServer().listen(0, '127.0.0.1');
+  t.after(() => server.close());
+  await once(server, 'listening');
+  const { status } = run(`import { connect } from 'node:net';
+    connect(${(server.address() as AddressInfo).port}, '127.0.0.1', () => process.kill(process.ppid));`);
+  const [socket] = (await once(server, 'connection')) as [Socket];
+  t.after(() => socket.destroy());
+  await once(socket.resume(), 'close');
+  assert.equal(status, 143);
+});
 
 test('each test file is in a tier that runs as a whole, or in exactly one share', async () => {
   const { shares } = (await import(`${root}tools/lib/tiers.mjs`)) as { shares: () => string[][] };
