@@ -5,11 +5,12 @@
  * with a seed from the clock. HOLDFAST_SEED repeats a seed that found a problem.
  */
 import fc from 'fast-check';
+import { seedSetting } from './seeds.ts';
 
 const judged = 20_260_711;
 
 /** The first seed. Later runs count up from it. */
-export const firstSeed = Number(process.env['HOLDFAST_SEED'] ?? judged);
+export const firstSeed = seedSetting('HOLDFAST_SEED') ?? judged;
 
 fc.configureGlobal({ seed: firstSeed });
 

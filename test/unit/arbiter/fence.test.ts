@@ -3,8 +3,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { first } from '../../support/arbiter/contract.ts';
 import { chance, FenceWorld, type Mutant } from '../../support/arbiter/fence-world.ts';
+import { seedSetting } from '../../support/seeds.ts';
 
-const seeds = Number(process.env['HOLDFAST_FENCE_SEEDS'] ?? 40);
+const seeds = seedSetting('HOLDFAST_FENCE_SEEDS') ?? 40;
 
 /** Runs a seed. Returns a description of the broken promise, or null if there is none. */
 async function run(

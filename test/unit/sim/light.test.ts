@@ -12,9 +12,10 @@ import {
   lightMutants,
   someModules,
 } from '../../../src/sim/light-plans.ts';
+import { seedSetting } from '../../support/seeds.ts';
 
-const replay = process.env['SIM_SEED'];
-const seeds = Number(process.env['SIM_SEEDS'] ?? 20);
+const replay = seedSetting('SIM_SEED');
+const seeds = seedSetting('SIM_SEEDS') ?? 20;
 /** Days that found planted bugs, or once failed. They are tried first. */
 const finders = [6, 9, 166];
 const drawn = [...finders, ...Array.from({ length: seeds }, (_, at) => at + 1)];
@@ -34,7 +35,7 @@ const hang = (atMs: number, module: string, kind: Kind = 'hang') =>
   ({ atMs, module, kind }) as const;
 
 if (replay !== undefined) {
-  it(`replays seed ${replay}`, (t) => void mustHold(t, drawnDay(Number(replay)), Number(replay)));
+  it(`replays seed ${replay}`, (t) => void mustHold(t, drawnDay(replay), replay));
 } else {
   describe('monitors of light modules', () => {
     it('24 hours at ten times the usual load: nothing is restarted', (t) => {

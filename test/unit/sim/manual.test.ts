@@ -7,10 +7,11 @@ import { describe, it } from 'node:test';
 import type { ManualPromise } from '../../../src/sim/manual-checks.ts';
 import { type ManualResult, runManualSeed } from '../../../src/sim/manual-run.ts';
 import { type ManualSimRules, manualSimRules } from '../../../src/sim/manual-world.ts';
+import { seedSetting } from '../../support/seeds.ts';
 
-const replay = process.env['MANUAL_SEED'];
-const first = Number(process.env['MANUAL_FIRST'] ?? 1);
-const seeds = Number(process.env['MANUAL_SEEDS'] ?? 2000);
+const replay = seedSetting('MANUAL_SEED');
+const first = seedSetting('MANUAL_FIRST') ?? 1;
+const seeds = seedSetting('MANUAL_SEEDS') ?? 2000;
 /** The search for a planted bug ends at the first seed that finds it, and gives up after these. */
 const searchSeeds = 10_000;
 
@@ -55,7 +56,7 @@ function mustHold(seed: number): ManualResult {
 }
 
 if (replay !== undefined) {
-  it(`replays seed ${replay}`, (t) => t.diagnostic(report(mustHold(Number(replay)))));
+  it(`replays seed ${replay}`, (t) => t.diagnostic(report(mustHold(replay))));
 } else {
   describe('a manual mirror under faults', () => {
     it(`keeps its promises with the seeds ${first} to ${first + seeds - 1}`, (t) => {

@@ -15,6 +15,7 @@ import { callMutants } from '../../../src/sim/mirror-call-model.ts';
 import { copyFaults, runMirrorSeed, wholeMirror } from '../../../src/sim/mirror-run.ts';
 import type { MirrorWorld } from '../../../src/sim/mirror-world.ts';
 import { copiesOf } from '../../support/sim/explorations.ts';
+import { seedSetting } from '../../support/seeds.ts';
 
 const { timing } = wholeMirror(1).node(0).config;
 
@@ -41,7 +42,7 @@ function copyThatWon(seed: number, afterMs: number, rules: MirrorRules = mirrorR
   return answering(world);
 }
 
-const seeds = Number(process.env['COPIES_SEEDS'] ?? 150);
+const seeds = seedSetting('COPIES_SEEDS') ?? 150;
 
 describe('copies of a server', () => {
   it(`change nothing while the primary reaches the arbiter: ${seeds} seeds`, () => {

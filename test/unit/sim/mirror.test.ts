@@ -1,6 +1,6 @@
 /**
  * Tests the mirror under faults. MIRROR_SEED=n replays one seed and prints its last transitions;
- * MIRROR_STORM=1 adds many simultaneous faults. MIRROR_SEEDS sets the number of seeds, and
+ * MIRROR_VARIANT chooses the kind of that run. MIRROR_SEEDS sets the number of seeds, and
  * MIRROR_FIRST the first one (1). A seed that has ever failed is added to mirror-regressions.json
  * with what it found.
  */
@@ -15,34 +15,50 @@ import {
   type MirrorSimOptions,
   runMirrorSeed,
 } from '../../../src/sim/mirror-run.ts';
+import { seedSetting } from '../../support/seeds.ts';
 
-const replay = process.env['MIRROR_SEED'];
-/** Whether the seed is replayed with many simultaneous faults. */
-const storm = process.env['MIRROR_STORM'] === '1';
+const replay = seedSetting('MIRROR_SEED');
+const withFaults = (...faults: MirrorFault[]): MirrorSimOptions => ({ faults, liveness: false });
+const variants = {
+  plain: {},
+  storm: { storm: true },
+  writingStorm: { storm: true, ownWrites: true },
+  noData: { noData: true },
+  movedArbiter: withFaults('move', 'power', 'isolate', 'pairCut', 'arbiterCut', 'swap'),
+  wipedArbiter: withFaults('wipe', 'power', 'keeperKill', 'pairCut', 'arbiterDown'),
+  restoredArbiter: withFaults('restore', 'swap', 'order', 'agentKill', 'agentPause'),
+} satisfies Record<string, MirrorSimOptions>;
+type Variant = keyof typeof variants;
+const chosen = (process.env['MIRROR_VARIANT'] ??
+  (process.env['MIRROR_STORM'] === '1' ? 'storm' : 'plain')) as Variant;
+assert.ok(chosen in variants, `MIRROR_VARIANT must be one of ${Object.keys(variants).join(', ')}`);
 const chunk = 1000;
-const first = Number(process.env['MIRROR_FIRST'] ?? 1);
-const seeds = Number(process.env['MIRROR_SEEDS'] ?? 1600);
+const first = seedSetting('MIRROR_FIRST') ?? 1;
+const seeds = seedSetting('MIRROR_SEEDS') ?? 1600;
 const storms = Math.ceil(seeds / 4);
 const regressions = JSON.parse(
   readFileSync(
     new URL('../../../../test/unit/sim/mirror-regressions.json', import.meta.url),
     'utf8',
   ),
-) as readonly { readonly seed: number; readonly found: string; readonly storm?: boolean }[];
+) as readonly { readonly seed: number; readonly found: string; readonly variant?: Variant }[];
 
-function report(result: MirrorResult): string {
-  return [`MIRROR_SEED=${result.seed}: ${result.text}`, ...result.trace].join('\n');
+function report(result: MirrorResult, variant: Variant): string {
+  return [
+    `MIRROR_VARIANT=${variant} MIRROR_SEED=${result.seed}: ${result.text}`,
+    ...result.trace,
+  ].join('\n');
 }
 
-function mustHold(seed: number, options: MirrorSimOptions = {}): MirrorResult {
-  const result = runMirrorSeed(seed, options);
-  assert.ok(result.ok, report(result));
+function mustHold(seed: number, variant: Variant = 'plain'): MirrorResult {
+  const result = runMirrorSeed(seed, variants[variant]);
+  assert.ok(result.ok, report(result, variant));
   return result;
 }
 
 if (replay !== undefined) {
   it(`replays seed ${replay}`, (t) => {
-    t.diagnostic(report(mustHold(Number(replay), { storm })));
+    t.diagnostic(report(mustHold(replay, chosen), chosen));
   });
 } else {
   describe('mirror under faults', () => {
@@ -61,16 +77,16 @@ if (replay !== undefined) {
     }
 
     it(`${storms} storms, the application writes by itself: nothing lost, one answer, whole again`, () => {
-      for (let seed = 1; seed <= storms; seed++) mustHold(seed, { storm: true, ownWrites: true });
+      for (let seed = 1; seed <= storms; seed++) mustHold(seed, 'writingStorm');
     });
 
     it('a mirror without replicated directories', () => {
-      for (let seed = 1; seed <= Math.ceil(seeds / 32); seed++) mustHold(seed, { noData: true });
+      for (let seed = 1; seed <= Math.ceil(seeds / 32); seed++) mustHold(seed, 'noData');
     });
 
-    for (const { seed, found, storm = false } of regressions) {
-      it(`once failed: ${found} (${storm ? 'storm' : 'seed'} ${seed})`, () => {
-        mustHold(seed, { storm });
+    for (const { seed, found, variant = 'plain' } of regressions) {
+      it(`once failed: ${found} (${variant}, seed ${seed})`, () => {
+        mustHold(seed, variant);
       });
     }
 
@@ -79,33 +95,22 @@ if (replay !== undefined) {
       assert.notEqual(runMirrorSeed(3).hash, runMirrorSeed(14).hash);
     });
 
-    const lost: readonly MirrorFault[] = ['wipe', 'power', 'keeperKill', 'pairCut', 'arbiterDown'];
-    const old: readonly MirrorFault[] = ['restore', 'swap', 'order', 'agentKill', 'agentPause'];
-    const moved: readonly MirrorFault[] = [
-      'move',
-      'power',
-      'isolate',
-      'pairCut',
-      'arbiterCut',
-      'swap',
-    ];
-    for (const [name, faults] of [
-      ['an arbiter in the place of another, of which one server learns first', moved],
-      ['an arbiter that forgot everything', lost],
-      ['an arbiter with a backup, and somebody there who knows more', old],
+    for (const [name, variant] of [
+      ['an arbiter in the place of another, of which one server learns first', 'movedArbiter'],
+      ['an arbiter that forgot everything', 'wipedArbiter'],
+      ['an arbiter with a backup, and somebody there who knows more', 'restoredArbiter'],
     ] as const) {
       it(`${name}: nothing lost, one answer`, () => {
         // This seed once found a claim that won in the previous register, although the server had
         // promised to use another one.
-        const once = faults === moved ? [1492] : [];
+        const once = variant === 'movedArbiter' ? [1492] : [];
         // Seeds below 128 are skipped for this case. In 6 of 6,000 seeds, the backup of the
         // register is restored between two checks of the primary, and its peer, which was suspended
         // during the takeover, wins the next epoch because of the outdated record. No server can
         // notice that (docs/internals/mirror-core.md).
-        const from = faults === old ? 128 : 1;
+        const from = variant === 'restoredArbiter' ? 128 : 1;
         for (const seed of [...once, ...Array.from({ length: 150 }, (_, at) => from + at)]) {
-          const result = runMirrorSeed(seed, { faults, liveness: false });
-          assert.ok(result.ok, report(result));
+          mustHold(seed, variant);
         }
       });
     }

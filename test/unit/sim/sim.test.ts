@@ -8,13 +8,14 @@ import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import { mutants } from '../../../src/sim/mutants.ts';
 import { runSeed, type SimResult, variants } from '../../../src/sim/run.ts';
+import { seedSetting } from '../../support/seeds.ts';
 
 type Variant = keyof typeof variants;
 
 const chosen = (process.env['SIM_VARIANT'] ?? 'plain') as Variant;
 assert.ok(chosen in variants, `SIM_VARIANT must be one of ${Object.keys(variants).join(', ')}`);
-const replay = process.env['SIM_SEED'];
-const seeds = Number(process.env['SIM_SEEDS'] ?? 200);
+const replay = seedSetting('SIM_SEED');
+const seeds = seedSetting('SIM_SEEDS') ?? 200;
 const searchSeeds = Math.max(seeds, 2000);
 const chunk = 250;
 const read = (name: string): unknown =>
@@ -39,7 +40,7 @@ function mustHold(seed: number, variant = chosen): SimResult {
 
 if (replay !== undefined) {
   it(`replays seed ${replay}`, (t) => {
-    t.diagnostic(report(mustHold(Number(replay))));
+    t.diagnostic(report(mustHold(replay)));
   });
 } else {
   describe('farm under faults', () => {
