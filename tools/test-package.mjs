@@ -9,7 +9,14 @@ import { beside } from './lib/beside.mjs';
 import { build } from './lib/build.mjs';
 import { inMemory } from './lib/memory.mjs';
 import { root, runMain, say, StepError } from './lib/step.mjs';
-import { compiled, matches, mentions, needsFirstVersion, testFiles } from './lib/tiers.mjs';
+import {
+  checkPatterns,
+  compiled,
+  matches,
+  mentions,
+  needsFirstVersion,
+  testFiles,
+} from './lib/tiers.mjs';
 
 /** Runs a function of a file in tools/lib in a process of its own. Resolves with whether it has succeeded. */
 async function job(nice, file, name) {
@@ -37,8 +44,10 @@ await runMain(async () => {
   const patterns = process.argv.slice(2);
   const files = testFiles(['package'], patterns);
   const checks = ['lintian', 'reproducible'].filter((name) => matches(name, patterns));
-  if (files.length + checks.length === 0)
-    throw new StepError(`no test file matches ${patterns.join(' ')}`);
+  checkPatterns(
+    ['package'],
+    patterns.filter((pattern) => !checks.some((name) => name.includes(pattern))),
+  );
   await build(['build', 'lab', 'package', 'package-test', 'test']);
   say(`${files.length} test files`);
 

@@ -7,7 +7,7 @@ import { debianKernels } from './lib/debian-kernels.mjs';
 import { guestImage } from './lib/guest-image.mjs';
 import { inForeground, runMain, StepError } from './lib/step.mjs';
 import { testPackages } from './lib/test-packages.mjs';
-import { compiled, testFiles } from './lib/tiers.mjs';
+import { checkPatterns, compiled, testFiles } from './lib/tiers.mjs';
 
 const isVerifier = (file) => file.endsWith('/verifier.test.ts');
 
@@ -16,7 +16,7 @@ await runMain(async () => {
     throw new StepError('these tests boot servers, which only root can do');
   const patterns = process.argv.slice(2);
   const files = testFiles(['vm'], patterns);
-  if (files.length === 0) throw new StepError(`no test file matches ${patterns.join(' ')}`);
+  checkPatterns(['vm'], patterns);
 
   const needsServers = !files.every(isVerifier);
   await build(['build', 'kernels', ...(needsServers ? ['package', 'vm'] : [])]);

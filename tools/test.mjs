@@ -1,15 +1,16 @@
 /**
  * `npm test`: starts from a fresh checkout, builds, checks types, lint rules and format, and runs the tiers `unit` and
  * `smoke`. With --system or --long, it runs that tier instead. `npm test -- PATTERN …` runs only the files of these four
- * tiers whose path contains one of the patterns. Only what the selected tests need is installed.
+ * tiers whose path contains one of the patterns, or only those of the named tier if it has some for each pattern.
+ * Only what the selected tests need is installed.
  */
 import { build } from './lib/build.mjs';
 import { lintAndFormat } from './lib/check.mjs';
 import { needPackages } from './lib/machine.mjs';
 import { inMemory } from './lib/memory.mjs';
 import { missingPrivileges } from './lib/privileges.mjs';
-import { runMain, say, StepError } from './lib/step.mjs';
-import { compiled, sanitizerOf, testFiles } from './lib/tiers.mjs';
+import { runMain, say } from './lib/step.mjs';
+import { checkPatterns, compiled, sanitizerOf, testFiles } from './lib/tiers.mjs';
 
 /** The groups of tools/packages.json that each tier needs, besides the compilers. */
 const groupsOf = {
@@ -24,8 +25,9 @@ await runMain(async () => {
   const patterns = process.argv.slice(tier === undefined ? 2 : 3);
   const isWhole = patterns.length === 0;
   const usual = tier === undefined ? ['unit', 'smoke'] : [tier];
-  const files = testFiles(isWhole ? usual : Object.keys(groupsOf), patterns);
-  if (files.length === 0) throw new StepError(`no test file matches ${patterns.join(' ')}`);
+  checkPatterns(Object.keys(groupsOf), patterns);
+  const fitsTier = (pattern) => tier !== undefined && testFiles(usual, [pattern]).length > 0;
+  const files = testFiles(patterns.every(fitsTier) ? usual : Object.keys(groupsOf), patterns);
 
   await build(['build']);
   // Without privileges, the smoke tests are skipped, and need nothing.

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { filesBelow } from './build.mjs';
-import { root } from './step.mjs';
+import { root, StepError } from './step.mjs';
 
 /** Returns whether a name contains one of the patterns. Without patterns, every name matches. */
 export const matches = (name, patterns) =>
@@ -22,6 +22,21 @@ export function testFiles(tiers, patterns = []) {
       .filter((file) => file.endsWith('.test.ts'))
       .filter((file) => matches(file, wanted) || matches(file.replace(`/${tier}/`, '/'), wanted)),
   );
+}
+
+/** Throws if an argument selects nothing, because a mistyped one would otherwise pass unnoticed beside the others. */
+export function checkPatterns(tiers, patterns) {
+  for (const pattern of patterns) {
+    if (pattern.startsWith('-')) {
+      throw new StepError(
+        `${pattern} is not an option here. Name test files by a part of their path, such as core/table; CONTRIBUTING.md says more.`,
+      );
+    }
+    if (testFiles(tiers, [pattern]).length > 0) continue;
+    const other = ['package', 'vm'].find((tier) => testFiles([tier], [pattern]).length > 0);
+    const hint = other === undefined ? '' : ` here; run: npm run test:${other} -- ${pattern}`;
+    throw new StepError(`no test file matches ${pattern}${hint}`);
+  }
 }
 
 export const compiled = (file) => join(root, 'dist', file.replace(/\.ts$/, '.js'));

@@ -85,6 +85,16 @@ test('a runner that is told to end also ends its test files', { timeout: 120_000
   assert.equal(status, 143);
 });
 
+test('a mistyped pattern or seed is refused', () => {
+  const node = (args: string[], env = {}) =>
+    spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8', env });
+  const pattern = node(['tools/test.mjs', 'core/table', 'core/tabel']);
+  assert.match(pattern.stderr, /no test file matches core\/tabel/);
+  const seed = node(['dist/test/unit/sim/manual.test.js'], { MANUAL_SEED: 'abc' });
+  assert.match(seed.stderr, /MANUAL_SEED must be a whole number/);
+  assert.deepEqual([pattern.status, seed.status], [1, 1]);
+});
+
 test('each test file is in a tier that runs as a whole, or in exactly one share', async () => {
   const { shares } = (await import(`${root}tools/lib/tiers.mjs`)) as { shares: () => string[][] };
   const isTest = (path: string): boolean => path.endsWith('.test.ts');
