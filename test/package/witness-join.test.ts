@@ -16,7 +16,7 @@ const builder = (await load(join(packageRoot, 'tools/lib/first-version.mjs'))) a
 const skip = builder.whyNoFirstVersion() ?? false;
 
 test('holdfast-witness joins a server of the first version', { skip }, async (t) => {
-  const file = join(builder.firstVersion(), 'dist/test/support/api/fixture.js');
+  const file = join(builder.firstVersion(), 'dist/test/api/fixture.js');
   const cluster = await ((await load(file)) as typeof Fixture).TestCluster.make(['a']);
   t.after(() => cluster.close());
   const { cluster: service, keys } = cluster.node(0);
