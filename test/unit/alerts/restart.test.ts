@@ -13,6 +13,7 @@ import { parseClusterConfig } from '../../../src/config/cluster.ts';
 import type { Alerts } from '../../../src/host/alerts.ts';
 import type { NodeStatus } from '../../../src/host/face.ts';
 import { type Opened, openNotifier } from '../../support/alerts/notifier.ts';
+import { lacksOtherUsers } from '../../support/privileges.ts';
 
 const xml = `<cluster><lans><lan name="n"><node name="s1" addr="10.0.0.1"/></lan></lans>
   <alerts holddown="0s" calm="0s"><webhook name="hook" secret="url"/></alerts></cluster>`;
@@ -38,7 +39,7 @@ async function until(isSo: () => boolean): Promise<void> {
   while (!isSo()) await delay(10, undefined, { ref: false });
 }
 
-describe('a new agent', { timeout: 300_000 }, () => {
+describe('a new agent', { skip: lacksOtherUsers(), timeout: 300_000 }, () => {
   let state: string;
   let now: Opened;
   let status: number;
