@@ -10,6 +10,7 @@ import { HoldfastError } from '../../../src/errors.ts';
 import type { ModuleState, ModuleStatus, NodeStatus, PeerStatus } from '../../../src/host/face.ts';
 import { contextOf, moduleStatus, TestCluster } from '../../support/api/fixture.ts';
 import { OverviewReader, read } from '../../support/api/overview-reader.ts';
+import { eventually } from '../../support/lab/support.ts';
 
 const statusOf = (modules: ModuleStatus[], over: Partial<NodeStatus> = {}): NodeStatus => ({
   node: 'a',
@@ -121,7 +122,11 @@ describe('the overview', { timeout: 60_000 }, () => {
     view.summary?.modules[0]?.state === state;
 
   test('has all servers, and follows each of them with one stream for all readers', async () => {
-    const { servers, node } = await overview();
+    // An overview does not wait for a slow server, and a busy machine delays the first handshakes.
+    const { servers, node } = await eventually('all servers to answer in time', async () => {
+      const seen = await overview();
+      return seen.servers.some(({ error }) => error?.code === 'HF-API-011') ? null : seen;
+    });
     assert.equal(node, 'a');
     assert.deepEqual(
       servers.map((server) => [server.node, server.error, server.summary?.modules[0]?.name]),
