@@ -2,6 +2,7 @@ import { isIP } from 'node:net';
 import type { CheckConfig, ReadyConfig } from '../config/model.ts';
 import { delayOf } from '../core/looks.ts';
 import { initialStarting, judgeStart } from '../core/starting.ts';
+import { errnoOf } from '../module/durable.ts';
 import type { ScriptModule, ScriptState } from '../module/environment.ts';
 import type { Paths } from '../paths.ts';
 import { type LinkView, whyNoAddress, whyNoDevice } from './address.ts';
@@ -12,7 +13,7 @@ import { type Names, probeHost, systemNames, unresolved } from './names.ts';
 import type { Pinger } from './ping.ts';
 import { pingHosts, pingWitnesses } from './pings.ts';
 import type { ProcessTable } from './processes.ts';
-import { type LoadMonitor, type Probe, startPolling, type Timers, Unsure } from './poll.ts';
+import { Alive, type LoadMonitor, type Probe, startPolling, type Timers, Unsure } from './poll.ts';
 import { startServerCheck } from './server-checks.ts';
 import type { LastStart } from './last-start.ts';
 import { probeHttp, probeScript, probeTcp } from './probes.ts';
@@ -48,6 +49,8 @@ export interface GateDeps {
    * is `init`.
    */
   report(report: CheckReport): void;
+  /** Called with the reason when the application is alive but not ready, and with null when that ends. */
+  alive?(resource: string, reason: string | null): void;
 }
 
 export interface CheckerDeps extends GateDeps {
@@ -169,8 +172,9 @@ function beginChecker(config: CheckConfig, deps: CheckerDeps): Checker {
       const addr = config.addr ?? '127.0.0.1';
       const ca = config.port === apiPort ? deps.clusterCa : null;
       const target = { port: config.port, path: `/var/modules/${config.name}/ready.txt`, ca };
+      // It is an agent that answers here, and a busy agent does not show that the module runs.
       const probe = (one: string, signal: AbortSignal) =>
-        probeHttp({ ...target, addr: one }, signal);
+        probeHttp({ ...target, addr: one }, signal).catch(errnoOf);
       return polled(config, deps, config, ofHost(config, deps, addr, probe));
     }
     case 'intf': {
@@ -194,7 +198,7 @@ function beginChecker(config: CheckConfig, deps: CheckerDeps): Checker {
 /**
  * Starts the health gate of a farm. It checks at once, then often until the application is ready,
  * and from then on at the configured interval. It reports `down` after the configured number of
- * consecutive failures.
+ * consecutive failures, and `init` while the application asks its clients to wait.
  */
 export function startReadyGate(config: ReadyConfig, deps: GateDeps): Checker {
   const { kind, addr, port, path } = config;
@@ -228,6 +232,7 @@ export function startReadyGate(config: ReadyConfig, deps: GateDeps): Checker {
     timers: deps.timers,
     probe,
     onState: (state, reason) => deps.report({ resource: readyResource, state, reason }),
+    onAlive: (reason) => deps.alive?.(readyResource, reason),
   });
   return { resource: readyResource, set: () => false, stop: () => poll.stop() };
 }
@@ -309,7 +314,11 @@ function polled(config: CheckConfig, deps: CheckerDeps, timing: Timing, ask: Pro
   };
   const probe: Probe = async (signal) => {
     const begunMs = deps.timers.nowMs();
-    const why = await ask(signal);
+    const why = await ask(signal).catch((error: unknown) => {
+      const isBusy = error instanceof Alive && error.kind === 'busy';
+      if (isBusy) starting = { ...starting, wellMs: begunMs };
+      throw error;
+    });
     if (why === null) starting = { ...starting, wellMs: begunMs };
     if (typeof why !== 'string' || signal.aborted || !(await isStarting())) return why;
     throw new Unsure(`the application is starting or stopping: ${why}`);
@@ -330,6 +339,7 @@ function polled(config: CheckConfig, deps: CheckerDeps, timing: Timing, ask: Pro
     probe,
     onState: (state, reason) => deps.report({ resource, state, reason }),
     onWarn: (reason) => deps.warn(resource, reason),
+    onAlive: (reason) => deps.alive?.(resource, reason),
   });
   return { resource, set: () => false, stop: () => poll.stop() };
 }

@@ -5,14 +5,15 @@
 import { connect } from 'node:net';
 import type { GreetingProtocol } from '../config/model.ts';
 import { errnoOf } from '../module/durable.ts';
-import { Unsure } from './poll.ts';
+import { isHangUp, judgeHangUp } from './crowd.ts';
+import { Alive } from './poll.ts';
 
 /**
- * null: more bytes are needed. `why` is null if the server works. `isLoading`: it will work as soon as it has read its
- * data. `say` is sent, and the next answer counts.
+ * null: more bytes are needed. `why` is null if the server works. `alive`: it has not failed, although it refuses the
+ * check. `say` is sent, and the next answer counts.
  */
 type Reply =
-  | { readonly why: string | null; readonly isLoading?: boolean }
+  | { readonly why: string | null; readonly alive?: Alive['kind'] | undefined }
   | { readonly say: Buffer }
   | null;
 
@@ -31,14 +32,23 @@ const shownMax = 120;
 
 const works = { why: null } as const;
 
+/** Lines that are neither a success nor a failure. */
+type OtherLines = Readonly<Partial<Record<Alive['kind'] | 'preamble', RegExp>>>;
+
+/** Mail and FTP servers have the same codes for a limit as for a fault, so their words decide. */
+const limited: OtherLines = {
+  busy: /^(4\d\d|530|\* BYE|-ERR)\b.*(too many|busy|overload|too much load|maximum|limit|insufficient)/i,
+};
+
 /** Judges the first complete line that is not part of a preamble. */
-function byLine(good: RegExp, preamble?: RegExp, loading?: RegExp): Talk['judge'] {
+function byLine(good: RegExp, others = limited): Talk['judge'] {
   return (received) => {
     const lines = received.toString('latin1').split('\n');
-    const line = lines.slice(0, -1).find((one) => preamble?.test(one) !== true);
+    const line = lines.slice(0, -1).find((one) => others.preamble?.test(one) !== true);
     if (line === undefined) return null;
     if (good.test(line)) return works;
-    return { why: `answers "${shown(line)}"`, isLoading: loading?.test(line) === true };
+    const alive = (['busy', 'unready'] as const).find((kind) => others[kind]?.test(line));
+    return { why: `answers "${shown(line)}"`, alive };
   };
 }
 
@@ -48,11 +58,17 @@ const talks: Readonly<Record<GreetingProtocol, Talk>> = {
   pop3: { judge: byLine(/^\+OK\b/i), goodbye: 'QUIT\r\n' },
   ftp: { judge: byLine(/^220[ -]/), goodbye: 'QUIT\r\n' },
   // RFC 4253 allows other lines before the version.
-  ssh: { judge: byLine(/^SSH-/, /^(?!SSH-)/), goodbye: 'SSH-2.0-holdfast\r\n' },
+  ssh: {
+    judge: byLine(/^SSH-/, { preamble: /^(?!SSH-|Exceeded MaxStartups)/, busy: /^Exceeded/ }),
+    goodbye: 'SSH-2.0-holdfast\r\n',
+  },
   // A server that demands a password works.
   redis: {
     hello: Buffer.from('PING\r\n'),
-    judge: byLine(/^(\+PONG|-NOAUTH|-NOPERM)\b/, undefined, /^-LOADING\b/),
+    judge: byLine(/^(\+PONG|-NOAUTH|-NOPERM)\b/, {
+      busy: /^-(ERR max number of clients|MISCONF|BUSY|OOM)\b/,
+      unready: /^-(LOADING|MASTERDOWN)\b/,
+    }),
     goodbye: 'QUIT\r\n',
   },
   postgresql: {
@@ -64,8 +80,8 @@ const talks: Readonly<Record<GreetingProtocol, Talk>> = {
 };
 
 /**
- * Returns null if the server answers as its protocol demands, otherwise the reason. Rejects with `Unsure` while the server
- * reads its data, because a restart would only make it begin again.
+ * Returns null if the server answers as its protocol demands, otherwise the reason. Rejects with `Alive` while the server
+ * reads its data, cannot save it, or has no connection left.
  */
 export function probeGreeting(
   protocol: GreetingProtocol,
@@ -84,9 +100,17 @@ export function probeGreeting(
     signal.addEventListener('abort', onAbort, { once: true });
     if (signal.aborted) onAbort();
     let received = Buffer.alloc(0);
-    const done = (why: string | null, isLoading = false): void => {
-      if (isLoading) reject(new Unsure(`${where} ${why}`));
-      else resolve(why === null ? null : `${where} ${why}`);
+    let isJudged = false;
+    const settle = (why: string | null, how?: Alive['kind'] | 'hangUp'): void => {
+      if (isJudged) return;
+      isJudged = true;
+      const text = `${where} ${why}`;
+      if (how === undefined) resolve(why === null ? null : text);
+      else if (how === 'hangUp') resolve(judgeHangUp(addr, port, text));
+      else reject(new Alive(how, text));
+    };
+    const done: typeof settle = (why, how) => {
+      settle(why, how);
       // The goodbye is not part of the check.
       signal.removeEventListener('abort', onAbort);
       socket.removeAllListeners('data').resume();
@@ -103,13 +127,16 @@ export function probeGreeting(
         if (received.length > answerMaxBytes) done(`does not speak ${protocol}`);
         return;
       }
-      if ('why' in reply) return done(reply.why, reply.isLoading);
+      if ('why' in reply) return done(reply.why, reply.alive);
       received = Buffer.alloc(0);
       socket.write(reply.say);
     });
-    socket.once('end', () => done(`closes the connection without a ${protocol} answer`));
+    socket.once('end', () => done(`closes the connection without a ${protocol} answer`, 'hangUp'));
     // This handler stays, because the server may reset the connection after the goodbye.
-    socket.on('error', (error) => resolve(`${where} ${errnoOf(error)}`));
+    socket.on('error', (error) => {
+      const errno = errnoOf(error);
+      settle(errno, isHangUp(errno) ? 'hangUp' : undefined);
+    });
   });
 }
 
@@ -128,7 +155,7 @@ function postgresStartup(): Buffer {
 
 /**
  * As in pg_isready, every answer but "cannot connect now" (57P03) means that the server accepts connections. It gives that
- * one while it starts, recovers from a crash or stops.
+ * one while it starts, recovers from a crash or stops. The errors of class 53 mean that it lacks connections, memory or space.
  */
 function judgePostgres(received: Buffer): Reply {
   const kind = String.fromCharCode(received[0] ?? 0);
@@ -138,9 +165,13 @@ function judgePostgres(received: Buffer): Reply {
   if (received.length < 1 + received.readUInt32BE(1)) return null;
   const fields = received.toString('utf8', 5).split('\0');
   const field = (name: string): string => fields.find((one) => one[0] === name)?.slice(1) ?? '';
-  if (field('C') !== '57P03') return works;
-  return { why: `answers "${shown(field('M'))}"`, isLoading: true };
+  const why = `answers "${shown(field('M'))}"`;
+  if (field('C') === '57P03') return { why, alive: 'unready' };
+  return field('C').startsWith('53') ? { why, alive: 'busy' } : works;
 }
+
+/** The errors for too many connections, in all or of one user, and for a lack of memory or threads. */
+const mysqlBusy: readonly number[] = [1040, 1203, 1041, 1135];
 
 /** The server asks for a login by another method, as MySQL 8 does for every unknown user. */
 const mysqlSwitch = 0xfe;
@@ -156,8 +187,12 @@ function judgeMysql(received: Buffer): Reply {
   if (received.length < 4 + size) return null;
   const sequence = received[3] ?? 0;
   const kind = received[4];
+  if (kind === 0xff) {
+    const why = `answers "${shown(received.toString('utf8', 7).replace(/^#\w{5}/, ''))}"`;
+    if (size >= 3 && mysqlBusy.includes(received.readUInt16LE(5))) return { why, alive: 'busy' };
+    if (sequence === 0) return { why };
+  }
   if (sequence > 0) return kind === mysqlSwitch ? { say: mysqlNothing(sequence + 1) } : works;
-  if (kind === 0xff) return { why: `answers "${shown(received.toString('utf8', 7))}"` };
   return kind === 10 ? { say: mysqlLogin() } : { why: 'does not speak mysql' };
 }
 

@@ -41,6 +41,20 @@ export type Probe = (signal: AbortSignal) => Promise<string | null | undefined>;
 /** A probe rejects with this if it cannot tell yet. The message says why, and the last result is no longer valid. */
 export class Unsure extends Error {}
 
+/**
+ * A probe rejects with this if the application is alive, but not ready for every request. A restart would only make that
+ * worse, so an alert follows instead.
+ */
+export class Alive extends Unsure {
+  /** busy: it serves some of its clients, and counts as up. unready: it asks them to wait, and is neither up nor down. */
+  readonly kind: 'busy' | 'unready';
+
+  constructor(kind: Alive['kind'], message: string) {
+    super(message);
+    this.kind = kind;
+  }
+}
+
 /** Without a reason, every finished probe would create an exception with a stack trace. */
 const ended = new Error('the probe has ended');
 
@@ -78,6 +92,8 @@ export interface PollOptions {
   onState(state: 'init' | 'up' | 'down', reason: string): void;
   /** Called with the reason after a check without an answer, and with null after the next answer. */
   onWarn?(reason: string | null): void;
+  /** Called with the reason when the application is alive but not ready, and with null when that ends or polling stops. */
+  onAlive?(reason: string | null): void;
 }
 
 export interface Poll {
@@ -126,8 +142,11 @@ export function startPolling(options: PollOptions): Poll {
     const controller = new AbortController();
     abort = controller;
     let unsure: string | null = null;
+    let alive: string | null = null;
     const found = await options.probe(controller.signal).catch((error: unknown) => {
       if (!(error instanceof Unsure)) return errnoOf(error);
+      if (error instanceof Alive) alive = error.message;
+      if (error instanceof Alive && error.kind === 'busy') return null;
       unsure = error.message;
       return undefined;
     });
@@ -143,7 +162,7 @@ export function startPolling(options: PollOptions): Poll {
     controller.abort(ended);
     abort = null;
     round = null;
-    take({ kind: 'ended', nowMs: timers.nowMs(), chance: timers.random(), why, unsure });
+    take({ kind: 'ended', nowMs: timers.nowMs(), chance: timers.random(), why, unsure, alive });
   };
 
   const judged = (verdict: LateVerdict): void =>
@@ -168,6 +187,9 @@ export function startPolling(options: PollOptions): Poll {
         isWarning = true;
         options.onWarn?.(effect.reason);
         return;
+      case 'alive':
+        options.onAlive?.(effect.reason);
+        return;
       case 'answered':
         load?.answered(effect.tookMs, effect.isWell);
         if (isWarning) options.onWarn?.(null);
@@ -180,6 +202,7 @@ export function startPolling(options: PollOptions): Poll {
   return {
     poke: () => take({ kind: 'poke', nowMs: timers.nowMs() }),
     async stop() {
+      if (!stopped && looks.alive !== null) options.onAlive?.(null);
       stopped = true;
       cancel();
       load?.stop();

@@ -8,10 +8,16 @@ import { errnoOf } from '../module/durable.ts';
 import { type ScriptModule, type ScriptState, scriptEnvironment } from '../module/environment.ts';
 import { moduleDirs } from '../module/name.ts';
 import { endGroup, spawnGroup } from '../module/process.ts';
+import { isHangUp, judgeHangUp } from './crowd.ts';
+import { Alive } from './poll.ts';
 
 /** Time between SIGTERM and SIGKILL for a check script that exceeded its time limit. */
 const graceMs = 500;
 const maxReasonBytes = 256;
+/** This much of the end of a script's output is kept. */
+const keptBytes = 4096;
+/** With this line, a script says that its application is alive. No exit code could say so, because all have a meaning. */
+const aliveLine = /^[ \t]*holdfast-alive[ \t]*:(.*)$/im;
 /** A script may write this much at full speed. After that, the agent pauses between two reads. */
 const freeBytes = 65_536;
 const pauseMs = 20;
@@ -59,7 +65,10 @@ export interface HttpTarget {
 
 const bodyMaxBytes = 65_536;
 
-/** Returns null if the answer to a GET request is as it should be, otherwise the reason. */
+/**
+ * Returns null if the answer to a GET request is as it should be, otherwise the reason. Rejects with `Alive` if the server
+ * has no connection left, or asks its clients to come back later.
+ */
 export function probeHttp(target: HttpTarget, signal: AbortSignal): Promise<string | null> {
   const { addr, port, path, ca, from, tls = false, site = null } = target;
   const { status: good = [[200, 399]], text = null } = target;
@@ -77,7 +86,8 @@ export function probeHttp(target: HttpTarget, signal: AbortSignal): Promise<stri
     },
     ...(from && { localAddress: from }),
   };
-  return new Promise((resolve) => {
+  return new Promise((resolve, reject) => {
+    let hasAnswered = false;
     const request = tls
       ? httpsGet({
           ...options,
@@ -90,6 +100,7 @@ export function probeHttp(target: HttpTarget, signal: AbortSignal): Promise<stri
           // reached at.
           httpsGet({ ...options, ca, checkServerIdentity: () => undefined });
     request.once('response', (response) => {
+      hasAnswered = true;
       const status = response.statusCode ?? 0;
       const isGood = good.some(([low, high]) => status >= low && status <= high);
       if (isGood && text !== null) {
@@ -97,12 +108,20 @@ export function probeHttp(target: HttpTarget, signal: AbortSignal): Promise<stri
           resolve(isThere ? null : `${addr}:${port} answers without "${text}"`),
         );
       }
-      resolve(isGood ? null : `${addr}:${port} answers ${status}`);
+      const why = `${addr}:${port} answers ${status}`;
+      // A bare 503 is how many applications report that they are broken.
+      const isLater = status === 429 || (status === 503 && 'retry-after' in response.headers);
+      if (isLater && !isGood) reject(new Alive('unready', why));
+      else resolve(isGood ? null : why);
       response.destroy();
     });
     // This handler stays after the response, because destroying the response may still raise an
     // error.
-    request.on('error', (error) => resolve(`${addr}:${port} ${errnoOf(error)}`));
+    request.on('error', (error) => {
+      const why = `${addr}:${port} ${errnoOf(error)}`;
+      if (hasAnswered || !isHangUp(errnoOf(error))) return resolve(why);
+      judgeHangUp(addr, port, why).then(resolve, reject);
+    });
   });
 }
 
@@ -134,7 +153,7 @@ export interface ScriptTarget {
 /**
  * Runs a script of the module. Returns null if it exits with 0, otherwise the reason: the last line
  * that it wrote, or its exit status. If the signal aborts first, the script and what it started are
- * ended.
+ * ended. Rejects with `Alive` if the script says that the application is alive but not ready.
  */
 export async function probeScript(
   target: ScriptTarget,
@@ -153,7 +172,7 @@ export async function probeScript(
   let isOver = false;
   for (const stream of output) {
     stream.setEncoding('utf8').on('data', (chunk: string) => {
-      text = (text + chunk).slice(-maxReasonBytes);
+      text = (text + chunk).slice(-keptBytes);
       bytes += chunk.length;
       if (bytes < freeBytes || isOver) return;
       // A script that floods its output waits for the agent, not the other way round.
@@ -169,14 +188,18 @@ export async function probeScript(
   if (signal.aborted) onAbort();
   try {
     const { exit, signal: by, error } = await ended;
-    if (exit === 0) return null;
     if (error !== null) return `bin/${file} cannot run: ${error}`;
     // The last output of the script may arrive after its end. Waiting for the pipe to close is not
     // possible, because a process that the script left running may hold it open.
     isOver = true;
     for (const stream of output) stream.resume();
     for (let turn = 0; turn < drainTurns; turn++) await setImmediate();
-    const last = text.trimEnd().split('\n').at(-1) ?? '';
+    const alive = aliveLine.exec(text)?.[1]?.trim().slice(0, maxReasonBytes);
+    if (alive !== undefined && exit !== null) {
+      throw new Alive(exit === 0 ? 'busy' : 'unready', `bin/${file}: ${alive || `exit ${exit}`}`);
+    }
+    if (exit === 0) return null;
+    const last = text.slice(-maxReasonBytes).trimEnd().split('\n').at(-1) ?? '';
     return `bin/${file}: ${last === '' ? (by ?? `exit ${exit}`) : last}`;
   } finally {
     signal.removeEventListener('abort', onAbort);

@@ -35,6 +35,8 @@ export interface LooksState {
   readonly failed: number;
   /** The last check had no clear result yet, and the reason has been reported. */
   readonly isUnsure: boolean;
+  /** Why the application is alive but not ready, or null. It stays until a look succeeds or the state is `down`. */
+  readonly alive: string | null;
   /** When the look began. */
   readonly begunMs: number;
   /** When the machine needs a tick: the next look is due, or the time of this one is up. Null while it needs none. */
@@ -58,6 +60,8 @@ export type LookEvent =
       readonly why: string | null | undefined;
       /** Why the look cannot tell yet, if that makes the last result invalid. */
       readonly unsure?: string | null;
+      /** What the application has answered, if it is alive but not ready. */
+      readonly alive?: string | null;
     }
   | { readonly kind: 'judged'; readonly nowMs: number; readonly verdict: LateVerdict }
   | { readonly kind: 'poke'; readonly nowMs: number };
@@ -72,6 +76,8 @@ export type LookEffect =
   | { readonly kind: 'state'; readonly state: 'init' | 'up' | 'down'; readonly reason: string }
   /** A look got no answer, which the settings do not count as a failure. */
   | { readonly kind: 'warn'; readonly reason: string }
+  /** The application is alive but not ready; null: that has ended. */
+  | { readonly kind: 'alive'; readonly reason: string | null }
   /** There was an answer, whatever it said. `isWell` is false for definite failures. */
   | { readonly kind: 'answered'; readonly tookMs: number; readonly isWell: boolean };
 
@@ -99,6 +105,7 @@ export function initialLooks(
     state: 'init',
     failed: 0,
     isUnsure: false,
+    alive: null,
     begunMs: 0,
     dueMs: nowMs + firstMs,
     isExtended: false,
@@ -118,6 +125,15 @@ export function delayOf({
 }
 
 export function stepLooks(looks: LooksState, event: LookEvent): Step {
+  const [next, effects] = step(looks, event);
+  const isAnswer = event.kind === 'ended' && effects.some(({ kind }) => kind === 'answered');
+  const isOver = next.state === 'down' || (isAnswer && event.why === null);
+  const alive = (isAnswer ? event.alive : null) ?? (isOver ? null : looks.alive);
+  if (alive === looks.alive) return [next, effects];
+  return [{ ...next, alive }, [{ kind: 'alive', reason: alive }, ...effects]];
+}
+
+function step(looks: LooksState, event: LookEvent): Step {
   switch (event.kind) {
     case 'tick':
       return onTick(looks, event.nowMs);

@@ -187,6 +187,13 @@ export function onHold(work: Work, why: string | null): void {
 }
 
 export function onHealth(work: Work, event: MirrorEvent & { kind: 'health' }): void {
+  // Shutting the virtual IP would only keep the application from telling its clients to wait.
+  if (event.alive === true && work.phase === 'prim') return;
+  if (event.alive !== undefined && work.phase === 'primGate') {
+    // A recovery may take as long as it needs. The limit begins again when it ends.
+    if (event.alive) clearTimer(work, 'answer');
+    else if (work.config.startMs > 0) setTimer(work, 'answer', work.config.startMs);
+  }
   const wasAnswering = isAnswering(work);
   work.health = event.up;
   if (!wasAnswering) noteAnswer(work);

@@ -216,6 +216,8 @@ export type MirrorEvent =
       readonly why: string;
       /** Maintenance prevented the action when the application stopped answering, and has ended. */
       readonly overdue?: boolean;
+      /** True if the application is alive but not ready, and false in the first result after that. */
+      readonly alive?: boolean;
     })
   /** The durable state could not be saved. */
   | (At & { readonly kind: 'persistFailed'; readonly why: string })

@@ -75,6 +75,8 @@ export type ModuleEvent =
       readonly why: string;
       /** Maintenance prevented the action when the application stopped answering, and has ended. */
       readonly overdue?: boolean;
+      /** True if the application is alive but not ready, and false in the first result after that. */
+      readonly alive?: boolean;
     }
   /** This node no longer owns any bucket. */
   | { readonly kind: 'closed'; readonly nowMs: number }

@@ -250,7 +250,13 @@ function onStarted(state: ModuleState, { ok, why, nowMs }: Answer): Step {
 }
 
 function onHealth(state: ModuleState, event: Extract<ModuleEvent, { kind: 'health' }>): Step {
-  const known: ModuleState = { ...state, health: event.up, healthWhy: event.why };
+  const { alive, nowMs } = event;
+  // A recovery may take as long as it needs. The limit for the first answer begins again when it ends.
+  const limit = alive === undefined ? {} : { awaitedSinceMs: alive ? null : nowMs };
+  const known: ModuleState = { ...state, ...limit, health: event.up, healthWhy: event.why };
+  if (alive === true && state.phase === 'serving') {
+    return servingToOpening(blame(known, `the application is alive but not ready: ${event.why}`));
+  }
   if (state.phase === 'opening' && event.up) return openingToServing(known);
   const isOverdue = state.phase === 'opening' && event.overdue === true;
   if (event.up || (state.phase !== 'serving' && !isOverdue)) return [known, []];

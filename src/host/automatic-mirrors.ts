@@ -111,7 +111,7 @@ export class AutomaticMirrors {
         openVip: (current) => this.#openVip(current, leaseSlot, mirror, confirmed),
         clearVip: (current) => this.#clearVip(current, mirror),
         watch: (ready, current, report) =>
-          watchReady(ready, current, this.#options.node, paths, report),
+          watchReady(ready, current, this.#options.node, this.#options.checks, report),
         checks: this.#options.checks,
         untried: {
           // The checks of mirrors have led to actions in every version.

@@ -56,7 +56,7 @@ export interface AutomaticPorts {
   readonly watch: (
     ready: ReadyConfig,
     config: ModuleConfig,
-    report: (up: boolean, why: string) => void,
+    report: (up: boolean, why: string, isAlive?: boolean) => void,
   ) => { stop(): void };
   readonly checks: CheckPorts;
   readonly untried: NonNullable<CheckActs['untried']>;

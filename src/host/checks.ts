@@ -10,7 +10,7 @@ import {
   startChecker,
 } from '../checkers/checker.ts';
 import { systemLoad } from '../checkers/load.ts';
-import type { Timers } from '../checkers/poll.ts';
+import { Alive, type Timers } from '../checkers/poll.ts';
 import { procResource, startProc } from '../checkers/procs.ts';
 import { probeScript } from '../checkers/probes.ts';
 import { LastStart } from '../checkers/last-start.ts';
@@ -31,7 +31,7 @@ import {
 } from '../core/checks.ts';
 import type { ResourceState } from '../core/rules.ts';
 import { changedChecks, momentOf, rulesOf } from './check-rules.ts';
-import { sharedAddrs } from './watch.ts';
+import { aliveAlert, sharedAddrs } from './watch.ts';
 
 /** What the checks of a module need from their node. */
 export interface CheckPorts extends Omit<CheckerDeps, 'report' | 'state' | 'module' | 'warn'> {
@@ -234,6 +234,9 @@ export class ModuleChecks {
       state: () => this.#state.module.shown,
       report,
       warn: (resource, text) => this.#warn(resource, text),
+      alive: (resource, reason) => {
+        if (!this.#ended) this.#ports.alert(...aliveAlert(this.#config.name, resource, reason));
+      },
     });
     const heard = {
       report: (report: CheckReport): void => this.#take({ kind: 'report', ...report }),
@@ -367,7 +370,9 @@ export class ModuleChecks {
     const cancel = this.#ports.timers.after(scriptTimeoutMs, () => running.abort());
     const { paths } = this.#ports;
     const target = { paths, module: this.#module, file, state: this.#state.module.shown };
-    const why = await probeScript(target, running.signal).catch(String);
+    const why = await probeScript(target, running.signal).catch((error: unknown) =>
+      error instanceof Alive ? null : String(error),
+    );
     cancel();
     // If it was cancelled, its module has stopped or has another configuration by now.
     const isStale = !this.#scripts.delete(running) || this.#ended;

@@ -33,7 +33,7 @@ export interface ModulePorts {
   readonly watch: (
     ready: ReadyConfig,
     config: ModuleConfig,
-    report: (up: boolean, why: string) => void,
+    report: ReportReady,
   ) => { stop(): void };
   /** Ends the announcements of this module in the heartbeats. */
   readonly silence: () => void;
@@ -41,6 +41,9 @@ export interface ModulePorts {
   /** Called when something that the status shows may have changed. */
   readonly changed: () => void;
 }
+
+/** Takes a result of the health gate. `isAlive`: the application is not up, but has asked its clients to wait. */
+export type ReportReady = (up: boolean, why: string, isAlive?: boolean) => void;
 
 /** What a farm reports to its module. */
 export interface FarmHooks {

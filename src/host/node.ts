@@ -448,7 +448,7 @@ export class HostNode implements Agent {
       openFarm: (config, hooks) => this.#exchange.openFarm(config, leaseSlot, hooks),
       closeFarm: (farm) => this.#exchange.closeFarm(farm),
       replayPeers: (farm) => this.#exchange.replayPeers(name, farm),
-      watch: (ready, config, report) => watchReady(ready, config, this.node, paths, report),
+      watch: (ready, config, report) => watchReady(ready, config, this.node, this.#checks, report),
       silence: () => this.#exchange.silence(name),
       alert: (id, on, message) => alerts.set(id, on, 'warning', message),
       changed: () => {},

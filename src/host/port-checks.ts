@@ -3,6 +3,7 @@
  * works, so each one is tried first.
  */
 import { probeGreeting } from '../checkers/greetings.ts';
+import { Alive } from '../checkers/poll.ts';
 import { errnoOf } from '../module/durable.ts';
 import { probeHttp, probeTcp } from '../checkers/probes.ts';
 import { type GreetingProtocol, greetingPorts } from '../config/model.ts';
@@ -130,11 +131,13 @@ function failureOf(check: PortCheck): Promise<string | null> {
     case 'tcp':
       return probeTcp(addr, port, signal);
     case 'greeting':
-      return probeGreeting(check.protocol, { addr, port }, signal).catch(errnoOf);
+      return probeGreeting(check.protocol, { addr, port }, signal).catch((error: unknown) =>
+        error instanceof Alive ? null : errnoOf(error),
+      );
     case 'http': {
       const { path, tls } = check;
       const status = check.status === null ? {} : { status: [[200, 499]] as const };
-      return probeHttp({ addr, port, path, tls, ca: null, ...status }, signal);
+      return probeHttp({ addr, port, path, tls, ca: null, ...status }, signal).catch(errnoOf);
     }
   }
 }

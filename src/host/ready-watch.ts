@@ -11,6 +11,7 @@ export type HearReady = (answer: {
   readonly up: boolean;
   readonly why: string;
   readonly overdue: boolean;
+  readonly alive?: boolean;
 }) => void;
 
 /**
@@ -34,6 +35,8 @@ export class ReadyWatch {
   #answered = false;
   /** The application has answered and then stopped answering, which has led to nothing so far. */
   #isSilent = false;
+  /** Its last answer was that it is alive but not ready. */
+  #isAlive = false;
 
   constructor(start: ModulePorts['watch'], hear: HearReady) {
     this.#start = start;
@@ -50,6 +53,7 @@ export class ReadyWatch {
   watch(config: ModuleConfig | null): void {
     this.#answered = false;
     this.#isSilent = false;
+    if (config === null) this.#isAlive = false;
     this.#run(config);
   }
 
@@ -70,10 +74,14 @@ export class ReadyWatch {
     this.#watcher = null;
     this.#config = config;
     if (config === null || config.ready === null) return;
-    this.#watcher = this.#start(config.ready, config, (up, why) => {
+    this.#watcher = this.#start(config.ready, config, (up, why, isAlive = false) => {
+      const wasAlive = this.#isAlive;
+      this.#isAlive = isAlive;
+      if (isAlive) return this.#hear({ up, why, overdue: false, alive: true });
       this.#isSilent = !up && (this.#isSilent || this.#answered);
       this.#answered = up;
-      this.#hear({ up, why, overdue: this.#isSilent && !this.#maintenance });
+      const overdue = this.#isSilent && !this.#maintenance;
+      this.#hear({ up, why, overdue, ...(wasAlive && { alive: false }) });
     });
   }
 }

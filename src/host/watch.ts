@@ -4,14 +4,17 @@ import { systemTimers } from '../checkers/poll.ts';
 import { virtualAddrsOf } from '../config/conflicts.ts';
 import type { ModuleConfig, ReadyConfig } from '../config/model.ts';
 import type { Paths } from '../paths.ts';
+import type { ReportReady } from './module-ports.ts';
+
+type SetAlert = (id: string, on: boolean, message: string) => void;
 
 /** Starts the gate. `report` is called only when the state changes, and never after `stop`. */
 export function watchReady(
   ready: ReadyConfig,
   config: ModuleConfig,
   node: string,
-  paths: Paths,
-  report: (up: boolean, why: string) => void,
+  { paths, alert }: { readonly paths: Paths; readonly alert: SetAlert },
+  report: ReportReady,
 ): { stop(): void } {
   const deps: GateDeps = {
     paths,
@@ -21,10 +24,21 @@ export function watchReady(
     sharedAddrs: sharedAddrs(config),
     // In a farm, other servers can answer the clients of one that is overloaded.
     ...(config.service.mode === 'farm' && { load: null }),
-    report: ({ state, reason }) => report(state === 'up', reason),
+    report: ({ state, reason }) => report(state === 'up', reason, state === 'init'),
+    alive: (_, reason) => alert(...aliveAlert(config.name, `${config.service.mode}.ready`, reason)),
   };
   const gate = startReadyGate(ready, deps);
   return { stop: () => void gate.stop() };
+}
+
+/** Returns the alert about an application that is alive but not ready. Without a reason, it ends. */
+export function aliveAlert(
+  module: string,
+  resource: string,
+  reason: string | null,
+): Parameters<SetAlert> {
+  const text = `${module}: the application is alive but not ready, and is not restarted (${resource}: ${reason})`;
+  return [`module.${module}.busy:${resource.replaceAll('.', ':')}`, reason !== null, text];
 }
 
 /** Returns the virtual IPs of a module that other servers have as well. */

@@ -59,4 +59,6 @@ class Notes(BaseHTTPRequestHandler):
         pass
 
 
+# The default queue of 5 connections would drop the health check in a burst of clients.
+ThreadingHTTPServer.request_queue_size = 1024
 ThreadingHTTPServer(("127.0.0.1", port), Notes).serve_forever()

@@ -115,12 +115,26 @@ seconds() {
     now=${now%.*}
 }
 
-# Does it answer? While it reads its file it says LOADING; without the password, NOAUTH.
+# setting NAME [DEFAULT]: prints the value that redis.conf of this module gives a setting.
+setting() {
+    value=$(sed -nE "s/^\s*$1\s+([\"']?)(.*[^\"'[:space:]])\1\s*$/\2/Ip" "$SAFEUSERCONF/redis.conf" 2>/dev/null | tail -n 1)
+    printf '%s\n' "${value:-$2}"
+}
+
+# Succeeds if Redis serves clients, even if only some of them. It admits that it is loading only after a login.
 answers() {
-    said=$(timeout 3 "$client" -h 127.0.0.1 -p "$PORT" ping 2>&1)
-    echo "$said"
+    said=$(
+        password=${PASSWORD:-$(setting requirepass)}
+        [ -z "$password" ] || export REDISCLI_AUTH="$password"
+        timeout 3 "$client" -h 127.0.0.1 -p "$PORT" ping 2>&1
+    )
     case $said in
-        PONG | *NOAUTH*) return 0 ;;
-        *) return 1 ;;
+        *LOADING*) echo "holdfast-alive: Redis is loading its data" && return 1 ;;
+        *'max number of clients'*) echo "holdfast-alive: Redis has as many clients as maxclients allows" ;;
+        *MISCONF*) echo "holdfast-alive: Redis cannot save, and refuses writes; its disk may be full" ;;
+        *BUSY*) echo "holdfast-alive: Redis is busy with a script" ;;
+        # A refused login, as after a change of the password, is an answer too.
+        *PONG | *NOAUTH* | *NOPERM*) echo "$said" ;;
+        *) echo "$said" && return 1 ;;
     esac
 }

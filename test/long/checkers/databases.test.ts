@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { lineOf } from '../../support/module/helpers.ts';
-import { addr, folder, freePort, greets, started } from '../../support/checkers/servers.ts';
+import { addr, crowd, folder, freePort, greets, started } from '../../support/checkers/servers.ts';
 
 test('greeting: postgresql, without a trace in its log', async (t) => {
   const versions = '/usr/lib/postgresql';
@@ -41,7 +41,7 @@ test('greeting: postgresql, without a trace in its log', async (t) => {
   assert.doesNotMatch(lineOf(log) ?? '', /ERROR|FATAL:(?!.*starting up)|could not/);
 });
 
-test('greeting: mysql, which does not count the checks as broken connections', async (t) => {
+test('greeting: mysql, which does not count the checks as broken connections, and is busy at its limit', async (t) => {
   if (!existsSync('/usr/sbin/mariadbd')) return t.skip('needs mariadb-server');
   const dir = folder(t);
   const data = `--datadir=${join(dir, 'data')}`;
@@ -49,11 +49,13 @@ test('greeting: mysql, which does not count the checks as broken connections', a
   execFileSync('mariadb-install-db', [...fast, data, '--skip-test-db'], { stdio: 'ignore' });
   const port = await freePort();
   const own = [`--port=${port}`, `--bind-address=${addr}`, `--socket=${join(dir, 'socket')}`];
-  await started(t, ['/usr/sbin/mariadbd', ...fast, data, ...own], port);
+  await started(t, ['/usr/sbin/mariadbd', ...fast, data, ...own, '--max-connections=10'], port);
   for (let n = 0; n < 5; n++) assert.equal(await greets('mysql', port), null);
   const sql = "SHOW GLOBAL STATUS LIKE 'Aborted_clients'";
   const count = execFileSync('mariadb', ['--no-defaults', own[2] ?? '', '-Ne', sql], {
     encoding: 'utf8',
   });
   assert.equal(count.trim(), 'Aborted_clients\t0');
+  await crowd(t, port, 15);
+  await assert.rejects(greets('mysql', port), { kind: 'busy', message: /"Too many connections"/ });
 });

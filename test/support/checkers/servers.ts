@@ -49,6 +49,16 @@ export async function started(
   throw new Error(`${file} does not start`);
 }
 
+/** Opens connections that send a text and stay until the end of the test. */
+export async function crowd(t: TestContext, port: number, count: number, text = ''): Promise<void> {
+  for (let n = 0; n < count; n++) {
+    const socket = connect(port, addr).on('error', () => undefined);
+    t.after(() => socket.destroy());
+    socket.write(text);
+    await delay(10);
+  }
+}
+
 /** Creates a folder that is deleted after the test, for a server that runs as this user. */
 export function folder(t: TestContext, owner: string | null = null): string {
   const path = temporaryPaths(t).state;

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { probeGreeting } from '../../../src/checkers/greetings.ts';
-import { Unsure } from '../../../src/checkers/poll.ts';
+import { Alive } from '../../../src/checkers/poll.ts';
 import { type HttpTarget, probeHttp, probeScript } from '../../../src/checkers/probes.ts';
 import { startTicks } from '../../../src/module/process.ts';
 import { handMade, lineOf, temporaryPaths } from '../../support/module/helpers.ts';
@@ -93,8 +93,8 @@ async function greeter(t: TestContext, greeting: string, pieces = false) {
 
 for (const [protocol, greeting, goodbye, refusal] of [
   ['smtp', '220 mx ESMTP\r\n', 'QUIT\r\n', '554 no service\r\n'],
-  ['smtp', '220-mx\r\n220 ESMTP\r\n', 'QUIT\r\n', '421 too busy\r\n'],
-  ['imap', '* OK [CAPABILITY IMAP4rev1] ready\r\n', 'a LOGOUT\r\n', '* BYE overloaded\r\n'],
+  ['smtp', '220-mx\r\n220 ESMTP\r\n', 'QUIT\r\n', '421 local error\r\n'],
+  ['imap', '* OK [CAPABILITY IMAP4rev1] ready\r\n', 'a LOGOUT\r\n', '* BYE internal error\r\n'],
   ['pop3', '+OK ready\r\n', 'QUIT\r\n', '-ERR locked\r\n'],
   ['ftp', '220 ready\r\n', 'QUIT\r\n', '421 closing\r\n'],
   ['ssh', 'welcome\r\nSSH-2.0-OpenSSH_9\r\n', 'SSH-2.0-holdfast\r\n', null],
@@ -110,6 +110,18 @@ for (const [protocol, greeting, goodbye, refusal] of [
     assert.equal(await greets(protocol, bad.port), `${addr}:${bad.port} answers "${text}"`);
   });
 }
+
+test('greeting: a server that names a limit is busy', async (t) => {
+  for (const [protocol, refusal] of [
+    ['smtp', '421 Too many concurrent SMTP connections; please try again later.'],
+    ['ftp', '421 There are too many connected users, please try later.'],
+    ['imap', '* BYE overloaded'],
+    ['ssh', 'Exceeded MaxStartups'],
+  ] as const) {
+    const { port } = await greeter(t, `${refusal}\r\n`);
+    await assert.rejects(greets(protocol, port), { kind: 'busy' });
+  }
+});
 
 test('greeting: floods, strangers and silence', async (t) => {
   const flood = await greeter(t, 'x'.repeat(1_000_000));
@@ -152,9 +164,9 @@ test('greeting: a postgresql or redis that reads its data has neither failed nor
   size.writeUInt32BE(4 + text.length);
   const { port } = await greeter(t, `E${size.toString('latin1')}${text}`);
   const message = `${addr}:${port} answers "the database system is starting up"`;
-  await assert.rejects(greets('postgresql', port), new Unsure(message));
+  await assert.rejects(greets('postgresql', port), new Alive('unready', message));
   const redis = await greeter(t, '-LOADING Redis is loading the dataset in memory\r\n');
-  await assert.rejects(greets('redis', redis.port), Unsure);
+  await assert.rejects(greets('redis', redis.port), { kind: 'unready' });
 });
 
 test('script: arguments, exit code and last line, whatever it floods', async (t) => {
@@ -170,6 +182,14 @@ test('script: arguments, exit code and last line, whatever it floods', async (t)
   };
   assert.equal(await run('check', ['0', 'x']), null);
   assert.equal(await run('check', ['3', 'one', 'two']), 'bin/check: one of 3');
+  assert.equal(await run('check', ['75', 'busy']), 'bin/check: busy of 2');
+  for (const [exit, kind] of [
+    ['0', 'busy'],
+    ['1', 'unready'],
+  ] as const) {
+    const alive = new Alive(kind, 'bin/check: one of 2');
+    await assert.rejects(run('check', [exit, 'Holdfast-Alive: one']), alive);
+  }
   assert.equal(await run('flood', []), 'bin/flood: the end');
   const before = process.cpuUsage();
   await run('endless', [], 1000);

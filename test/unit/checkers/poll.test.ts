@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type PollOptions, startPolling, Unsure } from '../../../src/checkers/poll.ts';
+import { Alive, type PollOptions, startPolling, Unsure } from '../../../src/checkers/poll.ts';
 import { ManualTimers } from '../../support/checkers/manual-timers.ts';
 
 function setup(change: Partial<PollOptions> = {}) {
@@ -50,6 +50,27 @@ test('a look that cannot tell yet ends what was known, and says why', async () =
     await timers.advance(1000);
   }
   assert.deepEqual(states, ['up: answers', 'init: it loads', 'up: answers']);
+});
+
+test('an application that is alive is never down, and its alert lasts as long as the cause', async () => {
+  let answer: string | Alive | null = null;
+  const { timers, states, poll } = setup({
+    failures: 2,
+    probe: () => (answer instanceof Alive ? Promise.reject(answer) : Promise.resolve(answer)),
+    onAlive: (reason) => states.push(`alert: ${reason}`),
+  });
+  const after = async (...answers: (typeof answer)[]): Promise<string[]> => {
+    for (answer of answers) await timers.advance(1000);
+    return states.splice(0);
+  };
+  const [full, loads] = [new Alive('busy', 'full'), new Alive('unready', 'loads')];
+  assert.deepEqual(await after(full, 'reset', full, 'reset', full), ['alert: full', 'up: answers']);
+  assert.deepEqual(await after(null), ['alert: null']);
+  assert.deepEqual(await after(loads, loads, loads), ['alert: loads', 'init: loads']);
+  assert.deepEqual(await after('refused', 'refused'), ['alert: null', 'down: refused']);
+  await after(full);
+  await poll.stop();
+  assert.deepEqual(states, ['alert: null']);
 });
 
 test('checks of one period are spread by a tenth', async () => {

@@ -319,6 +319,24 @@ describe('mirror: the application', () => {
     assert.match(pair.at(0).state.why.join(), /Action stop called by maxloop/);
   });
 
+  it('an application that recovers has no time limit, and keeps a virtual IP that is open', () => {
+    const pair = new Pair({ hasHealth: true, healthAction: 'restart', startMs: 5000 });
+    const starts = () => pair.effects(0).filter((effect) => effect === 'start_prim').length;
+    const recovers = { kind: 'health', up: false, why: 'it recovers', alive: true } as const;
+    pair.health = false;
+    pair.order(0, 'prim');
+    pair.event(0, recovers);
+    pair.pass(20_000);
+    assert.deepEqual([pair.shown(0), starts()], ['ALONE Transient', 1]);
+    pair.event(0, { ...recovers, alive: false });
+    pair.pass(9000);
+    assert.equal(starts(), 2);
+    pair.event(0, { kind: 'health', up: true, why: '' });
+    pair.event(0, recovers);
+    pair.pass(20_000);
+    assert.deepEqual([pair.shown(0), starts()], ['ALONE Ready', 2]);
+  });
+
   it('the time to start ends with the first answer', () => {
     const pair = new Pair({ hasHealth: true, healthAction: 'noaction', startMs: 5000 });
     pair.health = false;

@@ -322,6 +322,18 @@ describe('core/module', () => {
     assert.equal(moduleDeadline(module.state), null);
   });
 
+  it('keeps clients away from an application that recovers, for as long as that takes', () => {
+    const module = new Driver({ startMs: 5000, healthAction: 'restart' });
+    const recovers = { kind: 'health', up: false, why: 'it recovers', alive: true } as const;
+    module.give({ kind: 'command', verb: 'start' }).done().done().give(recovers);
+    assert.equal(moduleDeadline(module.state), null);
+    module.nowMs = 60_000;
+    module.give({ ...recovers, alive: false });
+    assert.equal(moduleDeadline(module.state), 65_000);
+    module.give({ kind: 'health', up: true, why: '' }).give(recovers);
+    assert.deepEqual([module.state.phase, moduleDeadline(module.state)], ['opening', null]);
+  });
+
   it('can be stopped while it waits', () => {
     for (const verb of ['stop', 'forcestop'] as const) {
       const module = new Driver().give({ kind: 'command', verb: 'start' });

@@ -9,13 +9,16 @@ const config = { ready: { action: 'restart' } } as ModuleConfig;
 /** A gate whose answers the test gives. */
 function gate() {
   const heard: string[] = [];
-  const gates: ((up: boolean) => void)[] = [];
+  const gates: ((up: boolean, isAlive?: boolean) => void)[] = [];
   const ready = new ReadyWatch(
     (_ready, _config, report) => {
-      gates.push((up) => report(up, ''));
+      gates.push((up, isAlive) => report(up, '', isAlive));
       return { stop: () => undefined };
     },
-    ({ up, overdue }) => heard.push(`${up ? 'up' : 'down'}${overdue ? ' overdue' : ''}`),
+    ({ up, overdue, alive }) => {
+      const life = alive === undefined ? '' : ` alive=${alive}`;
+      heard.push(`${up ? 'up' : 'down'}${overdue ? ' overdue' : ''}${life}`);
+    },
   );
   return { ready, heard, gates, say: (up: boolean) => gates.at(-1)?.(up) };
 }
@@ -61,4 +64,15 @@ test('a new agent does not restart an application that is still starting', () =>
   assert.equal(hasGoneSilent({ phase, timers: { answer: 700_000 } }, limited), false);
   assert.equal(hasGoneSilent({ phase, timers: {} }, limited), true);
   assert.equal(hasGoneSilent({ phase, timers: {} }, { startTimeoutMs: 0 }), false);
+});
+
+test('an application that dies during a recovery is restarted at once only if it has served before', () => {
+  const { ready, heard, gates, say } = gate();
+  ready.watch(config);
+  for (const failure of ['down alive=false', 'down overdue alive=false']) {
+    gates[0]?.(false, true);
+    say(false);
+    say(true);
+    assert.deepEqual(heard.splice(0), ['down alive=true', failure, 'up']);
+  }
 });
