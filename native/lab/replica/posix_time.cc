@@ -92,11 +92,18 @@ static void directory_times(Table& t) {
   t.is("the moved one itself", moved("d", [&] { ignore(rename("e/sub", "d/sub")); }));
   t.is("lookup in it", moved("d", [&] { ignore(access("d/none", F_OK)); }));
   t.is("chmod of it", moved("d", [&] { ignore(chmod("d", 0750)); }));
-  tick();
-  shut(open("d/born", O_CREAT | O_RDWR, 0644));
-  const struct stat born = stat_of("d/born"), parent = stat_of("d");
-  t.truth("born with its parent's mtime", born.st_mtim.tv_sec == parent.st_mtim.tv_sec &&
-                                              born.st_mtim.tv_nsec == parent.st_mtim.tv_nsec);
+  // The kernel reads its clock once for the file and once for the parent, and it may tick between.
+  struct stat born {};
+  bool is_same = false;
+  for (int attempt = 0; attempt < 5 && !is_same; attempt++) {
+    ignore(unlink("d/born"));
+    tick();
+    shut(open("d/born", O_CREAT | O_RDWR, 0644));
+    born = stat_of("d/born");
+    const timespec parent = stat_of("d").st_mtim;
+    is_same = born.st_mtim.tv_sec == parent.tv_sec && born.st_mtim.tv_nsec == parent.tv_nsec;
+  }
+  t.truth("born with its parent's mtime", is_same);
   t.truth("born with three equal times", born.st_mtim.tv_nsec == born.st_ctim.tv_nsec &&
                                              born.st_mtim.tv_nsec == born.st_atim.tv_nsec);
   const int64_t age = wall_ns() - (born.st_mtim.tv_sec * ns_per_s + born.st_mtim.tv_nsec);
