@@ -4,7 +4,7 @@ import { connect, type Socket } from 'node:net';
 import { hostname } from 'node:os';
 import SMTPConnection, { type SMTPConnectionSendInfo } from 'nodemailer/lib/smtp-connection';
 import type { MailChannel } from '../../config/alerts-model.ts';
-import { type Deliver, DeliveryError } from '../message.ts';
+import { type Deliver, DeliveryError, type Message } from '../message.ts';
 import {
   codeOf,
   connectionFailure,
@@ -47,10 +47,14 @@ export function openMail(
     within(limitMs, async (over) => {
       const whole = await mailOf(config, messages);
       const mail = owed?.messageId === whole.messageId ? { ...whole, ...owed } : whole;
-      const sent = await submit(config, login, mail, over).catch((error: unknown) => {
+      const sent = await submit(config, login, mail, over).catch(async (error: unknown) => {
         // The recipients who were put off may be refused for good now, and the others have the mail.
         if (mail !== whole && isUnknownRecipient(error as SmtpError)) return null;
-        throw error instanceof DeliveryError ? error : failureOf(error as SmtpError, secrets);
+        if (error instanceof DeliveryError) throw error;
+        const isContent = await refusesContent(error as SmtpError, async () =>
+          submit(config, login, await mailOf(config, [standIn(messages[0])]), over),
+        );
+        throw failureOf(error as SmtpError, secrets, isContent);
       });
       const putOff = sent?.rejectedErrors?.filter((error) => !isUnknownRecipient(error)) ?? [];
       const to = putOff.flatMap(({ recipient }) => recipient ?? []);
@@ -121,14 +125,49 @@ function ownNameOn({ localAddress, localFamily }: Socket): string {
   return localFamily === 'IPv6' ? `[IPv6:${localAddress}]` : `[${localAddress}]`;
 }
 
-function failureOf(error: SmtpError, secrets: readonly string[]): DeliveryError {
-  const { code, command, response, responseCode = 0 } = error;
+/** The enhanced status codes of RFC 3463 for size and content, and the usual words. */
+const aboutContent =
+  /\b5\.(?:3\.4|2\.3|6\.\d+)\b|too (?:large|big)|message size|content (?:rejected|refused)/i;
+
+/**
+ * Returns true if another attempt with the same text would be in vain. Hosted services also refuse the sender only after
+ * the text, and with the same codes as a filter. If the answer is unclear, a mail with a harmless text shows which it is.
+ */
+async function refusesContent(
+  { code, command, response = '', responseCode = 0 }: SmtpError,
+  sendHarmless: () => Promise<unknown>,
+): Promise<boolean> {
+  if (code !== 'EMESSAGE' || command !== 'DATA' || responseCode < 500) return false;
+  return (
+    aboutContent.test(response) ||
+    (await sendHarmless().then(
+      () => true,
+      () => false,
+    ))
+  );
+}
+
+/** Returns what is sent in the place of a refused message. */
+const standIn = (message: Message): Message => ({
+  ...message,
+  id: `${message.id}.refused`,
+  kind: 'notice',
+  text: 'the mail server has refused the text of a message',
+  story: [],
+  hint: `Run \`holdfast events\` on ${message.node} to read it.`,
+  link: null,
+});
+
+function failureOf(
+  error: SmtpError,
+  secrets: readonly string[],
+  isContent: boolean,
+): DeliveryError {
+  const { code, response } = error;
   if (response === undefined) return connectionFailure(error.originalCode ?? codeOf(error));
   const answer = quote(response, secrets);
   if (code === 'ETLS') return failure('HF-CHANNEL-004', { reason: answer });
   if (code === 'EAUTH') return failure('HF-CHANNEL-007', { answer });
-  // Before the content, a server can refuse only the sender, the recipients or this server, all of which can be mended.
-  const isContent = code === 'EMESSAGE' && command === 'DATA' && responseCode >= 500;
   return failure(
     isContent ? 'HF-CHANNEL-008' : 'HF-CHANNEL-009',
     { answer },

@@ -123,6 +123,7 @@ describe('mail to Postfix', forRoot, () => {
 
   it('gives up only if the content is refused', async () => {
     await fails(channel('any')([{ ...begin, text: 'forbidden' }]), /content.*550.*not this/, true);
+    assert.match((await arrived('any', 1))[0]?.text ?? '', /refused the text of a message/);
     await fails(channel('unknown')([begin]), /550.*no such user/);
   });
 
@@ -146,6 +147,11 @@ describe('mail to a server that misbehaves', forRoot, () => {
     ['refuses the greeting', ['-f', 'connect'], /not accepted the message: 5/],
     ['refuses the sender', ['-f', 'mail'], /not accepted the message: 5/],
     ['refuses the command DATA', ['-f', 'data'], /not accepted the message: 5/],
+    [
+      'refuses the sender after the text',
+      ['-f', '.', '-B', '554 5.2.252 SendAsDenied'],
+      /not accepted the message: 554/,
+    ],
     ['puts off the content', ['-r', '.'], /not accepted the message: 4/],
     ['hangs up at once', ['-q', 'connect'], /connection to the receiver has failed/],
     ['hangs up after the content', ['-q', '.'], /connection to the receiver has failed/],
@@ -154,6 +160,11 @@ describe('mail to a server that misbehaves', forRoot, () => {
       await fails(openChannel(plain(await startSmtpSink(t, options)), null)([begin]), message);
     });
   }
+
+  it('is given up if it is too large', async (t) => {
+    const port = await startSmtpSink(t, ['-f', '.', '-B', '552 5.3.4 Over the limit']);
+    await fails(openChannel(plain(port), null)([begin]), /content.*552/, true);
+  });
 
   it('ends at the time limit', async (t) => {
     const port = await startSmtpSink(t, ['-W', '.:600']);
