@@ -104,11 +104,21 @@ export class Oidc {
     const { client, config, oidc } = await this.#provider(access);
     const url = new URL(begun.redirect);
     url.search = new URL(request.url, url).search;
-    const tokens = await client.authorizationCodeGrant(config, url, {
-      expectedState: begun.state,
-      expectedNonce: begun.nonce,
-      pkceCodeVerifier: begun.verifier,
-      idTokenExpected: true,
+    const exchange = (how: Configuration) =>
+      client.authorizationCodeGrant(how, url, {
+        expectedState: begun.state,
+        expectedNonce: begun.nonce,
+        pkceCodeVerifier: begun.verifier,
+        idTokenExpected: true,
+      });
+    // The standard puts our secret into a header, but some providers understand it only in the body.
+    const tokens = await exchange(config).catch((cause: unknown) => {
+      if (!refusesClient(cause)) throw cause;
+      const inBody = client.ClientSecretPost(oidc.clientSecret);
+      const other = new client.Configuration(config.serverMetadata(), oidc.clientId, {}, inBody);
+      other.timeout = timeoutSeconds;
+      if (isHere(oidc)) client.allowInsecureRequests(other);
+      return exchange(other);
     });
     const claims: Claims = { ...tokens.claims() };
     const isComplete =
@@ -134,15 +144,13 @@ export class Oidc {
     const nowMs = performance.now();
     let known = this.#known;
     if (known === null || known.settings !== settings || known.untilMs < nowMs) {
-      const issuer = new URL(oidc.issuer);
-      const isHere = /^(localhost|127\.0\.0\.1|\[::1\])$/.test(issuer.hostname);
       // All visitors wait for the same answer, so that strangers cannot make us flood the provider.
       const config = client.discovery(
-        issuer,
+        new URL(oidc.issuer),
         oidc.clientId,
         oidc.clientSecret,
         client.ClientSecretBasic(oidc.clientSecret),
-        { timeout: timeoutSeconds, execute: isHere ? [client.allowInsecureRequests] : [] },
+        { timeout: timeoutSeconds, execute: isHere(oidc) ? [client.allowInsecureRequests] : [] },
       );
       const fresh: Known = { settings, untilMs: nowMs + knownMs, config };
       config.catch(() => {
@@ -174,6 +182,17 @@ export class Oidc {
   }
 }
 
+const isHere = ({ issuer }: OidcAccess): boolean =>
+  /^(localhost|127\.0\.0\.1|\[::1\])$/.test(new URL(issuer).hostname);
+
+/** Returns true if the provider has not recognised us, in which case the code is still unused. */
+function refusesClient(cause: unknown): boolean {
+  const { status, error = '' } = cause as { status?: number; error?: string };
+  return (
+    status === 401 || ['invalid_client', 'unauthorized_client', 'invalid_request'].includes(error)
+  );
+}
+
 /** Returns what the provider or the network says, which is often only in the cause of an error. */
 function reasonOf(cause: unknown): string {
   const parts: string[] = [];
@@ -199,8 +218,19 @@ export function visitorOf(oidc: OidcAccess, claims: Claims): Visitor {
     if (!groups.includes(group)) continue;
     if (best === null || lesser(best.role, role) !== role) best = { group, role };
   }
-  if (best === null) throw new HoldfastError('HF-LOGIN-009', { name });
+  if (best === null) {
+    const reason =
+      listed === undefined ? whyNoGroups(oidc, claims) : 'none of their groups has a role';
+    throw new HoldfastError('HF-LOGIN-009', { name, reason });
+  }
   return { name, issuer: oidc.issuer, ...best };
+}
+
+function whyNoGroups({ groupsClaim }: OidcAccess, claims: Claims): string {
+  const isOverage =
+    claims['hasgroups'] === true || claimOf(claims, `_claim_names.${groupsClaim}`) !== undefined;
+  const because = isOverage ? ', because the person is in too many groups' : '';
+  return `the claim ${groupsClaim} is missing from the answer of the provider${because}`;
 }
 
 /** Returns a claim. `realm_access.roles` means the field `roles` of `realm_access`, if there is no such name. */

@@ -40,8 +40,8 @@ export const loginErrors = {
     http: 403,
   },
   'HF-LOGIN-009': {
-    sentence: '{name} is in no group that may use this console',
-    hint: 'Add the person to a group at the provider, or give one of their groups a role with `holdfast console oidc`.',
+    sentence: '{name} may not use this console: {reason}',
+    hint: 'If the claim is missing, let the provider send it, or choose another one with `holdfast console oidc --groups-claim`. Otherwise, add the person to a group at the provider, or give one of their groups a role.',
     http: 403,
   },
 } as const;

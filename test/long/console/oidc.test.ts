@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { after, before, describe, test } from 'node:test';
 import type { OidcAccess } from '../../../src/api/answers/access.ts';
+import { visitorOf } from '../../../src/console/oidc.ts';
 import { freePort } from '../../support/api/fixture.ts';
 import { Console } from '../../support/console/fixture.ts';
 
@@ -23,13 +24,24 @@ const groupsOf: Readonly<Record<string, readonly string[]>> = {
   eve: [],
 };
 
-async function startProvider(redirect: string): Promise<{ issuer: string; stop: () => void }> {
+async function startProvider(
+  redirect: string,
+  method = 'client_secret_basic',
+): Promise<{ issuer: string; stop: () => void }> {
   const name: string = 'oidc-provider';
   const { default: Provider } = (await import(name)) as { default: ProviderClass };
   const port = await freePort();
   const issuer = `http://127.0.0.1:${port}`;
   const provider = new Provider(issuer, {
-    clients: [{ client_id: 'holdfast', client_secret: 'se/cret', redirect_uris: [redirect] }],
+    clientAuthMethods: [method],
+    clients: [
+      {
+        client_id: 'holdfast',
+        client_secret: 'se/cret',
+        redirect_uris: [redirect],
+        token_endpoint_auth_method: method,
+      },
+    ],
     cookies: { keys: ['x'] },
     claims: { openid: ['sub'], profile: ['preferred_username', 'groups'], email: ['email'] },
     pkce: { required: () => true },
@@ -38,7 +50,7 @@ async function startProvider(redirect: string): Promise<{ issuer: string; stop: 
       claims: () => ({
         sub: accountId,
         preferred_username: accountId,
-        groups: groupsOf[accountId] ?? [],
+        groups: groupsOf[accountId],
       }),
     }),
     // Everybody has already agreed to what the console asks for.
@@ -152,6 +164,28 @@ describe('OpenID Connect', { timeout: 60_000 }, () => {
     const other = await console.ask('GET', path, { cookie });
     assert.equal(other.status, 403);
     assert.match(other.text, /HF-LOGIN-008.*state/);
+  });
+
+  test('a missing claim is named', async () => {
+    assert.match(
+      (await logIn('guest')).answer.text,
+      /HF-LOGIN-009: guest.*claim groups is missing/,
+    );
+    const overage = { sub: 'guest', _claim_names: { groups: 'src1' } };
+    assert.throws(() => visitorOf(settings, overage), /too many groups/);
+  });
+
+  test('a provider that takes the secret only in the body works, unless the secret is wrong', async (t) => {
+    const { issuer, stop } = await startProvider(
+      'https://ha.example.com/ha/console/oidc/callback',
+      'client_secret_post',
+    );
+    t.after(stop);
+    await console.agent.change({ oidc: { ...settings, issuer } });
+    const { answer } = await logIn('anna');
+    assert.equal(answer.status, 302, answer.text);
+    await console.agent.change({ oidc: { ...settings, issuer, clientSecret: 'wrong' } });
+    assert.match((await logIn('anna')).answer.text, /HF-LOGIN-008/);
   });
 
   test('a provider that does not answer is named', async () => {
