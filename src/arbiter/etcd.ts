@@ -6,11 +6,14 @@
  */
 import { readFile } from 'node:fs/promises';
 import { Agent as HttpAgent, type ClientRequest, request as httpRequest } from 'node:http';
-import { Agent as HttpsAgent, request as httpsRequest, type RequestOptions } from 'node:https';
+import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import type { Socket } from 'node:net';
+import { type ConnectionOptions, createSecureContext, type SecureContext } from 'node:tls';
+import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
 import type { ArbiterConfig } from '../config/index.ts';
 import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror-types.ts';
+import { systemBundle } from '../outbound.ts';
 import { isEqual, parseRecord, type RegisterQuestion, whyNotAsked } from './record.ts';
 import type { Register } from './register.ts';
 
@@ -24,6 +27,7 @@ export interface EtcdOptions {
 const maxAnswerBytes = 64 * 1024;
 /** HTTP status codes that show that nothing was changed: not understood, not allowed, or not found. */
 const refusals = new Set([400, 401, 403, 404, 405, 413]);
+const minVersion = 'TLSv1.2';
 
 const KeyValues = z.object({ kvs: z.array(z.object({ value: z.string().optional() })).optional() });
 /** An answer that is not from etcd (a proxy's `{}`, for example) must not count as an empty register. */
@@ -53,10 +57,12 @@ export class EtcdRegister implements Register {
   readonly #closing = new AbortController();
   readonly #agents = {
     http: new HttpAgent({ keepAlive: true }),
-    https: new HttpsAgent({ keepAlive: true, minVersion: 'TLSv1.2' }),
+    https: new HttpsAgent({ keepAlive: true, minVersion }),
   };
   /** Index of the last endpoint that answered. */
   #good = 0;
+  /** Parsing all authorities of the system blocks the agent for too long to do it for each connection. */
+  #system: { readonly files: object; readonly context: SecureContext } | null = null;
 
   constructor(options: EtcdOptions) {
     this.#options = options;
@@ -141,14 +147,21 @@ export class EtcdRegister implements Register {
    * Reads the files for each question, because they are renewed in place. Connections are reused only for the same
    * content.
    */
-  async #identity(): Promise<Pick<RequestOptions, 'ca' | 'cert' | 'key'>> {
+  async #identity(): Promise<ConnectionOptions> {
     const { caFile, certFile, keyFile } = this.#options.config;
     const read = (file: string | null) => (file === null ? undefined : readFile(file));
     const [ca, cert, key] = await Promise.all([read(caFile), read(certFile), read(keyFile)]);
-    return {
-      ...(ca === undefined ? {} : { ca }),
-      ...(cert === undefined || key === undefined ? {} : { cert, key }),
-    };
+    const own = cert === undefined || key === undefined ? {} : { cert, key };
+    if (ca !== undefined) return { ca, ...own };
+    const system = await read(systemBundle());
+    if (system === undefined) return own;
+    // Node.js ignores this variable once it is given authorities, and tolerates a missing file.
+    const extra = await read(process.env['NODE_EXTRA_CA_CERTS'] ?? null)?.catch(() => undefined);
+    const files = { ca: extra === undefined ? [system] : [system, extra], ...own };
+    if (this.#system === null || !isDeepStrictEqual(this.#system.files, files)) {
+      this.#system = { files, context: createSecureContext({ ...files, minVersion }) };
+    }
+    return { secureContext: this.#system.context, ...own };
   }
 
   /** Rejects with NoAnswer. */
@@ -156,7 +169,9 @@ export class EtcdRegister implements Register {
     const isTls = endpoint.startsWith('https:');
     const bytes = Buffer.from(JSON.stringify(body));
     const headers = { 'content-type': 'application/json', 'content-length': bytes.length };
-    const common = { method: 'POST', headers } as const;
+    // An answer takes three round trips, so an address is not abandoned while it could still give one in time.
+    const autoSelectFamilyAttemptTimeout = Math.max(250, Math.ceil(limitMs / 3));
+    const common = { method: 'POST', headers, autoSelectFamilyAttemptTimeout } as const;
     let outgoing: ClientRequest;
     try {
       const { http, https } = this.#agents;
@@ -202,9 +217,7 @@ export class EtcdRegister implements Register {
         incoming.on('end', () => {
           const text = Buffer.concat(chunks).toString('utf8');
           if (status !== 200) {
-            // In etcd 3.4, the gateway is off if a configuration file does not switch it on.
-            const why = status === 404 ? noGateway : `${status} ${reasonIn(text)}`;
-            fail(why, !refusals.has(status));
+            fail(whyRefused(status, reasonIn(text), isTls), !refusals.has(status));
             return;
           }
           clearTimeout(timer);
@@ -221,8 +234,20 @@ export class EtcdRegister implements Register {
   }
 }
 
-const noGateway =
-  'its JSON gateway is off: set enable-grpc-gateway: true in its configuration file, or start it with --enable-grpc-gateway';
+/** Explains the failures that only the gateway has, which are puzzling because `etcdctl` works. */
+function whyRefused(status: number, reason: string, isTls: boolean): string {
+  // In etcd 3.4, the gateway is off if a configuration file does not switch it on.
+  if (status === 404) {
+    return 'its JSON gateway is off: set enable-grpc-gateway: true in its configuration file, or start it with --enable-grpc-gateway';
+  }
+  if (/CommonName|user name is empty/.test(reason)) {
+    return 'it has users and roles (`etcdctl auth enable`), which Holdfast does not support: use an etcd without them, or another arbiter';
+  }
+  if (isTls && status === 503 && /connection|transport|certificate/.test(reason)) {
+    return `${status} ${reason}; if this lasts, check that the server certificate of etcd also has the usage clientAuth, which its JSON gateway needs`;
+  }
+  return `${status} ${reason}`;
+}
 
 /** Calls back when the first bytes of a request may be sent. Before that, there is no connection for them. */
 function onLeaving(outgoing: ClientRequest, isTls: boolean, leaves: () => void): void {

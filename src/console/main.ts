@@ -4,6 +4,7 @@
  */
 import { join } from 'node:path';
 import { HoldfastError } from '../errors.ts';
+import { allowDistantHosts } from '../outbound.ts';
 import { paths } from '../paths.ts';
 import { packageRoot } from '../version.ts';
 import { AgentLink } from './agent-link.ts';
@@ -16,6 +17,7 @@ function fail(cause: unknown): void {
   process.exit(1);
 }
 
+allowDistantHosts();
 const pages = new Pages(join(packageRoot, 'dist/page'));
 let server: ConsoleServer | null = null;
 let updated = Promise.resolve();

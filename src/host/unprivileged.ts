@@ -1,7 +1,8 @@
 /** Starts the programs of Holdfast that talk to strangers: without root, and behind everything else on the server. */
 import type { ChildProcess, StdioOptions } from 'node:child_process';
-import { existsSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
+import { systemBundle } from '../outbound.ts';
 import { start } from '../starting.ts';
 import type { Account } from './accounts.ts';
 
@@ -11,8 +12,6 @@ export const memoryFlags = ['--max-old-space-size=48', '--max-semi-space-size=1'
 const niceness = 10;
 /** When memory is short, the kernel ends this process before applications. */
 const oomScore = '800';
-/** Debian, then Red Hat. */
-const authorities = ['/etc/ssl/certs/ca-certificates.crt', '/etc/pki/tls/certs/ca-bundle.crt'];
 
 export function startUnprivileged(
   program: string,
@@ -33,8 +32,8 @@ export function startUnprivileged(
 
 /** Returns the setting with which Node.js also trusts the authorities of this server. */
 function systemAuthorities(): Readonly<Record<string, string>> {
-  const file = authorities.find((path) => existsSync(path));
-  return file === undefined ? {} : { NODE_EXTRA_CA_CERTS: file };
+  const file = systemBundle();
+  return file === null ? {} : { NODE_EXTRA_CA_CERTS: file };
 }
 
 function yieldToOthers(pid: number): void {

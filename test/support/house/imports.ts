@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import { type Finding, numbered, type Source } from './source.ts';
 
-const leafs = ['errors', 'paths', 'speaks', 'starting', 'version'];
+const leafs = ['errors', 'outbound', 'paths', 'speaks', 'starting', 'version'];
 const engines = ['native', 'config', ...leafs];
 const workers = ['arbiter', 'module', 'checkers', 'alerts', 'dns', 'aside'];
 const belowHost = ['core', ...engines, ...workers];
@@ -16,6 +16,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   core: [],
   sim: ['core'],
   errors: [],
+  outbound: [],
   paths: [],
   speaks: ['errors'],
   starting: [],

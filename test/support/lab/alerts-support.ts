@@ -23,7 +23,11 @@ export interface Received extends Message {
 }
 
 /** Starts the receiver and makes it the channel `hook`. Returns the list to which it adds the messages. */
-export async function receiveAlerts(cluster: LabCluster, attributes: string): Promise<Received[]> {
+export async function receiveAlerts(
+  cluster: LabCluster,
+  attributes: string,
+  name?: string,
+): Promise<Received[]> {
   const client = cluster.lab.clients[0] as Host;
   const { child } = await client.spawn([process.execPath, '-e', program]);
   assert.ok(child.stdout !== null);
@@ -36,7 +40,7 @@ export async function receiveAlerts(cluster: LabCluster, attributes: string): Pr
     }),
   );
   const first = cluster.hosts[0] as Host;
-  const json = { name: 'url', value: `http://${client.address()}:${hookPort}/` };
+  const json = { name: 'url', value: `http://${name ?? client.address()}:${hookPort}/` };
   await cluster.client(first).ask({ method: 'PUT', path: '/alerts/secret', json });
   const alerts = `<alerts ${attributes}><webhook name="hook" secret="url"/></alerts></cluster>`;
   const xml = first.readFile('/etc/holdfast/cluster.xml').replace('</cluster>', alerts);

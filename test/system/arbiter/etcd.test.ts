@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { createServer, type Server } from 'node:http';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer as createRelay } from 'node:net';
@@ -10,6 +11,7 @@ import type { Register } from '../../../src/arbiter/register.ts';
 import { checks, first, next } from '../../support/arbiter/contract.ts';
 import { clusterId, EtcdWorld, noEtcd } from '../../support/arbiter/etcd-world.ts';
 import { makeAuthority, writeKeyFiles } from '../../support/arbiter/witness-world.ts';
+import { skip } from '../../support/lab/support.ts';
 
 describe('a register in etcd', { skip: noEtcd }, () => {
   for (const { name, run } of checks) {
@@ -124,7 +126,87 @@ describe('a register in etcd', { skip: noEtcd }, () => {
       assert.equal(answer.outcome, 'unreachable', JSON.stringify(wrong));
     }
   });
+
+  it('trusts the authorities of the system, wherever that keeps them, and no others', {
+    skip,
+  }, async (t) => {
+    const files = selfSigned((await folderOf(t)).path, 'serverAuth,clientAuth');
+    const world = await EtcdWorld.make(t, () => files);
+    assert.equal((await world.client({ caFile: null }).read('db')).outcome, 'unreachable');
+    const config = { ...files, caFile: null, endpoints: [world.endpoint], prefix: '/' };
+    const program = `import('${new URL('../../../src/arbiter/etcd.js', import.meta.url).href}').then(async ({ EtcdRegister }) => {
+      const register = new EtcdRegister(${JSON.stringify({ config, clusterId, timeLimitMs: 20_000 })});
+      console.log((await register.read('db')).outcome);
+      await register.close();
+    })`;
+    for (const bundle of [
+      'ssl/certs/ca-certificates.crt',
+      'ssl/ca-bundle.pem',
+      'pki/ca-trust/extracted/pem/tls-ca-bundle.pem',
+    ]) {
+      const script = `mount -t tmpfs none /etc && install -D ${files.caFile} /etc/${bundle} && exec env -i "$@"`;
+      const said = execFileSync('unshare', [
+        '-m',
+        'sh',
+        '-c',
+        script,
+        'sh',
+        process.execPath,
+        '-e',
+        program,
+      ]);
+      assert.equal(String(said), 'record\n', bundle);
+    }
+  });
+
+  it('names the usage that the gateway misses in the certificate of etcd', async (t) => {
+    const server = selfSigned((await folderOf(t)).path, 'serverAuth');
+    const client = selfSigned((await folderOf(t)).path, 'clientAuth');
+    const world = await EtcdWorld.make(t, () => ({ ...server, caFile: client.caFile }));
+    const answer = await world.client({ ...client, caFile: server.caFile }).read('db');
+    assert.match(JSON.stringify(answer), /usage clientAuth/);
+  });
+
+  it('says that users and roles are not supported', async (t) => {
+    const files = selfSigned((await folderOf(t)).path, 'serverAuth,clientAuth');
+    const world = await EtcdWorld.make(t, () => files);
+    const curl = [
+      '-sSf',
+      '--cacert',
+      files.caFile,
+      '--cert',
+      files.certFile,
+      '--key',
+      files.keyFile,
+    ];
+    for (const [path, body] of Object.entries({
+      'user/add': { name: 'root', password: 'secret' },
+      'role/add': { name: 'root' },
+      'user/grant': { user: 'root', role: 'root' },
+      enable: {},
+    })) {
+      execFileSync('curl', [
+        ...curl,
+        '-d',
+        JSON.stringify(body),
+        `${world.endpoint}/v3/auth/${path}`,
+      ]);
+    }
+    assert.match(JSON.stringify(await world.open(0).read('db')), /has users and roles/);
+  });
 });
+
+function selfSigned(folder: string, usages: string) {
+  const [certFile, keyFile] = [`${folder}/cert.pem`, `${folder}/key.pem`];
+  const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=etcd';
+  const extensions = `-addext subjectAltName=IP:127.0.0.1 -addext extendedKeyUsage=${usages}`;
+  execFileSync(
+    'openssl',
+    `${request} ${extensions} -out ${certFile} -keyout ${keyFile}`.split(' '),
+    { stdio: 'pipe' },
+  );
+  return { caFile: certFile, certFile, keyFile };
+}
 
 async function folderOf(t: TestContext): Promise<{ readonly path: string }> {
   const { mkdtemp, rm } = await import('node:fs/promises');
