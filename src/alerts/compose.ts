@@ -178,7 +178,8 @@ export class Composer {
   /** A silence of a whole server also covers what its absence means for the others, unless a service suffers. */
   #isSilenced(fact: Fact): boolean {
     const { follows, isNotice } = kindOf(fact.id);
-    const isExpected = fact.cause !== null && (follows === 'muted' || isNotice === true);
+    const isHarmless = follows === 'muted' || follows === 'expected' || isNotice === true;
+    const isExpected = fact.cause !== null && isHarmless;
     const { isSilenced } = this.#now;
     return isSilenced(fact) || (isExpected && isSilenced({ key: `${fact.cause}/`, code: '' }));
   }
@@ -293,7 +294,7 @@ export class Composer {
       severity: severities[worst] ?? fact.severity,
       module: (sent?.fact ?? head).module,
       text: head.text.slice(0, sentenceChars),
-      story: others.slice(0, storyMax).map(({ text }) => text.slice(0, sentenceChars / 4)),
+      story: linesOf(others),
       hint: kindOf(head.id).isNotice === true ? fact.hint : head.hint,
       sinceWallMs: (sent?.fact ?? fact).sinceWallMs,
       wallMs: kind === 'notice' ? fact.sinceWallMs : wallMs,
@@ -311,6 +312,19 @@ export class Composer {
     const covers = parts.filter((one) => kindOf(one.id).follows !== 'muted').map(partName);
     return { message, to, covers, origin: 'own' };
   }
+}
+
+/** Returns the lines of a story. If there are too many, those that need an operator stay, and the rest are counted. */
+function linesOf(facts: readonly Fact[]): string[] {
+  const line = ({ text }: Fact): string => text.slice(0, sentenceChars / 4);
+  if (facts.length <= storyMax) return facts.map(line);
+  const weight = ({ id }: Fact): number => {
+    const { follows, isNotice } = kindOf(id);
+    if (follows === 'muted' || isNotice === true) return 0;
+    return follows === 'expected' ? 1 : 2;
+  };
+  const told = facts.toSorted((one, other) => weight(other) - weight(one)).slice(0, storyMax - 1);
+  return [...told.map(line), `\`holdfast events\` shows ${facts.length - told.length} more.`];
 }
 
 const rankOf = ({ severity }: Fact): number => severities.indexOf(severity);

@@ -18,8 +18,9 @@ export interface AlertKind {
   /**
    * What becomes of it while the server that it depends on is silent. `muted`: it is not sent. `joins`: it is a part
    * of the message about that server, or is sent by itself if it comes later. `leads`: it is also the headline there.
+   * `expected`: it joins, unless that server is silenced.
    */
-  readonly follows?: 'muted' | 'joins' | 'leads';
+  readonly follows?: 'muted' | 'expected' | 'joins' | 'leads';
   readonly isNotice?: true;
 }
 
@@ -234,6 +235,13 @@ const servers: readonly AlertKind[] = [
     meaning: 'The agent of the installed version does not come up, and the former one continues.',
     hint: '`journalctl -u holdfast` shows the cause. Install a corrected version, or try again with `holdfast upgrade agent`.',
   },
+  {
+    number: 149,
+    id: 'peer.{peer}.off',
+    meaning: 'A fenced server could not be switched on again.',
+    hint: 'Switch {peer} on by hand, and repair its power switch.',
+    follows: 'joins',
+  },
   { number: 199, id: 'test', meaning: 'This is a test.', hint: 'Nothing is wrong.', hold: 'none' },
 ];
 
@@ -241,7 +249,7 @@ type Row = readonly [number, string, string, string, Partial<AlertKind>?];
 
 // biome-ignore format: This is a table.
 const moduleRows: readonly Row[] = [
-  [219, 'distant.{node}.lost', 'A distant copy is not connected.', 'Check {node} and the line to it.', { follows: 'muted' }],
+  [219, 'distant.{node}.lost', 'A distant copy is not connected.', 'Check {node} and the line to it.', { follows: 'expected' }],
   [220, 'distant.{node}.refused', 'A distant copy is refused.', 'Run `holdfast why {module}` on {node}.'],
   [201, 'takeover', 'The other server of a mirror has taken over after a failure.', '`holdfast why {module}` shows the state, and `holdfast events` the cause.', { isNotice: true, follows: 'leads' }],
   [202, 'rebalanced', 'The other servers of a farm answer the clients of a lost one. This is only sent as a part of the message about that server.', 'Nothing needs to be done for the clients.', { isNotice: true, follows: 'muted' }],
@@ -250,7 +258,7 @@ const moduleRows: readonly Row[] = [
   [205, 'resynced', 'Both servers of a mirror have all data again.', 'Nothing needs to be done.', { isNotice: true }],
   [206, 'refused', 'A mirror has no primary, and this server does not take over.', why, { hold: 'short', follows: 'leads' }],
   [207, 'peer', 'The servers of a mirror are not connected. On the primary, synchronous writes wait.', why, { hold: 'short', follows: 'leads' }],
-  [208, 'alone', 'A mirror has lost its redundancy: new changes exist on one server only.', 'Start the module on the other server. It is then brought up to date by itself.', { follows: 'muted' }],
+  [208, 'alone', 'A mirror has lost its redundancy: new changes exist on one server only.', 'Start the module on the other server. It is then brought up to date by itself.', { follows: 'expected' }],
   [209, 'arbiter', 'The arbiter of a mirror cannot be used.', 'Repair the arbiter: without it, a failure would not be survived.', { shared: 'cluster/module.{module}.arbiter' }],
   [210, 'local', 'The copy of a mirror on this server has failed.', why, { hold: 'none' }],
   [211, 'disk', 'The disk of a mirror does not respond.', 'Look at `dmesg`, and repair the disk.', { hold: 'short' }],

@@ -7,6 +7,7 @@
  */
 import { accessSync, closeSync, constants, fstatSync, openSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { decodeText } from '../config/text.ts';
 import { start } from '../starting.ts';
 
@@ -24,7 +25,9 @@ const searchPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 const fileMax = 64 * 1024;
 /** Maximum length of an agent's output that is kept. */
 const saidMax = 500;
+const isOn = 0;
 const isOff = 2;
+const statusPauseMs = 500;
 const isAgent = /^agent=/i;
 const isAction = /^action=/i;
 const isAddress = /^(ip|ipaddr)=/;
@@ -179,10 +182,18 @@ export async function powerOff(
   targets: readonly PowerSwitch[],
   limitMs: number,
 ): Promise<string | null> {
+  const untilMs = performance.now() + limitMs;
   const offs = await runAll(targets, 'off', limitMs);
   // Ask only after all of them were switched off: an agent may report "off" for an outlet that another one has
   // switched on since.
-  const statuses = await runAll(targets, 'status', limitMs);
+  let statuses = await runAll(targets, 'status', limitMs);
+  // Agents stop waiting after their own `power_timeout`, although a slow switch may still be at work.
+  const isSlow = ({ code }: Outcome, n: number): boolean =>
+    code === isOn && /timed out/i.test(offs[n]?.said ?? '');
+  while (statuses.some(isSlow) && performance.now() + statusPauseMs < untilMs) {
+    await pause(statusPauseMs);
+    statuses = await runAll(targets, 'status', limitMs);
+  }
   const faults = targets.flatMap((target, n) => {
     const [off, status] = [offs[n], statuses[n]];
     if (off === undefined || status === undefined) return [`${target.program} was not run`];

@@ -74,11 +74,13 @@ export class FenceRegister implements Register {
   close(): Promise<void> {
     this.#isClosed = true;
     clearInterval(this.#meeting);
+    this.#ports.staysOff?.(this.#peer, null);
     return Promise.resolve();
   }
 
   /** Contacts the other server. A file that cannot be read is reported when a question is asked. */
   #meet(): void {
+    if (!this.#ports.isSilent(this.#peer)) this.#ports.staysOff?.(this.#peer, null);
     try {
       void this.#open().meet(performance.now() + meetMs);
     } catch {
@@ -163,11 +165,13 @@ export class FenceRegister implements Register {
    * with this one.
    */
   async #switchOn(): Promise<void> {
+    let why: string | null;
     try {
-      await powerOn(this.#switches(), this.#config.timeoutMs);
-    } catch {
-      // The file could be read a moment ago. If switching on fails, an operator has to do it.
+      why = await powerOn(this.#switches(), this.#config.timeoutMs);
+    } catch (error) {
+      why = error instanceof Error ? error.message : String(error);
     }
+    if (!this.#isClosed) this.#ports.staysOff?.(this.#peer, why);
   }
 
   #load(): MemberState {

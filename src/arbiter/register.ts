@@ -54,6 +54,8 @@ export interface RegisterPorts {
   readonly runFolder: string;
   /** For `fence`: returns true if a node is silent on all networks. */
   readonly isSilent: (node: number) => boolean;
+  /** For `fence`: reports why a fenced node could not be switched on again, or null if that no longer matters. */
+  readonly staysOff?: (node: number, why: string | null) => void;
   /** Every question is answered within this time. Only a witness has its own limit (witnessLimitMs). */
   readonly timeLimitMs: number;
   /**

@@ -116,7 +116,10 @@ function sentence(
 ): string {
   const waited = `clients waited ${seconds(ms)}`;
   const silence = parts.find((part) => part.kind === 'silence');
-  const why = silence === undefined ? cause : `${from} was silent for ${seconds(silence.ms)}`;
+  const why =
+    silence === undefined
+      ? cause
+      : `${from} stopped answering, which was noticed after ${seconds(silence.ms)}`;
   const because = why === '' ? '' : `: ${why}`;
   if (kind === 'handover') return `${from} handed the service over to ${node} at ${at}; ${waited}`;
   if (kind === 'restart') {

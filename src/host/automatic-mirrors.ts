@@ -194,6 +194,8 @@ export class AutomaticMirrors {
     if (this.#registerOf === text) return this.#register;
     void this.#register?.close();
     this.#registerOf = text;
+    const nameOf = (node: number): string =>
+      nodes.find(({ id }) => id === node)?.name ?? `node ${node}`;
     this.#register =
       arbiter === null
         ? null
@@ -206,7 +208,11 @@ export class AutomaticMirrors {
             isSilent: (node) => exchange.peerNews(node)?.reach === 'silent',
             timeLimitMs: arbiterLimitMs,
             ask: (node, question, limitMs) => exchange.registers.ask(node, question, limitMs),
-            nameOf: (node) => nodes.find(({ id }) => id === node)?.name ?? `node ${node}`,
+            nameOf,
+            staysOff: (node, why) => {
+              const message = `${nameOf(node)} was fenced, and could not be switched on again: ${why}`;
+              this.#options.alert(`peer.${node}.off`, why !== null, 'critical', message);
+            },
           });
     return this.#register;
   }

@@ -15,7 +15,7 @@ export interface Notice {
 
 export interface NoteworthyPorts {
   readonly agent: Pick<Agent, 'node' | 'status' | 'events' | 'why'>;
-  readonly alerts: Pick<Alerts, 'set'>;
+  readonly alerts: Pick<Alerts, 'set' | 'get'>;
   isLost(node: string): boolean;
   /** Returns false if there is no channel, so that notices would go nowhere. */
   isHeard(): boolean;
@@ -77,11 +77,21 @@ export class Noteworthy {
       const isOpening = pair?.role === 'primary' && pair.phase !== 'prim';
       if (isLeft && refusal === null && (isOpening || pair.role === 'secondary'))
         this.isBusy = true;
+      if (isLeft && this.#awaitsEngine(status)) this.isBusy = true;
       if (!this.#ports.isHeard()) continue;
       if (readiness === 'Ready' && pair?.vip?.open !== false && unread.delete(name))
         this.#tellTakeovers(status);
       this.#tellResync(status);
     }
+  }
+
+  /** The engine reports the lost redundancy a moment after the takeover, and both belong in the same message. */
+  #awaitsEngine({ name, state, replica }: ModuleStatus): boolean {
+    return (
+      state === 'ALONE' &&
+      replica?.alone === true &&
+      !this.#ports.alerts.get(`module.${name}.alone`)
+    );
   }
 
   /** The other server sees only an orderly handover, so the cause has to be reported from here. */

@@ -160,6 +160,23 @@ describe('a mirror whose servers fence each other', { skip, timeout: 600_000 }, 
     await mirror.assertWritten(a, count, 'cut');
   });
 
+  test('a server that cannot be switched on again is reported until it is back', async () => {
+    const alert = async () =>
+      (await mirror.cluster.client(b).status()).alerts.find(({ id }) => id.endsWith('.off'));
+    writeFileSync(strip.file(a, 'on-fails'), 'the outlet is locked');
+    await a.power();
+    const { message } = await eventually('the alert', async () => (await alert()) ?? null, longMs);
+    assert.match(
+      message,
+      /s1 was fenced, and could not be switched on again: .*the outlet is locked/,
+    );
+    rmSync(strip.file(a, 'on-fails'));
+    await strip.set(a, true);
+    await mirror.settled(longMs);
+    await met(b);
+    await eventually('its end', async () => ((await alert()) === undefined ? true : null));
+  });
+
   test('both lose their power: neither goes first before it has spoken with the other', async () => {
     const from = strip.orders.length;
     await strip.blackout();

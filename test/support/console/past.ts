@@ -82,7 +82,7 @@ const lost = takeover(
   'db1',
   'db2',
   4.9,
-  'db2 took over from db1 at 14:03:07: db1 was silent for 1.2 s; clients waited 3.4 s',
+  'db2 took over from db1 at 14:03:07: db1 stopped answering, which was noticed after 1.2 s; clients waited 3.4 s',
   [
     { kind: 'silence', text: 'db1 was silent', ms: 1203 },
     { kind: 'decision', text: 'the arbiter was asked for its decision', ms: 38 },

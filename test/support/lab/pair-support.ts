@@ -73,7 +73,8 @@ while read -r line; do case $line in plug=*) plug=\${line#plug=};; action=*) act
 state() { cat "${path}/$plug.power" 2>/dev/null; }
 case $action in
 status) case $(state) in on) exit 0;; off) exit 2;; esac; exit 1;;
-on|off) echo "$action" >"${path}/$plug.order"; while [ "$(state)" != "$action" ]; do sleep 0.05; done;;
+on|off) cat "${path}/$plug.$action-fails" 2>/dev/null && exit 1
+  echo "$action" >"${path}/$plug.order"; while [ "$(state)" != "$action" ]; do sleep 0.05; done;;
 esac
 `;
   writeFileSync(agent, script, { mode: 0o755 });

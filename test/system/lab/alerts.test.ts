@@ -62,6 +62,7 @@ describe('the alerts of a mirror', { skip, timeout: 240_000 }, () => {
     const story = await arrives('begin', 's1/silent');
     t.diagnostic(`after ${(story.receivedMs - pulledMs).toFixed(0)} ms: ${story.text}`);
     assert.match(story.text, /^db: s2 took over from s1 at .*; clients waited \d+\.\d s$/);
+    assert.match(story.story.join('\n'), /db: it runs alone/);
     // Longer than the hold-down of what follows from it.
     await delay(11_000);
     assert.deepEqual(received, [story]);

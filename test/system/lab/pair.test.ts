@@ -47,7 +47,7 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
     }
   }
   const takeover = (): string =>
-    `${b.name} took over from ${a.name} at [^;]+: ${a.name} was silent for [\\d.]+ s; clients waited [\\d.]+ s`;
+    `${b.name} took over from ${a.name} at [^;]+: ${a.name} stopped answering, which was noticed after [\\d.]+ s; clients waited [\\d.]+ s`;
   const answerers = ({ servers }: LoadStats): string[] =>
     Object.keys(servers).filter((server) => (servers[server] ?? 0) > 0);
 

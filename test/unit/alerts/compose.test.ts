@@ -333,6 +333,28 @@ describe('a lost server', () => {
     ]);
   });
 
+  test('does not hide a loss of redundancy that comes after its message', () => {
+    const world = new World();
+    const [s0, s1] = world.servers;
+    world.lose(s0);
+    assert.deepEqual(world.pass(5 * second), ['begin s0/silent by s1']);
+    s1.raise('module.db.alone');
+    assert.deepEqual(world.pass(minute), ['begin s1/module.db.alone by s1']);
+  });
+
+  test('with many modules has what needs an operator in its message, and the rest counted', () => {
+    const world = new World();
+    const [s0, s1] = world.servers;
+    world.lose(s0);
+    for (let at = 0; at < 30; at++) s1.notice(`module.web${at}.rebalanced`, 's0');
+    s1.raise('module.db.alone');
+    const story = world.messages(minute)[0]?.story ?? [];
+    assert.deepEqual(
+      [story[0], story.at(-1)],
+      ['module.db.alone', '`holdfast events` shows 12 more.'],
+    );
+  });
+
   test('that is silenced causes no message, unless a service suffers', () => {
     const world = new World();
     const [s0, s1, s2] = world.servers;

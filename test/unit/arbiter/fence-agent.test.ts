@@ -50,6 +50,15 @@ test('an agent that fails may have switched it off all the same', async (t) => {
   assert.equal(await powerOff(readSwitches(conf), longMs), null);
 });
 
+test('a switch that outlasts the patience of its agent has the whole time limit', async (t) => {
+  const givesUp =
+    '[ $action = off ] && echo "Failed: Timed out waiting to power OFF" && sleep 0.1 && exit 1';
+  const slow = setup(t, `${givesUp}\n[ -e $0.asked ] && exit 2; touch $0.asked`);
+  assert.equal(await powerOff(readSwitches(slow.conf), longMs), null);
+  const stuck = setup(t, `${givesUp}\nexit 0`);
+  assert.notEqual(await powerOff(readSwitches(stuck.conf), 700), null);
+});
+
 for (const [what, script, says] of [
   ['still on', 'exit 0', /off: done; status: it is on/],
   ['not known', 'echo "no session" >&2; exit 1', /status: exit 1, no session/],

@@ -98,7 +98,8 @@ describe('the last change of a mirror', () => {
     s2.add(10.8, 'peer', 's1 is suspect', { suspectMs: 800, heardMs: 10_000 });
     rise(s2, 11);
     s1.reboot(20).move(21, 'prestart waiting secondOpening second', '', 3);
-    const text = 's2 took over from s1 at 12: s1 was silent for 0.8 s; clients waited 2.0 s';
+    const text =
+      's2 took over from s1 at 12: s1 stopped answering, which was noticed after 0.8 s; clients waited 2.0 s';
     assertBothTell(s1, s2, text);
     assert.equal(
       s1.last()?.text,
@@ -162,7 +163,7 @@ describe('the last change of a farm', () => {
       'the farm lost s2 at 10.25: no heartbeat arrived',
     );
     const lost =
-      's1 took over clients of s2 at 10.3: s2 was silent for 0.2 s; clients waited 0.3 s';
+      's1 took over clients of s2 at 10.3: s2 stopped answering, which was noticed after 0.2 s; clients waited 0.3 s';
     assert.equal(s1.add(10.3, 'view', '', { tookOver: ['s2'] }).last()?.text, lost);
     assert.equal(s1.view(60, 's1', 's2').last()?.text, `s2 returned at 60, after ${lost}`);
   });

@@ -57,7 +57,7 @@ describe('takeovers of a mirror', () => {
     assert.equal((found?.endedWallMs ?? 0) - (found?.beganWallMs ?? 0), 1568);
     assert.equal(
       found?.text,
-      's2 took over from s1 at 14:03:07: s1 was silent for 1.0 s; clients waited 1.6 s',
+      's2 took over from s1 at 14:03:07: s1 stopped answering, which was noticed after 1.0 s; clients waited 1.6 s',
     );
   });
 
@@ -175,7 +175,10 @@ describe('takeovers of a farm', () => {
       ['decision', 10],
       ['address', 2],
     ]);
-    assert.match(found?.text ?? '', /^s2 took over clients of s3 .* s3 was silent for 0\.2 s/);
+    assert.match(
+      found?.text ?? '',
+      /^s2 took over clients of s3 .* s3 stopped answering, which was noticed after 0\.2 s/,
+    );
   });
 
   test('the journal of an older version, which does not have the members', () => {
