@@ -58,6 +58,16 @@ export function balancingRival(state: FarmState, conflicting: readonly number[])
   return conflicting.find(hasPriority) ?? null;
 }
 
+/** Returns true if these nodes are ready to serve every group that this node serves. */
+export function canStandIn(state: FarmState, nodes: readonly number[]): boolean {
+  const { me, groups } = state.config;
+  const ready = nodes.filter((node) => isAboutToServe(state, node));
+  const isCovered = (g: number): boolean => ready.some((node) => powerOf(state, node, g) > 0);
+  return (
+    ready.length > 0 && groups.every((_group, g) => powerOf(state, me, g) === 0 || isCovered(g))
+  );
+}
+
 function isAboutToServe(state: FarmState, node: number): boolean {
   const peer = peerOf(state, node);
   const { ready, draining } = summaryFlag;

@@ -1,5 +1,6 @@
 /** How a server becomes primary: it swaps in a new epoch, then waits until the old lease has expired. */
 import { askRead, askSwap, isBusy } from './mirror-arbiter.ts';
+import { noteLinkless } from './mirror-noted.ts';
 import { promote, waitingToPrimOpening } from './mirror-phase.ts';
 import {
   isPrimary,
@@ -87,6 +88,7 @@ export function granted(work: Work, record: ArbiterRecord): void {
   // however long the effects before the request took.
   work.dissentMs = work.nowMs;
   setGrace(work, before);
+  if (isSecondary(work)) noteLinkless(work);
   const ordered = work.order === 'prim' || work.order === 'primforce';
   promise(work, record, ordered ? me : (work.durable.home ?? me));
   const why = `epoch ${record.epoch} granted, after ${

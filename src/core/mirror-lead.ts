@@ -4,6 +4,9 @@
  */
 import { askRead, askSwap } from './mirror-arbiter.ts';
 import { preferred, renew } from './mirror-claim.ts';
+import { givesWay, hasOffer } from './mirror-links.ts';
+import { automatic } from './mirror-loops.ts';
+import { noLinkText } from './mirror-messages.ts';
 import { goDown } from './mirror-phase.ts';
 import {
   blame,
@@ -39,6 +42,7 @@ export function decidePrimary(work: Work): void {
     if (isPrimary(work) && work.pendingDown === null) handOver(work, 'its copy has failed');
     return;
   }
+  leaveIfUnfit(work);
   const gone = goneCause(work);
   if (gone !== null && needsPeer(work, record)) return goAlone(work, record, gone);
   if (work.asked !== null || work.pendingDown !== null || !isPrimary(work)) return;
@@ -52,6 +56,19 @@ export function decidePrimary(work: Work): void {
   }
   swapHome(work, record);
   if (!isSet(work, 'look')) setTimer(work, 'look', work.config.timing.lookMs);
+}
+
+/** Ends the service if a check forbids it here, or if more clients reach the other server. Neither needs the arbiter. */
+function leaveIfUnfit(work: Work): void {
+  const { hold } = work;
+  if (!isPrimary(work) || work.pendingDown !== null) return;
+  if (hold !== null) {
+    return goDown(work, { ...automatic(work, 'stopwait', hold), forHold: true }, hold);
+  }
+  if (!hasOffer(work) || swapObstacle(work) !== null) return;
+  const by = `it has ${noLinkText(work.links)}`;
+  say(work, 'check', `handing over to ${peerName(work)}: ${by}`, { action: 'swap', by });
+  handOver(work, by);
 }
 
 /**
@@ -109,6 +126,7 @@ function goAlone(work: Work, record: ArbiterRecord, cause: string): void {
     blame(work, `${cause}, and the arbiter does not answer: the lease expired`);
     return goDown(work, { after: 'wait', action: 'stopwait', forced: false }, 'the lease expired');
   }
+  if (givesWay(work)) return;
   if (!rules.aloneNeedsSwap) {
     work.durable = { ...work.durable, record: { ...record, inSync: [me] } };
     return beAlone(work, record.epoch);
@@ -185,6 +203,10 @@ export function swapObstacle(work: MirrorState): string | null {
  * serve afterwards. A swap by a rule is still tried, because the fault may be this server's own network.
  */
 export function plannedSwapObstacle(work: MirrorState): string | null {
+  const links = work.peer.status?.links ?? work.links;
+  if (links.down.length > work.links.down.length) {
+    return `${peerName(work)} would not become primary: it has ${noLinkText(links)}`;
+  }
   const why = work.arbiterBad ?? work.arbiterWhy;
   return swapObstacle(work) ?? (why === null ? null : `the arbiter cannot be used: ${why}`);
 }
@@ -198,6 +220,7 @@ export function handOver(work: Work, why: string): void {
 function swapHome(work: Work, record: ArbiterRecord): void {
   if (work.phase !== 'prim' || work.swapTried || work.asked !== null) return;
   if (preferred(work, record) !== work.config.peer || plannedSwapObstacle(work) !== null) return;
+  if (isSet(work, 'peerLink')) return;
   if (shownOf(work).readiness !== 'Ready' || work.peer.status?.readiness !== 'Ready') return;
   work.swapTried = true;
   say(work, 'check', 'Transition SWAP from defaultprim', { epoch: record.epoch });

@@ -1,6 +1,20 @@
 /** What the agents of a mirror tell each other. src/host/automatic-wire.ts checks it on arrival. */
 import type { ArbiterRecord, CopyState, Readiness, ShownState } from './mirror-types.ts';
 
+/** The links of a server to the clients (mirror-links.ts). */
+export interface Links {
+  /** The device of each watched `<interface>` that has no link. */
+  readonly down: readonly string[];
+  /** The device of the replication has no link either. */
+  readonly cutsStream: boolean;
+  readonly inMaintenance: boolean;
+}
+
+export const allLinked: Links = { down: [], cutsStream: false, inMaintenance: false };
+
+export const noLinkText = ({ down }: Links): string =>
+  `no link on ${[...new Set(down)].join(', ')}`;
+
 /**
  * The complete state of a server, sent on each change, every statusMs, and when the peer says hello. A message that
  * arrives late costs time, but does no other harm.
@@ -30,6 +44,9 @@ export interface StatusMessage {
   readonly refuses: string | null;
   /** Why a primary cannot write, if its disk does not respond. The other server may then take over, if it can. */
   readonly stalled: string | null;
+  readonly links: Links;
+  /** The secondary has more links than the primary and reaches the arbiter, so it offers to take over. */
+  readonly offers: boolean;
   readonly home: number | null;
   readonly failover: boolean;
   /** Length of the sender's lease of the virtual IP. The two configurations may differ for a while. */

@@ -1,4 +1,5 @@
 /** Records the moments of a takeover that no transition of this server shows (takeovers.ts reads them). */
+import { noLinkText } from './mirror-messages.ts';
 import { isAnswering, isSet, peerName, say, type Work } from './mirror-state.ts';
 import type { StatusMessage } from './mirror-types.ts';
 
@@ -7,6 +8,14 @@ export function noteAnswer(work: Work): void {
   if (work.phase !== 'primGate' || !isSet(work, 'grace') || !isAnswering(work)) return;
   const text = `the application answers; the virtual IP opens when the lease of ${peerName(work)} has ended`;
   say(work, 'check', text, { answered: true });
+}
+
+/** Records that this server takes over from one with fewer links, whose clients have already been waiting. */
+export function noteLinkless(work: Work): void {
+  const links = work.peer.status?.links ?? work.links;
+  if (links.down.length <= work.links.down.length) return;
+  const primary = peerName(work);
+  say(work, 'peer', `${primary} had ${noLinkText(links)}`, { primary, service: 'linkless' });
 }
 
 const isServing = ({ role, readiness }: StatusMessage): boolean =>

@@ -170,19 +170,13 @@ function onAutomatic(
   }
 }
 
-/** Handles `wait` of a checker: nothing runs here until the hold is lifted. */
+/** Handles `wait` of a checker. It forbids only the primary role, which `decidePrimary` ends. */
 export function onHold(work: Work, why: string | null): void {
-  const was = work.hold;
   work.hold = why;
   // Nothing has been stopped yet, so cancel the stop.
   if (why === null && work.pendingDown?.forHold === true) {
     work.leaving = false;
     work.pendingDown = null;
-  }
-  if (why === null || was !== null || !isUp(work)) return;
-  // A stop that is already pending leads to a phase that respects the hold.
-  if (work.pendingDown === null) {
-    goDown(work, { ...automatic(work, 'stopwait', why), forHold: true }, why);
   }
 }
 

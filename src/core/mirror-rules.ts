@@ -42,6 +42,12 @@ export interface MirrorRules {
   readonly consentEndsFirst: boolean;
   /** Core: while the peer could claim, the lease of the primary depends on its consent. */
   readonly leaseNeedsConsent: boolean;
+  /** Core, for the service only: a hold forbids the primary role, but not that of the secondary. */
+  readonly heldServerFollows: boolean;
+  /** Core, for the service only: a missing link moves it only to a server that has more links. */
+  readonly moveNeedsMoreLinks: boolean;
+  /** Core, for the service only: a secondary offers to take over only after the arbiter has answered it. */
+  readonly offerNeedsArbiter: boolean;
   /** Core: the address opens only when the grace period is over, however late the claim came. */
   readonly openNeedsGrace: boolean;
   /** Core: the heartbeats say who holds the epoch, which ends a lease that a stopped clock has kept valid. */
@@ -68,6 +74,9 @@ export const mirrorRules: MirrorRules = {
   olderCopyWaits: true,
   consentEndsFirst: true,
   leaseNeedsConsent: true,
+  heldServerFollows: true,
+  moveNeedsMoreLinks: true,
+  offerNeedsArbiter: true,
   openNeedsGrace: true,
   laterEpochEndsLease: true,
 };

@@ -4,6 +4,8 @@
  */
 import { askRead } from './mirror-arbiter.ts';
 import { claim, granted, waitsFor } from './mirror-claim.ts';
+import { hasJustLostLink, mustReplace, prepareOffer } from './mirror-links.ts';
+import { noLinkText } from './mirror-messages.ts';
 import { goDown, secondToLeave } from './mirror-phase.ts';
 import {
   clearTimer,
@@ -73,6 +75,9 @@ function trust(work: Work): void {
   work.dissentMs = null;
   // The primary repairs a bad register, and only another look shows that it has done so.
   if (work.arbiterBad !== null) return askRead(work);
+  // The arbiter may have been lost with a cable. Its alert ends only with an answer.
+  if (work.arbiterWhy !== null) return askRead(work);
+  prepareOffer(work);
   // An unanswered claim may still take effect, so keep reading the register until another epoch has made it void.
   if (work.unsure.length === 0) return;
   if (!work.read) askRead(work);
@@ -84,8 +89,11 @@ function suspect(work: Work, cause: string, released: boolean): void {
   work.suspecting = true;
   work.read = false;
   work.out.cause = cause;
-  if (released) return;
-  if (!hasEnded(work)) return setTimer(work, 'headStart', work.config.timing.headStartMs);
+  if (released || mustReplace(work)) return;
+  const { headStartMs, linkMs } = work.config.timing;
+  // If the primary has lost its link as well, it waits before it continues alone.
+  const waitMs = headStartMs + (hasJustLostLink(work) ? linkMs : 0);
+  if (!hasEnded(work)) return setTimer(work, 'headStart', waitMs);
   say(work, 'check', `the agent of ${peerName(work)} has ended, so it gets no head start`);
 }
 
@@ -122,6 +130,7 @@ function lostCause(work: Work, record: ArbiterRecord): string | null {
   if (status !== null && status.stalled !== null && work.durable.failover) {
     return `${peer} cannot write: ${status.stalled}`;
   }
+  if (status !== null && mustReplace(work)) return `${peer} has ${noLinkText(status.links)}`;
   if (status !== null && status.role === 'none' && reach === 'both') {
     return `${peer} is ${status.state}`;
   }

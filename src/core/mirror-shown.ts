@@ -1,4 +1,5 @@
 /** Names the state of a mirror, for people and scripts. */
+import { noLinkText } from './mirror-messages.ts';
 import { has, isAnswering, isPrimaryYet, isSecondaryYet, isWhole } from './mirror-state.ts';
 import type { MirrorAction, MirrorState, Phase, Readiness, ShownState } from './mirror-types.ts';
 
@@ -104,6 +105,18 @@ export function namesakeOf(state: MirrorState): string | null {
   return wasAnswered && durable.record?.primary === config.me ? refusal : null;
 }
 
+/** Returns the sentence about the missing links of a running mirror, or null if none is missing. */
+export function linkWhy({ links, phase }: MirrorState): string | null {
+  if (links.down.length === 0 || phase === 'stopped') return null;
+  return `this server is cut off from clients: it has ${noLinkText(links)}`;
+}
+
+/** Returns the sentence about a secondary that a check keeps from the primary role, or null. */
+export function holdWhy({ hold, phase, refusal }: MirrorState): string | null {
+  if (hold === null || phase !== 'second' || refusal !== null) return null;
+  return `this server keeps its copy up to date, but would not take over at present: ${hold}`;
+}
+
 /** Explains the state for `holdfast why`, most important reason first. Empty if all is well. */
 export function mirrorWhy(state: MirrorState): readonly string[] {
   const peer = state.config.names[state.config.peer] ?? `node ${state.config.peer}`;
@@ -111,6 +124,7 @@ export function mirrorWhy(state: MirrorState): readonly string[] {
   const why: string[] = [];
   const isPeerSilent = state.peer.reach === 'silent';
   if (state.refusal !== null) why.push(state.refusal);
+  for (const text of [linkWhy(state), holdWhy(state)]) if (text !== null) why.push(text);
   if (isPrimaryYet(state)) {
     if (state.copy === 'failed')
       why.push('this copy has failed: stop the module, then repair the disk');

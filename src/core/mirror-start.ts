@@ -24,7 +24,7 @@ import { isCall } from './mirror-writer.ts';
 export function decideWaiting(work: Work): void {
   if (work.phase !== 'waiting' || (work.asked !== null && work.asked.what !== 'read')) return;
   if (work.asked === null && work.unsure.length === 0) work.dissentMs = null;
-  const held = work.data ?? work.hold;
+  const held = work.data ?? (work.out.rules.heldServerFollows ? null : work.hold);
   if (held !== null) return refuse(work, `waiting: ${held}`);
   // A primary whose heartbeats are silent would be lost again at once.
   const isThere = work.peer.reach !== 'silent' && !work.peer.hung;
@@ -33,6 +33,7 @@ export function decideWaiting(work: Work): void {
     return refuse(work, work.parked.why);
   }
   if (leader !== null) return follow(work, leader);
+  if (work.hold !== null) return refuse(work, `waiting: ${work.hold}`);
   if (work.order.startsWith('second')) {
     return refuse(work, `waiting for ${peerName(work)} to become primary`);
   }

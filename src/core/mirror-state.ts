@@ -1,5 +1,6 @@
 /** The working state of a mirror while it handles one event, and the helpers that all parts of the core need. */
 import { noLadder } from './ladder.ts';
+import { allLinked } from './mirror-messages.ts';
 import type { MirrorRules } from './mirror-rules.ts';
 import { type WrittenAs, writerNumber } from './mirror-writer.ts';
 import type {
@@ -99,6 +100,7 @@ export function mirrorInit(config: MirrorConfig, run = 0): MirrorState {
     data: null,
     parked: null,
     veto: null,
+    links: allLinked,
     stalled: null,
     health: null,
     pendingDown: null,

@@ -1,6 +1,7 @@
 /** What this server reports about itself: in its heartbeats, to the agent of the other server, and to scripts. */
 import { mayNamePeer } from './mirror-arbiter.ts';
 import { refusesClaim } from './mirror-claim.ts';
+import { offers, reportedLinks } from './mirror-links.ts';
 import { momentOf, shownOf } from './mirror-shown.ts';
 import { isPrimaryYet, isSecondary, isSet, setTimer, type Work } from './mirror-state.ts';
 import type { MirrorEffect, StatusMessage } from './mirror-types.ts';
@@ -22,6 +23,8 @@ function statusOf(work: Work): Omit<StatusMessage, 'hello'> {
     handOver: work.handOver,
     refuses: refusesClaim(work),
     stalled: isLeader ? work.stalled : null,
+    links: reportedLinks(work),
+    offers: offers(work),
     home: durable.home,
     failover: durable.failover,
     leaseMs: config.timing.leaseMs,

@@ -25,6 +25,12 @@ export interface MirrorTiming {
   readonly leaveMs: number;
   /** How long a server that has stopped being primary waits for the other one to take over. */
   readonly handOverMs: number;
+  /** How long a link to the clients must be missing before the service moves. */
+  readonly linkMs: number;
+  /** If both servers had lost a link, how long that of the secondary must be back before the service moves. */
+  readonly linkBackMs: number;
+  /** How long a link must be back before defaultprim returns the service to its server. */
+  readonly linkHomeMs: number;
   /** Maximum time between two status messages to the peer. */
   readonly statusMs: number;
   /**
@@ -123,6 +129,10 @@ export function mirrorTiming({ suspectMs, leaseMs, claimMs }: MirrorPace): Mirro
     pollMs: 1000,
     leaveMs: Math.max(2 * suspectMs, 2000),
     handOverMs: 10_000 + suspectMs,
+    // A secondary that hears nothing more has claimed by then, and has had a head start of its own.
+    linkMs: Math.max(1000, 2 * claimMs - suspectMs),
+    linkBackMs: 3000,
+    linkHomeMs: 15_000,
     statusMs: 1000,
     lookMs: 2000,
     // One lookMs, and a second each for the call and the answer if the register is far away.

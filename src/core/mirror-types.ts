@@ -6,7 +6,7 @@
  * Times are milliseconds of one local monotonic clock (CLOCK_BOOTTIME), and arrive with the events.
  */
 import type { LadderLimit, LadderOrder, Tries } from './ladder.ts';
-import type { Message, StatusMessage } from './mirror-messages.ts';
+import type { Links, Message, StatusMessage } from './mirror-messages.ts';
 import type { Moment } from './mirror-shown.ts';
 import type { MirrorTiming } from './mirror-timing.ts';
 import type { HealthAction, ScriptAction } from './module-types.ts';
@@ -161,12 +161,13 @@ export type MirrorEvent =
   | (At & { readonly kind: 'adopt'; readonly state: MirrorState; readonly lapsed: boolean })
   /** auto: the checker or rule that gave the order, which then counts towards maxloop; null if a person did. */
   | (At & LadderOrder & { readonly verb: MirrorVerb | 'reboot'; readonly auto: string | null })
-  /** A checker or rule asks to `wait`. Nothing runs here until the hold is lifted, with null as `why`. */
+  /** A checker or rule asks to `wait`. This server is not primary until the hold is lifted, with null as `why`. */
   | (At & { readonly kind: 'hold'; readonly why: string | null })
   /** The directories are not those of this server's copy, so it takes no role. null: they are again. */
   | (At & { readonly kind: 'data'; readonly why: string | null })
   /** This server must not claim, for example because a ping target is unreachable. null lifts the veto. */
   | (At & { readonly kind: 'veto'; readonly why: string | null })
+  | (At & { readonly kind: 'links'; readonly links: Links })
   | (At & { readonly kind: 'arbiter'; readonly id: number; readonly answer: ArbiterAnswer })
   /** From native/beat. heardMs: when the newest heartbeat of the peer arrived, or -1 if none ever did. */
   | (At & {
@@ -330,6 +331,12 @@ export type TimerName =
   | 'ask'
   /** The primary has a head start before this server claims. */
   | 'headStart'
+  /** A link of this server has changed too recently to move the service. */
+  | 'link'
+  /** The secondary may still claim because of a link that this server has lost. */
+  | 'giveWay'
+  /** A link of the peer has returned too recently for defaultprim. */
+  | 'peerLink'
   /** The old primary's lease may still be running. */
   | 'grace'
   /** The arbiter is not asked again before this time. */
@@ -439,6 +446,7 @@ export interface MirrorState extends Tries {
   /** The module waits for an operator or, with `follow`, for a primary. */
   readonly parked: { readonly why: string; readonly follow: boolean } | null;
   readonly veto: string | null;
+  readonly links: Links;
   /** Why this server's disk does not respond; null if it does. */
   readonly stalled: string | null;
   readonly health: boolean | null;

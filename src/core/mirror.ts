@@ -51,6 +51,7 @@ import { onCalled, onForeign } from './mirror-call.ts';
 import { extendGrace, granted, outlastLease } from './mirror-claim.ts';
 import { followLadder } from './ladder.ts';
 import { decidePrimary, ownRecord, sameRecord, stepDown } from './mirror-lead.ts';
+import { onLinks, onPeerLinks } from './mirror-links.ts';
 import { notePrimary } from './mirror-noted.ts';
 import { onCopy, onHealth, onHold, onOrder, onStartLimit, onSwap } from './mirror-orders.ts';
 import {
@@ -155,6 +156,8 @@ function perform(work: Work, event: MirrorEvent): void {
     case 'veto':
       work.veto = event.why;
       return;
+    case 'links':
+      return onLinks(work, event.links);
     case 'stall':
       work.stalled = event.why;
       return;
@@ -266,6 +269,7 @@ function onMessage(work: Work, event: MirrorEvent & { kind: 'message' }): void {
     return;
   }
   notePrimary(work, work.peer.status, message);
+  onPeerLinks(work, message);
   outlastLease(work, message.leaseMs);
   work.peer = { ...work.peer, status: message, leaseMs: message.leaseMs };
   if (message.hello) work.out.tell = true;

@@ -130,6 +130,7 @@ function sentence(
   const what = mode === 'farm' ? `clients of ${from}` : `from ${from}`;
   const took = `${node} took over ${what} at ${at}${because}`;
   if (beganEarlier === true) {
+    if (cause !== '') return took;
     return `${took}; ${node} had not noticed a failure, so it cannot tell how long clients waited`;
   }
   // A server that is not silent may answer clients until its lease ends.

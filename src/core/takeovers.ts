@@ -22,6 +22,8 @@ interface Seen {
   /** When the primary closed its virtual IP in order, and when its service had ended completely. */
   readonly closedMs?: number;
   readonly endedMs?: number;
+  /** Which link to the clients the primary had lost, as a sentence. */
+  readonly linkless?: string;
 }
 
 interface Reading {
@@ -137,12 +139,18 @@ function onModuleEvent(reading: Reading, event: PastEvent): void {
 }
 
 /** What the primary of a mirror said about itself: that it closes its address, serves again, or has ended. */
-function onPrimaryNews(reading: Reading, { data, bootMs }: PastEvent): void {
+function onPrimaryNews(reading: Reading, { data, bootMs, text: said }: PastEvent): void {
   const node = text(data['primary']);
-  const { closedMs: _closed, endedMs: _ended, ...others } = reading.seen.get(node) ?? {};
+  const {
+    closedMs: _closed,
+    endedMs: _ended,
+    linkless: _link,
+    ...others
+  } = reading.seen.get(node) ?? {};
   if (data['service'] === 'open') reading.seen.set(node, others);
   if (data['service'] === 'closed') reading.seen.set(node, { ...others, closedMs: bootMs });
   if (data['service'] === 'ended') see(reading, node, { endedMs: bootMs });
+  if (data['service'] === 'linkless') see(reading, node, { linkless: said });
 }
 
 /** The mirror may wait longer than the cluster before a silence counts. */
@@ -160,7 +168,10 @@ function onMirrorPhase(reading: Reading, event: PastEvent, to: string): void {
   const isKnown = after !== null && reading.seen.has(after);
   const isRise = from.startsWith('second') || (from === 'waiting' && isKnown);
   if (after !== null && after !== 'none' && after !== node && isRise && reading.course === null) {
-    reading.course = takenFrom(reading, event, after);
+    const taken = takenFrom(reading, event, after);
+    const cause = reading.seen.get(after)?.linkless;
+    reading.course =
+      cause === undefined ? taken : { ...taken, kind: 'failure', cause, beganEarlier: true };
   }
   if (from === 'prim') {
     reading.course = begin('restart', node, why, bootMs, 'application', 'the application was down');
@@ -181,7 +192,7 @@ function onMirrorPhase(reading: Reading, event: PastEvent, to: string): void {
 
 /** Once this server serves, an earlier handover says nothing about the next takeover. */
 function forgetHandovers({ seen }: Reading): void {
-  for (const [node, { closedMs: _closed, endedMs: _ended, ...others }] of seen) {
+  for (const [node, { closedMs: _closed, endedMs: _ended, linkless: _link, ...others }] of seen) {
     seen.set(node, others);
   }
 }

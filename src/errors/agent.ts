@@ -141,7 +141,7 @@ export const agentErrors = {
   },
   'HF-AGENT-028': {
     sentence: 'clients cannot reach {module} on this server, because there is no link on {devices}',
-    hint: 'Check the cable, the network card and the switch. Until the link is back, the other servers serve the clients of this one.',
+    hint: 'Check the cable, the network card and the switch. Until the link is back, servers that have more links serve the clients of this one.',
     http: 409,
   },
   'HF-AGENT-029': {

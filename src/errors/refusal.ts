@@ -232,6 +232,16 @@ export const refusalErrors = {
     hint: '`holdfast failover on -m {module}` allows it to take over.',
     http: 409,
   },
+  'HF-MIRROR-190': {
+    sentence: 'this server is cut off from clients: it has {reason}',
+    hint: 'Check the cable, the network card and the switch. The other server takes over by itself if it has more links, is up to date and reaches the arbiter, unless failover is off or the module is in maintenance.',
+    http: 409,
+  },
+  'HF-MIRROR-191': {
+    sentence: 'this server keeps its copy up to date, but would not take over at present: {reason}',
+    hint: 'If it waits for a mirror that runs on the other server, you need not do anything: it follows that mirror. Otherwise, fix the reported problem.',
+    http: 409,
+  },
   'HF-MIRROR-147': {
     sentence: 'asking {node} for permission to leave',
     hint: 'You need not do anything. If no answer comes, this server leaves after a moment.',

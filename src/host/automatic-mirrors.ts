@@ -10,6 +10,7 @@ import { DistantVip } from './distant-vip.ts';
 import type { Exchange } from './exchange.ts';
 import { type Fabric, moduleKey } from './fabric.ts';
 import { gatewayOf } from './gateway.ts';
+import { placesOf } from './mirror-places.ts';
 import type { MirrorPorts, MirrorPortsOptions } from './mirror-ports.ts';
 import { type MirrorRecord, MirrorRuntimeFile } from './mirror-state.ts';
 import { clearAddresses, MirrorVip, type MirrorVipPorts } from './mirror-vip.ts';
@@ -110,6 +111,8 @@ export class AutomaticMirrors {
         send: (to, message) => exchange.sendPair(to, name, message),
         openVip: (current) => this.#openVip(current, leaseSlot, mirror, confirmed),
         clearVip: (current) => this.#clearVip(current, mirror),
+        streamAddr: (current) =>
+          placesOf(current, this.#options.clusterOf(name), me, null)?.listen ?? null,
         watch: (ready, current, report) =>
           watchReady(ready, current, this.#options.node, this.#options.checks, report),
         checks: this.#options.checks,

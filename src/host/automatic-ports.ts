@@ -8,6 +8,7 @@ import {
   mirrorTiming,
 } from '../core/mirror.ts';
 import type { AutomaticStatus } from './face.ts';
+import type { WatchedDevice } from './links.ts';
 import { fixedOf, type MirrorPorts } from './mirror-ports.ts';
 import type { CheckActs, CheckPorts } from './checks.ts';
 import type { PeerNews } from './automatic-peer.ts';
@@ -16,6 +17,8 @@ type Of<K extends MirrorEffect['kind']> = Extract<MirrorEffect, { kind: K }>;
 
 /** The virtual IPs of one mirror. */
 export interface MirrorAddress {
+  /** One device for each `<interface>`. */
+  readonly devices: readonly WatchedDevice[];
   /** Resolves when the change is in force; never rejects. */
   perform(vip: Of<'vip'>['vip']): Promise<void>;
   /** Announces the addresses to the neighbours again, if they are open. */
@@ -53,6 +56,8 @@ export interface AutomaticPorts {
   readonly openVip: (config: ModuleConfig) => MirrorAddress | null;
   /** Removes addresses that a previous agent left and about which nothing else is known. */
   readonly clearVip: (config: ModuleConfig) => void;
+  /** Returns this server's address on the network of the replication, or null if there is none. */
+  readonly streamAddr: (config: ModuleConfig) => string | null;
   readonly watch: (
     ready: ReadyConfig,
     config: ModuleConfig,

@@ -1,9 +1,13 @@
 /** Translates the state of an automatic mirror's machine for the status output. */
+import type { ModuleConfig } from '../config/model.ts';
 import { type MirrorEffect, type MirrorState, namesakeOf, type Phase } from '../core/mirror.ts';
+import { loopCount } from '../core/mirror-loops.ts';
+import { holdWhy, linkWhy, shownOf } from '../core/mirror-shown.ts';
 import { isPrimary, isPrimaryYet, isSecondaryYet } from '../core/mirror-state.ts';
 import { HoldfastError } from '../errors.ts';
 import { explainRefusal } from '../errors/explain.ts';
-import type { Alert, AutomaticStatus } from './face.ts';
+import type { Alert, AutomaticStatus, ModuleStatus } from './face.ts';
+import { dependencyLabel } from './check-rules.ts';
 import type { MirrorAddress } from './automatic-ports.ts';
 import type { FollowRole } from './followers.ts';
 import type { MirrorPorts } from './mirror-ports.ts';
@@ -74,6 +78,27 @@ export function say(
   ports.record(record === 'arbiter' ? 'view' : record, text, all);
 }
 
+/** Returns the part of the status that modules of all modes have. */
+export function summaryOf(
+  { name, service, signature, ready }: ModuleConfig,
+  state: MirrorState,
+  why: readonly string[],
+  resources: ModuleStatus['resources'],
+): Omit<ModuleStatus, 'replica' | 'pair'> {
+  const health = state.health === null ? 'init' : state.health ? 'up' : 'down';
+  return {
+    name,
+    mode: service.mode,
+    ...shownOf(state),
+    why,
+    loopCount: loopCount(state),
+    maxloop: service.maxloop,
+    signature,
+    resources: { ...(ready === null ? {} : { 'mirror.ready': health }), ...resources },
+    farm: null,
+  };
+}
+
 export function statusOf(
   state: MirrorState,
   arbiterText: string,
@@ -135,6 +160,11 @@ export function tellAlerts(
   const why = isStopped ? null : (arbiterBad ?? arbiterWhy);
   const text = `${name}: the arbiter cannot be used, so a failure would not be survived: ${why ?? ''}`;
   alert(`module.${name}.arbiter`, why !== null, 'critical', text);
+  const link = linkWhy(state);
+  alert(`module.${name}.link`, link !== null, 'critical', `${name}: ${link ?? ''}`);
+  // It is normal that a mirror on which this one depends runs on the other server.
+  const hold = state.hold?.startsWith(dependencyLabel) === true ? null : holdWhy(state);
+  alert(`module.${name}.unfit`, hold !== null, 'warning', `${name}: ${hold ?? ''}`);
   const namesake = isStopped ? null : namesakeOf(state);
   alert(`module.${name}.namesake`, namesake !== null, 'critical', `${name}: ${namesake ?? ''}`);
 }

@@ -8,7 +8,7 @@ import * as z from 'zod';
 import { blankDurable, type Durable, type MirrorState } from '../core/mirror.ts';
 import type { TimerName } from '../core/mirror-types.ts';
 import type { HoldfastError } from '../errors.ts';
-import { copySchema, recordSchema, statusSchema } from './automatic-wire.ts';
+import { copySchema, linksSchema, recordSchema, statusSchema } from './automatic-wire.ts';
 import { Kept, ladderSchema } from './runtime.ts';
 import { DurableFile, type StoreKind } from './store.ts';
 
@@ -118,6 +118,9 @@ const engineOrderSchema = z.union([
 const timers = {
   ask: 'ask',
   headStart: 'headStart',
+  link: 'link',
+  giveWay: 'giveWay',
+  peerLink: 'peerLink',
   grace: 'grace',
   retry: 'retry',
   leave: 'leave',
@@ -196,6 +199,7 @@ const stateSchema = z.object({
   data: text.nullable().default(null),
   parked: z.object({ why: text, follow: z.boolean() }).nullable(),
   veto: text.nullable(),
+  links: linksSchema,
   stalled: text.nullable().default(null),
   health: z.boolean().nullable(),
   pendingDown: z

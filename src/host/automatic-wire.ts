@@ -1,6 +1,7 @@
 /** Validates the messages between the two agents of a mirror, because the peer may have another version. */
 import * as z from 'zod';
 import type { ArbiterRecord, CopyState, Message, StatusMessage } from '../core/mirror.ts';
+import { allLinked } from '../core/mirror-messages.ts';
 
 /** Maximum length of sentences and other texts; a longer one is not valid. */
 const textMax = 4096;
@@ -23,6 +24,14 @@ export const copySchema: z.ZodType<CopyState> = z.enum([
   'failed',
 ]);
 
+export const linksSchema = z
+  .object({
+    down: z.array(z.string().max(textMax)).readonly(),
+    cutsStream: z.boolean(),
+    inMaintenance: z.boolean(),
+  })
+  .default(allLinked);
+
 export const statusSchema: z.ZodType<StatusMessage> = z.object({
   kind: z.literal('status'),
   state: z.enum(['STOP', 'WAIT', 'ALONE', 'PRIM', 'SECOND']),
@@ -38,6 +47,8 @@ export const statusSchema: z.ZodType<StatusMessage> = z.object({
   handOver: z.boolean(),
   refuses: z.string().max(textMax).nullable(),
   stalled: z.string().max(textMax).nullable().default(null),
+  links: linksSchema,
+  offers: z.boolean().default(false),
   home: node.nullable(),
   failover: z.boolean(),
   leaseMs: count.default(0),

@@ -8,7 +8,6 @@ import type { ModuleConfig } from '../config/model.ts';
 import { mayNamePeer } from '../core/mirror-arbiter.ts';
 import { checkedMirror } from '../core/mirror-checked.ts';
 import type { MirrorDriver } from '../core/mirror-driver.ts';
-import { loopCount } from '../core/mirror-loops.ts';
 import {
   type Message,
   mirrorInit,
@@ -28,6 +27,7 @@ import { askRegister, type Question } from './automatic-ask.ts';
 import { ModuleChecks } from './checks.ts';
 import { AutomaticData } from './automatic-data.ts';
 import { AutomaticEngine } from './automatic-engine.ts';
+import { LinkWatch } from './automatic-links.ts';
 import { automaticLoop } from './automatic-loop.ts';
 import { PeerGate, type PeerNews } from './automatic-peer.ts';
 import {
@@ -46,6 +46,7 @@ import {
   rests,
   say,
   statusOf,
+  summaryOf,
   tellAlerts,
 } from './automatic-shown.ts';
 import { type AutomaticMemory, type AutomaticRecord, MemoryFile } from './automatic-state.ts';
@@ -82,6 +83,7 @@ export class AutomaticMirror implements Hosted {
   readonly #loop: MirrorDriver;
   readonly #data: AutomaticData;
   readonly #checks: ModuleChecks;
+  readonly #links: LinkWatch;
   readonly #patience: Patience;
   #config: ModuleConfig;
   /** The state that a previous agent left, until it is taken over. */
@@ -166,6 +168,12 @@ export class AutomaticMirror implements Hosted {
       () => this.#loop.state,
       (why) => this.#loop.take({ kind: 'data', why }),
     );
+    this.#links = new LinkWatch({
+      ...ports,
+      loop: this.#loop,
+      config: current,
+      vip: () => this.#vip,
+    });
     this.#checks = new ModuleChecks(config, ports.checks, {
       node: mirror.node,
       order: (verb, auto, canRepair) => this.#loop.take({ kind: 'order', verb, auto, canRepair }),
@@ -247,6 +255,7 @@ export class AutomaticMirror implements Hosted {
     const state: MirrorState = { ...former, config: this.#coreConfig() };
     this.#loop.take({ kind: 'adopt', state, lapsed: !this.#ports.leaseHeld() });
     if (hasGoneSilent(former, this.#config.ready)) this.#ready.assumeSilent();
+    this.#links.look();
     this.#hearPeer();
   }
 
@@ -349,6 +358,7 @@ export class AutomaticMirror implements Hosted {
   maintain(on: boolean): void {
     this.#checks.maintain(on);
     this.#ready.maintain(on);
+    this.#links.maintain(on);
     if (this.#former === null) this.#loop.reconfigure(this.#coreConfig());
   }
 
@@ -377,23 +387,10 @@ export class AutomaticMirror implements Hosted {
 
   status(): ModuleStatus {
     const { state } = this.#loop;
-    const { mode, maxloop } = this.#config.service;
     const { mirror } = this.#engine;
     const hasEngine = this.#hasData && state.engine.role !== 'none';
-    const health = state.health === null ? 'init' : state.health ? 'up' : 'down';
     return {
-      name: this.name,
-      mode,
-      ...shownOf(state),
-      why: this.why(),
-      loopCount: loopCount(state),
-      maxloop,
-      signature: this.#config.signature,
-      resources: {
-        ...(this.#config.ready === null ? {} : { 'mirror.ready': health }),
-        ...this.#checks.resources(),
-      },
-      farm: null,
+      ...summaryOf(this.#config, state, this.why(), this.#checks.resources()),
       replica: hasEngine ? mirror.status() : null,
       pair: statusOf(state, this.#ports.register().text, this.#vip),
     };
@@ -405,6 +402,7 @@ export class AutomaticMirror implements Hosted {
     this.#followers.abandon();
     this.#data.end();
     this.#gate.end();
+    this.#links.end();
     this.#ready.watch(null);
     this.#checks.abandon();
     this.#vip?.abandon();
@@ -457,6 +455,7 @@ export class AutomaticMirror implements Hosted {
   #openVip(): void {
     this.#vip ??= this.#ports.openVip(this.#config);
     this.#vip?.guard();
+    this.#links.look();
   }
 
   #keep(state: MirrorState): void {

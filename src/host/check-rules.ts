@@ -6,6 +6,9 @@ import type { CheckConfig, ModuleConfig } from '../config/model.ts';
 import type { CheckAction, CheckMoment, CheckRule } from '../core/checks.ts';
 import type { Expression } from '../core/rules.ts';
 
+/** The label of the rule by which a module waits for another one. */
+export const dependencyLabel = 'module_failure';
+
 /** Labels of the checks' own rules, as in SafeKit. */
 const labelOf: Readonly<Record<CheckConfig['kind'], (ident: string) => string>> = {
   tcp: (ident) => `t_${ident}`,
@@ -16,7 +19,7 @@ const labelOf: Readonly<Record<CheckConfig['kind'], (ident: string) => string>> 
   custom: (ident) => `c_${ident}`,
   intf: () => 'interface_failure',
   ip: () => 'ip_failure',
-  module: () => 'module_failure',
+  module: () => dependencyLabel,
   splitbrain: () => 'splitbrain_failure',
   unit: (ident) => `unit_${ident}`,
   memory: (ident) => `memory_${ident}`,

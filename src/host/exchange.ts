@@ -79,6 +79,7 @@ export class Exchange {
   #onPeerNews: () => void = () => {};
   readonly #inquiries: Inquiries;
   readonly #lostHeartbeats: LostHeartbeats;
+  readonly #links: FarmLinks;
   readonly #returning: ReturningPeers;
 
   /**
@@ -98,7 +99,9 @@ export class Exchange {
       nodeName: (node) => this.nodeName(node),
       farms: () => [...ports.modules()].flatMap(([, { farm }]) => (farm === null ? [] : [farm])),
     });
-    new FarmLinks({
+    this.#links = new FarmLinks({
+      linklessOf: (node, module) => ports.peerTable.linklessOf(node, module),
+      changed: () => this.greetAll(),
       alerts: ports.alerts,
       farms: () =>
         [...ports.modules()].flatMap(([name, { farm }]) =>
@@ -412,7 +415,8 @@ export class Exchange {
   #greet(node: number): void {
     const { beat, channel, fabric } = this.#ports;
     const { signature } = this.#ports.cluster();
-    const about = { signature, macs: fabric.ownMacs(), modules: this.#signatures() };
+    const { linkless } = this.#links;
+    const about = { signature, linkless, macs: fabric.ownMacs(), modules: this.#signatures() };
     const rules = Object.fromEntries(
       [...this.#ports.modules()].flatMap(([name, { farm }]) => (farm ? [[name, farm.rules]] : [])),
     );

@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ModuleConfig } from '../config/model.ts';
 import { isEmpty } from '../core/bits.ts';
-import type { BalancingRule } from '../core/farm-balancing.ts';
+import { type BalancingRule, canStandIn } from '../core/farm-balancing.ts';
 import type {
   CompiledTable,
   FarmEffect,
@@ -27,6 +27,7 @@ import { type BalancingPorts, FarmBalancing } from './farm-balancing.ts';
 import { FarmNews } from './farm-news.ts';
 import { balancingOf, groupsOf, partRules, partVips } from './farm-parts.ts';
 import { type ClusterTimes, retimed } from './farm-timing.ts';
+import { linkless } from './links.ts';
 import { Patience } from './patience.ts';
 
 /** What a farm needs from its node. */
@@ -164,7 +165,7 @@ export class Farm {
   /** Returns the reasons outside its application for which this server answers no clients. */
   why(): readonly string[] {
     const module = this.#config.name;
-    const devices = this.#bars.has('link') ? this.linklessDevices().join(', ') : '';
+    const devices = this.#bars.has('link') ? this.links().down.join(', ') : '';
     const isLeftOut = this.#state.role === 'excluded' || this.#bars.has('stranded');
     return [
       devices === '' ? null : new HoldfastError('HF-AGENT-028', { module, devices }),
@@ -173,10 +174,19 @@ export class Farm {
     ].flatMap((error) => error?.message ?? []);
   }
 
-  /** Returns the devices of the virtual IPs if none of them has a link, otherwise an empty list. */
-  linklessDevices(): readonly string[] {
-    const devices = this.#places.map(({ device }) => device);
-    return devices.some((device) => device.isUp()) ? [] : devices.map(({ name }) => name);
+  /** Returns the device of each watched interface that has no link, and whether no device at all has one. */
+  links(): { readonly down: readonly string[]; readonly isCut: boolean } {
+    const { devices } = this.#ports;
+    const isCut = devices.length > 0 && !devices.some((device) => device.isUp());
+    return {
+      down: isCut ? devices.map(({ name }) => name) : linkless(this.#config, devices),
+      isCut,
+    };
+  }
+
+  /** Returns true if those of the other servers that `isFit` accepts could serve all clients of this one. */
+  hasStandIn(isFit: (node: number) => boolean): boolean {
+    return canStandIn(this.#state, this.#state.others.filter(isFit));
   }
 
   /**

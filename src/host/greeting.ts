@@ -27,6 +27,8 @@ export interface Hello {
   readonly numbers?: ModuleNumbers | undefined;
   /** The load-balancing rules of each farm, by the module's name. Older agents do not send them. */
   readonly rules?: Readonly<Record<string, readonly BalancingRule[]>> | undefined;
+  /** The number of missing links of each farm that lacks any. Older agents do not send them. */
+  readonly linkless?: Readonly<Record<string, number>> | undefined;
   /** True if the sender answers questions that replace heartbeats (see inquiries.ts). */
   readonly answers?: boolean | undefined;
   /** The versions of the calls that the sender speaks. Absent means version 1. */
@@ -54,6 +56,7 @@ export const helloSchema = z.object({
   modules: z.record(z.string().max(32), z.string().max(64)),
   numbers: z.record(z.string().max(32), numberSchema).optional(),
   rules: z.record(z.string().max(32), z.array(ruleSchema)).optional(),
+  linkless: z.record(z.string().max(32), z.int().min(0)).optional(),
   answers: z.boolean().optional(),
   calls: versionsSchema,
   heartbeats: versionsSchema,
@@ -70,7 +73,7 @@ export function standsIn(beat: Pick<Beat, 'version'>): boolean {
 /** Returns the greeting of this agent. */
 export function ownHello(
   beat: Pick<Beat, 'version' | 'heartbeats'>,
-  about: Pick<Hello, 'signature' | 'macs' | 'modules' | 'numbers' | 'rules'>,
+  about: Pick<Hello, 'signature' | 'macs' | 'modules' | 'numbers' | 'rules' | 'linkless'>,
 ): Hello & { readonly alerts: true } {
   const speaks = { calls: callVersions, heartbeats: beat.heartbeats };
   return { kind: 'hello', version, ...about, answers: standsIn(beat), alerts: true, ...speaks };

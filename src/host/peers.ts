@@ -262,6 +262,12 @@ export class PeerTable {
     return Object.hasOwn(rules, module) ? (rules[module] ?? null) : null;
   }
 
+  /** Returns how many links of a farm another node has reported as missing. */
+  linklessOf(node: number, module: string): number {
+    const linkless = this.#peers.get(node)?.hello?.linkless ?? {};
+    return Object.hasOwn(linkless, module) ? (linkless[module] ?? 0) : 0;
+  }
+
   /** Throws HF-MIRROR-014 if this node is connected, and replicates the module through another port. */
   checkPort(node: number, module: string): void {
     const error =

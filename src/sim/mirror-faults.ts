@@ -1,5 +1,6 @@
 /** Faults of a simulated mirror, drawn from the seed. Each seed has its own mixture, and every fault ends. */
 import type { MirrorVerb } from '../core/mirror.ts';
+import { allLinked } from '../core/mirror-messages.ts';
 import type { MirrorNode } from './mirror-node.ts';
 import { arbiter, type MirrorWorld, type Plane, planes } from './mirror-world.ts';
 
@@ -39,6 +40,7 @@ export const mirrorFaults = [
  * other. copy: a copy of a server is switched on. Nothing can be guaranteed if the original stands still, or cannot
  * reach the arbiter, for longer than the copy waits. It is therefore combined with faults of the network between
  * the two servers. guestPause: a server freezes together with its clock, so that its lease can outlive a takeover.
+ * cable: a server loses its link to the clients, and with it whatever else uses that cable.
  */
 export type MirrorFault =
   | (typeof mirrorFaults)[number]
@@ -46,6 +48,7 @@ export type MirrorFault =
   | 'restore'
   | 'move'
   | 'copy'
+  | 'cable'
   | 'guestPause';
 
 /** Plans one fault, which begins at fromMs and is over by untilMs. */
@@ -106,6 +109,10 @@ export function planMirrorFault(
         world.cut('arbiter', id, arbiter, on);
         world.cut('arbiter', arbiter, id, on);
       });
+    case 'cable': {
+      const carries = planes.filter(() => chance.is(0.4));
+      return pair(`n${id} ${carries.join()}`, (on) => pullCable(node, on, carries));
+    }
     case 'arbiterDown':
       return pair('', (on) => (world.register.down = on));
     case 'arbiterSlow': {
@@ -123,6 +130,18 @@ export function planMirrorFault(
     default:
       return planOnNode(world, kind, node, { pair, once, endMs });
   }
+}
+
+/** Pulls the cable between a server and the clients, or plugs it in again. `carries` is what else it is used for. */
+export function pullCable(node: MirrorNode, on: boolean, carries: readonly Plane[]): void {
+  const { world, id } = node;
+  for (const plane of carries) {
+    const other = plane === 'arbiter' ? arbiter : 1 - id;
+    world.cut(plane, id, other, on);
+    world.cut(plane, other, id, on);
+  }
+  const pulled = { ...allLinked, down: ['eth0'], cutsStream: carries.includes('stream') };
+  node.take({ kind: 'links', links: on ? pulled : allLinked });
 }
 
 /** A disk whose writes take longer than this is reported as stalled. */

@@ -11,11 +11,19 @@ export interface MirrorMutant {
   readonly rule: MirrorRule;
   /**
    * What finds the bug. seeds: the simulator. walks: random walks through the explorer's states. copies, snapshots,
-   * consent, pause: a scenario in the test of that name, such as test/unit/sim/mirror-copies.test.ts.
+   * consent, pause, cable: a scenario in the test of that name, such as test/unit/sim/mirror-copies.test.ts.
    * Otherwise, one path given by the names of its moves, which is too long for an exhaustive search and too rare
    * for chance. With the rule in place, that path is impossible.
    */
-  readonly by: 'seeds' | 'walks' | 'copies' | 'snapshots' | 'consent' | 'pause' | readonly string[];
+  readonly by:
+    | 'seeds'
+    | 'walks'
+    | 'copies'
+    | 'snapshots'
+    | 'consent'
+    | 'pause'
+    | 'cable'
+    | readonly string[];
   /** Faults that reveal it, if a mixture of all faults would take too long. */
   readonly faults?: readonly MirrorFault[];
 }
@@ -108,6 +116,21 @@ export const mirrorMutants: readonly MirrorMutant[] = [
     name: 'the consent is withdrawn after the grace has begun',
     rule: 'consentEndsFirst',
     by: 'consent',
+  },
+  {
+    name: 'a server that must not be primary does not replicate',
+    rule: 'heldServerFollows',
+    by: 'cable',
+  },
+  {
+    name: 'the service moves to a server that has no link either',
+    rule: 'moveNeedsMoreLinks',
+    by: 'cable',
+  },
+  {
+    name: 'the primary stops for a server that cannot claim',
+    rule: 'offerNeedsArbiter',
+    by: 'cable',
   },
   { name: 'a primary renews its lease by itself', rule: 'leaseNeedsConsent', by: 'seeds' },
   { name: 'the address opens without a grace period', rule: 'openNeedsGrace', by: 'seeds' },

@@ -2,7 +2,7 @@
 import { type MirrorConfig, mirrorRules, type MirrorRules } from '../core/mirror.ts';
 import { type MirrorPace, mirrorProfiles, mirrorTiming } from '../core/mirror-timing.ts';
 import { Chance, type SeedResult, Violation } from './kit.ts';
-import { type MirrorFault, mirrorFaults, planMirrorFault } from './mirror-faults.ts';
+import { type MirrorFault, mirrorFaults, planMirrorFault, pullCable } from './mirror-faults.ts';
 import { type MirrorNetwork, type MirrorSetting, MirrorWorld } from './mirror-world.ts';
 
 export interface MirrorResult extends SeedResult {
@@ -209,6 +209,7 @@ function calm(world: MirrorWorld): void {
   world.arbiterMs = 1;
   for (const node of world.nodes) {
     node.mend();
+    if (node.state.links.down.length > 0) pullCable(node, false, []);
     world.after(50, () => node.order('failoverOn'));
     startWhenStopped(world, node.id, looksMax);
   }

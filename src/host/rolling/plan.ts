@@ -1,4 +1,5 @@
 /** Decides what the restart of a server takes and what it would cost, and in which order servers restart. It is pure. */
+import { explainRefusal } from '../../errors/explain.ts';
 import type { ModuleStatus, NodeStatus } from '../face.ts';
 
 export type Server = Pick<NodeStatus, 'node' | 'modules'>;
@@ -30,6 +31,9 @@ function serves({ readiness, farm }: ModuleStatus): boolean {
   return farm.serving && !farm.draining && farm.groups.every(({ power }) => power > 0);
 }
 
+/** The reasons for which a secondary refuses a swap although it is up to date. */
+const unfitCodes: ReadonlySet<string | undefined> = new Set(['HF-MIRROR-190', 'HF-MIRROR-191']);
+
 /** Returns why an automatic mirror would suffer, or null. */
 function automaticRisk(node: string, own: ModuleStatus, other?: ModuleStatus): string | null {
   const { name, pair, state } = own;
@@ -42,6 +46,9 @@ function automaticRisk(node: string, own: ModuleStatus, other?: ModuleStatus): s
   }
   if (isPrimary(own)) {
     const isWhole = state === 'PRIM' && other?.state === 'SECOND' && other.readiness === 'Ready';
+    const unfit = other?.why.find((text) => unfitCodes.has(explainRefusal(text, name)?.code));
+    if (unfit !== undefined)
+      return `${name} cannot be moved, because ${peer} reports that ${unfit}`;
     if (isWhole && own.readiness === 'Ready') return null;
     return `${name} would be down until ${node} is back, because ${peer} has no copy that is connected and up to date`;
   }

@@ -134,10 +134,8 @@ describe('several modules on two servers', { skip, timeout: 300_000 }, () => {
   test('a mirror that needs the farm goes where that runs', async () => {
     const [to, from] = (await answerers('address'))[0] === a.name ? [b, a] : [a, b];
     await cluster.client(from).command('web', 'stop');
-    await becomes(to, 'address', 'ALONE Ready');
-    await becomes(from, 'address', 'WAIT NotReady');
-    assert.deepEqual(await answerers('address'), [to.name]);
-    await cluster.client(from).command('web', 'start');
+    await becomes(to, 'address', 'PRIM Ready');
     await becomes(from, 'address', 'SECOND Ready');
+    assert.deepEqual(await answerers('address'), [to.name]);
   });
 });

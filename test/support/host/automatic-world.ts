@@ -85,6 +85,7 @@ export function automaticWorld(t: TestContext): AutomaticWorld {
   own.engine.onRequest = (verb) => did.push(verb);
   let isGuarded = false;
   const address: MirrorAddress = {
+    devices: [],
     perform: async (vip) => void did.push(`vip ${vip}`),
     reannounce: () => {},
     guard: () => {
@@ -126,6 +127,7 @@ export function automaticWorld(t: TestContext): AutomaticWorld {
             if (made.hasDevice) return address;
             throw new HoldfastError('HF-AGENT-020', { device: 'br0', module });
           },
+          streamAddr: () => null,
           clearVip: () => {},
           watch: () => ({ stop: () => {} }),
           peer: () => ({ reach: 'silent', boot: '0', hung: false, heardMs: -1 }),
@@ -175,6 +177,8 @@ export function primaryStatus(record: ArbiterRecord): StatusMessage {
     handOver: false,
     refuses: null,
     stalled: null,
+    links: { down: [], cutsStream: false, inMaintenance: false },
+    offers: false,
     home: null,
     failover: true,
     leaseMs: 1500,

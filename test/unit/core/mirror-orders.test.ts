@@ -435,11 +435,11 @@ describe('mirror: the application', () => {
     assert.equal(pair.shown(0), 'PRIM Ready');
   });
 
-  it('wait of a checker: the other takes over, and this one follows when it is lifted', () => {
+  it('wait of a checker: the other takes over, and this one follows it', () => {
     const pair = runningPair();
     pair.event(0, { kind: 'hold', why: 'intf.10.0.0.0 is down' });
     pair.pass(60_000);
-    assert.equal(pair.both, 'WAIT NotReady, ALONE Ready');
+    assert.equal(pair.both, 'SECOND Ready, PRIM Ready');
     pair.event(0, { kind: 'hold', why: null });
     assert.equal(pair.both, 'SECOND Ready, PRIM Ready');
   });
@@ -459,19 +459,20 @@ describe('mirror: the application', () => {
     assert.equal(pair.both, 'SECOND Ready, PRIM Ready');
   });
 
-  it('a wait that is lifted before the secondary had leave to go ends the leaving', () => {
-    const pair = runningPair();
-    pair.reaches = [false, false];
-    pair.event(1, { kind: 'hold', why: 'intf is down' });
-    assert.equal(pair.at(1).state.leaving, true);
-    pair.event(1, { kind: 'hold', why: null });
-    assert.equal(pair.at(1).state.leaving, false);
-    pair.reaches = [true, true];
-    pair.event(1, { kind: 'hold', why: 'intf is down' });
-    pair.order(1, 'restart');
-    pair.event(1, { kind: 'hold', why: null });
-    pair.pass(timing.pollMs);
-    assert.equal(pair.both, 'PRIM Ready, SECOND Ready');
+  it('a wait that begins during a promotion or a restart ends the primary role', () => {
+    for (const [verb, id, script] of [
+      ['stop', 1, 'stop_second'],
+      ['restart', 0, 'stop_prim'],
+    ] as const) {
+      const pair = runningPair();
+      pair.at(id).hanging.add(script);
+      pair.order(0, verb);
+      pair.event(id, { kind: 'hold', why: 'intf is down' });
+      pair.at(id).hanging.clear();
+      pair.event(id, { kind: 'scriptDone', ok: true, why: '' });
+      pair.pass(60_000);
+      assert.equal(pair.at(id).vip, 'off');
+    }
   });
 
   it('a wait that is lifted while the start script runs stops nothing, and one that is not does', () => {

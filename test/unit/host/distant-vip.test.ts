@@ -31,6 +31,7 @@ function make(over: Partial<DistantVipPorts> = {}) {
   const alerts = new Map<string, string>();
   const say = (what: string) => () => void done.push(what);
   const address: MirrorAddress = {
+    devices: [],
     perform: async (order) => void done.push(order),
     reannounce: say('reannounce'),
     guard: say('guard'),

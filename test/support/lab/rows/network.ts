@@ -35,13 +35,6 @@ async function isolated(world: World): Promise<void> {
   assert.equal((await world.pair.status(world.primary)).pair?.vip?.open, false);
 }
 
-/** Pulls the cable between a server and the clients, and waits for the alert of the other server. */
-async function clientCable(world: World, host: Host): Promise<void> {
-  const { a, b } = world.pair;
-  await world.lab.unplug(host.name, 0);
-  await (host === a ? world.alerted(b, 'lan.net1.0') : world.alerted(a, 'lan.net1.1'));
-}
-
 async function lossOf(world: World, percent: number, ms: number): Promise<void> {
   for (const { name } of [world.primary, world.secondary]) await world.lab.loss(name, percent);
   await delay(ms);
@@ -174,7 +167,9 @@ export const networkRows: readonly Scenario[] = [
       'the secondary’s cable to the clients and the witness is pulled; the network of the data stays',
     expected: `${goesOn}; an alert`,
     act: async (world) => {
-      await clientCable(world, world.secondary);
+      await world.lab.unplug(world.secondary.name, 0);
+      await world.alerted(world.primary, `lan.net1.${world.secondary === world.pair.a ? 0 : 1}`);
+      await world.alerted(world.secondary, 'module.db.link');
       await world.stays(1000);
     },
   },
@@ -182,13 +177,23 @@ export const networkRows: readonly Scenario[] = [
     row: 20,
     title:
       'the primary’s cable to the clients and the witness is pulled; the network of the data stays',
-    expected:
-      '**not survived**: there is an alert but no takeover, and no client is served until the cable is back',
+    expected: 'it stops cleanly, and the other server takes over; this one follows; an alert',
     act: async (world) => {
-      await clientCable(world, world.primary);
+      await world.lab.unplug(world.primary.name, 0);
+      await world.moves();
+      await world.alerted(world.primary, 'module.db.link');
+      await world.pair.becomes(world.primary, 'SECOND Ready');
+    },
+  },
+  {
+    row: 20,
+    title: 'the cables of both servers to the clients and the witness are pulled for 3 s',
+    expected: `no client is served during that time; ${goesOn}`,
+    act: async (world) => {
+      for (const { name } of [world.secondary, world.primary]) await world.lab.unplug(name, 0);
       await world.unserved(3000);
       await world.lab.heal();
-      await world.keeps();
+      await world.stays(4000);
     },
   },
   {
