@@ -68,26 +68,37 @@ kill_all() {
     done
 }
 
-# Data of its own is made only where there was surely none: in an empty folder, on a server that never
-# had any. Else a file system that is not mounted would look like a first start.
+# Succeeds if a new database may be created: in an empty folder, at the first start of the mirror. At any other time, the
+# data is lost or not mounted, and an empty database would hide that.
 may_begin() {
-    rest=$(find "$DIR" -mindepth 1 -maxdepth 1 ! -name lost+found ! -name '.holdfast*' ! -name data.new)
+    rest=$(find "$DIR/" -mindepth 1 -maxdepth 1 ! -name lost+found ! -name '.holdfast*' ! -name data.new \
+        ! \( -name data -type d -empty \) -print -quit)
     if [ -n "$rest" ]; then
-        echo "$DIR has no data of MariaDB in data/, and is not empty: $rest" >&2
+        echo "$DIR has no data of MariaDB in data/, and is not empty: it contains $rest. Put the complete database into $DATA." >&2
         return 1
     fi
-    if [ -e "$SAFEUSERVAR/had-data" ]; then
-        echo "$DIR is empty, and this server had data there: is its file system mounted?" >&2
-        echo "To begin anew all the same, remove $SAFEUSERVAR/had-data" >&2
+    [ "$HOLDFAST_ACTION" != failover ] || touch "$SAFEUSERVAR/had-data"
+    if [ "$HOLDFAST_ACTION" = failover ] || [ -e "$SAFEUSERVAR/had-data" ]; then
+        echo "If you want an empty database, stop the mirror and remove $SAFEUSERVAR/had-data."
+        echo "$DIR is empty, although this mirror has run before. Mount or restore its data." >&2
         return 1
     fi
 }
 
-# The same user may have another number on the other server, whose files these are after a takeover.
+# own_data [FOLDER...]: gives the user everything in the data and in these folders. It may have another number on the other
+# server, and single files may have been restored by root. Links are not followed.
 own_data() {
-    [ "$(stat -c %u "$DATA")" = "$(id -u "$user")" ] && return 0
-    echo "$user has another number here than on the other server: all files get a new owner"
-    chown -R "$user:" "$DATA"
+    stranger=$(find "$@" "$DATA/" ! -user "$user" ! -name 'holdfast-*' -print -quit) || return 1
+    [ -n "$stranger" ] || return 0
+    echo "$stranger does not belong to $user: all such files get a new owner"
+    # What the user has beside the data comes first, because only the folder of the data tells its former number.
+    former=$(stat -c %u "$DATA/") || return 1
+    if [ "$former" != 0 ] && [ "$former" != "$(id -u "$user")" ]; then
+        find "$DIR/" -samefile "$DATA/" -prune -o -uid "$former" -exec chown -h "$user:" {} + || return 1
+    fi
+    # Servers refuse a private key of their own that others can read.
+    find "$DATA/" -type f -name '*.key' -uid 0 -exec chmod go= {} + &&
+        find "$@" "$DATA/" ! -user "$user" -exec chown -h "$user:" {} +
 }
 
 # Runs a command as the user of the database, without any other right.

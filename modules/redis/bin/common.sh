@@ -68,26 +68,37 @@ kill_all() {
     done
 }
 
-# Data of its own is made only where there was surely none: in an empty folder, on a server that never
-# had any. Else a file system that is not mounted would look like a first start.
+# Succeeds if a new database may be created: in an empty folder, at the first start of the mirror. At any other time, the
+# data is lost or not mounted, and an empty database would hide that.
 may_begin() {
-    rest=$(find "$DIR" -mindepth 1 -maxdepth 1 ! -name lost+found ! -name '.holdfast*' ! -name data.new)
+    rest=$(find "$DIR/" -mindepth 1 -maxdepth 1 ! -name lost+found ! -name '.holdfast*' ! -name data.new \
+        ! \( -name data -type d -empty \) -print -quit)
     if [ -n "$rest" ]; then
-        echo "$DIR has no data of Redis in data/, and is not empty: $rest" >&2
+        echo "$DIR has no data of Redis in data/, and is not empty: it contains $rest. Put the complete database into $DATA." >&2
         return 1
     fi
-    if [ -e "$SAFEUSERVAR/had-data" ]; then
-        echo "$DIR is empty, and this server had data there: is its file system mounted?" >&2
-        echo "To begin anew all the same, remove $SAFEUSERVAR/had-data" >&2
+    [ "$HOLDFAST_ACTION" != failover ] || touch "$SAFEUSERVAR/had-data"
+    if [ "$HOLDFAST_ACTION" = failover ] || [ -e "$SAFEUSERVAR/had-data" ]; then
+        echo "If you want an empty database, stop the mirror and remove $SAFEUSERVAR/had-data."
+        echo "$DIR is empty, although this mirror has run before. Mount or restore its data." >&2
         return 1
     fi
 }
 
-# The same user may have another number on the other server, whose files these are after a takeover.
+# own_data [FOLDER...]: gives the user everything in the data and in these folders. It may have another number on the other
+# server, and single files may have been restored by root. Links are not followed.
 own_data() {
-    [ "$(stat -c %u "$DATA")" = "$(id -u "$user")" ] && return 0
-    echo "$user has another number here than on the other server: all files get a new owner"
-    chown -R "$user:" "$DATA"
+    stranger=$(find "$@" "$DATA/" ! -user "$user" ! -name 'holdfast-*' -print -quit) || return 1
+    [ -n "$stranger" ] || return 0
+    echo "$stranger does not belong to $user: all such files get a new owner"
+    # What the user has beside the data comes first, because only the folder of the data tells its former number.
+    former=$(stat -c %u "$DATA/") || return 1
+    if [ "$former" != 0 ] && [ "$former" != "$(id -u "$user")" ]; then
+        find "$DIR/" -samefile "$DATA/" -prune -o -uid "$former" -exec chown -h "$user:" {} + || return 1
+    fi
+    # Servers refuse a private key of their own that others can read.
+    find "$DATA/" -type f -name '*.key' -uid 0 -exec chmod go= {} + &&
+        find "$@" "$DATA/" ! -user "$user" -exec chown -h "$user:" {} +
 }
 
 # Runs a command as the user of the database, without any other right.
@@ -137,4 +148,45 @@ answers() {
         *PONG | *NOAUTH* | *NOPERM*) echo "$said" ;;
         *) echo "$said" && return 1 ;;
     esac
+}
+
+# Sets snapshot and logs to the paths of the snapshot and of the folder of the append-only file, and log to the name of that file.
+data_files() {
+    snapshot=$DATA/$(setting dbfilename dump.rdb)
+    logs=$DATA/$(setting appenddirname appendonlydir)
+    log=$(setting appendfilename appendonly.aof)
+}
+
+snapshot_id() {
+    stat -c '%s %Y' "$snapshot" 2>/dev/null || echo none
+}
+
+# Succeeds if there is an append-only file, in the form of Redis 7 or in the earlier one.
+has_log() {
+    [ ! -e "$logs/$log.manifest" ] && [ ! -e "$DATA/$log" ] || return 0
+    # An included file may have given it another name.
+    [ -n "$(setting include)" ] && [ -n "$(find "$DATA/" -maxdepth 2 -name '*.manifest' 2>/dev/null)" ]
+}
+
+# Succeeds if the append-only file is that of a first start, and nothing has ever been written to it.
+log_is_unused() {
+    [ -e "$DATA/$log" ] && [ ! -s "$DATA/$log" ] && [ ! -e "$logs" ] && return 0
+    [ -e "$logs/$log.1.base.rdb" ] &&
+        [ -z "$(find "$logs/" -type f ! -empty ! -name '*.manifest' ! \( -name '*.1.base.rdb' -size 1 \))" ] &&
+        "$name-check-rdb" "$logs/$log.1.base.rdb" | grep -q ' 0 keys read'
+}
+
+# A snapshot is a valid beginning of an append-only file in the earlier form, which Redis converts by itself.
+load_snapshot() {
+    if [ -n "$(ls -A "$logs" 2>/dev/null)" ] && ! log_is_unused; then
+        echo "$logs has no manifest, and may be newer than $snapshot. Restore $logs, or move it away." >&2
+        return 78
+    fi
+    if ! "$name-check-rdb" "$snapshot"; then
+        echo "$snapshot is damaged, or was written by a newer version. Replace it with a snapshot that $name-check-rdb accepts." >&2
+        return 78
+    fi
+    echo "Redis loads $snapshot, and keeps its data in $logs from now on"
+    cp "$snapshot" "$DATA/$log.new" && sync "$DATA/$log.new" && rm -rf "$logs" &&
+        mv "$DATA/$log.new" "$DATA/$log" && sync "$DATA"
 }

@@ -19,6 +19,7 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
+import { probeScript } from '../../../src/checkers/probes.ts';
 import { installPackage, packageFolder, readUserconfig } from '../../../src/module/package.ts';
 import { startTicks } from '../../../src/module/process.ts';
 import { runScript, type ScriptAction, succeeded } from '../../../src/module/scripts.ts';
@@ -161,9 +162,10 @@ function cutPower(dir: string): void {
   }
 }
 
-async function whyNot(host: Host): Promise<string> {
-  const result = await runScript(host.scriptRun('start_prim'));
-  assert.equal(result.exit, 1);
+/** Returns what a start that fails has printed. By default, it must ask for an operator. */
+async function whyNot(host: Host, action: ScriptAction = 'start', exit = 78): Promise<string> {
+  const result = await runScript({ ...host.scriptRun('start_prim'), action });
+  assert.equal(result.exit, exit);
   return readFileSync(result.log ?? '', 'utf8');
 }
 
@@ -226,7 +228,7 @@ test('postgresql syncs file by file, unless a takeover has just synced everythin
   // The script does not wait for a server that ends at once.
   await host.run('stop_prim', true);
   appendFileSync(join(dir, 'data/postgresql.conf'), 'nonsense\n');
-  assert.match(await whyNot(host), /syntax error[^]*PostgreSQL did not start/);
+  assert.match(await whyNot(host, 'start', 1), /syntax error[^]*PostgreSQL did not start/);
 });
 
 test('postgresql: a recovery longer than START is waited for by the health gate', async (t) => {
@@ -243,6 +245,66 @@ test('postgresql: a recovery longer than START is waited for by the health gate'
   await eventually(() => isReady(host), 'PostgreSQL to answer');
   app.write(host, 1);
   assert.deepEqual(app.read(host), [1]);
+
+  // One of its processes dies. The recovery waits for another one, which stands still.
+  const signal = (name: string, which: NodeJS.Signals): void => {
+    for (const pid of members(vars.DIR)) {
+      if (spawnSync('cat', [`/proc/${pid}/cmdline`]).stdout.includes(name))
+        process.kill(pid, which);
+    }
+  };
+  signal('checkpointer', 'SIGSTOP');
+  signal('walwriter', 'SIGKILL');
+  const gate = { ...host.scriptRun('start_prim'), file: 'ready', state: 'PRIM' } as const;
+  await eventually(() => !isReady(host), 'the recovery to begin');
+  await assert.rejects(probeScript(gate, AbortSignal.timeout(10_000)), { kind: 'unready' });
+});
+
+test('redis loads a snapshot or refuses it, but never starts empty beside it', {
+  skip,
+}, async (t) => {
+  const app = apps.find(({ name }) => name === 'redis');
+  if (app === undefined || !existsSync(app.program)) return t.skip('needs redis-server');
+  const dir = dataFolder(t);
+  const host = await Host.create(t, app.name, folderOf(app), varsOf(t, app, dir));
+  const [snapshot, log] = [join(dir, 'data/dump.rdb'), join(dir, 'data/appendonlydir')];
+  const stop = () => runScript({ ...host.scriptRun('stop_prim'), action: 'stop' });
+  const serves = async (...values: number[]): Promise<void> => {
+    await host.run('start_prim');
+    assert.deepEqual(app.read(host), values);
+  };
+  await serves();
+  app.write(host, 1);
+  redis(host, 'SAVE');
+  const backup = readFileSync(snapshot);
+  app.write(host, 2);
+  redis(host, 'SAVE');
+  app.write(host, 3);
+  await stop();
+  await serves(1, 2, 3);
+
+  await stop();
+  writeFileSync(snapshot, backup.subarray(0, -12));
+  assert.match(await whyNot(host), /has appeared or changed since Redis stopped/);
+  rmSync(join(log, 'appendonly.aof.manifest'));
+  assert.match(await whyNot(host), /has no manifest/);
+  rmSync(log, { recursive: true });
+  assert.match(await whyNot(host), /is damaged/);
+  writeFileSync(snapshot, backup);
+  assert.match(await whyNot(host, 'failover'), /may be older/);
+  await serves(1);
+  app.write(host, 4);
+  cutPower(dir);
+  await serves(1, 4);
+
+  // The snapshot arrives after a first start, which has created an empty database.
+  await stop();
+  for (const path of [snapshot, log, join(host.dirs.userVar, 'had-data')])
+    rmSync(path, { recursive: true });
+  await serves();
+  writeFileSync(snapshot, backup);
+  await stop();
+  await serves(1);
 });
 
 // These two servers are stopped with a signal, and the script waits until they have ended.
@@ -342,10 +404,7 @@ for (const app of apps) {
     await host.run('stop_prim', true);
     renameSync(join(dir, 'data'), join(dir, '..', `${host.netns}-away`));
     t.after(() => rmSync(join(dir, '..', `${host.netns}-away`), { recursive: true, force: true }));
-    assert.match(
-      await whyNot(host),
-      /is empty, and this server had data there: is its file system/,
-    );
+    assert.match(await whyNot(host), /is empty, although this mirror has run before/);
     writeFileSync(join(dir, 'other'), '');
     assert.match(await whyNot(host), /is not empty/);
     assert.equal(existsSync(join(dir, 'data')), false);
@@ -371,11 +430,42 @@ for (const app of apps) {
     const two = await Host.create(t, app.name, folderOf(app), varsOf(t, app, there));
     t.after(() => two.run('stop_prim', true));
     await two.run('prestart');
+    // The folder has the right owner, but the files in it do not.
+    execFileSync('find', [there, '-type', 'f', '-exec', 'chown', '4711', '{}', '+']);
     await two.run('start_prim');
+    assert.equal(two.exec('find', [there, '-uid', '4711']), '');
     assert.deepEqual(app.read(two), [1, 2, 3]);
     app.write(two, 4);
     await two.run('stop_prim');
     await two.run('stop_prim', true);
     assert.deepEqual(members(there), []);
+
+    // The user has another number on the other server, and also has files beside the data.
+    mkdirSync(join(there, 'archive'));
+    execFileSync('chown', ['-R', '4711', there]);
+    await two.run('start_prim');
+    assert.equal(two.exec('find', [there, '-uid', '4711']), '');
+    assert.deepEqual(app.read(two), [1, 2, 3, 4]);
+  });
+
+  test(`${app.name} creates no database on a server that takes over`, { skip }, async (t) => {
+    if (!existsSync(app.program)) return t.skip(`needs ${app.install}`);
+    const dir = dataFolder(t);
+    const host = await Host.create(t, app.name, folderOf(app), varsOf(t, app, dir));
+    const forget = (): void => rmSync(join(host.dirs.userVar, 'had-data'));
+    assert.match(await whyNot(host, 'failover'), /Mount or restore its data\.\n$/);
+    mkdirSync(join(dir, 'data'));
+    assert.match(await whyNot(host, 'stopstart'), /has run before/);
+    forget();
+    // A manual mirror takes over with an ordinary start.
+    await host.run('start_second');
+    assert.match(await whyNot(host), /has run before/);
+    forget();
+    writeFileSync(join(dir, 'data/backup.sql'), '');
+    assert.match(await whyNot(host), /is not empty/);
+    assert.deepEqual(readdirSync(join(dir, 'data')), ['backup.sql']);
+    rmSync(join(dir, 'data/backup.sql'));
+    await host.run('start_prim');
+    app.write(host, 1);
   });
 }
