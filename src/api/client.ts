@@ -23,6 +23,7 @@ import type {
   TimingRow,
   VerifyStatus,
 } from '../host/face.ts';
+import type { ModuleUpdate } from '../host/templates/face.ts';
 import type { Orderer } from '../host/order.ts';
 import { ordererHeaders } from './caller-headers.ts';
 import { readEventStream, type StreamEvent } from './event-stream.ts';
@@ -127,6 +128,7 @@ export interface AgentClient {
   verify(module: string): Promise<VerifyStatus>;
   processes(): Promise<readonly RunningService[]>;
   installModule(name: string, archive: Uint8Array, replace: boolean): Promise<ModuleStatus>;
+  updateModule(name: string, isDryRun: boolean): Promise<ModuleUpdate>;
   packageModule(name: string): Promise<Uint8Array>;
   uninstallModule(name: string): Promise<void>;
   /** Agents of older versions return no warnings. */
@@ -252,6 +254,15 @@ function makeClient(target: AgentTarget, base: string): AgentClient {
       }),
     packageModule: async (name) =>
       raw({ method: 'GET', path: `${at(name)}/package`, timeoutMs: commandTimeoutMs }),
+    updateModule: async (name, isDryRun) => {
+      const path = `${at(name)}/update`;
+      try {
+        return await (isDryRun ? get<ModuleUpdate>(path) : act<ModuleUpdate>(path, {}));
+      } catch (error) {
+        const isOld = error instanceof HoldfastError && error.code === 'HF-API-003';
+        throw isOld ? new HoldfastError('HF-MODULE-054', { name }) : error;
+      }
+    },
     uninstallModule: async (name) => {
       await act(at(name), undefined, 'DELETE');
     },

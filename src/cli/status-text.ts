@@ -138,6 +138,12 @@ function whyText(modules: readonly ModuleStatus[]): string {
     .join('');
 }
 
+/** Returns a line for a module that is older than its template. */
+function updateText({ name, updateAvailable }: ModuleStatus): string {
+  if (updateAvailable !== true) return '';
+  return `an update is available for ${name}: \`holdfast module update ${name} -H '*'\` applies it without a stop\n`;
+}
+
 /** Joins the parts that are not empty, with an empty line between them. */
 function parts(...texts: readonly string[]): string {
   return texts.filter((text) => text !== '').join('\n');
@@ -170,6 +176,7 @@ export function nodeText(status: NodeStatus, nowMs: number, color: boolean): str
     head + releaseText(status.node, status.release),
     modules === '' ? 'no module is installed\n' : modules,
     titled('why:', whyText(status.modules)),
+    status.modules.map(updateText).join(''),
     peers,
     titled('alerts:', status.alerts.map((alert) => alertText(alert, nowMs)).join('')),
   );
@@ -300,5 +307,9 @@ export function moduleText(module: ModuleStatus, color: boolean, detail = false)
   ];
   const width = Math.max(...rows.map(([name]) => name.length));
   const lines = rows.map(([name, text]) => `  ${name.padEnd(width)}  ${text}\n`);
-  return table([module.name, module.mode], [['', stateCell(module)]], color) + lines.join('');
+  return (
+    table([module.name, module.mode], [['', stateCell(module)]], color) +
+    lines.join('') +
+    updateText(module)
+  );
 }

@@ -11,7 +11,7 @@ export const moduleErrors = {
   },
   'HF-MODULE-003': {
     sentence: 'module {name} is already installed',
-    hint: 'To replace it, stop it and repeat the command with --replace.',
+    hint: 'To replace it, repeat the command with --replace. To get the changes of its template and keep your settings, run `holdfast module update {name}`.',
     http: 409,
   },
   'HF-MODULE-010': {
@@ -83,5 +83,32 @@ export const moduleErrors = {
   'HF-MODULE-035': {
     sentence: 'module {name} starts no application, because mode="{mode}" does not run its {found}',
     hint: 'Name the scripts that start and stop the application {start} and {stop}, or correct the mode.',
+  },
+  'HF-MODULE-050': {
+    sentence: 'module {name} was not made from a ready-made module that this version knows',
+    hint: 'To install new files of your own, run `holdfast module install SOURCE -m {name} --replace`. The module can keep running.',
+    http: 409,
+  },
+  'HF-MODULE-051': {
+    sentence:
+      'module {name} cannot be updated, because {script} would call functions that bin/common.sh lacks: {functions}',
+    hint: 'Nothing was changed. You have edited one of the two files. Bring it up to date with the difference that `holdfast module update {name} --dry-run` shows, and repeat the command.',
+    http: 409,
+  },
+  'HF-MODULE-052': {
+    sentence: 'module {name} cannot be updated, because its userconfig.xml is not well-formed XML',
+    hint: 'Nothing was changed. Correct what `holdfast confcheck {name}` reports, and repeat the command.',
+    http: 409,
+  },
+  'HF-MODULE-053': {
+    sentence:
+      'with the new files, the running application of module {name} fails its health gate: {reason}',
+    hint: 'The former files are back on this server. Correct <ready> or its script, and repeat the command. If the application must be restarted to pass, stop the module on this server first.',
+    http: 409,
+  },
+  'HF-MODULE-054': {
+    sentence: 'the agent of this server is too old to update module {name}',
+    hint: 'Update Holdfast there first.',
+    http: 409,
   },
 } as const;

@@ -23,6 +23,8 @@ export interface Entry {
   installed: string;
   /** Null if there is no valid configuration yet. */
   hosted: Hosted | null;
+  /** True if `module update` would bring something new. */
+  updateAvailable?: boolean;
 }
 
 /** A module that would have no valid configuration with a new cluster.xml. */
@@ -215,11 +217,11 @@ export class Configured {
       throw error;
     }
     entry.installed = text;
-    await this.#accepted(name, entry, text);
+    await this.accepted(name, entry, text);
   }
 
   /** Records that the module's current configuration was accepted. */
-  async #accepted(name: string, entry: Entry, xml: string): Promise<void> {
+  async accepted(name: string, entry: Entry, xml: string): Promise<void> {
     await entry.record.change({ xml, cluster: this.#ports.cluster().xml });
     this.#tell(name, entry, null);
   }

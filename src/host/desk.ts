@@ -1,5 +1,6 @@
 /** The part of the agent that helps people to configure modules. */
 import type { Prerequisite, SharedFact } from '../module/prerequisites.ts';
+import type { ModuleUpdate } from './templates/face.ts';
 
 /** A configuration of a module that was applied at some time. */
 export interface ConfigVersion {
@@ -44,4 +45,6 @@ export interface ConfigurationDesk {
   prerequisites(name: string, draft: Draft, doIt: boolean): Promise<Prepared>;
   /** Returns the configuration of a module as it is stored, with the versions before it. */
   storedConfig(name: string): Promise<StoredConfig>;
+  /** Updates a module from its template without stopping it. A failure leaves it as it was. */
+  updateModule(name: string, isDryRun: boolean): Promise<ModuleUpdate>;
 }

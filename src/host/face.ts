@@ -236,6 +236,8 @@ export interface ModuleStatus {
   readonly maintenance?: MaintenanceStatus | null;
   /** Missing unless the module is a light one with virtual IPs, and on servers with older versions. */
   readonly cards?: readonly CardsStatus[];
+  /** True if the template of the module has changed, so that `module update` is due. Servers with older versions do not report it. */
+  readonly updateAvailable?: boolean;
 }
 
 /** What runs on a server, by systemd unit or by program. */

@@ -2,12 +2,11 @@
  * The agent of a node: the modules of this server, the parts that they share, and the commands for them. It
  * connects these parts, but leaves all decisions to core.
  */
-import { join } from 'node:path';
 import { parseClusterConfig } from '../config/cluster.ts';
 import type { ClusterConfig, ModuleConfig } from '../config/model.ts';
 import { HoldfastError } from '../errors.ts';
 import { moduleDirs } from '../module/name.ts';
-import { listModules, readUserconfig, recoverModules, writeUserconfig } from '../module/package.ts';
+import { listModules, recoverModules, writeUserconfig } from '../module/package.ts';
 import { scriptWarnings } from '../module/script-check.ts';
 import { readUserlogs } from '../module/userlog.ts';
 import { version } from '../version.ts';
@@ -36,8 +35,8 @@ import { agentMetrics } from './node-metrics.ts';
 import { Mirrors } from './mirrors.ts';
 import { HostedModule } from './module.ts';
 import type { ModulePorts } from './module-ports.ts';
-import { chooseNumber, numbersOf } from './module-numbers.ts';
-import { RecordFile } from './record.ts';
+import { numbersOf } from './module-numbers.ts';
+import type { RecordFile } from './record.ts';
 import { Reboots } from './reboots.ts';
 import { withoutOldRefusals } from './refused.ts';
 import { ReleaseWatch } from './release.ts';
@@ -155,7 +154,6 @@ export class HostNode implements Agent {
       modules: this.#modules,
       configured: this.#configured,
       entry: (name) => this.#entry(name),
-      read: (name) => this.#read(name),
       status: (name) => this.#moduleStatus(name),
       silence: (name) => this.#exchange.silence(name),
       forget: (name) => this.#starts.forget(name),
@@ -181,7 +179,7 @@ export class HostNode implements Agent {
     const adopted: Hosted[] = [];
     const booting: Hosted[] = [];
     for (const name of await listModules(paths)) {
-      const entry = await this.#read(name);
+      const entry = await this.#installer.read(name);
       await this.#configured.restore(name, entry);
       if (entry.hosted !== null && (await entry.hosted.findFormer())) {
         adopted.push(entry.hosted);
@@ -211,6 +209,7 @@ export class HostNode implements Agent {
     });
     reboots.start();
     for (const { name, config } of booting) this.#starts.atBoot(name, config.service.bootDelayMs);
+    this.#installer.findUpdates();
   }
 
   async #openReboots(): Promise<Reboots> {
@@ -264,6 +263,7 @@ export class HostNode implements Agent {
   readonly verify: Agent['verify'] = (...order) => this.#mirrors.verify(...order);
 
   readonly installModule: Agent['installModule'] = (...what) => this.#installer.install(...what);
+  readonly updateModule: Agent['updateModule'] = (...what) => this.#installer.update(...what);
   readonly packageModule: Agent['packageModule'] = (name) => this.#installer.package(name);
   readonly uninstallModule: Agent['uninstallModule'] = (name) => this.#installer.uninstall(name);
   readonly reviewConfig: Agent['reviewConfig'] = (...what) => this.#installer.review(...what);
@@ -411,22 +411,6 @@ export class HostNode implements Agent {
     for (const entry of this.#modules.values()) entry.hosted?.abandon();
   }
 
-  async #read(name: string): Promise<Entry> {
-    const { paths, alerts } = this.#parts;
-    const path = join(moduleDirs(paths, name).state, 'active.json');
-    const record = await RecordFile.open(path, (error) =>
-      alerts.set(`module.${name}.record`, error !== null, 'critical', error?.line() ?? ''),
-    );
-    const installed = await readUserconfig(paths, name).catch(() => '');
-    const entry: Entry = { record, hosted: null, installed };
-    this.#modules.set(name, entry);
-    if (record.value.number === 0) {
-      const own = numbersOf(this.#modules, this.#parts.me);
-      await record.change({ number: chooseNumber(name, own, this.#parts.peerTable.numbers()) });
-    }
-    return entry;
-  }
-
   async #host(config: ModuleConfig, record: RecordFile): Promise<Hosted> {
     if (config.service.mode === 'mirror') return this.#mirrors.host(config, record);
     const runtime = new RuntimeFile(this.#parts.paths.run, config.name).read();
@@ -474,12 +458,13 @@ export class HostNode implements Agent {
 
   #moduleStatus(name: string): ModuleStatus {
     const entry = this.#entry(name);
-    const { hosted, installed } = entry;
-    if (hosted === null) return withoutConfig(name, this.why(name), installed);
+    const { hosted, installed, updateAvailable = false } = entry;
+    if (hosted === null)
+      return { ...withoutConfig(name, this.why(name), installed), updateAvailable };
     const status = hosted.status();
     const own = withoutOldRefusals(status.why, name, this.#parts);
     const why = [...this.#maintenance.why(entry), ...this.#starts.why(hosted), ...own];
-    return { ...status, why, maintenance: this.#maintenance.status(entry) };
+    return { ...status, why, maintenance: this.#maintenance.status(entry), updateAvailable };
   }
 
   *#hostedModules(): IterableIterator<readonly [string, Hosted]> {

@@ -45,3 +45,39 @@ export function aliveAlert(
 export function sharedAddrs(config: ModuleConfig): readonly string[] {
   return config.service.mode === 'farm' ? virtualAddrsOf(config) : [];
 }
+
+/** Tries the health gate of a configuration. Returns why it fails, or null if it does not. */
+export async function tryReady(
+  config: ModuleConfig,
+  node: string,
+  paths: Paths,
+): Promise<string | null> {
+  const { ready } = config;
+  if (ready === null) return null;
+  // The gate in force runs the same script, so a bad one must be gone before that gate has counted its failures.
+  for (let left = ready.kind === 'script' ? 1 : ready.failures; ; left--) {
+    const why = await askOnce(ready, config, node, paths);
+    if (why === null || left <= 1) return why;
+  }
+}
+
+function askOnce(
+  ready: ReadyConfig,
+  config: ModuleConfig,
+  node: string,
+  paths: Paths,
+): Promise<string | null> {
+  const ports = { paths, alert: () => undefined };
+  return new Promise((resolve) => {
+    const end = (why: string | null): void => {
+      clearTimeout(limit);
+      gate.stop();
+      resolve(why);
+    };
+    // On an overloaded server, the gate itself would wait for longer.
+    const limit = setTimeout(end, ready.timeoutMs + 1000, 'it gives no answer');
+    const gate = watchReady({ ...ready, failures: 1 }, config, node, ports, (up, why) =>
+      end(up ? null : why),
+    );
+  });
+}

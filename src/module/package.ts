@@ -5,6 +5,7 @@ import { decodeText } from '../config/text.ts';
 import { HoldfastError } from '../errors.ts';
 import type { Paths } from '../paths.ts';
 import { errnoOf, replaceFile, syncDirectory, writeSynced } from './durable.ts';
+import { type FileChange, undoExchange } from './exchange.ts';
 import { checkModuleName, isModuleName, type ModuleDirs, moduleDirs } from './name.ts';
 import { deflatedEntry, readZip, writeZip, type ZipEntry } from './zip.ts';
 
@@ -80,6 +81,39 @@ export async function installPackage(
   await rm(old, { recursive: true, force: true }).catch(() => undefined);
 }
 
+/** Returns the changes that give an installed module the files of an archive, for `exchangeFiles`. */
+export async function packageChanges(
+  paths: Paths,
+  name: string,
+  archive: Uint8Array,
+): Promise<readonly FileChange[]> {
+  const files = readPackage(name, archive)
+    .filter(({ directory }) => !directory)
+    .map(installedFile);
+  const present = await filesBelow(moduleDirs(paths, name).root, '');
+  const gone = present.filter(
+    (path) => !files.some((file) => `${file.path}/`.startsWith(`${path}/`)),
+  );
+  return [...files, ...gone.map((path) => ({ path, data: null }))];
+}
+
+/** Lists everything but folders, without following links. */
+async function filesBelow(root: string, below: string): Promise<readonly string[]> {
+  const found: string[] = [];
+  for (const item of await readdir(join(root, below), { withFileTypes: true })) {
+    const path = join(below, item.name);
+    found.push(...(item.isDirectory() ? await filesBelow(root, path) : [path]));
+  }
+  return found;
+}
+
+/** Reads everything in a folder. */
+export async function folderEntries(folder: string): Promise<readonly ZipEntry[]> {
+  const found: ZipEntry[] = [];
+  await collect(folder, '', found);
+  return found;
+}
+
 /** Packs an installed module as a .safe archive. The same module always gives the same bytes. */
 export async function packageModule(paths: Paths, name: string): Promise<Uint8Array> {
   const dirs = moduleDirs(paths, name);
@@ -98,9 +132,7 @@ export async function packageFolder(
   folder: string,
   xml: string | null = null,
 ): Promise<Uint8Array> {
-  const found: ZipEntry[] = [];
-  await collect(folder, '', found);
-  const entries = found
+  const entries = (await folderEntries(folder))
     .filter((entry) => entry.name !== `${name}.safe`)
     .map((entry) =>
       xml === null || entry.name !== userconfig ? entry : { ...entry, data: Buffer.from(xml) },
@@ -150,7 +182,7 @@ export async function listModules(paths: Paths): Promise<readonly string[]> {
  */
 export async function recoverModules(paths: Paths): Promise<readonly string[]> {
   const done: string[] = [];
-  const leftover = /^\.(.+)\.[0-9a-f]{12}\.(new|old|gone)$/;
+  const leftover = /^\.(.+)\.[0-9a-f]{12}\.(new|old|gone|undo)$/;
   const entries = await readdirOrNone(paths.modules);
   for (const entry of entries) {
     const found = leftover.exec(entry);
@@ -161,6 +193,10 @@ export async function recoverModules(paths: Paths): Promise<readonly string[]> {
     if (kind === 'old' && isModuleName(name) && !(await exists(place))) {
       await rename(path, place);
       done.push(`module ${name} was restored after an interrupted installation`);
+    } else if (kind === 'undo' && isModuleName(name)) {
+      const failure = await undoExchange(place, path).then(() => null, errnoOf);
+      const outcome = failure === null ? 'was cleaned up' : `cannot be taken back: ${failure}`;
+      done.push(`an interrupted change of the files of module ${name} ${outcome}`);
     } else {
       await rm(path, { recursive: true, force: true });
       done.push(`leftover ${entry} was removed`);
@@ -206,7 +242,8 @@ export async function configHistory(paths: Paths, name: string): Promise<readonl
   return texts;
 }
 
-async function remember(dirs: ModuleDirs, xml: string): Promise<void> {
+/** Adds a userconfig.xml to the history. */
+export async function remember(dirs: ModuleDirs, xml: string): Promise<void> {
   await mkdir(dirs.history, { recursive: true, mode: 0o711 });
   const numbers = await historyNumbers(dirs);
   await replaceFile(historyFile(dirs, (numbers.at(-1) ?? 0) + 1), xml, 0o600);
@@ -240,10 +277,21 @@ function checkContent(name: string, entries: readonly ZipEntry[]): void {
 }
 
 /**
- * Writes entries into a new folder. Files in bin/ always become executable, because archives made
+ * Returns a file of an archive as it is installed. Files in bin/ always become executable, because archives made
  * on Windows lack these bits, and scripts there get Unix line ends. Set-id bits and write
  * permission for others are never taken over.
  */
+function installedFile({ name: path, data, mode }: ZipEntry): {
+  path: string;
+  data: Uint8Array;
+  mode: number;
+} {
+  const wanted = mode === 0 ? 0o644 : (mode & 0o755) | 0o600;
+  if (!path.startsWith('bin/')) return { path, data, mode: wanted };
+  return { path, data: plainScript(data), mode: wanted | 0o111 };
+}
+
+/** Writes entries into a new folder. */
 async function writeTree(root: string, entries: readonly ZipEntry[]): Promise<void> {
   const folders = new Set<string>();
   await makeFolders(root, root, folders);
@@ -251,9 +299,8 @@ async function writeTree(root: string, entries: readonly ZipEntry[]): Promise<vo
     const path = join(root, entry.name);
     await makeFolders(root, entry.directory ? path : dirname(path), folders);
     if (entry.directory) continue;
-    const wanted = entry.mode === 0 ? 0o644 : (entry.mode & 0o755) | 0o600;
-    if (!entry.name.startsWith('bin/')) await writeSynced(path, entry.data, wanted);
-    else await writeSynced(path, plainScript(entry.data), wanted | 0o111);
+    const { data, mode } = installedFile(entry);
+    await writeSynced(path, data, mode);
   }
   for (const folder of folders) await syncDirectory(folder);
 }

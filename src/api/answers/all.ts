@@ -18,6 +18,7 @@ import type {
 } from '../../host/face.ts';
 import type { AlertList, Attempt, ChannelTest, SettingChanged } from '../../host/notify/face.ts';
 import type { UpgradeStatus } from '../../host/rolling/face.ts';
+import type { ModuleUpdate } from '../../host/templates/face.ts';
 import type { Changed } from '../changed.ts';
 import type { ClusterCheck, ClusterStatus, IssuedToken } from '../client.ts';
 import type { JoinAnswer } from '../newcomer.ts';
@@ -164,6 +165,7 @@ export interface JsonAnswers {
   readonly ModuleConfiguration: ModuleConfiguration;
   readonly ModuleStatus: ModuleStatus;
   readonly 'ModuleStatus[]': readonly ModuleStatus[];
+  readonly ModuleUpdate: ModuleUpdate;
   readonly NextStep: NextStep;
   readonly NodeStatus: NodeStatus;
   readonly 'OidcAccess | null': OidcAccess | null;

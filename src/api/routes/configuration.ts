@@ -3,7 +3,7 @@ import * as z from 'zod';
 import type { Agent } from '../../host/face.ts';
 import { always, differing, withChanged } from '../changed.ts';
 import { fillForm, formerConfiguration, moduleConfiguration } from '../forms.ts';
-import { json, maxArchiveBytes, name, of, type Route, xml } from '../route.ts';
+import { Empty, json, maxArchiveBytes, name, of, type Route, xml } from '../route.ts';
 
 const ConfigBody = z.strictObject({ xml: xml.nullable() });
 const ReviewBody = ConfigBody.extend({ isDraft: z.boolean().default(false) });
@@ -137,6 +137,21 @@ function packageRoutes(agent: Agent): Route[] {
         const order = () => agent.installModule(of(params), archive, replace === 'true');
         return json(await withChanged(agent, of(params), order, always));
       },
+    },
+    {
+      method: 'GET',
+      path: '/modules/:module/update',
+      summary: 'What an update of the module from its template would change',
+      answer: 'ModuleUpdate',
+      handle: async ({ params }) => json(await agent.updateModule(of(params), true)),
+    },
+    {
+      method: 'POST',
+      path: '/modules/:module/update',
+      summary: 'Updates the module from its template without stopping it; changes of the user stay',
+      answer: 'ModuleUpdate',
+      body: Empty,
+      handle: async ({ params }) => json(await agent.updateModule(of(params), false)),
     },
     {
       method: 'DELETE',

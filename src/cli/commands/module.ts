@@ -4,10 +4,11 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Command } from 'commander';
 import type { AgentClient } from '../../api/client.ts';
+import { ManyErrors } from '../../api/together.ts';
 import { type ErrorRecord, HoldfastError } from '../../errors.ts';
 import type { ModuleStatus } from '../../host/face.ts';
 import { moduleDirs } from '../../module/name.ts';
-import { packageFolder } from '../../module/package.ts';
+import { packagedConfig, packageFolder } from '../../module/package.ts';
 import { firstSentence, templateFolder, templateNames } from '../../module/templates.ts';
 import type { Paths } from '../../paths.ts';
 import { moduleLine, stateCell, table } from '../format.ts';
@@ -24,6 +25,7 @@ import {
   withNodes,
 } from '../run.ts';
 import { onAllOrNone } from '../together.ts';
+import { updateCommand } from './module-update.ts';
 
 interface InstallOptions extends CommonOptions {
   readonly replace?: boolean;
@@ -43,8 +45,11 @@ type Installed = ModuleStatus & { readonly errors: readonly ErrorRecord[] };
 
 /** Adds `module …`. */
 export function moduleCommands(program: Command, run: Run): void {
-  const module = program.command('module').description('install, pack, list and remove modules');
+  const module = program
+    .command('module')
+    .description('install, update, pack, list and remove modules');
   installCommand(module, run);
+  updateCommand(module, run);
   copyCommand(module, run);
   packageCommand(module, run);
   const uninstall = withModule(
@@ -131,7 +136,7 @@ async function install(
       ? openSettings(installed, run.io.paths)
       : moduleLine(installed, run.io.color);
   if (!isReplaced) return onNodes(run, options, apply, show);
-  const check = (client: AgentClient): Promise<AgentClient> => checkStopped(client, name);
+  const check = (client: AgentClient): Promise<AgentClient> => checkReplace(client, name, archive);
   return onAllOrNone(run, options, { module: name, check, apply }, show);
 }
 
@@ -145,13 +150,23 @@ ${lines.join('')}next: edit ${moduleDirs(paths, name).userconfig}, then run \`ho
 `;
 }
 
-/** Throws HF-AGENT-006 if the module is running. */
-async function checkStopped(client: AgentClient, name: string): Promise<AgentClient> {
+/** Throws if the module is running, and could not continue with the configuration in the archive. */
+async function checkReplace(
+  client: AgentClient,
+  name: string,
+  archive: Uint8Array,
+): Promise<AgentClient> {
   const found = (await client.modules()).find((module) => module.name === name);
   const isStopped =
     found === undefined || (found.state === 'STOP' && found.readiness === 'NotReady');
   if (isStopped) return client;
-  throw new HoldfastError('HF-AGENT-006', { module: name, what: 'scripts' });
+  // An agent that knows no updates cannot replace the files of a running module either.
+  if (found.updateAvailable === undefined) {
+    throw new HoldfastError('HF-AGENT-006', { module: name, what: 'scripts' });
+  }
+  const { errors } = await client.reviewConfig(name, packagedConfig(name, archive));
+  if (errors.length > 0) throw new ManyErrors(errors);
+  return client;
 }
 
 /** Returns the archive of a file, a folder or a ready-made module. Throws HF-CLI-003, -007. */

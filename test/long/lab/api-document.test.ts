@@ -99,6 +99,10 @@ describe('the OpenAPI document of an agent', { skip, timeout: 240_000 }, () => {
       );
       await ask('GET', `/modules/${module}/config/versions/${config.versions[0]?.id}`);
     }
+    await mirror.cluster.install('plain', 'modules/light', {}, [mirror.a]);
+    await ask('GET', '/modules/plain/update');
+    await ask('POST', '/modules/plain/update', {});
+    await mirror.cluster.client(mirror.a).uninstallModule('plain');
     const gets = Object.entries(document.json.paths)
       .filter(([path, { get }]) => get !== undefined && !path.endsWith('/stream'))
       .map(([path]) => path);

@@ -188,6 +188,18 @@ export class FakeAgent implements Agent {
     return { errors: [error], warnings: [{ ...error, line: 5 }] };
   }
 
+  updateModule(name: string, isDryRun: boolean): ReturnType<Agent['updateModule']> {
+    this.calls.push(['updateModule', name, isDryRun]);
+    return Promise.resolve({
+      module: name,
+      template: 'farm',
+      available: false,
+      changed: false,
+      files: [],
+      errors: [],
+    });
+  }
+
   storedConfig(name: string): ReturnType<Agent['storedConfig']> {
     this.calls.push(['storedConfig', name]);
     return Promise.resolve({ xml: '<safe/>', inForce: null, versions: [] });

@@ -214,6 +214,20 @@ export class FakeNode implements AgentClient {
       name,
       xml,
     );
+  updateModule = (name: string, isDryRun: boolean) =>
+    this.#answer(
+      () => ({
+        module: name,
+        template: 'farm',
+        available: false,
+        changed: false,
+        files: [],
+        errors: [],
+      }),
+      'update',
+      name,
+      isDryRun,
+    );
   prerequisites = (...args: Parameters<AgentClient['prerequisites']>) =>
     this.#answer(
       () => ({ prerequisites: [], shared: [], hasFiles: false }),
