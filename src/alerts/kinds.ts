@@ -267,6 +267,8 @@ const moduleRows: readonly Row[] = [
   [214, 'apart', 'The copies of a mirror have different histories.', why],
   [215, 'namesake', 'Another server uses the name of this one in a mirror.', 'Switch off the server that is a copy.'],
   [216, 'held', 'Processes use a replicated directory past the replication.', 'End or restart the processes that the message names.'],
+  [270, 'running', 'A service of a mirror runs on the secondary.', 'Run `systemctl disable --now` for it there, and find out what has started it. Holdfast stops it before a takeover.'],
+  [271, 'ended', 'A service of a mirror without an arbiter does not run on the primary.', 'Remove the cause, and run `holdfast restart -m {module}`.'],
   [217, 'epoch', 'The state of a manual mirror cannot be stored.', disk],
   [218, 'pair', 'The decisions of a mirror cannot be stored.', disk],
   [221, 'lease', 'The virtual IPs of a module are silent on this server.', why, { follows: 'joins' }],

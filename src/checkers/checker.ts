@@ -15,6 +15,7 @@ import { pingHosts, pingWitnesses } from './pings.ts';
 import type { ProcessTable } from './processes.ts';
 import { Alive, type LoadMonitor, type Probe, startPolling, type Timers, Unsure } from './poll.ts';
 import { startServerCheck } from './server-checks.ts';
+import type { UnitCare } from './units.ts';
 import type { LastStart } from './last-start.ts';
 import { probeHttp, probeScript, probeTcp } from './probes.ts';
 
@@ -66,6 +67,8 @@ export interface CheckerDeps extends GateDeps {
   readonly clusterCa: string;
   /** The starts of the application. Until it answers, the failures of the checks that ask it mean nothing for a while. */
   readonly starts?: LastStart;
+  /** Returns how the monitor of a unit treats it at present. */
+  care?(resource: string): UnitCare;
 }
 
 export interface Checker {

@@ -2,8 +2,8 @@
 import type { Start } from '../core/starting.ts';
 import type { Timers } from './poll.ts';
 
-/** Returns the last start of a unit, or null if it does not run. */
-type AskUnit = () => Promise<Start | 'changing' | null>;
+/** Returns the last start of a unit, or null if it does not run. `ordered`: somebody is stopping or starting it. */
+type AskUnit = () => Promise<Start | 'changing' | 'ordered' | null>;
 
 export class LastStart {
   readonly #timers: Pick<Timers, 'nowMs'>;
@@ -38,11 +38,27 @@ export class LastStart {
    */
   async last(): Promise<Start | null> {
     let last = this.#own;
-    const asked = [...this.#units].map((ask) => ask().catch(() => null));
-    for (const start of await Promise.all(asked)) {
-      if (start === 'changing') return null;
+    for (const start of await this.#ask()) {
+      if (typeof start === 'string') return null;
       if (start !== null && start.atMs > last.atMs) last = start;
     }
     return last;
+  }
+
+  get hasUnits(): boolean {
+    return this.#units.size > 0;
+  }
+
+  /** Returns when a running unit was last started on somebody's order, or Infinity while such an order is under way. */
+  async lastOrderMs(): Promise<number> {
+    const times = (await this.#ask()).map((start) => {
+      if (start === 'ordered') return Infinity;
+      return start === null || start === 'changing' || start.isRepeated ? -Infinity : start.atMs;
+    });
+    return Math.max(...times);
+  }
+
+  #ask() {
+    return Promise.all([...this.#units].map((ask) => ask().catch(() => null)));
   }
 }

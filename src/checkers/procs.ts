@@ -72,7 +72,10 @@ function startProcesses(config: ProcConfig, pollMs: number, deps: CheckerDeps): 
       if (signal.aborted) break;
       why = await look(graceStepMs / 2);
     }
-    return why;
+    if (typeof why !== 'string' || config.when === 'pre') return why;
+    // Processes are missing while an administrator restarts their unit.
+    const orderMs = (await deps.starts?.lastOrderMs()) ?? -Infinity;
+    return orderMs > begunMs ? undefined : why;
   };
 
   const poll = startPolling({

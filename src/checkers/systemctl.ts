@@ -1,26 +1,31 @@
-/** Asks systemd for the state of units. */
+/** Asks systemd for the state of units, and gives it orders. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { UnitState } from '../core/unit.ts';
+import type { UnitEnd, UnitState } from '../core/unit.ts';
 import { execute } from '../starting.ts';
 
 /** How to reach systemd. Tests run one of their own. */
 export interface Systemd {
   /** The command `systemctl`, with arguments before those of each call. */
   readonly command: readonly [string, ...string[]];
+  /** The same for `journalctl`, if there is a journal. */
+  readonly journal?: readonly [string, ...string[]];
   /** The root directory of its files. */
   readonly root: string;
 }
 
-export const hostSystemd: Systemd = { command: ['systemctl'], root: '/' };
+export const hostSystemd: Systemd = { command: ['systemctl'], journal: ['journalctl'], root: '/' };
 
 /** Where cgroup2 is mounted: alone, or beside the older version. */
 const groupFolders = ['sys/fs/cgroup', 'sys/fs/cgroup/unified'];
 const properties =
-  'LoadState,ActiveState,SubState,Result,Job,NRestarts,ActiveEnterTimestampMonotonic,ControlGroup';
+  'Id,Type,ConsistsOf,LoadState,ActiveState,SubState,Result,Job,NRestarts,ActiveEnterTimestampMonotonic,ControlGroup';
 /** Both clocks count the time since the server started, but that of this process begins with it. */
 const processBegunMs = Number(process.hrtime.bigint()) / 1e6 - performance.now();
 const answerMs = 10_000;
+const journalMs = 2000;
+/** The ids of systemd's messages that a unit has ended, with success and without. */
+const endMessages = ['7ad2d189f7e94e70a38c781354912448', 'd9b373ed55a64feb8242e02dbe79a49c'];
 /** So many units are asked for in one call. */
 const atOnce = 100;
 
@@ -81,22 +86,35 @@ async function show(units: readonly string[], systemd: Systemd): Promise<readonl
   const args = [...before, 'show', `--property=${properties}`, '--', ...units];
   const env = { ...process.env, LC_ALL: 'C' };
   const { error, stdout, stderr } = await execute(file, args, { env, timeout: answerMs });
+  if (error === null && stdout === '') throw new Error('an empty answer');
   if (error === null) return stdout.split('\n\n');
   if (error.killed === true) throw new Error(`no answer within ${answerMs} ms`);
   const said = stderr.trim().split('\n')[0] ?? '';
   throw new Refused(said === '' ? String(error.code) : said);
 }
 
-function stateIn(lines: string): UnitState {
+/** Reads lines of the form `NAME=VALUE`. */
+function fieldsIn(lines: string): (name: string) => string {
   const values = new Map(
     lines.split('\n').map((line) => {
       const at = line.indexOf('=');
       return [line.slice(0, at), line.slice(at + 1)];
     }),
   );
-  const text = (name: string): string => values.get(name) ?? '';
+  return (name) => values.get(name) ?? '';
+}
+
+function stateIn(lines: string): UnitState {
+  const text = fieldsIn(lines);
   const startedUs = Number(text('ActiveEnterTimestampMonotonic')) || 0;
+  const isOneshot = text('Type') === 'oneshot';
+  const isStandIn = isOneshot || text('Id').endsWith('.target');
+  // A name with a backslash is printed as for a shell.
+  const parts = text('ConsistsOf').replaceAll('"', '').replaceAll('\\\\', '\\');
   return {
+    id: text('Id'),
+    isOneshot,
+    workers: isStandIn && parts !== '' ? parts.split(' ') : [],
     load: text('LoadState'),
     active: text('ActiveState'),
     sub: text('SubState'),
@@ -106,6 +124,39 @@ function stateIn(lines: string): UnitState {
     startedMs: startedUs === 0 ? null : startedUs / 1000 - processBegunMs,
     group: text('ControlGroup'),
   };
+}
+
+/** Runs a command of systemctl. Returns false if it fails or takes too long; systemd then still has the order. */
+export async function orderUnits(
+  words: readonly string[],
+  units: readonly string[],
+  { command: [file, ...before] }: Systemd,
+  timeout = answerMs,
+): Promise<boolean> {
+  const { error } = await execute(file, [...before, ...words, '--', ...units], { timeout });
+  return error === null;
+}
+
+/** Returns how a unit has ended since its last start, or null if the journal does not tell. */
+export async function lastEnd(id: string, { journal }: Systemd): Promise<UnitEnd | null> {
+  if (journal === undefined) return null;
+  const [file, ...before] = journal;
+  const form = ['--boot', '--lines=20', '--output=export', '--output-fields=JOB_TYPE,MESSAGE_ID'];
+  const { stdout } = await execute(file, [...before, ...form, '_PID=1', `UNIT=${id}`], {
+    timeout: journalMs,
+  });
+  let job = '';
+  let end: UnitEnd | null = null;
+  for (const entry of stdout.split('\n\n')) {
+    const text = fieldsIn(entry);
+    const atMs = Number(text('__MONOTONIC_TIMESTAMP')) / 1000 - processBegunMs;
+    const type = text('JOB_TYPE');
+    if (type !== '') job = type;
+    if (type === 'stop' || endMessages.includes(text('MESSAGE_ID')))
+      end = { isOrdered: job === 'stop', atMs };
+    else if (type === 'start') end = null;
+  }
+  return end;
 }
 
 /** Returns why systemd cannot be asked at all, or null. */

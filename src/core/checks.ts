@@ -174,6 +174,13 @@ export function isDue(when: CheckMoment, { started, role, alone }: CheckedModule
   }
 }
 
+/** Returns whether the application runs here, and an action would follow if this resource were down now. */
+export function mayAct(state: ChecksState, resource: string): boolean {
+  const { module, maintenance, untried, rules, checks } = state;
+  if (module.role !== 'prim' || maintenance || untried.has(resource)) return false;
+  return lookedAt(rules, checks).has(resource);
+}
+
 /** When the machine needs a tick; null: only after another event. */
 export function checksDeadline(state: ChecksState): number | null {
   const ripening = [...state.since].map(([rule, at]) => at + (state.rules[rule]?.forMs ?? 0));

@@ -2,6 +2,12 @@
 
 /** The properties of a unit, as `systemctl show` prints them. */
 export interface UnitState {
+  /** Its whole name, which is not that of an alias. */
+  readonly id: string;
+  /** It runs a command to its end. */
+  readonly isOneshot: boolean;
+  /** The units that do its work if it has no process of its own, like Debian's postgresql.service. */
+  readonly workers: readonly string[];
   readonly load: string;
   readonly active: string;
   readonly sub: string;
@@ -42,6 +48,32 @@ export function judgeUnit(
     default:
       return undefined;
   }
+}
+
+/** Returns whether a unit does not run, and systemd is not going to start it. */
+export function hasEnded({ active, job }: UnitState): boolean {
+  return job === '' && (active === 'inactive' || active === 'failed');
+}
+
+/** Returns whether systemd is carrying out somebody's order, as opposed to a restart of its own. */
+export function isUnderOrder({ active, job, restarts }: UnitState): boolean {
+  return job !== '' && (restarts === 0 || active === 'deactivating');
+}
+
+/** The last end of a unit. */
+export interface UnitEnd {
+  /** Somebody told systemd to stop it. The state does not show that: `kill` may end it cleanly, and a stop may fail. */
+  readonly isOrdered: boolean;
+  readonly atMs: number;
+}
+
+/** A unit stays stopped for this long after `systemctl stop`. */
+export const stopAllowanceMs = 30_000;
+const updateAllowanceMs = 30 * 60_000;
+
+/** Returns whether an ordered stop has lasted too long. An update of packages may start the unit only at its end. */
+export function isStopOver(lastedMs: number, isUpdating: boolean): boolean {
+  return lastedMs >= (isUpdating ? updateAllowanceMs : stopAllowanceMs);
 }
 
 /** What is known about the restarts of a unit. */

@@ -182,6 +182,12 @@ export const mirrorErrors = {
     hint: 'What is written there bypasses the mirror and would exist only on this server. Stop the process or the container, start {module}, then start the other one again. `holdfast primforce -m {module}` starts the module anyway, with an alert.',
     http: 409,
   },
+  'HF-MIRROR-195': {
+    sentence:
+      '{module} does not become primary here, because {units} is already running and cannot be stopped',
+    hint: 'It would serve outdated data. `systemctl status {units}` shows what is left of it.',
+    http: 409,
+  },
   'HF-MIRROR-043': {
     sentence:
       'a newer version of Holdfast wrote the state of the copy of {module}, which this version cannot read',

@@ -9,6 +9,7 @@ import { MirrorEngine } from './mirror-engine.ts';
 import { hasFiles } from './mirror-files.ts';
 import type { MirrorPorts, OpenWay } from './mirror-ports.ts';
 import type { MirrorRecord, MirrorRole } from './mirror-state.ts';
+import { MirrorUnits } from './units/mirror-units.ts';
 
 type Of<K extends MirrorEvent['kind']> = Omit<Extract<MirrorEvent, { kind: K }>, 'nowMs'>;
 /** What the core learns about an engine. The time of an event is when the core receives it. */
@@ -60,6 +61,7 @@ export class AutomaticEngine {
   readonly mirror: MirrorEngine;
   readonly #config: () => ModuleConfig;
   readonly #ports: MirrorPorts;
+  readonly #units: MirrorUnits;
   readonly #peer: number;
   readonly #hooks: AutomaticEngineHooks;
   /** Must have resolved before an order is carried out. */
@@ -90,6 +92,7 @@ export class AutomaticEngine {
   ) {
     this.#config = config;
     this.#ports = ports;
+    this.#units = new MirrorUnits(config, ports);
     this.#peer = peer;
     this.#hooks = hooks;
     this.mirror = new MirrorEngine(config, record, ports, {
@@ -165,12 +168,14 @@ export class AutomaticEngine {
   abandon(): void {
     this.endWaits(false);
     this.#wait(null);
+    this.#units.abandon();
     this.mirror.abandon();
   }
 
   async #carryOut(order: EngineOrder): Promise<void> {
     switch (order.what) {
       case 'prim':
+        await this.#units.stop();
         await this.#open('prim', order.epoch, {
           order: order.force ? 'force' : null,
           heard: { primary: null, epoch: order.epoch },
@@ -235,6 +240,7 @@ export class AutomaticEngine {
 
   /** Reports to the core what has changed in the latest status. */
   #look(): void {
+    this.#units.watch(this.#role === 'second' ? 'second' : null);
     this.#hooks.changed();
     const { values } = this.mirror;
     if (this.#busy || this.#role === null) return;

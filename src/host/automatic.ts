@@ -52,6 +52,7 @@ import {
 import { type AutomaticMemory, type AutomaticRecord, MemoryFile } from './automatic-state.ts';
 import { arbiterFault, swapFailure, untilArbiterIsAsked } from './automatic-swap.ts';
 import { hasGoneSilent, ReadyWatch } from './ready-watch.ts';
+import { patientGate } from './units/patient-gate.ts';
 import { keepForNext } from './runtime.ts';
 
 /** A start command returns after this time at the latest, as it does for a farm. */
@@ -133,9 +134,8 @@ export class AutomaticMirror implements Hosted {
       news: (news) => this.#loop.take({ kind: 'peer', ...news }),
       resumed: () => (mayNamePeer(this.#loop.state) ? undefined : this.#vip?.reannounce()),
     });
-    this.#ready = new ReadyWatch(ports.watch, (answer) =>
-      this.#loop.take({ kind: 'health', ...answer }),
-    );
+    const gate = patientGate(ports.watch, () => this.#checks.starts);
+    this.#ready = new ReadyWatch(gate, (answer) => this.#loop.take({ kind: 'health', ...answer }));
     this.#loop = automaticLoop(mirrorInit(this.#coreConfig(), randomInt(runsMax)), {
       nowMs: mirror.nowMs,
       persist: (durable) => this.#record.write(durable),

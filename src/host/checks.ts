@@ -14,6 +14,7 @@ import { Alive, type Timers } from '../checkers/poll.ts';
 import { procResource, startProc } from '../checkers/procs.ts';
 import { probeScript } from '../checkers/probes.ts';
 import { LastStart } from '../checkers/last-start.ts';
+import { hostSystemd, whyNoSystemd } from '../checkers/systemctl.ts';
 import type { ModuleConfig } from '../config/model.ts';
 import {
   type CheckedModule,
@@ -26,12 +27,14 @@ import {
   checksWhy,
   initialChecks,
   isDue,
+  mayAct,
   resourceTable,
   stepChecks,
 } from '../core/checks.ts';
 import type { ResourceState } from '../core/rules.ts';
 import { changedChecks, momentOf, rulesOf } from './check-rules.ts';
 import { aliveAlert, sharedAddrs } from './watch.ts';
+import { careOf, withListedUnits } from './units/listed.ts';
 
 /** What the checks of a module need from their node. */
 export interface CheckPorts extends Omit<CheckerDeps, 'report' | 'state' | 'module' | 'warn'> {
@@ -135,12 +138,17 @@ class Running {
   }
 }
 
+/** Returns a configuration with all checks that run. Without systemd, SERVICES can only mean something else. */
+function completed(config: ModuleConfig): ModuleConfig {
+  return whyNoSystemd(hostSystemd) === null ? withListedUnits(config) : config;
+}
+
 export class ModuleChecks {
+  readonly starts: LastStart;
   readonly #ports: CheckPorts;
   readonly #acts: CheckActs;
   readonly #scripts = new Set<AbortController>();
   readonly #queue: ChecksEvent[] = [];
-  readonly #lastStart: LastStart;
   #config: ModuleConfig;
   #running: readonly Running[] = [];
   /** Checks of earlier configurations that have not ended yet. */
@@ -155,20 +163,21 @@ export class ModuleChecks {
   constructor(config: ModuleConfig, ports: CheckPorts, acts: CheckActs) {
     this.#ports = ports;
     this.#acts = acts;
-    this.#config = config;
-    this.#lastStart = new LastStart(ports.timers);
+    this.#config = completed(config);
+    this.starts = new LastStart(ports.timers);
     const untried = acts.untried?.read();
     this.#make(untried === null ? 'all' : new Set(untried));
   }
 
   /** Passes the state of the module on: checks start and end with it. */
   follow(module: CheckedModule): void {
-    this.#lastStart.follow(module.role !== null);
+    this.starts.follow(module.role !== null);
     this.#take({ kind: 'module', module });
   }
 
   /** Takes another configuration. If it changes anything for the checks, all of them start again. */
-  reconfigure(config: ModuleConfig): void {
+  reconfigure(written: ModuleConfig): void {
+    const config = completed(written);
     const concerns = ({ checks, errd, failover, user }: ModuleConfig): string =>
       JSON.stringify([checks, errd, failover, user?.vars]);
     const isSame = concerns(config) === concerns(this.#config);
@@ -228,7 +237,8 @@ export class ModuleChecks {
     const { checks, errd } = this.#config;
     const deps = (report: CheckerDeps['report']): CheckerDeps => ({
       ...this.#ports,
-      starts: this.#lastStart,
+      starts: this.starts,
+      care: (resource) => careOf(this.#config, resource, mayAct(this.#state, resource)),
       sharedAddrs: sharedAddrs(this.#config),
       module: this.#module,
       state: () => this.#state.module.shown,
@@ -355,7 +365,7 @@ export class ModuleChecks {
 
   /** An operator or a repair script may have started the application. Only a unit tells whether that is so. */
   #maybeStarted(): void {
-    if (!this.#config.checks.some(({ kind }) => kind === 'unit')) this.#lastStart.begun();
+    if (!this.#config.checks.some(({ kind }) => kind === 'unit')) this.starts.begun();
   }
 
   #cancelScripts(): void {

@@ -32,6 +32,7 @@ import { engineFigures, fixedOf, type MirrorPorts } from './mirror-ports.ts';
 import { type MirrorRecord, MirrorRuntimeFile } from './mirror-state.ts';
 import { executeScript } from './module-scripts.ts';
 import { keepForNext } from './runtime.ts';
+import { MirrorUnits } from './units/mirror-units.ts';
 
 export class ManualMirror implements Hosted {
   readonly name: string;
@@ -44,6 +45,7 @@ export class ManualMirror implements Hosted {
   readonly #vip: DistantVip | null;
   readonly #epochs: MirrorRecord;
   readonly #followers: Followers;
+  readonly #units: MirrorUnits;
   readonly #events: ManualEvent[] = [];
   /** The callers that wait for the answer to an order, by its id. */
   readonly #callers = new Map<number, (refusal: ManualRefusal | null) => void>();
@@ -66,6 +68,7 @@ export class ManualMirror implements Hosted {
     this.#vip = vip;
     this.#epochs = record;
     this.#followers = new Followers(() => this.#config, ports);
+    this.#units = new MirrorUnits(() => this.#config, ports);
     this.#engine = new MirrorEngine(() => this.#config, record, ports, {
       changed: () => {
         this.#engine.checkAlerts(this.#state.phase === 'serving');
@@ -161,6 +164,7 @@ export class ManualMirror implements Hosted {
   abandon(): void {
     this.#take({ kind: 'abandon' });
     this.#followers.abandon();
+    this.#units.abandon();
     this.#engine.abandon();
     this.#vip?.abandon();
   }
@@ -205,6 +209,7 @@ export class ManualMirror implements Hosted {
     } finally {
       this.#stepping = false;
     }
+    this.#units.watch(this.#state.phase === 'serving' ? this.#state.role : null);
     clearTimeout(this.#timer);
     const atMs = manualDeadline(this.#state, beforeMs);
     if (atMs === null) return;
@@ -279,6 +284,7 @@ export class ManualMirror implements Hosted {
         return { kind: 'ran', why: await this.#run(effect) };
       case 'open':
         try {
+          if (effect.role === 'prim') await this.#units.stop();
           await this.#engine.open(effect.role, effect.way);
           return { kind: 'opened', why: null };
         } catch (error) {

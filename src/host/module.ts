@@ -25,6 +25,7 @@ import { type Farm, type Orders, ordersOf } from './farm.ts';
 import { Handshakes } from './handshakes.ts';
 import { checkStopped, type Hosted } from './hosted.ts';
 import { ReadyWatch } from './ready-watch.ts';
+import { patientGate } from './units/patient-gate.ts';
 import type { LightAddresses } from './light.ts';
 import type { ModulePorts } from './module-ports.ts';
 import { movesClients, settingsOf, stopNeededFor } from './module-settings.ts';
@@ -86,9 +87,8 @@ export class HostedModule implements Hosted {
       ports,
       (event) => this.#dispatch(event),
     );
-    this.#ready = new ReadyWatch(ports.watch, (answer) =>
-      this.#dispatch({ kind: 'health', ...answer }),
-    );
+    const gate = patientGate(ports.watch, () => this.#checks.starts);
+    this.#ready = new ReadyWatch(gate, (answer) => this.#dispatch({ kind: 'health', ...answer }));
     this.#checks = new ModuleChecks(config, ports.checks, {
       node: ports.node,
       // There is no other server to which the application could move: swapObstacle says so.

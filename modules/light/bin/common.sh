@@ -73,13 +73,27 @@ start_dependents() {
     rm -f "$SAFEUSERVAR/dependents"
 }
 
+# order start|stop UNIT: waits until systemd has carried out the order. Returns 2 if the opposite order has cancelled it.
+order() {
+    said=$(LC_ALL=C systemctl "$@" 2>&1)
+    code=$?
+    [ -z "$said" ] || echo "$said" >&2
+    case $code:$said in
+        0:*) ;;
+        *' canceled.'*) return 2 ;;
+        *) return 1 ;;
+    esac
+}
+
 start_services() {
     for service in $SERVICES; do
         echo "starting $service"
         # systemd refuses to start a unit that has failed too often, until this is forgotten.
         # shellcheck disable=SC2046 # several units
         systemctl reset-failed "$service" $(workers "$service") 2>/dev/null
-        systemctl start "$service" || {
+        order start "$service" || {
+            # An administrator's stop is no failure. The monitor of the unit starts it later.
+            [ $? != 2 ] || continue
             # systemctl names only the commands that would show the cause.
             journalctl --unit="$service" --boot --lines=5 --output=cat --no-pager 2>/dev/null
             return 1
@@ -120,7 +134,8 @@ end_services() {
                 systemctl kill --signal=KILL "$unit" 2>/dev/null
             done
         fi
-        systemctl stop "$service"
+        # An administrator's start must not cut the wait short, because the service would then be killed.
+        until order stop "$service" || [ $? != 2 ]; do :; done
     done
 }
 

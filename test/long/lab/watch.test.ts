@@ -64,6 +64,18 @@ describe('holdfast watch', { skip: lacksForSystemd('nginx'), timeout: 240_000 },
     assert.equal(await mainPid(), pid);
   });
 
+  test('the stops and starts of a deployment script neither count nor race with a restart', async () => {
+    await eventually(async () => (await resource('unit.nginx')) === 'up', 'nginx is watched');
+    for (const pause of [0, 0.05, 0.1, 0.3, 2]) {
+      const script = `systemctl stop nginx; sleep ${pause}; systemctl start nginx`;
+      await server.exec(['sh', '-ec', script]);
+      const pid = await mainPid();
+      await delay(2500);
+      assert.equal(await mainPid(), pid);
+    }
+    assert.doesNotMatch((await holdfast('events', '-m', 'nginx')).stdout, /Action |-> down/);
+  });
+
   test('a killed nginx comes back', async () => {
     const pid = await mainPid();
     await kill();

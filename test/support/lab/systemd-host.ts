@@ -22,6 +22,8 @@ const programs = {
   systemd: systemdPath,
   nginx: '/usr/sbin/nginx',
   postgresql: '/usr/bin/pg_ctlcluster',
+  'redis-server': '/usr/bin/redis-server',
+  'mariadb-server': '/usr/sbin/mariadbd',
   postfix: '/usr/sbin/postfix',
   bindfs: '/usr/bin/bindfs',
   'stress-ng': '/usr/bin/stress-ng',

@@ -3,11 +3,12 @@ import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test, type TestContext } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { CheckReport } from '../../../src/checkers/checker.ts';
 import { systemTimers } from '../../../src/checkers/poll.ts';
 import { LastStart } from '../../../src/checkers/last-start.ts';
 import { showUnit, type Systemd } from '../../../src/checkers/systemctl.ts';
-import { startUnit } from '../../../src/checkers/units.ts';
+import { startUnit, type UnitCare } from '../../../src/checkers/units.ts';
 import type { Start } from '../../../src/core/starting.ts';
 import { pidOf } from '../../../src/lab/tool.ts';
 import { lacksForSystemd, SystemdHost } from '../../support/lab/systemd-host.ts';
@@ -16,13 +17,16 @@ import { ManualTimers } from '../../support/checkers/manual-timers.ts';
 
 const resource = 'unit.web';
 
-function watched(t: TestContext, unit: string, systemd: Systemd) {
+function watched(t: TestContext, unit: string, systemd: Systemd, care?: UnitCare) {
+  /** Lets the clock of the monitor run ahead. */
+  const clock = { aheadMs: 0 };
   const reports: CheckReport[] = [];
   const alerts: (string | null)[] = [];
   const starts = new LastStart(systemTimers);
   const deps = {
     starts,
-    timers: systemTimers,
+    ...(care && { care: () => care }),
+    timers: { ...systemTimers, nowMs: () => performance.now() + clock.aheadMs },
     report: (report: CheckReport) => void reports.push(report),
     warn: (_: string, text: string | null) => {
       if (text !== (alerts.at(-1) ?? null)) alerts.push(text);
@@ -35,7 +39,7 @@ function watched(t: TestContext, unit: string, systemd: Systemd) {
       const report = reports[count - 1];
       return report === undefined ? null : `${report.state}: ${report.reason}`;
     }, `report ${count}`);
-  return { reports, alerts, starts, next };
+  return { reports, alerts, starts, next, clock };
 }
 
 describe('a systemd unit', { skip: lacksForSystemd('nginx'), timeout: 120_000 }, () => {
@@ -44,8 +48,12 @@ describe('a systemd unit', { skip: lacksForSystemd('nginx'), timeout: 120_000 },
   before(async () => {
     server = await SystemdHost.alone();
     const pid = String(pidOf(server.process));
-    const command = ['nsenter', '-t', pid, '-m', '-p', 'systemctl'] as const;
-    systemd = { command, root: `/proc/${pid}/root` };
+    const enter = ['nsenter', '-t', pid, '-m', '-p'] as const;
+    systemd = {
+      command: [...enter, 'systemctl'],
+      journal: [...enter, 'journalctl'],
+      root: `/proc/${pid}/root`,
+    };
   });
   after(() => server.down());
   const systemctl = (...args: readonly string[]) => server.exec(['systemctl', ...args]);
@@ -107,6 +115,60 @@ describe('a systemd unit', { skip: lacksForSystemd('nginx'), timeout: 120_000 },
     // It excuses no other check, except while it ends.
     while ((await starts.last()) === null);
     await systemctl('stop', 'loop');
+  });
+
+  const listed: UnitCare = { isListed: true, isImplied: true, isPatient: true };
+  const service = (name: string, lines: string): void =>
+    server.writeFile(`/etc/systemd/system/${name}.service`, `[Service]\n${lines}\n`);
+
+  test('an ordered stop is no failure, even if it ends badly, but a clean end without an order is one', async (t) => {
+    service('rude', 'ExecStart=sleep 1000\nKillSignal=SIGUSR1');
+    await systemctl('start', 'rude');
+    const { next, starts, alerts } = watched(t, 'rude', systemd, listed);
+    await next(1);
+    await systemctl('stop', 'rude');
+    assert.equal(await server.property('rude', 'ActiveState'), 'failed');
+    assert.match(await next(2), /^init: it was stopped with systemctl/);
+    assert.match(alerts.join(), /stopped with systemctl/);
+    assert.deepEqual([await starts.last(), await starts.lastOrderMs()], [null, Infinity]);
+    await systemctl('start', 'rude');
+    assert.deepEqual([await next(3), alerts.at(-1)], ['up: is running', null]);
+    await systemctl('kill', '--signal=TERM', 'rude');
+    assert.equal(await next(4), 'down: it is stopped');
+  });
+
+  test('a stopped unit is started when its time is over, but not during an update of packages', async (t) => {
+    service('updated', 'ExecStart=sleep 1000');
+    service(
+      'update',
+      'Type=notify\nNotifyAccess=all\nExecStart=flock /var/lib/dpkg/lock-frontend sh -c "systemd-notify --ready; sleep 1000"',
+    );
+    // The server gets a file of its own instead of that of the machine.
+    await server.exec(['rm', '-f', '/var/lib/dpkg/lock-frontend']);
+    await systemctl('start', 'updated', 'update');
+    const { next, clock } = watched(t, 'updated', systemd, listed);
+    await next(1);
+    await systemctl('stop', 'updated');
+    await next(2);
+    clock.aheadMs = 600_000;
+    await delay(1500);
+    assert.equal(await server.property('updated', 'ActiveState'), 'inactive');
+    await systemctl('stop', 'update');
+    assert.equal(await next(3), 'up: is running');
+  });
+
+  test('a listed unit is down with a worker that has run, and not if it was never meant to keep running', async (t) => {
+    service('all', 'Type=oneshot\nRemainAfterExit=yes\nExecStart=true');
+    service('good', 'ExecStart=sleep 1000\n[Unit]\nPartOf=all.service');
+    service('bad', 'ExecStart=false\n[Unit]\nPartOf=all.service');
+    service('once', 'Type=oneshot\nExecStart=true');
+    await systemctl('start', 'all', 'good', 'bad', 'once');
+    const { next } = watched(t, 'all', systemd, listed);
+    assert.equal(await next(1), 'up: is running');
+    assert.match(await watched(t, 'once', systemd, listed).next(1), /^up/);
+    assert.match(await watched(t, 'unknown', systemd, listed).next(1), /^init: .* does not know/);
+    await systemctl('kill', '--signal=KILL', 'good');
+    assert.equal(await next(2), 'down: good.service: systemd gave it up (signal)');
   });
 
   test('tells when it was started, and whether systemd did it by itself', async (t) => {

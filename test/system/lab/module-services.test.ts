@@ -69,6 +69,22 @@ describe('the services of a module', { skip: lacksForSystemd(), timeout: 120_000
     assert.equal(await server.property('store', 'MainPID'), pid);
   });
 
+  test("an administrator's opposite order neither fails a start nor ends a stop", async () => {
+    const slow = 'sh -c "until rm /run/go; do sleep 0.05; done"';
+    unit('slow', '', `ExecStartPre=${slow}\nExecStart=sleep infinity\nExecStop=${slow}`);
+    const starting = run('slow', 'start_services');
+    await server.untilProperty('slow', 'ActiveState', 'activating');
+    await systemctl('stop', 'slow');
+    assert.equal(await starting, 0);
+    await run('slow', 'touch /run/go; start_services');
+    const stopping = run('slow', 'end_services no');
+    await server.untilProperty('slow', 'ActiveState', 'deactivating');
+    assert.match((await systemctl('start', 'slow')).stderr, /canceled/);
+    server.writeFile('/run/go', '');
+    assert.equal(await stopping, 0);
+    assert.equal(await server.property('slow', 'ActiveState'), 'inactive');
+  });
+
   test('one of several databases may be broken, but not all', async () => {
     assert.equal(await run('databases.service', restart), 0);
     assert.equal(await server.property('old', 'ActiveState'), 'failed');

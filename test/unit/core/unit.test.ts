@@ -9,6 +9,9 @@ import {
 } from '../../../src/core/unit.ts';
 
 const unit: UnitState = {
+  id: 'web.service',
+  isOneshot: false,
+  workers: [],
   load: 'loaded',
   active: 'active',
   sub: 'running',

@@ -85,7 +85,7 @@ export async function strike(world: Watched, service: Service, fault: Fault): Pr
   assert.ok(found !== undefined);
 
   let healedMs: number | null = null;
-  if (fault.result === 'healed') {
+  if (fault.result === 'healed' || fault.result === 'started') {
     await world.until(`${name} to answer again`, () => world.isWell(service), restartMs);
     healedMs = uptime() * 1000 - beganMs;
   } else {

@@ -11,9 +11,9 @@ export interface Fault {
   readonly monitors: readonly string[];
   /**
    * healed: by exactly one restart of the service. reported: nothing but an alert follows. lasting: the service cannot
-   * work until the fault ends, and may be restarted in vain.
+   * work until the fault ends, and may be restarted in vain. started: by a start that does not count.
    */
-  readonly result: 'healed' | 'reported' | 'lasting';
+  readonly result: 'healed' | 'started' | 'reported' | 'lasting';
   /** What Holdfast does, as the table says it. */
   readonly reaction: string;
   /** What the status must show while a fault lasts that no restart heals. */
@@ -35,8 +35,8 @@ export const faults: readonly Fault[] = [
   {
     name: 'is stopped with `systemctl`',
     monitors: ['unit'],
-    result: 'healed',
-    reaction: 'is restarted',
+    result: 'started',
+    reaction: 'is started after 30 s',
     strike: ({ unit }) => `systemctl stop ${unit}`,
   },
   {
