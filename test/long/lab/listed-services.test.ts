@@ -13,7 +13,7 @@ const apps = {
   mirror: { addr: '10.50.1.1', port: 7001 },
   farm: { addr: '10.50.1.2', port: 7002 },
   light: { addr: '10.50.0.1', port: 7003 },
-  manual: { addr: '10.50.0.1', port: 7004 },
+  manual: { addr: '10.50.1.4', port: 7004 },
 };
 type Name = keyof typeof apps;
 

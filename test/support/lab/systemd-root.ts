@@ -72,7 +72,7 @@ mkdir -p run/old
 pivot_root . run/old
 umount -l /run/old
 rmdir /run/old
-exec env -i container=lab PATH=/usr/sbin:/usr/bin:/sbin:/bin ${systemdPath} --log-target=console
+exec env -i container=lab PATH=/usr/sbin:/usr/bin:/sbin:/bin ${systemdPath} --log-target=journal
 `;
 
 /**
