@@ -15,9 +15,11 @@ export function factsOf(status: ModuleStatus): readonly Fact[] {
       : [
           [
             'Automatic restarts',
-            status.loopCount >= status.maxloop
-              ? `all ${status.maxloop} used up`
-              : `${status.loopCount} of at most ${status.maxloop}`,
+            status.keepsTrying === true
+              ? String(status.loopCount)
+              : status.loopCount >= status.maxloop
+                ? `all ${status.maxloop} used up`
+                : `${status.loopCount} of at most ${status.maxloop}`,
           ] as const,
         ]),
   ];

@@ -284,6 +284,8 @@ const moduleRows: readonly Row[] = [
   [230, 'idle', 'No client has reached a virtual IP for an unusually long time.', 'Try the address from a client. Check routers, firewalls and names.'],
   [231, 'card{number}.{what}', 'A network card of a light module has failed, or its address has moved.', '`holdfast status -m {module}` shows all cards.'],
   [232, 'stopped', 'A module is stopped, because no automatic action has helped.', 'Remove the cause, and run `holdfast start -m {module}`.', { hold: 'none' }],
+  [265, 'failing', 'An application does not start on a server, or keeps failing there.', why, { hold: 'short' }],
+  [266, 'operator', 'A module refuses to start until an operator has acted.', why, { hold: 'none' }],
   [233, 'start', 'A module cannot be started at boot.', why],
   [234, 'reboot', 'A reboot was due, but is refused.', why, { hold: 'none' }],
   [235, 'maintenance', 'A module is in maintenance: its checks lead to no action.', '`holdfast checker on {module}` ends it.'],

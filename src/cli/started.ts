@@ -1,7 +1,8 @@
-/** Runs an order that should leave a module running, and fails if it has ended up stopped. */
+/** Runs an order that should leave a module running, and fails if it does not run afterwards. */
 import type { AgentClient } from '../api/client.ts';
 import { HoldfastError } from '../errors.ts';
 import type { ModuleStatus } from '../host/face.ts';
+import { hasNotStarted } from '../host/hosted.ts';
 import { moduleLine } from './format.ts';
 import { type CommonOptions, fromNodes, type Run, tellAnswers, tellFailure } from './run.ts';
 
@@ -14,7 +15,7 @@ export async function startOnNodes(
   const answers = await fromNodes(run, options, call);
   tellAnswers(run, options, answers, (module) => moduleLine(module, run.io.color));
   for (const { node, result } of answers) {
-    if (result?.state !== 'STOP' || result.readiness !== 'NotReady') continue;
+    if (!result || !hasNotStarted(result)) continue;
     const values = { module: result.name, node: node === '' ? 'this server' : node };
     tellFailure(run, options, new HoldfastError('HF-CLI-037', values));
   }

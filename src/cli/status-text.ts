@@ -301,7 +301,12 @@ export function moduleText(module: ModuleStatus, color: boolean, detail = false)
     ...(module.replica === null ? [] : replicaRows(module.replica, detail)),
     ...(resources.length === 0 ? [] : [['resources', resources.join(', ')] as const]),
     // The restart above the limit was not a restart: it stopped the module.
-    ['restarts', `${Math.min(module.loopCount, module.maxloop)} of at most ${module.maxloop}`],
+    [
+      'restarts',
+      module.keepsTrying === true
+        ? String(module.loopCount)
+        : `${Math.min(module.loopCount, module.maxloop)} of at most ${module.maxloop}`,
+    ],
     ['configuration', module.signature.slice(0, 8)],
     ...module.why.map((reason) => ['why', reason] as const),
   ];

@@ -134,11 +134,11 @@ export interface ServiceConfig {
   readonly bootDelayMs: number;
   readonly maxloop: number;
   readonly loopIntervalMs: number;
+  /** Neither maxloop nor loop_interval is written, and the server may not reboot: no limit applies. */
+  readonly keepsTrying: boolean;
   readonly automaticReboot: boolean;
   readonly reboot: RebootLimits;
-  /**
-   * For mirrors: if false, a secondary that loses its primary waits. An operator can override this.
-   */
+  /** For mirrors: if false, a secondary that loses its primary waits. An operator can override this. */
   readonly failover: boolean;
   /** For mirrors: which server becomes primary once both are in sync. */
   readonly defaultPrim: DefaultPrim;

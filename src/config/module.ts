@@ -110,6 +110,7 @@ function readService(
     bootDelayMs: fields.ms(element, 'boot_delay'),
     maxloop: fields.int(element, 'maxloop'),
     loopIntervalMs: fields.ms(element, 'loop_interval'),
+    keepsTrying: keepsTrying(element, fields),
     automaticReboot: fields.on(element, 'automatic_reboot'),
     reboot: readReboot(element, fields),
     failover: fields.on(element, 'failover'),
@@ -327,4 +328,9 @@ function readHostnames(element: Element | undefined, fields: Fields): VirtualHos
     envFile: fields.text(child, 'envfile'),
     when: fields.oneOf(child, 'when', ['prim', 'second', 'both']),
   }));
+}
+
+function keepsTrying(service: Element, fields: Fields): boolean {
+  const isLimited = fields.given(service, 'maxloop') || fields.given(service, 'loop_interval');
+  return !isLimited && !fields.on(service, 'automatic_reboot');
 }

@@ -5,12 +5,13 @@
  *
  * A check begins with its repair script, or else with its own action. If it fails again before the module has been
  * Ready for ten minutes, the next step follows. Only automatic_reboot="on" makes a reboot possible; without it,
- * stopstart is repeated until the first action above maxloop stops the module. core/reboot.ts limits the reboots, and
- * the module stays stopped when there are too many.
+ * stopstart is repeated at growing intervals (setback.ts). If the configuration has a maxloop, the first action above it
+ * stops the module. core/reboot.ts limits the reboots, and the module stays stopped when there are too many.
  *
  * `by` is the name of the check, script or rule that asks, which a colon and its reason may follow.
  */
 import { countingLoops, type LoopLimit, loopsMax } from './loops.ts';
+import { pauseMs, type Setback } from './setback.ts';
 
 /** The steps that are actions on the module, in their order. */
 const actions = ['restart', 'stopstart', 'reboot'] as const;
@@ -22,6 +23,9 @@ export interface Ladder {
   readonly readyMs: number | null;
   /** The last step that each check has led to since the module was last Ready for long enough. */
   readonly tried: Readonly<Record<string, LadderStep>>;
+  /** How many actions each check has led to in that time. */
+  readonly counts: Readonly<Record<string, number>>;
+  readonly setback: Setback | null;
 }
 
 /** What a module remembers of its automatic actions. */
@@ -43,19 +47,30 @@ export interface LadderLimit extends LoopLimit {
   readonly mayReboot: boolean;
 }
 
-export const noLadder: Ladder = { readyMs: null, tried: {} };
+export const noLadder: Ladder = { readyMs: null, tried: {}, counts: {}, setback: null };
 
 /** A module that has been Ready for this long has recovered: whatever was done last has helped. */
 const recoveredMs = 10 * 60_000;
+/** An application that has crashed must be Ready for this long before it no longer counts as failing. */
+const steadyMs = 60_000;
 
 /** Call this after every event, with the readiness that it led to. */
 export function followLadder(ladder: Ladder, isReady: boolean, nowMs: number): Ladder {
   const { readyMs } = ladder;
   const hasRecovered = readyMs !== null && nowMs - readyMs >= recoveredMs;
   const isNews = isReady === (readyMs === null);
-  const forgets = hasRecovered && Object.keys(ladder.tried).length > 0;
+  const forgets = hasRecovered && Object.keys({ ...ladder.tried, ...ladder.counts }).length > 0;
   if (!isNews && !forgets) return ladder;
-  return { readyMs: isReady ? (readyMs ?? nowMs) : null, tried: forgets ? {} : ladder.tried };
+  const kept = forgets ? { ...ladder, tried: {}, counts: {} } : ladder;
+  return { ...kept, readyMs: isReady ? (readyMs ?? nowMs) : null };
+}
+
+/** Call this while the application runs in the role that has failed. Forgets the failure once it is overcome. */
+export function overcome(ladder: Ladder, nowMs: number): Ladder {
+  const { setback, readyMs } = ladder;
+  if (setback === null) return ladder;
+  const isSteady = setback.kind !== 'crash' || nowMs - (readyMs ?? nowMs) >= steadyMs;
+  return isSteady ? { ...ladder, setback: null } : ladder;
 }
 
 /**
@@ -63,9 +78,18 @@ export function followLadder(ladder: Ladder, isReady: boolean, nowMs: number): L
  * lasting success. A repair does not count towards maxloop, because the application keeps running.
  */
 export function tryRepair(ladder: Ladder, by: string, nowMs: number): Ladder | null {
-  const { tried } = followLadder(ladder, true, nowMs);
+  const known = followLadder(ladder, true, nowMs);
   const name = nameOf(by);
-  return tried[name] === undefined ? noted(tried, name, 'repair') : null;
+  return known.tried[name] === undefined ? noted(known, name, 'repair') : null;
+}
+
+/** What is known about a failure, apart from who has noticed it. */
+export interface Fault {
+  /** The sentence for operators, if `by` does not say enough. */
+  readonly why?: string;
+  /** Another attempt is of no use until an operator has acted. */
+  readonly isRefusal?: boolean;
+  readonly role?: Setback['role'];
 }
 
 export interface Climbed<A> extends Tries {
@@ -80,29 +104,40 @@ export interface Climbed<A> extends Tries {
 /**
  * Returns the action that follows from a wanted one, and counts it. `wait` does not count and never becomes a stop,
  * because it ends by itself: a connection that is lost often must not keep the application stopped once it is back.
+ * Nor does a refusal, which is not repeated.
  */
 export function climb<A extends string>(
   { ladder, loops }: Tries,
-  wanted: { readonly action: A; readonly by: string },
+  wanted: Fault & { readonly action: A; readonly by: string },
   limit: LadderLimit,
   nowMs: number,
 ): Climbed<A> {
-  if (wanted.action === 'wait') {
-    const cause = `Action wait called by ${wanted.by}`;
-    return { ladder, loops, action: wanted.action, cause, limit: null };
-  }
-  const { maxloop, loopIntervalMs, mayReboot } = limit;
-  const { tried } = followLadder(ladder, true, nowMs);
   const name = nameOf(wanted.by);
-  const next = nextStep(wanted.action, tried[name], mayReboot);
+  const known = followLadder(ladder, true, nowMs);
+  const count = (known.counts[name] ?? 0) + 1;
+  const setback: Setback = {
+    kind: wanted.isRefusal === true ? 'refusal' : ladder.readyMs === null ? 'start' : 'crash',
+    role: wanted.role ?? 'prim',
+    why: wanted.why ?? wanted.by,
+    count,
+    untilMs: nowMs + pauseMs(count, nowMs - (ladder.readyMs ?? nowMs)),
+  };
+  if (wanted.action === 'wait' || setback.kind === 'refusal') {
+    const cause = `Action ${wanted.action} called by ${wanted.by}`;
+    const kept = wanted.action === 'wait' ? ladder : { ...ladder, setback };
+    return { ladder: kept, loops, action: wanted.action, cause, limit: null };
+  }
+  const { maxloop, loopIntervalMs, mayReboot, keepsTrying = false } = limit;
+  const failed = { ...known, counts: { ...known.counts, [name]: count }, setback };
+  const next = nextStep(wanted.action, known.tried[name], mayReboot);
   const counted = [...countingLoops(loops, limit, nowMs), nowMs];
-  const isOver = loopIntervalMs > 0 && counted.length > maxloop;
+  const isOver = !keepsTrying && loopIntervalMs > 0 && counted.length > maxloop;
   const last = mayReboot && next !== null ? 'reboot' : 'stop';
   const action = isOver ? last : (next ?? wanted.action);
   const seconds = Math.round(loopIntervalMs / 1000);
   return {
     loops: counted.slice(-loopsMax),
-    ladder: next === null ? ladder : noted(tried, name, next),
+    ladder: next === null ? failed : noted(failed, name, next),
     action,
     cause: `Action ${next ?? wanted.action} called by ${wanted.by}`,
     limit: isOver
@@ -124,8 +159,8 @@ function nextStep(
   return actions[Math.min(Math.max(first, after), highest)] ?? null;
 }
 
-function noted(tried: Ladder['tried'], name: string, step: LadderStep): Ladder {
-  return { readyMs: null, tried: { ...tried, [name]: step } };
+function noted(ladder: Ladder, name: string, step: LadderStep): Ladder {
+  return { ...ladder, readyMs: null, tried: { ...ladder.tried, [name]: step } };
 }
 
 const nameOf = (by: string): string => by.split(': ', 1)[0] ?? by;

@@ -4,6 +4,8 @@ export interface LoopLimit {
   readonly maxloop: number;
   /** 0: automatic actions are not limited. */
   readonly loopIntervalMs: number;
+  /** The configuration sets no limit, so the actions are only counted. */
+  readonly keepsTrying?: boolean;
 }
 
 /** Maximum number of automatic actions remembered. A greater maxloop never takes effect. */

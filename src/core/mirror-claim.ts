@@ -2,6 +2,7 @@
 import { askRead, askSwap, isBusy } from './mirror-arbiter.ts';
 import { noteLinkless } from './mirror-noted.ts';
 import { promote, waitingToPrimOpening } from './mirror-phase.ts';
+import { roleWait } from './mirror-rest.ts';
 import {
   isPrimary,
   isSecondary,
@@ -153,7 +154,7 @@ export function refusesClaim(work: Work): string | null {
   if (work.phase === 'stopped' || work.phase === 'poststop') return 'it is stopped';
   if (work.pendingDown !== null || work.leaving) return 'it is being stopped';
   if (work.parked !== null) return work.parked.why;
-  return work.copy === 'failed' ? `its copy has failed` : null;
+  return work.copy === 'failed' ? 'its copy has failed' : roleWait(work, 'prim');
 }
 
 export const waitsFor = (work: Work, record: ArbiterRecord): string => {

@@ -61,7 +61,7 @@ export function decidePrimary(work: Work): void {
 /** Ends the service if a check forbids it here, or if more clients reach the other server. Neither needs the arbiter. */
 function leaveIfUnfit(work: Work): void {
   const { hold } = work;
-  if (!isPrimary(work) || work.pendingDown !== null) return;
+  if (!isPrimary(work) || work.phase === 'primResting' || work.pendingDown !== null) return;
   if (hold !== null) {
     return goDown(work, { ...automatic(work, 'stopwait', hold), forHold: true }, hold);
   }
@@ -189,7 +189,7 @@ export function stepDown(work: Work, record: ArbiterRecord): void {
 export function swapObstacle(work: MirrorState): string | null {
   const { record } = work.durable;
   const peer = peerName(work);
-  if (work.phase !== 'prim' && work.phase !== 'primGate')
+  if (work.phase !== 'prim' && work.phase !== 'primGate' && work.phase !== 'primResting')
     return 'this server is not serving as primary';
   const { reach, status } = work.peer;
   if (reach !== 'both' || status === null) return `${peer} cannot be reached`;
@@ -222,6 +222,7 @@ function swapHome(work: Work, record: ArbiterRecord): void {
   if (preferred(work, record) !== work.config.peer || plannedSwapObstacle(work) !== null) return;
   if (isSet(work, 'peerLink')) return;
   if (shownOf(work).readiness !== 'Ready' || work.peer.status?.readiness !== 'Ready') return;
+  if (work.peer.status.failure !== null && work.out.rules.homeMustWork) return;
   work.swapTried = true;
   say(work, 'check', 'Transition SWAP from defaultprim', { epoch: record.epoch });
   handOver(work, 'defaultprim');

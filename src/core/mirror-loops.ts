@@ -1,7 +1,7 @@
 /** Carries out the automatic actions of a mirror and counts them. */
-import { climb, tryRepair } from './ladder.ts';
+import { climb, type Fault, tryRepair } from './ladder.ts';
 import { countingLoops } from './loops.ts';
-import { blame, say, type Work } from './mirror-state.ts';
+import { blame, isSecondaryYet, say, type Work } from './mirror-state.ts';
 import type { Down, MirrorAction, MirrorState } from './mirror-types.ts';
 
 export type AutoAction = 'restart' | 'stopstart' | 'reboot' | 'stop' | 'stopwait' | 'swap';
@@ -15,6 +15,9 @@ const downOf = {
   wait: { after: 'wait', action: 'stopwait' },
   swap: { after: 'wait', action: 'swap' },
 } as const satisfies Record<string, { after: Down['after']; action: MirrorAction }>;
+
+/** The cause of a failure is sent to the other server, which accepts only texts of a limited length. */
+const whyMax = 2000;
 
 /** Returns how many automatic actions count at present. */
 export function loopCount(state: MirrorState): number {
@@ -34,9 +37,11 @@ export function repair(work: Work, by: string): boolean {
  * Counts an automatic action and returns how to carry it out. `by` names the checker, script or rule that caused
  * it.
  */
-export function automatic(work: Work, wanted: AutoAction, by: string): Down {
+export function automatic(work: Work, wanted: AutoAction, by: string, fault: Fault = {}): Down {
   const name = wanted === 'stopwait' ? 'wait' : wanted;
-  const climbed = climb(work, { action: name, by }, work.config, work.nowMs);
+  const role = isSecondaryYet(work) ? 'second' : 'prim';
+  const why = (fault.why ?? by).slice(0, whyMax);
+  const climbed = climb(work, { role, ...fault, why, action: name, by }, work.config, work.nowMs);
   const { action, cause, limit } = climbed;
   work.loops = climbed.loops;
   work.ladder = climbed.ladder;
@@ -45,5 +50,8 @@ export function automatic(work: Work, wanted: AutoAction, by: string): Down {
   blame(work, limit ?? cause);
   say(work, 'check', limit ?? cause, { action, by, loops: work.loops.length });
   if (action === 'reboot') work.out.effects.push({ kind: 'reboot', by });
-  return { ...downOf[action], forced: false };
+  const down = { ...downOf[action], forced: false };
+  return action === 'reboot' || !work.out.rules.failedPrimaryRests
+    ? down
+    : { ...down, mayRest: true };
 }

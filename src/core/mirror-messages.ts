@@ -49,6 +49,8 @@ export interface StatusMessage {
   readonly offers: boolean;
   readonly home: number | null;
   readonly failover: boolean;
+  /** Why the application did not run when this server was last primary; null if nothing is known against it. */
+  readonly failure: string | null;
   /** Length of the sender's lease of the virtual IP. The two configurations may differ for a while. */
   readonly leaseMs: number;
   /** Asks the receiver for its status, because the sender does not know it. */

@@ -1,9 +1,9 @@
 /** Carries out the orders of operators, checkers and rules. */
 import { handOver, plannedSwapObstacle, swapObstacle } from './mirror-lead.ts';
-import { noLadder } from './ladder.ts';
+import { type Fault, noLadder } from './ladder.ts';
 import { automatic, repair } from './mirror-loops.ts';
 import { noteAnswer } from './mirror-noted.ts';
-import { goDown, isUp, primToGate, toPrestart } from './mirror-phase.ts';
+import { goDown, isUp, primToGate, startAgain, toPrestart } from './mirror-phase.ts';
 import { shownText } from './mirror-shown.ts';
 import {
   blame,
@@ -24,8 +24,11 @@ export function onOrder(work: Work, event: MirrorEvent & { kind: 'order' }): voi
   work.out.ordered = true;
   // After an administrator's order, the count and the ladder of automatic actions begin again.
   work.loops = [];
-  work.ladder = noLadder;
+  // These orders do not say that the cause of a failure on this server has been removed.
+  const isAside = verb.startsWith('swap') || verb.startsWith('failover');
+  work.ladder = isAside ? { ...noLadder, setback: work.ladder.setback } : noLadder;
   work.why = [];
+  if (work.phase === 'primResting' && retries.includes(verb)) return onRetry(work);
   switch (verb) {
     case 'start':
     case 'prim':
@@ -55,6 +58,15 @@ export function onOrder(work: Work, event: MirrorEvent & { kind: 'order' }): voi
     case 'reboot':
       return refuseOrder(work, verb, 'only a check or a rule can order it');
   }
+}
+
+/** These orders make a resting primary try again at once. */
+const retries: readonly string[] = ['start', 'restart', 'prim', 'primforce'];
+
+function onRetry(work: Work): void {
+  work.after = 'start';
+  work.action = 'start';
+  if (work.hold === null) startAgain(work);
 }
 
 /** The names of orders on the command line, where they differ. */
@@ -148,23 +160,24 @@ function onAutomatic(
   verb: MirrorVerb | 'reboot',
   by: string,
   canRepair: boolean = false,
+  fault: Fault = {},
 ): void {
-  if (!isUp(work) || (canRepair && repair(work, by))) return;
+  if (!isUp(work) || work.phase === 'primResting' || (canRepair && repair(work, by))) return;
   switch (verb) {
     case 'swap': {
       const obstacle = swapObstacle(work);
       if (obstacle !== null) return refuseOrder(work, verb, obstacle);
-      const down = automatic(work, verb, by);
+      const down = automatic(work, verb, by, fault);
       if (down.action === 'swap') return handOver(work, by);
       return goDown(work, down, work.why[0] ?? by);
     }
     case 'restart':
       if (work.phase !== 'prim' && work.phase !== 'primGate' && work.phase !== 'second') return;
-      return goDown(work, automatic(work, verb, by), by);
+      return goDown(work, automatic(work, verb, by, fault), by);
     case 'stopstart':
     case 'reboot':
     case 'stop':
-      return goDown(work, automatic(work, verb, by), by);
+      return goDown(work, automatic(work, verb, by, fault), by);
     default:
       return refuseOrder(work, verb, 'rules cannot order it');
   }
@@ -216,8 +229,12 @@ function onSilent(work: Work, text: string): void {
   blame(work, text);
   const { healthAction } = work.config;
   if (healthAction === 'noaction' || healthAction === 'wait') return;
-  const verb = healthAction === 'swap' && swapObstacle(work) !== null ? 'stopstart' : healthAction;
-  onAutomatic(work, verb, 'health');
+  const cannotSwap = healthAction === 'swap' && swapObstacle(work) !== null;
+  // After a swap, the clients do not wait for a second attempt: the application ran on the other server.
+  const goesBack = healthAction === 'restart' && work.isOnTrial;
+  onAutomatic(work, cannotSwap || goesBack ? 'stopstart' : healthAction, 'health', false, {
+    why: text,
+  });
 }
 
 const copyFailed = 'its copy has failed: a file or the journal could not be written';

@@ -4,6 +4,7 @@
  */
 import { automatic } from './mirror-loops.ts';
 import { noteAnswer } from './mirror-noted.ts';
+import { restStep } from './mirror-rest.ts';
 import { nextState, shownOf, shownText } from './mirror-shown.ts';
 import {
   blame,
@@ -19,7 +20,7 @@ import {
   setTimer,
   type Work,
 } from './mirror-state.ts';
-import type { Down, MirrorEvent, Phase, ScriptName } from './mirror-types.ts';
+import type { Down, MirrorEvent, Outcome, Phase, ScriptName } from './mirror-types.ts';
 
 const ways = {
   stopped: ['prestart'],
@@ -36,7 +37,8 @@ const ways = {
   primGate: ['prim', 'primStopping', 'primForcing'],
   prim: ['primGate', 'primStopping', 'primForcing'],
   primStopping: ['primForcing'],
-  primForcing: ['primClosing', 'primStarting'],
+  primForcing: ['primClosing', 'primStarting', 'primResting'],
+  primResting: ['primClosing', 'primStarting'],
   primClosing: ['waiting', 'poststop'],
   poststop: ['stopped', 'prestart'],
 } as const satisfies Record<Phase, readonly Phase[]>;
@@ -56,7 +58,7 @@ function move<F extends Phase>(work: Work, from: F, to: (typeof ways)[F][number]
   });
 }
 
-function run(work: Work, script: ScriptName, force = false): void {
+export function run(work: Work, script: ScriptName, force = false): void {
   const { phase, action } = work;
   const current = phase === 'prestart' ? 'STOP' : phase.endsWith('Starting') ? 'WAIT' : null;
   work.out.effects.push({
@@ -101,6 +103,7 @@ function openPrim(work: Work, force: boolean): void {
   work.isKnown = true;
   work.called = null;
   work.handOver = false;
+  work.isOnTrial = work.peer.status?.handOver === true;
   work.suspecting = false;
   work.refusal = null;
   work.engine = {
@@ -155,6 +158,7 @@ export function settleGate(work: Work): void {
   move(work, 'primGate', 'prim', 'the application answers');
   clearTimer(work, 'answer');
   work.why = [];
+  work.isOnTrial = false;
   work.out.effects.push({ kind: 'vip', vip: 'open' });
 }
 
@@ -201,8 +205,11 @@ function closePrim(work: Work, why: string): void {
   const { phase } = work;
   work.lapsed = false;
   if (phase === 'primForcing') move(work, phase, 'primClosing', why);
+  else if (phase === 'primResting') move(work, phase, 'primClosing', why);
   else if (phase === 'primOpening') move(work, phase, 'primClosing', why);
-  clearTimer(work, 'look');
+  // A swap that has failed goes back even if failover is off.
+  work.handOver ||= work.isOnTrial && work.mayRest;
+  clearTimer(work, 'look', 'leave');
   orderEngine(work, { what: 'close' });
 }
 
@@ -255,7 +262,11 @@ export function goDown(work: Work, down: Down, why: string): void {
     case 'prim':
       aim(work, down);
       return leavePrim(work, down.forced, why);
+    case 'primResting':
+      aim(work, down);
+      return closePrim(work, why);
     default:
+      work.mayRest = false;
       // The forced stop script, which ends what is left of the application, is allowed to finish.
       if (down.forced && !/(?:Forcing|Closing)$/.test(work.phase))
         work.out.effects.push({ kind: 'cancel' });
@@ -271,6 +282,7 @@ function further(old: Down | null, down: Down): Down {
 function aim(work: Work, down: Down): void {
   work.after = down.after;
   work.action = down.action;
+  work.mayRest = down.mayRest === true;
   work.pendingDown = null;
 }
 
@@ -317,10 +329,10 @@ export function onScriptDone(work: Work, event: MirrorEvent & { kind: 'scriptDon
       if (pendingDown === null && failed === null) {
         return move(work, phase, 'second', 'start_second is done');
       }
-      return endStart(work, 'start_second', failed, leaveSecond);
+      return endStart(work, 'start_second', event, leaveSecond);
     case 'primStarting':
       if (pendingDown === null && failed === null) return primStartingToGate(work);
-      return endStart(work, 'start_prim', failed, leavePrim);
+      return endStart(work, 'start_prim', event, leavePrim);
     case 'secondStopping':
       if (failed !== null) blame(work, `stop_second failed: ${failed}`);
       move(work, phase, 'secondForcing', work.action);
@@ -349,12 +361,13 @@ export function onScriptDone(work: Work, event: MirrorEvent & { kind: 'scriptDon
 function endStart(
   work: Work,
   script: ScriptName,
-  failed: string | null,
+  { ok, why, isRefusal = false }: Outcome,
   leave: (work: Work, forced: boolean, why: string) => void,
 ): void {
   const down = work.pendingDown;
-  if (failed !== null) blame(work, `${script} failed: ${failed}`);
-  aim(work, down ?? automatic(work, 'stopstart', script));
+  const fault = { why: `${script} failed: ${why}`, isRefusal };
+  if (!ok) blame(work, fault.why);
+  aim(work, down ?? automatic(work, 'stopstart', script, fault));
   leave(work, down?.forced === true, work.why[0] ?? work.action);
 }
 
@@ -388,32 +401,48 @@ function regardRecord(work: Work): void {
 function primForced(work: Work): void {
   regardEngine(work);
   regardRecord(work);
-  if (work.after !== 'restart') return closePrim(work, work.action);
-  move(work, 'primForcing', 'primStarting', work.action);
+  if (work.after === 'restart') return startAgain(work);
+  setTimer(work, 'leave', work.config.timing.handOverMs);
+  if (!work.mayRest || restStep(work) === 'close') return closePrim(work, work.action);
+  work.out.effects.push({ kind: 'vip', vip: 'off' });
+  work.lapsed = false;
+  move(work, 'primForcing', 'primResting', work.action);
+}
+
+/** Starts the application again, on a primary whose engine has stayed open. */
+export function startAgain(work: Work): void {
+  const from = work.phase === 'primResting' ? 'primResting' : 'primForcing';
+  if (from === 'primResting') work.out.effects.push({ kind: 'vip', vip: 'on' });
+  move(work, from, 'primStarting', work.action);
+  clearTimer(work, 'leave');
   work.after = 'stop';
   run(work, 'start_prim');
 }
 
+export function settleRest(work: Work): void {
+  if (work.phase !== 'primResting') return;
+  const step = restStep(work);
+  if (step === 'close') closePrim(work, work.action);
+  else if (step === 'retry') startAgain(work);
+}
+
 /** Continues when the engine has opened the directories, or failed to. */
-export function onEngineOpened(work: Work, failed: string | null): void {
+export function onEngineOpened(work: Work, { ok, why, isRefusal }: Outcome): void {
   const { phase, pendingDown } = work;
   if (phase !== 'secondOpening' && phase !== 'primOpening') return;
-  if (failed !== null) {
-    blame(work, failed);
-    say(work, 'check', failed);
+  if (!ok) {
+    blame(work, why);
+    say(work, 'check', why);
   }
-  const isUp = failed === null && pendingDown === null;
+  if (!ok || pendingDown !== null) {
+    const fault = isRefusal === true ? ({ why, isRefusal, role: 'both' } as const) : { why };
+    aim(work, pendingDown ?? automatic(work, 'stopstart', 'the engine', fault));
+    const close = phase === 'secondOpening' ? closeSecond : closePrim;
+    return close(work, work.why[0] ?? work.action);
+  }
   if (phase === 'secondOpening') {
-    if (!isUp) {
-      aim(work, pendingDown ?? automatic(work, 'stopstart', 'the engine'));
-      return closeSecond(work, work.why[0] ?? work.action);
-    }
     move(work, phase, 'secondStarting', 'the engine is open');
     return run(work, 'start_second');
-  }
-  if (!isUp) {
-    aim(work, pendingDown ?? automatic(work, 'stopstart', 'the engine'));
-    return closePrim(work, work.why[0] ?? work.action);
   }
   // From here on, this copy contains everything that is acknowledged.
   if (work.copy !== 'failed') work.copy = 'inSync';
@@ -434,57 +463,13 @@ export function onEngineClosed(work: Work): void {
   toWaiting(work, phase === 'primClosing' ? timing.handOverMs : timing.askMs);
 }
 
-/** Resumes the phase under a new agent, by repeating whatever the previous agent was waiting for. */
-export function reenter(work: Work): void {
-  const { phase, pendingDown } = work;
-  const script = scriptOf[phase];
-  const { engine } = work;
-  if (engine.pending !== null) {
-    work.engine = { ...engine, pending: null };
-    orderEngine(work, engine.pending.order);
-    work.engine = { ...work.engine, next: engine.next };
-  }
-  if (phase === 'primStarting' || phase === 'primGate' || phase === 'prim') {
-    work.out.effects.push({ kind: 'vip', vip: phase === 'prim' ? 'open' : 'on' });
-  }
-  if (phase === 'primGate' || phase === 'prim') work.out.effects.push({ kind: 'watch', on: true });
-  if (script === undefined) return;
-  if (pendingDown?.forced === true && phase.endsWith('Starting')) return endForced(work);
-  run(work, script, phase.endsWith('Forcing'));
-}
-
-/** Interrupts the script again, because the previous agent may have died before it had done so. */
-function endForced(work: Work): void {
-  work.out.effects.push({ kind: 'cancel' });
-  onScriptDone(work, {
-    kind: 'scriptDone',
-    nowMs: work.nowMs,
-    ok: false,
-    why: 'it was interrupted',
-  });
-}
-
-/**
- * The script that a new agent runs again in each phase. The script may have run only halfway, and is written to be
- * run twice.
- */
-const scriptOf: Partial<Record<Phase, ScriptName>> = {
-  prestart: 'prestart',
-  secondStarting: 'start_second',
-  secondStopping: 'stop_second',
-  secondForcing: 'stop_second',
-  primStarting: 'start_prim',
-  primStopping: 'stop_prim',
-  primForcing: 'stop_prim',
-  poststop: 'poststop',
-};
-
 /** Restarts the module if its engine has ended, whatever else is going on: the application has lost its files. */
 export function settleEngine(work: Work): void {
   const { phase, engine, pendingDown } = work;
   if (engine.role !== 'none' || pendingDown !== null || !isUp(work)) return;
-  if (phase === 'primOpening' || phase === 'secondOpening') return;
-  goDown(work, automatic(work, 'stopstart', 'the engine'), work.why[0] ?? 'the engine has ended');
+  if (phase === 'primOpening' || phase === 'secondOpening' || phase === 'primResting') return;
+  const why = work.why[0] ?? 'the engine has ended';
+  goDown(work, automatic(work, 'stopstart', 'the engine', { why }), why);
 }
 
 export const isUp = (work: Work): boolean => isPrimary(work) || isSecondary(work);

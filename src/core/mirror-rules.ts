@@ -52,6 +52,10 @@ export interface MirrorRules {
   readonly openNeedsGrace: boolean;
   /** Core: the heartbeats say who holds the epoch, which ends a lease that a stopped clock has kept valid. */
   readonly laterEpochEndsLease: boolean;
+  /** Core, for the service only: a primary whose application has failed brings the other copy up to date. */
+  readonly failedPrimaryRests: boolean;
+  /** Core, for the service only: defaultprim does not move it to a server on which the application has failed. */
+  readonly homeMustWork: boolean;
 }
 
 export type MirrorRule = keyof MirrorRules;
@@ -79,6 +83,8 @@ export const mirrorRules: MirrorRules = {
   offerNeedsArbiter: true,
   openNeedsGrace: true,
   laterEpochEndsLease: true,
+  failedPrimaryRests: true,
+  homeMustWork: true,
 };
 
 /** Returns all rules with one of them switched off. */

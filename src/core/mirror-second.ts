@@ -7,6 +7,7 @@ import { claim, granted, waitsFor } from './mirror-claim.ts';
 import { hasJustLostLink, mustReplace, prepareOffer } from './mirror-links.ts';
 import { noLinkText } from './mirror-messages.ts';
 import { goDown, secondToLeave } from './mirror-phase.ts';
+import { claimWait } from './mirror-rest.ts';
 import {
   clearTimer,
   has,
@@ -142,6 +143,8 @@ function obstacle(work: Work, record: ArbiterRecord, cause: string): string | nu
   if (work.hold !== null) return `${not} ${work.hold}`;
   if (work.parked !== null) return `${not} this server takes no part: ${work.parked.why}`;
   if (work.veto !== null) return `${not} ${work.veto}`;
+  const wait = claimWait(work);
+  if (wait !== null) return `${not} this server is ${wait}`;
   if (!isWhole(work)) return `${not} this copy is not up to date: it is ${work.copy}`;
   if (has(record, work.config.me) || !work.out.rules.claimNeedsInSync) return null;
   return `${not} this copy is not up to date: waiting for ${waitsFor(work, record)}`;

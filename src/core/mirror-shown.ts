@@ -2,6 +2,7 @@
 import { noLinkText } from './mirror-messages.ts';
 import { has, isAnswering, isPrimaryYet, isSecondaryYet, isWhole } from './mirror-state.ts';
 import type { MirrorAction, MirrorState, Phase, Readiness, ShownState } from './mirror-types.ts';
+import { failureOf, waitOf } from './setback.ts';
 
 export interface Shown {
   readonly state: ShownState;
@@ -41,6 +42,7 @@ function stateOf(state: MirrorState): ShownState {
 function readinessOf(state: MirrorState): Readiness {
   switch (state.phase) {
     case 'stopped':
+    case 'primResting':
       return 'NotReady';
     case 'waiting': {
       const { ask, call } = state.timers;
@@ -170,5 +172,19 @@ export function mirrorWhy(state: MirrorState): readonly string[] {
       why.push(arbiter);
     }
   }
-  return [...why, ...state.why];
+  return [...why, ...setbackWhy(state, peer)];
+}
+
+/** Returns the past causes, or a sentence that sums them up and says what follows. */
+function setbackWhy(state: MirrorState, peer: string): readonly string[] {
+  const { phase, ladder, refusal, after, hold, why } = state;
+  const wait = waitOf(ladder.setback, state.nowMs);
+  if (wait !== null && refusal?.endsWith(wait) === true) return [];
+  if (phase === 'primResting') {
+    if (wait !== null && after === 'start') return [wait];
+    const held = hold === null ? [] : [`waiting: ${hold}`];
+    return [...held, `waiting until ${peer} can take over`, ...why];
+  }
+  const failure = phase === 'second' ? failureOf(ladder.setback) : null;
+  return failure === null ? why : [wait ?? `the application has failed on this server: ${failure}`];
 }

@@ -6,6 +6,7 @@ import { askRead } from './mirror-arbiter.ts';
 import { mayClaim } from './mirror-call.ts';
 import { claim, create, preferred, waitsFor } from './mirror-claim.ts';
 import { waitingToSecondOpening } from './mirror-phase.ts';
+import { claimWait, roleWait } from './mirror-rest.ts';
 import {
   clearTimer,
   has,
@@ -32,6 +33,8 @@ export function decideWaiting(work: Work): void {
   if (work.parked !== null && !(work.parked.follow && leader !== null)) {
     return refuse(work, work.parked.why);
   }
+  const wait = leader === null ? claimWait(work) : roleWait(work, 'second');
+  if (wait !== null) return refuse(work, wait);
   if (leader !== null) return follow(work, leader);
   if (work.hold !== null) return refuse(work, `waiting: ${work.hold}`);
   if (work.order.startsWith('second')) {

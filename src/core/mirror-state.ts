@@ -96,6 +96,8 @@ export function mirrorInit(config: MirrorConfig, run = 0): MirrorState {
     dissentMs: null,
     lapsed: false,
     swapTried: false,
+    isOnTrial: false,
+    mayRest: false,
     hold: null,
     data: null,
     parked: null,
@@ -114,7 +116,13 @@ export function mirrorInit(config: MirrorConfig, run = 0): MirrorState {
 }
 
 /** Phases in which the server holds the record's epoch and may acknowledge under it. */
-const primary: readonly Phase[] = ['primOpening', 'primStarting', 'primGate', 'prim'];
+const primary: readonly Phase[] = [
+  'primOpening',
+  'primStarting',
+  'primGate',
+  'prim',
+  'primResting',
+];
 const primaryLeaving: readonly Phase[] = ['primStopping', 'primForcing', 'primClosing'];
 const secondary: readonly Phase[] = ['secondOpening', 'secondStarting', 'second'];
 const secondaryLeaving: readonly Phase[] = ['secondStopping', 'secondForcing', 'secondClosing'];

@@ -5,6 +5,7 @@ import { offers, reportedLinks } from './mirror-links.ts';
 import { momentOf, shownOf } from './mirror-shown.ts';
 import { isPrimaryYet, isSecondary, isSet, setTimer, type Work } from './mirror-state.ts';
 import type { MirrorEffect, StatusMessage } from './mirror-types.ts';
+import { failureOf } from './setback.ts';
 
 function statusOf(work: Work): Omit<StatusMessage, 'hello'> {
   const { durable, phase, config } = work;
@@ -27,6 +28,7 @@ function statusOf(work: Work): Omit<StatusMessage, 'hello'> {
     offers: offers(work),
     home: durable.home,
     failover: durable.failover,
+    failure: work.ladder.setback?.role === 'second' ? null : failureOf(work.ladder.setback),
     leaseMs: config.timing.leaseMs,
   };
 }

@@ -151,6 +151,14 @@ interface At {
   readonly nowMs: number;
 }
 
+/** How an order to a script or the engine has ended. */
+export interface Outcome {
+  readonly ok: boolean;
+  readonly why: string;
+  /** Only an operator can remove the cause. */
+  readonly isRefusal?: boolean;
+}
+
 export type MirrorEvent =
   /** The first event, which comes only once: the server or its agent has started, and the module is stopped. */
   | (At & { readonly kind: 'boot'; readonly durable: Durable; readonly copy: CopyState })
@@ -183,12 +191,7 @@ export type MirrorEvent =
   /** The kernel's lease of the virtual IP has been renewed, or has expired. */
   | (At & { readonly kind: 'lease'; readonly held: boolean })
   /** The answer to the `engine` effect with this id. */
-  | (At & {
-      readonly kind: 'engineDone';
-      readonly id: number;
-      readonly ok: boolean;
-      readonly why: string;
-    })
+  | (At & Outcome & { readonly kind: 'engineDone'; readonly id: number })
   /** The connection to the other engine, as this one sees it. left: the other engine said that it was leaving. */
   | (At & { readonly kind: 'enginePeer'; readonly peer: 'connected' | 'lost' | 'left' })
   /**
@@ -210,7 +213,7 @@ export type MirrorEvent =
   | (At & { readonly kind: 'engineGone'; readonly why: string })
   /** This server's disk has not responded for too long; null if it responds again. */
   | (At & { readonly kind: 'stall'; readonly why: string | null })
-  | (At & { readonly kind: 'scriptDone'; readonly ok: boolean; readonly why: string })
+  | (At & Outcome & { readonly kind: 'scriptDone' })
   | (At & {
       readonly kind: 'health';
       readonly up: boolean;
@@ -311,6 +314,7 @@ export type Phase =
   | 'prim'
   | 'primStopping'
   | 'primForcing'
+  | 'primResting'
   | 'primClosing'
   | 'poststop';
 
@@ -341,7 +345,7 @@ export type TimerName =
   | 'grace'
   /** The arbiter is not asked again before this time. */
   | 'retry'
-  /** The secondary waits for the primary's permission to leave. */
+  /** The secondary waits for the primary's permission to leave, or a resting primary for its secondary. */
   | 'leave'
   /** The status is due again. */
   | 'status'
@@ -440,6 +444,10 @@ export interface MirrorState extends Tries {
   readonly lapsed: boolean;
   /** The automatic swap to defaultprim has been tried. */
   readonly swapTried: boolean;
+  /** The service was handed to this server, and its application has not answered yet. */
+  readonly isOnTrial: boolean;
+  /** As in the `Down` that is being carried out. */
+  readonly mayRest: boolean;
   readonly hold: string | null;
   /** Why this server's data cannot be used; null if nothing is known against it. */
   readonly data: string | null;
@@ -473,4 +481,6 @@ export interface Down {
   readonly action: MirrorAction;
   readonly forced: boolean;
   readonly forHold?: true;
+  /** A failure caused it, so a primary may keep its engine open for the other server (mirror-rest.ts). */
+  readonly mayRest?: true;
 }

@@ -17,6 +17,8 @@
  *                      │           ALONE: inSync = {me}      PRIM: inSync = {me, peer}
  *                      │                │
  *                      └── primClosing ◀┴─ primForcing ◀─ primStopping (address shut first)
+ *                               ▲              │ after a failure, until the peer can take over
+ *                               └──────── primResting ──▶ primStarting
  *
  * The register R = {epoch, primary, inSync, …} changes only by compare-and-swap, one epoch at a time:
  *   claim    {e, *, S ∋ me}       -> {e+1, me, {me}}          a server that is in sync becomes primary
@@ -46,10 +48,11 @@
  * two roles. mirror-arbiter.ts: the register. mirror-orders.ts, mirror-loops.ts: operators and checkers.
  * mirror-tell.ts: announcements. mirror-shown.ts: display. docs/internals/mirror-core.md explains the reasons.
  */
+import { reenter } from './mirror-adopt.ts';
 import { askRead, type Found, isOvertaken, noteFound, onAnswer } from './mirror-arbiter.ts';
 import { onCalled, onForeign } from './mirror-call.ts';
 import { extendGrace, granted, outlastLease } from './mirror-claim.ts';
-import { followLadder } from './ladder.ts';
+import { followLadder, overcome } from './ladder.ts';
 import { decidePrimary, ownRecord, sameRecord, stepDown } from './mirror-lead.ts';
 import { onLinks, onPeerLinks } from './mirror-links.ts';
 import { notePrimary } from './mirror-noted.ts';
@@ -59,9 +62,9 @@ import {
   onEngineClosed,
   onEngineOpened,
   onScriptDone,
-  reenter,
   settleEngine,
   settleGate,
+  settleRest,
 } from './mirror-phase.ts';
 import { mirrorRules, type MirrorRules } from './mirror-rules.ts';
 import { shownOf } from './mirror-shown.ts';
@@ -115,6 +118,9 @@ export function mirrorStep(
   perform(work, event);
   settle(work);
   work.ladder = followLadder(work.ladder, shownOf(work).readiness === 'Ready', work.nowMs);
+  if (work.phase === work.ladder.setback?.role && work.pendingDown === null) {
+    work.ladder = overcome(work.ladder, work.nowMs);
+  }
   tellBeats(work);
   tellShown(work);
   tellStatus(work);
@@ -132,6 +138,7 @@ function settle(work: Work): void {
     decideWaiting(work);
     decideSecond(work);
     decidePrimary(work);
+    settleRest(work);
     if (work.phase === before && work.asked === asked) return;
   }
   throw new Error(`no rest in ${work.phase}`);
@@ -287,7 +294,7 @@ function onEngineDone(work: Work, event: MirrorEvent & { kind: 'engineDone' }): 
   const { what } = engine.pending.order;
   work.engine = { ...engine, pending: null, next: null };
   const failed = event.ok ? null : event.why;
-  if (what === 'prim' || what === 'second') onEngineOpened(work, failed);
+  if (what === 'prim' || what === 'second') onEngineOpened(work, event);
   else if (what === 'close') onEngineClosed(work);
   else if (failed !== null) onEngineGone(work, failed);
   // An order that was given just now takes precedence.
@@ -337,5 +344,7 @@ function onAdopt(work: Work, event: MirrorEvent & { kind: 'adopt' }): void {
  */
 export function mirrorDeadline(state: MirrorState): number | null {
   const times = Object.values(state.timers);
+  const pauseEndMs = state.ladder.setback?.untilMs ?? 0;
+  if (pauseEndMs > state.nowMs) times.push(pauseEndMs);
   return times.length === 0 ? null : Math.min(...times);
 }

@@ -40,15 +40,15 @@ export function stoppedToPrestart(state: ModuleState, action: ScriptAction): Ste
   return [next, [...effects, runScript('prestart', next, false)]];
 }
 
-/** The application starts, unless a check does not allow it yet. */
+/** The application starts, unless a check or its last failure does not allow it yet. */
 export function prestartToStarting(state: ModuleState): Step {
-  const obstacle = state.hold ?? state.veto;
+  const obstacle = state.hold ?? state.pause ?? state.veto;
   if (obstacle === null) return toStarting(state, 'prestart is done');
   return transition(state, 'waiting', obstacle, []);
 }
 
 export function waitingToStarting(state: ModuleState): Step {
-  return toStarting(state, 'the checks allow it');
+  return toStarting(state, 'nothing forbids it any more');
 }
 
 export function waitingToPoststop(state: ModuleState): Step {

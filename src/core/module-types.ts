@@ -49,6 +49,8 @@ export interface ModuleState extends Tries {
   readonly hold: string | null;
   /** Why the application must not be started yet: a check has no result. */
   readonly veto: string | null;
+  /** Why the next attempt waits after a failure (setback.ts). */
+  readonly pause: string | null;
 }
 
 export type ModuleEvent =
@@ -67,6 +69,8 @@ export type ModuleEvent =
       readonly ok: boolean;
       /** What went wrong, as part of a sentence; empty if ok. */
       readonly why: string;
+      /** The script says that only an operator can help. */
+      readonly isRefusal?: boolean;
     }
   | {
       readonly kind: 'health';

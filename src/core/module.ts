@@ -19,6 +19,7 @@
  * 4. The application does not start while a check forbids it: from prestart, the module then goes to `waiting`
  *    (WAIT NotReady), and on to `starting` as soon as the check allows it.
  * 5. Automatic actions are counted, and each that did not help leads to the next step of the ladder (ladder.ts).
+ *    The pause before the next attempt is also spent in `waiting`.
  *
  * The code is pure: the time arrives with the events, and scripts and the gate are effects.
  *
@@ -26,7 +27,7 @@
  * (checks.ts) learn. src/host/module.ts performs the effects.
  */
 
-import { climb, followLadder, noLadder, tryRepair } from './ladder.ts';
+import { climb, type Fault, followLadder, noLadder, overcome, tryRepair } from './ladder.ts';
 import { countingLoops } from './loops.ts';
 import type {
   After,
@@ -61,6 +62,7 @@ import {
   waitingToStarting,
   type Step,
 } from './module-phase.ts';
+import { type Setback, waitOf } from './setback.ts';
 
 export { shownState } from './module-phase.ts';
 export type * from './module-types.ts';
@@ -81,6 +83,7 @@ export function initialModule(settings: ModuleSettings): ModuleState {
     pending: null,
     hold: null,
     veto: null,
+    pause: null,
   };
 }
 
@@ -88,12 +91,16 @@ export function initialModule(settings: ModuleSettings): ModuleState {
 export function moduleDeadline(state: ModuleState): number | null {
   const { phase, closeByMs, awaitedSinceMs, settings } = state;
   if (phase === 'closing') return closeByMs;
+  const { setback } = state.ladder;
+  const isPaused = phase === 'waiting' && state.pause !== null;
+  if (isPaused && setback !== null && setback.kind !== 'refusal') return setback.untilMs;
   const isLimited = phase === 'opening' && awaitedSinceMs !== null && settings.startMs > 0;
   return isLimited ? awaitedSinceMs + settings.startMs : null;
 }
 
 /** Returns why the module has not reached the state that it should have. */
-export function moduleWhy({ phase, health, healthWhy, hold, veto, why }: ModuleState) {
+export function moduleWhy({ phase, health, healthWhy, hold, veto, pause, why }: ModuleState) {
+  if (phase === 'waiting' && hold === null && pause !== null) return [pause];
   const obstacle = hold ?? veto;
   if (phase === 'waiting' && obstacle !== null) return [`waiting: ${obstacle}`, ...why];
   if (phase !== 'opening' || health === true) return why;
@@ -109,11 +116,24 @@ export function loopCount(state: ModuleState, nowMs: number): number {
   return countingLoops(state.loops, state.settings, nowMs).length;
 }
 
+/** Returns the last failure of a started module, unless its application has overcome it by this time. */
+export function moduleSetback({ phase, ladder }: ModuleState, nowMs: number): Setback | null {
+  if (phase === 'stopped') return null;
+  return (phase === 'serving' ? overcome(ladder, nowMs) : ladder).setback;
+}
+
 export function stepModule(before: ModuleState, event: ModuleEvent): Step {
-  const [state, effects] = step(before, event);
+  const [stepped, first] = step(before, event);
+  const [state, more] = released({
+    ...stepped,
+    pause: waitOf(stepped.ladder.setback, event.nowMs),
+  });
   const isReady = shownState(state.phase).readiness === 'Ready';
   const ladder = followLadder(state.ladder, isReady, event.nowMs);
-  return [ladder === state.ladder ? state : { ...state, ladder }, effects];
+  return [
+    { ...state, ladder: isReady ? overcome(ladder, event.nowMs) : ladder },
+    [...first, ...more],
+  ];
 }
 
 function step(state: ModuleState, event: ModuleEvent): Step {
@@ -129,7 +149,7 @@ function step(state: ModuleState, event: ModuleEvent): Step {
     case 'hold':
       return onHold(state, event);
     case 'veto':
-      return released({ ...state, veto: event.why });
+      return [{ ...state, veto: event.why }, []];
     case 'closed':
       return state.phase === 'closing' ? closingToStopping(state) : [state, []];
     case 'adopt':
@@ -143,9 +163,8 @@ function step(state: ModuleState, event: ModuleEvent): Step {
     case 'tick': {
       const dueMs = moduleDeadline(state);
       if (dueMs === null || event.nowMs < dueMs) return [state, []];
-      return state.phase === 'closing'
-        ? closingToStopping(state)
-        : onStartLimit(state, event.nowMs);
+      if (state.phase === 'closing') return closingToStopping(state);
+      return state.phase === 'opening' ? onStartLimit(state, event.nowMs) : [state, []];
     }
   }
 }
@@ -188,7 +207,7 @@ function onOrder(
 /** The action `wait` of a check: the application is stopped, and does not start until the hold is lifted. */
 function onHold(state: ModuleState, { why, nowMs }: Extract<ModuleEvent, { kind: 'hold' }>): Step {
   const held: ModuleState = { ...state, hold: why };
-  if (why === null) return released(held);
+  if (why === null) return [held, []];
   switch (state.phase) {
     case 'opening':
     case 'serving':
@@ -208,7 +227,7 @@ function onHold(state: ModuleState, { why, nowMs }: Extract<ModuleEvent, { kind:
 }
 
 function released(state: ModuleState): Step {
-  const isFree = state.phase === 'waiting' && state.hold === null && state.veto === null;
+  const isFree = state.phase === 'waiting' && (state.hold ?? state.pause ?? state.veto) === null;
   return isFree ? waitingToStarting(state) : [state, []];
 }
 
@@ -241,12 +260,13 @@ function onScriptDone(state: ModuleState, event: Answer): Step {
 }
 
 /** A hold that was lifted while start_both was running has no effect. */
-function onStarted(state: ModuleState, { ok, why, nowMs }: Answer): Step {
+function onStarted(state: ModuleState, { ok, why, isRefusal = false, nowMs }: Answer): Step {
   const { hold } = state;
   if (ok && hold === null) return startingToOpening(state, nowMs);
-  const known = ok ? state : blame(state, `start_both failed: ${why}`);
+  const fault = { why: `start_both failed: ${why}`, isRefusal };
+  const known = ok ? state : blame(state, fault.why);
   if (hold !== null) return automatic(known, 'wait', hold, nowMs);
-  return automatic(known, 'stopstart', `start_both: ${why}`, nowMs);
+  return automatic(known, 'stopstart', 'start_both', nowMs, fault);
 }
 
 function onHealth(state: ModuleState, event: Extract<ModuleEvent, { kind: 'health' }>): Step {
@@ -276,7 +296,8 @@ function onStartLimit(state: ModuleState, nowMs: number): Step {
 function onSilent(state: ModuleState, why: string, nowMs: number): Step {
   const { healthAction } = state.settings;
   if (healthAction === 'noaction' || healthAction === 'wait') return [state, []];
-  return automatic(state, healthAction, `health: ${why}`, nowMs);
+  const fault = { why: `the application does not answer: ${why}` };
+  return automatic(state, healthAction, `health: ${why}`, nowMs, fault);
 }
 
 /** Carries out an action that nobody ordered, and counts it. */
@@ -285,8 +306,9 @@ function automatic(
   wanted: 'restart' | 'stopstart' | 'reboot' | 'stop' | 'wait',
   by: string,
   nowMs: number,
+  fault: Fault = {},
 ): Step {
-  const climbed = climb(state, { action: wanted, by }, state.settings, nowMs);
+  const climbed = climb(state, { ...fault, action: wanted, by }, state.settings, nowMs);
   const { cause, limit, loops, ladder } = climbed;
   const action = scriptActionOf[climbed.action];
   const aimed: ModuleState = {

@@ -125,7 +125,7 @@ export const cliErrors = {
     hint: '`holdfast stop -m {module}` stops it together with its application; `holdfast module uninstall {module}` then removes it.',
   },
   'HF-CLI-037': {
-    sentence: '{module} did not start on {node}, and is stopped there',
+    sentence: '{module} did not start on {node}',
     hint: 'Run `holdfast why {module}` there for the reason and the next step.',
   },
 } as const;

@@ -204,4 +204,9 @@ export const mirrorErrors = {
     hint: 'Correct `<replicated context>` in userconfig.xml, or install the policy that defines it.',
     http: 409,
   },
+  'HF-MIRROR-046': {
+    sentence: 'the application of {module} did not start on {node} ({outcome}): {reason}',
+    hint: '`holdfast log -m {module} -H {node}` shows all output of the scripts. Remove the cause, run `holdfast start -m {module} -H {node}`, and swap again.',
+    http: 409,
+  },
 } as const;

@@ -4,6 +4,38 @@
  * top to bottom, so a specific entry must come before a general one.
  */
 export const refusalErrors = {
+  // What follows a failure, in all modes. These come first, because the output of a script may contain any words.
+  'HF-MIRROR-180': {
+    sentence: 'pausing before the next attempt: {reason}',
+    hint: 'Remove the cause; `holdfast log -m {module}` shows what the application reported. The next attempt follows within 30 s, or at once after `holdfast start -m {module}`.',
+    http: 409,
+  },
+  'HF-MIRROR-181': {
+    sentence:
+      'waiting for an operator: the replication engine of {module} refused {verb}: {reason} (CONTENT)',
+    hint: 'If the primary has the right data, run `holdfast second fullsync -m {module}` on this server. It makes these files equal to those of the primary, and moves the others to the quarantine.',
+    http: 409,
+  },
+  'HF-MIRROR-182': {
+    sentence: 'waiting for an operator: {reason}',
+    hint: 'Correct this, then run `holdfast start -m {module}` on this server.',
+    http: 409,
+  },
+  'HF-MIRROR-183': {
+    sentence: 'the application has failed on this server: {reason}',
+    hint: 'A takeover would probably fail too. Remove the cause, then try it with `holdfast swap -m {module}`, or end this warning with `holdfast start -m {module}` on this server.',
+    http: 409,
+  },
+  'HF-MIRROR-184': {
+    sentence: 'waiting until {node} can take over',
+    hint: 'The application does not run here. It moves to {node} as soon as the copy there is up to date; `holdfast why -m {module} -H {node}` shows what else may prevent that.',
+    http: 409,
+  },
+  'HF-MIRROR-105': {
+    sentence: 'not taking over ({cause}) because this server is waiting for an operator: {reason}',
+    hint: 'Correct this, then run `holdfast start -m {module}` on this server.',
+    http: 409,
+  },
   // Why a secondary does not take over.
   'HF-MIRROR-101': {
     sentence: 'not taking over because failover is off',
@@ -315,7 +347,7 @@ export const refusalErrors = {
   },
   'HF-MIRROR-165': {
     sentence: 'the replication engine has ended: {reason}',
-    hint: 'It is restarted automatically, within the limit of maxloop; /var/log/holdfast/replica-{module}.log shows what happened.',
+    hint: 'It is restarted automatically; /var/log/holdfast/replica-{module}.log shows what happened.',
     http: 409,
   },
   'HF-MIRROR-166': {

@@ -5,6 +5,7 @@
  */
 import type { ModuleConfig } from '../config/model.ts';
 import type { CopyState, EngineOrder, MirrorEvent, PeerCopy } from '../core/mirror.ts';
+import { HoldfastError } from '../errors.ts';
 import { MirrorEngine } from './mirror-engine.ts';
 import { hasFiles } from './mirror-files.ts';
 import type { MirrorPorts, OpenWay } from './mirror-ports.ts';
@@ -42,6 +43,9 @@ const giveUpEveryMs = 500;
  * killed.
  */
 const closeLimitMs = 20_000;
+
+/** No further attempt changes these answers to `open`. */
+const lasting: ReadonlySet<string> = new Set(['HF-MIRROR-031', 'HF-MIRROR-043']);
 
 const copies: Readonly<Record<string, CopyState>> = {
   none: 'none',
@@ -130,7 +134,10 @@ export class AutomaticEngine {
     const done = this.#before.then(() => this.#carryOut(order));
     void done.then(
       () => this.#done(id, ''),
-      (error: unknown) => this.#done(id, error instanceof Error ? error.message : String(error)),
+      (error: unknown) => {
+        const isRefusal = error instanceof HoldfastError && lasting.has(error.code);
+        this.#done(id, error instanceof Error ? error.message : String(error), isRefusal);
+      },
     );
   }
 
@@ -227,9 +234,9 @@ export class AutomaticEngine {
     this.#tellStall(false);
   }
 
-  #done(id: number, why: string): void {
+  #done(id: number, why: string, isRefusal = false): void {
     this.#busy = false;
-    this.#hooks.news({ kind: 'engineDone', id, ok: why === '', why });
+    this.#hooks.news({ kind: 'engineDone', id, ok: why === '', why, isRefusal });
     this.#look();
   }
 

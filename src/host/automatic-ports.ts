@@ -100,6 +100,7 @@ export function coreConfig(
     defaultPrim: service.defaultPrim,
     maxloop: service.maxloop,
     loopIntervalMs: service.loopIntervalMs,
+    keepsTrying: service.keepsTrying,
     mayReboot: service.automaticReboot,
     hasHealth: ready !== null,
     startMs: ready?.startTimeoutMs ?? 0,

@@ -4,12 +4,14 @@ import { type MirrorEffect, type MirrorState, namesakeOf, type Phase } from '../
 import { loopCount } from '../core/mirror-loops.ts';
 import { holdWhy, linkWhy, shownOf } from '../core/mirror-shown.ts';
 import { isPrimary, isPrimaryYet, isSecondaryYet } from '../core/mirror-state.ts';
+import { isLasting, waitOf } from '../core/setback.ts';
 import { HoldfastError } from '../errors.ts';
 import { explainRefusal } from '../errors/explain.ts';
 import type { Alert, AutomaticStatus, ModuleStatus } from './face.ts';
 import { dependencyLabel } from './check-rules.ts';
 import type { MirrorAddress } from './automatic-ports.ts';
 import type { FollowRole } from './followers.ts';
+import { triesStatus } from './hosted.ts';
 import type { MirrorPorts } from './mirror-ports.ts';
 
 type Announce = Extract<MirrorEffect, { kind: 'announce' }>;
@@ -26,7 +28,7 @@ const settled: readonly Phase[] = ['prim', 'second', 'stopped'];
 
 /** Returns true while a script or the engine is at work, for which there are limits of their own. */
 export const works = ({ phase }: MirrorState): boolean =>
-  !settled.includes(phase) && phase !== 'waiting' && phase !== 'primGate';
+  !settled.includes(phase) && !['waiting', 'primGate', 'primResting'].includes(phase);
 
 /**
  * Returns true if the mirror has reached the state that a start leads to, or cannot get further by
@@ -37,6 +39,10 @@ export function rests(state: MirrorState): boolean {
   const { phase, refusal, asked, peer, pendingDown } = state;
   if (pendingDown !== null) return false;
   if (settled.includes(phase)) return true;
+  const { setback } = state.ladder;
+  const isPaused = waitOf(setback, state.nowMs) !== null;
+  if (isPaused && !isLasting(setback)) return false;
+  if (phase === 'primResting') return state.hold !== null || (isPaused && state.after === 'start');
   if (phase !== 'waiting' || refusal === null || asked !== null) return false;
   return peer.status !== null || peer.reach === 'silent';
 }
@@ -56,6 +62,7 @@ export function serves({ peer }: MirrorState): boolean {
 
 /** Returns whether clients are to be sent to this server. A restart of the application does not change that. */
 export function followRole(state: MirrorState): FollowRole {
+  if (state.phase === 'primResting') return 'none';
   const stays = isPrimary(state) || (isPrimaryYet(state) && state.after === 'restart');
   if (!stays || state.durable.record?.primary !== state.config.me) return 'none';
   return state.lapsed ? 'unsure' : 'primary';
@@ -91,8 +98,11 @@ export function summaryOf(
     mode: service.mode,
     ...shownOf(state),
     why,
-    loopCount: loopCount(state),
-    maxloop: service.maxloop,
+    ...triesStatus(
+      service,
+      loopCount(state),
+      state.phase === 'stopped' ? null : state.ladder.setback,
+    ),
     signature,
     resources: { ...(ready === null ? {} : { 'mirror.ready': health }), ...resources },
     farm: null,

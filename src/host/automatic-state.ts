@@ -79,6 +79,7 @@ const phaseSchema = z.enum([
   'prim',
   'primStopping',
   'primForcing',
+  'primResting',
   'primClosing',
   'poststop',
 ]);
@@ -194,6 +195,8 @@ const stateSchema = z.object({
   dissentMs: time.nullable(),
   lapsed: z.boolean(),
   swapTried: z.boolean(),
+  isOnTrial: z.boolean().default(false),
+  mayRest: z.boolean().default(false),
   hold: text.nullable(),
   // Missing in the state of versions that did not know this reason.
   data: text.nullable().default(null),
@@ -208,6 +211,7 @@ const stateSchema = z.object({
       action: actionSchema,
       forced: z.boolean(),
       forHold: z.literal(true).optional(),
+      mayRest: z.literal(true).optional(),
     })
     .nullable(),
   loops: z.array(time).max(1000),

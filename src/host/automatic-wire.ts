@@ -51,6 +51,7 @@ export const statusSchema: z.ZodType<StatusMessage> = z.object({
   offers: z.boolean().default(false),
   home: node.nullable(),
   failover: z.boolean(),
+  failure: z.string().max(textMax).nullable().default(null),
   leaseMs: count.default(0),
   hello: z.boolean(),
 });

@@ -50,7 +50,7 @@ import {
   tellAlerts,
 } from './automatic-shown.ts';
 import { type AutomaticMemory, type AutomaticRecord, MemoryFile } from './automatic-state.ts';
-import { arbiterFault, swapFailure, untilArbiterIsAsked } from './automatic-swap.ts';
+import { arbiterFault, untilArbiterIsAsked, untilSwapped } from './automatic-swap.ts';
 import { hasGoneSilent, ReadyWatch } from './ready-watch.ts';
 import { patientGate } from './units/patient-gate.ts';
 import { keepForNext } from './runtime.ts';
@@ -295,9 +295,9 @@ export class AutomaticMirror implements Hosted {
   async prim(force: boolean): Promise<void> {
     await this.#begin(force ? 'primforce' : 'prim');
     await this.#untilRests();
-    const { phase, refusal, why } = this.#loop.state;
-    if (phase.startsWith('prim')) return;
-    const reason = refusal ?? why[0] ?? 'it was stopped';
+    const { phase, refusal, ladder, why } = this.#loop.state;
+    if (phase.startsWith('prim') && phase !== 'primResting') return;
+    const reason = refusal ?? ladder.setback?.why ?? why[0] ?? 'it was stopped';
     const values = { module: this.name, role: 'primary (prim)', reason };
     throw refusalOf(reason, this.name) ?? new HoldfastError('HF-MIRROR-015', values);
   }
@@ -325,12 +325,10 @@ export class AutomaticMirror implements Hosted {
       throw new HoldfastError('HF-MIRROR-137', { module: this.name, verb, reason: fault });
     await untilArbiterIsAsked(ports);
     const { phase } = this.#loop.state;
-    if (phase !== 'prim' && phase !== 'primGate' && phase !== 'second')
+    if (!['prim', 'primGate', 'primResting', 'second'].includes(phase))
       throw this.#impossible(verb);
     this.#order(sync ? 'swap' : 'swapNosync');
-    const reason = await swapFailure(ports, phase, answerMs);
-    if (reason === null) return;
-    throw new HoldfastError('HF-MIRROR-040', { module: this.name, verb, reason });
+    await untilSwapped(ports, this.#config, phase, verb);
   }
 
   /** @see Agent.failover */

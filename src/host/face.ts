@@ -225,6 +225,10 @@ export interface ModuleStatus {
   /** Number of automatic actions within `loop_interval`, and its limit. */
   readonly loopCount: number;
   readonly maxloop: number;
+  /** Present if no limit applies, so that the module keeps trying. */
+  readonly keepsTrying?: true;
+  /** Present if the application does not start on this server, or keeps failing there. */
+  readonly failure?: { readonly why: string; readonly needsOperator: boolean };
   readonly signature: string;
   readonly resources: Readonly<Record<string, 'init' | 'up' | 'down' | 'unknown'>>;
   readonly farm: FarmStatus | null;

@@ -62,12 +62,12 @@ export class GivenUp {
     return this.#why.has(module);
   }
 
-  /** Call this regularly. */
-  look(): void {
+  /** Call this regularly. `triesAgain` is asked about each module that has stopped by itself. */
+  look(triesAgain: (hosted: Hosted) => boolean): void {
     for (const [name, hosted] of this.#ports.modules()) {
       // Only automatic actions count, and an order of an operator begins a new count.
       const isNew = hosted.stopped && !this.has(name) && hosted.status().loopCount > 0;
-      if (isNew) this.add(name, reasonOf(hosted.why()));
+      if (isNew && !triesAgain(hosted)) this.add(name, reasonOf(hosted.why()));
       else if (!hosted.stopped) this.forget(name);
       const why = this.#why.get(name);
       const text = `${name} is stopped until you run \`holdfast start -m ${name}\`: ${why}`;

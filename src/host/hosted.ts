@@ -1,5 +1,6 @@
 import type { ModuleConfig } from '../config/model.ts';
 import type { Message } from '../core/mirror-types.ts';
+import { failureOf, type Setback } from '../core/setback.ts';
 import { HoldfastError } from '../errors.ts';
 import type { ModuleStatus, ModuleVerb } from './face.ts';
 import type { Farm } from './farm.ts';
@@ -47,6 +48,25 @@ export interface Hosted {
   /** Leaves the application and the kernel as they are, so that the next agent can take over. */
   abandon(): void;
 }
+
+/** Returns the part of a module's status that describes its automatic actions. */
+export function triesStatus(
+  { maxloop, keepsTrying, loopIntervalMs }: ModuleConfig['service'],
+  loopCount: number,
+  setback: Setback | null,
+): Pick<ModuleStatus, 'loopCount' | 'maxloop' | 'keepsTrying' | 'failure'> {
+  const why = failureOf(setback);
+  return {
+    loopCount,
+    maxloop,
+    ...(keepsTrying || loopIntervalMs === 0 ? { keepsTrying: true } : {}),
+    ...(why === null ? {} : { failure: { why, needsOperator: setback?.kind === 'refusal' } }),
+  };
+}
+
+/** Returns true if a module that was ordered to start has stopped, or waits after a failure. */
+export const hasNotStarted = ({ state, readiness, failure }: ModuleStatus): boolean =>
+  readiness === 'NotReady' && (state === 'STOP' || failure !== undefined);
 
 /** Throws HF-AGENT-006 if the module must be stopped for a configuration. */
 export function checkStopped(

@@ -1,6 +1,7 @@
 /** Runs the scripts of a module, one at a time. Those that run alongside them belong to followers.ts. */
 import type { ModuleConfig } from '../config/model.ts';
 import { failure, runScript, scriptTimeoutMs, settleScript, succeeded } from '../module/scripts.ts';
+import { readOutput } from '../module/userlog.ts';
 import type { Paths } from '../paths.ts';
 import type { EventRecord } from './face.ts';
 
@@ -22,6 +23,7 @@ export interface ScriptNews {
   readonly kind: 'scriptDone';
   readonly ok: boolean;
   readonly why: string;
+  readonly isRefusal?: boolean;
 }
 
 export class ModuleScripts {
@@ -59,8 +61,8 @@ export class ModuleScripts {
     this.#running = abort;
     this.#end = this.#end.then(async () => {
       const run = { ...effect, signal: abort.signal };
-      const { ok, why } = await executeScript(this.#config(), this.#ports, run);
-      this.#news({ kind: 'scriptDone', ok, why });
+      const { ok, why, isRefusal = false } = await executeScript(this.#config(), this.#ports, run);
+      this.#news({ kind: 'scriptDone', ok, why, isRefusal });
     });
   }
 
@@ -78,8 +80,24 @@ export interface ScriptOutcome {
   /** The script that ran, which may be a substitute for the requested one. */
   readonly script: string;
   readonly ok: boolean;
-  /** Empty if it succeeded. */
+  /** Empty if it succeeded. For a start script, it ends with the last lines of its output. */
   readonly why: string;
+  /** A start script has said what an operator must do before another attempt. */
+  readonly isRefusal?: boolean;
+}
+
+/** EX_CONFIG of sysexits.h. */
+export const refusalExit = 78;
+const linesMax = 3;
+const bytesMax = 900;
+
+/** Returns the end of a script's output as a single line. */
+async function lastLines(log: string): Promise<string> {
+  const lines = (await readOutput(log, bytesMax)).split(/[\r\n]/).map((line) => line.trim());
+  return lines
+    .filter((line) => line !== '')
+    .slice(-linesMax)
+    .join(' | ');
 }
 
 /** Runs a script with the settings of its module, and records how it has ended. */
@@ -105,5 +123,9 @@ export async function executeScript(
     const text = `${script}${force ? ' force' : ''} ${outcome} after ${result.durationMs} ms`;
     ports.record('script', text, { script, force, exit: result.exit, log: result.log });
   }
-  return { script, ok, why };
+  if (ok || !script.includes('start')) return { script, ok, why };
+  const said = result.log === null ? '' : await lastLines(result.log);
+  // A script that names no remedy may merely have passed on the exit status of some program.
+  const isRefusal = result.exit === refusalExit && (said !== '' || user?.logging === 'none');
+  return { script, ok, why: said === '' ? why : `${why}: ${said}`, isRefusal };
 }

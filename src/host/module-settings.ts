@@ -11,6 +11,7 @@ export function settingsOf(config: ModuleConfig): ModuleSettings {
   return {
     maxloop: config.service.maxloop,
     loopIntervalMs: config.service.loopIntervalMs,
+    keepsTrying: config.service.keepsTrying,
     mayReboot: config.service.automaticReboot,
     hasHealth: config.ready !== null,
     healthAction: config.ready?.action ?? 'noaction',

@@ -10,6 +10,7 @@ import {
   initialModule,
   loopCount,
   moduleDeadline,
+  moduleSetback,
   moduleWhy,
   shownState,
   stepModule,
@@ -18,12 +19,13 @@ import {
   type ModuleState,
   type ModuleVerb,
 } from '../core/module.ts';
+import { isLasting } from '../core/setback.ts';
 import { HoldfastError } from '../errors.ts';
 import { ModuleChecks } from './checks.ts';
 import type { ModuleStatus } from './face.ts';
 import { type Farm, type Orders, ordersOf } from './farm.ts';
 import { Handshakes } from './handshakes.ts';
-import { checkStopped, type Hosted } from './hosted.ts';
+import { checkStopped, type Hosted, triesStatus } from './hosted.ts';
 import { ReadyWatch } from './ready-watch.ts';
 import { patientGate } from './units/patient-gate.ts';
 import type { LightAddresses } from './light.ts';
@@ -204,7 +206,9 @@ export class HostedModule implements Hosted {
 
   status(): ModuleStatus {
     const { state, readiness } = shownState(this.#state.phase);
-    const { mode, maxloop } = this.#config.service;
+    const { service } = this.#config;
+    const { mode } = service;
+    const nowMs = this.#ports.nowMs();
     const { health: answers } = this.#state;
     const health = answers === null ? 'init' : answers ? 'up' : 'down';
     return {
@@ -213,8 +217,7 @@ export class HostedModule implements Hosted {
       state,
       readiness,
       why: this.why(),
-      loopCount: loopCount(this.#state, this.#ports.nowMs()),
-      maxloop,
+      ...triesStatus(service, loopCount(this.#state, nowMs), moduleSetback(this.#state, nowMs)),
       signature: this.#config.signature,
       resources: {
         ...(this.#config.ready === null ? {} : { [`${mode}.ready`]: health }),
@@ -256,11 +259,11 @@ export class HostedModule implements Hosted {
   }
 
   #settled(up: boolean, byMs: number): boolean {
-    const { phase, pending } = this.#state;
+    const { phase, pending, hold, ladder } = this.#state;
     if (pending !== null) return false;
     if (!up) return phase === 'stopped';
     const isLate = this.#patience.isLate(byMs);
-    const isHeld = phase === 'waiting' && this.#state.hold !== null;
+    const isHeld = phase === 'waiting' && (hold !== null || isLasting(ladder.setback));
     const isDone = phase === 'serving' || phase === 'stopped' || isHeld;
     return isDone || (isLate && (phase === 'opening' || phase === 'waiting'));
   }

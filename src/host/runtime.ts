@@ -49,6 +49,18 @@ export const ladderSchema: z.ZodType<Ladder> = z
   .object({
     readyMs: z.number().nullable(),
     tried: z.record(z.string(), z.enum(['repair', 'restart', 'stopstart', 'reboot'])),
+    // Agents of earlier versions write neither of these.
+    counts: z.record(z.string(), z.int()).default({}),
+    setback: z
+      .object({
+        kind: z.enum(['start', 'crash', 'refusal']),
+        role: z.enum(['prim', 'second', 'both']),
+        why: z.string(),
+        count: z.int(),
+        untilMs: z.number(),
+      })
+      .nullable()
+      .default(null),
   })
   .default(noLadder);
 

@@ -55,7 +55,7 @@ export function moduleXml(unit: string, checks: readonly PortCheck[]): string {
   docs/reference/monitors.md lists the checks.
 -->
 <safe>
-  <service mode="light" boot="auto" maxloop="3" loop_interval="24h">
+  <service mode="light" boot="auto">
     <check>
 ${lines.map((line) => `      ${line}\n`).join('')}    </check>
     <user nicestoptimeout="300s" forcestoptimeout="300s" logging="userlog" userlogsize="2048">

@@ -2,12 +2,16 @@
  * Starts for which no command waits: those at boot, and those that were ordered while the server took no part in
  * the cluster. If a start fails because a network does not exist yet, it is repeated until it succeeds. Any other
  * failure may have a cause that disappears soon, such as a mount that is late, so the start is repeated for ten minutes.
+ * A module that keeps trying has no such limit, and is also started again here if `prestart` fails during its recovery.
  */
 import type { ClusterConfig } from '../config/model.ts';
+import { longestPauseMs } from '../core/setback.ts';
 import { HoldfastError } from '../errors.ts';
+import { explainRefusal } from '../errors/explain.ts';
 import type { Entry } from './configured.ts';
 import { GivenUp, type GivenUpPorts, StoppedByOrder } from './given-up.ts';
 import type { Hosted } from './hosted.ts';
+import { refusalExit } from './module-scripts.ts';
 import { unordered } from './order.ts';
 import type { PeerTable } from './peers.ts';
 import { Presence, type PresencePorts } from './presence.ts';
@@ -39,6 +43,15 @@ export interface StartsPorts extends PresencePorts, GivenUpPorts {
   readonly isRebooting: () => boolean;
   /** Passes on the cluster. `takesPart` is true if the other servers may be contacted. */
   readonly onCluster: (cluster: ClusterConfig, takesPart: boolean) => void;
+}
+
+const isRefused = (module: Hosted): boolean =>
+  module.why().some((why) => why.startsWith(`prestart failed: exit status ${refusalExit}: `));
+
+/** Returns true if a stopped module must not be given up. The action `stop` of a check still stops it for good. */
+function keepsTrying(module: Hosted): boolean {
+  const hasFailed = module.why().some((why) => why.startsWith('prestart failed'));
+  return module.config.service.keepsTrying && hasFailed && !isRefused(module);
 }
 
 export class Starts {
@@ -154,12 +167,36 @@ export class Starts {
 
   /** Raises and clears the alerts about modules that should run but do not. */
   #look(): void {
-    this.#givenUp.look();
+    this.#givenUp.look((hosted) => {
+      if (!keepsTrying(hosted)) return false;
+      if (!this.#waiting.has(hosted.name)) this.#failed(hosted);
+      return true;
+    });
     for (const [name, hosted] of this.#ports.modules()) {
       const isFailing = (this.#waiting.get(name) ?? 0) > 0;
       const text = `${name} does not start, and Holdfast will try again: ${hosted.why()[0]}`;
-      this.#ports.alert(`module.${name}.start`, isFailing, 'warning', text);
+      this.#ports.alert(
+        `module.${name}.start`,
+        isFailing,
+        hosted.config.service.keepsTrying ? 'critical' : 'warning',
+        text,
+      );
+      this.#tellFailure(hosted);
     }
+  }
+
+  #tellFailure(hosted: Hosted): void {
+    const { name } = hosted;
+    const { failure, state } = hosted.status();
+    const { why = '', needsOperator } = failure ?? {};
+    const wait = `waiting for an operator: ${why}`;
+    const remedy = needsOperator === true ? explainRefusal(wait, name)?.hint : '';
+    const refusal = `${name} is ${wait.replace(/\.$/, '')}. ${remedy}`;
+    this.#ports.alert(`module.${name}.operator`, needsOperator === true, 'critical', refusal);
+    const next =
+      state === 'SECOND' ? 'so a takeover would probably fail' : 'and Holdfast will try again';
+    const text = `the application of ${name} has failed on this server, ${next}: ${why}`;
+    this.#ports.alert(`module.${name}.failing`, needsOperator === false, 'critical', text);
   }
 
   /** The module has stopped again, although nobody has ordered that. */
@@ -168,13 +205,15 @@ export class Starts {
     const failures = (this.#waiting.get(name) ?? 0) + 1;
     const why = module.why()[0] ?? 'its start failed';
     // If there were automatic actions, they have already repeated the start.
-    if (failures > failuresMax || module.status().loopCount > 0) {
+    const isOver = failures > failuresMax || module.status().loopCount > 0 || isRefused(module);
+    if (isOver && !keepsTrying(module)) {
       this.#waiting.delete(name);
       this.#givenUp.add(name, why);
       return;
     }
     this.#waiting.set(name, failures);
-    this.#again(name, why, Math.min(longestAgainMs, againMs * 2 ** (failures - 1)));
+    const longestMs = keepsTrying(module) ? longestPauseMs : longestAgainMs;
+    this.#again(name, why, Math.min(longestMs, againMs * 2 ** (failures - 1)));
   }
 
   #again(name: string, told: string, afterMs: number): void {

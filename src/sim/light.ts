@@ -25,6 +25,7 @@ import {
   type ModuleEffect,
   type ModuleEvent,
   type ModuleState,
+  moduleDeadline,
   stepModule,
 } from '../core/module.ts';
 import {
@@ -118,7 +119,7 @@ type Happening =
       readonly life: number;
       readonly waitedMs: number;
     }
-  | { readonly kind: 'script'; readonly module: SimModule }
+  | { readonly kind: 'script' | 'wake'; readonly module: SimModule }
   | { readonly kind: 'fault'; readonly fault: LightPlan['faults'][number] };
 
 /** The result of one run of a plan. */
@@ -222,6 +223,9 @@ export class LightWorld {
       case 'judge':
         if (item.life === item.monitor.life) item.monitor.judge(item.waitedMs);
         return;
+      case 'wake':
+        item.module.take({ kind: 'tick', nowMs: this.nowMs });
+        return;
       case 'script':
         item.module.scriptDone();
         return;
@@ -290,6 +294,8 @@ class SimModule {
 
   take(event: ModuleEvent): void {
     const [state, effects] = stepModule(this.#state, event);
+    const dueMs = state.phase === 'waiting' ? moduleDeadline(state) : null;
+    if (dueMs !== null) this.#world.at(dueMs, { kind: 'wake', module: this });
     this.#state = state;
     for (const effect of effects) this.#perform(effect);
     this.#tell({ kind: 'module', module: checkedModule(this.#state), nowMs: this.#world.nowMs });

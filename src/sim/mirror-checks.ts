@@ -6,6 +6,7 @@
  *    the log of the server that acknowledges it.
  * I3 Two servers never answer for the virtual IP at the same time, except just after the clock of one stood still.
  * I4 When all faults are over, there are one primary and one secondary in sync, without an operator.
+ * I5 If the application can run on only one server, and that one has the data or can get it, it serves in the end.
  */
 import { shownOf } from '../core/mirror-shown.ts';
 import { Violation } from './kit.ts';

@@ -280,8 +280,9 @@ export class SimEngine {
     }
   }
 
-  #stream(): void {
-    if (!this.#streaming || this.session === 0 || this.#sent >= this.last) return;
+  /** With `asks`, the peer acknowledges what it has even if there is nothing new. */
+  #stream(asks = false): void {
+    if (!this.#streaming || this.session === 0 || (this.#sent >= this.last && !asks)) return;
     const { session, epoch } = this;
     const entries = this.disk.log.slice(this.#sent);
     this.host.send({ kind: 'records', session, epoch, after: this.#sent, entries });
@@ -328,7 +329,7 @@ export class SimEngine {
       this.#sent = log.length;
     }
     this.#streaming = true;
-    this.#stream();
+    this.#stream(!whole);
     this.#closeIn(run);
   }
 

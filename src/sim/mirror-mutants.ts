@@ -26,6 +26,8 @@ export interface MirrorMutant {
     | readonly string[];
   /** Faults that reveal it, if a mixture of all faults would take too long. */
   readonly faults?: readonly MirrorFault[];
+  /** The bug loses no data, but leaves the clients without service if one server cannot run the application. */
+  readonly defect?: 'always' | 'swap';
 }
 
 /** The moves by which a server takes over, up to the arbiter's answer. */
@@ -135,9 +137,22 @@ export const mirrorMutants: readonly MirrorMutant[] = [
   { name: 'a primary renews its lease by itself', rule: 'leaseNeedsConsent', by: 'seeds' },
   { name: 'the address opens without a grace period', rule: 'openNeedsGrace', by: 'seeds' },
   { name: 'a paused primary uses up its lease', rule: 'laterEpochEndsLease', by: 'pause' },
+  {
+    name: 'a failed primary keeps its data to itself',
+    rule: 'failedPrimaryRests',
+    by: 'seeds',
+    defect: 'swap',
+  },
+  {
+    name: 'the service goes home again and again',
+    rule: 'homeMustWork',
+    by: 'seeds',
+    defect: 'always',
+  },
 ];
 
-export function seedOptions({ rule, faults }: MirrorMutant): MirrorSimOptions {
+export function seedOptions({ rule, faults, defect }: MirrorMutant): MirrorSimOptions {
+  if (defect !== undefined) return { rules: without(rule), faults: [], defect };
   const options = { rules: without(rule), liveness: false };
   return faults === undefined ? options : { ...options, faults };
 }

@@ -471,9 +471,7 @@ export class MirrorNode {
         else if (effect.vip !== 'probe') this.vip = 'on';
         return;
       case 'run':
-        return this.app.script(effect.script, (ok) =>
-          answer({ kind: 'scriptDone', ok, why: ok ? '' : 'exit 1' }),
-        );
+        return this.app.script(effect.script, (end) => answer({ kind: 'scriptDone', ...end }));
       case 'watch':
         this.#watching = effect.on;
         if (effect.on) this.tellHealth(20);
@@ -489,7 +487,7 @@ export class MirrorNode {
     const { life } = this.agent;
     this.world.after(this.world.chance.between(1, withinMs), () => {
       if (!this.#watching || this.agent.life !== life) return;
-      const up = this.app.healthy;
+      const up = this.app.healthy && this.app.defect !== 'mute';
       this.take({ kind: 'health', up, why: up ? '' : 'no answer' });
     });
   }

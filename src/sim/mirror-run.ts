@@ -2,6 +2,7 @@
 import { type MirrorConfig, mirrorRules, type MirrorRules } from '../core/mirror.ts';
 import { type MirrorPace, mirrorProfiles, mirrorTiming } from '../core/mirror-timing.ts';
 import { Chance, type SeedResult, Violation } from './kit.ts';
+import { defects } from './mirror-app.ts';
 import { type MirrorFault, mirrorFaults, planMirrorFault, pullCable } from './mirror-faults.ts';
 import { type MirrorNetwork, type MirrorSetting, MirrorWorld } from './mirror-world.ts';
 
@@ -22,6 +23,11 @@ export interface MirrorSimOptions {
   readonly storm?: boolean;
   /** If false, only safety is checked. */
   readonly liveness?: boolean;
+  /**
+   * The application can never run on one of the servers. always: from the beginning, among the faults, and without a
+   * maxloop. swap: the service of a whole mirror is swapped to it, with any maxloop, and no operator helps afterwards.
+   */
+  readonly defect?: 'always' | 'swap';
 }
 
 /**
@@ -70,6 +76,7 @@ export function runMirrorSeed(seed: number, options: MirrorSimOptions = {}): Mir
   let text = 'ok';
   try {
     play(world, options);
+    if (options.defect === 'swap' && !world.checks.isGone()) swapInVain(world);
   } catch (error) {
     if (!(error instanceof Violation)) throw error;
     rule = error.rule;
@@ -105,7 +112,7 @@ function makeWorld(seed: number, options: MirrorSimOptions): MirrorWorld {
   const pace = draw.pick([mirrorProfiles.default, mirrorProfiles.default, mirrorProfiles.vm]);
   const isSwapper = draw.is(0.2);
   const hasHealth = draw.is(0.5);
-  const maxloop = draw.pick([3, 3, 100]);
+  const maxloop = draw.pick(options.defect === 'swap' ? [0, 1, 100] : [3, 3, 100]);
   const defaultPrim = draw.pick(['alone', 'alone', 'lastprim', 0, 1] as const);
   const setting: MirrorSetting = {
     rules: options.rules ?? mirrorRules,
@@ -116,6 +123,7 @@ function makeWorld(seed: number, options: MirrorSimOptions): MirrorWorld {
       hasHealth,
       healthAction: isSwapper ? 'swap' : 'stopstart',
       maxloop,
+      keepsTrying: options.defect === 'always',
       defaultPrim: typeof defaultPrim === 'number' ? { node: defaultPrim } : defaultPrim,
     }),
     ownWrites: options.ownWrites === true,
@@ -171,6 +179,7 @@ function play(world: MirrorWorld, options: MirrorSimOptions): void {
   const storm = options.storm === true;
   const faults = options.faults ?? mirrorFaults.filter(() => storm || chance.is(0.3));
   begin(world);
+  if (options.defect === 'always') breakApp(world, 0);
   const early = chance.is(0.15);
   const quietMs = early ? 0 : 2500;
   const endMs = quietMs + 1000 + chance.between(500, 12_000);
@@ -188,6 +197,7 @@ function play(world: MirrorWorld, options: MirrorSimOptions): void {
   // The only disk that had everything is broken. Its content is lost, and an operator has to decide.
   if (world.checks.isGone()) return;
   calm(world);
+  if (options.defect === 'always') return mustServe(world, 1);
   // Messages that were in transit may still arrive, and disturb the mirror once more.
   for (let tries = 3; tries > 0; tries--) {
     const whole = world.run(world.nowMs + calmMs, () => world.checks.unsettled() === null);
@@ -198,6 +208,34 @@ function play(world: MirrorWorld, options: MirrorSimOptions): void {
     if (world.checks.unsettled() === null) return;
   }
   throw new Violation('whole, then not', world.checks.unsettled() ?? 'now and then');
+}
+
+function breakApp(world: MirrorWorld, id: number): void {
+  const { app, config } = world.node(id);
+  app.defect = world.chance.pick(defects.filter((one) => one !== 'mute' || config.hasHealth));
+  world.record('fault', `the application of n${id} is broken: ${app.defect}`);
+}
+
+function swapInVain(world: MirrorWorld): void {
+  // The simulated operator is still looking, and defaultprim may move the service.
+  world.run(world.nowMs + calmMs / 2, null);
+  const sound = world.register.record?.primary ?? 0;
+  breakApp(world, 1 - sound);
+  if (world.chance.is(0.3)) for (const node of world.nodes) node.order('failoverOff');
+  world.node(world.chance.below(2)).order('swap');
+  mustServe(world, sound);
+}
+
+/** Checks I5. The service must also stay there for longer than any pause between two attempts. */
+function mustServe(world: MirrorWorld, id: number): void {
+  const node = world.node(id);
+  world.run(world.nowMs + calmMs, null);
+  if (world.checks.isGone()) return;
+  const state = (): string => world.checks.unsettled() ?? 'late';
+  if (!node.answers) throw new Violation('the sound server does not serve', state());
+  if (world.run(world.nowMs + calmMs, () => !node.answers)) {
+    throw new Violation('the service leaves the sound server', state());
+  }
 }
 
 /** Ends all faults. An operator starts once whatever was stopped. */

@@ -27,6 +27,9 @@ const order = (
 };
 
 const start = order('start', 'Start', true);
+const tryAgain = order('start', 'Try again now', true);
+const afterFailure =
+  /(?:pausing before the next attempt|waiting for an operator|has failed on this server): /;
 const stop = order('stop', 'Stop', true);
 const restart = order('restart', 'Restart the application', false);
 const forcestop = order('forcestop', 'Force it to stop', false);
@@ -123,5 +126,6 @@ export function ordersFor(module: ModuleSummary, node: string): readonly Order[]
         : state === 'STOP'
           ? [start]
           : [{ ...restart, isFrequent: true }, stop];
-  return [...own, ...(state === 'STOP' ? [uninstall] : [maintenance(module), forcestop])];
+  const again = module.why.some((text) => afterFailure.test(text)) ? [tryAgain] : [];
+  return [...again, ...own, ...(state === 'STOP' ? [uninstall] : [maintenance(module), forcestop])];
 }

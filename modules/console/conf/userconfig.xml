@@ -9,7 +9,7 @@
   <!-- The port of the console, as in <console port="…"/> of cluster.xml. -->
   <macro name="PORT" value="9443"/>
 
-  <service mode="farm" boot="auto" maxloop="3" loop_interval="24h">
+  <service mode="farm" boot="auto">
     <farm drain_timeout="5s">
       <!-- The agent starts the console itself; the module only brings visitors to a server where it answers. -->
       <ready kind="tcp" addr="127.0.0.1" port="%PORT%" interval="250ms" timeout="1s" failures="2" action="noaction"/>

@@ -11,7 +11,7 @@
   <!-- The systemd services of the application, separated by spaces, in the order in which they start. -->
   <macro name="SERVICES" value=""/>
 
-  <service mode="farm" boot="auto" maxloop="3" loop_interval="24h">
+  <service mode="farm" boot="auto">
     <farm drain_timeout="300s">
       <!-- The virtual IP is open on a server only while the application accepts connections there.
            kind="http" with path="/health" checks more; kind="script" with path="ready" runs a file

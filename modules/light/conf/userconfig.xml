@@ -9,7 +9,7 @@
   <!-- The systemd services of the application, separated by spaces, in the order in which they start. -->
   <macro name="SERVICES" value=""/>
 
-  <service mode="light" boot="auto" maxloop="3" loop_interval="24h">
+  <service mode="light" boot="auto">
     <check>
       <!-- <http> and <greeting> check more than that something accepts connections. -->
       <tcp ident="app" failures="2"><to port="%PORT%"/></tcp>

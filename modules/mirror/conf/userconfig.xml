@@ -16,7 +16,7 @@
   <!-- The systemd services of the application, separated by spaces, in the order in which they start. -->
   <macro name="SERVICES" value=""/>
 
-  <service mode="mirror" boot="auto" maxloop="3" loop_interval="24h">
+  <service mode="mirror" boot="auto">
     <!-- timing: default, fast, vm or wan. `holdfast timing` shows the resulting deadlines. -->
     <heart timing="default">
       <heartbeat name="%LAN%" ident="flow"/>

@@ -16,7 +16,7 @@
   <!-- How long a stop waits for requests to end, in seconds. -->
   <macro name="GRACE" value="10"/>
 
-  <service mode="farm" boot="auto" maxloop="3" loop_interval="24h">
+  <service mode="farm" boot="auto">
     <farm drain_timeout="300s">
       <!-- The virtual IP is open on a server only while nginx answers there. -->
       <ready kind="http" addr="%VIP%" port="%PORT%" path="/holdfast-ready"

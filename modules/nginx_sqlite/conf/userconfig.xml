@@ -20,7 +20,7 @@
   <!-- How long a stop waits for requests to end, in seconds. -->
   <macro name="GRACE" value="10"/>
 
-  <service mode="mirror" boot="auto" maxloop="3" loop_interval="24h">
+  <service mode="mirror" boot="auto">
     <heart timing="default">
       <heartbeat name="%LAN%" ident="flow"/>
       <!-- The virtual IP opens when the application and its database answer. -->

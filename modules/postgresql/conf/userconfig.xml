@@ -21,7 +21,7 @@
   <!-- The time limit for a start, in seconds. -->
   <macro name="START" value="240"/>
 
-  <service mode="mirror" boot="auto" maxloop="3" loop_interval="24h">
+  <service mode="mirror" boot="auto">
     <heart timing="default">
       <heartbeat name="%LAN%" ident="flow"/>
       <!-- The virtual IP opens when PostgreSQL answers, which is after its crash recovery at a takeover. -->

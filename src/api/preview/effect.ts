@@ -17,6 +17,9 @@ export function preview(verb: PreviewVerb, situation: Situation): Preview {
 function effectOf(verb: PreviewVerb, situation: Situation): Effect {
   const { node, module } = situation;
   const { name, mode } = module;
+  if (verb === 'start' && module.failure !== undefined) {
+    return nothing(`${node} forgets the last failure of ${name}, and may start it again at once.`);
+  }
   switch (verb) {
     case 'uninstall':
       return byName(

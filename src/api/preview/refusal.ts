@@ -86,7 +86,7 @@ function manualRefusal(verb: PreviewVerb, situation: Situation): HoldfastError |
 }
 
 /** Phases in which an automatic mirror carries out `restart` and `swap`. */
-const running = ['prim', 'primGate', 'second'];
+const running = ['prim', 'primGate', 'primResting', 'second'];
 
 function automaticRefusal(
   verb: PreviewVerb,

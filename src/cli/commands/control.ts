@@ -9,7 +9,7 @@ import { startOnNodes } from '../started.ts';
 const verbs: readonly (readonly [ModuleVerb, string])[] = [
   [
     'start',
-    'start a module, and wait until its scripts have ended; the command fails if the module ends up stopped',
+    'start a module, and wait until its scripts have ended; the command fails if the application does not start',
   ],
   ['stop', 'stop a module: close its virtual IP, then stop the application'],
   ['restart', 'restart the application; the module stays in its state'],

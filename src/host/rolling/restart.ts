@@ -5,6 +5,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError } from '../../errors.ts';
 import type { Agent, EventRecord, ModuleStatus, NodeStatus } from '../face.ts';
+import { hasNotStarted } from '../hosted.ts';
 import { unordered } from '../order.ts';
 import { isAway, type UpgradeDesk, type UpgradeStatus, type UpgradeStep } from './face.ts';
 import { isLeadTaken } from './lead.ts';
@@ -173,7 +174,7 @@ export class PlannedRestart implements UpgradeDesk {
         const refusal = ordered.get(now.name);
         const lack = ran === undefined ? null : lackOf(ran, now);
         if (ran === undefined || (lack === null && refusal !== undefined)) return [];
-        const isFailed = refusal !== undefined && now.state === 'STOP';
+        const isFailed = refusal !== undefined && hasNotStarted(now);
         return [{ isFailed, text: (isFailed && refusal) || (lack ?? `${now.name} is starting`) }];
       });
       if (lacks.length === 0) break;

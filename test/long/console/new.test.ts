@@ -170,12 +170,12 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () 
 
   test('a mistake is marked at its line, beside help for the element', async () => {
     await open(page);
-    await edit(page, 'maxloop="3"', 'maxloop="many"');
+    await edit(page, 'boot="auto"', 'boot="many"');
     const jump = page.getByRole('list', { name: 'Errors' }).getByRole('button');
     const line = /\d+/.exec((await jump.textContent()) ?? '')?.[0];
     await jump.click();
     const lines = (await editor(page).inputValue()).split('\n');
-    assert.match(lines[Number(line) - 1] ?? '', /maxloop="many"/);
+    assert.match(lines[Number(line) - 1] ?? '', /boot="many"/);
     await page.getByRole('complementary', { name: 'Help' }).getByText('<service>').waitFor();
     assert.ok(await page.getByRole('button', { name: 'Show the changes' }).isDisabled());
     await assertLooksWell(page, 'config-detailed');
@@ -193,19 +193,22 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () 
   test('the second of two administrators sees what the first one has applied', async () => {
     const other = await anna.newPage();
     await open(other);
-    await edit(other, 'loop_interval="24h"', 'loop_interval="12h"');
-    await edit(page, 'maxloop="3"', 'maxloop="4"');
+    await edit(other, '<service ', '<service loop_interval="12h" ');
+    await edit(page, 'boot="auto"', 'boot="on"');
     await page.getByRole('button', { name: 'Show the changes' }).click();
     await page.getByRole('button', { name: 'Apply on s1 and s2, or on none' }).click();
     await page.getByText('Applied on s1 and s2').waitFor();
 
     await other.getByRole('button', { name: 'Show the changes' }).click();
     const theirs = other.getByRole('region', { name: 'What was changed in the meantime' });
-    await theirs.getByText('maxloop="4"').waitFor();
+    await theirs.getByText('boot="on"').waitFor();
     assert.match(await editor(other).inputValue(), /loop_interval="12h"/);
     await assertLooksWell(other, 'config-conflict');
     for (const host of cluster.hosts) {
-      assert.match(host.readFile('/etc/holdfast/modules/postgresql/conf/userconfig.xml'), /"4"/);
+      assert.match(
+        host.readFile('/etc/holdfast/modules/postgresql/conf/userconfig.xml'),
+        /boot="on"/,
+      );
     }
     await other.close();
   });
@@ -215,11 +218,11 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () 
       .getByRole('button', { name: /^Open as a draft/ })
       .first()
       .click();
-    await until(async () => (await editor(page).inputValue()).includes('maxloop="3"'));
+    await until(async () => (await editor(page).inputValue()).includes('boot="auto"'));
     await page.getByRole('button', { name: 'Show the changes' }).click();
     await page
       .getByRole('region', { name: /^Difference/ })
-      .getByText('maxloop="3"')
+      .getByText('boot="auto"')
       .waitFor();
     await assertLooksWell(page, 'config-changes');
   });

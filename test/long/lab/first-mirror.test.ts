@@ -168,7 +168,7 @@ describe('a first mirror, made with the API alone', { skip: absent, timeout: 240
 
   test('a configuration is applied on all servers or on none, and the former ones are kept', async () => {
     const path = 'cluster/modules/db/config';
-    const other = xml.replace('maxloop="3"', 'maxloop="4"');
+    const other = xml.replace('<service ', '<service maxloop="4" ');
     const first = await ask<TogetherAnswer>('PUT', path, { xml: other });
     assert.equal(first.applied, true, JSON.stringify(errorsOf(first)));
     const moved = other.replace('/run/disk/db', '/run/disk/other');

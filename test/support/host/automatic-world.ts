@@ -182,6 +182,7 @@ export function primaryStatus(record: ArbiterRecord): StatusMessage {
     home: null,
     failover: true,
     leaseMs: 1500,
+    failure: null,
     hello: false,
   };
 }

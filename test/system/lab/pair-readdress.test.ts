@@ -53,9 +53,13 @@ describe('a mirror whose secondary is changed', { skip, timeout: 300_000 }, () =
     await onPrimary('module', 'copy', module, '-H', 's2');
     await assert.rejects(onPrimary('start', module, '-H', 's2'), /HF-CLI-037/);
     await eventually('an alert with the cause', async () =>
-      /is stopped until .* is not empty/.test(await alerts()) ? true : null,
+      /waiting for an operator: .* is not empty.*second fullsync/.test(await alerts())
+        ? true
+        : null,
     );
-    assert.match(await pair.cluster.cli(pair.b, ['why', module]), /second fullsync/);
+    const why = await pair.cluster.cli(pair.b, ['why', module]);
+    assert.match(why, /WAIT[^]*second fullsync/);
+    assert.doesNotMatch(why, /maxloop|holdfast prim/);
     await onPrimary('second', 'fullsync', module, '-H', 's2');
     await pair.settled();
   });

@@ -26,6 +26,7 @@ describe('userconfig.xml of a farm', () => {
       bootDelayMs: 0,
       maxloop: 3,
       loopIntervalMs: 86_400_000,
+      keepsTrying: false,
       automaticReboot: false,
       reboot: { max: 2, withinMs: 86_400_000, graceMs: 120_000, last: 'none' },
       failover: true,

@@ -311,7 +311,8 @@ describe('mirror: the application', () => {
     pair.pass(1);
     assert.equal(starts(), 2);
     assert.match(pair.at(0).state.why.join(), /does not answer: no answer within 5 s of its start/);
-    pair.pass(startMs);
+    // A pause of one second precedes the third start.
+    pair.pass(startMs + 1000);
     assert.equal(starts(), 3);
     assert.equal(pair.shown(0), 'ALONE Transient');
     pair.pass(startMs);

@@ -48,6 +48,13 @@ class Driver {
     return this.give({ kind: 'scriptDone', ok, why: ok ? '' : 'exit status 1' });
   }
 
+  /** Lets the pause before the next attempt pass, if there is one. */
+  pause(): this {
+    if (this.state.phase !== 'waiting') return this;
+    this.nowMs = moduleDeadline(this.state) ?? this.nowMs;
+    return this.give({ kind: 'tick' });
+  }
+
   /** Returns the words since the last call. */
   take(): string {
     const text = this.words.join(' ');
@@ -58,7 +65,7 @@ class Driver {
   /** Lets the scripts of a restart or stopstart succeed, until the application answers or the module is stopped. */
   recover(): this {
     this.give({ kind: 'closed' });
-    while (this.state.phase !== 'opening' && this.state.phase !== 'stopped') this.done();
+    while (this.state.phase !== 'opening' && this.state.phase !== 'stopped') this.done().pause();
     return this.give({ kind: 'health', up: true, why: '' });
   }
 
@@ -418,5 +425,28 @@ describe('core/module', () => {
     walk(initialModule(settings), false, 5);
     walk(new Driver().up().state, true, 5);
     assert.ok(seen > 100_000);
+  });
+});
+
+describe('a module whose application does not start', () => {
+  it('keeps trying at growing intervals, unless it has a maxloop', () => {
+    const module = new Driver({ keepsTrying: true });
+    module.give({ kind: 'command', verb: 'start' }).done();
+    const seconds = Array.from({ length: 8 }, () => {
+      const { nowMs } = module;
+      module.done(false).done().done().done().done().pause();
+      assert.equal(module.state.phase, 'starting');
+      return (module.nowMs - nowMs) / 1000;
+    });
+    assert.deepEqual(seconds, [0, 1, 2, 4, 8, 16, 30, 30]);
+    assert.equal(module.recover().state.ladder.setback, null);
+  });
+
+  it('waits for `start` after a refusal, which does not count', () => {
+    const module = new Driver({ maxloop: 0 }).give({ kind: 'command', verb: 'start' }).done();
+    module.give({ kind: 'scriptDone', ok: false, why: 'Mount it.', isRefusal: true });
+    module.done().done().done().done();
+    assert.deepEqual([module.state.phase, moduleDeadline(module.state)], ['waiting', null]);
+    assert.equal(module.give({ kind: 'command', verb: 'start' }).state.phase, 'starting');
   });
 });

@@ -76,6 +76,8 @@ describe('what a mirror says of its decisions', () => {
         .filter((file) => file.startsWith('mirror'))
         .map((file) => `src/core/${file}`),
       'src/core/ladder.ts',
+      'src/core/setback.ts',
+      'src/errors/mirror.ts',
       // Sentences that the engine reports to the host, and the host to the state machine.
       'native/replica/worker/copy_mark.cc',
       'src/host/automatic-engine.ts',
@@ -85,6 +87,7 @@ describe('what a mirror says of its decisions', () => {
     for (const { sentence } of Object.values(refusalErrors)) {
       const parts = sentence
         .replace('out prim:', 'out {verb}:')
+        .replace('this server is waiting', 'this server is {verb} waiting')
         .replace('Action stop', 'Action {verb}')
         .split(/\{\w+\}|[:;] |\) because |\(/)
         .map((part) => part.trim());

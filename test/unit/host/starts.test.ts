@@ -36,7 +36,7 @@ function server(t: TestContext, ...addrs: readonly string[]) {
     name: 'web',
     pair: null,
     stopped: true,
-    config: { service: { mode: 'light', boot: 'on' } },
+    config: { service: { mode: 'light', boot: 'on', keepsTrying: false } },
     loops: 0,
     startFails: false,
     status: () => ({ loopCount: module.loops }),
@@ -158,6 +158,20 @@ test('a start that fails is repeated for ten minutes, with an alert, and then gi
   const { length } = made.commands;
   await minutes(5);
   assert.equal(made.commands.length, length);
+});
+
+test('a module that keeps trying is not given up if prestart fails during its recovery', async (t) => {
+  const { alerts, starts, module, pass } = server(t, '10.0.0.1');
+  module.config.service.keepsTrying = true;
+  module.loops = 2;
+  module.startFails = true;
+  module.why = () => ['prestart failed: exit status 1: No space left on device'];
+  starts.open();
+  for (let step = 0; step < 100; step += 1) await pass(30_000);
+  assert.deepEqual([...alerts.keys()], ['module.web.start']);
+  module.why = () => ['prestart failed: exit status 78: Install the package.'];
+  for (let step = 0; step < 3; step += 1) await pass(30_000);
+  assert.deepEqual([...alerts.keys()], ['module.web.stopped']);
 });
 
 test('an order to stop ends the repeated starts', async (t) => {

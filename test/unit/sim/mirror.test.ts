@@ -24,6 +24,9 @@ const variants = {
   storm: { storm: true },
   writingStorm: { storm: true, ownWrites: true },
   noData: { noData: true },
+  defect: { defect: 'always' },
+  defectNoData: { defect: 'always', noData: true },
+  failedSwap: { defect: 'swap', faults: [] },
   movedArbiter: withFaults('move', 'power', 'isolate', 'pairCut', 'arbiterCut', 'swap'),
   wipedArbiter: withFaults('wipe', 'power', 'keeperKill', 'pairCut', 'arbiterDown'),
   restoredArbiter: withFaults('restore', 'swap', 'order', 'agentKill', 'agentPause'),
@@ -82,6 +85,12 @@ if (replay !== undefined) {
 
     it('a mirror without replicated directories', () => {
       for (let seed = 1; seed <= Math.ceil(seeds / 32); seed++) mustHold(seed, 'noData');
+    });
+
+    it('if only one server can run the application, it serves in the end', () => {
+      for (const variant of ['defect', 'defectNoData', 'failedSwap'] as const) {
+        for (let seed = 1; seed <= Math.ceil(seeds / 320); seed++) mustHold(seed, variant);
+      }
     });
 
     for (const { seed, found, variant = 'plain' } of regressions) {

@@ -64,7 +64,8 @@ export async function strike(world: Watched, service: Service, fault: Fault): Pr
     const own = resources.filter(([resource]) => isOneOf(fault.monitors, resource));
     return own.every(([, state]) => state === 'up');
   });
-  const restarts = (await client.module(name)).loopCount;
+  // The order begins a new ladder, so that earlier faults add no pause.
+  const restarts = (await client.command(name, 'start')).loopCount;
   const after = (await client.events({ limit: 1 }))[0]?.seq ?? 0;
   const longestMs = longestPromiseMs(config, fault.monitors);
 

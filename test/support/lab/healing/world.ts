@@ -71,10 +71,7 @@ export class Watched {
     await this.sh(`systemctl start ${unit}`);
     await this.sh(`holdfast watch ${unit} -m ${name}`);
     const found = this.server.readFile(userconfig(name));
-    const xml = found
-      .replace('</check>', `${furtherChecks(name, directory)}</check>`)
-      // The table has more faults than a service may have in a day.
-      .replace(/maxloop="\d+"/, 'maxloop="1000"');
+    const xml = found.replace('</check>', `${furtherChecks(name, directory)}</check>`);
     await this.client.applyConfig(name, xml);
     await this.until(`${name} to answer`, () => this.isWell(service));
   }
