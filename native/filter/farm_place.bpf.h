@@ -92,7 +92,9 @@ __attribute__((noinline)) __u64 farm_place(const struct farm_flow* f) {
   __u16 extra = 0;
   if (rule == FARM_NO_RULE) {
     __u32 table = c->vips[vip].echo_table;
-    if (proto != IPPROTO_ICMP || table == FARM_NONE) return FARM_NOWHERE;
+    __u32 any_proto = c->vips[vip].any_proto;
+    FARM_IN_REGISTER(any_proto); /* reads it here, where the verifier knows the bound of `vip` */
+    if ((proto != IPPROTO_ICMP && !any_proto) || table == FARM_NONE) return FARM_NOWHERE;
     return farm_pack_place(c, f->meta.side, vip, FARM_NONE, table, farm_bucket_of(c, f, 0));
   }
   if (FARM_RULE_HASH(rule) == FARM_ON_PORT && !portless) extra = f->sport;

@@ -48,6 +48,8 @@ export interface PartVip {
   readonly farmMac: string | null;
   /** The group whose table determines which server answers ARP and ND; -1 means every server. */
   readonly arpGroup: number;
+  /** @see FilterVip.anyProto */
+  readonly anyProto?: boolean;
 }
 
 /** A rule in which `vips` and `group` are numbers within its module. */
@@ -442,13 +444,11 @@ export class FarmDevice {
       const firstVip = vips.length;
       const firstTable = tables.length;
       places.set(name, { vip: firstVip, table: firstTable, rule: rules.length });
-      for (const vip of part.vips) {
+      for (const { arpGroup, ...vip } of part.vips) {
         vips.push({
-          addr: vip.addr,
-          mode: vip.mode,
-          farmMac: vip.farmMac,
+          ...vip,
           leaseSlot: part.leaseSlot,
-          arpTable: vip.arpGroup < 0 ? -1 : firstTable + vip.arpGroup,
+          arpTable: arpGroup < 0 ? -1 : firstTable + arpGroup,
         });
       }
       for (const { vips: ownVips, group, ...rule } of part.rules) {

@@ -129,6 +129,7 @@ function packVip(out: Uint8Array, config: FilterConfig, vip: FilterVip, index: n
   const home = homeTable(config, vip, index);
   out[at + 8] = vip.arpTable < 0 && vip.mode === 'vmac_invisible' ? none : home;
   out[at + 9] = home;
+  out[at + 10] = vip.anyProto === true ? 1 : 0;
 }
 
 function packRule(view: DataView, config: FilterConfig, rule: FilterRule, index: number): void {

@@ -40,6 +40,8 @@ export interface FilterVip {
    * every live server then answers ARP and ND, with the same farm MAC.
    */
   readonly arpTable: number;
+  /** If true, the table for ICMP also decides about all other traffic that no rule names. */
+  readonly anyProto?: boolean;
 }
 
 /** Traffic to a VIP that is shared among the servers. Traffic to a VIP that no rule matches is dropped. */
