@@ -59,6 +59,11 @@ const goals: readonly Goal[] = [
   },
   { what: 'mirror: swap', toReach: '<= 60 ms', ids: ['mirror-swap'] },
   {
+    what: 'mirror: a client that waits for an answer',
+    toReach: 'has its error <= 1 s after the address opens again',
+    ids: ['waiting-clients'],
+  },
+  {
     what: 'beside keepalived',
     toReach: 'farm: <= 1 x at the same interval; mirror: <= 1.05 x at the same stalls borne',
     ids: ['farm-keepalived', 'mirror-keepalived'],

@@ -1,5 +1,6 @@
 #include <napi.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cstring>
 #include <memory>
@@ -11,6 +12,7 @@
 #include "link/notify.h"
 #include "link/routes.h"
 #include "link/sockets.h"
+#include "link/tickle.h"
 
 /**
  * link.node exports one class, Link. TypeScript has already checked the types and ranges of all
@@ -101,6 +103,7 @@ class Link : public Napi::ObjectWrap<Link> {
          InstanceMethod<&Link::announce>("announce"), InstanceMethod<&Link::probe>("probe"),
          InstanceMethod<&Link::ask>("ask"),
          InstanceMethod<&Link::reset_connections>("resetConnections"),
+         InstanceMethod<&Link::connections>("connections"), InstanceMethod<&Link::tickle>("tickle"),
          InstanceMethod<&Link::switch_device>("switchDevice"),
          InstanceMethod<&Link::forget_unresolved>("forgetUnresolved"),
          InstanceMethod<&Link::routes>("routes"),
@@ -258,6 +261,44 @@ class Link : public Napi::ObjectWrap<Link> {
         [](Napi::Env env, const int& count) -> Napi::Value {
           return Napi::Number::New(env, count);
         });
+  }
+
+  /** connections(reset, ...addrs): returns a promise of {lists, reset, cpuMs}. */
+  Napi::Value connections(const Napi::CallbackInfo& info) {
+    const bool reset = info[0].As<Napi::Boolean>().Value();
+    std::vector<Address> addresses;
+    for (size_t i = 1; i < info.Length(); i++) {
+      const auto address = address_in(info, i);
+      if (!address) return info.Env().Undefined();
+      addresses.push_back(*address);
+    }
+    return Task<link::Connections>::run(
+        info.Env(), [=] { return link::connections(addresses, reset); }, connections_of);
+  }
+
+  static Napi::Value connections_of(Napi::Env env, const link::Connections& found) {
+    Napi::Array lists = Napi::Array::New(env, found.lists.size());
+    for (uint32_t i = 0; i < found.lists.size(); i++) {
+      Napi::Uint8Array list = Napi::Uint8Array::New(env, found.lists[i].size());
+      std::copy(found.lists[i].begin(), found.lists[i].end(), list.Data());
+      lists.Set(i, list);
+    }
+    Napi::Object all = Napi::Object::New(env);
+    all.Set("lists", lists);
+    all.Set("reset", found.reset);
+    all.Set("cpuMs", found.cpu_ms);
+    return all;
+  }
+
+  /** tickle(addr, list): returns the number of clients to which segments were sent. */
+  Napi::Value tickle(const Napi::CallbackInfo& info) {
+    const Napi::Env env = info.Env();
+    const auto address = address_in(info, 0);
+    if (!address) return env.Undefined();
+    const auto list = info[1].As<Napi::Uint8Array>();
+    const auto result = link::tickle(*address, {list.Data(), list.ByteLength()});
+    if (!check(env, result)) return env.Undefined();
+    return Napi::Number::New(env, result.value);
   }
 
   /** switchDevice(device, on): returns whether that changed anything. */

@@ -138,15 +138,18 @@ std::optional<Mac> na_claimant(const uint8_t* frame, size_t size, const Address&
 
 }  // namespace
 
-uint16_t icmp6_checksum(const uint8_t* ip6, const uint8_t* body, size_t size) {
-  uint64_t sum = size + IPPROTO_ICMPV6;
-  const auto add = [&sum](const uint8_t* bytes, size_t count) {
-    for (size_t i = 0; i < count; i++) sum += uint64_t{bytes[i]} << (i % 2 == 0 ? 8 : 0);
-  };
-  add(ip6 + 8, 32);
-  add(body, size);
+uint16_t checksum(std::span<const uint8_t> from, std::span<const uint8_t> to, uint8_t protocol,
+                  std::span<const uint8_t> body) {
+  uint64_t sum = body.size() + protocol;
+  for (const auto bytes : {from, to, body}) {
+    for (size_t i = 0; i < bytes.size(); i++) sum += uint64_t{bytes[i]} << (i % 2 == 0 ? 8 : 0);
+  }
   while (sum >> 16 != 0) sum = (sum & 0xffff) + (sum >> 16);
   return static_cast<uint16_t>(~sum);
+}
+
+uint16_t icmp6_checksum(const uint8_t* ip6, const uint8_t* body, size_t size) {
+  return checksum({ip6 + 8, 16}, {ip6 + 24, 16}, IPPROTO_ICMPV6, {body, size});
 }
 
 Frame gratuitous_arp(const Mac& device, const Mac& mac, const Address& address, bool reply) {

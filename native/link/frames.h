@@ -2,6 +2,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 
 #include "link/address.h"
 
@@ -68,6 +69,10 @@ std::optional<Mac> claimant(const uint8_t* frame, size_t size, const Address& ad
  */
 std::optional<Mac> answerer(const uint8_t* frame, size_t size, const Address& address,
                             const Address& asker);
+
+/** Returns the checksum of `body` with the pseudo-header of IPv4 or IPv6 (RFC 9293, 3.1). */
+uint16_t checksum(std::span<const uint8_t> from, std::span<const uint8_t> to, uint8_t protocol,
+                  std::span<const uint8_t> body);
 
 /**
  * Returns the ICMPv6 checksum, including the pseudo-header (RFC 8200, 8.1), of the `size` bytes in

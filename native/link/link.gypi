@@ -11,6 +11,7 @@
       'notify.cc',
       'routes.cc',
       'sockets.cc',
+      'tickle.cc',
     ],
   },
   'targets': [

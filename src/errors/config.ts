@@ -257,7 +257,7 @@ export const configErrors = {
   },
   'HF-CONFIG-067': {
     sentence: '<{element}> is checked but has no effect here in this version',
-    hint: 'You need not do anything, but do not rely on it yet.',
+    hint: 'You need not do anything, but do not rely on it yet. In a mirror without an arbiter, you move the addresses of <vip> yourself, and Holdfast only prompts their waiting clients to reconnect.',
   },
   'HF-CONFIG-068': {
     sentence: '<{element}> "{name}" is defined twice, first on line {first}',

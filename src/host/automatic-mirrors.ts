@@ -6,6 +6,8 @@ import { shortestSuspectMs } from '../config/silence.ts';
 import type { MirrorEffect } from '../core/mirror.ts';
 import { moduleDirs } from '../module/name.ts';
 import { type Beat, type BeatModule, moduleFlag } from '../native/beat.ts';
+import { ConnectionLists, type ListPorts } from './clients/lists.ts';
+import { MirrorClients } from './clients/mirror.ts';
 import { DistantVip } from './distant-vip.ts';
 import type { Exchange } from './exchange.ts';
 import { type Fabric, moduleKey } from './fabric.ts';
@@ -17,7 +19,7 @@ import { clearAddresses, MirrorVip, type MirrorVipPorts } from './mirror-vip.ts'
 import { AutomaticMirror } from './automatic.ts';
 import { untilConfirmed } from './automatic-ask.ts';
 import type { CheckPorts } from './checks.ts';
-import { peerOf, type MirrorAddress } from './automatic-ports.ts';
+import { peerOf } from './automatic-ports.ts';
 import { AutomaticRecord, MemoryFile } from './automatic-state.ts';
 import type { RecordFile } from './record.ts';
 import { watchReady } from './watch.ts';
@@ -32,6 +34,7 @@ export interface AutomaticMirrorsOptions
   /** Shared by the checks of all modules. */
   readonly checks: CheckPorts;
   readonly beat: Beat;
+  readonly channel: ListPorts['channel'];
   readonly fabric: Fabric;
   readonly exchange: Pick<
     Exchange,
@@ -52,12 +55,15 @@ export function isAutomatic(config: ModuleConfig, cluster: ClusterConfig, me: nu
 
 export class AutomaticMirrors {
   readonly #options: AutomaticMirrorsOptions;
+  readonly #lists: ConnectionLists;
   /** The register of the arbiter in cluster.xml. */
   #register: Register | null = null;
   #registerOf = 'null';
 
   constructor(options: AutomaticMirrorsOptions) {
     this.#options = options;
+    const boot = (): bigint => options.beat.stats().boot;
+    this.#lists = new ConnectionLists({ ...options, link: options.fabric.link, boot });
     options.exchange.registers.serve(() => {
       const { arbiter } = options.cluster();
       // If the register is elsewhere, the other servers query it directly, not through this one.
@@ -94,6 +100,7 @@ export class AutomaticMirrors {
       if (lease?.rule !== 'peer') return null;
       return untilConfirmed(this.register() ?? register, name, me, lease.leaseMs);
     };
+    let vip: MirrorVip | null = null;
     return AutomaticMirror.open(
       { config, peer, record, epochs },
       {
@@ -105,11 +112,13 @@ export class AutomaticMirrors {
         announce: (effect) => {
           // A server that follows a primary from its start asks nothing until it takes over.
           if (effect.running) this.register()?.prepare?.();
-          return voice.announce(effect);
+          // Consent is never delayed, because the core may withdraw it in the meantime.
+          const ending = effect.lease === 'off' && !effect.consent ? vip?.dismissClients() : null;
+          return ending?.then(() => voice.announce(effect)) ?? voice.announce(effect);
         },
         consent: (on) => voice.consent(on),
         send: (to, message) => exchange.sendPair(to, name, message),
-        openVip: (current) => this.#openVip(current, leaseSlot, mirror, confirmed),
+        openVip: (current) => (vip = this.#openVip(current, leaseSlot, mirror, confirmed)),
         clearVip: (current) => this.#clearVip(current, mirror),
         streamAddr: (current) =>
           placesOf(current, this.#options.clusterOf(name), me, null)?.listen ?? null,
@@ -152,13 +161,23 @@ export class AutomaticMirrors {
     });
   }
 
+  /** Returns what tells the clients of a mirror that their connections are gone. */
+  clients(mirror: MirrorPorts): MirrorClients {
+    return new MirrorClients({
+      lists: this.#lists,
+      link: this.#options.fabric.link,
+      nowMs: mirror.nowMs,
+      record: (text, data) => mirror.record('peer', text, data),
+    });
+  }
+
   /** Opens the devices of the virtual IPs. Throws HF-AGENT-008. */
   #openVip(
     config: ModuleConfig,
     leaseSlot: number,
     mirror: MirrorPorts,
     confirmed: MirrorVipPorts['confirmed'],
-  ): MirrorAddress | null {
+  ): MirrorVip | null {
     if (config.vip === null) return null;
     const { fabric, me, node, alert, clusterOf } = this.#options;
     return new MirrorVip(config, {
@@ -167,6 +186,7 @@ export class AutomaticMirrors {
       closeDevices: (devices) => fabric.closeDevices(devices),
       leaseSlot,
       link: fabric.link,
+      clients: this.clients(mirror),
       nowMs: mirror.nowMs,
       serverOf: (mac) => fabric.serverOf(mac),
       gatewayOf,

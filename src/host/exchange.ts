@@ -157,6 +157,7 @@ export class Exchange {
         },
         nowMs: () => beat.nowMs(),
         devices,
+        link: fabric.link,
         leaseSlot,
         announce: ({ flags, viewEpoch, viewMembers, serving }) =>
           fabric.announce(config.name, {
@@ -446,8 +447,8 @@ export class Exchange {
     }
     // An alert says that the versions are too far apart. Such messages could be misread.
     if (this.#ports.peerTable.callVersion(from) === null) return;
-    // The notifier listens for these itself.
-    if (kind === 'alerts') return;
+    // The notifier and the lists of connections listen for these themselves.
+    if (kind === 'alerts' || kind === 'connections') return;
     if (kind === 'register' && this.registers.onMessage(from, inner)) return;
     const inquiry = kind === 'inquiry' ? parseInquiry(inner) : null;
     if (inquiry !== null) {

@@ -20,6 +20,7 @@ import { silentTables } from '../core/farm-table.ts';
 import { snapshotOf, speakerOf } from '../core/farm-member.ts';
 import { farmDeadline, farmInit, farmStep, type FarmState } from '../core/farm.ts';
 import { HoldfastError } from '../errors.ts';
+import { resetAddrsOf, resetClients, type ResetPorts } from './clients/reset.ts';
 import type { DevicePart, FarmDevice, PartRule, PartVip } from './device.ts';
 import type { DrainResult, EventRecord, FarmStatus } from './face.ts';
 import { FarmAnnouncing } from './farm-announcing.ts';
@@ -31,7 +32,7 @@ import { linkless } from './links.ts';
 import { Patience } from './patience.ts';
 
 /** What a farm needs from its node. */
-export interface FarmPorts extends BalancingPorts {
+export interface FarmPorts extends BalancingPorts, Pick<ResetPorts, 'link'> {
   readonly me: number;
   readonly nowMs: () => number;
   /** One device for each `<interface>` of the configuration, in its order. */
@@ -254,6 +255,12 @@ export class Farm {
     for (const [group, power] of powers.entries()) {
       if (power !== null) this.dispatch({ kind: 'power', group, power });
     }
+  }
+
+  /** Resets the connections that the application has left. Never rejects. */
+  async resetClients(): Promise<void> {
+    const record: ResetPorts['record'] = (...what) => this.#ports.record('peer', ...what);
+    await resetClients(resetAddrsOf(this.#config), { link: this.#ports.link, record });
   }
 
   /** Removes the virtual IPs and the rules. Returns the devices that have no module left. */

@@ -74,9 +74,10 @@ export function standsIn(beat: Pick<Beat, 'version'>): boolean {
 export function ownHello(
   beat: Pick<Beat, 'version' | 'heartbeats'>,
   about: Pick<Hello, 'signature' | 'macs' | 'modules' | 'numbers' | 'rules' | 'linkless'>,
-): Hello & { readonly alerts: true } {
+): Hello & { readonly alerts: true; readonly connections: true } {
   const speaks = { calls: callVersions, heartbeats: beat.heartbeats };
-  return { kind: 'hello', version, ...about, answers: standsIn(beat), alerts: true, ...speaks };
+  const abilities = { answers: standsIn(beat), alerts: true, connections: true } as const;
+  return { kind: 'hello', version, ...about, ...abilities, ...speaks };
 }
 
 /** Returns the version of the calls to speak with the sender of a greeting, or null if there is none. */

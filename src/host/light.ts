@@ -5,6 +5,7 @@ import type { Paths } from '../paths.ts';
 import type { Alerts } from './alerts.ts';
 import { CardSettings } from './card-settings.ts';
 import { type CardPorts, MovingAddresses } from './cards.ts';
+import { resetAddrsOf, resetClients, type ResetPorts } from './clients/reset.ts';
 import type { Fabric } from './fabric.ts';
 import type { CardsStatus } from './face.ts';
 import { Gateways } from './gateways.ts';
@@ -15,9 +16,12 @@ const tablesPerModule = 32;
 
 export class LightAddresses {
   readonly #groups: readonly MovingAddresses[];
+  /** Resets the connections that the application has left. Never rejects. */
+  readonly resetClients: () => Promise<unknown>;
 
   /** @param slot a number from 0 to 63 that no other module of this server has */
-  constructor(config: ModuleConfig, slot: number, ports: CardPorts) {
+  constructor(config: ModuleConfig, slot: number, ports: CardPorts & ResetPorts) {
+    this.resetClients = () => resetClients(resetAddrsOf(config), ports);
     const interfaces = config.service.mode === 'light' ? (config.vip?.interfaces ?? []) : [];
     const first = firstTable + slot * tablesPerModule;
     this.#groups = interfaces.map((iface, n) => new MovingAddresses(iface, first + n, ports));

@@ -22,6 +22,7 @@ import {
 } from '../core/manual.ts';
 import { HoldfastError } from '../errors.ts';
 import { scriptTimeoutMs, settleScript } from '../module/scripts.ts';
+import type { MirrorClients } from './clients/mirror.ts';
 import type { DistantVip } from './distant-vip.ts';
 import type { ModuleStatus, ModuleVerb, SecondWay, VerifyStatus } from './face.ts';
 import { Followers } from './followers.ts';
@@ -43,6 +44,7 @@ export class ManualMirror implements Hosted {
   readonly #engine: MirrorEngine;
   /** Null if the virtual IPs are not managed here. */
   readonly #vip: DistantVip | null;
+  readonly #clients: MirrorClients | null;
   readonly #epochs: MirrorRecord;
   readonly #followers: Followers;
   readonly #units: MirrorUnits;
@@ -61,11 +63,13 @@ export class ManualMirror implements Hosted {
     record: MirrorRecord,
     ports: MirrorPorts,
     vip: DistantVip | null = null,
+    clients: MirrorClients | null = null,
   ) {
     this.name = config.name;
     this.#config = config;
     this.#ports = ports;
     this.#vip = vip;
+    this.#clients = clients;
     this.#epochs = record;
     this.#followers = new Followers(() => this.#config, ports);
     this.#units = new MirrorUnits(() => this.#config, ports);
@@ -96,6 +100,7 @@ export class ManualMirror implements Hosted {
 
   adopt(): void {
     this.#vip?.adopt(this.#config, this.#state.phase, this.#state.role);
+    void this.#followClients(this.#state);
     this.#take({ kind: 'adopt' });
   }
 
@@ -167,6 +172,13 @@ export class ManualMirror implements Hosted {
     this.#units.abandon();
     this.#engine.abandon();
     this.#vip?.abandon();
+    this.#clients?.stop();
+  }
+
+  /** The operator moves the address, so the application can still end its connections itself, and none is reset. */
+  async #followClients({ phase, role }: Pick<Effect<'address'>, 'phase' | 'role'>): Promise<void> {
+    if (phase !== 'serving' || role !== 'prim') await this.#clients?.leave(false);
+    else if (!this.#ports.isDistant(this.#config)) this.#clients?.serve(this.#config);
   }
 
   #order(order: ManualOrder): Promise<void> {
@@ -278,6 +290,7 @@ export class ManualMirror implements Hosted {
       case 'attach':
         return { kind: 'attached', isThere: await this.#engine.attach(effect.role) };
       case 'address':
+        await this.#followClients(effect);
         await this.#vip?.follow(this.#config, effect.phase, effect.role);
         return { kind: 'addressed' };
       case 'run':

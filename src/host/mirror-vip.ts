@@ -9,6 +9,7 @@ import type { ModuleConfig, VipInterface } from '../config/model.ts';
 import { bucketCount, nobody, tableFlag } from '../core/farm-types.ts';
 import type { FilterTable } from '../native/filter.ts';
 import type { Link } from '../native/link.ts';
+import type { MirrorClients } from './clients/mirror.ts';
 import type { DevicePart, FarmDevice, PartRule, PartVip } from './device.ts';
 import type { Alert, AutomaticStatus } from './face.ts';
 import { type Neighbour, NeighbourWatch } from './neighbours.ts';
@@ -23,6 +24,8 @@ export interface MirrorVipPorts {
   readonly closeDevices: (devices: readonly FarmDevice[]) => void;
   readonly leaseSlot: number;
   readonly link: Pick<Link, 'probe' | 'ask' | 'resetConnections'>;
+  /** Tells clients that their connections are gone. */
+  readonly clients?: MirrorClients;
   readonly nowMs: () => number;
   /**
    * Returns the server of the cluster whose device has this MAC address, or null if there is none.
@@ -123,6 +126,15 @@ export class MirrorVip {
   }
 
   /**
+   * Closes the addresses and resets the connections of their clients. Call this before the lease ends, because no RST
+   * leaves after that. Returns null if there is nothing to wait for.
+   */
+  dismissClients(): Promise<void> | null {
+    this.#shut();
+    return this.#ports.clients?.leave(true) ?? null;
+  }
+
+  /**
    * If nothing has been done yet, lets the filter guard the addresses, which are not on this
    * server. It guards them whenever they are off, from the start of the module until it stops.
    */
@@ -178,6 +190,7 @@ export class MirrorVip {
   /** Ends the timers and leaves everything in the kernel for the next agent. */
   abandon(): void {
     this.#abandoned = true;
+    this.#ports.clients?.stop();
     this.#stopTimers();
     this.#neighbours.stop();
   }
@@ -195,6 +208,8 @@ export class MirrorVip {
   }
 
   async #move(to: Exclude<VipOrder, 'probe'>): Promise<void> {
+    const resetting = to === 'open' ? this.#ports.clients?.left : null;
+    if (resetting) await resetting;
     // Only the latest order counts. But `off` is always carried out, because it resets connections.
     if (this.#abandoned || (to !== this.#wanted && to !== 'off')) return;
     if (to === 'off') {
@@ -217,7 +232,10 @@ export class MirrorVip {
   }
 
   async #takeOff(): Promise<void> {
-    const { link, record } = this.#ports;
+    const { link, record, clients } = this.#ports;
+    clients?.stop();
+    // The last list must contain the connections that are reset here.
+    if (clients?.left) await clients.left;
     if (this.#config.vip?.tcpreset === true) {
       for (const { addr } of this.#addresses()) {
         try {
@@ -275,6 +293,13 @@ export class MirrorVip {
     }
     this.#neighbours.start(this.#openedMs);
     this.#announceDue();
+    this.#ports.clients?.serve(this.#config, () => this.#packets());
+  }
+
+  /** Returns a sum that changes with each TCP or UDP packet for the addresses. */
+  #packets(): number {
+    const counts = this.#places.flatMap(({ device }) => device.clientPackets(this.#config.name));
+    return counts.reduce((sum, { packets }) => sum + packets, 0);
   }
 
   #announceDue(): void {
@@ -370,6 +395,7 @@ function placesOf(config: ModuleConfig, devices: readonly FarmDevice[]): readonl
         mode: 'vmac_directed',
         farmMac: null,
         arpGroup: 0,
+        anyProto: true,
       }),
     );
     const before = places.get(device);
@@ -379,7 +405,7 @@ function placesOf(config: ModuleConfig, devices: readonly FarmDevice[]): readonl
   return [...places.values()];
 }
 
-/** Returns rules for all traffic to the addresses that has ports, and for ICMP. */
+/** Returns rules for all TCP, UDP and ICMP traffic to the addresses. Other protocols need none. */
 function rulesFor(vips: readonly PartVip[]): readonly PartRule[] {
   const all = { vips: [...vips.keys()], portLow: 0, portHigh: 65_535, group: 0 } as const;
   return (['tcp', 'udp', 'icmp'] as const).map((proto) => ({ ...all, proto, hash: 'on_addr' }));

@@ -52,9 +52,10 @@ export class Mirrors {
       isSilent: (...who) => this.#options.exchange.isSilent(...who),
       record: (...what) => record(name, ...what),
     });
-    return isAutomatic(config, cluster(), me)
-      ? this.#automatic.host(config, ports, epochs, module)
-      : new ManualMirror(config, epochs, ports, this.#automatic.distantVip(name, ports));
+    const shared = this.#automatic;
+    if (isAutomatic(config, cluster(), me)) return shared.host(config, ports, epochs, module);
+    const vip = shared.distantVip(name, ports);
+    return new ManualMirror(config, epochs, ports, vip, shared.clients(ports));
   }
 
   /**

@@ -22,6 +22,7 @@ import {
 import { isLasting } from '../core/setback.ts';
 import { HoldfastError } from '../errors.ts';
 import { ModuleChecks } from './checks.ts';
+import { atMost } from './clients/reset.ts';
 import type { ModuleStatus } from './face.ts';
 import { type Farm, type Orders, ordersOf } from './farm.ts';
 import { Handshakes } from './handshakes.ts';
@@ -31,7 +32,7 @@ import { patientGate } from './units/patient-gate.ts';
 import type { LightAddresses } from './light.ts';
 import type { ModulePorts } from './module-ports.ts';
 import { movesClients, settingsOf, stopNeededFor } from './module-settings.ts';
-import { ModuleScripts } from './module-scripts.ts';
+import { ModuleScripts, type ScriptNews } from './module-scripts.ts';
 import { Patience } from './patience.ts';
 import { ordersBeforeRestart } from './rolling/note.ts';
 import type { RecordFile } from './record.ts';
@@ -43,6 +44,8 @@ import { farmToAdopt, keepForNext, type ModuleRuntime, RuntimeFile, unsettled } 
 const startAnswerMs = 60_000;
 /** A farm whose network is missing is tried again after this time. */
 const joinAgainMs = 1000;
+/** A module that stops waits this long for its last connections to be reset. */
+const resetMs = 2000;
 
 type Untimed<E> = E extends ModuleEvent ? Omit<E, 'nowMs'> : never;
 
@@ -87,7 +90,7 @@ export class HostedModule implements Hosted {
     this.#scripts = new ModuleScripts(
       () => this.#config,
       ports,
-      (event) => this.#dispatch(event),
+      (event) => this.#onScriptDone(event),
     );
     const gate = patientGate(ports.watch, () => this.#checks.starts);
     this.#ready = new ReadyWatch(gate, (answer) => this.#dispatch({ kind: 'health', ...answer }));
@@ -266,6 +269,15 @@ export class HostedModule implements Hosted {
     const isHeld = phase === 'waiting' && (hold !== null || isLasting(ladder.setback));
     const isDone = phase === 'serving' || phase === 'stopped' || isHeld;
     return isDone || (isLate && (phase === 'opening' || phase === 'waiting'));
+  }
+
+  /** The virtual IPs go after the forced stop script. Clients that are still connected then would wait forever. */
+  #onScriptDone(event: ScriptNews): void {
+    const { phase, after } = this.#state;
+    const isLast = phase === 'forcing' && after !== 'restart' && !this.#abandoned;
+    const addresses = this.#farm ?? this.#addresses;
+    if (!isLast || addresses === null) return this.#dispatch(event);
+    void atMost(resetMs, addresses.resetClients()).then(() => this.#dispatch(event));
   }
 
   #dispatch(event: Untimed<ModuleEvent>): void {

@@ -51,6 +51,18 @@ export type LinkEvent =
   /** The kernel reported more than could be kept. Read devices() and addresses() again. */
   | { readonly kind: 'overrun' };
 
+export interface LinkConnections {
+  /** One list for each address. An entry consists of the client's address, its port and the local port. */
+  readonly lists: readonly Uint8Array[];
+  /** The number of connections that were reset. */
+  readonly reset: number;
+  /** The processor time that the call took. */
+  readonly cpuMs: number;
+}
+
+/** Returns the size of an entry in the list of an address. */
+export const connectionBytes = (addr: string): number => (isIP(addr) === 4 ? 8 : 20);
+
 export interface Link {
   devices(): readonly LinkDevice[];
   addresses(): readonly LinkAddress[];
@@ -88,6 +100,16 @@ export interface Link {
   ): Promise<string | null>;
   /** Ends local TCP connections that use this address (SOCK_DESTROY). Resolves to their number. */
   resetConnections(addr: string): Promise<number>;
+  /**
+   * Lists the TCP connections of these addresses whose clients may still wait for something, and with `reset` also ends
+   * them. Connections of an address with itself are left out.
+   */
+  connections(addrs: readonly string[], reset?: boolean): Promise<LinkConnections>;
+  /**
+   * Makes the clients in such a list send a segment, which this kernel answers with an RST unless it knows their
+   * connection ("tickle ACK"). Returns the number of clients to which something was sent.
+   */
+  tickle(addr: string, list: Uint8Array): number;
   /** Switches a device on or off, as `ip link set` does. Returns whether that changed anything. */
   switchDevice(device: string, on: boolean): boolean;
   /**
@@ -133,6 +155,8 @@ interface NativeLink {
     via: string | null,
   ): Promise<string | null>;
   resetConnections(addr: string): Promise<number>;
+  connections(reset: boolean, ...addrs: readonly string[]): Promise<LinkConnections>;
+  tickle(addr: string, list: Uint8Array): number;
   switchDevice(device: string, on: boolean): boolean;
   forgetUnresolved(device: string): void;
   routes(table: number): { readonly index: number; to: string; prefix: number; gateway: string }[];
@@ -268,6 +292,22 @@ class NetlinkLink implements Link {
     } catch (error) {
       throw refused(`to end the connections of ${addr}`, error);
     }
+  }
+
+  async connections(addrs: readonly string[], reset = false): Promise<LinkConnections> {
+    for (const addr of addrs) checkAddress(addr);
+    try {
+      return await this.native.connections(reset, ...addrs);
+    } catch (error) {
+      throw refused(`to list the connections of ${addrs.join(', ')}`, error);
+    }
+  }
+
+  tickle(addr: string, list: Uint8Array): number {
+    checkAddress(addr);
+    return this.call(`to prompt the former clients of ${addr}`, () =>
+      this.native.tickle(addr, list),
+    );
   }
 
   switchDevice(device: string, on: boolean): boolean {

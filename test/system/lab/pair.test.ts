@@ -11,6 +11,7 @@ import type { LoadGenerator, LoadStats } from '../../../src/lab/clients.ts';
 import type { LabCluster } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import type { Lab } from '../../../src/lab/lab.ts';
+import { type WaitingClients, waitingClients } from '../../../src/lab/waiting.ts';
 import { assertMetrics } from '../../support/prometheus.ts';
 import { dir, module as name, Pair } from '../../support/lab/pair-support.ts';
 import { startPrometheus } from '../../support/lab/prometheus.ts';
@@ -23,6 +24,7 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
   let a: Host;
   let b: Host;
   let load: LoadGenerator;
+  let waiting: WaitingClients;
   let query: (query: string) => Promise<string>;
   /** The metrics of an agent that has an alert. */
   let alerted = '';
@@ -35,6 +37,7 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
 
   const status = (host: Host): Promise<ModuleStatus> => mirror.status(host);
   const becomes = (host: Host, wanted: string): Promise<void> => mirror.becomes(host, wanted);
+  const vips = (): string[] => [lab.vip(1), lab.vip(1, 6)];
   const takeovers = (host: Host): Promise<readonly Takeover[]> =>
     cluster.client(host).ask({ method: 'GET', path: `/modules/${name}/takeovers` });
   /** Waits until `holdfast why` on each of these servers tells this as the last change of roles. */
@@ -106,6 +109,7 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
 
   test('a primary whose agent is killed goes on, and its peer stays where it is', async () => {
     const { pair } = await status(a);
+    waiting = await waitingClients(lab.host('clients'), vips(), 1080);
     await load.mark('agent');
     assert.equal(a.kill(agentCommand), 1);
     await becomes(a, 'PRIM Ready');
@@ -130,6 +134,7 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
     const written = await mirror.writer(a);
     const primaries = (await mirror.sh(b, `cat ${dir}/primaries`)).stdout;
     assert.match(primaries, new RegExp(`${a.name}\n$`));
+    assert.equal(await waiting.told(0), null);
     const pulledMs = Date.now();
     await a.power();
     const offMs = Date.now();
@@ -153,6 +158,10 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
     assert.ok(found.beganWallMs <= offMs && pulledMs < found.endedWallMs, JSON.stringify(found));
   });
 
+  test('clients that were only waiting for it are told', async () => {
+    assert.ok(await waiting.told(), await mirror.story(b));
+  });
+
   test('the one that returns is brought up to date, and follows', async () => {
     await mirror.sh(b, `echo while >${dir}/away && sync ${dir}/away`);
     await mirror.boot(a);
@@ -164,8 +173,10 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
   });
 
   test('a swap moves the service in order', async () => {
+    waiting = await waitingClients(lab.host('clients'), vips(), 1080);
     await load.mark('swap');
     await cluster.client(b).swap(name, true);
+    assert.ok(await waiting.told(), 'waiting clients are told');
     await becomes(a, 'PRIM Ready');
     await becomes(b, 'SECOND Ready');
     const stats = await load.until(({ clientsByServer }) => clientsByServer[a.name] === 10, 20_000);
@@ -173,6 +184,20 @@ describe('a mirror that decides for itself', { skip, timeout: 400_000 }, () => {
     await mirror.assertWritten(a, 10);
     const handed = `${b.name} handed the service over to ${a.name} at [^;]+: .*\`swap\`.*; clients waited .+ s`;
     await tells([a, b], handed);
+  });
+
+  test('the address carries GRE, ESP and SCTP, also in fragments', async () => {
+    const sockets = `import socket, sys, time
+all = [(socket.socket(socket.AF_INET6 if ':' in to else socket.AF_INET, socket.SOCK_RAW, proto), (to, 0))
+       for to in sys.argv[1:] for proto in (47, 50, 132)]`;
+    const send = `${sockets}
+while True:
+    for one, to in all: one.sendto(bytes(2000), to)
+    time.sleep(0.05)`;
+    const receive = `${sockets}
+for one, to in all: one.recv(1)`;
+    const sender = await lab.host('clients').spawn(['python3', '-c', send, ...vips()]);
+    await a.exec(['python3', '-c', receive, ...vips()]).finally(() => sender.kill('SIGKILL'));
   });
 
   test('a cut between the servers moves nothing: the primary goes on alone', async (t) => {
