@@ -70,7 +70,9 @@ struct Known {
     return Tree::identify(root, name, handle, now) == 0 ? ids.find(0, handle) : 0;
   }
   ForeignChanges find() {
-    return find_foreign_changes(tree, ids, [this](size_t) { return since; });
+    ForeignChanges found = find_foreign_changes(tree, ids, [this](size_t) { return since; });
+    forget_moved_files(tree, ids, found);
+    return found;
   }
 };
 

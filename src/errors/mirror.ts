@@ -99,7 +99,7 @@ export const mirrorErrors = {
   },
   'HF-MIRROR-019': {
     sentence:
-      '{module}: {files} files existed only on this server; they were moved to the quarantine {folder}',
+      '{module}: {files} files had content that only this server had; it is kept in the quarantine {folder}',
     hint: 'You need not do anything. `holdfast quarantine list -m {module}` shows the files, and they stay until you remove them.',
     http: 409,
   },

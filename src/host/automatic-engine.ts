@@ -6,6 +6,7 @@
 import type { ModuleConfig } from '../config/model.ts';
 import type { CopyState, EngineOrder, MirrorEvent, PeerCopy } from '../core/mirror.ts';
 import { HoldfastError } from '../errors.ts';
+import { DirectoryGuard } from './automatic-guard.ts';
 import { MirrorEngine } from './mirror-engine.ts';
 import { hasFiles } from './mirror-files.ts';
 import type { MirrorPorts, OpenWay } from './mirror-ports.ts';
@@ -63,6 +64,7 @@ const peerCopies: Readonly<Record<string, PeerCopy>> = {
 
 export class AutomaticEngine {
   readonly mirror: MirrorEngine;
+  readonly guard: DirectoryGuard;
   readonly #config: () => ModuleConfig;
   readonly #ports: MirrorPorts;
   readonly #units: MirrorUnits;
@@ -99,6 +101,7 @@ export class AutomaticEngine {
     this.#units = new MirrorUnits(config, ports);
     this.#peer = peer;
     this.#hooks = hooks;
+    this.guard = new DirectoryGuard(config, ports);
     this.mirror = new MirrorEngine(config, record, ports, {
       changed: () => this.#look(),
       gone: () => this.#gone('its processes ended'),
@@ -131,7 +134,7 @@ export class AutomaticEngine {
   /** Carries out an order. The result arrives as `engineDone` through `news`. */
   order(id: number, order: EngineOrder): void {
     this.#busy = true;
-    const done = this.#before.then(() => this.#carryOut(order));
+    const done = Promise.all([this.#before, this.guard.done]).then(() => this.#carryOut(order));
     void done.then(
       () => this.#done(id, ''),
       (error: unknown) => {
@@ -215,7 +218,7 @@ export class AutomaticEngine {
 
   async #close(): Promise<void> {
     this.#forget();
-    const reason = await this.mirror.close(closeLimitMs);
+    const reason = await this.mirror.close(closeLimitMs, true);
     this.#role = null;
     if (reason !== null) {
       this.#ports.record('peer', `replication: not closed cleanly: ${reason}`, { reason });

@@ -1,6 +1,7 @@
 /** Drives an automatic mirror (core/mirror-driver) with the clock and the I/O of a server. */
 import { type DriverActs, MirrorDriver } from '../core/mirror-driver.ts';
 import type { Durable, MirrorEffect, MirrorState } from '../core/mirror.ts';
+import type { DirectoryGuard } from './automatic-guard.ts';
 
 type Of<K extends MirrorEffect['kind']> = Extract<MirrorEffect, { kind: K }>;
 
@@ -19,6 +20,8 @@ export interface AutomaticActs extends Pick<DriverActs, 'nowMs' | 'consent'> {
   /** Resolves when the change is in force. */
   readonly vip: (vip: Of<'vip'>['vip']) => Promise<void> | void;
   readonly run: (effect: Of<'run'>) => void;
+  /** Is told each state. `poststop` waits for it, because that script may need the plain directories. */
+  readonly guard?: Pick<DirectoryGuard, 'follow' | 'done'>;
   readonly cancel: () => void;
   readonly transition: (effect: Of<'transition'>) => void;
   readonly watch: (on: boolean) => void;
@@ -41,7 +44,10 @@ export function automaticLoop(state: MirrorState, acts: AutomaticActs): MirrorDr
   const loop = new MirrorDriver(state, {
     nowMs,
     consent,
-    stepped: keep,
+    stepped: (now) => {
+      keep(now);
+      acts.guard?.follow(now);
+    },
     perform: (effect) => {
       const pending = perform(acts, effect);
       void pending?.then((why) => loop.performed(why ?? null));
@@ -84,6 +90,9 @@ function perform(
       acts.engine(effect);
       break;
     case 'run':
+      if (effect.script === 'poststop' && acts.guard !== undefined) {
+        return acts.guard.done.then(() => acts.run(effect));
+      }
       acts.run(effect);
       break;
     case 'cancel':

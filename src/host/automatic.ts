@@ -153,6 +153,7 @@ export class AutomaticMirror implements Hosted {
         const variables = this.#followers.variables(momentOf(this.#loop.state));
         this.#scripts.run({ ...effect, variables });
       },
+      guard: this.#engine.guard,
       cancel: () => this.#scripts.cancel(),
       transition: (now) => this.#followers.pass(now),
       watch: (on) => this.#ready.watch(on ? this.#config : null),
@@ -280,7 +281,8 @@ export class AutomaticMirror implements Hosted {
     if (verb === 'stop' || verb === 'forcestop') {
       this.#stops += 1;
       this.#order(verb);
-      return this.#patience.until(() => this.stopped && this.#loop.idle);
+      await this.#patience.until(() => this.stopped && this.#loop.idle);
+      return this.#engine.guard.done;
     }
     await this.#begin(verb);
     return this.#untilRests();

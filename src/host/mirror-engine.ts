@@ -262,7 +262,9 @@ export class MirrorEngine {
   #openValues(role: MirrorRole, epoch: number, way: OpenWay): EngineValues {
     const config = this.#config();
     const from = role === 'prim' ? sourceValues(this.#ports.places(config, null), this.values) : [];
-    return [...openValues(this.#ports, config, role, epoch, way), ...from];
+    // An older engine refuses this key.
+    const watch: EngineValues = Number(this.values['control_highest']) >= 4 ? [['watch', '1']] : [];
+    return [...openValues(this.#ports, config, role, epoch, way), ...from, ...watch];
   }
 
   /** Tells a primary's engine to stop waiting for the peer, or just to use a new epoch. */
@@ -276,14 +278,14 @@ export class MirrorEngine {
     await this.#replica?.request('giveup', [['ms', String(afterMs)]]);
   }
 
-  /** Ends the engine and leaves plain directories. Resolves with what went wrong, or null. */
-  async close(limitMs: number | null = null): Promise<string | null> {
+  /** Ends the engine and leaves plain directories, or read-only ones. Resolves with what went wrong, or null. */
+  async close(limitMs: number | null = null, guard = false): Promise<string | null> {
     this.#holders.end();
-    const reason = (await this.#replica?.end(limitMs)) ?? null;
+    const reason = (await this.#replica?.end(limitMs, guard)) ?? null;
     this.#replica = null;
     this.#verification?.fail('the module was stopped');
-    await this.#ports.unmountLeft(this.#config());
-    for (const what of ['peer', 'alone']) this.#alert(what, false, '');
+    await this.#ports.unmountLeft(this.#config(), guard ? 'served' : 'both');
+    for (const what of ['peer', 'alone', 'bypassed']) this.#alert(what, false, '');
     this.#setApart(null);
     this.#distant.forget();
     return reason;
@@ -334,6 +336,8 @@ export class MirrorEngine {
   checkAlerts(serving: boolean): void {
     if (this.failed || this.values['own_failed'] === '1')
       this.#alert('local', true, 'its copy on this server has failed');
+    const bypassed = 'files were changed past the replication, and the copies may differ';
+    this.#alert('bypassed', this.values['bypassed'] === '1', bypassed);
     const { peer } = this;
     if (this.#role === 'prim') this.#distant.checkAlerts(this.values, serving);
     const what =
@@ -421,10 +425,10 @@ export class MirrorEngine {
         return;
       case 'unmounted': {
         const dir = values['dir'] ?? 'a directory';
-        const text = `${dir} was unmounted by another program; what has been written there since exists only on this server`;
-        this.#alert('engine', true, `${text}: \`holdfast verify\` finds the differences`);
+        const text = `${dir} was unmounted by another program`;
+        this.#alert('engine', true, `${text}; the copies are compared at the next start`);
         this.#ports.record('alert', text, values);
-        // The application is writing past the engine. It is stopped first, then the role ends.
+        // The application has lost its directory. It is stopped first, then the role ends.
         this.#hooks.gone();
         return;
       }

@@ -104,13 +104,13 @@ export function peerText(values: EngineAnswer): string {
   return [state, reasonText(reason), errnoText(values)].filter((text) => text !== '').join(': ');
 }
 
-/** Describes how other programs changed the directories of a stopped module. */
-function changedText(values: EngineAnswer): string {
+/** Describes how other programs changed the directories. */
+function changedText(values: EngineAnswer, how: string): string {
   const { everything, role } = values;
   const what =
     everything === '1'
-      ? 'files were changed while the module was stopped'
-      : `${count(values, 'files')} files and ${count(values, 'folders')} directories were changed while the module was stopped`;
+      ? `files were changed ${how}`
+      : `${count(values, 'files')} files and ${count(values, 'folders')} directories were changed ${how}`;
   return role === 'prim'
     ? `${what}: the other server receives the changes`
     : `${what}: they are replaced with what the primary has`;
@@ -130,7 +130,9 @@ export function eventText(name: string, values: EngineAnswer): string {
     case 'quarantined':
       return `what was rolled back is listed in the quarantine ${count(values, 'folder')}`;
     case 'changed_meanwhile':
-      return changedText(values);
+      return changedText(values, 'while the module was stopped');
+    case 'bypassed':
+      return changedText(values, 'past the replication');
     case 'applied_to_end':
       return `applied up to change ${count(values, 'lsn')}, the last one received`;
     default: {

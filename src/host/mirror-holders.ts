@@ -77,7 +77,7 @@ export class MirrorHolders {
   #tell(held: readonly Holder[]): void {
     const { name } = this.#config();
     const who = held.length === 0 ? '' : whoText(held);
-    const text = `${who}: what is written that way exists only on this server; stop or restart the process, then \`holdfast verify -m ${name}\` finds the differences`;
+    const text = `${who}: what is written that way exists only on this server until the copies have been compared; stop or restart the process`;
     this.#ports.alert(`module.${name}.held`, who !== '', 'critical', `${name}: ${text}`);
     if (who !== '' && who !== this.#told) {
       this.#ports.record('alert', `bypassing the mirror: ${who}`, { held });

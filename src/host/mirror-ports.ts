@@ -4,6 +4,7 @@
  */
 import { hkdfSync } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { unlink } from 'node:fs/promises';
 import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import type { ClusterConfig, ModuleConfig, SkipPattern } from '../config/model.ts';
@@ -210,26 +211,35 @@ export class MirrorPorts {
     }
   }
 
-  /** Detaches what a crashed engine has left mounted, so that plain directories remain. */
-  async unmountLeft(config: ModuleConfig): Promise<void> {
-    const mounts = mountedNow();
+  /**
+   * Detaches the served mounts that a crashed engine has left, the read-only guards beneath them, or both, so that
+   * plain directories remain.
+   */
+  async unmountLeft(
+    config: ModuleConfig,
+    which: 'served' | 'guards' | 'both' = 'both',
+  ): Promise<void> {
     const boot = readText('/proc/sys/kernel/random/boot_id').trim();
     const state = engineFolder(this.paths, config.name);
     for (const [index, { dir }] of (config.rfs?.directories ?? []).entries()) {
-      const top = mounts.findLast((mount) => mount.point === dir);
-      if (top === undefined) continue;
-      // The engine records its mounts, because on a secondary they look like any others.
-      const noted = readText(join(state, `mounted${index}`)).trim() === `${boot} ${top.id}`;
+      const top = () => mountedNow().findLast((mount) => mount.point === dir);
+      if (which !== 'guards' && top()?.type === 'fuse.holdfast' && (await this.#unmount(dir))) {
+        this.record('alert', `${dir} was still mounted, and has been detached`, { dir });
+      }
+      const mount = which === 'served' ? undefined : top();
+      const note = join(state, `mounted${index}`);
       // A read-only mount belongs to the engine only if it was recorded during this boot, because
       // the kernel reuses mount ids.
-      if (top.type !== 'fuse.holdfast' && !(noted && top.readOnly)) continue;
-      const { error } = await execute('umount', ['-l', '--', dir]);
-      const text =
-        error === null
-          ? `${dir} was still mounted, and has been detached`
-          : `${dir} cannot be unmounted: ${error.message}`;
-      this.record('alert', text, { dir });
+      if (mount?.readOnly !== true || readText(note).trim() !== `${boot} ${mount.id}`) continue;
+      if (await this.#unmount(dir)) await unlink(note).catch(() => undefined);
     }
+  }
+
+  async #unmount(dir: string): Promise<boolean> {
+    const { error } = await execute('umount', ['-l', '--', dir]);
+    if (error !== null)
+      this.record('alert', `${dir} cannot be unmounted: ${error.message}`, { dir });
+    return error === null;
   }
 }
 

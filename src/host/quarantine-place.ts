@@ -18,7 +18,8 @@ export async function quarantineDirectories(
   if (mode !== 'mirror') throw new HoldfastError('HF-MIRROR-004', { module: name, verb: command });
   const directories = replica?.directories ?? (await configured(paths, name));
   const worker = replica === null ? null : Number(replica.engine['worker'] ?? 0);
-  return Promise.all(directories.map((path) => realDirectory(name, path, worker)));
+  const fds = replica?.engine['root_fds']?.split(',') ?? [];
+  return Promise.all(directories.map((path, i) => realDirectory(name, path, worker, fds[i])));
 }
 
 /**

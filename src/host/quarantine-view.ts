@@ -21,7 +21,7 @@ export interface QuarantineView {
   /** How many files can be restored, and their size. */
   readonly stored: number;
   readonly bytes: number;
-  /** How many files were changed in place, so that they cannot be restored. */
+  /** How many files were changed in place without a copy, so that they cannot be restored. */
   readonly overwritten: number;
   /** Only if the request named this folder: its files, at most the first 1000. */
   readonly files?: readonly QuarantinedFile[];

@@ -4,11 +4,21 @@
  * shows (docs/internals/resync.md). File names may contain any bytes, so paths are buffers here. The agent uses this
  * too, so nothing here blocks it, even if the disk does not respond.
  */
-import { lstat, mkdir, readdir, readFile, readlink, statfs } from 'node:fs/promises';
+import {
+  access,
+  constants,
+  lstat,
+  mkdir,
+  readdir,
+  readFile,
+  readlink,
+  statfs,
+} from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import * as z from 'zod';
 import { HoldfastError } from '../errors.ts';
+import { errnoOf } from '../module/durable.ts';
 import { start } from '../starting.ts';
 
 const home = '.holdfast-quarantine';
@@ -22,7 +32,7 @@ const fuseMagic = 0x65735546;
  */
 export interface QuarantinedFile {
   readonly path: string;
-  /** Path below the folder, or null if the file was overwritten in place and still exists there. */
+  /** Path below the folder, or null if the file was overwritten in place and no copy could be kept. */
   readonly stored: string | null;
   readonly type: string;
   readonly size: number;
@@ -30,6 +40,8 @@ export interface QuarantinedFile {
   readonly mtime: string;
   readonly reason: string;
   readonly ranges: readonly (readonly number[])[];
+  /** True if the stored copy of an overwritten file has only its `ranges`, and zeros elsewhere. */
+  readonly partial?: boolean | undefined;
 }
 
 export interface QuarantineFolder {
@@ -61,6 +73,7 @@ const lineSchema: z.ZodType<QuarantinedFile> = z.object({
   mtime: z.string(),
   reason: z.string(),
   ranges: z.array(z.array(z.number())).default([]),
+  partial: z.boolean().optional(),
 });
 
 /** Returns the bytes that a path in a manifest stands for. */
@@ -84,12 +97,14 @@ function below(folder: string, path: Buffer): Buffer {
 
 /**
  * Finds the real directory under the mirror's mount, through an open descriptor of the engine's
- * worker. `worker` is null if nothing is mounted. Throws HF-MIRROR-025.
+ * worker. `worker` is null if nothing is served. `fd` is that descriptor, which an older engine does not
+ * name. Throws HF-MIRROR-025.
  */
 export async function realDirectory(
   module: string,
   directory: string,
   worker: number | null,
+  fd?: string,
 ): Promise<RealDirectory> {
   if (worker === null) return { directory, real: directory };
   const failed = (reason: string) => new HoldfastError('HF-MIRROR-025', { module, reason });
@@ -100,6 +115,10 @@ export async function realDirectory(
   } catch (error) {
     throw failed(error instanceof Error ? error.message : String(error));
   }
+  // The status that named the descriptor may be that of an earlier role.
+  const isRoot = (real: string) => isThere(Buffer.from(join(real, '.holdfast-copy')));
+  if (fd !== undefined && (await isRoot(join(open, fd))))
+    return { directory, real: join(open, fd) };
   for (const name of names) {
     const real = join(open, name);
     try {
@@ -215,7 +234,10 @@ function topmost(files: readonly QuarantinedFile[]): QuarantinedFile[] {
 export interface RestoreOptions {
   readonly module: string;
   readonly folder: string;
-  /** The files to restore, by their names in the list or their real names; empty for all. */
+  /**
+   * The files to restore, by their names in the list or their real names; empty for all. Without `to`, that excludes
+   * the overwritten ones, whose places are taken.
+   */
   readonly paths: readonly string[];
   /** The destination, or null to restore files to their original place through the mount. */
   readonly to: string | null;
@@ -235,7 +257,7 @@ export async function restoreQuarantine(
   const copies = found.flatMap((one) => {
     const chosen =
       paths.length === 0
-        ? topmost(one.files)
+        ? one.files.filter(({ reason }) => to !== null || reason !== 'overwritten')
         : one.files.filter(
             (f) =>
               f.stored !== null &&
@@ -248,7 +270,7 @@ export async function restoreQuarantine(
         [to ?? one.directory, pathBytes(file.path)],
       ] as const,
       from: below(one.place, pathBytes(file.stored ?? '')),
-      to: below(to ?? one.directory, pathBytes(file.path)),
+      to: below(to ?? one.directory, pathBytes(file.path + (file.partial ? '.partial' : ''))),
     }));
   });
   const isMissing = (path: string): boolean =>
@@ -275,6 +297,13 @@ export async function restoreQuarantine(
   return copies.map(({ path }) => path);
 }
 
+/** Returns the words that let a program write to `place`, which is read-only while the mirror waits for a role. */
+async function pastGuard(directory: string, place: string): Promise<readonly string[]> {
+  if ((await access(place, constants.W_OK).catch(errnoOf)) !== 'EROFS') return [];
+  const script = 'mount -o remount,bind,rw -- "$0" && exec "$@"';
+  return ['unshare', '--mount', 'sh', '-c', script, directory];
+}
+
 /**
  * Deletes a folder permanently. Rejects with HF-MIRROR-021, or with -024 if something cannot be
  * removed.
@@ -285,8 +314,11 @@ export async function purgeQuarantine(
   folder: string,
 ): Promise<number> {
   const all = await quarantineFolder(module, directories, folder);
-  for (const { place } of all) {
-    const reason = await runOn(['rm', '-rf', '--one-file-system', '--'], [Buffer.from(place)]);
+  for (const { place, directory } of all) {
+    const reason = await runOn(
+      [...(await pastGuard(directory, place)), 'rm', '-rf', '--one-file-system', '--'],
+      [Buffer.from(place)],
+    );
     if (reason !== null) throw new HoldfastError('HF-MIRROR-024', { path: folder, reason });
   }
   return all.reduce((count, { files }) => count + files.filter((f) => f.stored).length, 0);

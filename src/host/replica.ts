@@ -9,6 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError } from '../errors.ts';
 import {
   findHolders,
+  guardDirectories,
   type Holder,
   lookAtDirectories,
   type LookRefusal,
@@ -42,6 +43,8 @@ export interface EngineAccess {
     force: boolean,
     probe: boolean,
   ): Promise<LookRefusal | null>;
+  /** @see guardDirectories */
+  guard(state: string, dirs: readonly string[]): Promise<string | null>;
   /** @see findHolders */
   holders(dirs: readonly string[]): Promise<readonly Holder[]>;
 }
@@ -51,6 +54,7 @@ export const engineAccess: EngineAccess = {
   start: startReplica,
   connect: (socket, options) => ReplicaClient.connect(socket, options),
   look: lookAtDirectories,
+  guard: guardDirectories,
   holders: findHolders,
 };
 
@@ -85,7 +89,7 @@ const settleMs = 60_000;
 const underWay: readonly string[] = ['opening', 'closing', 'resuming'];
 
 /** The versions of the control socket that this agent speaks (native/replica/worker/worker.cc). */
-const controlVersions: Versions = [1, 3];
+const controlVersions: Versions = [1, 4];
 /** Verbs that mean the same in all versions, so that any engine can be watched and ended. */
 const lastingVerbs: readonly string[] = ['status', 'close', 'quit'];
 
@@ -193,9 +197,9 @@ export class Replica {
 
   /**
    * Ends both processes, cleanly if they still answer. They are killed if they do not, or if they
-   * have not closed after `limitMs`. Never rejects.
+   * have not closed after `limitMs`. With `guard`, the directories stay read-only. Never rejects.
    */
-  async end(limitMs: number | null = null): Promise<string | null> {
+  async end(limitMs: number | null = null, guard = false): Promise<string | null> {
     this.#ended = true;
     let reason: string | null = null;
     let isRefused = false;
@@ -205,7 +209,7 @@ export class Replica {
       if (limitMs !== null) timer = setTimeout(() => reject(new Error(text)), limitMs);
     });
     try {
-      await Promise.race([this.#close(), late]);
+      await Promise.race([this.#close(guard), late]);
     } catch (error) {
       reason = error instanceof Error ? error.message : String(error);
       isRefused = error instanceof HoldfastError && error.code === 'HF-MIRROR-003';
@@ -217,7 +221,7 @@ export class Replica {
     return (await killEngine(this.#socket)) ? reason : null;
   }
 
-  async #close(): Promise<void> {
+  async #close(guard: boolean): Promise<void> {
     // If a worker is being replaced, the new one answers after a moment.
     const byMs = performance.now() + returnMs;
     while (!(await this.attach()) && enginePids(this.#socket).length > 0) {
@@ -225,7 +229,7 @@ export class Replica {
       await delay(retryMs);
     }
     try {
-      if (this.#client !== null) await this.#client.request('close', []);
+      if (this.#client !== null) await this.#client.request('close', guard ? [['guard', '1']] : []);
     } finally {
       // The engine may end before it has sent its answer.
       await this.#client?.request('quit', []).catch(() => undefined);

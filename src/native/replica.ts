@@ -326,6 +326,20 @@ export async function lookAtDirectories(
   return isRefused ? { code, text } : null;
 }
 
+/**
+ * Makes the directories of a copy read-only while no engine is running on it (native/replica/worker/guard.h). Resolves
+ * to what went wrong, or to null. May wait for a disk.
+ */
+export async function guardDirectories(
+  state: string,
+  dirs: readonly string[],
+): Promise<string | null> {
+  const { error, stdout } = await execute(replicaProgram, ['--guard', state, ...dirs], {
+    cwd: '/',
+  });
+  return error === null ? null : stdout.replace(/^\S+ /, '').trim() || error.message;
+}
+
 /** A process that can access a directory without the engine (native/replica/worker/holders.h). */
 export interface Holder {
   /** 0 for a mount of this server itself. */

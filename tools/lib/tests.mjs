@@ -54,6 +54,7 @@ const groups = [
  */
 const longest = [
   'lab/healing',
+  'lab/pair-writers',
   'lab/left-alone',
   'replica/nemesis',
   'replica/prefix',

@@ -258,11 +258,12 @@ int Changes::write(const Record& record) {
   FileRef to;
   if (const int error = file(record.head.file, to); error != 0 || to == nullptr) return error;
   if (!to->writable) return fail(EBADF, "pwrite");
+  // Even a write that finds no room changes the mtime.
+  set_mtime(record.head.file, record.write.mtime);
   const int error =
       write_all(to->fd.get(), record.data.data(), record.data.size(), record.write.offset);
   if (error != 0) return fail(error, "pwrite");
   written_ += record.data.size();
-  set_mtime(record.head.file, record.write.mtime);
   return 0;
 }
 
@@ -325,13 +326,13 @@ int Changes::allocate(const Record& record) {
   if (!to->writable) return fail(EBADF, "fallocate");
   const AllocateBody& body = record.allocate;
   const int fd = to->fd.get();
+  set_mtime(record.head.file, body.mtime);
   int error = 0;
   if (fallocate(fd, static_cast<int>(body.mode), static_cast<off_t>(body.offset),
                 static_cast<off_t>(body.length)) != 0) {
     error = errno == EOPNOTSUPP ? allocate_otherwise(fd, body) : errno;
   }
   if (error != 0) return fail(error, "fallocate");
-  set_mtime(record.head.file, body.mtime);
   return 0;
 }
 

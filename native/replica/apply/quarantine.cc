@@ -118,7 +118,8 @@ int Quarantine::open(uint8_t volume, Volume*& out) {
 
 int Quarantine::keep(const Orphan& orphan, bool& kept) {
   kept = false;
-  const bool own = options_.own_from != 0 && orphan.file >= options_.own_from;
+  const bool own = (options_.own_from != 0 && orphan.file >= options_.own_from) ||
+                   std::ranges::binary_search(options_.written, orphan.file);
   const bool foreign = orphan.file == 0 || options_.everything;
   if (orphan.removed || (!own && !foreign)) return 0;
   // This is only another name of a file that the source has.
@@ -250,17 +251,37 @@ int Quarantine::find_names(uint8_t volume, int directory, const std::string& pat
     const auto at = std::lower_bound(files.begin(), files.end(), id,
                                      [](const Overwritten& f, FileId i) { return f.file < i; });
     if (at == files.end() || at->file != id) continue;
-    std::string line = line_of(here, "", now, "overwritten") + ",\"ranges\":[";
-    for (const auto& [from, to] : at->ranges) {
-      if (line.back() != '[') line += ',';
-      line += "[" + std::to_string(from) + "," + std::to_string(to) + "]";
-    }
-    Volume* out = nullptr;
-    if (const int error = open(volume, out); error != 0) return error;
-    if (const int error = write_line(*out, line + "]}\n"); error != 0) return error;
+    if (const int error = note_overwritten(volume, here, now, *at); error != 0) return error;
     files.erase(at);
   }
   return 0;
+}
+
+int Quarantine::folder_of(uint8_t volume) {
+  Volume* to = nullptr;
+  return open(volume, to) == 0 ? to->folder.get() : -1;
+}
+
+int Quarantine::note_overwritten(uint8_t volume, const std::string& path, struct stat now,
+                                 const Overwritten& file) {
+  Volume* to = nullptr;
+  if (const int error = open(volume, to); error != 0) return error;
+  std::string stored;
+  if (file.copy != Overwritten::Copy::none) {
+    const std::string name = FormerFiles::name_of(file.file);
+    const Orphan copy{volume, to->folder.get(), name.c_str()};
+    if (fstatat(copy.directory, copy.name, &now, AT_SYMLINK_NOFOLLOW) != 0) return errno;
+    if (const int error = move(*to, copy, path, stored); error != 0) return error;
+    files_++;
+  }
+  std::string line = line_of(path, stored, now, "overwritten");
+  if (file.copy == Overwritten::Copy::partial) line += ",\"partial\":true";
+  line += ",\"ranges\":[";
+  for (const auto& [from, end] : file.ranges) {
+    if (line.back() != '[') line += ',';
+    line += "[" + std::to_string(from) + "," + std::to_string(end) + "]";
+  }
+  return write_line(*to, line + "]}\n");
 }
 
 int Quarantine::finish() {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "common/fd.h"
+#include "replica/apply/former.h"
 #include "replica/apply/undo_paths.h"
 #include "replica/files/orphanage.h"
 #include "replica/files/tree.h"
@@ -21,7 +22,9 @@
  * A line has `path` (relative to the replicated directory), `stored` (relative to the dated
  * directory), `type` (file, folder, link, other), `size` in bytes, `mtime` ("SECONDS.NANOSECONDS")
  * and `reason`: rolled_back, foreign or overwritten. An overwritten file stays where it is, and its
- * `ranges` ([from, to] in bytes) may have had other content. In paths, spaces, the
+ * `ranges` ([from, to] in bytes) may have had other content. What is stored is a copy of its former
+ * content (former.h), which has only those ranges if the line has `"partial":true`.
+ * In paths, spaces, the
  * characters " % = \ and all bytes that are not printable ASCII are written as %XX.
  *
  * Files in the quarantine have no id: no record refers to them, and they are neither compared nor
@@ -39,12 +42,8 @@ struct QuarantineOptions {
   FileId own_from = 0;
   /** Keep every file, because none can be assumed to come from the source. */
   bool everything = false;
-};
-
-/** Parts of a file that may have been written on this server alone. */
-struct Overwritten {
-  FileId file = 0;
-  std::vector<std::pair<uint64_t, uint64_t>> ranges;
+  /** Older files to which this server may have written alone, in ascending order. */
+  std::vector<FileId> written{};
 };
 
 class Quarantine {
@@ -56,15 +55,17 @@ class Quarantine {
    * errno.
    */
   int keep(const Orphan& orphan, bool& kept);
+  /** Returns the open folder of a volume, for FormerFiles, or -1 if it cannot be created. */
+  int folder_of(uint8_t volume);
   /**
-   * Adds to the manifest which files were rolled back in place. Searches the directories for their
-   * names.
+   * Lists the files that were rolled back in place, and gives their copies their paths. Searches
+   * the directories for their names.
    */
   int overwritten(std::vector<Overwritten> files);
   /** Makes everything durable. Returns 0 or errno. */
   int finish();
 
-  /** Number of files moved, including those inside directories. */
+  /** Number of files stored, including those inside directories. */
   uint64_t files() const { return files_; }
   /**
    * Name of the directory, such as "20260131-235959-epoch7". Empty if nothing was moved or listed.
@@ -86,6 +87,8 @@ class Quarantine {
   int note(Volume& to, uint8_t volume, int directory, const std::string& name, const Stored& what);
   int find_names(uint8_t volume, int directory, const std::string& path,
                  std::vector<Overwritten>& files);
+  int note_overwritten(uint8_t volume, const std::string& path, struct stat now,
+                       const Overwritten& file);
   int write_line(Volume& to, const std::string& line);
 
   Tree& tree_;

@@ -129,6 +129,7 @@ class TargetFiles final : public ResyncSide {
   std::function<void()> stop_;
   std::function<int()> no_way_back_;
   std::atomic<uint64_t> quarantined_{0};
+  bool complete_ = false;     // the undo log reaches back to the beginning of the resync
   bool foreign_ = false;      // this was not a copy of the mirror before the resync
   bool was_primary_ = false;  // it was primary and was not stopped in order
 };

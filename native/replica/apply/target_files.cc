@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <ctime>
+#include <utility>
 
 #include "replica/apply/changes.h"
 #include "replica/apply/reserve.h"
@@ -68,9 +69,10 @@ int TargetFiles::start() {
   note_base(static_cast<DiskState>(state.base_state));
   // The undo log exists from before the superblock mentions a resync until the log is given up. If
   // it is missing in between, it was lost.
-  const bool lost = is_whole(static_cast<DiskState>(state.base_state)) &&
-                    access(undo_path().c_str(), F_OK) != 0 && errno == ENOENT;
+  const bool existed = access(undo_path().c_str(), F_OK) == 0 || errno != ENOENT;
+  const bool lost = is_whole(static_cast<DiskState>(state.base_state)) && !existed;
   const Result<bool> opened = undo_.open(undo_path());
+  complete_ = opened.ok() && existed;
   if (opened.ok() && !lost) return 0;
   if (!opened.ok() && opened.error != EBADMSG) return opened.error;
   events_.warning("the undo log is damaged: this copy cannot be taken back to what it was");
@@ -82,6 +84,7 @@ int TargetFiles::start() {
 
 int TargetFiles::prepare(bool anew) {
   if (!anew && undo_.is_open()) return 0;
+  complete_ = anew;
   if (anew) {
     note_base(super_.state().state);
     // An old log that was not removed in time would lead back to a different state.
@@ -102,12 +105,12 @@ std::vector<Overwritten> TargetFiles::overwritten(const Marked& marked) const {
   std::vector<Overwritten> files;
   for (const Mark& mark : marked.marks) {
     if (mark.what != static_cast<uint32_t>(MarkWhat::data)) continue;
-    if (marked.first_new != 0 && mark.file >= marked.first_new) continue;
     if (files.empty() || files.back().file != mark.file) files.push_back({mark.file, {}});
     const bool whole = mark.region == mark_whole;
     const uint64_t from = whole ? 0 : mark.region * mark_region;
     const uint64_t to = whole ? uint64_t{INT64_MAX} : from + mark_region;
     auto& ranges = files.back().ranges;
+    if (whole) ranges.clear();
     if (!ranges.empty() && ranges.back().second >= from) {
       ranges.back().second = std::max(ranges.back().second, to);
     } else {
@@ -134,10 +137,24 @@ int TargetFiles::end(Changes& changes, const Record& synced) {
   // the source.
   const bool lost = was_primary_ && (marked.everything || marked.generations == 0);
   options.everything = foreign_ || lost;
+  Marked own = marked.generations > 0 ? touched() : marked;
+  std::ranges::sort(own.marks);
+  std::vector<Overwritten> files = overwritten(own);
+  for (const Overwritten& file : files) options.written.push_back(file.file);
   Quarantine quarantine(tree_, ids_, paths, options);
   const auto keep = [&](const Orphan& orphan, bool& kept) { return quarantine.keep(orphan, kept); };
   if (const int error = changes.end_resync(keep); error != 0) return error;
-  std::vector<Overwritten> files = overwritten(marked);
+  const bool anywhere = options.everything || own.everything;
+  if (!complete_ || !undo_.is_open()) {
+    // Without the whole log, only the marks tell where something may have been overwritten.
+    files = overwritten(marked);
+  } else if (anywhere || !files.empty()) {
+    const std::vector<Overwritten> suspects = std::exchange(files, {});
+    FormerFiles former(tree_, ids_, undo_.file(),
+                       [&](uint8_t volume) { return quarantine.folder_of(volume); });
+    if (const int error = former.rebuild(anywhere ? nullptr : &suspects, files); error != 0)
+      return error;
+  }
   uint64_t ranges = 0;
   for (const Overwritten& file : files) ranges += file.ranges.size();
   const size_t count = files.size();

@@ -80,6 +80,10 @@ int Undo::paths(UndoPaths& out) {
   return impl_->file.is_open() ? out.read(impl_->file) : EBADF;
 }
 
+UndoFile& Undo::file() {
+  return impl_->file;
+}
+
 int Undo::discard() {
   if (!impl_->file.is_open()) return 0;
   if (unlink(impl_->path.c_str()) != 0 && errno != ENOENT) return errno;

@@ -21,6 +21,7 @@
 namespace holdfast::replica {
 
 class Changes;
+class UndoFile;
 class UndoPaths;
 
 struct UndoStatus {
@@ -57,6 +58,8 @@ class Undo {
   int take_back(Changes& changes);
   /** Finds out where files were before the resync, for the quarantine. Returns 0 or errno. */
   int paths(UndoPaths& out);
+  /** Returns the open log, from which the quarantine rebuilds overwritten files. */
+  UndoFile& file();
   /** Removes the file when the resync is over. Returns 0 or errno. */
   int discard();
   UndoStatus status() const;

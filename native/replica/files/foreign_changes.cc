@@ -204,33 +204,36 @@ bool forget_moved(Tree& tree, Ids& ids) {
 
 }  // namespace
 
-ForeignChanges find_foreign_changes(Tree& tree, Ids& ids,
+void ForeignChanges::add(const IdEntry& entry) {
+  const auto mark = [&](uint32_t region, MarkWhat what) {
+    if (!marked.everything) marked.marks.push_back({entry.id, region, static_cast<uint32_t>(what)});
+  };
+  mark(0, MarkWhat::inode);
+  if (entry.type == S_IFREG) mark(mark_whole, MarkWhat::data);
+  if (entry.type == S_IFDIR) mark(0, MarkWhat::names);
+  (entry.type == S_IFDIR ? folders : files)++;
+}
+
+ForeignChanges find_foreign_changes(const Tree& tree, const Ids& ids,
                                     const std::function<int64_t(size_t volume)>& since) {
   std::vector<int64_t> times;
   for (size_t volume = 0; volume < tree.volumes(); volume++) times.push_back(since(volume));
   ForeignChanges out;
   Found found;
   out.marked.everything = !Walk(tree, ids, std::move(times), false).run(found);
-  auto& marks = out.marked.marks;
   // A file with several names was found once for each name.
   std::ranges::sort(found.changed, {}, &IdEntry::id);
   const auto same = [](const IdEntry& a, const IdEntry& b) { return a.id == b.id; };
   found.changed.erase(std::unique(found.changed.begin(), found.changed.end(), same),
                       found.changed.end());
-  for (const IdEntry& entry : found.changed) {
-    const auto add = [&](uint32_t region, MarkWhat what) {
-      marks.push_back({entry.id, region, static_cast<uint32_t>(what)});
-    };
-    add(0, MarkWhat::inode);
-    if (entry.type == S_IFREG) add(mark_whole, MarkWhat::data);
-    if (entry.type == S_IFDIR) add(0, MarkWhat::names);
-    (entry.type == S_IFDIR ? out.folders : out.files)++;
-  }
-  if (out.folders > 0 || out.marked.everything) {
-    if (!forget_moved(tree, ids)) out.marked.everything = true;
-  }
-  if (out.marked.everything) marks.clear();
+  for (const IdEntry& entry : found.changed) out.add(entry);
   return out;
+}
+
+void forget_moved_files(Tree& tree, Ids& ids, ForeignChanges& changes) {
+  if ((changes.folders == 0 && !changes.marked.everything) || forget_moved(tree, ids)) return;
+  changes.marked.everything = true;
+  changes.marked.marks.clear();
 }
 
 int save_foreign_changes(const std::string& folder, const ForeignChanges& changes, Lsn lsn) {

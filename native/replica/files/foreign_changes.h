@@ -23,18 +23,23 @@ struct ForeignChanges {
   uint64_t folders = 0;  // directories whose names or attributes were changed
 
   bool any() const { return marked.everything || files + folders > 0; }
+  /** Adds a file that is not among the changes yet. */
+  void add(const IdEntry& entry);
 };
 
 /**
- * Searches all volumes with several threads. Nothing may change the files meanwhile.
+ * Searches all volumes with several threads.
  * `since(volume)` is a wall-clock time in ns: files with this ctime or a later one count as
  * changed. If something cannot be read, sets `everything`.
- *
- * A file that was moved out of the directories loses its id: it now belongs to whoever moved it,
- * and no record may change it there.
  */
-ForeignChanges find_foreign_changes(Tree& tree, Ids& ids,
+ForeignChanges find_foreign_changes(const Tree& tree, const Ids& ids,
                                     const std::function<int64_t(size_t volume)>& since);
+
+/**
+ * Takes the id from each file that the changes have moved out of the directories: it now belongs to
+ * whoever moved it, and no record may change it there. No record may be applied meanwhile.
+ */
+void forget_moved_files(Tree& tree, Ids& ids, ForeignChanges& changes);
 
 /**
  * Saves the changes durably with the marks in the state directory, as a generation of their own.

@@ -206,6 +206,9 @@ bool Link::plan(Channel& channel, const Lineage& peer, Greeting& greeting) {
     decision.common = peer.at.lsn;
     decision.epoch = peer.at.epoch;
   }
+  if (decision.what == Rejoin::catch_up && in_ring && rejoining != nullptr &&
+      rejoining->has_doubts())
+    decision.what = Rejoin::dirty;
   const bool by_ring = decision.what == Rejoin::catch_up || decision.what == Rejoin::resume;
   const bool refuses = decision.what == Rejoin::fork || decision.what == Rejoin::behind ||
                        (decision.what == Rejoin::unrelated && rejoining != nullptr);
@@ -259,6 +262,7 @@ bool Link::announce(Channel& channel, const Lineage& peer, Greeting& greeting) {
   if (decision.what == Rejoin::catch_up) {
     greeting.tail = peer.at;
   } else {
+    rejoining.take_doubts();
     if (decision.what == Rejoin::compare) rejoining.compare_all();
     if (decision.what == Rejoin::first_copy) rejoining.first_copy();
     greeting.tail = options_.distant

@@ -27,6 +27,10 @@ class Rejoining {
   virtual void compare_all() = 0;
   /** Makes all roots dirty, with everything in them. */
   virtual void first_copy() = 0;
+  /** Returns true if files were changed without a record, so that the ring does not suffice. */
+  virtual bool has_doubts() const { return false; }
+  /** Makes those files dirty, for a resync that is being announced. */
+  virtual void take_doubts() {}
   /** Empties the dirty set. */
   virtual void clear() = 0;
   /** Says whether the peer follows. While it does not, no marks are removed. */

@@ -6,6 +6,7 @@
 #include <cerrno>
 
 #include "common/clock.h"
+#include "replica/files/orphanage.h"
 #include "replica/files/scan.h"
 #include "replica/serve/set_ids.h"
 
@@ -160,6 +161,27 @@ FileId FileServer::id_of(Session& session, FileId parent, const FileRef& dir, co
   return ids.put(entry) == 0 ? entry.id : 0;
 }
 
+int FileServer::identify_in(Session& session, FileId folder, std::vector<FileId>& folders) {
+  FileRef dir;
+  std::vector<std::string> names;
+  if (const int error = file(folder, dir); error != 0) return error;
+  if (const int error = list_names(dir->fd.get(), names); error != 0) return error;
+  for (const std::string& name : names) {
+    if (folder <= max_root && is_internal_name(name)) continue;
+    // A file that is being created gets its id under this lock.
+    const Locks::Hold hold(locks, folder);
+    Handle handle;
+    struct stat now {};
+    const int error = tree.identify(dir->fd.get(), name.c_str(), handle, now);
+    if (error != 0 && error != ENOENT && error != EOPNOTSUPP) return error;
+    if (error != 0 || now.st_dev != session.device) continue;
+    const FileId id = id_of(session, folder, dir, name.c_str(), handle, now);
+    if (id == 0) return ENOSPC;
+    if (S_ISDIR(now.st_mode)) folders.push_back(id);
+  }
+  return 0;
+}
+
 bool FileServer::room(Room& r, const Call& call, size_t bytes) {
   // Requests get room in the order in which they arrive: while one waits, new ones wait behind it.
   if (!call.waited && parked_now.load(std::memory_order_relaxed) > 0) return false;
@@ -257,9 +279,9 @@ bool FileServer::put_off(Call& call, int error) const {
   return call.put_off;
 }
 
-void FileServer::record_mtime(Call& call, int error, Room& r, FileId id, int fd) {
+void FileServer::record_mtime(Room& r, FileId id, int fd) {
   struct stat now {};
-  if (put_off(call, error) || fstat(fd, &now) != 0) return;
+  if (fstat(fd, &now) != 0) return;
   locks.changed(id, append_attributes(r, id, attribute_mtime, now));
 }
 

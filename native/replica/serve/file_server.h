@@ -165,10 +165,12 @@ class FileServer {
   int write_out(FileId id, int fd, uint64_t offset, size_t size);
   /**
    * Sends the mtime of a file to the peer after a failed change, which may have modified it, as on
-   * a local file system. Does nothing if the request is put off. `room` must have space for an
-   * attributes record, and the caller holds the file's stripe.
+   * a local file system. This cannot wait for a request that is put off: it may never be repeated.
+   * `room` must have space for an attributes record, and the caller holds the file's stripe.
    */
-  void record_mtime(Call& call, int error, Room& room, FileId id, int fd);
+  void record_mtime(Room& room, FileId id, int fd);
+  /** Calls `id_of` for all that is in a folder, and adds its folders. Returns 0 or errno. */
+  int identify_in(Session& session, FileId folder, std::vector<FileId>& folders);
   /**
    * Allocates the holes that a page fault is about to read while the disk is almost full
    * (mapped.cc). If this sets `error`, the read must fail with it, and the program gets SIGBUS.

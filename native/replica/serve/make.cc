@@ -183,7 +183,7 @@ Handled FileServer::make(Call& call, Make& what) {
   }
   if (error != 0) {
     unlinkat(dirfd, what.name, what.opcode == FUSE_MKDIR ? AT_REMOVEDIR : 0);
-    if (!local) record_mtime(call, error, r, call.file, dirfd);
+    if (!local) record_mtime(r, call.file, dirfd);
     return fail(call, error, intent), Handled::yes;
   }
   if (opened->fd.valid()) {

@@ -81,7 +81,8 @@ Handled FileServer::reserve_holes(Call& call, const fuse_read_in& in, const Open
   Room r(log);
   const Locks::Hold hold(locks, call.file);
   uint8_t flags = 0;
-  if (!flags_of(call.file, flags)) return Handled::yes;
+  // A write may have changed the mtime before the lock was taken.
+  if (!flags_of(call.file, flags) || fstat(fd, &was) != 0) return Handled::yes;
   const bool silent = (flags & (id_local | id_unlinked)) != 0;
   if (!silent && !room(r, call, record_size(sizeof(AllocateBody)))) return Handled::no_room;
   Marks::Guard held;

@@ -88,7 +88,7 @@ Handled FileServer::op_open(Call& call) {
     if (error != 0) return fail(call, error), Handled::yes;
     if (ftruncate(f->fd.get(), 0) != 0) {
       const int refused = errno;
-      if (!silent) record_mtime(call, refused, r, call.file, f->fd.get());
+      if (!silent) record_mtime(r, call.file, f->fd.get());
       return fail(call, refused), Handled::yes;
     }
     fstat(f->fd.get(), &now);
@@ -205,7 +205,7 @@ Handled FileServer::op_write(Call& call) {
   if (wrote < 0 && call.written == 0) {
     const int error = errno;
     check_failure(error, "pwrite");
-    if (!silent) record_mtime(call, error, r, call.file, fd);
+    if (!silent) record_mtime(r, call.file, fd);
     return fail(call, error), Handled::yes;
   }
   const size_t done = wrote < 0 ? 0 : static_cast<size_t>(wrote);
@@ -330,7 +330,10 @@ Handled FileServer::op_fallocate(Call& call) {
         !record_zeros(call.file, fd, in->offset, in->length)) {
       log.local_failed(EIO, "fallocate");
     }
-    if (!silent) record_mtime(call, error, r, call.file, fd);
+    // After this error, the kernel goes on showing the mtime that it has cached.
+    const timespec times[2] = {{0, UTIME_OMIT}, was.st_mtim};
+    futimens(fd, times);
+    if (!silent) record_mtime(r, call.file, fd);
     return fail(call, error), Handled::yes;
   }
   Lsn lsn = 0;
@@ -398,7 +401,7 @@ Handled FileServer::op_copy_file_range(Call& call) {
   if (copied < 0) {
     error = errno;
     check_failure(error, "copy_file_range");
-    if (!silent) record_mtime(call, error, r, target, to->fd.get());
+    if (!silent) record_mtime(r, target, to->fd.get());
     return fail(call, error), Handled::yes;
   }
   Lsn lsn = 0;

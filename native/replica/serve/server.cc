@@ -116,6 +116,7 @@ struct Server::Impl {
   void retry_parked();
   int add_session(std::unique_ptr<Session> session);
   void try_put_off(Call& call);
+  void unmounted(Session& session);
 };
 
 void Server::Impl::park(const Call& call) {
@@ -241,11 +242,14 @@ void Server::Impl::read_requests(Session& session, Reader& self, unsigned thread
     }
     handle(session, self, buffer, static_cast<size_t>(got), false);
   }
-  if (!file_server.stopping && !session.gone.exchange(true) && !session.ending) {
-    mounts_gone.fetch_add(1);
-    file_server.events.event("unmounted", {{"dir", session.path()}});
-  }
+  if (!file_server.stopping && !session.gone.exchange(true)) unmounted(session);
   reading.fetch_sub(1);
+}
+
+void Server::Impl::unmounted(Session& session) {
+  if (session.ending.exchange(true)) return;
+  mounts_gone.fetch_add(1);
+  file_server.events.event("unmounted", {{"dir", session.path()}});
 }
 
 void Server::Impl::try_put_off(Call& call) {
@@ -276,7 +280,8 @@ Server::~Server() {
 
 int Server::mount(uint8_t volume, const char* path, Fd& kept, const std::string& context) {
   if (impl_->bad_rule != 0) return impl_->bad_rule;
-  Result<Fd> fuse = Session::mount(path, "holdfast", context);
+  Result<Fd> fuse =
+      Session::mount(path, impl_->file_server.tree.root_fd(volume), "holdfast", context);
   if (!fuse.ok()) return fuse.error;
   kept.reset(dup(fuse.value.get()));
   auto session = std::make_unique<Session>(volume, std::move(fuse.value), path);
@@ -372,9 +377,11 @@ void Server::stop(bool unmount, int wait_ms) {
   for (const auto& session : impl.sessions) {
     if (!unmount || session->gone) continue;
     session->ending = true;
+    const auto& is_mounted = impl.file_server.options.is_mounted;
     int error = 0;
     for (int waited = 0; waited <= wait_ms; waited += 20) {
-      error = umount2(session->path().c_str(), 0) == 0 ? 0 : errno;
+      const bool is_gone = is_mounted && !is_mounted(session->volume());
+      error = is_gone || umount2(session->path().c_str(), 0) == 0 ? 0 : errno;
       if (error != EBUSY) break;
       std::this_thread::sleep_for(std::chrono::milliseconds(20));
     }
@@ -401,6 +408,23 @@ void Server::stop(bool unmount, int wait_ms) {
   impl.readers.clear();
   // The sessions stay, because answers that wait for the peer are sent through them when the log
   // ends.
+}
+
+void Server::unmounted(uint8_t volume) {
+  impl_->unmounted(*impl_->sessions[volume]);
+}
+
+int Server::identify_all(const std::atomic<bool>& stop) {
+  for (const auto& session : impl_->sessions) {
+    for (std::vector<FileId> left{session->root()}; !left.empty();) {
+      if (stop) return ECANCELED;
+      const FileId folder = left.back();
+      left.pop_back();
+      const int error = impl_->file_server.identify_in(*session, folder, left);
+      if (error != 0 && error != ESTALE && error != ENOENT) return error;
+    }
+  }
+  return 0;
 }
 
 Locks& Server::locks() {

@@ -1,4 +1,5 @@
 #pragma once
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -29,6 +30,8 @@ struct ServerOptions {
    */
   std::function<void(FileId, int fd)> keep;
   std::function<void(FileId)> drop;
+  /** Returns false if the topmost mount at the path is not this server's any more. May be empty. */
+  std::function<bool(uint8_t volume)> is_mounted;
 };
 
 struct ServerStatus {
@@ -93,6 +96,13 @@ class Server {
    * next process.
    */
   void stop(bool unmount, int wait_ms = 2000);
+  /** Reports that somebody else has unmounted the volume, unless that was reported before. */
+  void unmounted(uint8_t volume);
+  /**
+   * Gives an id to each file that was created past this server, while it is serving. Returns 0 or
+   * errno, which is ECANCELED once `stop` is set.
+   */
+  int identify_all(const std::atomic<bool>& stop);
 
   ServerStatus status() const;
   /**

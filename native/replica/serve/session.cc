@@ -23,9 +23,9 @@ constexpr uint32_t wanted = FUSE_ASYNC_READ | FUSE_ATOMIC_O_TRUNC | FUSE_BIG_WRI
                             FUSE_MAX_PAGES | FUSE_CACHE_SYMLINKS | FUSE_EXPLICIT_INVAL_DATA |
                             FUSE_HANDLE_KILLPRIV_V2 | FUSE_SETXATTR_EXT;
 
-unsigned long mount_flags(const char* path) {
+unsigned long mount_flags(int root) {
   struct statvfs there {};
-  if (statvfs(path, &there) != 0) return 0;
+  if (fstatvfs(root, &there) != 0) return 0;
   unsigned long flags = 0;
   if ((there.f_flag & ST_NOSUID) != 0) flags |= MS_NOSUID;
   if ((there.f_flag & ST_NODEV) != 0) flags |= MS_NODEV;
@@ -37,14 +37,15 @@ unsigned long mount_flags(const char* path) {
 
 }  // namespace
 
-Result<Fd> Session::mount(const char* path, const char* name, const std::string& context) {
+Result<Fd> Session::mount(const char* path, int root, const char* name,
+                          const std::string& context) {
   Fd fuse(open("/dev/fuse", O_RDWR | O_CLOEXEC));
   if (!fuse.valid()) return Result<Fd>::failure(errno, "open(/dev/fuse)");
   std::string options = "rootmode=40000,user_id=0,group_id=0,default_permissions,allow_other";
   options += ",fd=" + std::to_string(fuse.get()) + ",max_read=" + std::to_string(fuse_max_write);
   // The quotes keep the commas between categories from ending the option.
   if (!context.empty()) options += ",context=\"" + context + '"';
-  if (::mount(name, path, "fuse.holdfast", mount_flags(path), options.c_str()) != 0) {
+  if (::mount(name, path, "fuse.holdfast", mount_flags(root), options.c_str()) != 0) {
     return Result<Fd>::failure(errno, "mount");
   }
   return Result<Fd>::success(std::move(fuse));

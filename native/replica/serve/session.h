@@ -26,11 +26,11 @@ class Session {
       : volume_(volume), fuse_(std::move(fuse)), path_(std::move(path)) {}
 
   /**
-   * Opens /dev/fuse and mounts it over `path`, with the mount flags (nosuid, nodev …) that apply
-   * there. `mount` shows `name` as the source. The kernel then sends INIT and waits for the answer.
-   * Unless `context` is empty, SELinux gives it to all files of the mount.
+   * Opens /dev/fuse and mounts it over `path`, with the mount flags (nosuid, nodev …) of the real
+   * directory `root`. `mount` shows `name` as the source. The kernel then sends INIT and waits for
+   * the answer. Unless `context` is empty, SELinux gives it to all files of the mount.
    */
-  static Result<Fd> mount(const char* path, const char* name, const std::string& context);
+  static Result<Fd> mount(const char* path, int root, const char* name, const std::string& context);
   /** Reads and answers INIT, and stores what was agreed in `shared`. Returns 0 or errno. */
   int negotiate(Shared* shared);
   /** Answers an INIT request of `size` bytes, including its header. Returns 0 or errno. */
@@ -56,9 +56,10 @@ class Session {
   FileId file_of(uint64_t node) const { return node == FUSE_ROOT_ID ? root() : node; }
   uint64_t node_of(FileId id) const { return id == root() ? FUSE_ROOT_ID : id; }
 
-  std::atomic<bool> gone{false};    // unmounted
-  std::atomic<bool> ending{false};  // the server is unmounting it
-  dev_t device = 0;                 // of the real directory; others below it are not served
+  std::atomic<bool> gone{false};  // unmounted
+  std::atomic<bool> ending{
+      false};        // the server is unmounting it, or has reported that somebody did
+  dev_t device = 0;  // of the real directory; others below it are not served
 
  private:
   uint8_t volume_;

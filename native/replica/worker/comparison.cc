@@ -19,13 +19,20 @@ uint64_t first_run() {
   return uint64_t(time(nullptr)) << 20;
 }
 
+std::string link_of(int fd) {
+  char path[PATH_MAX];
+  const ssize_t size = readlink(ProcPath(fd).text, path, sizeof path);
+  return size <= 0 ? std::string() : std::string(path, size_t(size));
+}
+
 /** Returns a path of the file, or an empty string if none can be found. */
-std::string path_of(Tree& tree, FileId id) {
+std::string path_of(Tree& tree, const std::vector<std::string>& dirs, FileId id) {
   const auto file = tree.open(id);
   if (!file.ok()) return "";
-  char path[PATH_MAX];
-  const ssize_t size = readlink(ProcPath(file.value->fd.get()).text, path, sizeof path);
-  return size <= 0 ? std::string() : std::string(path, size_t(size));
+  const std::string path = link_of(file.value->fd.get());
+  // Paths may begin at the directory (open_covered in mounts.h).
+  if (link_of(tree.root_fd(file.value->volume)) != "/") return path;
+  return dirs[file.value->volume] + (path == "/" ? "" : path);
 }
 
 const char* kind_of(uint32_t kind) {
@@ -100,7 +107,7 @@ void Comparison::found(std::span<const uint8_t> body) {
                                {"bytes", progress_.bytes.load()}});
     return;
   }
-  const std::string path = path_of(tree_, result.file);
+  const std::string path = path_of(tree_, dirs_, result.file);
   events_.event("differs", {{"run", result.run},
                             {"what", kind_of(result.kind)},
                             {"file", result.file},

@@ -25,8 +25,14 @@ class Comparison {
     std::function<uint64_t()> requests;    // see VerifyOptions::requests
   };
 
-  Comparison(Tree& tree, const Ids& ids, Log& log, Events& events, Sources sources)
-      : tree_(tree), ids_(ids), log_(log), events_(events), sources_(std::move(sources)) {}
+  Comparison(Tree& tree, const Ids& ids, Log& log, Events& events,
+             const std::vector<std::string>& dirs, Sources sources)
+      : tree_(tree),
+        ids_(ids),
+        log_(log),
+        events_(events),
+        dirs_(dirs),
+        sources_(std::move(sources)) {}
   ~Comparison() { stop(); }
   Comparison(const Comparison&) = delete;
   Comparison& operator=(const Comparison&) = delete;
@@ -49,6 +55,7 @@ class Comparison {
   const Ids& ids_;
   Log& log_;
   Events& events_;
+  const std::vector<std::string>& dirs_;
   const Sources sources_;
   std::thread thread_;
   VerifyProgress progress_;

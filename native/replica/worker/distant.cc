@@ -260,6 +260,29 @@ void DistantCopies::attach(Locks& locks) {
   }
 }
 
+BypassHooks DistantCopies::bypass_hooks(Front& front, Rejoiner& peer, Link& link) {
+  BypassHooks hooks;
+  hooks.compare = [this, &front, &peer](const ForeignChanges& changes, const auto& stop) {
+    const bool names = changes.folders > 0 || changes.marked.everything;
+    if (names && front.server().identify_all(stop) != 0) return false;
+    for (const Mark& mark : changes.marked.marks) {
+      // What the server remembers about the content of the file is outdated (rewrites.h).
+      const Locks::Hold hold(front.locks(), mark.file);
+      front.locks().changed(mark.file, 0);
+    }
+    peer.doubt(changes.marked);
+    for (const auto& each : all_) each->rejoiner().doubt(changes.marked);
+    return true;
+  };
+  hooks.settle = [this, &peer, &link] {
+    bool settled = peer.settle_doubts(link);
+    for (const auto& each : all_) settled = each->rejoiner().settle_doubts(each->link()) && settled;
+    return settled;
+  };
+  hooks.mounts_changed = [&front] { front.check_mounts(); };
+  return hooks;
+}
+
 void DistantCopies::begin_epoch(uint64_t epoch) {
   for (const auto& each : all_) {
     const int error = each->link().begin_epoch(epoch);

@@ -6,6 +6,7 @@
 #include "replica/send/fanout.h"
 #include "replica/send/link.h"
 #include "replica/state/marks.h"
+#include "replica/worker/bypass.h"
 #include "replica/worker/front.h"
 #include "replica/worker/rejoining.h"
 #include "replica/worker/role.h"
@@ -96,6 +97,8 @@ class DistantCopies {
   Failure start(Link& main, const LinkOptions& like, Marks& marks);
   Log& log() { return *fanout_; }
   void attach(Locks& locks);
+  /** Returns what a primary does about writes that bypass it, for its peer and for these copies. */
+  BypassHooks bypass_hooks(Front& front, Rejoiner& peer, Link& link);
   void begin_epoch(uint64_t epoch);
   void readdress(const Addresses& addresses);
   /** Ends the links, after waiting up to `drain_ms` for the copies that follow. */

@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <string>
 #include <vector>
@@ -55,7 +56,7 @@ Failure Front::open_files() {
  */
 bool Front::all_kept() const {
   for (size_t i = 0; i < volumes_.count(); i++)
-    if (!context_.store.get(StoreKind::fuse, i).valid() || !volumes_.mounted(i)) return false;
+    if (!context_.store.get(StoreKind::fuse, i).valid() || !volumes_.served(i)) return false;
   return true;
 }
 
@@ -78,6 +79,7 @@ Failure Front::make_server(Log& log, Marks* marks, bool anew) {
     if (context_.store.keep(StoreKind::open_file, id, fd) != 0) not_kept_.fetch_add(1);
   };
   options.drop = [this](FileId id) { context_.store.drop(StoreKind::open_file, id); };
+  options.is_mounted = [this](uint8_t volume) { return volumes_.served(volume); };
   server_ = std::make_unique<Server>(tree_, ids_, log, context_.shared, std::move(options),
                                      context_.events);
   return {};
@@ -101,9 +103,9 @@ Failure Front::adopt_all() {
 }
 
 Failure Front::mount_all() {
+  if (Failure failure = volumes_.protect(); failure.failed()) return failure;
   for (size_t i = 0; i < volumes_.count(); i++) {
     Fd kept;
-    if (Failure failure = volumes_.take_away(i, 0); failure.failed()) return failure;
     const std::string label = volumes_.selinux_context(i);
     const int error = server_->mount(uint8_t(i), volumes_.dir(i).c_str(), kept, label);
     if (error != 0) {
@@ -112,7 +114,6 @@ Failure Front::mount_all() {
     }
     if (const int lost = context_.store.keep(StoreKind::fuse, i, kept.get()); lost != 0)
       return Failure::of(lost, "keeping the mount of " + volumes_.dir(i));
-    if (Failure failure = volumes_.remember_mount(i); failure.failed()) return failure;
   }
   return {};
 }
@@ -122,12 +123,10 @@ Failure Front::end_old_mounts(const char* why) {
   bool any = false;
   for (size_t i = 0; i < volumes_.count(); i++) {
     const auto mount = mount_at(volumes_.dir(i));
-    // A mount that only protects the directory is replaced later, when the directory is mounted
-    // again.
-    if (!volumes_.mounted(i) || !mount || volumes_.only_protected(i)) continue;
+    if (!mount || !volumes_.served(i)) continue;
     any = true;
     (void)abort_fuse(mount->device_minor);  // closing the last descriptor would do the same
-    if (Failure failure = volumes_.take_away(i, 0); failure.failed()) return failure;
+    if (Failure failure = volumes_.end_serving(i); failure.failed()) return failure;
   }
   context_.store.drop_all(StoreKind::fuse);
   context_.store.drop_all(StoreKind::open_file);
@@ -182,13 +181,23 @@ Failure Front::stop() {
   Failure failure;
   for (size_t i = 0; i < volumes_.count(); i++) {
     // The server has unmounted its own mounts. Remove any that it did not know of.
-    const Failure one = volumes_.take_away(i, 0);
+    const Failure one = volumes_.end_serving(i);
     if (one.failed()) failure = one;
   }
   context_.store.drop_all(StoreKind::fuse);
   context_.store.drop_all(StoreKind::open_file);
   context_.store.drop_all(StoreKind::requests);
   return failure;
+}
+
+void Front::check_mounts() {
+  const auto mounts = read_mounts();
+  for (size_t i = 0; mounts.ok() && i < volumes_.count(); i++) {
+    const auto serves = [&](const MountInfo& mount) {
+      return mount.point == volumes_.dir(i) && mount.type == "fuse.holdfast";
+    };
+    if (std::ranges::none_of(mounts.value, serves)) server_->unmounted(uint8_t(i));
+  }
 }
 
 int64_t Front::change_p99_ns() const {

@@ -26,8 +26,8 @@ class Front {
    */
   Failure serve(Log& log, Marks* marks = nullptr);
   /**
-   * Unmounts the directories, ends the server and drops the kept descriptors. The tree stays
-   * usable.
+   * Unmounts the directories, ends the server and drops the kept descriptors. The guards stay,
+   * and the tree stays usable.
    */
   Failure stop();
   /** May be called from any thread. */
@@ -43,11 +43,14 @@ class Front {
   /** Returns how many requests the kernel has made. May be called from any thread. */
   uint64_t requests() const;
   /**
-   * Returns true if somebody unmounted a directory. What was written there since then has bypassed
-   * this server.
+   * Returns true if somebody unmounted a directory. If its guard was removed too, writes may have
+   * bypassed this server.
    */
   bool bypassed() const { return server_ && server_->status().mounts_gone != 0; }
-  /** Valid only while the directories are served. */
+  // The following are valid only while the directories are served.
+  /** Reports a mount that was detached while it was busy, which the kernel does not do. */
+  void check_mounts();
+  Server& server() { return *server_; }
   Locks& locks() { return server_->locks(); }
 
  private:

@@ -11,6 +11,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string_view>
 
 #include "common/clock.h"
@@ -111,7 +112,22 @@ struct Namespace {
     });
   }
   const MountInfo* way_to(const Place& place) const;
+  std::set<std::string> paths_to(const Place& place) const;
 };
+
+/** Returns the paths under which the plain directory is writable. */
+std::set<std::string> Namespace::paths_to(const Place& place) const {
+  std::set<std::string> paths;
+  for (const MountInfo& mount : mounts) {
+    if (!place.is_on(mount) || mount.read_only || !is_below(place.path, mount.root)) continue;
+    const std::string path = join(mount.point, rest_of(place.path, mount.root));
+    const auto covers = [&](const MountInfo& other) {
+      return other.parent == mount.id && is_below(path, other.point);
+    };
+    if (std::ranges::none_of(mounts, covers)) paths.insert(path);
+  }
+  return paths;
+}
 
 /** Returns a mount of the directory, or of a part of it, that the mirror's mount does not cover. */
 const MountInfo* Namespace::way_to(const Place& place) const {
@@ -162,6 +178,7 @@ class Search {
     own.mounts = relevant(std::move(own.mounts), places_);
   }
   std::vector<Holder> run();
+  Exposure exposure();
 
  private:
   static std::string program_of(const std::string& process);
@@ -319,7 +336,24 @@ std::vector<Holder> Search::run() {
   return std::move(all_);
 }
 
+Exposure Search::exposure() {
+  const std::vector<Holder> all = run();
+  const bool incomplete = boot_ns() > until_ns_ || all.size() >= max_holders;
+  if (incomplete || std::ranges::count(all, Hold::writes, &Holder::how) > 0) return Exposure::open;
+  for (const Place& place : places_) {
+    // The source of a bind mount stays visible on the server. Nothing uses that path by accident.
+    const auto sources = spaces_[own_space_].paths_to(place);
+    for (const auto& [id, space] : spaces_)
+      if (!std::ranges::includes(sources, space.paths_to(place))) return Exposure::possible;
+  }
+  return all.empty() ? Exposure::none : Exposure::possible;
+}
+
 }  // namespace
+
+Exposure find_exposure(const std::vector<std::string>& dirs, int64_t limit_ms) {
+  return Search(dirs, limit_ms).exposure();
+}
 
 std::vector<Holder> find_holders(const std::vector<std::string>& dirs, int64_t limit_ms) {
   return Search(dirs, limit_ms).run();

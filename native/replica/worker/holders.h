@@ -37,6 +37,18 @@ struct Holder {
  */
 std::vector<Holder> find_holders(const std::vector<std::string>& dirs, int64_t limit_ms);
 
+enum class Exposure {
+  none,      // nothing can write past the engine
+  possible,  // something could open a file past it
+  open,      // something has a file open or mapped for writing, or the search was incomplete
+};
+
+/**
+ * Sums up the holders of guarded directories. It also counts mount namespaces which see a folder
+ * above a directory, but have not received its guard.
+ */
+Exposure find_exposure(const std::vector<std::string>& dirs, int64_t limit_ms);
+
 const char* name_of(Hold how);
 
 }  // namespace holdfast::replica

@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "replica/worker/copy_mark.h"
+#include "replica/worker/guard.h"
 #include "replica/worker/holder.h"
 #include "replica/worker/holders.h"
 #include "replica/worker/worker.h"
@@ -25,6 +26,11 @@
  * a space and a sentence. No engine may be running for that copy. With --force, checks as for a
  * primary that is opened by force and therefore accepts what is there (copy_mark.h). With --probe,
  * also probes the file systems of new directories, which changes their ctime.
+ *
+ * holdfast-replica --guard STATE DIR...
+ *
+ * Makes the directories of that copy read-only (guard.h), and answers as --look does. No engine may
+ * be running for the copy.
  *
  * holdfast-replica --holders DIR...
  *
@@ -67,6 +73,17 @@ int start_holder(const Options& options) {
   return run_holder(options, std::move(listener.value), std::move(shared.value), Fd(), Fd());
 }
 
+int answer(const Failure& failure) {
+  if (!failure.failed()) return 0;
+  printf("%s %s\n", failure.code.c_str(), failure.text.c_str());
+  return 3;
+}
+
+int guard(int count, char** arguments) {
+  if (count < 4) return 2;
+  return answer(guard_directories(arguments[2], {arguments + 3, arguments + count}));
+}
+
 int look(int count, char** arguments) {
   bool force = false;
   bool probe = false;
@@ -81,10 +98,7 @@ int look(int count, char** arguments) {
       dirs.push_back(word);
   }
   if (count < 3 || dirs.empty()) return 2;
-  const Failure failure = look_at_directories(arguments[2], dirs, force, probe);
-  if (!failure.failed()) return 0;
-  printf("%s %s\n", failure.code.c_str(), failure.text.c_str());
-  return 3;
+  return answer(look_at_directories(arguments[2], dirs, force, probe));
 }
 
 int print_holders(int count, char** arguments) {
@@ -110,6 +124,7 @@ void close_on_exec() {
 int main(int count, char** arguments) {
   if (count > 1 && strcmp(arguments[1], "--look") == 0) return look(count, arguments);
   if (count > 1 && strcmp(arguments[1], "--holders") == 0) return print_holders(count, arguments);
+  if (count > 1 && strcmp(arguments[1], "--guard") == 0) return guard(count, arguments);
   Options options;
   const std::string wrong = parse_options(count, arguments, options);
   if (!wrong.empty()) {

@@ -32,4 +32,20 @@ Failure check_super(const SuperState& state, const OpenLine& line, bool resume) 
   return {};
 }
 
+const char* name_of(DiskState state) {
+  switch (state) {
+    case DiskState::none:
+      return "none";
+    case DiskState::in_sync:
+      return "in_sync";
+    case DiskState::outdated:
+      return "outdated";
+    case DiskState::failed:
+      return "failed";
+    case DiskState::inconsistent:
+      return "inconsistent";
+  }
+  return "unknown";
+}
+
 }  // namespace holdfast::replica

@@ -16,4 +16,7 @@ Failure check_super(const SuperState& state, const OpenLine& line, bool resume);
 /** Checks only the set and the epoch, and accepts a copy in any state. */
 Failure check_set(const SuperState& state, const OpenLine& line, bool resume);
 
+/** Returns the name of a state in `status`. */
+const char* name_of(DiskState state);
+
 }  // namespace holdfast::replica

@@ -1,7 +1,9 @@
 #include "replica/worker/mounts.h"
 
 #include <fcntl.h>
+#include <sched.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 
 // Before glibc 2.36, this header compiles only after sys/mount.h.
@@ -11,6 +13,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <ctime>
+#include <thread>
 
 #include "common/clock.h"
 
@@ -70,6 +73,42 @@ bool parse_mount(const std::string& line, MountInfo& out) {
   return true;
 }
 
+constexpr int directory_flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC;
+
+/** Returns the id of the mount through which a descriptor was opened, or -1. */
+int mount_id(int fd) {
+  struct statx now {};
+  return statx(fd, "", AT_EMPTY_PATH, STATX_MNT_ID, &now) == 0 ? int(now.stx_mnt_id) : -1;
+}
+
+/** Opens a covered directory by its handle, if its parent is on the covered mount. */
+Fd open_through_parent(const std::string& path) {
+  const auto top = mount_at(path);
+  const Fd parent(open(path.substr(0, path.rfind('/') + 1).c_str(), directory_flags));
+  if (!top || mount_id(parent.get()) != top->parent) return {};
+  alignas(file_handle) uint8_t memory[sizeof(file_handle) + MAX_HANDLE_SZ];
+  auto* handle = reinterpret_cast<file_handle*>(memory);
+  handle->handle_bytes = MAX_HANDLE_SZ;
+  int unused = 0;
+  if (name_to_handle_at(AT_FDCWD, path.c_str(), handle, &unused, 0) != 0) return {};
+  return Fd(open_by_handle_at(parent.get(), handle, directory_flags));
+}
+
+/** Moves this thread to a mount namespace of its own, and uncovers the directory only there. */
+Result<Fd> open_in_private(const std::string& path) {
+  if (unshare(CLONE_NEWNS) != 0) return Result<Fd>::failure(errno, "unshare");
+  if (mount("", "/", nullptr, MS_REC | MS_PRIVATE, nullptr) != 0)
+    return Result<Fd>::failure(errno, "mount");
+  if (umount2(path.c_str(), UMOUNT_NOFOLLOW | MNT_DETACH) != 0)
+    return Result<Fd>::failure(errno, "umount");
+  // The clone keeps the mounts inside the directory when the namespace ends.
+  constexpr unsigned whole = OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE;
+  const Fd tree(call(SYS_open_tree, AT_FDCWD, path.c_str(), whole));
+  if (!tree.valid()) return Result<Fd>::failure(errno, "open_tree");
+  Fd root(openat(tree.get(), ".", directory_flags));
+  return root.valid() ? Result<Fd>::success(std::move(root)) : Result<Fd>::failure(errno, "open");
+}
+
 }  // namespace
 
 Result<std::vector<MountInfo>> read_mounts(const std::string& path) {
@@ -99,7 +138,13 @@ std::optional<MountInfo> mount_at(const std::string& path) {
   return std::nullopt;
 }
 
-int mount_read_only(const std::string& path) {
+Result<Fd> open_covered(const std::string& path) {
+  auto opened = Result<Fd>::success(open_through_parent(path));
+  if (!opened.value.valid()) std::thread([&] { opened = open_in_private(path); }).join();
+  return opened;
+}
+
+int mount_read_only(const std::string& path, const std::function<int(int id)>& note) {
   Fd tree(call(SYS_open_tree, AT_FDCWD, path.c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC));
   if (!tree.valid()) return errno;
   mount_attr attributes{};
@@ -108,6 +153,8 @@ int mount_read_only(const std::string& path) {
   attributes.propagation = MS_PRIVATE;
   if (call(SYS_mount_setattr, tree.get(), "", AT_EMPTY_PATH, &attributes, sizeof attributes) != 0)
     return errno;
+  const int id = mount_id(tree.get());
+  if (const int error = id < 0 ? errno : note(id); error != 0) return error;
   if (call(SYS_move_mount, tree.get(), "", AT_FDCWD, path.c_str(), MOVE_MOUNT_F_EMPTY_PATH) != 0)
     return errno;
   return 0;

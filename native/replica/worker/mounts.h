@@ -1,4 +1,5 @@
 #pragma once
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -34,10 +35,17 @@ std::optional<MountInfo> mount_at(const std::string& path);
 
 /**
  * Mounts the directory over itself in one step, read-only: the copy of the mount is made read-only
- * before it is attached. Descriptors that were opened earlier can still write. Returns 0 or errno.
- * Needs kernel 5.12.
+ * before it is attached. Descriptors that were opened earlier can still write. Returns 0 or errno,
+ * as does `note`, which gets the id of the mount before it is attached. Needs kernel 5.12.
  */
-int mount_read_only(const std::string& path);
+int mount_read_only(const std::string& path, const std::function<int(int id)>& note);
+
+/**
+ * Opens the directory that such a mount covers, without uncovering it. If the directory is itself a
+ * mount point, /proc shows the paths of this descriptor, and of those opened through it, from
+ * there.
+ */
+Result<Fd> open_covered(const std::string& path);
 
 /**
  * Unmounts the topmost mount. While that is busy, tries again for `wait_ms`. Then detaches it and

@@ -88,6 +88,43 @@ void Rejoiner::own_marks() {
   add(marked.value);
 }
 
+void Rejoiner::doubt(const Marked& marked) {
+  const std::lock_guard lock(doubts_mutex_);
+  doubts_.marks.insert(marked.marks.begin(), marked.marks.end());
+  doubts_.everything = doubts_.everything || marked.everything;
+  doubts_.taken = false;
+}
+
+bool Rejoiner::has_doubts() const {
+  const std::lock_guard lock(doubts_mutex_);
+  return doubts_.everything || !doubts_.marks.empty();
+}
+
+bool Rejoiner::settle_doubts(Link& link) const {
+  if (!has_doubts()) return true;
+  std::unique_lock lock(doubts_mutex_);
+  const bool taken = doubts_.taken;
+  lock.unlock();
+  // The next greeting announces the resync.
+  if (!taken && link.status().in_sync && has_doubts()) link.cut(0);
+  return false;
+}
+
+void Rejoiner::take_doubts() {
+  const std::lock_guard lock(doubts_mutex_);
+  Marked marked;
+  marked.marks.assign(doubts_.marks.begin(), doubts_.marks.end());
+  marked.everything = doubts_.everything;
+  add(marked);
+  doubts_.taken = true;
+}
+
+void Rejoiner::clear() {
+  dirty_.clear();
+  const std::lock_guard lock(doubts_mutex_);
+  if (doubts_.taken) doubts_ = {};
+}
+
 void Rejoiner::first_copy() {
   for (FileId root = 1; root <= volumes_; root++) {
     dirty_.touch_inode(root);

@@ -1,6 +1,8 @@
 #pragma once
 #include <atomic>
 #include <memory>
+#include <mutex>
+#include <set>
 #include <string>
 
 #include "replica/resync/dirty.h"
@@ -49,6 +51,11 @@ class Rejoiner final : public Rejoining {
   }
   /** Makes resyncs possible. Call it once the directories are served. */
   void attach(Link& link, Locks& locks);
+  /** Notes files that were changed without a record. They count until a resync has compared them.
+   */
+  void doubt(const Marked& marked);
+  /** Begins that resync if the copy counts as in sync. Returns true if no doubts are left. */
+  bool settle_doubts(Link& link) const;
   /** Durably saves what is dirty, for the next process. Returns 0 or errno. */
   int save();
   /**
@@ -64,7 +71,9 @@ class Rejoiner final : public Rejoining {
   void own_marks() override;
   void compare_all() override { dirty_.compare_all(); }
   void first_copy() override;
-  void clear() override { dirty_.clear(); }
+  bool has_doubts() const override;
+  void take_doubts() override;
+  void clear() override;
   void follows(bool peer) override;
   bool nothing_dirty() const override { return dirty_.empty(); }
   bool known() const override { return !dirty_.totals().everything; }
@@ -92,6 +101,12 @@ class Rejoiner final : public Rejoining {
   uint32_t copy_ = 0;
   std::atomic<bool> saved_counts_{false};
   Dirty dirty_;
+  struct Doubts {
+    std::set<Mark> marks;
+    bool everything = false;
+    bool taken = false;  // all of them are part of the present resync
+  } doubts_;
+  mutable std::mutex doubts_mutex_;
   std::unique_ptr<Stream> stream_;
   std::unique_ptr<Resync> resync_;
   std::atomic<const Resync*> shown_{nullptr};

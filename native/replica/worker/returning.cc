@@ -1,24 +1,31 @@
 #include "replica/worker/returning.h"
 
+#include <algorithm>
 #include <cerrno>
 
 #include "replica/wire/faults.h"
 
 namespace holdfast::replica {
 
-Failure Returning::find_changes(Tree& tree, Ids& ids) {
-  if (context_.resume) return {};
+Failure Returning::find_changes() {
+  const bool unguarded = context_.resume && !volumes_.all_guarded();
   if (Failure failure = volumes_.protect(); failure.failed()) return failure;
+  if (context_.resume) {
+    // The application is waiting, so this search runs beside it.
+    if (const auto since = bypass_.noted()) bypass_.missed(*since);
+    if (unguarded) bypass_.missed(read_attendance(line_.state).value.wall_ns);
+  }
   if (protected_) return {};
-  search(tree, ids);
+  bypass_.look();
+  search();
   // The probe comes second, because the search would take it for somebody else's change.
   for (size_t i = 0; i < volumes_.count(); i++)
-    if (Failure failure = volumes_.probe(i, tree.root_fd(uint8_t(i))); failure.failed())
+    if (Failure failure = volumes_.probe(i, tree_.root_fd(uint8_t(i))); failure.failed())
       return failure;
   return {};
 }
 
-void Returning::search(Tree& tree, Ids& ids) {
+void Returning::search() {
   const Faults* planted = planted_faults();
   if (planted != nullptr && planted->changes_unseen) return;
   const auto note = read_attendance(line_.state);
@@ -31,14 +38,23 @@ void Returning::search(Tree& tree, Ids& ids) {
     return;
   }
   const Moment now = Moment::now();
-  changes_ = find_foreign_changes(
-      tree, ids, [&](size_t volume) { return changed_since(note.value, now, volume); });
+  const int64_t exposed = bypass_.noted().value_or(INT64_MAX);
+  take(find_foreign_changes(tree_, ids_, [&](size_t volume) {
+    return std::min(exposed, changed_since(note.value, now, volume));
+  }));
+}
+
+void Returning::take(const ForeignChanges& changes) {
+  changes_ = changes;
+  forget_moved_files(tree_, ids_, changes_);
 }
 
 Failure Returning::keep_changes(Lsn lsn) {
   if (!changes_.any()) return {};
   const int error = save_foreign_changes(line_.state, changes_, lsn);
   if (error != 0) return Failure::of(error, "the marks in " + line_.state);
+  // The watch reports what it finds itself.
+  if (begun_) return {};
   context_.events.event("changed_meanwhile",
                         {{"files", changes_.files},
                          {"folders", changes_.folders},
@@ -48,20 +64,32 @@ Failure Returning::keep_changes(Lsn lsn) {
 }
 
 Failure Returning::begin() {
+  begun_ = true;
   const int error = attendance_.begin(line_.state, protected_);
   return error == 0 ? Failure{} : Failure::of(error, volumes_.state_path("attended"));
 }
 
-void Returning::leave(const Tree& tree) {
-  std::vector<int> roots;
-  for (size_t i = 0; i < tree.volumes(); i++) roots.push_back(tree.root_fd(uint8_t(i)));
-  attendance_.leave(roots);
+void Returning::status(Line& line) const {
+  if (!begun_) return;
+  bypass_.status(line);
+  std::string roots;
+  for (size_t i = 0; i < tree_.volumes(); i++)
+    roots += (i == 0 ? "" : ",") + std::to_string(tree_.root_fd(uint8_t(i)));
+  line.add("root_fds", roots);
 }
 
-void Returning::left() {
+Failure Returning::leave(Leaving how) {
+  std::vector<int> roots;
+  for (size_t i = 0; i < tree_.volumes(); i++) roots.push_back(tree_.root_fd(uint8_t(i)));
+  attendance_.leave(roots);
   // If this fails, the time of the last note counts, as after a crash.
   if (const int error = attendance_.end(); error != 0)
     context_.events.warning("when the directories were left cannot be noted", error);
+  else
+    bypass_.finish();
+  const Failure failure = volumes_.leave(how);
+  volumes_.forget();
+  return failure;
 }
 
 }  // namespace holdfast::replica

@@ -58,7 +58,7 @@ bool known_key(std::string_view key) {
       "peer",    "listen",  "cert",       "key",      "ca",          "async",
       "ack",     "ring",    "journal",    "skip",     "sendtimeout", "locktimeout",
       "threads", "tocheck", "resyncrate", "fullsync", "discard",     "force",
-      "marks",   "distant", "decided",    "from",     "context"};
+      "marks",   "distant", "decided",    "from",     "context",     "watch"};
   for (const auto& known : keys)
     if (key == known) return true;
   return false;
@@ -165,6 +165,7 @@ Failure parse_open(const Request& request, OpenLine& out) {
       read_choice(request, "discard", "0", "1", out.discard),
       read_choice(request, "force", "0", "1", out.force),
       read_choice(request, "decided", "0", "1", out.decided),
+      read_choice(request, "watch", "0", "1", out.watch),
       read_choice(request, "async", "none", "second", out.async_second),
       read_choice(request, "ack", "fsync", "strict", out.strict),
       check_paths(out),

@@ -28,6 +28,14 @@ struct Failure {
 
 enum class RoleKind : uint32_t { none = 0, prim = 1, second = 2, mount = 3 };
 
+/** How a role leaves its directories. */
+enum class Leaving {
+  plain,         // the module stops
+  guarded,       // they stay read-only (guard.h)
+  to_next_role,  // the same, and this process opens another role at once
+  as_found,      // the role could not be opened
+};
+
 inline constexpr size_t max_distant = 4;
 
 /** The values of an `open` line. */
@@ -53,6 +61,7 @@ struct OpenLine {
   bool discard = false;       // second: roll back what was acknowledged alone (loser of a fork)
   bool force = false;         // prim: even if the copy failed, is outdated or is in a resync
   bool decided = false;  // prim: only `alone` lets it go on without the peer, even if that failed
+  bool watch = false;    // look out for writes that bypass the engine (bypass.h)
   std::vector<std::string> contexts;  // for SELinux: none, or one for each of `dirs`, maybe empty
   std::vector<std::string> skip;
   std::vector<std::string> tocheck;  // paths that must exist, such as one on a separate mount
@@ -83,11 +92,8 @@ class Role {
   virtual ~Role() = default;
   /** Takes the role. If this fails, the caller must call `close`, which undoes what was done. */
   virtual Failure open() = 0;
-  /**
-   * Ends the role in an orderly way. Even if this fails, the role is gone. `follows` means that
-   * another role is opened at once, and that the directories stay protected until then.
-   */
-  virtual Failure close(bool follows) = 0;
+  /** Ends the role in an orderly way. Even if this fails, the role is gone. */
+  virtual Failure close(Leaving how) = 0;
   /** May be called from any thread, even while `open` or `close` is running. */
   virtual void status(Line& line) const = 0;
   virtual Failure alone(uint64_t epoch);

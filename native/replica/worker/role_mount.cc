@@ -16,10 +16,11 @@ class MountRole final : public Role {
     return front_.serve(log_);
   }
 
-  Failure close(bool) override {
+  Failure close(Leaving) override {
     const Failure failure = front_.stop();
+    const Failure left = front_.volumes().leave(Leaving::plain);
     front_.volumes().forget();
-    return failure;
+    return failure.failed() ? failure : left;
   }
 
   void status(Line& line) const override {

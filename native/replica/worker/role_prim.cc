@@ -39,17 +39,18 @@ class PrimRole final : public Role {
       : context_(context),
         line_(line),
         front_(context_, line_),
-        returning_(context_, line_, front_.volumes()),
+        returning_(context_, line_, front_.volumes(), front_.tree(), front_.ids()),
         distant_(line_, front_, context_.events) {}
   ~PrimRole() override {
     // Their threads call each other, so all of them end first.
+    returning_.bypass().stop();
     distant_.stop(0);
     if (link_) link_->stop(0);
     if (marks_) marks_->stop();
   }
 
   Failure open() override;
-  Failure close(bool follows) override;
+  Failure close(Leaving how) override;
   void status(Line& line) const override;
   Failure alone(uint64_t epoch) override;
   Failure joined(uint64_t epoch) override;
@@ -337,7 +338,7 @@ Failure PrimRole::start_link() {
   options.decided = line_.decided;
   link_ = std::make_unique<Link>(*ring_, super_, context_.events, planted_faults());
   comparison_ =
-      std::make_unique<Comparison>(front_.tree(), front_.ids(), *link_, context_.events,
+      std::make_unique<Comparison>(front_.tree(), front_.ids(), *link_, context_.events, line_.dirs,
                                    Comparison::Sources{[this] { return link_->connection(); },
                                                        [this] { return front_.requests(); }});
   options.differs = [this](std::span<const uint8_t> body) { comparison_->found(body); };
@@ -385,8 +386,7 @@ Failure PrimRole::open() {
   returning_.look_at_mounts();
   if (Failure failure = front_.open_files(); failure.failed()) return failure;
   if (Failure failure = check(); failure.failed()) return failure;
-  if (Failure failure = returning_.find_changes(front_.tree(), front_.ids()); failure.failed())
-    return failure;
+  if (Failure failure = returning_.find_changes(); failure.failed()) return failure;
   if (Failure failure = begin_history(); failure.failed()) return failure;
   if (Failure failure = returning_.begin(); failure.failed()) return failure;
   reserve_.start(front_.tree());
@@ -396,14 +396,15 @@ Failure PrimRole::open() {
   rejoiner_->attach(*link_, front_.locks());
   link_->serving();
   distant_.attach(front_.locks());
+  returning_.bypass().start(distant_.bypass_hooks(front_, *rejoiner_, *link_));
   context_.events.event("role", {{"role", "prim"}, {"epoch", super_.state().epoch}});
   return {};
 }
 
-Failure PrimRole::close(bool) {
+Failure PrimRole::close(Leaving how) {
   if (comparison_) comparison_->stop();
   reserve_.stop();
-  returning_.leave(front_.tree());
+  returning_.bypass().stop();
   Failure failure = front_.stop();
   linked_ = nullptr;
   // Without a connection there is nothing to wait for.
@@ -416,9 +417,8 @@ Failure PrimRole::close(bool) {
   if (ring_ && link_ && super_.state().role == uint32_t(RoleKind::prim)) {
     if (const Failure end = save_end(); end.failed()) failure = end;
   }
-  returning_.left();
-  front_.volumes().forget();
-  return failure;
+  const Failure left = returning_.leave(how);
+  return failure.failed() ? failure : left;
 }
 
 /** Saves the superblock of an orderly stop, and what the peer lacks then. */
@@ -469,6 +469,7 @@ Failure PrimRole::verify() {
 void PrimRole::status(Line& line) const {
   line.add("role", "prim");
   front_.status(line);
+  returning_.status(line);
   const Link* link = linked_.load();
   if (link == nullptr) return;
   comparison_->status(line);

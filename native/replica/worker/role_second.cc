@@ -21,26 +21,9 @@ namespace holdfast::replica {
 
 namespace {
 
-constexpr int unmount_wait_ms = 2000;
 constexpr size_t max_open_files = 4096;
 // A copy that had no room is opened again after the first pause, which then doubles each time.
 constexpr std::chrono::seconds look_each{1}, first_pause{2}, longest_pause{60};
-
-const char* name_of(DiskState state) {
-  switch (state) {
-    case DiskState::none:
-      return "none";
-    case DiskState::in_sync:
-      return "in_sync";
-    case DiskState::outdated:
-      return "outdated";
-    case DiskState::failed:
-      return "failed";
-    case DiskState::inconsistent:
-      return "inconsistent";
-  }
-  return "unknown";
-}
 
 bool lacks_room(const Failure& failure) {
   return failure.code == "ENOSPC" || failure.code == "EDQUOT";
@@ -52,8 +35,8 @@ class SecondRole final : public Role {
       : context_(context),
         line_(line),
         volumes_(context_, line_),
-        returning_(context_, line_, volumes_),
         tree_(ids_, max_open_files),
+        returning_(context_, line_, volumes_, tree_, ids_),
         listen_(line.addresses.listen) {}
   ~SecondRole() override {
     stop_looking();
@@ -61,7 +44,7 @@ class SecondRole final : public Role {
   }
 
   Failure open() override;
-  Failure close(bool follows) override;
+  Failure close(Leaving how) override;
   void status(Line& line) const override;
   Failure readdress(const Addresses& addresses) override;
   Failure cut(uint32_t ms) override {
@@ -79,16 +62,17 @@ class SecondRole final : public Role {
   Failure stop_receiving();
   void look_for_room();
   void stop_looking();
-  void begin_again();
+  bool begin_again(const ForeignChanges* changes = nullptr);
+  bool compare(const ForeignChanges& changes);
   void wait_for_room(const Failure& failure);
   void show(Line& line) const;
 
   RoleContext context_;
   const OpenLine line_;
   Volumes volumes_;
-  Returning returning_;
   Ids ids_;
   Tree tree_;
+  Returning returning_;
   std::string listen_;  // changed with mutex_ held, and never while beginning_
   Super super_;
   bool fresh_ = false;
@@ -200,7 +184,6 @@ Failure SecondRole::begin_history() {
  * in the journal, that one is completed first.
  */
 Failure SecondRole::take_changes() {
-  if (Failure failure = returning_.find_changes(tree_, ids_); failure.failed()) return failure;
   if (returning_.found() && super_.state().state == DiskState::inconsistent) {
     const auto ended = resync_ended(super_, volumes_.state_path("journal"), line_.journal);
     if (!ended.ok()) return Failure::of(ended.error, volumes_.state_path("journal"));
@@ -327,6 +310,7 @@ Failure SecondRole::open() {
   returning_.look_at_mounts();
   tree_.protection().note_in(line_.state);
   if (Failure failure = volumes_.open(tree_); failure.failed()) return failure;
+  if (Failure failure = returning_.find_changes(); failure.failed()) return failure;
   if (Failure failure = take_changes(); failure.failed()) return failure;
   // A copy that has no room to begin is opened anyway, and begins when there is some. If the copy
   // is new, the operator gets the error at once.
@@ -336,14 +320,14 @@ Failure SecondRole::open() {
   };
   Failure begun = begin_history();
   if (refused(begun)) return begun;
-  // When a worker resumes, they are mounted already, unless somebody has unmounted them.
-  if (Failure failure = volumes_.protect(); failure.failed()) return failure;
   if (Failure failure = returning_.begin(); failure.failed()) return failure;
   reserve_.start(tree_);
   if (!begun.failed()) begun = start_receiving();
   if (refused(begun)) return begun;
   if (begun.failed()) wait_for_room(begun);
   looking_ = std::thread([this] { look_for_room(); });
+  returning_.bypass().start(
+      {[this](const auto& changes, const auto&) { return compare(changes); }});
   context_.events.event("role", {{"role", "second"}, {"epoch", super_.state().epoch}});
   return {};
 }
@@ -379,13 +363,15 @@ void SecondRole::look_for_room() {
   std::unique_lock lock(mutex_);
   const auto closing = [this] { return closing_; };
   while (!wake_.wait_for(lock, look_each, closing)) {
+    if (beginning_) continue;
     if (receiving_ && !receiver_->short_of_room()) {
       if (receiver_->status().state == DiskState::in_sync) pause = first_pause;
       continue;
     }
     if (wake_.wait_for(lock, pause, closing)) return;
     pause = std::min(2 * pause, longest_pause);
-    beginning_ = true;
+    if (beginning_) continue;
+    beginning_ = waiting_ = true;
     lock.unlock();
     begin_again();
     lock.lock();
@@ -393,16 +379,33 @@ void SecondRole::look_for_room() {
   }
 }
 
-/** Does what `open` does, for directories that are mounted already. */
-void SecondRole::begin_again() {
+/** Has files compared that others have changed. A resync that is under way may end first. */
+bool SecondRole::compare(const ForeignChanges& changes) {
+  std::unique_lock lock(mutex_);
+  if (beginning_ || !receiving_) return false;
+  if (const auto now = receiver_->status(); now.state == DiskState::inconsistent && !now.failed)
+    return false;
+  beginning_ = true;
+  lock.unlock();
+  const bool saved = begin_again(&changes);
+  lock.lock();
+  beginning_ = false;
+  return saved;
+}
+
+/** Does what `open` does, for directories that are mounted already. Returns true if it succeeds. */
+bool SecondRole::begin_again(const ForeignChanges* changes) {
   (void)stop_receiving();
   receiver_.reset();
   applying_.reset();
   files_.reset();
   fresh_ = was_primary_ = marks_lost_ = foreign_ = changed_ = false;
-  Failure failure = begin_history();
+  if (changes != nullptr) returning_.take(*changes);
+  Failure failure = changes != nullptr ? take_changes() : Failure{};
+  if (!failure.failed()) failure = begin_history();
   if (!failure.failed()) failure = start_receiving();
   if (failure.failed()) wait_for_room(failure);
+  return !failure.failed();
 }
 
 void SecondRole::wait_for_room(const Failure& failure) {
@@ -412,6 +415,7 @@ void SecondRole::wait_for_room(const Failure& failure) {
 }
 
 void SecondRole::stop_looking() {
+  returning_.bypass().stop();
   {
     const std::lock_guard lock(mutex_);
     closing_ = true;
@@ -420,11 +424,11 @@ void SecondRole::stop_looking() {
   if (looking_.joinable()) looking_.join();
 }
 
-Failure SecondRole::close(bool follows) {
+Failure SecondRole::close(Leaving how) {
   stop_looking();
   reserve_.stop();
   Failure failure = stop_receiving();
-  if (follows && !failure.failed()) {
+  if (how == Leaving::to_next_role && !failure.failed() && !returning_.bypass().exposed()) {
     returning_.hand_over();
     volumes_.hand_over();
     return {};
@@ -432,22 +436,18 @@ Failure SecondRole::close(bool follows) {
   if (const int error = tree_.protection().restore(tree_, ids_); error != 0) {
     context_.events.warning("append-only and immutable files have not got these flags back", error);
   }
-  returning_.leave(tree_);
-  for (size_t i = 0; i < volumes_.count(); i++) {
-    const Failure one = volumes_.take_away(i, unmount_wait_ms);
-    if (one.failed()) failure = one;
-  }
-  returning_.left();
-  volumes_.forget();
-  return failure;
+  const Failure left = returning_.leave(how);
+  return failure.failed() ? failure : left;
 }
 
 void SecondRole::status(Line& line) const {
   line.add("role", "second").add("files", ids_.count());
+  returning_.status(line);
   const std::lock_guard lock(mutex_);
   if (!beginning_ && !waiting_) return show(line);
   // It is beginning again, which may take as long as applying its journal, or waits to do so.
-  line.add("peer", "lost").add("failed", uint64_t(1)).add("state", name_of(DiskState::failed));
+  line.add("peer", "lost");
+  if (waiting_) line.add("failed", uint64_t(1)).add("state", name_of(DiskState::failed));
 }
 
 void SecondRole::show(Line& line) const {

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <climits>
 #include <cstdlib>
@@ -17,23 +18,7 @@ namespace holdfast::replica {
 
 namespace {
 
-std::string read_small(const std::string& path) {
-  Fd fd(open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  char buffer[256];
-  const ssize_t size = fd.valid() ? read(fd.get(), buffer, sizeof buffer) : -1;
-  return size <= 0 ? std::string() : std::string(buffer, size_t(size));
-}
-
-/** Returns the id of this boot. Mount ids are meaningful only until the next one. */
-std::string boot_id() {
-  std::string id = read_small("/proc/sys/kernel/random/boot_id");
-  while (!id.empty() && id.back() == '\n') id.pop_back();
-  return id;
-}
-
-std::string marker_name(size_t volume) {
-  return "mounted" + std::to_string(volume);
-}
+constexpr int unmount_wait_ms = 2000;
 
 }  // namespace
 
@@ -54,78 +39,80 @@ Failure Volumes::lock_state() {
   return Failure::of(error, "state=" + line_.state);
 }
 
-int Volumes::remembered(size_t volume) const {
-  const std::string text = read_small(state_path(marker_name(volume).c_str()));
-  const std::string boot = boot_id();
-  if (boot.empty() || !text.starts_with(boot + " ")) return 0;
-  return atoi(text.c_str() + boot.size() + 1);
-}
-
-bool Volumes::mounted(size_t volume) const {
-  const int id = remembered(volume);
-  const auto mount = mount_at(dir(volume));
-  if (id == 0 || !mount.has_value() || mount->id != id) return false;
-  // The kernel reuses the id of a mount that is gone, perhaps for one of an administrator's.
-  return mount->type == "fuse.holdfast" || mount->read_only;
-}
-
-bool Volumes::all_mounted() const {
+bool Volumes::all_guarded() const {
   for (size_t i = 0; i < count(); i++)
-    if (!mounted(i)) return false;
+    if (!guard(i).look().guarded) return false;
   return true;
 }
 
-bool Volumes::only_protected(size_t volume) const {
-  const auto mount = mount_at(dir(volume));
-  return mount && mount->type != "fuse.holdfast" && mounted(volume);
+bool Volumes::handed_over() const {
+  return context_.store.get(StoreKind::directory, 0).valid() && all_guarded();
 }
 
 Failure Volumes::protect() {
   for (size_t i = 0; i < count(); i++) {
-    if (mounted(i)) continue;
-    const int error = mount_read_only(dir(i));
-    if (error != 0) return Failure::of(error, "mounting read-only over " + dir(i));
-    if (Failure failure = remember_mount(i); failure.failed()) return failure;
+    const Fd root = context_.store.get(StoreKind::directory, i);
+    if (!root.valid() || guard(i).look().guarded) continue;
+    // A call to this engine's own file system might never return.
+    const auto top = mount_at(dir(i));
+    if (top && top->type == "fuse.holdfast") continue;
+    struct stat own, there;
+    if (fstat(root.get(), &own) != 0 || stat(dir(i).c_str(), &there) != 0)
+      return Failure::of(errno, "dir=" + dir(i));
+    if (own.st_dev != there.st_dev || own.st_ino != there.st_ino) return other_directory(dir(i));
+    if (Failure failure = guard(i).raise(); failure.failed()) return failure;
   }
   return {};
 }
 
-Failure Volumes::remember_mount(size_t volume) {
-  const auto mount = mount_at(dir(volume));
-  if (!mount) return Failure::of(ENOENT, "the mount at " + dir(volume));
-  const std::string path = state_path(marker_name(volume).c_str());
-  Fd fd(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-  const std::string text = boot_id() + " " + std::to_string(mount->id) + "\n";
-  if (!fd.valid() || write(fd.get(), text.data(), text.size()) != ssize_t(text.size()))
-    return Failure::of(errno, path);
-  return {};
+void Volumes::report_detached(size_t volume) {
+  context_.events.event("warning", {{"text",
+                                     "the directory was busy: its mount is detached, "
+                                     "and who has files open in it keeps them"},
+                                    {"dir", dir(volume)}});
 }
 
-Failure Volumes::take_away(size_t volume, int wait_ms) {
-  if (!mounted(volume)) return {};
+Failure Volumes::end_serving(size_t volume) {
+  // Without the lock, the mounts are those of another engine.
+  if (!lock_.valid()) return {};
   bool lazy = false;
-  const int error = unmount(dir(volume), wait_ms, lazy);
-  if (error != 0) return Failure::of(error, "unmounting " + dir(volume));
-  unlink(state_path(marker_name(volume).c_str()).c_str());
-  if (lazy)
-    context_.events.event("warning", {{"text",
-                                       "the directory was busy: its mount is detached, "
-                                       "and who has files open in it keeps them"},
-                                      {"dir", dir(volume)}});
-  return {};
+  const Failure failure = guard(volume).end_serving(lazy);
+  if (lazy) report_detached(volume);
+  return failure;
+}
+
+Failure Volumes::leave(Leaving how) {
+  if (!lock_.valid()) return {};
+  if (how == Leaving::guarded || how == Leaving::to_next_role) return protect();
+  Failure failure;
+  for (size_t i = 0; i < count(); i++) {
+    if (how == Leaving::as_found && std::ranges::count(found_plain_, i) == 0) continue;
+    bool lazy = false;
+    if (Failure one = guard(i).lower(unmount_wait_ms, lazy); one.failed()) failure = one;
+    if (lazy) report_detached(i);
+  }
+  return failure;
 }
 
 Failure Volumes::open_one(size_t volume, Fd& out) {
   const std::string& path = dir(volume);
-  if (context_.resume || only_protected(volume)) {
+  const bool guarded = guard(volume).look().guarded;
+  if (context_.resume || guarded) {
     out = context_.store.get(StoreKind::directory, volume);
     if (out.valid()) return {};
   }
-  if (Failure failure = take_away(volume, 0); failure.failed()) return failure;
+  if (Failure failure = end_serving(volume); failure.failed()) return failure;
   constexpr int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
-  out.reset(::open(path.c_str(), flags));
+  if (guarded) {
+    auto covered = open_covered(path);
+    if (!covered.ok()) return Failure::of(covered.error, "dir=" + path + ": " + covered.call);
+    out = std::move(covered.value);
+  } else {
+    found_plain_.push_back(volume);
+    out.reset(::open(path.c_str(), flags));
+  }
   if (!out.valid() && errno == ENOTCONN) {
-    // The mount of a server that died before the mount could be noted.
+    // The mount of an older version, which died before it had noted the mount.
     bool lazy = false;
     const auto mount = mount_at(path);
     if (mount && mount->type == "fuse.holdfast" && unmount(path, 0, lazy) == 0)

@@ -4,6 +4,7 @@
 
 #include "replica/files/tree.h"
 #include "replica/state/ids.h"
+#include "replica/worker/guard.h"
 #include "replica/worker/role.h"
 
 /**
@@ -25,9 +26,9 @@ class Volumes {
 
   /**
    * Adds every directory to `tree`. If a worker resumes, or the previous role handed the directory
-   * over, uses the kept descriptor. Otherwise removes a mount that an earlier process left there,
-   * and opens the directory. Fails with VOLUME if it is not the directory that this copy was in
-   * (copy_mark.h).
+   * over, uses the kept descriptor. Otherwise removes a served mount that an earlier process left,
+   * and opens the directory, beneath its guard if it has one. Fails with VOLUME if it is not the
+   * directory that this copy was in (copy_mark.h).
    */
   Failure open(Tree& tree);
   /**
@@ -38,18 +39,20 @@ class Volumes {
   /** Returns the context for the mount. It is empty if there is none, or if SELinux is disabled. */
   std::string selinux_context(size_t volume) const;
 
-  /** Returns true if what this mirror mounted over the directory is still there. */
-  bool mounted(size_t volume) const;
-  /** Returns true if that is so for all directories. Then nobody has changed anything meanwhile. */
-  bool all_mounted() const;
-  /** Mounts each directory over itself, read-only, unless this mirror has a mount there already. */
+  /** Returns true if this mirror's file system is mounted over the directory. */
+  bool served(size_t volume) const { return guard(volume).look().served; }
+  bool all_guarded() const;
+  /** Returns true if the previous role of this process has handed the directories over. */
+  bool handed_over() const;
+  /**
+   * Gives a guard to each open directory that has none. Fails with VOLUME if its path leads
+   * elsewhere by now.
+   */
   Failure protect();
-  /** Returns true if the mount over the directory is such a read-only one. */
-  bool only_protected(size_t volume) const;
-  /** Notes in the state folder that the topmost mount at the directory is this mirror's. */
-  Failure remember_mount(size_t volume);
-  /** Unmounts it. Reports an event if it was busy and had to be detached. */
-  Failure take_away(size_t volume, int wait_ms);
+  /** Removes the served mount. Reports an event if it was busy and had to be detached. */
+  Failure end_serving(size_t volume);
+  /** Keeps or removes the guards at the end of the role. */
+  Failure leave(Leaving how);
   /** Drops the descriptors at the end of the role. */
   void forget();
   /** Leaves the descriptors and the read-only mounts to the next role of this process. */
@@ -61,11 +64,13 @@ class Volumes {
  private:
   Failure open_one(size_t volume, Fd& out);
   Failure check_mark(size_t volume, int root);
-  int remembered(size_t volume) const;
+  Guard guard(size_t volume) const { return {line_.state, volume, dir(volume)}; }
+  void report_detached(size_t volume);
 
   RoleContext& context_;
   const OpenLine& line_;
   Fd lock_;
+  std::vector<size_t> found_plain_;  // directories that had no guard when they were opened
 };
 
 }  // namespace holdfast::replica

@@ -84,9 +84,15 @@ bool lock_shared() {
 /**
  * The versions of the control socket that this engine serves, which `status` names. The agent
  * chooses among them. `status`, `watch`, `close` and `quit` work in all versions. Version 2 adds
- * `close follows=1`, and version 3 adds `readdress` and `open from=`.
+ * `close follows=1`, version 3 `readdress` and `open from=`, and version 4 `close guard=1` and
+ * `open watch=1`.
  */
-constexpr Versions control_versions{1, 3};
+constexpr Versions control_versions{1, 4};
+
+Leaving leaving_of(const Request& close) {
+  if (close.get("follows") == "1") return Leaving::to_next_role;
+  return close.get("guard") == "1" ? Leaving::guarded : Leaving::plain;
+}
 
 /** Reads what a previous worker noted: its `open` line, and perhaps a `readdress` line. */
 Failure read_noted(std::string_view noted, Request& open, OpenLine& line) {
@@ -116,7 +122,7 @@ class Worker final : public ControlHandler {
   void resume();
   Failure open_role(const Request& request, const OpenLine& line, bool resumed);
   Failure readdress(const Request& request);
-  Failure close_role(bool follows = false);
+  Failure close_role(Leaving how);
   Failure for_role(const Request& request);
   std::string status();
   void post(uint64_t client, Request request);
@@ -297,7 +303,7 @@ Failure Worker::open_role(const Request& request, const OpenLine& line, bool res
     shared_->resume_used = uint32_t(request.line.size());
   }
   const Failure failure = role->open();
-  if (failure.failed()) (void)role->close(false);
+  if (failure.failed()) (void)role->close(Leaving::as_found);
   std::lock_guard lock(role_mutex_);
   if (failure.failed()) {
     role_.reset();
@@ -331,13 +337,13 @@ Failure Worker::readdress(const Request& request) {
   return {};
 }
 
-Failure Worker::close_role(bool follows) {
+Failure Worker::close_role(Leaving how) {
   if (!role_) return {};
   {
     std::lock_guard lock(role_mutex_);
     phase_ = "closing";
   }
-  const Failure failure = role_->close(follows);
+  const Failure failure = role_->close(how);
   shared_->role = 0;
   shared_->resume_used = 0;
   std::lock_guard lock(role_mutex_);
@@ -373,9 +379,10 @@ void Worker::serve_one(Job& job) {
         role_ ? Failure::of(EBUSY, "a role is open: close it first") : parse_open(request, line);
     if (!failure.failed()) failure = open_role(request, line, false);
   } else if (request.verb == "close")
-    failure = close_role(request.get("follows") == "1");
+    failure = close_role(leaving_of(request));
   else if (request.verb == "quit") {
-    failure = close_role();
+    // A signal ends the engine, but neither the module nor its application.
+    failure = close_role(job.client == 0 ? Leaving::guarded : Leaving::plain);
     quit_ = true;
   } else
     failure = for_role(request);

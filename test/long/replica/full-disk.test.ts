@@ -155,6 +155,28 @@ except OSError as error: print(errno.errorcode[error.errno], end='')`;
     await duo.assertEqual();
   });
 
+  test('the times are equal while a failed write waits for room, too', async () => {
+    await duo.sh(duo.prim, 'truncate -s 1M hole; touch held');
+    // While a removed file is open, room may become free, so each write is tried again before it fails.
+    const failing = program(`
+      const [, fd] = ['held', 'hole'].map((name) => fs.openSync(name, 'r+'));
+      fs.unlinkSync('held');
+      fill('big');
+      fs.writeFileSync('full', '');
+      while (fs.existsSync('full')) attempt(() => fs.writeSync(fd, Buffer.alloc(65536, 1), 0, 65536, 0));
+      say(0)`);
+    await duo.sh(duo.prim, 'until [ -e full ]; do sleep 0.1; done');
+    const found = [];
+    for (let run = 1; run <= 50; run++) {
+      const from = duo.prim.events.length;
+      await duo.prim.request('verify');
+      found.push((await duo.heard(duo.prim, 'verified', {}, from))['differences']);
+    }
+    await duo.sh(duo.prim, 'rm full');
+    await failing;
+    assert.deepEqual(new Set(found), new Set(['0']));
+  });
+
   test('what was written with O_DIRECT survives a power cut without fsync', async () => {
     const { prim } = duo;
     await duo.sh(prim, 'head -c 1M /dev/zero >pages; sync pages');

@@ -49,6 +49,10 @@ export class FakeEngine implements EngineAccess {
   /** The processes that have the directories open, as `holders` finds them. */
   held: readonly Holder[] = [];
 
+  async guard(): Promise<null> {
+    return null;
+  }
+
   async holders(): Promise<readonly Holder[]> {
     return this.held;
   }

@@ -2,7 +2,8 @@
  * A long test run of an automatic mirror. Clients write to its virtual IP (pair-workloads.ts), and a
  * seed selects the faults of the servers, their processes, their networks and the witness. Each server
  * must return to its role within a time limit, every read must contain all acknowledged data exactly
- * once, and two servers must never answer at the same time (set-check.ts, append-check.ts).
+ * once, and two servers must never answer at the same time (set-check.ts, append-check.ts). A job on
+ * both servers writes to the directory whatever their roles are (role-blind-job.ts).
  *
  * Two things are not tested here. The wall clock does not jump, because the hosts of a lab share it.
  * And a power cut does not lose cached disk pages, because all hosts run on one kernel (the random
@@ -19,6 +20,7 @@ import { packageRoot } from '../../../src/version.ts';
 import { randomOf } from '../replica/prefix.ts';
 import { dir, module, Pair } from './pair-support.ts';
 import type { Workload } from './pair-workloads.ts';
+import { RoleBlindJob } from './role-blind-job.ts';
 import { twoAnswerers } from './set-check.ts';
 import { agentCommand as agent, eventually } from './support.ts';
 
@@ -85,6 +87,7 @@ class PairNemesis {
   readonly steps: string[] = [];
   readonly #pair: Pair;
   readonly #workload: Workload;
+  readonly #job = new RoleBlindJob();
   readonly #random: Random;
   readonly #say: (text: string) => void;
   /** The faults that have not been undone yet, with their servers. */
@@ -112,6 +115,11 @@ class PairNemesis {
   async clients(): Promise<void> {
     await this.#workload.begin(this.#pair);
     await this.#served();
+    await this.#startJob();
+  }
+
+  async #startJob(): Promise<void> {
+    for (const host of [this.#pair.a, this.#pair.b]) await this.#job.start(host);
   }
 
   /** Waits until one more write is acknowledged. */
@@ -189,6 +197,7 @@ class PairNemesis {
     // another agent answers then.
     const order = async (verb: 'start' | 'stop'): Promise<unknown> =>
       this.#pair.cluster.client(host).command(module, verb);
+    this.#job.stop(host);
     await this.#order(order('stop'));
     const start = async (): Promise<true | null> => {
       const taken = order('start').then(
@@ -298,6 +307,7 @@ class PairNemesis {
     await this.#served();
     const lost = await this.wrong();
     if (lost.length > 0) throw new Error(lost.join('\n'));
+    await this.#startJob();
     this.#note(`settled in ${Math.round(performance.now() - beganMs)} ms`);
   }
 
@@ -315,7 +325,9 @@ class PairNemesis {
 
   /** Returns the errors in the data that the primary currently has. */
   async wrong(): Promise<readonly string[]> {
-    return (await this.#workload.wrong(await this.#primary())).slice(0, mostTold);
+    const primary = await this.#primary();
+    const lost = (await this.#job.lost(primary)).map((line) => `the job's line ${line} is lost`);
+    return [...(await this.#workload.wrong(primary)), ...lost].slice(0, mostTold);
   }
 
   async #primary(): Promise<Host> {
@@ -337,6 +349,7 @@ class PairNemesis {
       );
     });
     await this.settled();
+    for (const host of [a, b]) this.#job.stop(host);
     await workload.end();
     const problems = [...(await this.wrong())];
     // The data that the application writes when it ends must also be on both servers. Automatic

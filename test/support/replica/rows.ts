@@ -63,6 +63,7 @@ export function bytesRead(pid: number): number {
 export interface Quarantined {
   readonly path: string;
   readonly stored?: string;
+  readonly partial?: true;
   readonly size: number;
   readonly reason: 'rolled_back' | 'foreign' | 'overwritten';
 }

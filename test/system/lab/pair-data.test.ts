@@ -18,8 +18,9 @@ describe('data that is not mounted', { skip, timeout: 300_000 }, () => {
     await mirror.ready();
     await mirror.sh(a, `echo first >${dir}/first && sync ${dir}/first`);
     // Unmounts the data in the namespace of the host's own processes, which includes the agent and
-    // the engine. Writes to the directory underneath are not replicated.
-    await mirror.sh(a, `umount -l ${dir} && echo stray >${dir}/stray`);
+    // the engine. The directory underneath is read-only.
+    const stray = await mirror.sh(a, `umount -l ${dir} && echo stray >${dir}/stray`);
+    assert.match(stray.stderr, /Read-only file system/);
     const serving = await eventually('a primary that writes through its engine', async () => {
       for (const host of [a, b]) {
         // oxlint-disable-next-line no-await-in-loop

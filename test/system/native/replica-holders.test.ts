@@ -85,7 +85,7 @@ describe('holders of a directory', { skip: cannotRun, timeout: 60_000 }, () => {
 
   test('a bind mount of the server itself leads past the mirror, too', async () => {
     await engine.run(
-      `umount -l ${engine.dir}; mkdir -p ${engine.dir}-alias; mount --bind ${engine.dir} ${engine.dir}-alias`,
+      `umount -l ${engine.dir}; umount -l ${engine.dir}; mkdir -p ${engine.dir}-alias; mount --bind ${engine.dir} ${engine.dir}-alias`,
     );
     assert.ok((await found()).includes('mount DIR-alias'));
     await engine.run(`umount ${engine.dir}-alias; rmdir ${engine.dir}-alias`);
