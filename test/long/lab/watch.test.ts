@@ -6,6 +6,7 @@ import { after, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { WatchedService } from '../../../src/api/answers/watched.ts';
 import { exchange } from '../../../src/api/client.ts';
+import { earlierVersions, userconfig } from '../../../src/host/templates/history.ts';
 import { packageRoot } from '../../../src/version.ts';
 import { lacksForSystemd, SystemdHost } from '../../support/lab/systemd-host.ts';
 
@@ -118,6 +119,38 @@ describe('holdfast watch', { skip: lacksForSystemd('nginx'), timeout: 240_000 },
     assert.equal((await holdfast('config', 'nginx')).code, 0);
     await eventually(async () => (await resource('unit.nginx')) === 'up', 'the check succeeds');
     assert.doesNotMatch((await holdfast('status')).stdout, /no action follows/);
+    assert.equal(await mainPid(), pid);
+  });
+
+  test('a module of an earlier `watch` becomes the present one by `module update`, without a restart', async () => {
+    const folder = '/etc/holdfast/modules/nginx';
+    const { files = {} } =
+      (await earlierVersions()).find(({ template }) => template === 'watch') ?? {};
+    const service = /<service [^>]*>/;
+    const xml = server
+      .readFile(`${folder}/${userconfig}`)
+      .replace(service, service.exec(files[userconfig] ?? '')?.[0] ?? '');
+    await server.exec([
+      'sh',
+      '-ec',
+      `cp -a ${folder} /run/present; mkdir -p /run/former/bin /run/former/conf`,
+    ]);
+    for (const [path, text] of Object.entries({ ...files, [userconfig]: xml }))
+      server.writeFile(`/run/former/${path}`, text);
+    const pid = await mainPid();
+    assert.equal(
+      (await holdfast('module', 'install', '/run/former', '-m', 'nginx', '--replace')).stderr,
+      '',
+    );
+    await server.exec(['sh', '-ec', 'rm /var/lib/holdfast/modules/nginx/template.json*']);
+    assert.match((await holdfast('status')).stdout, /an update is available for nginx/);
+    assert.match(
+      (await holdfast('module', 'update', 'nginx')).stdout,
+      /^nginx was updated from the template watch/,
+    );
+    await server.exec(['diff', '-r', '/run/present', folder]);
+    assert.doesNotMatch((await holdfast('status')).stdout, /an update is available/);
+    await eventually(async () => (await resource('unit.nginx')) === 'up', 'the check succeeds');
     assert.equal(await mainPid(), pid);
   });
 
