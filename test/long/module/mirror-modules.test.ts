@@ -469,3 +469,22 @@ for (const app of apps) {
     app.write(host, 1);
   });
 }
+
+for (const app of apps.filter(({ name }) => name === 'redis' || name === 'mariadb')) {
+  test(`${app.name} does not take a server with other data for its own`, { skip }, async (t) => {
+    if (!existsSync(app.program)) return t.skip(`needs ${app.install}`);
+    const [dir, other] = [dataFolder(t), dataFolder(t)];
+    const host = await Host.create(t, app.name, folderOf(app), varsOf(t, app, dir));
+    await host.run('start_prim');
+    // From here on, nothing connects the running server with the module.
+    renameSync(join(dir, 'data'), join(other, 'data'));
+    try {
+      rmSync(join(host.dirs.userVar, 'noted'));
+      execFileSync('cp', ['-a', join(other, 'data'), dir]);
+      assert.match(await whyNot(host, 'failover'), /Another \w+ answers/);
+    } finally {
+      cutPower(other);
+    }
+    await host.run('start_prim');
+  });
+}
