@@ -31,6 +31,9 @@ export async function waitingClients(
   count = addrs.length,
 ): Promise<WaitingClients> {
   const { child } = await host.spawn([
+    // On a busy machine, the time would otherwise show when this process got a processor.
+    'nice',
+    '-n-15',
     process.execPath,
     '-e',
     script,
