@@ -32,7 +32,7 @@ const ways = {
   secondStopping: ['secondForcing'],
   secondForcing: ['secondClosing', 'primOpening', 'secondStarting'],
   secondClosing: ['waiting', 'poststop'],
-  primOpening: ['primStarting', 'primClosing'],
+  primOpening: ['primStarting', 'primResting', 'primClosing'],
   primStarting: ['primGate', 'primStopping', 'primForcing'],
   primGate: ['prim', 'primStopping', 'primForcing'],
   prim: ['primGate', 'primStopping', 'primForcing'],
@@ -402,11 +402,15 @@ function primForced(work: Work): void {
   regardEngine(work);
   regardRecord(work);
   if (work.after === 'restart') return startAgain(work);
+  restOrClose(work, 'primForcing');
+}
+
+function restOrClose(work: Work, from: 'primOpening' | 'primForcing'): void {
   setTimer(work, 'leave', work.config.timing.handOverMs);
   if (!work.mayRest || restStep(work) === 'close') return closePrim(work, work.action);
   work.out.effects.push({ kind: 'vip', vip: 'off' });
   work.lapsed = false;
-  move(work, 'primForcing', 'primResting', work.action);
+  move(work, from, 'primResting', work.action);
 }
 
 /** Starts the application again, on a primary whose engine has stayed open. */
@@ -437,6 +441,9 @@ export function onEngineOpened(work: Work, { ok, why, isRefusal }: Outcome): voi
   if (!ok || pendingDown !== null) {
     const fault = isRefusal === true ? ({ why, isRefusal, role: 'both' } as const) : { why };
     aim(work, pendingDown ?? automatic(work, 'stopstart', 'the engine', fault));
+    if (ok && phase === 'primOpening' && pendingDown?.forHold === true) {
+      return restOrClose(work, phase);
+    }
     const close = phase === 'secondOpening' ? closeSecond : closePrim;
     return close(work, work.why[0] ?? work.action);
   }

@@ -26,11 +26,19 @@ export function claimWait(state: MirrorState): string | null {
   return isNeeded ? null : roleWait(state, 'prim');
 }
 
+/** Returns true if the other server could serve, but lacks data that only this one has. A hold must not keep it away. */
+export function owesCopy(state: MirrorState): boolean {
+  const { peer, durable, config } = state;
+  const isWilling = peer.reach === 'both' && peer.status?.refuses === null;
+  return isWilling && has(durable.record, config.me) && isPeerComing(state);
+}
+
 /** Returns what a primary does whose application has been stopped: rest, close its engine, or start it again in place. */
 export function restStep(state: MirrorState): 'rest' | 'close' | 'retry' {
   const { after, engine, durable, config, hold } = state;
   if (engine.role === 'none' || durable.record?.primary !== config.me) return 'close';
   if (canTakeOver(state)) return 'close';
+  if (after === 'wait' && hold !== null && owesCopy(state)) return 'rest';
   const isComing = isPeerComing(state);
   const isCopying = isComing && engine.peer === 'connected' && engine.peerCopy !== 'none';
   const isAwaited = isComing && isSet(state, 'leave');

@@ -6,7 +6,7 @@ import { askRead } from './mirror-arbiter.ts';
 import { mayClaim } from './mirror-call.ts';
 import { claim, create, preferred, waitsFor } from './mirror-claim.ts';
 import { waitingToSecondOpening } from './mirror-phase.ts';
-import { claimWait, roleWait } from './mirror-rest.ts';
+import { claimWait, owesCopy, roleWait } from './mirror-rest.ts';
 import {
   clearTimer,
   has,
@@ -36,7 +36,8 @@ export function decideWaiting(work: Work): void {
   const wait = leader === null ? claimWait(work) : roleWait(work, 'second');
   if (wait !== null) return refuse(work, wait);
   if (leader !== null) return follow(work, leader);
-  if (work.hold !== null) return refuse(work, `waiting: ${work.hold}`);
+  const mayRest = work.order !== 'primforce' && owesCopy(work);
+  if (work.hold !== null && !mayRest) return refuse(work, `waiting: ${work.hold}`);
   if (work.order.startsWith('second')) {
     return refuse(work, `waiting for ${peerName(work)} to become primary`);
   }

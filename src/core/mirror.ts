@@ -253,7 +253,8 @@ function onFound(work: Work, found: Found): void {
 function mayServe(work: Work, record: ArbiterRecord): boolean {
   const { me, peer } = work.config;
   if (record.primary !== me || has(record, peer)) return false;
-  if (work.hold !== null || work.data !== null) return false;
+  // With a hold, the application does not start, but the engine has to pass on what is now the only current copy.
+  if (work.data !== null) return false;
   if (work.parked !== null || work.pendingDown !== null) return false;
   return work.phase === 'waiting' || (isSecondary(work) && !work.leaving);
 }

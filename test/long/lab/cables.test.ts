@@ -155,4 +155,16 @@ describe('cables to the clients', { skip, timeout: 400_000 }, () => {
     await served('app', b);
     assert.equal((await b.exec(['cat', '/run/app/one'])).stdout, 'kept\n');
   });
+
+  test('it also follows to a server that first needs its data', async () => {
+    await b.exec(['sh', '-ec', 'echo later >/run/app/one; sync /run/app/one']);
+    await pair.boot(a);
+    await becomes(a, 'two', 'SECOND Ready');
+    await pair.cluster.client(a).command('app', 'stop');
+    await pair.cluster.client(b).command('two', 'stop');
+    await becomes(b, 'app', 'WAIT NotReady');
+    await pair.cluster.client(a).command('app', 'start');
+    await served('app', a);
+    assert.equal((await a.exec(['cat', '/run/app/one'])).stdout, 'later\n');
+  });
 });

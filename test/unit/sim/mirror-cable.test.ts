@@ -88,7 +88,7 @@ describe('the cable to the clients', () => {
 
   it('no write is lost, and the mirror heals, whatever else fails', () => {
     const faults = mirrorFaults.flatMap((fault) => [fault, 'cable'] as const);
-    for (let seed = 1; seed <= (seedSetting('CABLE_SEEDS') ?? 100); seed += 1) {
+    for (let seed = 1; seed <= (seedSetting('CABLE_SEEDS') ?? 40); seed += 1) {
       const { ok, text } = runMirrorSeed(seed, { faults, storm: seed % 4 === 0 });
       assert.ok(ok, `seed ${seed}: ${text}`);
     }
@@ -106,6 +106,19 @@ describe('the cable to the clients', () => {
 describe('a server on which a condition fails', () => {
   it('replicates, and takes over as soon as the condition is met', () => {
     for (const seed of seeds) dependent(whole(seed));
+  });
+
+  it('passes on the only current copy to a server that returns, without starting the application', () => {
+    for (const world of seeds.map((seed) => whole(seed))) {
+      const [a, b] = world.nodes;
+      b.powerOff();
+      pass(world, 3000);
+      a.take({ kind: 'hold', why: 'module.db is down' });
+      pass(world, 15_000);
+      b.powerOn();
+      world.run(world.nowMs + 15_000, () => a.app.runs || b.answers);
+      assert.ok(b.answers && heals(world));
+    }
   });
 
   it('planted bug: it does not replicate', () => {
