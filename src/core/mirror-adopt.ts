@@ -1,13 +1,10 @@
 /** Lets a new agent continue where the previous one has ended. */
-import { onScriptDone, run } from './mirror-phase.ts';
 import { orderEngine, type Work } from './mirror-state.ts';
 import type { Phase, ScriptName } from './mirror-types.ts';
 
-/** Resumes the phase under a new agent, by repeating whatever the previous agent was waiting for. */
-export function reenter(work: Work): void {
-  const { phase, pendingDown } = work;
-  const script = scriptOf[phase];
-  const { engine } = work;
+/** Repeats the orders to the engine and for the address. Returns the script that the previous agent was waiting for. */
+export function repeatOrders(work: Work): ScriptName | undefined {
+  const { phase, engine } = work;
   if (engine.pending !== null) {
     work.engine = { ...engine, pending: null };
     orderEngine(work, engine.pending.order);
@@ -17,20 +14,7 @@ export function reenter(work: Work): void {
     work.out.effects.push({ kind: 'vip', vip: phase === 'prim' ? 'open' : 'on' });
   }
   if (phase === 'primGate' || phase === 'prim') work.out.effects.push({ kind: 'watch', on: true });
-  if (script === undefined) return;
-  if (pendingDown?.forced === true && phase.endsWith('Starting')) return endForced(work);
-  run(work, script, phase.endsWith('Forcing'));
-}
-
-/** Interrupts the script again, because the previous agent may have died before it had done so. */
-function endForced(work: Work): void {
-  work.out.effects.push({ kind: 'cancel' });
-  onScriptDone(work, {
-    kind: 'scriptDone',
-    nowMs: work.nowMs,
-    ok: false,
-    why: 'it was interrupted',
-  });
+  return scriptOf[phase];
 }
 
 /**

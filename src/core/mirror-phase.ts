@@ -2,6 +2,7 @@
  * Starts and stops a mirror: scripts, engine and virtual IP in the right order. `ways` is the diagram from
  * mirror.ts. A transition that is not in the diagram does not compile.
  */
+import { repeatOrders } from './mirror-adopt.ts';
 import { automatic } from './mirror-loops.ts';
 import { noteAnswer } from './mirror-noted.ts';
 import { restStep } from './mirror-rest.ts';
@@ -58,7 +59,7 @@ function move<F extends Phase>(work: Work, from: F, to: (typeof ways)[F][number]
   });
 }
 
-export function run(work: Work, script: ScriptName, force = false): void {
+function run(work: Work, script: ScriptName, force = false): void {
   const { phase, action } = work;
   const current = phase === 'prestart' ? 'STOP' : phase.endsWith('Starting') ? 'WAIT' : null;
   work.out.effects.push({
@@ -480,3 +481,15 @@ export function settleEngine(work: Work): void {
 }
 
 export const isUp = (work: Work): boolean => isPrimary(work) || isSecondary(work);
+
+/** Resumes the phase under a new agent, by repeating whatever the previous agent was waiting for. */
+export function reenter(work: Work): void {
+  const { phase, pendingDown, nowMs } = work;
+  const script = repeatOrders(work);
+  if (script === undefined) return;
+  const isInterrupted = pendingDown?.forced === true && phase.endsWith('Starting');
+  if (!isInterrupted) return run(work, script, phase.endsWith('Forcing'));
+  // The previous agent may have died before it had interrupted the script.
+  work.out.effects.push({ kind: 'cancel' });
+  onScriptDone(work, { kind: 'scriptDone', nowMs, ok: false, why: 'it was interrupted' });
+}

@@ -48,7 +48,6 @@
  * two roles. mirror-arbiter.ts: the register. mirror-orders.ts, mirror-loops.ts: operators and checkers.
  * mirror-tell.ts: announcements. mirror-shown.ts: display. docs/internals/mirror-core.md explains the reasons.
  */
-import { reenter } from './mirror-adopt.ts';
 import { askRead, type Found, isOvertaken, noteFound, onAnswer } from './mirror-arbiter.ts';
 import { onCalled, onForeign } from './mirror-call.ts';
 import { extendGrace, granted, outlastLease } from './mirror-claim.ts';
@@ -65,6 +64,7 @@ import {
   settleEngine,
   settleGate,
   settleRest,
+  reenter,
 } from './mirror-phase.ts';
 import { mirrorRules, type MirrorRules } from './mirror-rules.ts';
 import { shownOf } from './mirror-shown.ts';

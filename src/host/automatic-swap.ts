@@ -112,18 +112,32 @@ export async function untilSwapped(
   });
 }
 
+/** @deprecated Use `untilSwapped`, which also notices an application that does not start. */
+export function swapFailure(
+  ports: SwapPorts,
+  phase: MirrorState['phase'],
+  limitMs: number,
+): Promise<string | null> {
+  const { loop } = ports;
+  const primary = loop.state.durable.record?.primary;
+  const hasMoved = () =>
+    loop.state.durable.record?.primary !== primary && loop.idle && rests(loop.state);
+  return untilMoved(ports, phase, hasMoved, limitMs);
+}
+
 /** Resolves with null as soon as the primary role has moved, or with the reason why it has not. */
 async function untilMoved(
   { loop, patience, nowMs }: SwapPorts,
   phase: MirrorState['phase'],
   hasMoved: () => boolean,
+  limitMs: number = answerMs,
 ): Promise<string | null> {
   const beganMs = nowMs();
-  let [left, byMs] = [false, beganMs + answerMs];
+  let [left, byMs] = [false, beganMs + limitMs];
   await patience.until(() => {
     const now = loop.state;
     left ||= now.phase !== phase;
-    if (works(now)) byMs = nowMs() + answerMs;
+    if (works(now)) byMs = nowMs() + limitMs;
     const isRefused = !left && patience.isLate(beganMs + refusalMs) && serves(now);
     // A server without a role rests at once after `swap nosync`, but the other one still has its time to claim.
     const mayClaim = now.timers.ask !== undefined && now.arbiterWhy === null;
