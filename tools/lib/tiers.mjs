@@ -63,9 +63,9 @@ export const sanitizerOf = (file) => /\/sanitized-(\w+)\.test\.ts$/.exec(file)?.
 export function shares() {
   const [long, packaged] = [testFiles(['long']), testFiles(['package'])];
   const plain = long.filter((file) => !sanitizerOf(file));
-  const quarters = [0, 1, 2, 3].map((part) => plain.filter((_, at) => at % 4 === part));
+  const sixths = [0, 1, 2, 3, 4, 5].map((part) => plain.filter((_, at) => at % 6 === part));
   return [
-    ...quarters.map((files) => ['test.mjs', '--long', ...files]),
+    ...sixths.map((files) => ['test.mjs', '--long', ...files]),
     ...long.filter(sanitizerOf).map((file) => ['test.mjs', '--long', file]),
     ['test-package.mjs', ...packaged.filter(needsFirstVersion)],
     ['test-package.mjs', ...packaged.filter((file) => !needsFirstVersion(file))],
