@@ -105,7 +105,7 @@ async function frozen(host: Host, meanwhile: () => Promise<void>): Promise<void>
  */
 async function syncFails(world: World, host: Host): Promise<void> {
   const client = world.pair.cluster.client(host);
-  host.writeFile('/run/sync-fails', dir);
+  host.writeFile('/run/sync-fails', disk);
   world.undo(async () => {
     await client.command(module, 'stop');
     await client.command(module, 'start');
