@@ -16,14 +16,16 @@ import { median, medianOf, percentile, plain, ratioOf } from './suite/statistics
 
 const warmUp = 5000;
 const perRound = 100_000;
-const chunk = 20_000;
+const chunksPerRound = 5;
 
 /** Returns the ns per packet of each chunk in one round. */
-export function measure(rig: Rig, contestant: Contestant): readonly number[] {
+export function measure(rig: Rig, contestant: Contestant, packets = perRound): readonly number[] {
   const stop = contestant.start();
   try {
     rig.send(contestant.frame, warmUp);
-    return Array.from({ length: perRound / chunk }, () => rig.send(contestant.frame, chunk));
+    return Array.from({ length: chunksPerRound }, () =>
+      rig.send(contestant.frame, packets / chunksPerRound),
+    );
   } finally {
     stop();
   }

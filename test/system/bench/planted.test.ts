@@ -188,13 +188,12 @@ test('filter: a program that takes 2 us longer', { skip }, () => {
   const rig = makeRig(addon);
   const frame = frameOf(farmMac, 'udp');
   const cost = (name: string) =>
-    Math.min(...measurePackets(rig, { name, frame, start: bare(addon, name) }));
-  // Sending a packet costs about as much as the delay, and more while the machine is disturbed. The programs take
-  // turns, and the fastest chunk of each is the one that nothing has disturbed.
-  const rounds = Array.from(
-    { length: 5 },
-    () => [cost('bench_slow_drop'), cost('bench_drop')] as const,
+    Math.min(...measurePackets(rig, { name, frame, start: bare(addon, name) }, 1000));
+  // Sending a packet costs about as much as the delay, and that cost drifts. So the chunks are shorter than a time
+  // slice, and each measurement is compared with the one right after it.
+  const differences = Array.from(
+    { length: 41 },
+    () => cost('bench_slow_drop') - cost('bench_drop'),
   );
-  const slow = Math.min(...rounds.map(([one]) => one));
-  isPlanted(slow - Math.min(...rounds.map(([, other]) => other)), 2000);
+  isPlanted(median(differences), 2000);
 });
