@@ -40,12 +40,19 @@ describe('writers that ignore the roles', { skip, timeout: 1_200_000 }, () => {
     assert.equal((await pair.cluster.client(primary).verify(module)).differing, 0);
   }
 
-  /** Does something that ends the epoch, and waits until it has. */
-  async function disturb(witness: Host, work: () => unknown): Promise<void> {
-    const epoch = async () => (await pair.status(witness)).pair?.record?.epoch ?? 0;
-    const before = await epoch();
-    await work();
-    await eventually('a new epoch', async () => (await epoch()) > before || null, 60_000);
+  /**
+   * Causes a fault, and waits until the module starts again on that server. The epoch would not tell, because a
+   * secondary that returns quickly keeps it.
+   */
+  async function disturb(host: Host, fault: (host: Host) => unknown): Promise<void> {
+    const events = () => pair.cluster.client(host).events({ module, limit: 200 });
+    const last = (await events()).at(-1)?.seq ?? 0;
+    await fault(host);
+    const hasRestarted = async () =>
+      (await events().catch(() => [])).some(
+        ({ seq, data }) => seq > last && data.to === 'prestart',
+      ) || null;
+    await eventually('a new start', hasRestarted, 60_000);
   }
 
   test('what an older shell writes is compared, also after a swap', async () => {
@@ -82,8 +89,7 @@ describe('writers that ignore the roles', { skip, timeout: 1_200_000 }, () => {
     ];
     for (const fault of faults) {
       for (const role of [0, 1] as const) {
-        const hosts = await roles();
-        await disturb(hosts[role === 0 ? 1 : 0], () => fault(hosts[role]));
+        await disturb((await roles())[role], fault);
         await assertNothingLost();
       }
     }
