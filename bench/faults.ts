@@ -28,9 +28,13 @@ interface Results {
   readonly faults: Readonly<Record<string, Cost>>;
 }
 
-function former(): Results['faults'] {
-  if (!existsSync(file)) return {};
-  return (JSON.parse(readFileSync(file, 'utf8')) as Results).faults;
+/** Adds the results of some rows to the stored ones, and keeps saying where the others were measured. */
+function addedTo(former: Results, rows: string, { facts, faults }: Results): Results {
+  const where = `${facts['machine']} with holdfast ${facts['holdfast']}`;
+  return {
+    facts: { ...former.facts, [`rows ${rows} on`]: where },
+    faults: { ...former.faults, ...faults },
+  };
 }
 
 /**
@@ -95,11 +99,12 @@ export const bench: Bench = {
     const measured = Object.fromEntries(
       [...done].flatMap(([name, costs]) => (costs === null ? [] : [[name, costOf(costs)]])),
     );
-    const kept = Object.entries(wanted === undefined ? {} : former());
-    const results: Results = {
-      facts: { ...machineFacts(), order },
-      faults: { ...Object.fromEntries(kept.filter(([name]) => !done.has(name))), ...measured },
-    };
+    let results: Results = { facts: { ...machineFacts(), order }, faults: measured };
+    if (wanted !== undefined && existsSync(file)) {
+      const { facts, faults } = JSON.parse(readFileSync(file, 'utf8')) as Results;
+      const kept = Object.fromEntries(Object.entries(faults).filter(([name]) => !done.has(name)));
+      results = addedTo({ facts, faults: kept }, wanted.join(', '), results);
+    }
     writeFileSync(file, `${JSON.stringify(results, null, 2)}\n`);
     if (failures.length > 0) throw new Error(`NOT SURVIVED\n${failures.join('\n')}`);
     return {
