@@ -118,7 +118,7 @@ describe('the units in SERVICES', {
     await alerts(s1, 'manual.ended', false);
   });
 
-  describe('with an arbiter', { concurrency: true }, () => {
+  describe('with an arbiter', () => {
     const names = ['mirror', 'farm', 'light'] as const;
     before(async () => {
       const state = '--state /var/lib/holdfast/witness';
@@ -137,60 +137,62 @@ describe('the units in SERVICES', {
       await sh(s1, 'holdfast start mirror -H s1,s2 || true; holdfast prim mirror', false);
     });
 
-    for (const name of names) {
-      test(`${name}: an administrator's orders do not count, and a killed service is restarted`, async () => {
-        const sidePid = () => s1.property(`${name}-side`, 'MainPID');
-        await isWell(s1, name);
-        const pid = await sidePid();
-        await sh(
-          s1,
-          `systemctl restart ${name}; systemctl stop ${name}; sleep 6; systemctl start ${name}`,
-        );
-        await alerts(s1, `${name}.unit:${name}`, false);
-        await isWell(s1, name);
-        await sh(s1, `systemctl stop ${name}`);
-        await alerts(s1, `${name}.unit:${name}`);
-        if (name === 'farm') {
-          await until(
-            'the gate to close',
-            async () => (await status(s1, name)).readiness !== 'Ready',
+    describe('in each kind of module', { concurrency: true }, () => {
+      for (const name of names) {
+        test(`${name}: an administrator's orders do not count, and a killed service is restarted`, async () => {
+          const sidePid = () => s1.property(`${name}-side`, 'MainPID');
+          await isWell(s1, name);
+          const pid = await sidePid();
+          await sh(
+            s1,
+            `systemctl restart ${name}; systemctl stop ${name}; sleep 6; systemctl start ${name}`,
           );
-          await until('the other server', async () => (await redis(name, 'ping')) === 'PONG');
-        }
-        assert.equal(await s1.property(name, 'ActiveState'), 'inactive');
-        await until(
-          'the start',
-          async () => (await status(s1, name)).resources[`unit.${name}`] === 'up',
-        );
-        await isWell(s1, name);
-        assert.deepEqual(
-          [(await status(s1, name)).loopCount, await sidePid()],
-          [0, pid],
-          await cluster.story(),
-        );
+          await alerts(s1, `${name}.unit:${name}`, false);
+          await isWell(s1, name);
+          await sh(s1, `systemctl stop ${name}`);
+          await alerts(s1, `${name}.unit:${name}`);
+          if (name === 'farm') {
+            await until(
+              'the gate to close',
+              async () => (await status(s1, name)).readiness !== 'Ready',
+            );
+            await until('the other server', async () => (await redis(name, 'ping')) === 'PONG');
+          }
+          assert.equal(await s1.property(name, 'ActiveState'), 'inactive');
+          await until(
+            'the start',
+            async () => (await status(s1, name)).resources[`unit.${name}`] === 'up',
+          );
+          await isWell(s1, name);
+          assert.deepEqual(
+            [(await status(s1, name)).loopCount, await sidePid()],
+            [0, pid],
+            await cluster.story(),
+          );
 
-        await sh(s1, `kill ${pid}`);
-        await until('the restart', async () => !['0', pid].includes(await sidePid()));
-        await isWell(s1, name);
-        await until('an answer', async () => (await redis(name, 'ping')) === 'PONG');
-        assert.equal((await status(s1, name)).loopCount, 1);
+          await sh(s1, `kill ${pid}`);
+          await until('the restart', async () => !['0', pid].includes(await sidePid()));
+          await isWell(s1, name);
+          await until('an answer', async () => (await redis(name, 'ping')) === 'PONG');
+          assert.equal((await status(s1, name)).loopCount, 1);
+        });
+      }
+    });
+
+    for (const move of ['swap', 'takeover']) {
+      test(`a Redis that was started on the secondary does not serve its old data after a ${move}`, async () => {
+        const [from, to] = move === 'swap' ? [s1, s2] : [s2, s1];
+        await isWell(to, 'mirror');
+        await sh(to, 'systemctl restart mirror');
+        await alerts(to, 'mirror.running');
+        await redis('mirror', `set last ${move}`);
+        assert.equal(await redis('mirror', 'save'), 'OK');
+        await (move === 'swap' ? sh(from, 'holdfast swap mirror') : from.power());
+        await until('an answer', async () => (await redis('mirror', 'ping')) === 'PONG');
+        assert.equal(await redis('mirror', 'get last'), move);
+        assert.equal(await redis('mirror', 'save'), 'OK');
+        await alerts(to, 'mirror.running', false);
       });
     }
   });
-
-  for (const move of ['swap', 'takeover']) {
-    test(`a Redis that was started on the secondary does not serve its old data after a ${move}`, async () => {
-      const [from, to] = move === 'swap' ? [s1, s2] : [s2, s1];
-      await isWell(to, 'mirror');
-      await sh(to, 'systemctl restart mirror');
-      await alerts(to, 'mirror.running');
-      await redis('mirror', `set last ${move}`);
-      assert.equal(await redis('mirror', 'save'), 'OK');
-      await (move === 'swap' ? sh(from, 'holdfast swap mirror') : from.power());
-      await until('an answer', async () => (await redis('mirror', 'ping')) === 'PONG');
-      assert.equal(await redis('mirror', 'get last'), move);
-      assert.equal(await redis('mirror', 'save'), 'OK');
-      await alerts(to, 'mirror.running', false);
-    });
-  }
 });

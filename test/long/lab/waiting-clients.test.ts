@@ -69,6 +69,16 @@ describe('waiting clients', { skip, concurrency: 2, timeout: 400_000 }, () => {
     });
   });
 
+  test('of a primary that loses its power are told by the new one', async (t) => {
+    const pair = await Pair.up({ arbiter: 'directory' });
+    t.after(() => pair.down());
+    await pair.ready();
+    const clients = await listed(pair.lab.host('clients'));
+    await pair.a.power();
+    await pair.becomes(pair.b, 'ALONE Ready');
+    assert.ok(await clients.told(15_000), 'clients are still waiting');
+  });
+
   test('of a manual mirror', { concurrency: 1 }, async (t) => {
     const lab = await Lab.up({ hosts: 2, clientAddresses: 1 });
     t.after(() => lab.down());
@@ -126,6 +136,6 @@ describe('waiting clients', { skip, concurrency: 2, timeout: 400_000 }, () => {
       'find /var/lib/holdfast /run/holdfast -name serve.pid -print -delete | grep -q .',
     );
     await farm.members(['s2']);
-    assert.ok(await clients.told());
+    assert.ok(await clients.told(), 'clients are still waiting');
   });
 });

@@ -82,6 +82,12 @@ describe('the guard of a directory', { skip: cannotRun, concurrency: 3, timeout:
   inPair('it outlasts a role, a refusal and a crash', stays);
   inPair('the same on a mount point', stays, (a) => a.run(`mount --bind ${a.dir} ${a.dir}`));
 
+  inPair('it lies beneath the served mount', async (a) => {
+    // In a copy of the namespace, the engine cannot put a missing guard back in time.
+    const write = `unshare -m sh -ec 'umount ${a.dir}; echo lost >>${a.dir}/orders'`;
+    await assert.rejects(a.run(write), /Read-only/);
+  });
+
   inPair(
     'it stays if a busy served mount is detached, and returns if it is unmounted',
     async (a, b) => {

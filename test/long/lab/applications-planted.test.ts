@@ -1,0 +1,81 @@
+/** Tests that the tests of the rules which protect an application and its clients fail if a rule is broken. */
+import { describe, test } from 'node:test';
+import { lacksForSystemd } from '../../support/lab/systemd-host.ts';
+import { assertFound, type PlantedBug } from '../../support/planted.ts';
+
+const agent = 'dist/programs/agent-main.js';
+
+const bugs: readonly PlantedBug[] = [
+  {
+    name: 'no read-only mount lies beneath the served one',
+    preload: 'test/fixtures/disk/unguarded.cc',
+    test: ['system/native/replica-guard', 'it lies beneath the served mount'],
+    seen: /Missing expected rejection/,
+  },
+  {
+    name: 'a write past the engine is not compared',
+    engine: 'changes_unseen',
+    test: ['system/native/replica-guard', 'writes past a primary'],
+    seen: /it did not come to: new\/file on b/,
+  },
+  {
+    name: 'a check counts a busy application as dead',
+    edit: ['dist/src/checkers/poll.js', 'instanceof Unsure', 'instanceof Unsure && !error.kind'],
+    test: ['unit/checkers/poll', 'an application that is alive is never down'],
+    seen: /\+ +'down: /,
+  },
+  {
+    name: 'a script counts a Redis at maxclients as dead',
+    edit: ['modules/redis/bin/common.sh', 'max number of clients', 'never said'],
+    test: ['system/checkers/alive', 'has no connection left'],
+    seen: /Missing expected rejection/,
+  },
+  ...['postgresql', 'mariadb', 'redis', 'nginx_sqlite'].map(
+    (module): PlantedBug => ({
+      name: `${module} creates a database at a takeover`,
+      edit: [`modules/${module}/bin/common.sh`, 'may_begin() {', 'may_begin() { return 0;'],
+      test: ['long/module/mirror-modules', `${module} creates no database`],
+      seen: /\b0 !== 78/,
+    }),
+  ),
+  {
+    name: 'Redis starts empty beside a snapshot',
+    edit: ['modules/redis/bin/common.sh', 'cp "$snapshot"', 'cp /dev/null'],
+    test: ['long/module/mirror-modules', 'redis loads a snapshot'],
+    seen: /\+ \[\]/,
+  },
+  {
+    name: 'a service that runs on the secondary survives the promotion',
+    edit: [agent, 'running(await this.#states())', '[]'],
+    test: ['long/lab/listed-services', 'its old data after a swap'],
+    seen: /expected: 'swap'\s+actual: ''/,
+  },
+  {
+    name: 'only the first unit in SERVICES is watched',
+    edit: [
+      'dist/src/host/units/listed.js',
+      'of listedUnits(config)',
+      'of [listedUnits(config)[0]]',
+    ],
+    test: ['unit/host/units', 'each listed unit has one monitor'],
+    seen: /- +'mail_'/,
+  },
+  {
+    name: 'connections are not reset before the address closes',
+    edit: [agent, 'connections(addrs, true)', 'connections(addrs)'],
+    test: ['long/lab/waiting-clients', 'of a farm are told'],
+    seen: /clients are still waiting/,
+  },
+  {
+    name: 'the new primary does not prompt the clients of the former one',
+    edit: [agent, 'lists.received(addr)', 'undefined'],
+    test: ['long/lab/waiting-clients', 'of a primary that loses its power'],
+    seen: /clients are still waiting/,
+  },
+];
+
+const skip = lacksForSystemd('redis-server', 'postgresql', 'mariadb-server', 'nginx');
+
+describe('planted bugs that harm an application', { skip }, () => {
+  for (const bug of bugs) test(bug.name, { timeout: 300_000 }, (t) => assertFound(t, bug));
+});

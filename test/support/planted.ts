@@ -1,0 +1,66 @@
+/** Runs one of the project's tests, unchanged, against a product that has a planted bug. */
+import assert from 'node:assert/strict';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import type { TestContext } from 'node:test';
+import { builtFile } from '../../src/native/load.ts';
+import { packageRoot } from '../../src/version.ts';
+
+export interface PlantedBug {
+  readonly name: string;
+  /** Replaces a text that occurs exactly once in a script or a compiled file. */
+  readonly edit?: readonly [file: string, right: string, wrong: string];
+  /** A bug of holdfast-replica-faulty, for tests that start their engines themselves. */
+  readonly engine?: string;
+  /** The source of a library for LD_PRELOAD. */
+  readonly preload?: string;
+  /** The test that must fail: its file below `test`, and a pattern for its name. */
+  readonly test: readonly [file: string, name: string];
+  /** Matches the expected failure, so that a failure for another reason does not count. */
+  readonly seen: RegExp;
+}
+
+/** Writes the edited file into `layer`, and returns the variables that plant the other kinds of bugs. */
+function plant({ edit, engine, preload }: PlantedBug, layer: string): NodeJS.ProcessEnv {
+  if (edit !== undefined) {
+    const [file, right, wrong] = edit;
+    const parts = readFileSync(join(packageRoot, file), 'utf8').split(right);
+    assert.equal(parts.length, 2, `${file} must contain this exactly once: ${right}`);
+    // The copy has the mode of the original.
+    cpSync(join(packageRoot, file), join(layer, file));
+    writeFileSync(join(layer, file), parts.join(wrong));
+  }
+  if (preload !== undefined) {
+    const library = join(layer, 'planted.so');
+    execFileSync('g++', ['-shared', '-fPIC', '-o', library, join(packageRoot, preload)]);
+    return { LD_PRELOAD: library };
+  }
+  if (engine === undefined) return {};
+  return { HOLDFAST_REPLICA: builtFile('holdfast-replica-faulty'), HOLDFAST_FAULTS: engine };
+}
+
+/** Asserts that the test of a bug fails. Only that test sees the edit, as an overlay in its own mount namespace. */
+export async function assertFound(t: TestContext, bug: PlantedBug): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), 'holdfast-planted-'));
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  const layer = join(folder, 'layer');
+  mkdirSync(layer);
+  const env = { ...process.env, NODE_TEST_CONTEXT: undefined, ...plant(bug, layer) };
+  const [file, name] = bug.test;
+  const overlay = 'mount -t overlay -o "lowerdir=$1:$2" planted "$2"; cd "$2"; shift 2; exec "$@"';
+  const node = [process.execPath, '--test-reporter=tap', `--test-name-pattern=${name}`];
+  const child = spawn(
+    'unshare',
+    ['-m', 'sh', '-ec', overlay, 'sh', layer, packageRoot, ...node, `dist/test/${file}.test.js`],
+    { env, signal: t.signal, stdio: ['ignore', 'pipe', 'inherit'] },
+  );
+  const [report] = await Promise.all([text(child.stdout), once(child, 'close')]);
+  const failure = new RegExp(`^ *not ok \\d+ - .*${name}.*\\n( +)---\\n([^]*?)^\\1\\.\\.\\.$`, 'm');
+  const found = failure.exec(report)?.[2];
+  assert.ok(found !== undefined, `the test has not failed:\n${report}`);
+  assert.match(found, bug.seen);
+}
