@@ -116,7 +116,7 @@ describe('cables to the clients', { skip, timeout: 400_000 }, () => {
     for (const name of [...mirrors, 'web'] as const) await served(name, b);
     await pair.assertWritten(b, writer.last());
     for (const name of ['intf', 'two', 'app'] as const) await becomes(a, name, 'SECOND Ready');
-    const { stdout } = await pair.sh(b, 'holdfast why two');
+    const { stdout } = await b.exec(['holdfast', 'why', 'two']);
     assert.match(stdout, /s1 had no link on eth0/);
     const alerts = async () => (await pair.cluster.client(a).status()).alerts.map(({ id }) => id);
     assert.deepEqual(

@@ -6,7 +6,7 @@
 import { existsSync, readdirSync, readFileSync, rmdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Host, type HostProcess } from '../../../src/lab/host.ts';
+import { type ExecOptions, Host, type HostProcess } from '../../../src/lab/host.ts';
 import { Lab, type LabOptions } from '../../../src/lab/lab.ts';
 import { isAlive, type ProcessId, processId, signal, until } from '../../../src/lab/tool.ts';
 import { packageRoot } from '../../../src/version.ts';
@@ -75,6 +75,11 @@ export class SystemdHost extends Host {
   /** systemd itself. Commands, files and signals of this class are those of its namespaces. */
   override get process(): ProcessId {
     return this.init ?? super.process;
+  }
+
+  /** The TMPDIR of the tests does not exist below the root directory of this server. */
+  override exec(argv: readonly string[], options: ExecOptions = {}): ReturnType<Host['exec']> {
+    return super.exec(argv, { ...options, env: { TMPDIR: '/tmp', ...options.env } });
   }
 
   /** The messages of systemd until its journal runs. */
