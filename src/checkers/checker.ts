@@ -160,8 +160,16 @@ function beginChecker(config: CheckConfig, deps: CheckerDeps): Checker {
     case 'script': {
       const { paths, module } = deps;
       const args = config.arg.split(/\s+/).filter((part) => part !== '');
-      return polled(config, deps, config, (signal) =>
-        probeScript({ paths, module, file: config.exec, args, state: deps.state() }, signal),
+      let warning: string | null = null;
+      // The script's own warning returns when that about a missing answer ends.
+      const warn: CheckerDeps['warn'] = (name, text) => deps.warn(name, text ?? warning);
+      const onWarning = (text: string | null): void => {
+        if (text !== warning) deps.warn(checkResource(config), text);
+        warning = text;
+      };
+      const target = { paths, module, file: config.exec, args, onWarning };
+      return polled(config, { ...deps, warn }, config, (signal) =>
+        probeScript({ ...target, state: deps.state() }, signal),
       );
     }
     case 'ping': {

@@ -18,6 +18,7 @@ const maxReasonBytes = 256;
 const keptBytes = 4096;
 /** With this line, a script says that its application is alive. No exit code could say so, because all have a meaning. */
 const aliveLine = /^[ \t]*holdfast-alive[ \t]*:(.*)$/im;
+const warningLine = /^[ \t]*holdfast-warning[ \t]*:[ \t]*(\S.*)$/im;
 /** A script may write this much at full speed. After that, the agent pauses between two reads. */
 const freeBytes = 65_536;
 const pauseMs = 20;
@@ -148,6 +149,8 @@ export interface ScriptTarget {
   readonly file: string;
   readonly args?: readonly string[];
   readonly state: ScriptState;
+  /** Called after each complete run with the warning that the script has printed, or with null. */
+  readonly onWarning?: (text: string | null) => void;
 }
 
 /**
@@ -194,6 +197,8 @@ export async function probeScript(
     isOver = true;
     for (const stream of output) stream.resume();
     for (let turn = 0; turn < drainTurns; turn++) await setImmediate();
+    if (!signal.aborted)
+      target.onWarning?.(warningLine.exec(text)?.[1]?.trim().slice(0, maxReasonBytes) ?? null);
     const alive = aliveLine.exec(text)?.[1]?.trim().slice(0, maxReasonBytes);
     if (alive !== undefined && exit !== null) {
       throw new Alive(exit === 0 ? 'busy' : 'unready', `bin/${file}: ${alive || `exit ${exit}`}`);
