@@ -120,6 +120,35 @@ own_data() {
         find "$@" "$DATA/" ! -user "$user" -exec chown -h "$user:" {} +
 }
 
+# The names that distributions give the service of this database.
+services='postgresql|postgresql-[0-9]+'
+
+# Prints what listens on the port of the module, or on its socket.
+listeners() {
+    ss -Hltn "$@" "sport = :$PORT" 2>/dev/null
+    [ -z "$socket" ] || ss -Hlx "$@" src "$socket" 2>/dev/null
+}
+
+# Prints the distribution's services of this database that listen there. Instances on other ports are not in the way.
+rivals() {
+    [ -n "$(listeners)" ] || return 0
+    for process in $(listeners -p | grep -o 'pid=[0-9]*'); do
+        sed -nE "s,^[^/]*/system\.slice/([^/]*\.slice/)?(($services)(@[^/]*)?\.service)\$,\2,p" "/proc/${process#pid=}/cgroup"
+    done 2>/dev/null | sort -u
+}
+
+# Stops these services, except at the first start of the mirror, when they may still have the real data and clients.
+stop_rivals() {
+    [ "$HOLDFAST_ACTION" = failover ] || [ -e "$SAFEUSERVAR/had-data" ] || return 0
+    for unit in $(rivals); do
+        echo "stopping $unit, which listens in the place of this module"
+        timeout 10 systemctl stop "$unit" && continue
+        echo "killing $unit, which has not ended within 10 s"
+        systemctl kill --signal=KILL "$unit"
+        timeout 10 systemctl stop "$unit" || return 1
+    done
+}
+
 # Runs a command as the user of the database, without any other right.
 as_user() {
     (become "$@")

@@ -52,5 +52,11 @@
     <errd polltimer="10s">
       <proc name="postgres" nameregex="." argregex="-D %DIR%/data" class="prim" action="restart"/>
     </errd>
+    <check>
+      <!-- Raises an alert when another server has taken the port on the secondary. -->
+      <script ident="vacant" exec="vacant" when="second" interval="10s" action="noaction"/>
+      <!-- Raises an alert when no connection is left for ordinary users. -->
+      <script ident="connections" exec="connections" when="prim" interval="10s" action="noaction"/>
+    </check>
   </service>
 </safe>

@@ -45,6 +45,12 @@ note() {
     done >"$SAFEUSERVAR/noted"
 }
 
+# Succeeds if the process that start_prim has noted still runs.
+is_noted() {
+    read -r boot number ticks 2>/dev/null <"$SAFEUSERVAR/noted" && [ -n "$ticks" ] &&
+        [ "$boot $ticks" = "$(cat /proc/sys/kernel/random/boot_id) $(started "$number")" ]
+}
+
 # wait_end SECONDS: succeeds as soon as nothing of it runs any more, fails after that time.
 wait_end() {
     left=$(($1 * 5))
@@ -99,6 +105,35 @@ own_data() {
     # Servers refuse a private key of their own that others can read.
     find "$DATA/" -type f -name '*.key' -uid 0 -exec chmod go= {} + &&
         find "$@" "$DATA/" ! -user "$user" -exec chown -h "$user:" {} +
+}
+
+# The names that distributions give the service of this database.
+services='redis|redis-server|valkey|valkey-server'
+
+# Prints what listens on the port of the module, or on its socket.
+listeners() {
+    ss -Hltn "$@" "sport = :$PORT" 2>/dev/null
+    [ -z "$socket" ] || ss -Hlx "$@" src "$socket" 2>/dev/null
+}
+
+# Prints the distribution's services of this database that listen there. Instances on other ports are not in the way.
+rivals() {
+    [ -n "$(listeners)" ] || return 0
+    for process in $(listeners -p | grep -o 'pid=[0-9]*'); do
+        sed -nE "s,^[^/]*/system\.slice/([^/]*\.slice/)?(($services)(@[^/]*)?\.service)\$,\2,p" "/proc/${process#pid=}/cgroup"
+    done 2>/dev/null | sort -u
+}
+
+# Stops these services, except at the first start of the mirror, when they may still have the real data and clients.
+stop_rivals() {
+    [ "$HOLDFAST_ACTION" = failover ] || [ -e "$SAFEUSERVAR/had-data" ] || return 0
+    for unit in $(rivals); do
+        echo "stopping $unit, which listens in the place of this module"
+        timeout 10 systemctl stop "$unit" && continue
+        echo "killing $unit, which has not ended within 10 s"
+        systemctl kill --signal=KILL "$unit"
+        timeout 10 systemctl stop "$unit" || return 1
+    done
 }
 
 # Runs a command as the user of the database, without any other right.

@@ -52,5 +52,9 @@
     <errd polltimer="10s">
       <proc name="redis-server" nameregex="^(redis|valkey)-server$" class="prim" action="restart"/>
     </errd>
+    <check>
+      <!-- Raises an alert when another server has taken the port on the secondary. -->
+      <script ident="vacant" exec="vacant" when="second" interval="10s" action="noaction"/>
+    </check>
   </service>
 </safe>

@@ -488,3 +488,49 @@ for (const app of apps.filter(({ name }) => name === 'redis' || name === 'mariad
     await host.run('start_prim');
   });
 }
+
+test('redis replaces a server that somebody else has started on its data', { skip }, async (t) => {
+  const app = apps.find(({ name }) => name === 'redis');
+  if (app === undefined || !existsSync(app.program)) return t.skip('needs redis-server');
+  const dir = dataFolder(t);
+  const host = await Host.create(t, app.name, folderOf(app), varsOf(t, app, dir));
+  await host.run('start_prim');
+  app.write(host, 1);
+  await host.run('stop_prim');
+  const start = `redis-server --dir ${dir}/data --requirepass secret --daemonize yes --pidfile ${dir}/pid`;
+  host.exec('sh', ['-c', start]);
+  await eventually(() => isReady(host), 'the other Redis to answer');
+  await host.run('start_prim');
+  assert.deepEqual(app.read(host), [1]);
+});
+
+test('postgresql mends or refuses a database that was copied badly', { skip }, async (t) => {
+  const app = apps.find(({ name }) => name === 'postgresql');
+  if (app === undefined || !existsSync(app.program)) return t.skip('needs postgresql');
+  const [dir, outside] = [dataFolder(t), dataFolder(t)];
+  const host = await Host.create(t, app.name, folderOf(app), varsOf(t, app, dir));
+  const sh = (script: string) => execFileSync('sh', ['-ec', script], { cwd: join(dir, 'data') });
+  await host.run('start_prim');
+  app.write(host, 1);
+  await host.run('stop_prim');
+  rmSync(join(host.dirs.userVar, 'had-data'));
+  sh(`mv pg_wal ${outside}; ln -s ${outside}/pg_wal .`);
+  assert.match(await whyNot(host), /pg_wal, which is not replicated/);
+  sh(`mv ${outside}/pg_wal postgresql.conf ..; ln -sfn ../pg_wal .`);
+  assert.match(await whyNot(host), /postgresql.conf is missing/);
+  sh('mv ../postgresql.conf .; chmod 755 .; chown 4711 base/1/PG_VERSION ../pg_wal/0*');
+  await host.run('start_prim');
+  app.write(host, 2);
+  assert.deepEqual(app.read(host), [1, 2]);
+});
+
+test('mariadb refuses a database that was copied badly', { skip }, async (t) => {
+  const app = apps.find(({ name }) => name === 'mariadb');
+  if (app === undefined || !existsSync(app.program)) return t.skip('needs mariadb-server');
+  const dir = dataFolder(t);
+  const host = await Host.create(t, app.name, folderOf(app), varsOf(t, app, dir));
+  mkdirSync(join(dir, 'data'));
+  writeFileSync(join(dir, 'data/ibdata1'), 'tables');
+  assert.match(await whyNot(host), /Put the complete database/);
+  assert.deepEqual(readdirSync(join(dir, 'data')), ['ibdata1']);
+});

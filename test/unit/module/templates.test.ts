@@ -90,6 +90,8 @@ test('modules are copied and changed one by one, so each has all of its function
   same('redis', 'mariadb', [...processes, 'own_data', 'as_user']);
   same('redis', 'nginx_sqlite', [...processes, 'own_data', 'as_user']);
   same('redis', 'postgresql', ['wait_end', 'kill_all', 'may_begin']);
+  for (const other of ['mariadb', 'postgresql'])
+    same('redis', other, ['listeners', 'rivals', 'stop_rivals']);
   same('farm', 'mirror', [...functionsOf('farm').keys()]);
   same('farm', 'light', [...functionsOf('farm').keys()]);
 });
