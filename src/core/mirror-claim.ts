@@ -3,6 +3,7 @@ import { askRead, askSwap, isBusy } from './mirror-arbiter.ts';
 import { noteLinkless } from './mirror-noted.ts';
 import { promote, waitingToPrimOpening } from './mirror-phase.ts';
 import { roleWait } from './mirror-rest.ts';
+import { noteClaim } from './mirror-return.ts';
 import {
   isPrimary,
   isSecondary,
@@ -89,6 +90,7 @@ export function granted(work: Work, record: ArbiterRecord): void {
   // however long the effects before the request took.
   work.dissentMs = work.nowMs;
   setGrace(work, before);
+  noteClaim(work, before, record);
   if (isSecondary(work)) noteLinkless(work);
   const ordered = work.order === 'prim' || work.order === 'primforce';
   promise(work, record, ordered ? me : (work.durable.home ?? me));

@@ -104,7 +104,7 @@ function openPrim(work: Work, force: boolean): void {
   work.isKnown = true;
   work.called = null;
   work.handOver = false;
-  work.isOnTrial = work.peer.status?.handOver === true;
+  work.isOnTrial = work.peer.status?.handOver === true || (work.isOnTrial && work.unused !== null);
   work.suspecting = false;
   work.refusal = null;
   work.engine = {

@@ -56,6 +56,10 @@ export interface MirrorRules {
   readonly failedPrimaryRests: boolean;
   /** Core, for the service only: defaultprim does not move it to a server on which the application has failed. */
   readonly homeMustWork: boolean;
+  /** Core, for the service only: a server whose engine cannot open lets the former primary claim again. */
+  readonly unusedEpochReturns: boolean;
+  /** Core: an epoch is given back only if the engine has never been open under it. */
+  readonly returnNeedsUnused: boolean;
 }
 
 export type MirrorRule = keyof MirrorRules;
@@ -85,6 +89,8 @@ export const mirrorRules: MirrorRules = {
   laterEpochEndsLease: true,
   failedPrimaryRests: true,
   homeMustWork: true,
+  unusedEpochReturns: true,
+  returnNeedsUnused: true,
 };
 
 /** Returns all rules with one of them switched off. */

@@ -48,9 +48,7 @@ export function decideSecond(work: Work): void {
   if (!work.suspecting) suspect(work, cause, isReleased(work, record));
   // A server that is about to stop does not claim.
   if (work.pendingDown !== null) return;
-  if (!work.durable.failover && !(isReleased(work, record) && work.peer.status?.handOver)) {
-    return park(work);
-  }
+  if (!work.durable.failover && !isHandedOver(work, record)) return park(work);
   const reason = obstacle(work, record, cause);
   if (reason !== null) {
     refuse(work, reason);
@@ -116,6 +114,15 @@ function park(work: Work): void {
 function isReleased(work: Work, record: ArbiterRecord): boolean {
   const released = work.peer.status?.released ?? 0;
   return record.primary === work.config.peer && released === record.epoch;
+}
+
+/** Returns true if the peer wants this server to take over. Giving an epoch back adds one that nobody follows. */
+function isHandedOver({ peer: { status }, config, durable }: Work, record: ArbiterRecord): boolean {
+  return (
+    record.primary === config.peer &&
+    status?.handOver === true &&
+    status.released >= durable.promised
+  );
 }
 
 /** Returns why there is no primary to follow, or null if there is one. */

@@ -97,6 +97,7 @@ export function mirrorInit(config: MirrorConfig, run = 0): MirrorState {
     lapsed: false,
     swapTried: false,
     isOnTrial: false,
+    unused: null,
     mayRest: false,
     hold: null,
     data: null,

@@ -157,6 +157,8 @@ export interface Outcome {
   readonly why: string;
   /** Only an operator can remove the cause. */
   readonly isRefusal?: boolean;
+  /** The engine has certainly not served the directories, not even for a moment. */
+  readonly isUnopened?: boolean;
 }
 
 export type MirrorEvent =
@@ -446,6 +448,8 @@ export interface MirrorState extends Tries {
   readonly swapTried: boolean;
   /** The service was handed to this server, and its application has not answered yet. */
   readonly isOnTrial: boolean;
+  /** The newest record of this server, if it has acknowledged nothing since the peer handed over. */
+  readonly unused: { readonly record: ArbiterRecord; readonly peerBoot: string } | null;
   /** As in the `Down` that is being carried out. */
   readonly mayRest: boolean;
   readonly hold: string | null;

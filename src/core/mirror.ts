@@ -24,6 +24,7 @@
  *   claim    {e, *, S ∋ me}       -> {e+1, me, {me}}          a server that is in sync becomes primary
  *   degrade  {e, me, {me, peer}}  -> {e+1, me, {me}}          a primary whose peer is lost continues alone
  *   join     {e, me, {me}}        -> {e+1, me, {me, peer}}    the peer is up to date, and writes wait for it
+ *                                                             (or nothing was written: mirror-return.ts)
  *
  * Invariants (src/sim checks them after every event):
  *  1. An acknowledged change is on every server in R.inSync. A change is acknowledged when all servers in
@@ -66,6 +67,7 @@ import {
   settleRest,
   reenter,
 } from './mirror-phase.ts';
+import { decideReturn, isReturn, onReturned } from './mirror-return.ts';
 import { mirrorRules, type MirrorRules } from './mirror-rules.ts';
 import { shownOf } from './mirror-shown.ts';
 import { decideSecond } from './mirror-second.ts';
@@ -135,6 +137,7 @@ function settle(work: Work): void {
   for (let round = 0; round < roundsMax; round += 1) {
     const before = work.phase;
     const asked = work.asked;
+    decideReturn(work);
     decideWaiting(work);
     decideSecond(work);
     decidePrimary(work);
@@ -233,6 +236,7 @@ function onFound(work: Work, found: Found): void {
     if (mayServe(work, record)) return granted(work, record);
     // This server cannot use the epoch, so it does not ask for the next one at once.
     setTimer(work, 'retry', work.config.timing.pollMs);
+    if (isReturn(work, record)) return onReturned(work, record);
     return promise(work, record);
   }
   const { record } = found;
@@ -295,6 +299,8 @@ function onEngineDone(work: Work, event: MirrorEvent & { kind: 'engineDone' }): 
   const { what } = engine.pending.order;
   work.engine = { ...engine, pending: null, next: null };
   const failed = event.ok ? null : event.why;
+  const mayHaveServed = what === 'prim' && event.isUnopened !== true;
+  if (mayHaveServed && work.out.rules.returnNeedsUnused) work.unused = null;
   if (what === 'prim' || what === 'second') onEngineOpened(work, event);
   else if (what === 'close') onEngineClosed(work);
   else if (failed !== null) onEngineGone(work, failed);
@@ -331,6 +337,8 @@ function onAdopt(work: Work, event: MirrorEvent & { kind: 'adopt' }): void {
   work.asked = null;
   work.read = false;
   work.stalled = null;
+  // The previous agent may have opened the engine after it had last saved its state.
+  work.unused = null;
   // This agent does not know which heartbeats were answered before now.
   work.bootMs = work.nowMs;
   work.peer = { ...work.peer, reach: 'unknown', status: null };

@@ -4,7 +4,7 @@
  * decisions.
  */
 import type { ModuleConfig } from '../config/model.ts';
-import type { CopyState, EngineOrder, MirrorEvent, PeerCopy } from '../core/mirror.ts';
+import type { CopyState, EngineOrder, MirrorEvent, Outcome, PeerCopy } from '../core/mirror.ts';
 import { HoldfastError } from '../errors.ts';
 import { DirectoryGuard } from './automatic-guard.ts';
 import { MirrorEngine } from './mirror-engine.ts';
@@ -136,10 +136,11 @@ export class AutomaticEngine {
     this.#busy = true;
     const done = Promise.all([this.#before, this.guard.done]).then(() => this.#carryOut(order));
     void done.then(
-      () => this.#done(id, ''),
+      () => this.#done(id, { ok: true, why: '' }),
       (error: unknown) => {
         const isRefusal = error instanceof HoldfastError && lasting.has(error.code);
-        this.#done(id, error instanceof Error ? error.message : String(error), isRefusal);
+        const why = error instanceof Error ? error.message : String(error);
+        this.#done(id, { ok: false, why, isRefusal, isUnopened: !this.mirror.mayHaveServed });
       },
     );
   }
@@ -237,9 +238,9 @@ export class AutomaticEngine {
     this.#tellStall(false);
   }
 
-  #done(id: number, why: string, isRefusal = false): void {
+  #done(id: number, outcome: Outcome): void {
     this.#busy = false;
-    this.#hooks.news({ kind: 'engineDone', id, ok: why === '', why, isRefusal });
+    this.#hooks.news({ kind: 'engineDone', id, ...outcome });
     this.#look();
   }
 

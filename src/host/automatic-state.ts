@@ -196,6 +196,7 @@ const stateSchema = z.object({
   lapsed: z.boolean(),
   swapTried: z.boolean(),
   isOnTrial: z.boolean().default(false),
+  unused: z.object({ record: recordSchema, peerBoot: text }).nullable().default(null),
   mayRest: z.boolean().default(false),
   hold: text.nullable(),
   // Missing in the state of versions that did not know this reason.

@@ -87,6 +87,11 @@ export class MirrorEngine {
     return this.#replica?.connected === true;
   }
 
+  /** @see Replica.mayHaveServed */
+  get mayHaveServed(): boolean {
+    return this.#replica?.mayHaveServed === true;
+  }
+
   /** Name of the server that this one is connected to, or waits for. */
   get peer(): string {
     const seen = Number(this.values['peer_node'] ?? 0);

@@ -11,6 +11,7 @@ import {
   findHolders,
   guardDirectories,
   type Holder,
+  isEngineRefusal,
   lookAtDirectories,
   type LookRefusal,
   ReplicaClient,
@@ -100,6 +101,7 @@ export class Replica {
   #status: EngineAnswer = {};
   #timer: NodeJS.Timeout | null = null;
   #ended = false;
+  #mayHaveServed = false;
   /** True if connections have been refused for long enough. */
   #isGone = false;
   #asking: Promise<void> | null = null;
@@ -192,7 +194,19 @@ export class Replica {
       const engine = `the running engine of ${this.#options.module}`;
       throw tooFarApart(engine, 'control socket', controlVersions, theirs);
     }
-    return client.request(verb, values);
+    const isPrim = verb === 'open' && values.some(([key, is]) => key === 'role' && is === 'prim');
+    if (!isPrim) return client.request(verb, values);
+    const before = this.mayHaveServed;
+    this.#mayHaveServed = true;
+    return client.request(verb, values).catch((error: unknown) => {
+      if (isEngineRefusal(error)) this.#mayHaveServed = before;
+      throw error;
+    });
+  }
+
+  /** False if the engine is no primary, and has refused every order of this agent to become one. */
+  get mayHaveServed(): boolean {
+    return this.#mayHaveServed || this.#status['role'] === 'prim';
   }
 
   /**

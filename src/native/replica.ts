@@ -105,6 +105,12 @@ const refusals: Readonly<Record<string, ErrorCode>> = {
   FILESYSTEM: 'HF-MIRROR-044',
 };
 
+/** Returns true if the engine itself has answered with this error. After any other, it may have carried out the request. */
+export function isEngineRefusal(error: unknown): boolean {
+  const codes = ['HF-MIRROR-003', ...Object.values(refusals)];
+  return error instanceof HoldfastError && codes.includes(error.code);
+}
+
 export interface ReplicaClientOptions {
   /** The mirror's name in errors. The default is the name of the socket. */
   readonly name?: string;

@@ -12,6 +12,8 @@ export class SimApp {
   scriptFails = false;
   /** Unlike all faults, this never ends. */
   defect: (typeof defects)[number] | null = null;
+  /** The probability that the directories cannot be mounted for the application. */
+  mountFailure = 0;
   /** When the current script ends. Scripts run one after another, even if a different agent waits for them. */
   #freeMs = 0;
   /** Incremented whenever the power fails or returns. Whatever was running before then never ends. */
@@ -19,6 +21,10 @@ export class SimApp {
 
   constructor(world: MirrorWorld) {
     this.#world = world;
+  }
+
+  mountFails(): boolean {
+    return this.mountFailure > 0 && this.#world.chance.is(this.mountFailure);
   }
 
   power(): void {

@@ -11,7 +11,7 @@ export interface MirrorMutant {
   readonly rule: MirrorRule;
   /**
    * What finds the bug. seeds: the simulator. walks: random walks through the explorer's states. copies, snapshots,
-   * consent, pause, cable: a scenario in the test of that name, such as test/unit/sim/mirror-copies.test.ts.
+   * consent, pause, cable, return: a scenario in the test of that name, such as test/unit/sim/mirror-copies.test.ts.
    * Otherwise, one path given by the names of its moves, which is too long for an exhaustive search and too rare
    * for chance. With the rule in place, that path is impossible.
    */
@@ -23,11 +23,12 @@ export interface MirrorMutant {
     | 'consent'
     | 'pause'
     | 'cable'
+    | 'return'
     | readonly string[];
   /** Faults that reveal it, if a mixture of all faults would take too long. */
   readonly faults?: readonly MirrorFault[];
   /** The bug loses no data, but leaves the clients without service if one server cannot run the application. */
-  readonly defect?: 'always' | 'swap';
+  readonly defect?: 'always' | 'swap' | 'engine';
 }
 
 /** The moves by which a server takes over, up to the arbiter's answer. */
@@ -149,6 +150,13 @@ export const mirrorMutants: readonly MirrorMutant[] = [
     by: 'seeds',
     defect: 'always',
   },
+  {
+    name: 'a server keeps an epoch that it cannot use',
+    rule: 'unusedEpochReturns',
+    by: 'seeds',
+    defect: 'engine',
+  },
+  { name: 'an epoch is given back after writes', rule: 'returnNeedsUnused', by: 'return' },
 ];
 
 export function seedOptions({ rule, faults, defect }: MirrorMutant): MirrorSimOptions {

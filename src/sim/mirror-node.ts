@@ -457,11 +457,12 @@ export class MirrorNode {
           if (this.#ordered !== done) return;
           this.#ordered = null;
           world.connectSoon();
-          const ok = why === null;
-          this.#later(() => answer({ kind: 'engineDone', id, ok, why: why ?? '' }));
+          const outcome = { ok: why === null, why: why ?? '', isUnopened: why !== null };
+          this.#later(() => answer({ kind: 'engineDone', id, ...outcome }));
         };
         this.#ordered = done;
         if (!this.config.hasData) done(null);
+        else if (order.what === 'prim' && this.app.mountFails()) done('it cannot mount');
         else this.engineRuns(() => this.engine.order(order, done));
         return;
       }

@@ -26,8 +26,11 @@ export interface MirrorSimOptions {
   /**
    * The application can never run on one of the servers. always: from the beginning, among the faults, and without a
    * maxloop. swap: the service of a whole mirror is swapped to it, with any maxloop, and no operator helps afterwards.
+   * engine: like swap, but it is the engine that cannot open there.
    */
-  readonly defect?: 'always' | 'swap';
+  readonly defect?: 'always' | 'swap' | 'engine';
+  /** While the faults last, every other attempt to open an engine as primary fails. */
+  readonly badMounts?: boolean;
 }
 
 /**
@@ -76,7 +79,7 @@ export function runMirrorSeed(seed: number, options: MirrorSimOptions = {}): Mir
   let text = 'ok';
   try {
     play(world, options);
-    if (options.defect === 'swap' && !world.checks.isGone()) swapInVain(world);
+    if (endsWithSwap(options) && !world.checks.isGone()) swapInVain(world, options);
   } catch (error) {
     if (!(error instanceof Violation)) throw error;
     rule = error.rule;
@@ -97,6 +100,9 @@ export function runMirrorSeed(seed: number, options: MirrorSimOptions = {}): Mir
   };
 }
 
+const endsWithSwap = ({ defect }: MirrorSimOptions): boolean =>
+  defect === 'swap' || defect === 'engine';
+
 function makeWorld(seed: number, options: MirrorSimOptions): MirrorWorld {
   const draw = new Chance(seed ^ 0x5bd1e995);
   const hasCopies = options.faults?.includes('copy') === true;
@@ -112,7 +118,7 @@ function makeWorld(seed: number, options: MirrorSimOptions): MirrorWorld {
   const pace = draw.pick([mirrorProfiles.default, mirrorProfiles.default, mirrorProfiles.vm]);
   const isSwapper = draw.is(0.2);
   const hasHealth = draw.is(0.5);
-  const maxloop = draw.pick(options.defect === 'swap' ? [0, 1, 100] : [3, 3, 100]);
+  const maxloop = draw.pick(endsWithSwap(options) ? [0, 1, 100] : [3, 3, 100]);
   const defaultPrim = draw.pick(['alone', 'alone', 'lastprim', 0, 1] as const);
   const setting: MirrorSetting = {
     rules: options.rules ?? mirrorRules,
@@ -180,6 +186,7 @@ function play(world: MirrorWorld, options: MirrorSimOptions): void {
   const faults = options.faults ?? mirrorFaults.filter(() => storm || chance.is(0.3));
   begin(world);
   if (options.defect === 'always') breakApp(world, 0);
+  if (options.badMounts === true) for (const { app } of world.nodes) app.mountFailure = 0.5;
   const early = chance.is(0.15);
   const quietMs = early ? 0 : 2500;
   const endMs = quietMs + 1000 + chance.between(500, 12_000);
@@ -216,11 +223,12 @@ function breakApp(world: MirrorWorld, id: number): void {
   world.record('fault', `the application of n${id} is broken: ${app.defect}`);
 }
 
-function swapInVain(world: MirrorWorld): void {
+function swapInVain(world: MirrorWorld, { defect }: MirrorSimOptions): void {
   // The simulated operator is still looking, and defaultprim may move the service.
   world.run(world.nowMs + calmMs / 2, null);
   const sound = world.register.record?.primary ?? 0;
-  breakApp(world, 1 - sound);
+  if (defect === 'engine') world.node(1 - sound).app.mountFailure = 1;
+  else breakApp(world, 1 - sound);
   if (world.chance.is(0.3)) for (const node of world.nodes) node.order('failoverOff');
   world.node(world.chance.below(2)).order('swap');
   mustServe(world, sound);
@@ -247,6 +255,7 @@ function calm(world: MirrorWorld): void {
   world.arbiterMs = 1;
   for (const node of world.nodes) {
     node.mend();
+    node.app.mountFailure = 0;
     if (node.state.links.down.length > 0) pullCable(node, false, []);
     world.after(50, () => node.order('failoverOn'));
     startWhenStopped(world, node.id, looksMax);

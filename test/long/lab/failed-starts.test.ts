@@ -58,6 +58,18 @@ describe('an application that does not start', { skip, timeout: 400_000 }, () =>
     await alertIs(b, 'db.failing', /^critical .*a takeover would probably fail/);
   });
 
+  test('a swap goes back if the directory cannot be mounted there', async () => {
+    const { a, b } = pair;
+    setFault(b, module, '');
+    await cli(b, 'start', module);
+    await b.exec(['mount', '--bind', '/dev/null', '/dev/fuse']);
+    await assert.rejects(cli(a, 'swap', module), /HF-MIRROR-046.*runs on s1 again.*mounting over/);
+    await assertServes(a);
+    await cli(a, 'verify', module);
+    await b.exec(['umount', '/dev/fuse']);
+    await cli(b, 'start', module);
+  });
+
   test('after `swap nosync`, it goes back with `start`', async () => {
     const { a, b } = pair;
     setFault(b, module, refuses);

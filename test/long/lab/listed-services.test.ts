@@ -179,6 +179,24 @@ describe('the units in SERVICES', {
       }
     });
 
+    test('a swap goes back if a service on the secondary cannot be stopped', async () => {
+      const folder = '/etc/systemd/system/mirror-side.service.d';
+      await isWell(s2, 'mirror');
+      await sh(s2, `mkdir ${folder}`);
+      s2.writeFile(
+        `${folder}/stay.conf`,
+        '[Unit]\nRefuseManualStop=yes\n[Service]\nRestart=always\n',
+      );
+      await sh(s2, 'systemctl daemon-reload; systemctl start mirror-side');
+      await redis('mirror', 'set last kept');
+      assert.equal(await redis('mirror', 'save'), 'OK');
+      const said = await sh(s1, 'holdfast swap mirror 2>&1', false);
+      assert.match(said, /runs on s1 again.*mirror-side.* cannot be stopped/);
+      assert.equal(await redis('mirror', 'get last'), 'kept');
+      await sh(s2, `rm -r ${folder}; systemctl daemon-reload; systemctl stop mirror-side`);
+      await sh(s2, 'holdfast start mirror');
+    });
+
     for (const move of ['swap', 'takeover']) {
       test(`a Redis that was started on the secondary does not serve its old data after a ${move}`, async () => {
         const [from, to] = move === 'swap' ? [s1, s2] : [s2, s1];

@@ -27,6 +27,12 @@ const variants = {
   defect: { defect: 'always' },
   defectNoData: { defect: 'always', noData: true },
   failedSwap: { defect: 'swap', faults: [] },
+  failedEngine: { defect: 'engine', faults: [] },
+  badMounts: {
+    badMounts: true,
+    ownWrites: true,
+    faults: ['swap', 'order', 'power', 'agentKill', 'pairCut', 'arbiterCut'],
+  },
   movedArbiter: withFaults('move', 'power', 'isolate', 'pairCut', 'arbiterCut', 'swap'),
   wipedArbiter: withFaults('wipe', 'power', 'keeperKill', 'pairCut', 'arbiterDown'),
   restoredArbiter: withFaults('restore', 'swap', 'order', 'agentKill', 'agentPause'),
@@ -88,9 +94,13 @@ if (replay !== undefined) {
     });
 
     it('if only one server can run the application, it serves in the end', () => {
-      for (const variant of ['defect', 'defectNoData', 'failedSwap'] as const) {
+      for (const variant of ['defect', 'defectNoData', 'failedSwap', 'failedEngine'] as const) {
         for (let seed = 1; seed <= Math.ceil(seeds / 320); seed++) mustHold(seed, variant);
       }
+    });
+
+    it('engines that often fail to open: nothing lost, one answer, whole again', () => {
+      for (let seed = 1; seed <= Math.ceil(seeds / 40); seed++) mustHold(seed, 'badMounts');
     });
 
     for (const { seed, found, variant = 'plain' } of regressions) {
