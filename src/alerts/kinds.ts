@@ -303,7 +303,7 @@ const moduleRows: readonly Row[] = [
   [250, 'filesystem:{name}', 'A file system is nearly full, or read-only.', 'Free up space, or repair it.'],
   [251, 'disk:{name}', 'A disk is slow, or does not store data.', 'Look at `dmesg`, and repair the disk.'],
   [253, 'busy:{name}', 'An application is alive but not ready: it is at a limit, cannot save, or is loading its data.', 'Remove the cause that the message names, or wait. A restart does not help, and may lose data.'],
-  [252, '{monitor}:{name}', 'Another monitor warns.', why],
+  [252, '{monitor}:{name}', 'Another monitor warns.', 'Remove the cause that the message names.'],
 ];
 
 /** The first kind whose id fits an alert applies. */

@@ -70,9 +70,11 @@ export function parseModuleConfig(xml: string, options: ModuleOptions): Parsed<M
   };
 }
 
-/** Removes a `<check>` inside a `<check>`, which examples of SafeKit's guide have. */
+/** Merges every `<check>` into the first. People add one to that of a template, and SafeKit's guide nests them. */
 function unwrapChecks(file: XmlFile): void {
-  const outer = childOf(childOf(file.root, 'service'), 'check');
+  const service = childOf(file.root, 'service');
+  const [outer, ...later] = service?.children.filter(({ name }) => name === 'check') ?? [];
+  for (const one of later) if (one.attributes.size === 0) file.unwrap(one, outer);
   for (let inner = childOf(outer, 'check'); inner !== undefined; inner = childOf(outer, 'check')) {
     if (inner.attributes.size > 0) return;
     file.unwrap(inner);

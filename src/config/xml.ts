@@ -59,9 +59,9 @@ export interface XmlFile {
   set(element: Element, name: string, value: string): void;
   /**
    * Replaces an element with its children, in both the tree and the document. They are placed at
-   * the end of its parent.
+   * the end of `into`, which is its parent by default.
    */
-  unwrap(element: Element): void;
+  unwrap(element: Element, into?: Element): void;
 }
 
 /**
@@ -101,14 +101,14 @@ export function withXml<T>(
         attribute.value = value;
         pairs.get(element)?.setAttr(name, value);
       },
-      unwrap(element) {
+      unwrap(element, into = element.parent ?? element) {
         const { parent } = element;
-        const target = parent === null ? undefined : pairs.get(parent);
+        const target = pairs.get(into);
         if (parent === null || target === undefined) return;
         pairs.get(element)?.remove();
         parent.children.splice(parent.children.indexOf(element), 1);
         for (const child of element.children) {
-          parent.children.push(copied(child, parent, target, pairs));
+          into.children.push(copied(child, into, target, pairs));
         }
       },
     });

@@ -62,6 +62,17 @@ test('a <check> within <check> counts like its content, and its mistakes have th
   assert.deepEqual(places(parse(mirror(check('?'))).errors), ['016:10']);
 });
 
+test('a second <check> continues the first', () => {
+  const check = (ident: string) =>
+    `<check><ping ident="${ident}"><to addr="10.0.0.254"/></ping></check>\n`;
+  const { checks } = config(parse(mirror(check('one') + check('two'))));
+  assert.deepEqual(
+    checks.map(({ ident }) => ident),
+    ['one', 'two'],
+  );
+  assert.deepEqual(places(parse(mirror(check('one') + check('?'))).errors), ['016:8']);
+});
+
 test('what is asked by a check may have a host name, an address of a service may not', async () => {
   const named = `  <check>
     <tcp ident="web"><to addr="localhost" port="80"/></tcp>
