@@ -6,7 +6,7 @@
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { packageRoot } from '../src/version.ts';
+import { packageRoot } from '../src/system/version.ts';
 import { clockRows, clockWorld } from '../test/support/lab/rows/clocks.ts';
 import { diskRows, diskWorld } from '../test/support/lab/rows/disks.ts';
 import { type Cost, costOf, type Measured } from '../test/support/lab/rows/measure.ts';

@@ -1,7 +1,7 @@
 /** Runs a benchmark: `npm run bench -- NAME [options]` or `holdfast bench NAME [options]`. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { packageRoot } from '../src/version.ts';
+import { packageRoot } from '../src/system/version.ts';
 import { runAll } from './suite/all.ts';
 import { type Bench, runBench } from './suite/bench.ts';
 import { report } from './report/report.ts';

@@ -4,7 +4,7 @@
  * compares Holdfast with other products that bear the same stalls, taking turns within one
  * run. docs/reference/benchmarks.md explains what each figure includes.
  */
-import { mirrorProfiles } from '../src/core/mirror-timing.ts';
+import { mirrorProfiles } from '../src/core/mirror/timing.ts';
 import { keepalived } from './failover/keepalived.ts';
 import { pacemaker } from './failover/pacemaker.ts';
 import { peerFacts } from './failover/peers.ts';

@@ -2,48 +2,53 @@
  * The agent. holdfastd starts it, and passes it the socket (fd 3) and the shared memory (fd 4) of the heartbeat
  * thread. This file connects the parts of the agent. It exits with code 64 if a restart would not help.
  */
-import './host/heap.ts';
+import './system/heap.ts';
 import { join } from 'node:path';
-import type { AgentClient } from './api/client.ts';
-import { ClusterAge } from './api/cluster-age.ts';
-import { connectNode, isClusterAt, type NodeAddress, otherNodes } from './api/dial.ts';
-import { followHostName } from './api/host-name.ts';
-import { openPeers } from './api/peers.ts';
-import { PeopleService } from './api/people/service.ts';
+import type { AgentClient } from './client/client.ts';
+import { ClusterAge } from './cluster/membership/config-age.ts';
+import {
+  connectNode,
+  isClusterAt,
+  type NodeAddress,
+  otherNodes,
+} from './cluster/transport/dial.ts';
+import { followHostName } from './cluster/membership/host-name.ts';
+import { openPeers } from './cluster/transport/peer-links.ts';
+import { PeopleService } from './cluster/users/service.ts';
 import type { ConsoleSocket } from './api/server.ts';
-import { clusterKeys, keyFiles, loadKeys, type NodeKeys } from './api/pki.ts';
-import { Authority } from './api/servers/authority.ts';
-import { followRename } from './api/servers/rename-files.ts';
-import { ServerService } from './api/servers/service.ts';
-import { TokenStore } from './api/token.ts';
+import { clusterKeys, keyFiles, loadKeys, type NodeKeys } from './cluster/certificates/pki.ts';
+import { Authority } from './cluster/certificates/authority.ts';
+import { followRename } from './cluster/membership/rename-files.ts';
+import { ServerService } from './cluster/membership/server-commands.ts';
+import { TokenStore } from './cluster/membership/join-token.ts';
 import type { ClusterConfig } from './config/model.ts';
 import { consoleOf } from './config/console.ts';
 import { withAddresses } from './config/moved.ts';
 import { HoldfastError } from './errors.ts';
-import { Alerts } from './host/alerts.ts';
-import { type LoadedCluster, loadCluster } from './host/cluster-file.ts';
-import { consoleAccount } from './host/accounts.ts';
-import { Fabric, type FabricOptions } from './host/fabric.ts';
-import { Journal } from './host/journal.ts';
-import { lightAddresses } from './host/light.ts';
-import { takeLock } from './host/lock.ts';
-import { createLogger, type Logger } from './host/logger.ts';
-import { Lookout } from './host/lookout.ts';
-import { HostNode } from './host/node.ts';
-import { changeEntry } from './host/notify/records.ts';
-import { AlertService } from './host/notify/service.ts';
-import { Past } from './host/past.ts';
-import { PeerTable } from './host/peers.ts';
-import { engineAccess } from './host/replica.ts';
-import { openRestart } from './host/rolling/open.ts';
-import { MacFile } from './host/runtime.ts';
-import { Replacement } from './host/succession/replacement.ts';
+import { Alerts } from './agent/alerts/active-alerts.ts';
+import { type LoadedCluster, loadCluster } from './agent/configuration/cluster-file.ts';
+import { consoleAccount } from './system/accounts.ts';
+import { Fabric, type FabricOptions } from './agent/network/fabric.ts';
+import { Journal } from './agent/history/journal.ts';
+import { lightAddresses } from './agent/light/addresses.ts';
+import { takeLock } from './agent/lock.ts';
+import { createLogger, type Logger } from './system/logger.ts';
+import { Lookout } from './agent/observers.ts';
+import { HostNode } from './agent/node.ts';
+import { changeEntry } from './agent/alerts/records.ts';
+import { AlertService } from './agent/alerts/service.ts';
+import { Past } from './agent/history/history.ts';
+import { PeerTable } from './agent/peers/peers.ts';
+import { engineAccess } from './agent/mirror/engine/process.ts';
+import { openRestart } from './agent/upgrade/service.ts';
+import { MacFile } from './agent/state/runtime.ts';
+import { Replacement } from './agent/upgrade/agent-replacement.ts';
 import { linkSafekit } from './module/environment.ts';
 import { type Beat, openBeat } from './native/beat.ts';
 import { openFilter } from './native/filter.ts';
 import { openLink } from './native/link.ts';
 import { loadProcessAddon } from './native/process.ts';
-import { type Paths, paths as ownPaths } from './paths.ts';
+import { type Paths, paths as ownPaths } from './system/paths.ts';
 
 /** With this exit code, holdfastd does not start the agent again. */
 const exitFinal = 64;
@@ -295,7 +300,7 @@ async function main(): Promise<void> {
 /** Finds out whether this agent could take over from the running one, and changes nothing. */
 async function check(modules: readonly string[]): Promise<void> {
   const paths = ownPaths();
-  const { checkSelf } = await import('./host/succession/self-check.ts');
+  const { checkSelf } = await import('./agent/upgrade/self-check.ts');
   await checkSelf(paths, loadKeys(paths).node, modules);
   await import('./api/server.ts');
 }

@@ -1,6 +1,6 @@
 /**
  * Generates schema/answers.json: the JSON schemas of the answers of the API, from the TypeScript types in
- * src/api/answers/all.ts and their comments. The server adds them to its OpenAPI document.
+ * src/api/answers.ts and their comments. The server adds them to its OpenAPI document.
  */
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
@@ -14,7 +14,7 @@ import {
 // TypeScript 7 has no interface for programs, so the generator brings an earlier version.
 const ts = createRequire(import.meta.resolve('ts-json-schema-generator'))('typescript');
 const root = fileURLToPath(new URL('../', import.meta.url));
-const source = `${root}src/api/answers/all.ts`;
+const source = `${root}src/api/answers.ts`;
 const type = 'DescribedAnswers';
 const isName = (name) => /^\w+$/.test(name);
 

@@ -7,7 +7,7 @@ import {
   earlierVersions,
   historyFile,
   presentVersions,
-} from '../dist/src/host/templates/history.js';
+} from '../dist/src/agent/templates/history.js';
 
 const earlier = await earlierVersions();
 const added = (await presentVersions()).filter(

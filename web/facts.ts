@@ -1,5 +1,5 @@
 /** The figures of a module on one server, as rows of a label and a value. */
-import type { ModuleStatus } from '../src/host/face.ts';
+import type { ModuleStatus } from '../src/contract/agent.ts';
 import { bytes, duration, list, plural } from './lib/text.ts';
 
 export type Fact = readonly [label: string, value: string];

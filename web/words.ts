@@ -2,8 +2,8 @@
  * What states mean for the people who are responsible for a service. Pure functions, so that the tests can go
  * through every state.
  */
-import type { ModuleSummary, ServerView } from '../src/api/answers/overview.ts';
-import type { Readiness } from '../src/host/face.ts';
+import type { ModuleSummary, ServerView } from '../src/contract/answers/overview.ts';
+import type { Readiness } from '../src/contract/agent.ts';
 import { bytes, duration, list, plural } from './lib/text.ts';
 
 /** How well a module does as a whole. `weak`: it serves, but the next failure could end that. */

@@ -5,7 +5,7 @@ import {
   falseSuspicions,
   scaled,
   type Silences,
-} from '../../src/core/detection.ts';
+} from '../../src/core/peers/false-suspicions.ts';
 import type { Run } from '../suite/bench.ts';
 import type { Table, Target } from '../suite/form.ts';
 import { plain } from '../suite/statistics.ts';

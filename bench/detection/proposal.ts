@@ -2,11 +2,11 @@
  * Shows the cost of each timeout and the one that `holdfast detection` proposes, and tests the
  * proposal.
  */
-import { adviceOf, type TimeoutRow } from '../../src/host/advice.ts';
+import { adviceOf, type TimeoutRow } from '../../src/agent/heartbeats/timeout-advice.ts';
 import { rough } from '../../src/cli/advice-text.ts';
-import { type Expected, perYear, type Silences } from '../../src/core/detection.ts';
-import { mirrorProfiles } from '../../src/core/mirror-timing.ts';
-import type { DetectionStatus } from '../../src/host/face.ts';
+import { type Expected, perYear, type Silences } from '../../src/core/peers/false-suspicions.ts';
+import { mirrorProfiles } from '../../src/core/mirror/timing.ts';
+import type { DetectionStatus } from '../../src/contract/agent.ts';
 import type { Findings, Run } from '../suite/bench.ts';
 import type { Plot, Table, Target } from '../suite/form.ts';
 import { plain } from '../suite/statistics.ts';

@@ -2,10 +2,10 @@
  * Runs two servers, connected by two networks that lose heartbeats, and reads what both servers
  * count.
  */
-import { since } from '../../src/host/advice.ts';
+import { since } from '../../src/agent/heartbeats/timeout-advice.ts';
 import { parseClusterConfig, renderClusterXml } from '../../src/config/cluster.ts';
-import { type Silences, sumOf } from '../../src/core/detection.ts';
-import type { DetectionStatus } from '../../src/host/face.ts';
+import { type Silences, sumOf } from '../../src/core/peers/false-suspicions.ts';
+import type { DetectionStatus } from '../../src/contract/agent.ts';
 import { LabCluster, setMacros } from '../../src/lab/cluster.ts';
 import { Lab } from '../../src/lab/lab.ts';
 import { toolPath } from '../../src/lab/tool.ts';

@@ -1,7 +1,7 @@
 /** Tests the default timeout while both servers are heavily overloaded. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { silencesBeyond } from '../../src/core/detection.ts';
+import { silencesBeyond } from '../../src/core/peers/false-suspicions.ts';
 import type { Findings, Run } from '../suite/bench.ts';
 import { plain } from '../suite/statistics.ts';
 import { shipped } from './proposal.ts';

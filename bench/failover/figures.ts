@@ -3,7 +3,7 @@
  * many.
  */
 import type { ClientRecord } from '../../src/lab/clients.ts';
-import type { EventRecord } from '../../src/host/face.ts';
+import type { EventRecord } from '../../src/contract/agent.ts';
 import { percentile } from '../suite/statistics.ts';
 import type { StagesOf } from './stages.ts';
 

@@ -2,7 +2,7 @@
  * Runs Holdfast in the benchmark: a farm of three servers that assigns each client to one of them
  * (on_addr).
  */
-import { bucketCount } from '../../src/core/farm-types.ts';
+import { bucketCount } from '../../src/core/farm/types.ts';
 import { type ClusterTiming, LabCluster } from '../../src/lab/cluster.ts';
 import type { Host } from '../../src/lab/host.ts';
 import { Lab } from '../../src/lab/lab.ts';

@@ -1,7 +1,7 @@
 /**
  * Shows how the time of a failover is divided into stages, for products whose journals record them.
  */
-import type { EventRecord } from '../../src/host/face.ts';
+import type { EventRecord } from '../../src/contract/agent.ts';
 import type { LabCluster } from '../../src/lab/cluster.ts';
 import type { Host } from '../../src/lab/host.ts';
 import type { Plot, Table } from '../suite/form.ts';

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { decodeFrame, encodeFrame, hostCodec } from '../../src/api/frames.ts';
+import { decodeFrame, encodeFrame, hostCodec } from '../../src/cluster/transport/frames.ts';
 import { parseClusterConfig, parseModuleConfig } from '../../src/config/index.ts';
 import {
   bucketCount,
@@ -15,13 +15,13 @@ import {
   farmStep,
   nobody,
   summaryFlag,
-} from '../../src/core/farm.ts';
-import { buildTable, type Weight } from '../../src/core/table.ts';
-import { parseFarmMessage } from '../../src/host/codec.ts';
+} from '../../src/core/farm/machine.ts';
+import { buildTable, type Weight } from '../../src/core/farm/bucket-table.ts';
+import { parseFarmMessage } from '../../src/system/codec.ts';
 import { bucketFlag } from '../../src/native/filter.ts';
 import { packConfig } from '../../src/native/filter-abi.ts';
-import { runSeed } from '../../src/sim/run.ts';
-import { packageRoot } from '../../src/version.ts';
+import { runSeed } from '../../sim/run.ts';
+import { packageRoot } from '../../src/system/version.ts';
 import { configWith } from '../filter/frames.ts';
 
 export interface Case {

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
-import { packageRoot } from '../../src/version.ts';
+import { packageRoot } from '../../src/system/version.ts';
 
 const library = dirname(createRequire(import.meta.url).resolve('uplot'));
 const own = join(packageRoot, 'bench/report/assets');

@@ -8,7 +8,7 @@ import type { Host } from '../../src/lab/host.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { ReplicaPair } from '../../src/lab/replica.ts';
 import { collect, spawnIn } from '../../src/lab/tool.ts';
-import { packageRoot } from '../../src/version.ts';
+import { packageRoot } from '../../src/system/version.ts';
 import { type ReplicaAnswer, ReplicaClient } from '../../src/native/replica.ts';
 import { type Operation, type Pass, wireBytes } from './figures.ts';
 import { nowMs, script } from './script.ts';

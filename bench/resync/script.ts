@@ -1,6 +1,6 @@
 /** Starts the parts of the benchmark that run on a host. */
 import { join } from 'node:path';
-import { packageRoot } from '../../src/version.ts';
+import { packageRoot } from '../../src/system/version.ts';
 
 /** Returns the command line of such a part. */
 export function script(name: 'writer' | 'link', args: readonly string[] = []): readonly string[] {

@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { packageRoot } from '../../src/version.ts';
+import { packageRoot } from '../../src/system/version.ts';
 import { parseResults, type Result, storedText } from './form.ts';
 
 /** Returns the newest result of each benchmark, in alphabetical order. */

@@ -1,7 +1,7 @@
 /** Describes the machine and the version of the code that produced a result. */
 import { execFileSync } from 'node:child_process';
 import os from 'node:os';
-import { packageRoot, version } from '../../src/version.ts';
+import { packageRoot, version } from '../../src/system/version.ts';
 
 function said(command: string, args: readonly string[]): string | null {
   try {

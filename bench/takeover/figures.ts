@@ -1,7 +1,7 @@
 /**
  * Evaluates one takeover of a mirror: the gap that its clients saw, and the duration of its stages.
  */
-import type { EventRecord } from '../../src/host/face.ts';
+import type { EventRecord } from '../../src/contract/agent.ts';
 import type { StagesOf } from '../failover/stages.ts';
 import { percentile } from '../suite/statistics.ts';
 

@@ -1,5 +1,5 @@
 /** Runs Holdfast in the benchmark: an automatic mirror of two servers with a witness. */
-import type { NodeStatus } from '../../src/host/face.ts';
+import type { NodeStatus } from '../../src/contract/agent.ts';
 import { type ClusterTiming, LabCluster } from '../../src/lab/cluster.ts';
 import type { Host } from '../../src/lab/host.ts';
 import { Lab } from '../../src/lab/lab.ts';

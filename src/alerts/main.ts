@@ -2,7 +2,7 @@
  * The process that talks to the receivers of alerts. The agent starts it without root, and it ends with the agent. It
  * stores nothing: each job brings what it needs, and the agent repeats those that fail.
  */
-import { allowDistantHosts } from '../outbound.ts';
+import { allowDistantHosts } from '../system/outbound.ts';
 import { openChannel } from './channels/open.ts';
 import { callWatcher } from './channels/webhook.ts';
 import type { Asked, Done, Job } from './job.ts';

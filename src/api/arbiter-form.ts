@@ -2,10 +2,10 @@
 import { arbiterIn, withArbiter } from '../config/arbiter-text.ts';
 import { schemaOf } from '../config/schema.ts';
 import { HoldfastError } from '../errors.ts';
-import type { ArbiterAnswer, ArbiterKind } from './answers/configuration.ts';
-import type { AgentClient, ClusterStatus } from './client.ts';
-import type { ClusterService } from './cluster.ts';
-import type { Servers } from './cluster-modules.ts';
+import type { ArbiterAnswer, ArbiterKind } from '../contract/answers/configuration.ts';
+import type { AgentClient, ClusterStatus } from '../client/client.ts';
+import type { ClusterService } from '../cluster/membership/service.ts';
+import type { Servers } from '../cluster/modules/cluster-modules.ts';
 
 interface Kind {
   readonly type: string;

@@ -3,9 +3,9 @@
  * of its own, so that a restless checker cannot displace it.
  */
 import { HoldfastError } from '../errors.ts';
-import type { Journal } from '../host/journal.ts';
-import { inOrderOf } from '../host/order.ts';
-import type { AuditRecord } from './answers/audit.ts';
+import type { Journal } from '../agent/history/journal.ts';
+import { inOrderOf } from '../agent/history/order-context.ts';
+import type { AuditRecord } from '../contract/answers/audit.ts';
 import type { Caller, Route, RouteAnswer, RouteRequest } from './route.ts';
 
 const maxDetailsChars = 1500;

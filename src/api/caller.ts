@@ -3,10 +3,10 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { isIP, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { HoldfastError } from '../errors.ts';
-import type { Agent } from '../host/face.ts';
-import { fromHeader, personHeader, roleHeader } from './caller-headers.ts';
-import { nodeWith } from './dial.ts';
-import { readerPaths, type Readers } from './readers.ts';
+import type { Agent } from '../contract/agent.ts';
+import { fromHeader, personHeader, roleHeader } from '../contract/caller-headers.ts';
+import { nodeWith } from '../cluster/transport/dial.ts';
+import { readerPaths, type Readers } from '../cluster/certificates/readers.ts';
 import { type Caller, mayDo, type Role, type Route, roles } from './route.ts';
 
 /**

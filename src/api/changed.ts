@@ -1,5 +1,5 @@
 /** Adds to the answers of orders whether they have changed anything. */
-import type { Agent, ModuleStatus } from '../host/face.ts';
+import type { Agent, ModuleStatus } from '../contract/agent.ts';
 
 export interface Changed {
   /** False if everything was already as the order wanted it. */

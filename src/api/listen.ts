@@ -3,8 +3,8 @@ import { chmodSync, chownSync, lstatSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { FastifyInstance } from 'fastify';
 import { HoldfastError } from '../errors.ts';
-import type { Account } from '../host/accounts.ts';
-import { makePrivateFolder } from './files.ts';
+import type { Account } from '../system/accounts.ts';
+import { makePrivateFolder } from '../system/files.ts';
 
 /** Rejects with HF-API-013. */
 export async function listenRemote(

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { packageRoot } from '../version.ts';
+import { packageRoot } from '../system/version.ts';
 import { wantsOperation } from './operations.ts';
 import type { AnswerName, Route } from './route.ts';
 import { StreamQuery } from './routes/node.ts';

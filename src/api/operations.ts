@@ -5,8 +5,8 @@
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { HoldfastError } from '../errors.ts';
-import type { Operation } from './answers/operation.ts';
-import { errorAnswer } from './check.ts';
+import type { Operation } from '../contract/answers/operation.ts';
+import { errorAnswer } from './validation.ts';
 import { maxArchiveBytes, mayDo, type Role, type Route, type RouteRequest } from './route.ts';
 
 const keptMax = 200;

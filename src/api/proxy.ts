@@ -6,11 +6,11 @@ import { request as httpRequest } from 'node:http';
 import { pipeline, type Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { HoldfastError } from '../errors.ts';
-import type { Agent } from '../host/face.ts';
-import { ordererHeaders, roleHeader } from './caller-headers.ts';
-import { dialNode, otherNodes } from './dial.ts';
-import { answerTo, keptOpen } from './pass-on.ts';
-import type { NodeKeys } from './pki.ts';
+import type { Agent } from '../contract/agent.ts';
+import { ordererHeaders, roleHeader } from '../contract/caller-headers.ts';
+import { dialNode, otherNodes } from '../cluster/transport/dial.ts';
+import { answerTo, keptOpen } from './request-body.ts';
+import type { NodeKeys } from '../cluster/certificates/pki.ts';
 import type { Caller } from './route.ts';
 
 export const forwardedHeader = 'holdfast-forwarded';

@@ -1,21 +1,21 @@
 /** What a route of the API is. The server, the checks and the OpenAPI description work with this form. */
 import * as z from 'zod';
-import type { Alerts } from '../host/alerts.ts';
-import type { Agent } from '../host/face.ts';
-import type { Past } from '../host/past.ts';
-import type { Journal } from '../host/journal.ts';
-import type { AlertDesk } from '../host/notify/face.ts';
-import type { Orderer } from '../host/order.ts';
-import type { UpgradeDesk } from '../host/rolling/face.ts';
-import type { Replacement } from '../host/succession/replacement.ts';
-import type { FileAnswers, JsonAnswers, PrivateAnswers, StreamAnswers } from './answers/all.ts';
-import type { ClusterService } from './cluster.ts';
+import type { Alerts } from '../agent/alerts/active-alerts.ts';
+import type { Agent } from '../contract/agent.ts';
+import type { Past } from '../agent/history/history.ts';
+import type { Journal } from '../agent/history/journal.ts';
+import type { AlertDesk } from '../contract/alert-delivery.ts';
+import type { Orderer } from '../agent/history/order-context.ts';
+import type { UpgradeDesk } from '../contract/upgrade.ts';
+import type { Replacement } from '../agent/upgrade/agent-replacement.ts';
+import type { FileAnswers, JsonAnswers, PrivateAnswers, StreamAnswers } from './answers.ts';
+import type { ClusterService } from '../cluster/membership/service.ts';
 import type { Views } from './views.ts';
-import type { PeopleService } from './people/service.ts';
-import type { Role } from './role.ts';
-import type { ServerService } from './servers/service.ts';
+import type { PeopleService } from '../cluster/users/service.ts';
+import type { Role } from '../contract/role.ts';
+import type { ServerService } from '../cluster/membership/server-commands.ts';
 
-export { mayDo, type Role, roles } from './role.ts';
+export { mayDo, type Role, roles } from '../contract/role.ts';
 
 /** Maximum size of a module archive in bytes. */
 export const maxArchiveBytes = 16 * 1024 * 1024;
@@ -57,7 +57,7 @@ interface RouteOf<Name extends AnswerName> {
   /** Path below /api/v1, with :name for parameters. */
   readonly path: string;
   readonly summary: string;
-  /** The type of what `handle` returns; see answers/all.ts. */
+  /** The type of what `handle` returns; see answers.ts. */
   readonly answer: Name;
   /** If true, callers without a certificate are answered too. */
   readonly open?: boolean;

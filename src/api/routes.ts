@@ -11,11 +11,11 @@ import { moduleRoutes } from './routes/module.ts';
 import { nodeRoutes } from './routes/node.ts';
 import { overviewRoutes } from './routes/overview.ts';
 import { templateRoutes } from './routes/templates.ts';
-import { peopleRoutes } from './routes/people.ts';
+import { peopleRoutes } from './routes/users.ts';
 import { readerRoutes } from './routes/readers.ts';
-import { successionRoutes } from './routes/succession.ts';
+import { successionRoutes } from './routes/agent-replacement.ts';
 import { serverRoutes } from './routes/servers.ts';
-import { togetherRoutes } from './routes/together.ts';
+import { togetherRoutes } from './routes/cluster-modules.ts';
 import { upgradeRoutes } from './routes/upgrade.ts';
 import { watchRoutes } from './routes/watch.ts';
 

@@ -8,22 +8,22 @@
 import type { Readable } from 'node:stream';
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
 import { HoldfastError } from '../errors.ts';
-import type { Account } from '../host/accounts.ts';
-import type { Alerts } from '../host/alerts.ts';
-import type { Agent } from '../host/face.ts';
-import type { Journal } from '../host/journal.ts';
-import type { AlertDesk } from '../host/notify/face.ts';
-import type { UpgradeDesk } from '../host/rolling/face.ts';
-import type { Operation } from './answers/operation.ts';
-import type { Past } from '../host/past.ts';
+import type { Account } from '../system/accounts.ts';
+import type { Alerts } from '../agent/alerts/active-alerts.ts';
+import type { Agent } from '../contract/agent.ts';
+import type { Journal } from '../agent/history/journal.ts';
+import type { AlertDesk } from '../contract/alert-delivery.ts';
+import type { UpgradeDesk } from '../contract/upgrade.ts';
+import type { Operation } from '../contract/answers/operation.ts';
+import type { Past } from '../agent/history/history.ts';
 import { carryOut, isChange, writeAudit } from './audit.ts';
 import { Admittance, type Need, type Place } from './caller.ts';
-import { checked, errorAnswer } from './check.ts';
-import type { ClusterService } from './cluster.ts';
-import type { ServerService } from './servers/service.ts';
-import { apiPort, handshakeMs, tlsIdentity } from './dial.ts';
-import { innerBody, type InnerRoute, innerRoute } from './inner.ts';
-import { JoinLimit } from './limit.ts';
+import { checked, errorAnswer } from './validation.ts';
+import type { ClusterService } from '../cluster/membership/service.ts';
+import type { ServerService } from '../cluster/membership/server-commands.ts';
+import { apiPort, handshakeMs, tlsIdentity } from '../cluster/transport/dial.ts';
+import { innerBody, type InnerRoute, innerRoute } from './forwarded-route.ts';
+import { JoinLimit } from '../system/rate-limit.ts';
 import { listenConsole, listenLocal, listenRemote } from './listen.ts';
 import {
   eventStreamRoute,
@@ -34,8 +34,8 @@ import {
   summaryStreamRoute,
 } from './openapi.ts';
 import { locationOf, type Operations, wantsOperation } from './operations.ts';
-import type { PeopleService } from './people/service.ts';
-import type { NodeKeys } from './pki.ts';
+import type { PeopleService } from '../cluster/users/service.ts';
+import type { NodeKeys } from '../cluster/certificates/pki.ts';
 import { forward, type Forwarding, innerPath, localUrl } from './proxy.ts';
 import {
   type Caller,
@@ -174,7 +174,7 @@ export function buildApi(options: BuildOptions): FastifyInstance {
           https: {
             ...tlsIdentity(keys),
             requestCert: true,
-            // Callers without a certificate may still use the open routes, and readers.ts knows its own.
+            // Callers without a certificate may still use the open routes, and cluster/certificates/readers.ts knows its own.
             rejectUnauthorized: false,
             handshakeTimeout: handshakeMs,
           },

@@ -4,8 +4,8 @@
  */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { HoldfastError } from '../errors.ts';
-import type { Agent, EventRecord } from '../host/face.ts';
-import { checked } from './check.ts';
+import type { Agent, EventRecord } from '../contract/agent.ts';
+import { checked } from './validation.ts';
 import { StreamQuery } from './routes/node.ts';
 
 /** Maximum number of concurrent readers of the journal. Each one needs a connection and a queue. */

@@ -1,10 +1,10 @@
 /** What the API itself keeps for its callers, beside the agent: summaries, and orders that go on without their caller. */
-import type { Agent } from '../host/face.ts';
+import type { Agent } from '../contract/agent.ts';
 import { Operations } from './operations.ts';
-import { ClusterOverview } from './overview.ts';
-import { OwnSummary } from './own-summary.ts';
-import type { NodeKeys } from './pki.ts';
-import { Turns } from './turns.ts';
+import { ClusterOverview } from './overview/overview.ts';
+import { OwnSummary } from './overview/own-summary.ts';
+import type { NodeKeys } from '../cluster/certificates/pki.ts';
+import { Turns } from '../system/keyed-queue.ts';
 
 export interface Views {
   readonly own: OwnSummary;

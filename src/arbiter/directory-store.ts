@@ -24,7 +24,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror-types.ts';
+import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror/types.ts';
 import { compare, isEqual, parseRecord, type RegisterQuestion } from './record.ts';
 
 /** The file that distinguishes the directory from the empty mount point below it. */

@@ -1,7 +1,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import type { ArbiterAnswer } from '../core/mirror-types.ts';
-import { start } from '../starting.ts';
+import type { ArbiterAnswer } from '../core/mirror/types.ts';
+import { start } from '../system/spawn.ts';
 import { parseAnswer, type RegisterQuestion, whyNotAsked } from './record.ts';
 import type { Register } from './register.ts';
 import { Waiting } from './waiting.ts';

@@ -12,8 +12,8 @@ import { type ConnectionOptions, createSecureContext, type SecureContext } from 
 import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
 import type { ArbiterConfig } from '../config/index.ts';
-import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror-types.ts';
-import { systemBundle } from '../outbound.ts';
+import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror/types.ts';
+import { systemBundle } from '../system/outbound.ts';
 import { isEqual, parseRecord, type RegisterQuestion, whyNotAsked } from './record.ts';
 import type { Register } from './register.ts';
 

@@ -9,7 +9,7 @@ import { accessSync, closeSync, constants, fstatSync, openSync, readFileSync } f
 import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { decodeText } from '../config/text.ts';
-import { start } from '../starting.ts';
+import { start } from '../system/spawn.ts';
 
 /** One power supply of a server, as described by a block of the server's file. */
 export interface PowerSwitch {

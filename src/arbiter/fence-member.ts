@@ -12,7 +12,7 @@
  *   (wait-for-all), because that one may be solo, or about to be.
  */
 import * as z from 'zod';
-import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror-types.ts';
+import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror/types.ts';
 import {
   compare,
   isEqual,
@@ -22,7 +22,7 @@ import {
   recordForm,
   type RegisterQuestion,
 } from './record.ts';
-import { isCall } from '../core/mirror-writer.ts';
+import { isCall } from '../core/mirror/writer.ts';
 import { NotAsked } from './static.ts';
 
 export type Records = Readonly<Record<string, ArbiterRecord>>;

@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import * as z from 'zod';
 import type { ArbiterConfig } from '../config/index.ts';
-import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror-types.ts';
+import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror/types.ts';
 import { type PowerSwitch, powerOff, powerOn, switchesOf } from './fence-agent.ts';
 import { FenceMember, type MemberState } from './fence-member.ts';
 import { moduleForm, recordForm, type RegisterQuestion, whyNotAsked } from './record.ts';

@@ -1,6 +1,6 @@
 /** The formats of records, questions and answers of registers, and the compare-and-swap itself. */
 import * as z from 'zod';
-import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror-types.ts';
+import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror/types.ts';
 
 /** A question to a register. With `static`, another node may serve it. */
 export type RegisterQuestion =

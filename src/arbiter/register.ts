@@ -4,14 +4,14 @@
  * this interface, and one test suite checks that all of them keep its promises (test/support/arbiter/contract.ts).
  */
 import type { ArbiterConfig } from '../config/index.ts';
-import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror-types.ts';
+import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror/types.ts';
 import { DirectoryRegister } from './directory.ts';
 import { EtcdRegister } from './etcd.ts';
 import { FenceRegister } from './fence.ts';
 import { staticRegister } from './static.ts';
 import { WitnessRegister } from './witness.ts';
 
-export type { ArbiterAnswer, ArbiterRecord } from '../core/mirror-types.ts';
+export type { ArbiterAnswer, ArbiterRecord } from '../core/mirror/types.ts';
 export type { RegisterQuestion } from './record.ts';
 
 export interface Register {

@@ -3,7 +3,7 @@
  * takeover is therefore automatic when another node fails, but needs an operator when this one does.
  */
 import { join } from 'node:path';
-import type { ArbiterAnswer } from '../core/mirror-types.ts';
+import type { ArbiterAnswer } from '../core/mirror/types.ts';
 import { DirectoryRegister } from './directory.ts';
 import { parseAnswer, parseQuestion, type RegisterQuestion, whyNotAsked } from './record.ts';
 import type { Register, RegisterPorts } from './register.ts';

@@ -1,4 +1,4 @@
-import type { ArbiterAnswer } from '../core/mirror-types.ts';
+import type { ArbiterAnswer } from '../core/mirror/types.ts';
 import type { RegisterQuestion } from './record.ts';
 
 interface Waits {

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { ArbiterRecord } from '../core/mirror-types.ts';
+import type { ArbiterRecord } from '../core/mirror/types.ts';
 import { parseRecord } from './record.ts';
 import { readRecord } from './witness-wire.ts';
 

@@ -2,8 +2,8 @@
  * The questions to the witness and its answers, in the format of native/witness/protocol.h: little-endian, and each
  * of a fixed size.
  */
-import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror-types.ts';
-import { agree, tooFarApart, type Versions } from '../speaks.ts';
+import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror/types.ts';
+import { agree, tooFarApart, type Versions } from '../system/protocol-versions.ts';
 import type { RegisterQuestion } from './record.ts';
 import { parseAnswer } from './record.ts';
 

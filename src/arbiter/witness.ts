@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { isIPv6 } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
-import type { ArbiterAnswer } from '../core/mirror-types.ts';
+import type { ArbiterAnswer } from '../core/mirror/types.ts';
 import { type RegisterQuestion, whyNotAsked } from './record.ts';
 import type { Register, RegisterPorts } from './register.ts';
 import { Waiting } from './waiting.ts';

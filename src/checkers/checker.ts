@@ -1,10 +1,10 @@
 import { isIP } from 'node:net';
 import type { CheckConfig, ReadyConfig } from '../config/model.ts';
-import { delayOf } from '../core/looks.ts';
-import { initialStarting, judgeStart } from '../core/starting.ts';
-import { errnoOf } from '../module/durable.ts';
+import { delayOf } from '../core/checks/polling.ts';
+import { initialStarting, judgeStart } from '../core/checks/startup.ts';
+import { errnoOf } from '../system/durable.ts';
 import type { ScriptModule, ScriptState } from '../module/environment.ts';
-import type { Paths } from '../paths.ts';
+import type { Paths } from '../system/paths.ts';
 import { type LinkView, whyNoAddress, whyNoDevice } from './address.ts';
 import { startCustom } from './custom.ts';
 import { probeGreeting } from './greetings.ts';

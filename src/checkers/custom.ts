@@ -10,7 +10,7 @@ import {
   spawnGroup,
 } from '../module/process.ts';
 import { openUserlog } from '../module/userlog.ts';
-import type { Paths } from '../paths.ts';
+import type { Paths } from '../system/paths.ts';
 import type { Timers } from './poll.ts';
 
 export interface CustomOptions {

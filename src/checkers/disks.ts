@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { getSystemErrorName } from 'node:util';
 import type { ServerCheckConfig } from '../config/server-checks.ts';
-import { type Space, spaceAlert, wasMadeReadOnly } from '../core/filesystem.ts';
+import { type Space, spaceAlert, wasMadeReadOnly } from '../core/checks/filesystem.ts';
 import type { Checker, CheckerDeps } from './checker.ts';
 import { type Access, type Answer, systemHelpers } from './helpers.ts';
 import { type Probe, startPolling } from './poll.ts';

@@ -4,7 +4,7 @@
  */
 import { connect } from 'node:net';
 import type { GreetingProtocol } from '../config/model.ts';
-import { errnoOf } from '../module/durable.ts';
+import { errnoOf } from '../system/durable.ts';
 import { isHangUp, judgeHangUp } from './crowd.ts';
 import { Alive } from './poll.ts';
 

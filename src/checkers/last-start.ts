@@ -1,5 +1,5 @@
 /** Knows when the application of a module was last started, whoever did it. */
-import type { Start } from '../core/starting.ts';
+import type { Start } from '../core/checks/startup.ts';
 import type { Timers } from './poll.ts';
 
 /** Returns the last start of a unit, or null if it does not run. `ordered`: somebody is stopping or starting it. */

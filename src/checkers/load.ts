@@ -14,8 +14,8 @@ import {
   noteAnswer,
   noteFailure,
   strainedFromMs,
-} from '../core/overload.ts';
-import { execute } from '../starting.ts';
+} from '../core/checks/overload.ts';
+import { execute } from '../system/spawn.ts';
 import { type LoadMonitor, systemTimers, type Timers } from './poll.ts';
 
 /** Measures how long a tiny process has to wait for a processor, in ms. */

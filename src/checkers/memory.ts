@@ -1,6 +1,6 @@
 /** Watches the memory of a systemd unit for leaks, which are only worth an alert. */
 import { readFile } from 'node:fs/promises';
-import { findLeak, type MemoryHistory, noteMemory } from '../core/leak.ts';
+import { findLeak, type MemoryHistory, noteMemory } from '../core/checks/memory-leak.ts';
 import type { Checker, CheckerDeps } from './checker.ts';
 import { startPolling } from './poll.ts';
 import { groupFile, hostSystemd, showUnit, type Systemd, whyNoSystemd } from './systemctl.ts';

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import type { EventEmitter } from 'node:events';
 import { isIPv6 } from 'node:net';
-import { errnoOf } from '../module/durable.ts';
+import { errnoOf } from '../system/durable.ts';
 import { loadBound } from '../native/bound.ts';
 
 /*

@@ -5,8 +5,8 @@ import {
   type LookEvent,
   type LookSettings,
   stepLooks,
-} from '../core/looks.ts';
-import { errnoOf } from '../module/durable.ts';
+} from '../core/checks/polling.ts';
+import { errnoOf } from '../system/durable.ts';
 
 /** The clock, timers and random numbers of the checkers. Tests supply their own. */
 export interface Timers {

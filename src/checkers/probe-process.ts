@@ -1,7 +1,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { builtFile } from '../native/load.ts';
-import { start } from '../starting.ts';
+import { start } from '../system/spawn.ts';
 
 /**
  * Starts holdfast-probe, which does not keep the agent alive.

@@ -1,8 +1,8 @@
 /** Asks systemd for the state of units, and gives it orders. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { UnitEnd, UnitState } from '../core/unit.ts';
-import { execute } from '../starting.ts';
+import type { UnitEnd, UnitState } from '../core/checks/systemd-unit.ts';
+import { execute } from '../system/spawn.ts';
 
 /** How to reach systemd. Tests run one of their own. */
 export interface Systemd {

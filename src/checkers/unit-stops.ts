@@ -2,7 +2,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { hasEnded, isStopOver, type UnitEnd, type UnitState } from '../core/unit.ts';
+import { hasEnded, isStopOver, type UnitEnd, type UnitState } from '../core/checks/systemd-unit.ts';
 import type { Timers } from './poll.ts';
 import { lastEnd, orderUnits, showUnit, type Systemd } from './systemctl.ts';
 

@@ -13,7 +13,7 @@ import {
   stopAllowanceMs,
   type UnitEnd,
   type UnitState,
-} from '../core/unit.ts';
+} from '../core/checks/systemd-unit.ts';
 import type { Checker, CheckerDeps, CheckReport } from './checker.ts';
 import { startPolling, Unsure } from './poll.ts';
 import { groupFile, hostSystemd, type Systemd, whyNoSystemd } from './systemctl.ts';

@@ -1,8 +1,8 @@
 /** Formats the advice on timeouts as text. */
-import type { Counts, Expected } from '../core/detection.ts';
-import type { ClusterLoss } from '../api/client.ts';
-import type { DetectionStatus } from '../host/face.ts';
-import type { Advice } from '../host/advice.ts';
+import type { Counts, Expected } from '../core/peers/false-suspicions.ts';
+import type { ClusterLoss } from '../client/client.ts';
+import type { DetectionStatus } from '../contract/agent.ts';
+import type { Advice } from '../agent/heartbeats/timeout-advice.ts';
 import { duration, plural, table } from './format.ts';
 
 /** Rounds to two significant digits: `0.0012`, `14`, `3500`, `2.1e+6`. */

@@ -4,10 +4,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { writeDurable } from '../api/files.ts';
+import { writeDurable } from '../system/files.ts';
 import { HoldfastError } from '../errors.ts';
-import { type Paths, pathsBelow } from '../paths.ts';
-import { packageRoot } from '../version.ts';
+import { type Paths, pathsBelow } from '../system/paths.ts';
+import { packageRoot } from '../system/version.ts';
 import type { Io } from './io.ts';
 
 const unit = 'holdfast.service';

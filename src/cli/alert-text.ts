@@ -1,5 +1,5 @@
 /** Formats the alerts of a server, its channels and its deliveries. */
-import type { AlertList, Attempt, ChannelTest, ListedAlert } from '../host/notify/face.ts';
+import type { AlertList, Attempt, ChannelTest, ListedAlert } from '../contract/alert-delivery.ts';
 import { duration, table, timestamp } from './format.ts';
 
 export const noChannelText =

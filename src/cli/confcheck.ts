@@ -19,7 +19,7 @@ import { type ErrorRecord, HoldfastError } from '../errors.ts';
 import { isModuleName, moduleDirs } from '../module/name.ts';
 import { listModules } from '../module/package.ts';
 import { scriptWarnings } from '../module/script-check.ts';
-import type { Paths } from '../paths.ts';
+import type { Paths } from '../system/paths.ts';
 import { unresolvedNames } from './names.ts';
 
 export interface FileReport {

@@ -4,9 +4,9 @@
  * state.
  */
 import { CommanderError } from 'commander';
-import { ManyErrors } from '../api/together.ts';
+import { ManyErrors } from '../cluster/modules/all-or-none.ts';
 import { type ErrorRecord, HoldfastError } from '../errors.ts';
-import type { ModuleState } from '../host/face.ts';
+import type { ModuleState } from '../contract/agent.ts';
 import type { Io } from './io.ts';
 
 export const exitCodes = {

@@ -1,6 +1,6 @@
 /** Formats values for a terminal: tables, colours for states, and durations. */
 import { styleText } from 'node:util';
-import type { ModuleStatus, Readiness } from '../host/face.ts';
+import type { ModuleStatus, Readiness } from '../contract/agent.ts';
 
 export { duration } from '../config/values.ts';
 

@@ -1,7 +1,7 @@
 import { userInfo } from 'node:os';
 import { createInterface } from 'node:readline';
-import { type AgentClient, connectAgent } from '../api/client.ts';
-import { type Paths, paths } from '../paths.ts';
+import { type AgentClient, connectAgent } from '../client/client.ts';
+import { type Paths, paths } from '../system/paths.ts';
 
 /** The environment of a command: its streams, paths and clock. Tests pass their own. */
 export interface Io {

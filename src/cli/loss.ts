@@ -1,5 +1,5 @@
 /** Describes which data `primforce` would discard, as far as the two servers know. */
-import type { ModuleStatus, AutomaticStatus } from '../host/face.ts';
+import type { ModuleStatus, AutomaticStatus } from '../contract/agent.ts';
 import { plural } from './format.ts';
 import { copyWords } from './pair-text.ts';
 

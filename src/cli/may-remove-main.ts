@@ -1,9 +1,9 @@
 /** The program that the Debian package runs before it is removed. It fails, with the way out, if that must not happen. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connectAgent } from '../api/client.ts';
+import { connectAgent } from '../client/client.ts';
 import { HoldfastError } from '../errors.ts';
-import type { NodeStatus } from '../host/face.ts';
-import { paths } from '../paths.ts';
+import type { NodeStatus } from '../contract/agent.ts';
+import { paths } from '../system/paths.ts';
 import { errorLines, recordsOf } from './exit.ts';
 import { hasOnlyCopy } from './may-remove.ts';
 

@@ -1,5 +1,5 @@
 /** Decides whether Holdfast may be removed from a running server. */
-import type { ModuleStatus } from '../host/face.ts';
+import type { ModuleStatus } from '../contract/agent.ts';
 
 /** Returns whether a mirror runs on a server, and no other server is known to have all of its data. */
 export function hasOnlyCopy(node: string, { state, replica, pair }: ModuleStatus): boolean {

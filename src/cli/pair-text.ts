@@ -1,5 +1,5 @@
 /** Formats the status of an automatic mirror as text. */
-import type { AutomaticStatus } from '../host/face.ts';
+import type { AutomaticStatus } from '../contract/agent.ts';
 
 type Row = readonly [string, string];
 

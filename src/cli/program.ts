@@ -1,7 +1,7 @@
 /** Builds the tree of commands and runs a command line. */
 import { Command } from 'commander';
 import { HoldfastError } from '../errors.ts';
-import { version } from '../version.ts';
+import { version } from '../system/version.ts';
 import { alertCommands } from './commands/alert.ts';
 import { benchCommand } from './commands/bench.ts';
 import { checkerCommand } from './commands/checker.ts';

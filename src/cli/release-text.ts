@@ -1,7 +1,7 @@
 /** Says that a server runs another release than the installed one, and what to do next. */
-import type { AgentClient, ClusterNodeStatus, ClusterStatus } from '../api/client.ts';
-import type { NodeStatus } from '../host/face.ts';
-import type { ReleaseStatus } from '../host/rolling/face.ts';
+import type { AgentClient, ClusterNodeStatus, ClusterStatus } from '../client/client.ts';
+import type { NodeStatus } from '../contract/agent.ts';
+import type { ReleaseStatus } from '../contract/upgrade.ts';
 
 /** A server that hangs must not hold up the status of the cluster. */
 const answerMs = 3000;

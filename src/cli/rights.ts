@@ -1,7 +1,7 @@
 /** Replaces errors that are caused by missing permissions with a message for users who are not root. */
 import { statSync } from 'node:fs';
 import { HoldfastError } from '../errors.ts';
-import type { Paths } from '../paths.ts';
+import type { Paths } from '../system/paths.ts';
 
 const refusals: ReadonlySet<string | undefined> = new Set(['EACCES', 'EPERM']);
 

@@ -1,7 +1,7 @@
 /** The text of `holdfast upgrade`: its plan, its progress, and the state of the cluster if it stops. */
-import type { NodeStatus } from '../host/face.ts';
-import type { UpgradeStep } from '../host/rolling/face.ts';
-import type { Restart } from '../host/rolling/plan.ts';
+import type { NodeStatus } from '../contract/agent.ts';
+import type { UpgradeStep } from '../contract/upgrade.ts';
+import type { Restart } from '../agent/upgrade/restart-plan.ts';
 import { type Cell, stateCell, table } from './format.ts';
 
 /** What becomes of one server. This is also the form of `--json`. */

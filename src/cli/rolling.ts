@@ -4,12 +4,12 @@
  */
 import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { AgentClient } from '../api/client.ts';
+import type { AgentClient } from '../client/client.ts';
 import { HoldfastError } from '../errors.ts';
-import type { NodeStatus } from '../host/face.ts';
-import { isAway, type UpgradeStatus } from '../host/rolling/face.ts';
-import { noteFile, takeLead } from '../host/rolling/lead.ts';
-import { planRestarts, restartOf } from '../host/rolling/plan.ts';
+import type { NodeStatus } from '../contract/agent.ts';
+import { isAway, type UpgradeStatus } from '../contract/upgrade.ts';
+import { noteFile, takeLead } from '../agent/upgrade/lock.ts';
+import { planRestarts, restartOf } from '../agent/upgrade/restart-plan.ts';
 import { duration } from './format.ts';
 import type { Io } from './io.ts';
 import { clusterStateText, phaseTexts, planText, type ServerReport } from './rolling-text.ts';

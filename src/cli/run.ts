@@ -4,8 +4,8 @@
  */
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
-import type { AgentClient } from '../api/client.ts';
-import type { NodeAnswer } from '../api/together.ts';
+import type { AgentClient } from '../client/client.ts';
+import type { NodeAnswer } from '../cluster/modules/all-or-none.ts';
 import { HoldfastError } from '../errors.ts';
 import { nodeMismatch } from '../native/bound.ts';
 import { errorLines, exitCodeOf, jsonOf, recordsOf, reportError } from './exit.ts';

@@ -1,6 +1,6 @@
 /** The program `safekit`, which bin/safekit starts. */
 import { join } from 'node:path';
-import { packageRoot } from '../version.ts';
+import { packageRoot } from '../system/version.ts';
 import { errorLines, exitCodeOf, recordsOf } from './exit.ts';
 import { safekit } from './safekit.ts';
 

@@ -1,5 +1,5 @@
 /** Finds servers for the commands that change the cluster from any of them. */
-import type { AgentClient, ClusterStatus } from '../api/client.ts';
+import type { AgentClient, ClusterStatus } from '../client/client.ts';
 import { HoldfastError } from '../errors.ts';
 
 /** Returns the name of a server as cluster.xml spells it, or null if there is none like it. */

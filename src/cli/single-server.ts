@@ -14,7 +14,7 @@ export async function prepareServer(io: Io): Promise<readonly string[]> {
   const done: string[] = [];
   if (!existsSync(io.paths.clusterXml)) {
     needFittingNode();
-    const { clusterInit } = await import('../api/join.ts');
+    const { clusterInit } = await import('../cluster/membership/join.ts');
     const node = hostname().replace(/\..*/, '');
     const addr = mainAddress();
     await clusterInit({ node, lans: [{ name: 'default', addr }], paths: io.paths });

@@ -1,8 +1,8 @@
 /** Runs an order that should leave a module running, and fails if it does not run afterwards. */
-import type { AgentClient } from '../api/client.ts';
+import type { AgentClient } from '../client/client.ts';
 import { HoldfastError } from '../errors.ts';
-import type { ModuleStatus } from '../host/face.ts';
-import { hasNotStarted } from '../host/hosted.ts';
+import type { ModuleStatus } from '../contract/agent.ts';
+import { hasNotStarted } from '../agent/hosted-module.ts';
 import { moduleLine } from './format.ts';
 import { type CommonOptions, fromNodes, type Run, tellAnswers, tellFailure } from './run.ts';
 

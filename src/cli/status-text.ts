@@ -10,8 +10,8 @@ import type {
   NodeStatus,
   PeerStatus,
   ReplicaStatus,
-} from '../host/face.ts';
-import { bucketCount } from '../core/farm-types.ts';
+} from '../contract/agent.ts';
+import { bucketCount } from '../core/farm/types.ts';
 import { bytesText } from '../config/values.ts';
 import { pairRows } from './pair-text.ts';
 import { releaseText } from './release-text.ts';

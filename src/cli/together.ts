@@ -1,6 +1,6 @@
 /** Applies changes of a module on all of its servers, or on none. */
-import type { AgentClient } from '../api/client.ts';
-import { judge, type NodeAnswer } from '../api/together.ts';
+import type { AgentClient } from '../client/client.ts';
+import { judge, type NodeAnswer } from '../cluster/modules/all-or-none.ts';
 import { HoldfastError } from '../errors.ts';
 import { exitCodeOf } from './exit.ts';
 import { type CommonOptions, fromNodes, isSeveral, type Run, tellAnswers } from './run.ts';

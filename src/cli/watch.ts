@@ -1,6 +1,6 @@
 /** Refreshes an output whenever the event journal of the node grows, until Ctrl-C. */
 import { setTimeout as delay } from 'node:timers/promises';
-import type { AgentClient } from '../api/client.ts';
+import type { AgentClient } from '../client/client.ts';
 import { HoldfastError } from '../errors.ts';
 import { errorLines, exitCodes } from './exit.ts';
 import type { Io } from './io.ts';

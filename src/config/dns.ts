@@ -1,6 +1,6 @@
 /** Reads `<dns>` in userconfig.xml: the names that follow the primary of a mirror. */
 import { posix } from 'node:path';
-import { paths, pathsBelow } from '../paths.ts';
+import { paths, pathsBelow } from '../system/paths.ts';
 import type { DnsConfig, DnsName } from './dns-model.ts';
 import { childOf, childrenOf, type Fields } from './fields.ts';
 import type { ClusterConfig } from './model.ts';

@@ -1,7 +1,7 @@
 /**
  * Reads the configuration for monitoring processes, and the rules that connect checks with actions.
  */
-import { readRules } from '../core/rules.ts';
+import { readRules } from '../core/checks/failover-rules.ts';
 import { actions, belowBin, childrenOf, type Fields } from './fields.ts';
 import type { ErrdConfig, FailoverConfig, ProcConfig } from './model.ts';
 import { posixRegex } from './posix.ts';

@@ -5,7 +5,7 @@ import {
   paceOfProfile,
   paceOfSuspect,
   timingFaults,
-} from '../core/mirror-timing.ts';
+} from '../core/mirror/timing.ts';
 import { childrenOf, type Fields } from './fields.ts';
 import type { ClusterConfig, DefaultPrim, HeartbeatConfig, HeartConfig } from './model.ts';
 import { suggestion } from './suggest.ts';

@@ -3,14 +3,14 @@
  * part of a name.
  */
 import type { AlertsConfig } from './alerts-model.ts';
-import type { MirrorPace, mirrorProfiles } from '../core/mirror-timing.ts';
-import type { DefaultPrim } from '../core/mirror-types.ts';
-import type { RebootLimits } from '../core/reboot.ts';
-import type { Rule } from '../core/rules.ts';
+import type { MirrorPace, mirrorProfiles } from '../core/mirror/timing.ts';
+import type { DefaultPrim } from '../core/mirror/types.ts';
+import type { RebootLimits } from '../core/recovery/reboot.ts';
+import type { Rule } from '../core/checks/failover-rules.ts';
 import type { DnsConfig } from './dns-model.ts';
 import type { ServerCheckConfig } from './server-checks.ts';
 
-export type { DefaultPrim } from '../core/mirror-types.ts';
+export type { DefaultPrim } from '../core/mirror/types.ts';
 
 export interface ClusterNode {
   /**

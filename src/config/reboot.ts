@@ -1,5 +1,5 @@
 /** Reads `<reboot>`, and refuses actions that would reboot a server without permission. */
-import { withinMaxMs, type RebootLimits } from '../core/reboot.ts';
+import { withinMaxMs, type RebootLimits } from '../core/recovery/reboot.ts';
 import { childOf, type Fields } from './fields.ts';
 import type { FailoverConfig } from './model.ts';
 import type { Element } from './xml.ts';

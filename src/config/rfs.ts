@@ -1,6 +1,6 @@
 /** Reads the part of userconfig.xml that defines which directories a mirror replicates, and how. */
 import { posix } from 'node:path';
-import { paths } from '../paths.ts';
+import { paths } from '../system/paths.ts';
 import { whyNotEre } from './ere.ts';
 import { childOf, childrenOf, type Fields } from './fields.ts';
 import { hasArbiter, ignored, lanName } from './heart.ts';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { XmlDocument, XmlValidateError, XsdValidator } from 'libxml2-wasm';
-import { packageRoot } from '../version.ts';
+import { packageRoot } from '../system/version.ts';
 import { Problems } from './problems.ts';
 import { type Element, withXml, type XmlFile } from './xml.ts';
 

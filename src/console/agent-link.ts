@@ -5,8 +5,8 @@
 import { type IncomingMessage, request, type RequestOptions } from 'node:http';
 import type { Readable } from 'node:stream';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { ConsoleAccess } from '../api/answers/access.ts';
-import { answerTo, keptOpen } from '../api/pass-on.ts';
+import type { ConsoleAccess } from '../contract/answers/access.ts';
+import { answerTo, keptOpen } from '../api/request-body.ts';
 import { HoldfastError } from '../errors.ts';
 
 /** The agent answers after 20 s even if nothing has changed. */

@@ -1,9 +1,9 @@
 /** The routes below `console/` of the page: logins, invitations and the person's own password. */
 import { createHash } from 'node:crypto';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import type { ConsoleAccess, PersonAccess } from '../api/answers/access.ts';
-import type { ConsoleSession, InvitedPerson, NoSession } from '../api/answers/session.ts';
-import { keyOf } from '../api/people/names.ts';
+import type { ConsoleAccess, PersonAccess } from '../contract/answers/access.ts';
+import type { ConsoleSession, InvitedPerson, NoSession } from '../contract/answers/session.ts';
+import { keyOf } from '../cluster/users/names.ts';
 import { HoldfastError } from '../errors.ts';
 import type { AgentLink } from './agent-link.ts';
 import { Delays } from './delays.ts';

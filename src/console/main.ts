@@ -4,9 +4,9 @@
  */
 import { join } from 'node:path';
 import { HoldfastError } from '../errors.ts';
-import { allowDistantHosts } from '../outbound.ts';
-import { paths } from '../paths.ts';
-import { packageRoot } from '../version.ts';
+import { allowDistantHosts } from '../system/outbound.ts';
+import { paths } from '../system/paths.ts';
+import { packageRoot } from '../system/version.ts';
 import { AgentLink } from './agent-link.ts';
 import { Pages } from './pages.ts';
 import { ConsoleServer } from './server.ts';

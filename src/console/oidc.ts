@@ -4,8 +4,8 @@
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Configuration } from 'openid-client';
-import type { ConsoleAccess, OidcAccess } from '../api/answers/access.ts';
-import { lesser, type Role } from '../api/role.ts';
+import type { ConsoleAccess, OidcAccess } from '../contract/answers/access.ts';
+import { lesser, type Role } from '../contract/role.ts';
 import { HoldfastError } from '../errors.ts';
 import type { AgentLink } from './agent-link.ts';
 import type { Logins } from './logins.ts';

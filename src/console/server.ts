@@ -1,7 +1,7 @@
 /** The HTTPS server of the console: the page, logins, and the agent's API for people who are logged in. */
 import type { Server as HttpsServer } from 'node:https';
 import Fastify, { type FastifyInstance } from 'fastify';
-import type { ConsoleAccess } from '../api/answers/access.ts';
+import type { ConsoleAccess } from '../contract/answers/access.ts';
 import { HoldfastError } from '../errors.ts';
 import { AgentRefusal, type AgentLink } from './agent-link.ts';
 import { Door } from './door.ts';

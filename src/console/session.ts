@@ -4,8 +4,8 @@
  * or is logged out.
  */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
-import type { ConsoleAccess } from '../api/answers/access.ts';
-import { lesser, type Role } from '../api/role.ts';
+import type { ConsoleAccess } from '../contract/answers/access.ts';
+import { lesser, type Role } from '../contract/role.ts';
 
 const sessionMs = 8 * 3600_000;
 const displayMs = 30 * 24 * 3600_000;

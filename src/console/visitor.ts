@@ -1,7 +1,7 @@
 /** Where a request comes from: its address, also behind a reverse proxy, and whether a page of ours has sent it. */
 import type { IncomingMessage } from 'node:http';
 import { BlockList, isIP } from 'node:net';
-import type { ConsoleAccess } from '../api/answers/access.ts';
+import type { ConsoleAccess } from '../contract/answers/access.ts';
 import { HoldfastError } from '../errors.ts';
 
 /** Returns the address of the browser. `X-Forwarded-For` counts only if a trusted proxy has sent it. */

@@ -1,6 +1,6 @@
 /**
  * The sentences with which an automatic mirror explains its decisions, each with a code and the
- * next step. src/core/mirror*.ts produces the sentences. They are compared with these entries from
+ * next step. src/core/mirror produces the sentences. They are compared with these entries from
  * top to bottom, so a specific entry must come before a general one.
  */
 export const refusalErrors = {

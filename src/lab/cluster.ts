@@ -4,12 +4,12 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type AgentClient, connectAgent } from '../api/client.ts';
+import { type AgentClient, connectAgent } from '../client/client.ts';
 import type { ClusterConfig } from '../config/model.ts';
 import { HoldfastError } from '../errors.ts';
-import type { NodeStatus } from '../host/face.ts';
+import type { NodeStatus } from '../contract/agent.ts';
 import { packageFolder } from '../module/package.ts';
-import { packageRoot } from '../version.ts';
+import { packageRoot } from '../system/version.ts';
 import type { AgentOptions, Host, HostProcess } from './host.ts';
 import type { Lab } from './lab.ts';
 

@@ -12,7 +12,7 @@ import {
 import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
 import { HoldfastError } from '../errors.ts';
-import { packageRoot } from '../version.ts';
+import { packageRoot } from '../system/version.ts';
 import { holderOf } from './build.ts';
 import type { Lab } from './lab.ts';
 import { alone } from './locks.ts';

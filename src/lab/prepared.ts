@@ -2,12 +2,18 @@
  * Gives hosts the files that `cluster init` and `cluster join` would leave there. Running these commands takes more
  * processor time than starting the agents. Every cluster still gets keys of its own.
  */
-import { clusterInit } from '../api/join.ts';
-import { withNode } from '../api/newcomer.ts';
-import { loadCa, loadKeys, makeRequest, signRequest, writeKeys } from '../api/pki.ts';
+import { clusterInit } from '../cluster/membership/join.ts';
+import { withNode } from '../cluster/membership/node-allocation.ts';
+import {
+  loadCa,
+  loadKeys,
+  makeRequest,
+  signRequest,
+  writeKeys,
+} from '../cluster/certificates/pki.ts';
 import { parseClusterConfig, renderClusterXml } from '../config/cluster.ts';
 import type { ClusterConfig } from '../config/model.ts';
-import { pathsBelow } from '../paths.ts';
+import { pathsBelow } from '../system/paths.ts';
 import type { Host } from './host.ts';
 
 const pathsOf = (host: Host) => pathsBelow(host.path('/'));

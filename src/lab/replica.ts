@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import { makeCa, makeRequest, signRequest } from '../api/pki.ts';
+import { makeCa, makeRequest, signRequest } from '../cluster/certificates/pki.ts';
 import { ReplicaClient, replicaProgram, type ReplicaStatus } from '../native/replica.ts';
 import type { Host } from './host.ts';
 import type { Lab } from './lab.ts';

@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { mountPointOf } from '../core/filesystem.ts';
+import { mountPointOf } from '../core/checks/filesystem.ts';
 import { HoldfastError } from '../errors.ts';
 import type { Fault } from './faults.ts';
 import { alone, attempt, isDeserted, lockFile } from './locks.ts';

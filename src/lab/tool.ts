@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { HoldfastError } from '../errors.ts';
-import { packageRoot } from '../version.ts';
+import { packageRoot } from '../system/version.ts';
 
 /** Identifies a process by its pid and start time ("PID:START"), because the kernel reuses pids. */
 export type ProcessId = string;

@@ -1,7 +1,7 @@
 import { lstatSync, readlinkSync, symlinkSync, unlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { Paths } from '../paths.ts';
-import { packageBase, packageRoot } from '../version.ts';
+import type { Paths } from '../system/paths.ts';
+import { packageBase, packageRoot } from '../system/version.ts';
 import { moduleDirs } from './name.ts';
 
 /** States of a module as its scripts see them. */

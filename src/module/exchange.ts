@@ -8,8 +8,8 @@ import { chmodSync, lstatSync, mkdirSync, readFileSync, renameSync, rmSync } fro
 import { chown, link, mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { HoldfastError } from '../errors.ts';
-import type { Paths } from '../paths.ts';
-import { errnoOf, replaceFile, syncDirectory, writeSynced } from './durable.ts';
+import type { Paths } from '../system/paths.ts';
+import { errnoOf, replaceFile, syncDirectory, writeSynced } from '../system/durable.ts';
 import { moduleDirs } from './name.ts';
 
 export interface FileChange {

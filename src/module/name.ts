@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { HoldfastError } from '../errors.ts';
-import type { Paths } from '../paths.ts';
+import type { Paths } from '../system/paths.ts';
 
 /** Where the files of a module are on this node. */
 export interface ModuleDirs {

@@ -3,8 +3,8 @@ import { chmod, mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promi
 import { dirname, join } from 'node:path';
 import { decodeText } from '../config/text.ts';
 import { HoldfastError } from '../errors.ts';
-import type { Paths } from '../paths.ts';
-import { errnoOf, replaceFile, syncDirectory, writeSynced } from './durable.ts';
+import type { Paths } from '../system/paths.ts';
+import { errnoOf, replaceFile, syncDirectory, writeSynced } from '../system/durable.ts';
 import { type FileChange, undoExchange } from './exchange.ts';
 import { checkModuleName, isModuleName, type ModuleDirs, moduleDirs } from './name.ts';
 import { deflatedEntry, readZip, writeZip, type ZipEntry } from './zip.ts';

@@ -3,8 +3,8 @@ import { dirname } from 'node:path';
 import type { Readable } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import { startSession } from '../native/process.ts';
-import { start } from '../starting.ts';
-import { errnoOf } from './durable.ts';
+import { start } from '../system/spawn.ts';
+import { errnoOf } from '../system/durable.ts';
 import { whyNotStarted } from './unstartable.ts';
 
 /*

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { UserConfig } from '../config/model.ts';
 import { HoldfastError } from '../errors.ts';
-import type { Paths } from '../paths.ts';
+import type { Paths } from '../system/paths.ts';
 import { type ScriptModule, type ScriptState, scriptEnvironment } from './environment.ts';
 import { type ModuleDirs, moduleDirs } from './name.ts';
 import {

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { HoldfastError } from '../errors.ts';
-import { packageRoot } from '../version.ts';
+import { packageRoot } from '../system/version.ts';
 
 const root = join(packageRoot, 'modules');
 

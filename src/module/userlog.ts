@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { mkdir, open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errnoOf } from './durable.ts';
+import { errnoOf } from '../system/durable.ts';
 
 /**
  * Maximum number of files per module. They take up at most 32 MiB with the default userlogKib of

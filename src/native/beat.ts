@@ -7,7 +7,7 @@
 import assert from 'node:assert';
 import { Socket } from 'node:net';
 import { HoldfastError } from '../errors.ts';
-import { agree, tooFarApart, type Versions } from '../speaks.ts';
+import { agree, tooFarApart, type Versions } from '../system/protocol-versions.ts';
 import { encodeConfigure, encodeModules, encodeSignal } from './beat-commands.ts';
 import { decodeEvents, decodeStats, layout } from './beat-records.ts';
 import { type BeatTally, decodeTally } from './beat-tally.ts';

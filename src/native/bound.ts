@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { HoldfastError } from '../errors.ts';
-import { packageRoot } from '../version.ts';
+import { packageRoot } from '../system/version.ts';
 
 const names = ['fs-ext', 'raw-socket'] as const;
 /** The build copies the packages here, so that npm's archive of Holdfast installs without a compiler. */

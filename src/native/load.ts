@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { HoldfastError } from '../errors.ts';
-import { packageRoot } from '../version.ts';
+import { packageRoot } from '../system/version.ts';
 
 /** Returns the path of a file that the native build creates: an addon, an executable or a BPF object. */
 export function builtFile(name: string): string {

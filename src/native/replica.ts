@@ -7,7 +7,7 @@ import { type Socket, connect } from 'node:net';
 import { basename } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type ErrorCode, HoldfastError } from '../errors.ts';
-import { execute, start } from '../starting.ts';
+import { execute, start } from '../system/spawn.ts';
 import { builtFile } from './load.ts';
 
 /** The engine's executable. */

@@ -6,7 +6,7 @@ import { after, before, describe, test } from 'node:test';
 import { LoadGenerator } from '../../src/lab/clients.ts';
 import type { Host } from '../../src/lab/host.ts';
 import { builtFile } from '../../src/native/load.ts';
-import { packageRoot } from '../../src/version.ts';
+import { packageRoot } from '../../src/system/version.ts';
 import { module, Pair } from '../support/lab/pair-support.ts';
 import { eventually, everybody, skip } from '../support/lab/support.ts';
 

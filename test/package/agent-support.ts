@@ -1,7 +1,7 @@
 /** Provides a web farm with clients on Debian servers, and releases whose agent is broken. */
 import assert from 'node:assert/strict';
-import { connectAgent } from '../../src/api/client.ts';
-import type { NodeStatus } from '../../src/host/face.ts';
+import { connectAgent } from '../../src/client/client.ts';
+import type { NodeStatus } from '../../src/contract/agent.ts';
 import { LoadGenerator } from '../../src/lab/clients.ts';
 import { assertUnharmed, eventually, everybody } from '../support/lab/support.ts';
 import { type DebianServer, installModule } from './servers.ts';

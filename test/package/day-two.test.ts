@@ -11,7 +11,7 @@ import type { LoadGenerator } from '../../src/lab/clients.ts';
 import { setMacros } from '../../src/lab/cluster.ts';
 import type { Host } from '../../src/lab/host.ts';
 import { toolPath } from '../../src/lab/tool.ts';
-import { packageRoot } from '../../src/version.ts';
+import { packageRoot } from '../../src/system/version.ts';
 import { dir, module, Pair, type Writer } from '../support/lab/pair-support.ts';
 import { assertUnharmed, everybody, eventually, onAll, skip } from '../support/lab/support.ts';
 

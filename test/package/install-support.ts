@@ -1,6 +1,6 @@
 /** What the tests of installing and removing ask a server. */
-import { connectAgent } from '../../src/api/client.ts';
-import type { NodeStatus } from '../../src/host/face.ts';
+import { connectAgent } from '../../src/client/client.ts';
+import type { NodeStatus } from '../../src/contract/agent.ts';
 import { eventually } from '../support/lab/support.ts';
 import type { DebianServer } from './servers.ts';
 

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { packageRoot } from '../../src/version.ts';
+import { packageRoot } from '../../src/system/version.ts';
 import { DebianLab, type DebianServer, fromSource, skip } from './servers.ts';
 
 /** Fills the current folder with the packages that a server lacks, because it has no way out of its lab. */

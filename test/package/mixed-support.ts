@@ -8,7 +8,7 @@ import type { Host, HostProcess } from '../../src/lab/host.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { firstLine } from '../../src/lab/tool.ts';
 import { witnessPort, witnessState } from '../../src/lab/witness.ts';
-import { packageRoot } from '../../src/version.ts';
+import { packageRoot } from '../../src/system/version.ts';
 import { agentCommand, eventually, skip as needsRoot } from '../support/lab/support.ts';
 
 const builder = (await import(

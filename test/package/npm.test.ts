@@ -7,7 +7,7 @@ import { after, before, describe, test } from 'node:test';
 import { promisify } from 'node:util';
 import { setMacros } from '../../src/lab/cluster.ts';
 import { Lab } from '../../src/lab/lab.ts';
-import { packageRoot } from '../../src/version.ts';
+import { packageRoot } from '../../src/system/version.ts';
 import { eventually } from '../support/lab/support.ts';
 import { DebianLab, type DebianServer, skip, thisVersion } from './servers.ts';
 

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { packageRoot } from '../../src/version.ts';
+import { packageRoot } from '../../src/system/version.ts';
 
 const tool = (file: string): string => pathToFileURL(join(packageRoot, 'tools/lib', file)).href;
 const { runtimeOf, endedWarning } = (await import(tool('runtime.mjs'))) as {

@@ -9,7 +9,7 @@ import { setMacros } from '../../src/lab/cluster.ts';
 import type { ExecOptions, Host, HostProcess } from '../../src/lab/host.ts';
 import { Lab, type LabOptions } from '../../src/lab/lab.ts';
 import type { Output, SpawnOptions } from '../../src/lab/tool.ts';
-import { packageRoot, version } from '../../src/version.ts';
+import { packageRoot, version } from '../../src/system/version.ts';
 import { type Root, SystemdHost } from '../support/lab/systemd-host.ts';
 
 export { skip } from '../support/lab/support.ts';

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import type { ServerReport } from '../../src/cli/rolling-text.ts';
-import type { Attempt } from '../../src/host/notify/face.ts';
-import { packageRoot } from '../../src/version.ts';
+import type { Attempt } from '../../src/contract/alert-delivery.ts';
+import { packageRoot } from '../../src/system/version.ts';
 import { eventually } from '../support/lab/support.ts';
 import {
   type DebianServer,

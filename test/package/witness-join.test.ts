@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { clusterKeys } from '../../src/api/pki.ts';
-import { witnessJoin } from '../../src/api/witness.ts';
-import { packageRoot } from '../../src/version.ts';
+import { clusterKeys } from '../../src/cluster/certificates/pki.ts';
+import { witnessJoin } from '../../src/cluster/membership/witness-join.ts';
+import { packageRoot } from '../../src/system/version.ts';
 import type * as Fixture from '../support/api/fixture.ts';
 
 const load = (path: string): Promise<unknown> => import(pathToFileURL(path).href);

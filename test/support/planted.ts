@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
 import { builtFile } from '../../src/native/load.ts';
-import { packageRoot } from '../../src/version.ts';
+import { packageRoot } from '../../src/system/version.ts';
 
 export interface PlantedBug {
   readonly name: string;

@@ -1,6 +1,6 @@
 /** Provides the option `skip` for tests that need privileges. */
 import { spawnSync } from 'node:child_process';
-import { nobodyAccount } from '../../src/host/accounts.ts';
+import { nobodyAccount } from '../../src/system/accounts.ts';
 import { missingPrivileges, type Privilege, privileges } from '../../src/lab/privileges.ts';
 
 /** Returns the reason why a test that needs these privileges cannot run here, or false if it can. */

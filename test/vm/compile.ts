@@ -1,7 +1,7 @@
 /** Compiles the small C programs of test/fixtures/vm. Both functions return the path of the result. */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { packageRoot } from '../../src/version.ts';
+import { packageRoot } from '../../src/system/version.ts';
 
 function compile(source: string, result: string, flags: readonly string[]): string {
   const path = join(packageRoot, 'test/fixtures/vm', source);

@@ -11,7 +11,7 @@ import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type AgentClient, connectAgent } from '../../src/api/client.ts';
+import { type AgentClient, connectAgent } from '../../src/client/client.ts';
 import type { Host, HostProcess } from '../../src/lab/host.ts';
 import { clientRange } from '../../src/lab/plan.ts';
 import { eventually } from '../support/lab/support.ts';

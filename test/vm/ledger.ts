@@ -1,7 +1,7 @@
 /** Runs test/fixtures/vm/ledger.mjs as a systemd service in the ready-made module `mirror`. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { packageRoot } from '../../src/version.ts';
+import { packageRoot } from '../../src/system/version.ts';
 import type { GuestCluster } from './cluster.ts';
 import { Writer } from './writer.ts';
 

@@ -1,6 +1,6 @@
 /** What all guests have in common. They are emulated, so that the tests also run where there is no KVM. */
 import { join } from 'node:path';
-import { packageRoot } from '../../src/version.ts';
+import { packageRoot } from '../../src/system/version.ts';
 
 /** Where `npm run test:vm` keeps kernels and disks. */
 export const vmFolder = join(packageRoot, 'build/vm');

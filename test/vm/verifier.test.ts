@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { collect } from '../../src/lab/tool.ts';
-import { packageRoot } from '../../src/version.ts';
+import { packageRoot } from '../../src/system/version.ts';
 import { compileBpf } from './compile.ts';
 import { machine, qemu, vmFolder } from './qemu.ts';
 

@@ -18,6 +18,7 @@ import {
 } from 'node:fs';
 import os from 'node:os';
 import { dirname, join, relative } from 'node:path';
+import { forwarders, writeForwarders } from './former-paths.mjs';
 import { lackPackages, needNode, needPackages, nodeFloor } from './machine.mjs';
 import { buildPage, pageSources } from './page.mjs';
 import { quietly, root, say, StepError } from './step.mjs';
@@ -174,9 +175,10 @@ function sourceOf(output) {
 function tidyDist() {
   const dist = join(root, 'dist');
   const record = join(dist, '.tsbuildinfo');
-  const folders = ['src', 'test', 'bench'];
+  const folders = ['src', 'sim', 'demo', 'test', 'bench'];
+  const former = forwarders();
   for (const output of folders.flatMap((folder) => filesBelow(join(dist, folder)))) {
-    if (!existsSync(sourceOf(output))) rmSync(output);
+    if (!existsSync(sourceOf(output)) && !former.has(output)) rmSync(output);
   }
   removeEmptyFolders(dist);
   const complete = folders
@@ -201,13 +203,15 @@ function buildTypeScript() {
   const checkers = String(Math.min(4, os.availableParallelism()));
   const tsc = ['node_modules/typescript/bin/tsc', '-p', '.', '--checkers', checkers];
   quietly('types and compile', process.execPath, tsc);
+  writeForwarders();
 }
 
 /** Programs that are started often: the name in dist/programs/ and the file in dist/src/. */
 const programs = {
   'agent-main': 'agent.js',
   alerts: 'alerts/main.js',
-  'aside-child': 'aside-child.js',
+  // An agent that is still running after an update with npm starts this program by its name.
+  'aside-child': 'subprocess-main.js',
   console: 'console/main.js',
   'directory-child': 'arbiter/directory-child.js',
   'holdfast-main': 'cli/main.js',
@@ -257,7 +261,7 @@ function buildPrograms() {
 
 /** Builds dist/page/ if its sources have changed, or the types of answers that they share. */
 function buildConsolePage() {
-  const shared = ['src/api', 'src/host/face.ts', 'tools/lib/page.mjs', 'package-lock.json'];
+  const shared = ['src/api', 'src/contract', 'tools/lib/page.mjs', 'package-lock.json'];
   const sources = [pageSources, ...shared.map((path) => join(root, path))];
   const hash = hashOf(
     sources.flatMap((path) => (statSync(path).isFile() ? path : filesBelow(path))),

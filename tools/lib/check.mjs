@@ -13,7 +13,9 @@ function bin(name) {
 
 /** Throws a StepError at the first finding, after printing the report of the tool. */
 export function lintAndFormat() {
-  const folders = ['src', 'test', 'bench', 'tools'].filter((name) => existsSync(join(root, name)));
+  const folders = ['src', 'sim', 'demo', 'test', 'bench', 'tools'].filter((name) =>
+    existsSync(join(root, name)),
+  );
   quietly('lint', bin('oxlint'), ['--type-aware', '--deny-warnings', ...folders]);
   quietly('format', bin('biome'), ['format', '.']);
   const native = filesBelow(join(root, 'native')).filter((file) => /\.(cc|c|h|hpp)$/.test(file));

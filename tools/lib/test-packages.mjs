@@ -31,6 +31,7 @@ export function testPackages() {
     'modules',
     'packaging',
     'schema',
+    'sim',
     'test/fixtures/modules',
     'tools',
   ];

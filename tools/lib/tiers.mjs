@@ -8,7 +8,7 @@ import { root, StepError } from './step.mjs';
 export const matches = (name, patterns) =>
   patterns.length === 0 || patterns.some((pattern) => name.includes(pattern));
 
-/** Returns paths like "test/unit/core/farm.test.ts". A pattern may leave out the tier, as in "test/core". */
+/** Returns paths like "test/unit/core/farm/machine.test.ts". A pattern may leave out the tier, as in "test/core". */
 export function testFiles(tiers, patterns = []) {
   const wanted = patterns.map((pattern) =>
     pattern
@@ -29,7 +29,7 @@ export function checkPatterns(tiers, patterns) {
   for (const pattern of patterns) {
     if (pattern.startsWith('-')) {
       throw new StepError(
-        `${pattern} is not an option here. Name test files by a part of their path, such as core/table; CONTRIBUTING.md says more.`,
+        `${pattern} is not an option here. Name test files by a part of their path, such as bucket-table; CONTRIBUTING.md says more.`,
       );
     }
     if (testFiles(tiers, [pattern]).length > 0) continue;

@@ -1,5 +1,5 @@
 /** Reads the configuration of a module from all of its servers, which may differ. */
-import type { ModuleConfiguration } from '../../src/api/answers/configuration.ts';
+import type { ModuleConfiguration } from '../../src/contract/answers/configuration.ts';
 import { call, ofModule, Refusal } from './api.ts';
 
 export interface Stored {

@@ -1,5 +1,5 @@
 /** Records of the event journal, in words for people. */
-import type { EventRecord } from '../../src/host/face.ts';
+import type { EventRecord } from '../../src/contract/agent.ts';
 import type { Tone } from '../parts/state.tsx';
 import { plain } from './plain.ts';
 import { duration } from './text.ts';

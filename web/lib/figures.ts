@@ -1,5 +1,5 @@
 /** Figures of a module on several servers, on one common scale of time. */
-import type { History } from '../../src/api/answers/history.ts';
+import type { History } from '../../src/api/history-answers.ts';
 import { bytes, duration } from './text.ts';
 
 export type Span = '1h' | '7d';

@@ -1,6 +1,6 @@
 /** Lets a server fill in and review the form of a configuration while somebody types. */
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { FilledForm } from '../../src/api/answers/configuration.ts';
+import type { FilledForm } from '../../src/contract/answers/configuration.ts';
 import { call, ofModule, Refusal } from './api.ts';
 
 const settleMs = 350;

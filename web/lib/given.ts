@@ -1,6 +1,6 @@
 /** Orders that servers received, in words for people. */
-import type { AuditRecord } from '../../src/api/answers/audit.ts';
-import type { EventRecord } from '../../src/host/face.ts';
+import type { AuditRecord } from '../../src/contract/answers/audit.ts';
+import type { EventRecord } from '../../src/contract/agent.ts';
 import { call, on, Refusal } from './api.ts';
 import { plain } from './plain.ts';
 import { may } from './session.ts';

@@ -8,7 +8,7 @@ import type {
   Overview,
   ServerSummary,
   ServerView,
-} from '../../src/api/answers/overview.ts';
+} from '../../src/contract/answers/overview.ts';
 import { follow } from './stream.ts';
 
 /** A server, with the moment of this browser at which its summary was true. */

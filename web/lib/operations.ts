@@ -1,7 +1,7 @@
 /** Orders that this page has given, until somebody has seen how they ended. */
 import { signal } from '@preact/signals';
-import type { Operation } from '../../src/api/answers/operation.ts';
-import type { ModuleSummary } from '../../src/api/answers/overview.ts';
+import type { Operation } from '../../src/contract/answers/operation.ts';
+import type { ModuleSummary } from '../../src/contract/answers/overview.ts';
 import { gaveUp } from '../words.ts';
 import { call, on, ofModule, Refusal, send } from './api.ts';
 import type { Order } from './orders.ts';

@@ -1,6 +1,6 @@
 /** What a person can order on the page of a module, depending on its mode and state. */
 import type { Role } from '../../src/api/route.ts';
-import type { ModuleSummary } from '../../src/api/answers/overview.ts';
+import type { ModuleSummary } from '../../src/contract/answers/overview.ts';
 
 export interface Order {
   /** As the command line and the preview name it, such as `swap nosync`. */

@@ -1,6 +1,6 @@
 /** Runs of a module's scripts on all servers. */
 import { useEffect, useState } from 'preact/hooks';
-import type { ScriptRun } from '../../src/api/answers/history.ts';
+import type { ScriptRun } from '../../src/api/history-answers.ts';
 import type { Tone } from '../parts/state.tsx';
 import { call, ofModule } from './api.ts';
 import { server } from './live.ts';

@@ -1,7 +1,7 @@
 /** Who is logged in. */
 import { signal } from '@preact/signals';
-import type { ConsoleSession as Session, NoSession } from '../../src/api/answers/session.ts';
-import { mayDo, type Role } from '../../src/api/role.ts';
+import type { ConsoleSession as Session, NoSession } from '../../src/contract/answers/session.ts';
+import { mayDo, type Role } from '../../src/contract/role.ts';
 import { call, Refusal, setProof, whenEnded } from './api.ts';
 import { parsePlace, place } from './route.ts';
 

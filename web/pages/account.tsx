@@ -1,6 +1,6 @@
 /** Lets people change their own password. */
 import { useState } from 'preact/hooks';
-import type { ConsoleSession } from '../../src/api/answers/session.ts';
+import type { ConsoleSession } from '../../src/contract/answers/session.ts';
 import { call } from '../lib/api.ts';
 import { enter, session } from '../lib/session.ts';
 import { ErrorNotice, Notice } from '../parts/notice.tsx';

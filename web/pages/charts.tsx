@@ -1,8 +1,8 @@
 /** The figures of a module over the last hour or the last 7 days, one chart for each figure. */
 import { useSignal } from '@preact/signals';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { History } from '../../src/api/answers/history.ts';
-import type { EventRecord } from '../../src/host/face.ts';
+import type { History } from '../../src/api/history-answers.ts';
+import type { EventRecord } from '../../src/contract/agent.ts';
 import { call, ofModule, on } from '../lib/api.ts';
 import { tell } from '../lib/events.ts';
 import { isZero, type Span, together } from '../lib/figures.ts';

@@ -5,7 +5,7 @@ import type {
   ClusterNodeStatus,
   ClusterStatus,
   IssuedToken,
-} from '../../src/api/client.ts';
+} from '../../src/client/client.ts';
 import { call, on, Refusal, send } from '../lib/api.ts';
 import { server } from '../lib/live.ts';
 import { useDraft } from '../lib/drafts.ts';

@@ -7,9 +7,9 @@ import {
   perYear,
   type Silences,
   sumOf,
-} from '../../src/core/detection.ts';
-import { adviceOf } from '../../src/host/advice.ts';
-import type { DetectionStatus } from '../../src/host/face.ts';
+} from '../../src/core/peers/false-suspicions.ts';
+import { adviceOf } from '../../src/agent/heartbeats/timeout-advice.ts';
+import type { DetectionStatus } from '../../src/contract/agent.ts';
 import { call, on, send } from '../lib/api.ts';
 import { allServers } from '../lib/live.ts';
 import { may } from '../lib/session.ts';

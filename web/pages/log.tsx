@@ -1,6 +1,6 @@
 /** What the scripts of a module printed: one run at a time, or the whole log of a server as it grows. */
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { ScriptRun } from '../../src/api/answers/history.ts';
+import type { ScriptRun } from '../../src/api/history-answers.ts';
 import { call, ofModule, Refusal } from '../lib/api.ts';
 import { cell, names } from '../lib/live.ts';
 import { link } from '../lib/route.ts';

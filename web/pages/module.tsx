@@ -1,7 +1,7 @@
 /** One module: what it does on each server, why, and what can be ordered. */
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { ModuleStatus } from '../../src/host/face.ts';
+import type { ModuleStatus } from '../../src/contract/agent.ts';
 import { factsOf } from '../facts.ts';
 import { call, ofModule } from '../lib/api.ts';
 import { allServers, cell, names, server } from '../lib/live.ts';

@@ -1,6 +1,6 @@
 /** Adds a module: first what it should do, in plain words. The rest has a page for each step. */
 import { useEffect, useState } from 'preact/hooks';
-import type { Template } from '../../src/api/answers/configuration.ts';
+import type { Template } from '../../src/contract/answers/configuration.ts';
 import { call, Refusal } from '../lib/api.ts';
 import { link } from '../lib/route.ts';
 import { may } from '../lib/session.ts';

@@ -1,6 +1,6 @@
 /** Every module on every server, with the answer to "is everything all right?" on top. */
 import type { ReadonlySignal } from '@preact/signals';
-import type { ModuleSummary } from '../../src/api/answers/overview.ts';
+import type { ModuleSummary } from '../../src/contract/answers/overview.ts';
 import {
   allServers,
   cell,

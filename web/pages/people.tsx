@@ -1,6 +1,6 @@
 /** Who may use the console, and what they may do. */
 import { useEffect, useState } from 'preact/hooks';
-import type { Invitation, Person, Spread } from '../../src/api/answers/people.ts';
+import type { Invitation, Person, Spread } from '../../src/contract/answers/users.ts';
 import type { Role } from '../../src/api/route.ts';
 import { call } from '../lib/api.ts';
 import { session } from '../lib/session.ts';

@@ -1,7 +1,7 @@
 /** One server: its modules, its networks, its alerts, and what else runs on it. */
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { RunningService } from '../../src/host/face.ts';
+import type { RunningService } from '../../src/contract/agent.ts';
 import { call, on } from '../lib/api.ts';
 import { server } from '../lib/live.ts';
 import { link } from '../lib/route.ts';

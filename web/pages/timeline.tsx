@@ -1,7 +1,7 @@
 /** What happened to a module on all servers, newest first, with the takeovers on top. */
 import { useEffect, useState } from 'preact/hooks';
-import type { Takeover } from '../../src/api/answers/history.ts';
-import type { EventRecord } from '../../src/host/face.ts';
+import type { Takeover } from '../../src/api/history-answers.ts';
+import type { EventRecord } from '../../src/contract/agent.ts';
 import { call, ofModule, on, Refusal } from '../lib/api.ts';
 import { type Group, groupOf, groups, tell } from '../lib/events.ts';
 import { useFeed } from '../lib/follow.ts';

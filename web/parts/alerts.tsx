@@ -1,5 +1,5 @@
 /** Conditions that somebody should look at, the most serious first. */
-import type { Alert } from '../../src/host/face.ts';
+import type { Alert } from '../../src/contract/agent.ts';
 import type { Server } from '../lib/live.ts';
 import { marked, upper } from './notice.tsx';
 import { Mark } from './state.tsx';

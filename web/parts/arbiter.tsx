@@ -1,6 +1,6 @@
 /** What decides whether a server of a mirror may take over: shows it, and lets administrators choose. */
 import { useEffect, useId, useState } from 'preact/hooks';
-import type { ArbiterAnswer, ArbiterKind } from '../../src/api/answers/configuration.ts';
+import type { ArbiterAnswer, ArbiterKind } from '../../src/contract/answers/configuration.ts';
 import { call } from '../lib/api.ts';
 import { ErrorNotice, marked, Notice, upper } from './notice.tsx';
 import '../styles/form.css';

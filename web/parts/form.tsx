@@ -1,6 +1,6 @@
 /** The macros of a configuration as a form. Errors stand at the field that causes them. */
 import { useId, useState } from 'preact/hooks';
-import type { FormField } from '../../src/api/answers/configuration.ts';
+import type { FormField } from '../../src/contract/answers/configuration.ts';
 import { marked, upper } from './notice.tsx';
 import '../styles/form.css';
 

@@ -4,8 +4,8 @@
  */
 import { useSignal } from '@preact/signals';
 import { useRef, useState } from 'preact/hooks';
-import type { ModuleSummary } from '../../src/api/answers/overview.ts';
-import type { Preview } from '../../src/api/answers/operation.ts';
+import type { ModuleSummary } from '../../src/contract/answers/overview.ts';
+import type { Preview } from '../../src/contract/answers/operation.ts';
 import { call, ofModule, Refusal } from '../lib/api.ts';
 import { carryOut } from '../lib/operations.ts';
 import { type Order, ordersFor } from '../lib/orders.ts';

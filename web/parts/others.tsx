@@ -1,6 +1,6 @@
 /** Links to the same place in the consoles of the other servers. */
 import { useEffect, useState } from 'preact/hooks';
-import type { ClusterStatus } from '../../src/api/client.ts';
+import type { ClusterStatus } from '../../src/client/client.ts';
 import { call } from '../lib/api.ts';
 import { answeredBy } from '../lib/live.ts';
 

@@ -1,7 +1,7 @@
 /** A state as colour, shape and word, so that it can be told apart without seeing colours. */
 import type { ComponentChildren } from 'preact';
-import type { ModuleSummary } from '../../src/api/answers/overview.ts';
-import type { Readiness } from '../../src/host/face.ts';
+import type { ModuleSummary } from '../../src/contract/answers/overview.ts';
+import type { Readiness } from '../../src/contract/agent.ts';
 import { gaveUp, type Health } from '../words.ts';
 
 export type Tone = 'good' | 'moving' | 'bad' | 'warn' | 'idle';

@@ -1,5 +1,5 @@
 /** One takeover: what happened in a sentence, and where the time went as a bar. */
-import type { Takeover, TakeoverPart } from '../../src/api/answers/history.ts';
+import type { Takeover, TakeoverPart } from '../../src/api/history-answers.ts';
 import { plain } from '../lib/plain.ts';
 import { duration } from '../lib/text.ts';
 import { upper } from './notice.tsx';

@@ -1,5 +1,5 @@
 /** What each server says about an order that is carried out on all of them or on none. */
-import type { TogetherAnswer } from '../../src/api/answers/configuration.ts';
+import type { TogetherAnswer } from '../../src/contract/answers/configuration.ts';
 import { list } from '../lib/text.ts';
 import { Notice, RecordText } from './notice.tsx';
 import { Mark } from './state.tsx';

@@ -1,6 +1,6 @@
 /** Runs a program for a channel, within a time limit. */
 import { formatDuration } from '../../config/values.ts';
-import { start } from '../../starting.ts';
+import { start } from '../../system/spawn.ts';
 import { codeOf, failure, quote, within } from './attempt.ts';
 
 export interface Account {

@@ -1,5 +1,5 @@
 /** What an order would do. The decision depends only on the states of the servers, and a table of tests covers it. */
-import type { Preview } from '../answers/operation.ts';
+import type { Preview } from '../../contract/answers/operation.ts';
 import { mirrorEffect } from './mirror.ts';
 import { refusalOf } from './refusal.ts';
 import type { OtherServer, PreviewVerb, Situation } from './situation.ts';

@@ -1,5 +1,5 @@
 /** What an order would do to a mirror. */
-import type { AutomaticStatus, ReplicaStatus } from '../../host/face.ts';
+import type { AutomaticStatus, ReplicaStatus } from '../../contract/agent.ts';
 import type { PreviewVerb, Situation } from './situation.ts';
 import { about, byName, confirm, type Effect, nothing, waiting } from './words.ts';
 

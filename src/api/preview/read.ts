@@ -1,8 +1,8 @@
 /** Collects what is known about a module on all servers, and judges an order with it. */
 import { HoldfastError } from '../../errors.ts';
-import type { Agent } from '../../host/face.ts';
-import type { Preview } from '../answers/operation.ts';
-import type { ClusterOverview } from '../overview.ts';
+import type { Agent } from '../../contract/agent.ts';
+import type { Preview } from '../../contract/answers/operation.ts';
+import type { ClusterOverview } from '../overview/overview.ts';
 import { preview } from './effect.ts';
 import { lastTimes, othersWith, type PreviewVerb } from './situation.ts';
 

@@ -1,7 +1,7 @@
 /** Predicts with which error a server would refuse an order, as far as the known states allow it. */
 import { explainRefusal } from '../../errors/explain.ts';
 import { HoldfastError } from '../../errors.ts';
-import type { AutomaticStatus } from '../../host/face.ts';
+import type { AutomaticStatus } from '../../contract/agent.ts';
 import { mirrorVerbs, type PreviewVerb, type Situation } from './situation.ts';
 
 const forMirrors: readonly PreviewVerb[] = mirrorVerbs;

@@ -1,6 +1,6 @@
 /** What a preview knows when it judges an order: the module on this server, and on all others. */
-import type { EventRecord, ModuleStatus } from '../../host/face.ts';
-import type { ModuleSummary, ServerView } from '../answers/overview.ts';
+import type { EventRecord, ModuleStatus } from '../../contract/agent.ts';
+import type { ModuleSummary, ServerView } from '../../contract/answers/overview.ts';
 
 /** Orders that only mirrors understand. */
 export const mirrorVerbs = [

@@ -1,5 +1,5 @@
 /** Parts of the sentences in previews. */
-import type { Preview } from '../answers/operation.ts';
+import type { Preview } from '../../contract/answers/operation.ts';
 import type { OtherServer, Situation } from './situation.ts';
 
 export type Effect = Pick<Preview, 'consequence' | 'danger'>;

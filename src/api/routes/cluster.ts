@@ -1,8 +1,8 @@
 /** Routes of the cluster as a whole. */
 import * as z from 'zod';
-import { JoinRequest } from '../newcomer.ts';
+import { JoinRequest } from '../../cluster/membership/node-allocation.ts';
 import { json, name, type Route, type RouteContext, text, xml } from '../route.ts';
-import { WitnessRequest } from '../witness.ts';
+import { WitnessRequest } from '../../cluster/membership/witness-join.ts';
 
 const ClusterCheckBody = z.strictObject({
   xml,

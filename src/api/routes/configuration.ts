@@ -1,8 +1,8 @@
 /** Routes for the files of a module: its package and its configuration. */
 import * as z from 'zod';
-import type { Agent } from '../../host/face.ts';
+import type { Agent } from '../../contract/agent.ts';
 import { always, differing, withChanged } from '../changed.ts';
-import { fillForm, formerConfiguration, moduleConfiguration } from '../forms.ts';
+import { fillForm, formerConfiguration, moduleConfiguration } from '../../cluster/modules/forms.ts';
 import { Empty, json, maxArchiveBytes, name, of, type Route, xml } from '../route.ts';
 
 const ConfigBody = z.strictObject({ xml: xml.nullable() });

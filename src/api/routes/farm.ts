@@ -1,6 +1,6 @@
 /** Orders that only farms understand. */
 import * as z from 'zod';
-import type { Agent } from '../../host/face.ts';
+import type { Agent } from '../../contract/agent.ts';
 import { always, differing, withChanged } from '../changed.ts';
 import { json, name, of, type Route } from '../route.ts';
 

@@ -1,8 +1,8 @@
 /** Routes for what happened in the past: takeovers, runs of scripts, figures, and quarantined files. */
 import * as z from 'zod';
-import { slotsKept } from '../../core/idle.ts';
-import type { Span } from '../../host/figures.ts';
-import { lastChange } from '../last-change.ts';
+import { slotsKept } from '../../core/network/idle-address.ts';
+import type { Span } from '../../agent/history/time-series.ts';
+import { lastChange } from '../overview/last-change.ts';
 import { count, json, of, type Route, type RouteContext } from '../route.ts';
 
 const HistoryQuery = z.strictObject({

@@ -1,6 +1,6 @@
 /** Orders that only mirrors understand. */
 import * as z from 'zod';
-import { type Agent, secondWays } from '../../host/face.ts';
+import { type Agent, secondWays } from '../../contract/agent.ts';
 import { always, differing, withChanged } from '../changed.ts';
 import { Empty, json, of, type Route } from '../route.ts';
 

@@ -1,8 +1,8 @@
 /** Routes of modules: their state, orders, packages and configurations. */
 import * as z from 'zod';
 import { HoldfastError } from '../../errors.ts';
-import { maintenanceMaxMs, maintenancePresetMs } from '../../core/maintenance.ts';
-import type { ModuleStatus } from '../../host/face.ts';
+import { maintenanceMaxMs, maintenancePresetMs } from '../../core/checks/maintenance.ts';
+import type { ModuleStatus } from '../../contract/agent.ts';
 import { always, differing, withChanged } from '../changed.ts';
 import { Empty, json, of, type Route, type RouteContext } from '../route.ts';
 import { configurationRoutes } from './configuration.ts';

@@ -1,7 +1,7 @@
 /** Routes of this server: its state, its events and its figures. */
 import * as z from 'zod';
-import { mirrorProfiles } from '../../core/mirror-timing.ts';
-import { raiseTestAlert } from '../../host/test-alert.ts';
+import { mirrorProfiles } from '../../core/mirror/timing.ts';
+import { raiseTestAlert } from '../../agent/alerts/test-alert.ts';
 import { readAudit } from '../audit.ts';
 import {
   count,

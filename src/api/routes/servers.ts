@@ -1,7 +1,7 @@
 /** Routes that remove and rename servers, and that move the key of the cluster CA. */
 import * as z from 'zod';
 import { json, name, type Route, type RouteContext } from '../route.ts';
-import { RenameStep } from '../servers/rename.ts';
+import { RenameStep } from '../../cluster/membership/rename.ts';
 
 const isTrial = z.boolean().default(false).describe('Only check it, and change nothing');
 const RemoveBody = z.strictObject({

@@ -1,8 +1,8 @@
 /** Routes that help people to write a configuration: ready-made modules, and the documentation of the files. */
 import { type ElementRule, schemaOf } from '../../config/schema.ts';
-import type { Agent } from '../../host/face.ts';
-import type { SchemaElement } from '../answers/configuration.ts';
-import { templates } from '../forms.ts';
+import type { Agent } from '../../contract/agent.ts';
+import type { SchemaElement } from '../../contract/answers/configuration.ts';
+import { templates } from '../../cluster/modules/forms.ts';
 import { json, type Route } from '../route.ts';
 
 export function templateRoutes(agent: Pick<Agent, 'cluster'>): Route[] {

@@ -2,12 +2,12 @@
 import { join } from 'node:path';
 import * as z from 'zod';
 import { HoldfastError } from '../../errors.ts';
-import type { Agent } from '../../host/face.ts';
-import { choosePortChecks } from '../../host/port-checks.ts';
-import { checkText, moduleName, moduleXml } from '../../host/service-module.ts';
+import type { Agent } from '../../contract/agent.ts';
+import { choosePortChecks } from '../../agent/watch/port-checks.ts';
+import { checkText, moduleName, moduleXml } from '../../agent/watch/service-module.ts';
 import { packageFolder } from '../../module/package.ts';
-import { packageRoot } from '../../version.ts';
-import type { WatchedService } from '../answers/watched.ts';
+import { packageRoot } from '../../system/version.ts';
+import type { WatchedService } from '../../contract/answers/watched.ts';
 import { json, type Route, type RouteContext } from '../route.ts';
 
 const WatchBody = z.strictObject({ unit: z.string().min(1).max(256) });

@@ -1,10 +1,15 @@
 /** alert: what is wrong and who has been told, tests of the channels, silences and secrets. */
 import type { Command } from 'commander';
 import { secretChars, silenceMaxMs } from '../../alerts/limits.ts';
-import type { AgentClient } from '../../api/client.ts';
+import type { AgentClient } from '../../client/client.ts';
 import { parseDuration } from '../../config/values.ts';
 import { HoldfastError } from '../../errors.ts';
-import type { AlertList, Attempt, ChannelTest, SettingChanged } from '../../host/notify/face.ts';
+import type {
+  AlertList,
+  Attempt,
+  ChannelTest,
+  SettingChanged,
+} from '../../contract/alert-delivery.ts';
 import { alertListText, attemptsText, testsText } from '../alert-text.ts';
 import { exitCodes } from '../exit.ts';
 import { readText } from '../files.ts';

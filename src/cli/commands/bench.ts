@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import { HoldfastError } from '../../errors.ts';
-import { packageRoot } from '../../version.ts';
+import { packageRoot } from '../../system/version.ts';
 import { act, type Run } from '../run.ts';
 
 /** Adds `bench [words…]`. All words are passed on to the benchmark. */

@@ -1,9 +1,9 @@
 /** checker: maintenance, during which the checks of a module lead to no action. */
 import type { Command } from 'commander';
 import { parseDuration } from '../../config/values.ts';
-import { maintenanceMaxMs, maintenancePresetMs } from '../../core/maintenance.ts';
+import { maintenanceMaxMs, maintenancePresetMs } from '../../core/checks/maintenance.ts';
 import { HoldfastError } from '../../errors.ts';
-import type { MaintenanceOrder } from '../../host/face.ts';
+import type { MaintenanceOrder } from '../../contract/agent.ts';
 import { moduleLine } from '../format.ts';
 import { act, chosenModule, type CommonOptions, onNodes, type Run, withNodes } from '../run.ts';
 

@@ -1,9 +1,9 @@
 /** cluster backup and restore: keep what is needed to bring back a server, or the key of the cluster CA. */
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
-import type { Backup } from '../../api/servers/backup-file.ts';
-import type { BackupResult } from '../../api/servers/backup.ts';
-import type { RestoreResult } from '../../api/servers/restore.ts';
+import type { Backup } from '../../cluster/backup/format.ts';
+import type { BackupResult } from '../../cluster/backup/backup.ts';
+import type { RestoreResult } from '../../cluster/backup/restore.ts';
 import { HoldfastError } from '../../errors.ts';
 import { agentRuns, startAgentUnit } from '../agent-unit.ts';
 import { warningLines } from '../exit.ts';
@@ -32,7 +32,7 @@ export function backupCommand(cluster: Command, run: Run): void {
     .argument('<file>', 'the file to write; only root can read it')
     .option('--force', 'replace the file if it exists');
   act(run, command, async (options: BackupOptions, file = '') => {
-    const { writeBackup } = await import('../../api/servers/backup.ts');
+    const { writeBackup } = await import('../../cluster/backup/backup.ts');
     const result = await writeBackup(run.io.paths, file, options.force === true);
     const { node, hasCaKey } = result;
     const warnings = hasCaKey ? [] : [new HoldfastError('HF-CLUSTER-075', { node }).toRecord()];
@@ -78,7 +78,7 @@ export function restoreCommand(cluster: Command, run: Run): void {
     )
     .option('--no-start', 'do not enable and start the agent (holdfast.service)');
   act(run, command, async (options: RestoreOptions, file = '') => {
-    const { openBackup } = await import('../../api/servers/backup-file.ts');
+    const { openBackup } = await import('../../cluster/backup/format.ts');
     const backup = openBackup(file, await readBytes(file));
     const restore = existsSync(run.io.paths.clusterXml) ? restoreKey : restoreMachine;
     await restore(run, options, backup);
@@ -87,8 +87,8 @@ export function restoreCommand(cluster: Command, run: Run): void {
 
 /** Gives the key of the cluster CA to a server that is in the cluster. Nothing else of the backup is used. */
 async function restoreKey(run: Run, options: RestoreOptions, backup: Backup): Promise<void> {
-  const { fingerprint, loadCa, loadKeys } = await import('../../api/pki.ts');
-  const { parseTerm, termFile } = await import('../../api/servers/authority.ts');
+  const { fingerprint, loadCa, loadKeys } = await import('../../cluster/certificates/pki.ts');
+  const { parseTerm, termFile } = await import('../../cluster/certificates/authority.ts');
   const { node, caCert } = loadKeys(run.io.paths);
   if (!fingerprint(caCert).equals(fingerprint(backup.keys.caCert)))
     throw new HoldfastError('HF-CLUSTER-072');
@@ -119,7 +119,7 @@ async function restoreKey(run: Run, options: RestoreOptions, backup: Backup): Pr
 }
 
 async function restoreMachine(run: Run, options: RestoreOptions, backup: Backup): Promise<void> {
-  const { restoreServer } = await import('../../api/servers/restore.ts');
+  const { restoreServer } = await import('../../cluster/backup/restore.ts');
   const result = await restoreServer(backup, {
     paths: run.io.paths,
     force: options.force === true,

@@ -2,12 +2,12 @@
 import { isIP } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
-import type { AgentClient, ClusterNodeStatus } from '../../api/client.ts';
+import type { AgentClient, ClusterNodeStatus } from '../../client/client.ts';
 import { isNear } from '../../config/reach.ts';
 import { withAddress } from '../../config/renamed.ts';
 import { HoldfastError } from '../../errors.ts';
-import { addressesInUse } from '../../host/mirror-readdress.ts';
-import type { Paths } from '../../paths.ts';
+import { addressesInUse } from '../../agent/mirror/engine/readdress.ts';
+import type { Paths } from '../../system/paths.ts';
 import { act, type CommonOptions, printJson, type Run, withJson } from '../run.ts';
 import { authorityOf, nodeNamed } from '../servers.ts';
 
@@ -36,7 +36,7 @@ export function readdressCommand(cluster: Command, run: Run): void {
     const refusal = (reason: string) => new HoldfastError('HF-CLUSTER-065', { node, addr, reason });
     const { id = 0, addrs = [] } = status.nodes.find((one) => one.node === node) ?? {};
     if (isIP(addr) === 0) throw refusal('this is not an IP address');
-    const { ownAddresses } = await import('../../api/join.ts');
+    const { ownAddresses } = await import('../../cluster/membership/join.ts');
     const subnets = ownAddresses().filter((own) => isNear(own, addr));
     const near = addrs.filter((one) => subnets.some((own) => isNear(own, one.addr)));
     const { lan, addr: former } = chosenLan(addrs, near, options.lan?.trim(), refusal);
@@ -107,8 +107,8 @@ async function whyNotAt(
   node: { readonly id: number; readonly name: string; readonly addrs: readonly string[] },
 ): Promise<string | null> {
   const [{ connectNode }, { loadKeys }] = await Promise.all([
-    import('../../api/dial.ts'),
-    import('../../api/pki.ts'),
+    import('../../cluster/transport/dial.ts'),
+    import('../../cluster/certificates/pki.ts'),
   ]);
   const asked = connectNode(node, loadKeys(paths)).clusterStatus();
   return asked.then(

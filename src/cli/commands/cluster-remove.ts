@@ -1,7 +1,7 @@
 /** cluster remove: takes a server out of the cluster without disturbing the clients. */
 import type { Command } from 'commander';
-import type { AuthorityStatus, Removal } from '../../api/answers/servers.ts';
-import type { AgentClient } from '../../api/client.ts';
+import type { AuthorityStatus, Removal } from '../../contract/answers/servers.ts';
+import type { AgentClient } from '../../client/client.ts';
 import { HoldfastError } from '../../errors.ts';
 import { act, type CommonOptions, printJson, type Run, withJson } from '../run.ts';
 import { answering, clusterOrder, nodeNamed } from '../servers.ts';

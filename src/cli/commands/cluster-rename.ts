@@ -1,9 +1,9 @@
 /** cluster rename: gives a server another name while its modules run. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
-import type { Renaming } from '../../api/answers/servers.ts';
-import type { AgentClient } from '../../api/client.ts';
-import { isSilence } from '../../api/servers/ports.ts';
+import type { Renaming } from '../../contract/answers/servers.ts';
+import type { AgentClient } from '../../client/client.ts';
+import { isSilence } from '../../cluster/membership/ports.ts';
 import { HoldfastError } from '../../errors.ts';
 import { act, type CommonOptions, printJson, type Run, withJson } from '../run.ts';
 import { authorityOf, clusterOrder, spelled } from '../servers.ts';

@@ -1,8 +1,8 @@
 /** cluster init, join, status, token and config: define which servers belong together. */
 import { hostname } from 'node:os';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { ClusterStatus } from '../../api/client.ts';
-import type { LanAddress } from '../../api/join.ts';
+import type { ClusterStatus } from '../../client/client.ts';
+import type { LanAddress } from '../../cluster/membership/join.ts';
 import { parseDuration } from '../../config/values.ts';
 import { type ErrorRecord, HoldfastError } from '../../errors.ts';
 import { needFittingNode } from '../../native/bound.ts';
@@ -102,7 +102,7 @@ export function clusterCommands(program: Command, run: Run): void {
 
 /** Loaded only when needed, because it takes as long to load as all other commands together. */
 function certificates() {
-  return import('../../api/join.ts');
+  return import('../../cluster/membership/join.ts');
 }
 
 const nextStep = 'next: start the agent here (`systemctl enable --now holdfast`)';

@@ -1,9 +1,9 @@
 /** config and confcheck: apply the configuration of a module, and check configuration files. */
 import type { Command } from 'commander';
-import type { AgentClient } from '../../api/client.ts';
-import { ManyErrors } from '../../api/together.ts';
+import type { AgentClient } from '../../client/client.ts';
+import { ManyErrors } from '../../cluster/modules/all-or-none.ts';
 import type { ErrorRecord } from '../../errors.ts';
-import type { ModuleStatus } from '../../host/face.ts';
+import type { ModuleStatus } from '../../contract/agent.ts';
 import type { FileReport } from '../confcheck.ts';
 import { errorLines, exitCodes, warningLines } from '../exit.ts';
 import { readText } from '../files.ts';

@@ -1,8 +1,13 @@
 /** console …: who may use the web console, its certificate, and the provider that vouches for people. */
 import { type Command, Option } from 'commander';
-import type { OidcAccess } from '../../api/answers/access.ts';
-import type { ConsoleCertificate, Invitation, Person, Spread } from '../../api/answers/people.ts';
-import type { AgentClient, Call } from '../../api/client.ts';
+import type { OidcAccess } from '../../contract/answers/access.ts';
+import type {
+  ConsoleCertificate,
+  Invitation,
+  Person,
+  Spread,
+} from '../../contract/answers/users.ts';
+import type { AgentClient, Call } from '../../client/client.ts';
 import { type Role, roles } from '../../api/route.ts';
 import { HoldfastError } from '../../errors.ts';
 import { readText } from '../files.ts';

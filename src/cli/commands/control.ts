@@ -1,7 +1,7 @@
 /** start, stop, restart, stopstart, forcestop. */
 import type { Command } from 'commander';
-import type { AgentClient } from '../../api/client.ts';
-import type { ModuleVerb } from '../../host/face.ts';
+import type { AgentClient } from '../../client/client.ts';
+import type { ModuleVerb } from '../../contract/agent.ts';
 import { moduleLine } from '../format.ts';
 import { act, chosenModule, type CommonOptions, onNodes, type Run, withModule } from '../run.ts';
 import { startOnNodes } from '../started.ts';

@@ -6,8 +6,8 @@ import type { Command } from 'commander';
 import { withLostCount } from '../../config/retime.ts';
 import { parseDuration } from '../../config/values.ts';
 import { HoldfastError } from '../../errors.ts';
-import type { DetectionStatus } from '../../host/face.ts';
-import { adviceOf, since } from '../../host/advice.ts';
+import type { DetectionStatus } from '../../contract/agent.ts';
+import { adviceOf, since } from '../../agent/heartbeats/timeout-advice.ts';
 import { adviceText, lossesText } from '../advice-text.ts';
 import { cannotWrite } from '../files.ts';
 import {

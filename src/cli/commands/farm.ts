@@ -1,7 +1,7 @@
 /** farm drain, undrain and power: change the share of each server. */
 import type { Command } from 'commander';
-import type { AgentClient } from '../../api/client.ts';
-import type { DrainedModule, DrainResult, ModuleStatus } from '../../host/face.ts';
+import type { AgentClient } from '../../client/client.ts';
+import type { DrainedModule, DrainResult, ModuleStatus } from '../../contract/agent.ts';
 import { exitCodes } from '../exit.ts';
 import { duration, moduleLine } from '../format.ts';
 import {

@@ -1,9 +1,9 @@
 /** prim, second and verify: the commands that all mirrors accept. */
 import type { Command } from 'commander';
-import type { AgentClient } from '../../api/client.ts';
+import type { AgentClient } from '../../client/client.ts';
 import { HoldfastError } from '../../errors.ts';
 import { systemErrorText } from '../../errors/words.ts';
-import type { SecondWay, VerifyStatus } from '../../host/face.ts';
+import type { SecondWay, VerifyStatus } from '../../contract/agent.ts';
 import { exitCodes } from '../exit.ts';
 import { duration, moduleLine } from '../format.ts';
 import {

@@ -1,8 +1,8 @@
 /** module update: brings an installed module up to date with its template. */
 import type { Command } from 'commander';
-import type { AgentClient } from '../../api/client.ts';
-import { ManyErrors } from '../../api/together.ts';
-import type { FileUpdate, ModuleUpdate } from '../../host/templates/face.ts';
+import type { AgentClient } from '../../client/client.ts';
+import { ManyErrors } from '../../cluster/modules/all-or-none.ts';
+import type { FileUpdate, ModuleUpdate } from '../../contract/module-update.ts';
 import { errorLines, exitCodeOf } from '../exit.ts';
 import { act, chosenModule, fromNodes, onNodes, type Run, withModule } from '../run.ts';
 import { onAllOrNone, type TogetherOptions } from '../together.ts';

@@ -3,14 +3,14 @@ import { existsSync, statSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Command } from 'commander';
-import type { AgentClient } from '../../api/client.ts';
-import { ManyErrors } from '../../api/together.ts';
+import type { AgentClient } from '../../client/client.ts';
+import { ManyErrors } from '../../cluster/modules/all-or-none.ts';
 import { type ErrorRecord, HoldfastError } from '../../errors.ts';
-import type { ModuleStatus } from '../../host/face.ts';
+import type { ModuleStatus } from '../../contract/agent.ts';
 import { moduleDirs } from '../../module/name.ts';
 import { packagedConfig, packageFolder } from '../../module/package.ts';
 import { firstSentence, templateFolder, templateNames } from '../../module/templates.ts';
-import type { Paths } from '../../paths.ts';
+import type { Paths } from '../../system/paths.ts';
 import { moduleLine, stateCell, table } from '../format.ts';
 import { cannotWrite, readBytes } from '../files.ts';
 import {

@@ -1,7 +1,7 @@
 /** `holdfast names`, a hidden command from which the completion of bash gets its names. */
 import { Argument, type Command } from 'commander';
-import { exchange } from '../../api/client.ts';
-import type { NodeStatus } from '../../host/face.ts';
+import { exchange } from '../../client/client.ts';
+import type { NodeStatus } from '../../contract/agent.ts';
 import type { Run } from '../run.ts';
 
 /** Somebody waits at the keyboard, so an agent that takes longer counts as absent. */

@@ -1,13 +1,13 @@
 /** log, events, why, timing, version. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
-import type { AgentClient } from '../../api/client.ts';
-import { mirrorProfiles } from '../../core/mirror-timing.ts';
-import type { RoleChange } from '../../core/role-change.ts';
+import type { AgentClient } from '../../client/client.ts';
+import { mirrorProfiles } from '../../core/mirror/timing.ts';
+import type { RoleChange } from '../../core/history/role-change.ts';
 import { HoldfastError } from '../../errors.ts';
 import { type Explained, explainRefusal } from '../../errors/explain.ts';
-import type { EventRecord, AutomaticStatus, TimingRow } from '../../host/face.ts';
-import { version } from '../../version.ts';
+import type { EventRecord, AutomaticStatus, TimingRow } from '../../contract/agent.ts';
+import { version } from '../../system/version.ts';
 import { newLines } from '../follow.ts';
 import { moduleLine, table, timestamp } from '../format.ts';
 import { pairRows } from '../pair-text.ts';

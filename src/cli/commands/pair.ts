@@ -1,8 +1,8 @@
 /** swap, failover, primforce and set: the commands that only automatic mirrors accept. */
 import type { Command } from 'commander';
-import type { AgentClient } from '../../api/client.ts';
+import type { AgentClient } from '../../client/client.ts';
 import { HoldfastError } from '../../errors.ts';
-import type { ModuleStatus } from '../../host/face.ts';
+import type { ModuleStatus } from '../../contract/agent.ts';
 import { exitCodeOf, jsonOf, recordsOf, errorLines } from '../exit.ts';
 import { moduleLine } from '../format.ts';
 import { lossText, type Other } from '../loss.ts';

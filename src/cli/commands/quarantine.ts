@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { bytesText } from '../../config/values.ts';
-import type { ModuleStatus } from '../../host/face.ts';
+import type { ModuleStatus } from '../../contract/agent.ts';
 import {
   listQuarantine,
   purgeQuarantine,
@@ -10,8 +10,8 @@ import {
   type QuarantineFolder,
   type RealDirectory,
   restoreQuarantine,
-} from '../../host/quarantine.ts';
-import { checkPlace, quarantineDirectories } from '../../host/quarantine-place.ts';
+} from '../../agent/mirror/quarantine/quarantine.ts';
+import { checkPlace, quarantineDirectories } from '../../agent/mirror/quarantine/location.ts';
 import { plural, table, timestamp } from '../format.ts';
 import { act, chosenModule, type CommonOptions, printJson, type Run, withJson } from '../run.ts';
 

@@ -2,10 +2,10 @@
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
-import type { Spread } from '../../api/answers/people.ts';
-import type { IssuedReader, Reader } from '../../api/answers/readers.ts';
-import type { AgentClient } from '../../api/client.ts';
-import { writeDurable } from '../../api/files.ts';
+import type { Spread } from '../../contract/answers/users.ts';
+import type { IssuedReader, Reader } from '../../contract/answers/readers.ts';
+import type { AgentClient } from '../../client/client.ts';
+import { writeDurable } from '../../system/files.ts';
 import { HoldfastError } from '../../errors.ts';
 import { table, timestamp } from '../format.ts';
 import { act, type CommonOptions, oneAgent, printJson, type Run, withNodes } from '../run.ts';
@@ -97,7 +97,7 @@ async function obtain(
   name: string,
   files: ReaderFiles,
 ): Promise<IssuedReader> {
-  const { isNodeName, makeRequest } = await import('../../api/pki.ts');
+  const { isNodeName, makeRequest } = await import('../../cluster/certificates/pki.ts');
   if (!isNodeName(name)) throw new HoldfastError('HF-CLUSTER-040', { name: name.slice(0, 80) });
   const { key, request } = await makeRequest(name, 'reader');
   // The key is written first, so that no certificate is issued if the folder cannot be written to.

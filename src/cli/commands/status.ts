@@ -3,8 +3,8 @@
  * event.
  */
 import type { Command } from 'commander';
-import type { AgentClient } from '../../api/client.ts';
-import type { ModuleStatus, NodeStatus } from '../../host/face.ts';
+import type { AgentClient } from '../../client/client.ts';
+import type { ModuleStatus, NodeStatus } from '../../contract/agent.ts';
 import { noChannelText } from '../alert-text.ts';
 import { exitCodeOf, quietExitCodeOf, stateCodes } from '../exit.ts';
 import {

@@ -2,23 +2,28 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { AgentClient } from '../../api/client.ts';
+import type { AgentClient } from '../../client/client.ts';
 import { bytesText } from '../../config/values.ts';
 import { type GreetingProtocol, greetingPorts } from '../../config/model.ts';
-import { nameOf, type ServicePort } from '../../core/services.ts';
+import { nameOf, type ServicePort } from '../../core/checks/services.ts';
 import { HoldfastError } from '../../errors.ts';
-import type { ModuleStatus, RunningService } from '../../host/face.ts';
-import { runningServices, withModules } from '../../host/services.ts';
+import type { ModuleStatus, RunningService } from '../../contract/agent.ts';
+import { runningServices, withModules } from '../../agent/watch/discovery.ts';
 import { checkModuleName, moduleDirs } from '../../module/name.ts';
 import { listModules, packageFolder } from '../../module/package.ts';
-import type { Paths } from '../../paths.ts';
-import { packageRoot } from '../../version.ts';
+import type { Paths } from '../../system/paths.ts';
+import { packageRoot } from '../../system/version.ts';
 import { chooseService } from '../choose-service.ts';
 import { moduleLine, table } from '../format.ts';
-import { choosePortChecks } from '../../host/port-checks.ts';
+import { choosePortChecks } from '../../agent/watch/port-checks.ts';
 import { lackOfRight } from '../rights.ts';
 import { act, type CommonOptions, printJson, type Run, withJson, withModule } from '../run.ts';
-import { checkText, moduleName, moduleXml, type PortCheck } from '../../host/service-module.ts';
+import {
+  checkText,
+  moduleName,
+  moduleXml,
+  type PortCheck,
+} from '../../agent/watch/service-module.ts';
 import { prepareServer } from '../single-server.ts';
 
 interface WatchOptions extends CommonOptions {

@@ -61,7 +61,7 @@ function joinCommand(witness: Command, run: Run): void {
     .addOption(stateOption(run))
     .option('--no-start', 'do not enable and start the witness (holdfast-witness.service)');
   act(run, command, async ({ token, name, state, start, json }: JoinOptions, addr = '') => {
-    const { witnessJoin } = await import('../../api/witness.ts');
+    const { witnessJoin } = await import('../../cluster/membership/witness-join.ts');
     if (start && state === run.io.paths.witness) await provideWitnessUnit(run.io.paths);
     await witnessJoin({ addr, token, name, state, start }, ({ clusterId, started }) => {
       if (json === true) {

@@ -1,6 +1,6 @@
 /** The manual pages of section 1: holdfast, each of its groups of commands, and safekit. */
 import { type Command, Help, type Option } from 'commander';
-import { pathsBelow } from '../../paths.ts';
+import { pathsBelow } from '../../system/paths.ts';
 import { exitMeanings, stateCodes } from '../exit.ts';
 import { firstSteps, groupedCommands } from '../help.ts';
 import { safekitCommands } from '../safekit.ts';

@@ -1,6 +1,6 @@
 /** Generates the completion for bash: tables from the tree of commands, and the code that reads them. */
 import { type Argument, type Command, Help, type Option } from 'commander';
-import { mirrorProfiles } from '../../core/mirror-timing.ts';
+import { mirrorProfiles } from '../../core/mirror/timing.ts';
 import { templateNames } from '../../module/templates.ts';
 import { childrenOf, everyCommand, wordsOf } from './tree.ts';
 

@@ -1,5 +1,5 @@
 /** The manual pages and the completion, as a package installs them. */
-import { version } from '../../version.ts';
+import { version } from '../../system/version.ts';
 import { processIo } from '../io.ts';
 import { buildProgram } from '../program.ts';
 import { commandPages } from './command-pages.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { after, before, describe, test } from 'node:test';
-import type { OidcAccess } from '../../../src/api/answers/access.ts';
+import type { OidcAccess } from '../../../src/contract/answers/access.ts';
 import { visitorOf } from '../../../src/console/oidc.ts';
 import { freePort } from '../../support/api/fixture.ts';
 import { Console } from '../../support/console/fixture.ts';

@@ -53,7 +53,7 @@ const bugs: readonly PlantedBug[] = [
   {
     name: 'only the first unit in SERVICES is watched',
     edit: [
-      'dist/src/host/units/listed.js',
+      'dist/src/agent/app/listed-units.js',
       'of listedUnits(config)',
       'of [listedUnits(config)[0]]',
     ],

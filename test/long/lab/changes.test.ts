@@ -20,7 +20,7 @@ import type { LoadGenerator, Sniffer } from '../../../src/lab/clients.ts';
 import { setMacros } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { toolPath } from '../../../src/lab/tool.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { dir, module, Pair } from '../../support/lab/pair-support.ts';
 import {
   assertSingle,

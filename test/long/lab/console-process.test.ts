@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
-import type { ConsoleCertificate, Invitation } from '../../../src/api/answers/people.ts';
+import type { ConsoleCertificate, Invitation } from '../../../src/contract/answers/users.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';

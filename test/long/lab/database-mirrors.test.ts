@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { LabCluster, setMacros } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { lacksForSystemd, SystemdHost } from '../../support/lab/systemd-host.ts';
 
 const psql = 'psql -h 10.50.1.1 -U app postgres -XAtqc';

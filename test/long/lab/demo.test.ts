@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { promisify } from 'node:util';
-import { lossVerdict } from '../../../src/demo/farm.ts';
+import { lossVerdict } from '../../../demo/farm.ts';
 import {
   account,
   gapVerdict,
@@ -12,10 +12,10 @@ import {
   mirrorLines,
   showMirror,
   takeoverText,
-} from '../../../src/demo/mirror.ts';
-import type { EventRecord } from '../../../src/host/face.ts';
+} from '../../../demo/mirror.ts';
+import type { EventRecord } from '../../../src/contract/agent.ts';
 import { Lab } from '../../../src/lab/lab.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { skip } from '../../support/lab/support.ts';
 
 const absent = existsSync('/usr/lib/postgresql')

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { LoadGenerator, Sniffer } from '../../../src/lab/clients.ts';
-import type { DrainedModule } from '../../../src/host/face.ts';
+import type { DrainedModule } from '../../../src/contract/agent.ts';
 import {
   assertShares,
   assertSingle,

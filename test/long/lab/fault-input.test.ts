@@ -5,12 +5,12 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, afterEach, before, describe, test } from 'node:test';
-import { clusterKeys, loadKeys } from '../../../src/api/pki.ts';
+import { clusterKeys, loadKeys } from '../../../src/cluster/certificates/pki.ts';
 import { HoldfastError } from '../../../src/errors.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { runTool, until } from '../../../src/lab/tool.ts';
-import { pathsBelow } from '../../../src/paths.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { pathsBelow } from '../../../src/system/paths.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import {
   alerted,
   calm,

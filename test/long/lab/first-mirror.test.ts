@@ -10,8 +10,8 @@ import type {
   PrerequisitesAnswer,
   Template,
   TogetherAnswer,
-} from '../../../src/api/answers/configuration.ts';
-import { type Call, exchange } from '../../../src/api/client.ts';
+} from '../../../src/contract/answers/configuration.ts';
+import { type Call, exchange } from '../../../src/client/client.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import { Lab } from '../../../src/lab/lab.ts';
 import { packageFolder } from '../../../src/module/package.ts';

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { lacksForSystemd, SystemdHost } from '../../support/lab/systemd-host.ts';
 
 /** Each module has a Redis, and a second service that no port check covers. `manual` is a mirror without an arbiter. */

@@ -8,7 +8,7 @@ import type { Host, HostProcess } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';
 import { toolPath } from '../../../src/lab/tool.ts';
 import type { BeatLease } from '../../../src/native/beat.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import type { PuppetOrder } from '../../support/lab/vip-puppet.ts';
 import { lacksForLab } from '../../support/privileges.ts';
 

@@ -5,13 +5,13 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { ModuleUpdate } from '../../../src/host/templates/face.ts';
+import type { ModuleUpdate } from '../../../src/contract/module-update.ts';
 import { LabCluster, setMacros } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';
 import { addWitness } from '../../../src/lab/witness.ts';
 import { templateFolder } from '../../../src/module/templates.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { disk, type LimitApp, limitApps } from '../../support/lab/limit-apps.ts';
 import { agentCommand, eventually, onAll, skip as noLab } from '../../support/lab/support.ts';
 

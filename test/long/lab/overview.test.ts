@@ -1,8 +1,8 @@
 /** Tests the overview of the cluster with real agents, one of which is cut off. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import type { Operation } from '../../../src/api/answers/operation.ts';
-import type { Overview, ServerView } from '../../../src/api/answers/overview.ts';
+import type { Operation } from '../../../src/contract/answers/operation.ts';
+import type { Overview, ServerView } from '../../../src/contract/answers/overview.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import { Lab } from '../../../src/lab/lab.ts';
 import { order, OverviewReader, read } from '../../support/api/overview-reader.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { parseClusterConfig, renderClusterXml } from '../../../src/config/cluster.ts';
 import type { ArbiterConfig, Lan } from '../../../src/config/model.ts';
-import type { ModuleStatus } from '../../../src/host/face.ts';
+import type { ModuleStatus } from '../../../src/contract/agent.ts';
 import { LabCluster, setMacros } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';

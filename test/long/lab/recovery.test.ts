@@ -1,7 +1,7 @@
 /** Tests the recovery ladder on real servers: the same steps in every mode, and reboots that are counted. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import type { NodeStatus } from '../../../src/host/face.ts';
+import type { NodeStatus } from '../../../src/contract/agent.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';

@@ -1,7 +1,7 @@
 /** Tests servers of a mirror that were separated, with the real agents and the command line. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import type { ModuleStatus } from '../../../src/host/face.ts';
+import type { ModuleStatus } from '../../../src/contract/agent.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';

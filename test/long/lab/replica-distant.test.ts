@@ -5,7 +5,7 @@ import { after, before, describe, test } from 'node:test';
 import { promisify } from 'node:util';
 import { parseClusterConfig, renderClusterXml } from '../../../src/config/cluster.ts';
 import type { Lan } from '../../../src/config/model.ts';
-import type { DistantStatus, EventRecord, ModuleStatus } from '../../../src/host/face.ts';
+import type { DistantStatus, EventRecord, ModuleStatus } from '../../../src/contract/agent.ts';
 import { LabCluster, setMacros } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';

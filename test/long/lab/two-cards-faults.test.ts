@@ -1,7 +1,7 @@
 /** Tests what else can happen to an address that moves between two network cards. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { returnMs, settledMs } from '../../../src/core/cards.ts';
+import { returnMs, settledMs } from '../../../src/core/network/interface-failover.ts';
 import { signal } from '../../../src/lab/tool.ts';
 import { agentCommand, eventually, skip } from '../../support/lab/support.ts';
 import { plugSecond, TwoCards } from '../../support/lab/two-cards-support.ts';

@@ -4,10 +4,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { WatchedService } from '../../../src/api/answers/watched.ts';
-import { exchange } from '../../../src/api/client.ts';
-import { earlierVersions, userconfig } from '../../../src/host/templates/history.ts';
-import { packageRoot } from '../../../src/version.ts';
+import type { WatchedService } from '../../../src/contract/answers/watched.ts';
+import { exchange } from '../../../src/client/client.ts';
+import { earlierVersions, userconfig } from '../../../src/agent/templates/history.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { lacksForSystemd, SystemdHost } from '../../support/lab/systemd-host.ts';
 
 const program = [process.execPath, join(packageRoot, 'dist/programs/holdfast.js')];

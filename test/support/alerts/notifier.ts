@@ -1,12 +1,12 @@
 /** A real notifier with its journals, for tests that have no agent. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { Alerts } from '../../../src/host/alerts.ts';
-import { Journal, type JournalOptions } from '../../../src/host/journal.ts';
-import { NotifierDesk } from '../../../src/host/notify/desk.ts';
-import { Notifier, type NotifierPorts } from '../../../src/host/notify/notifier.ts';
-import { changeEntry } from '../../../src/host/notify/records.ts';
-import { Words } from '../../../src/host/notify/words.ts';
+import { Alerts } from '../../../src/agent/alerts/active-alerts.ts';
+import { Journal, type JournalOptions } from '../../../src/agent/history/journal.ts';
+import { NotifierDesk } from '../../../src/agent/alerts/commands.ts';
+import { Notifier, type NotifierPorts } from '../../../src/agent/alerts/notifier.ts';
+import { changeEntry } from '../../../src/agent/alerts/records.ts';
+import { Words } from '../../../src/agent/alerts/peer-reports.ts';
 
 export interface Opened {
   readonly alerts: Alerts;

@@ -7,18 +7,22 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type AgentClient, connectAgent } from '../../../src/api/client.ts';
-import { ClusterAge } from '../../../src/api/cluster-age.ts';
-import type { ClusterService } from '../../../src/api/cluster.ts';
-import { clusterInit, clusterJoin } from '../../../src/api/join.ts';
-import { keyFiles, loadKeys, type NodeKeys } from '../../../src/api/pki.ts';
-import { PeopleService } from '../../../src/api/people/service.ts';
+import { type AgentClient, connectAgent } from '../../../src/client/client.ts';
+import { ClusterAge } from '../../../src/cluster/membership/config-age.ts';
+import type { ClusterService } from '../../../src/cluster/membership/service.ts';
+import { clusterInit, clusterJoin } from '../../../src/cluster/membership/join.ts';
+import { keyFiles, loadKeys, type NodeKeys } from '../../../src/cluster/certificates/pki.ts';
+import { PeopleService } from '../../../src/cluster/users/service.ts';
 import type { Role, Route, RouteContext } from '../../../src/api/route.ts';
 import { routes } from '../../../src/api/routes.ts';
-import { Authority } from '../../../src/api/servers/authority.ts';
-import { ServerService } from '../../../src/api/servers/service.ts';
+import { Authority } from '../../../src/cluster/certificates/authority.ts';
+import { ServerService } from '../../../src/cluster/membership/server-commands.ts';
 import { type Api, startApi } from '../../../src/api/server.ts';
-import { type BootClock, bootClock, TokenStore } from '../../../src/api/token.ts';
+import {
+  type BootClock,
+  bootClock,
+  TokenStore,
+} from '../../../src/cluster/membership/join-token.ts';
 import { openViews } from '../../../src/api/views.ts';
 import { parseClusterConfig } from '../../../src/config/cluster.ts';
 import type { ClusterConfig } from '../../../src/config/model.ts';
@@ -30,13 +34,13 @@ import type {
   NodeStatus,
   PeerStatus,
   VerifyStatus,
-} from '../../../src/host/face.ts';
-import { Alerts } from '../../../src/host/alerts.ts';
-import type { AlertDesk } from '../../../src/host/notify/face.ts';
+} from '../../../src/contract/agent.ts';
+import { Alerts } from '../../../src/agent/alerts/active-alerts.ts';
+import type { AlertDesk } from '../../../src/contract/alert-delivery.ts';
 import { openNotifier } from '../alerts/notifier.ts';
-import { Past } from '../../../src/host/past.ts';
-import { Journal } from '../../../src/host/journal.ts';
-import { type Paths, pathsBelow } from '../../../src/paths.ts';
+import { Past } from '../../../src/agent/history/history.ts';
+import { Journal } from '../../../src/agent/history/journal.ts';
+import { type Paths, pathsBelow } from '../../../src/system/paths.ts';
 import { Network } from './network.ts';
 
 /** Creates a folder that stands for the root of a server, and is deleted by `remove`. */

@@ -1,5 +1,5 @@
 /** Tells the servers of a test which others they reach, as the channel between agents does. */
-import type { PeerChannel } from '../../../src/host/face.ts';
+import type { PeerChannel } from '../../../src/contract/agent.ts';
 
 type Listener = Parameters<PeerChannel['onConnection']>[0];
 

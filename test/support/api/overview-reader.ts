@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
-import type { Operation } from '../../../src/api/answers/operation.ts';
-import type { Overview, ServerView } from '../../../src/api/answers/overview.ts';
-import { exchange, followStream } from '../../../src/api/client.ts';
+import type { Operation } from '../../../src/contract/answers/operation.ts';
+import type { Overview, ServerView } from '../../../src/contract/answers/overview.ts';
+import { exchange, followStream } from '../../../src/client/client.ts';
 
 /** Returns the answer to a GET request. */
 export async function read<T>(socketPath: string, path: string): Promise<T> {

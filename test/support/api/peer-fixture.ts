@@ -1,7 +1,12 @@
 /** Provides keys and connections for tests of the channel between agents. */
-import type { NodeAddress } from '../../../src/api/dial.ts';
-import type { PeerLinks } from '../../../src/api/peers.ts';
-import { makeCa, makeRequest, type NodeKeys, signRequest } from '../../../src/api/pki.ts';
+import type { NodeAddress } from '../../../src/cluster/transport/dial.ts';
+import type { PeerLinks } from '../../../src/cluster/transport/peer-links.ts';
+import {
+  makeCa,
+  makeRequest,
+  type NodeKeys,
+  signRequest,
+} from '../../../src/cluster/certificates/pki.ts';
 
 const secret = new Uint8Array(32);
 

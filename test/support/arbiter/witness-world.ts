@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { makeCa, makeRequest, signRequest } from '../../../src/api/pki.ts';
+import { makeCa, makeRequest, signRequest } from '../../../src/cluster/certificates/pki.ts';
 import type { Register } from '../../../src/arbiter/register.ts';
 import { WitnessRegister } from '../../../src/arbiter/witness.ts';
 import { builtFile } from '../../../src/native/load.ts';

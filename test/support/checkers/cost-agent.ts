@@ -8,7 +8,7 @@ import { Pinger } from '../../../src/checkers/ping.ts';
 import { systemTimers } from '../../../src/checkers/poll.ts';
 import { ProcessTable } from '../../../src/checkers/processes.ts';
 import type { CheckConfig } from '../../../src/config/model.ts';
-import { pathsBelow } from '../../../src/paths.ts';
+import { pathsBelow } from '../../../src/system/paths.ts';
 
 const [httpPort = 0, smtpPort = 0] = process.argv.slice(2, 4).map(Number);
 const paths = pathsBelow(process.argv[4] ?? '');

@@ -11,7 +11,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { startReadyGate } from '../../../src/checkers/checker.ts';
 import { systemTimers } from '../../../src/checkers/poll.ts';
 import type { ReadyConfig } from '../../../src/config/model.ts';
-import { pathsBelow } from '../../../src/paths.ts';
+import { pathsBelow } from '../../../src/system/paths.ts';
 
 const [addr = '', kind = 'tcp'] = process.argv.slice(2) as [string?, ReadyConfig['kind']?];
 const port = 8080;

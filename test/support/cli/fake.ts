@@ -1,5 +1,5 @@
 /** Provides one agent in memory per node, and runs the command line against it. */
-import type { AgentClient, Call, ClusterCheck, ClusterStatus } from '../../../src/api/client.ts';
+import type { AgentClient, Call, ClusterCheck, ClusterStatus } from '../../../src/client/client.ts';
 import type { Io } from '../../../src/cli/io.ts';
 import { main } from '../../../src/cli/program.ts';
 import { type ErrorRecord, HoldfastError } from '../../../src/errors.ts';
@@ -17,8 +17,8 @@ import type {
   TimingQuery,
   TimingRow,
   VerifyStatus,
-} from '../../../src/host/face.ts';
-import { pathsBelow } from '../../../src/paths.ts';
+} from '../../../src/contract/agent.ts';
+import { pathsBelow } from '../../../src/system/paths.ts';
 
 export const nowMs = Date.UTC(2026, 2, 4, 12, 0, 0);
 

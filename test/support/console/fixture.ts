@@ -8,11 +8,11 @@ import { request } from 'node:https';
 import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { ConsoleAccess, PersonAccess } from '../../../src/api/answers/access.ts';
-import { makeConsoleCertificate } from '../../../src/api/people/certificate.ts';
-import { memoryFlags } from '../../../src/host/unprivileged.ts';
+import type { ConsoleAccess, PersonAccess } from '../../../src/contract/answers/access.ts';
+import { makeConsoleCertificate } from '../../../src/cluster/users/console-certificate.ts';
+import { memoryFlags } from '../../../src/system/unprivileged.ts';
 import { proofOf } from '../../../src/console/session.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { freePort, makeRoot } from '../api/fixture.ts';
 
 /** The password of everybody in these tests. */

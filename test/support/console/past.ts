@@ -1,7 +1,7 @@
 /** What two servers could have in their journals and logs, for tests of how the page draws it. */
-import type { AuditRecord } from '../../../src/api/answers/audit.ts';
-import type { History, ScriptRun, Takeover } from '../../../src/api/answers/history.ts';
-import type { EventRecord } from '../../../src/host/face.ts';
+import type { AuditRecord } from '../../../src/contract/answers/audit.ts';
+import type { History, ScriptRun, Takeover } from '../../../src/api/history-answers.ts';
+import type { EventRecord } from '../../../src/contract/agent.ts';
 import type { Answer, Answers } from './stand.ts';
 
 /** Nobody would print this by accident, but every program can print what others have sent to it. */

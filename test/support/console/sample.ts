@@ -7,7 +7,7 @@ import type {
   Overview,
   ServerSummary,
   ServerView,
-} from '../../../src/api/answers/overview.ts';
+} from '../../../src/contract/answers/overview.ts';
 
 const wallMs = Date.UTC(2026, 0, 1, 12);
 

@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { basename, extname, join } from 'node:path';
-import type { Overview, ServerView } from '../../../src/api/answers/overview.ts';
-import { packageRoot } from '../../../src/version.ts';
+import type { Overview, ServerView } from '../../../src/contract/answers/overview.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 
 const types: Readonly<Record<string, string>> = {
   '.html': 'text/html',

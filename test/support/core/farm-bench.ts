@@ -13,8 +13,8 @@ import {
   type Message,
   type Reach,
   tableFlag,
-} from '../../../src/core/farm.ts';
-import { bitmapBytes } from '../../../src/core/farm-types.ts';
+} from '../../../src/core/farm/machine.ts';
+import { bitmapBytes } from '../../../src/core/farm/types.ts';
 
 export const timing: FarmTiming = {
   heartbeatMs: 50,

@@ -1,7 +1,7 @@
 /**
  * Runs two mirror state machines with a register, and with engines and scripts that carry out every
  * command at once. Time passes only in `pass`, and faults occur only when a test causes them. The
- * simulator in src/sim covers everything else.
+ * simulator in sim covers everything else.
  */
 import assert from 'node:assert/strict';
 import {
@@ -21,7 +21,7 @@ import {
   type MirrorVerb,
   type ScriptName,
   shownOf,
-} from '../../../src/core/mirror.ts';
+} from '../../../src/core/mirror/machine.ts';
 
 type Untimed<E> = E extends MirrorEvent ? Omit<E, 'nowMs'> : never;
 export type Timeless = Untimed<MirrorEvent>;

@@ -1,5 +1,5 @@
 /**
- * A server whose application keeps failing, for the machine of core/reboot.ts: its disk may stop taking writes, its
+ * A server whose application keeps failing, for the machine of core/recovery/reboot.ts: its disk may stop taking writes, its
  * power is pulled, its agent killed or blocked, and its wall clock jumps. The world knows what really happened, and throws a
  * Violation if the machine reboots too often, refuses without reason, never gets to the reboot, or cannot explain it.
  */
@@ -14,8 +14,8 @@ import {
   type RebootRules,
   type RebootState,
   stepReboots,
-} from '../../../src/core/reboot.ts';
-import { Chance, Trace, Violation } from '../../../src/sim/kit.ts';
+} from '../../../src/core/recovery/reboot.ts';
+import { Chance, Trace, Violation } from '../../../sim/kit.ts';
 
 const second = 1000;
 const minute = 60 * second;

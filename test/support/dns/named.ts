@@ -7,7 +7,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { DnsConfig } from '../../../src/config/dns-model.ts';
-import { execute } from '../../../src/starting.ts';
+import { execute } from '../../../src/system/spawn.ts';
 import { eventually } from '../module/helpers.ts';
 
 export const zone = 'example.test';

@@ -2,10 +2,11 @@
 import { posix } from 'node:path';
 import { type Finding, numbered, type Source } from './source.ts';
 
-const leafs = ['errors', 'outbound', 'paths', 'speaks', 'starting', 'version'];
-const engines = ['native', 'config', ...leafs];
-const workers = ['arbiter', 'module', 'checkers', 'alerts', 'dns', 'aside'];
-const belowHost = ['core', ...engines, ...workers];
+const leafs = ['errors', 'system'];
+const engines = ['native', 'config', 'contract', ...leafs];
+const workers = ['arbiter', 'module', 'checkers', 'alerts', 'dns'];
+const belowAgent = ['core', ...engines, ...workers];
+const belowApi = ['cluster', 'client', 'agent', ...belowAgent];
 
 /**
  * Maps each part of src/ to the other parts that it may import. A part is a folder, or a top-level
@@ -16,25 +17,23 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   core: [],
   sim: ['core'],
   errors: [],
-  outbound: [],
-  paths: [],
-  speaks: ['errors'],
-  starting: [],
-  aside: leafs,
-  version: [],
+  system: ['errors'],
   config: ['core', ...leafs],
+  contract: ['core', 'config', ...leafs],
   native: leafs,
   module: engines,
   arbiter: ['core', 'config', ...leafs],
   checkers: ['core', 'module', ...engines],
-  alerts: ['config', ...leafs],
+  alerts: ['config', 'contract', ...leafs],
   dns: ['config', ...leafs],
-  host: belowHost,
-  api: ['host', ...belowHost],
-  console: ['api', ...leafs],
-  lab: ['api', 'host', ...belowHost],
-  cli: ['lab', 'api', 'host', ...belowHost],
-  demo: ['sim', 'lab', 'api', 'host', ...belowHost],
+  client: ['config', 'contract', ...leafs],
+  agent: belowAgent,
+  cluster: belowApi,
+  api: belowApi,
+  console: ['api', 'cluster', 'client', 'contract', ...leafs],
+  lab: ['api', ...belowApi],
+  cli: ['lab', 'api', ...belowApi],
+  demo: ['sim', 'lab', 'api', ...belowApi],
 };
 
 /**
@@ -48,8 +47,8 @@ const importForm = /\b(?:from|import)\s*\(?\s*'([^']+)'/g;
 
 /** Returns the part of src/ to which a path belongs. */
 function partOf(path: string): string {
-  const [, first = ''] = path.split('/');
-  return first.replace(/\.ts$/, '');
+  const [first = ''] = path.replace(/^src\//, '').split('/');
+  return first === 'errors.ts' ? 'errors' : first;
 }
 
 /** Returns all imports of a source file with their lines, including type-only and dynamic ones. */
@@ -88,7 +87,7 @@ function problemOf(path: string, own: string, target: string): string | null {
     return pure ? `${own} imports nothing but core, not ${target}` : null;
   }
   const resolved = posix.join(posix.dirname(path), target);
-  if (!resolved.startsWith('src/')) return `${target} is outside src/`;
+  if (!/^(src|sim|demo)\//.test(resolved)) return `${target} is outside src/`;
   const other = partOf(resolved);
   if (directions[other] === undefined) return `nobody imports the program ${resolved}`;
   if (allowed === undefined || other === own || allowed.includes(other)) return null;

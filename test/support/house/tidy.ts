@@ -6,7 +6,7 @@ export const maxLines = 500;
 
 /** Files that may be longer than maxLines, with the reason. */
 export const longFiles: Readonly<Record<string, string>> = {
-  'src/sim/world.ts': 'one world: its checks read all of what its events change',
+  'sim/world.ts': 'one world: its checks read all of what its events change',
 };
 
 export function tooLong(files: readonly Source[]): Finding[] {

@@ -1,6 +1,6 @@
 /** Provides the clients, checks and waits that the fault tests share. */
 import assert from 'node:assert/strict';
-import type { NodeStatus } from '../../../src/host/face.ts';
+import type { NodeStatus } from '../../../src/contract/agent.ts';
 import type { LoadGenerator, LoadStats, Sniffer, SniffStats } from '../../../src/lab/clients.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { type ProcessId, signal, until } from '../../../src/lab/tool.ts';

@@ -16,7 +16,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { AgentOptions, Host } from '../../../src/lab/host.ts';
 import { builtFile } from '../../../src/native/load.ts';
 import { replicaProgram } from '../../../src/native/replica.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { randomOf } from '../replica/prefix.ts';
 import { dir, module, Pair } from './pair-support.ts';
 import type { Workload } from './pair-workloads.ts';
@@ -26,7 +26,7 @@ import { agentCommand as agent, eventually } from './support.ts';
 
 /** A bug that the run must find. */
 export interface Planted {
-  /** A rule of core/mirror-rules.ts that is switched off in the agents. */
+  /** A rule of core/mirror/rules.ts that is switched off in the agents. */
   readonly rule?: string;
   /** The bug of holdfast-replica-faulty. */
   readonly engine?: string;

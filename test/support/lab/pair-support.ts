@@ -4,17 +4,23 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { clusterKeys, loadCa, loadKeys, makeRequest, signRequest } from '../../../src/api/pki.ts';
+import {
+  clusterKeys,
+  loadCa,
+  loadKeys,
+  makeRequest,
+  signRequest,
+} from '../../../src/cluster/certificates/pki.ts';
 import { parseClusterConfig, renderClusterXml } from '../../../src/config/cluster.ts';
 import type { ArbiterConfig } from '../../../src/config/model.ts';
 import { HoldfastError } from '../../../src/errors.ts';
-import type { ModuleStatus } from '../../../src/host/face.ts';
+import type { ModuleStatus } from '../../../src/contract/agent.ts';
 import { LabCluster, setMacros } from '../../../src/lab/cluster.ts';
 import type { AgentOptions, Host, HostProcess } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';
 import { toolPath } from '../../../src/lab/tool.ts';
 import { startWitness, witnessPort, witnessState } from '../../../src/lab/witness.ts';
-import { paths as ownPaths } from '../../../src/paths.ts';
+import { paths as ownPaths } from '../../../src/system/paths.ts';
 import { eventually } from './support.ts';
 
 export const module = 'db';

@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { ReplicaPair } from '../../../src/lab/replica.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 
 /** Returns the path of the test programs for the write interceptor. */
 export function replicaTool(): string {

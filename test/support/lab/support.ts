@@ -1,6 +1,6 @@
 /** Provides a farm in a lab for the traffic and fault tests. */
 import assert from 'node:assert/strict';
-import type { ModuleStatus } from '../../../src/host/face.ts';
+import type { ModuleStatus } from '../../../src/contract/agent.ts';
 import type {
   LoadGenerator,
   LoadOptions,

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type ExecOptions, Host, type HostProcess } from '../../../src/lab/host.ts';
 import { Lab, type LabOptions } from '../../../src/lab/lab.ts';
 import { isAlive, type ProcessId, processId, signal, until } from '../../../src/lab/tool.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { systemdInit, systemdPath } from './systemd-root.ts';
 import { lacksForLab } from '../privileges.ts';
 

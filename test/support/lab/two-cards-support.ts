@@ -1,7 +1,7 @@
 /** A server with two network cards in one network, and a light module whose addresses move between them. */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import type { CardsStatus } from '../../../src/host/face.ts';
+import type { CardsStatus } from '../../../src/contract/agent.ts';
 import { bridgeName } from '../../../src/lab/build.ts';
 import type { LoadGenerator, LoadStats } from '../../../src/lab/clients.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';

@@ -7,10 +7,10 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { parseClusterConfig, parseModuleConfig } from '../../../src/config/index.ts';
-import { Fabric, moduleKey } from '../../../src/host/fabric.ts';
-import { gatewayOf } from '../../../src/host/gateway.ts';
-import { clearAddresses, MirrorVip, type VipOrder } from '../../../src/host/mirror-vip.ts';
-import type { PeerTable } from '../../../src/host/peers.ts';
+import { Fabric, moduleKey } from '../../../src/agent/network/fabric.ts';
+import { gatewayOf } from '../../../src/agent/network/gateway-table.ts';
+import { clearAddresses, MirrorVip, type VipOrder } from '../../../src/agent/mirror/vip/primary.ts';
+import type { PeerTable } from '../../../src/agent/peers/peers.ts';
 import { type BeatLease, moduleFlag, openBeat } from '../../../src/native/beat.ts';
 import { openFilter } from '../../../src/native/filter.ts';
 import { openLink } from '../../../src/native/link.ts';

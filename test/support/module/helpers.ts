@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ScriptRun } from '../../../src/module/scripts.ts';
-import { type Paths, pathsBelow } from '../../../src/paths.ts';
+import { type Paths, pathsBelow } from '../../../src/system/paths.ts';
 
 /**
  * Creates the folders of a node in a temporary root, which is deleted after the test. If a size is

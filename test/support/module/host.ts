@@ -13,7 +13,7 @@ import {
 import { moduleDirs } from '../../../src/module/name.ts';
 import { installPackage, packageFolder, readUserconfig } from '../../../src/module/package.ts';
 import { runScript, type ScriptName, succeeded } from '../../../src/module/scripts.ts';
-import type { Paths } from '../../../src/paths.ts';
+import type { Paths } from '../../../src/system/paths.ts';
 import { scriptRun, temporaryPaths } from './helpers.ts';
 
 export const repository = fileURLToPath(new URL('../../../..', import.meta.url));

@@ -17,8 +17,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
-import { makeCa, makeRequest, signRequest } from '../../../src/api/pki.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { makeCa, makeRequest, signRequest } from '../../../src/cluster/certificates/pki.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import {
   ReplicaClient,
   type ReplicaAnswer,

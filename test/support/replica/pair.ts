@@ -11,7 +11,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { makeCa, makeRequest, signRequest } from '../../../src/api/pki.ts';
+import { makeCa, makeRequest, signRequest } from '../../../src/cluster/certificates/pki.ts';
 import { builtFile } from '../../../src/native/load.ts';
 import {
   type ReplicaAnswer,

@@ -15,7 +15,7 @@ import { performanceText } from '../../../bench/report/performance.ts';
 import { parseResults, type Result } from '../../../bench/suite/form.ts';
 import { histogramOf } from '../../../bench/suite/histogram.ts';
 import { medianOf, plain, randomOf } from '../../../bench/suite/statistics.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 
 const random = randomOf(1);
 const around = (value: number) =>

@@ -17,7 +17,7 @@ import { median } from '../../../bench/suite/statistics.ts';
 import type { Trigger } from '../../../bench/takeover/figures.ts';
 import { type Contestant, keptMs, roundOf } from '../../../bench/takeover/rig.ts';
 import { jobsOf, measure } from '../../../bench/write/jobs.ts';
-import { silencesBeyond } from '../../../src/core/detection.ts';
+import { silencesBeyond } from '../../../src/core/peers/false-suspicions.ts';
 import { mountBacking } from '../../../src/lab/backing.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';

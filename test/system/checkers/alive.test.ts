@@ -5,7 +5,7 @@ import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { probeHttp, probeScript } from '../../../src/checkers/probes.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import {
   addr,
   crowd,

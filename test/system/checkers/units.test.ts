@@ -9,7 +9,7 @@ import { systemTimers } from '../../../src/checkers/poll.ts';
 import { LastStart } from '../../../src/checkers/last-start.ts';
 import { showUnit, type Systemd } from '../../../src/checkers/systemctl.ts';
 import { startUnit, type UnitCare } from '../../../src/checkers/units.ts';
-import type { Start } from '../../../src/core/starting.ts';
+import type { Start } from '../../../src/core/checks/startup.ts';
 import { pidOf } from '../../../src/lab/tool.ts';
 import { lacksForSystemd, SystemdHost } from '../../support/lab/systemd-host.ts';
 import { eventually, temporaryPaths } from '../../support/module/helpers.ts';

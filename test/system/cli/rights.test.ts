@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { lackOfRight } from '../../../src/cli/rights.ts';
 import { HoldfastError } from '../../../src/errors.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { temporaryPaths } from '../../support/module/helpers.ts';
 import { lacks } from '../../support/privileges.ts';
 

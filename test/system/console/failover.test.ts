@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { Page } from 'playwright-core';
-import type { Invitation } from '../../../src/api/answers/people.ts';
-import { exchange } from '../../../src/api/client.ts';
+import type { Invitation } from '../../../src/contract/answers/users.ts';
+import { exchange } from '../../../src/client/client.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import { Lab } from '../../../src/lab/lab.ts';
 import { skip } from '../../support/lab/support.ts';

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { Page } from 'playwright-core';
-import { exchange } from '../../../src/api/client.ts';
-import type { Invitation } from '../../../src/api/answers/people.ts';
+import { exchange } from '../../../src/client/client.ts';
+import type { Invitation } from '../../../src/contract/answers/users.ts';
 import type { Role } from '../../../src/api/route.ts';
 import { module, Pair } from '../../support/lab/pair-support.ts';
 import { skip } from '../../support/lab/support.ts';

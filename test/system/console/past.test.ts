@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { type Browser, chromium, type Page } from 'playwright-core';
-import type { EventRecord } from '../../../src/host/face.ts';
+import type { EventRecord } from '../../../src/contract/agent.ts';
 import { assertLooksWell } from '../../support/console/looks.ts';
 import { audit, eventsOf, newest, past, second } from '../../support/console/past.ts';
 import { smallOverview } from '../../support/console/sample.ts';

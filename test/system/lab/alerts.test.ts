@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Host } from '../../../src/lab/host.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { hookPort, type Received, receiveAlerts } from '../../support/lab/alerts-support.ts';
 import { module, Pair } from '../../support/lab/pair-support.ts';
 import { eventually, skip } from '../../support/lab/support.ts';

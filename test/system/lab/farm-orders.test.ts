@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { connectAgent } from '../../../src/api/client.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { connectAgent } from '../../../src/client/client.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { killAgent, ready } from '../../support/lab/fault-support.ts';
 import { eventually, Farm, skip } from '../../support/lab/support.ts';
 

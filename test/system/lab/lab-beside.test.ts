@@ -15,7 +15,7 @@ import { Lab } from '../../../src/lab/lab.ts';
 import { attempt, isDeserted, lockFile } from '../../../src/lab/locks.ts';
 import { allStates, isUp } from '../../../src/lab/state.ts';
 import { until } from '../../../src/lab/tool.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { skip } from '../../support/lab/support.ts';
 
 const program = join(packageRoot, 'dist/programs/holdfast.js');

@@ -17,7 +17,7 @@ import { describe, test } from 'node:test';
 import { Lab } from '../../../src/lab/lab.ts';
 import { allStates, loadState, saveState } from '../../../src/lab/state.ts';
 import { isAlive, processId, signal, until } from '../../../src/lab/tool.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { lacksForLab } from '../../support/privileges.ts';
 
 const skip = lacksForLab();

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { lacksForLab } from '../../support/privileges.ts';
 
 const skip = lacksForLab();

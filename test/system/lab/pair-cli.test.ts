@@ -3,9 +3,9 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import type { Preview } from '../../../src/api/answers/operation.ts';
+import type { Preview } from '../../../src/contract/answers/operation.ts';
 import type { HoldfastError } from '../../../src/errors.ts';
-import type { EventRecord } from '../../../src/host/face.ts';
+import type { EventRecord } from '../../../src/contract/agent.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { read } from '../../support/api/overview-reader.ts';
 import { dir, module as name, Pair } from '../../support/lab/pair-support.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { setMacros } from '../../../src/lab/cluster.ts';
 import { toolPath } from '../../../src/lab/tool.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { module, Pair } from '../../support/lab/pair-support.ts';
 import { eventually } from '../../support/lab/support.ts';
 import { lacksForLab } from '../../support/privileges.ts';

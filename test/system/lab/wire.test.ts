@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { after, before, describe, test } from 'node:test';
 import type { HostProcess } from '../../../src/lab/host.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { Farm, skip } from '../../support/lab/support.ts';
 import type { Frame } from '../../support/lab/wire-capture.ts';
 

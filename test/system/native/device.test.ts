@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { closeSync, openSync } from 'node:fs';
 import { describe, test } from 'node:test';
-import { type DevicePart, FarmDevice, type PartVip } from '../../../src/host/device.ts';
+import { type DevicePart, FarmDevice, type PartVip } from '../../../src/agent/network/device.ts';
 import { type Filter, loadFilterAddon, openFilter } from '../../../src/native/filter.ts';
 import { openLink } from '../../../src/native/link.ts';
 import { pinDir, shell } from '../../support/native/filter-pair.ts';

@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import { parseClusterConfig, parseModuleConfig } from '../../../src/config/index.ts';
-import { Alerts } from '../../../src/host/alerts.ts';
-import { Fabric, type FabricOptions } from '../../../src/host/fabric.ts';
-import { PeerTable } from '../../../src/host/peers.ts';
-import { MacFile } from '../../../src/host/runtime.ts';
+import { Alerts } from '../../../src/agent/alerts/active-alerts.ts';
+import { Fabric, type FabricOptions } from '../../../src/agent/network/fabric.ts';
+import { PeerTable } from '../../../src/agent/peers/peers.ts';
+import { MacFile } from '../../../src/agent/state/runtime.ts';
 import type { Beat } from '../../../src/native/beat.ts';
 import { loadFilterAddon, openFilter } from '../../../src/native/filter.ts';
 import { type Link, openLink } from '../../../src/native/link.ts';

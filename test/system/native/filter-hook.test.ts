@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test, type TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { DeviceHook } from '../../../src/host/device-hook.ts';
+import { DeviceHook } from '../../../src/agent/network/device-hook.ts';
 import {
   bucketFlag,
   filterObjectPath,

@@ -7,7 +7,7 @@ import type { Readable } from 'node:stream';
 import type { Host } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';
 import { toolPath } from '../../../src/lab/tool.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import type { LinkAddress, LinkDevice, LinkEvent } from '../../../src/native/link.ts';
 import { lacksForLab } from '../../support/privileges.ts';
 

@@ -7,7 +7,7 @@ import {
   purgeQuarantine,
   realDirectory,
   restoreQuarantine,
-} from '../../../src/host/quarantine.ts';
+} from '../../../src/agent/mirror/quarantine/quarantine.ts';
 import {
   cannotRun,
   Engine,

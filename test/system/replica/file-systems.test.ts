@@ -1,7 +1,7 @@
 /** Tests what a start asks of the file system, and of SELinux. */
 import assert from 'node:assert/strict';
 import { after, afterEach, before, beforeEach, describe, test } from 'node:test';
-import { checkContext } from '../../../src/host/mirror-paths.ts';
+import { checkContext } from '../../../src/agent/mirror/paths.ts';
 import { lookAtDirectories } from '../../../src/native/replica.ts';
 import { Disk, runIn } from '../../support/replica/disk.ts';
 import {

@@ -6,13 +6,13 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { parseClusterConfig } from '../../../src/config/index.ts';
-import { Alerts } from '../../../src/host/alerts.ts';
-import { helloSchema, ownHello } from '../../../src/host/greeting.ts';
-import { PeerTable } from '../../../src/host/peers.ts';
-import { Replica } from '../../../src/host/replica.ts';
-import { MacFile } from '../../../src/host/runtime.ts';
+import { Alerts } from '../../../src/agent/alerts/active-alerts.ts';
+import { helloSchema, ownHello } from '../../../src/agent/peers/greeting.ts';
+import { PeerTable } from '../../../src/agent/peers/peers.ts';
+import { Replica } from '../../../src/agent/mirror/engine/process.ts';
+import { MacFile } from '../../../src/agent/state/runtime.ts';
 import { builtFile } from '../../../src/native/load.ts';
-import { FakeEngine } from '../../support/host/mirror-world.ts';
+import { FakeEngine } from '../../support/agent/mirror-world.ts';
 import { temporaryPaths } from '../../support/module/helpers.ts';
 
 test('an agent speaks the lower version with holdfastd, or says that there is none', (t) => {

@@ -18,7 +18,7 @@ function idsIn(text: string): string[] {
 }
 
 test('the catalogue knows every id in the source', () => {
-  const raising = sources(['src/agent.ts', 'src/host', 'src/api'], ['.ts']);
+  const raising = sources(['src/agent.ts', 'src/agent', 'src/cluster', 'src/api'], ['.ts']);
   const ids = raising.flatMap(({ text }) => idsIn(text));
   const engine = raising.find(({ path }) => path.endsWith('/mirror-engine.ts'))?.text ?? '';
   for (const [, what] of engine.matchAll(/#alert\(\s*'(\w+)'/g)) ids.push(`module.7.${what}`);

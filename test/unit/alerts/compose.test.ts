@@ -9,7 +9,7 @@ import type { Message, Severity } from '../../../src/alerts/message.ts';
 import { Relay } from '../../../src/alerts/relay.ts';
 import { canFit, fits } from '../../../src/alerts/routes.ts';
 import type { AlertsConfig } from '../../../src/config/alerts-model.ts';
-import { factOf } from '../../../src/host/notify/records.ts';
+import { factOf } from '../../../src/agent/alerts/records.ts';
 
 const second = 1000;
 const minute = 60 * second;

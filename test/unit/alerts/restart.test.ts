@@ -10,8 +10,8 @@ import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseClusterConfig } from '../../../src/config/cluster.ts';
-import type { Alerts } from '../../../src/host/alerts.ts';
-import type { NodeStatus } from '../../../src/host/face.ts';
+import type { Alerts } from '../../../src/agent/alerts/active-alerts.ts';
+import type { NodeStatus } from '../../../src/contract/agent.ts';
 import { type Opened, openNotifier } from '../../support/alerts/notifier.ts';
 import { lacksOtherUsers } from '../../support/privileges.ts';
 

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
-import { clusterJoin } from '../../../src/api/join.ts';
+import { clusterJoin } from '../../../src/cluster/membership/join.ts';
 import type { ClusterConfig } from '../../../src/config/model.ts';
 import { parseModuleConfig } from '../../../src/config/module.ts';
 import { HoldfastError } from '../../../src/errors.ts';

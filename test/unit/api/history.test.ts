@@ -11,9 +11,9 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import type { QuarantineView, ScriptRun } from '../../../src/api/answers/history.ts';
-import type { ReplicaStatus } from '../../../src/host/face.ts';
-import type { History } from '../../../src/host/figures.ts';
+import type { QuarantineView, ScriptRun } from '../../../src/api/history-answers.ts';
+import type { ReplicaStatus } from '../../../src/contract/agent.ts';
+import type { History } from '../../../src/agent/history/time-series.ts';
 import { moduleDirs } from '../../../src/module/name.ts';
 import { beginRun, endRun } from '../../../src/module/runs.ts';
 import { eventually } from '../../support/lab/support.ts';

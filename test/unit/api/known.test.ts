@@ -3,9 +3,9 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { NodeAddress } from '../../../src/api/dial.ts';
-import { openPeers } from '../../../src/api/peers.ts';
-import type { NodeKeys } from '../../../src/api/pki.ts';
+import type { NodeAddress } from '../../../src/cluster/transport/dial.ts';
+import { openPeers } from '../../../src/cluster/transport/peer-links.ts';
+import type { NodeKeys } from '../../../src/cluster/certificates/pki.ts';
 import { freePort } from '../../support/api/fixture.ts';
 import { address, connection, makeKeys } from '../../support/api/peer-fixture.ts';
 

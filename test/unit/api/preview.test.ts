@@ -1,7 +1,7 @@
 /** Tests what is said about an order before it is given, for each kind of module and each order. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import type { ModuleSummary, ServerView } from '../../../src/api/answers/overview.ts';
+import type { ModuleSummary, ServerView } from '../../../src/contract/answers/overview.ts';
 import { preview } from '../../../src/api/preview/effect.ts';
 import {
   lastTimes,
@@ -11,13 +11,13 @@ import {
   previewVerbs,
   type Situation,
 } from '../../../src/api/preview/situation.ts';
-import { summarise } from '../../../src/api/summary.ts';
+import { summarise } from '../../../src/api/overview/summary.ts';
 import type {
   AutomaticStatus,
   FarmStatus,
   ModuleStatus,
   ReplicaStatus,
-} from '../../../src/host/face.ts';
+} from '../../../src/contract/agent.ts';
 import { moduleStatus } from '../../support/api/fixture.ts';
 
 const farm: FarmStatus = {

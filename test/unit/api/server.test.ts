@@ -6,13 +6,23 @@ import { request as requestTls } from 'node:https';
 import { connect } from 'node:net';
 import { after, before, beforeEach, describe, test } from 'node:test';
 import type { TlsOptions } from 'node:tls';
-import { connectAgent } from '../../../src/api/client.ts';
-import { ClusterService } from '../../../src/api/cluster.ts';
-import { dialNode, identityOf, otherNodes, tlsIdentity } from '../../../src/api/dial.ts';
-import { keyFiles, makeCa, makeRequest, signRequest } from '../../../src/api/pki.ts';
+import { connectAgent } from '../../../src/client/client.ts';
+import { ClusterService } from '../../../src/cluster/membership/service.ts';
+import {
+  dialNode,
+  identityOf,
+  otherNodes,
+  tlsIdentity,
+} from '../../../src/cluster/transport/dial.ts';
+import {
+  keyFiles,
+  makeCa,
+  makeRequest,
+  signRequest,
+} from '../../../src/cluster/certificates/pki.ts';
 import { startApi } from '../../../src/api/server.ts';
-import { Alerts } from '../../../src/host/alerts.ts';
-import { TokenStore } from '../../../src/api/token.ts';
+import { Alerts } from '../../../src/agent/alerts/active-alerts.ts';
+import { TokenStore } from '../../../src/cluster/membership/join-token.ts';
 import { HoldfastError } from '../../../src/errors.ts';
 import {
   coded,

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { openRegister, type Register, type RegisterPorts } from '../../../src/arbiter/register.ts';
-import { RegisterCalls } from '../../../src/host/register-calls.ts';
+import { RegisterCalls } from '../../../src/agent/mirror/automatic/register-calls.ts';
 import { checks, first, next, type World } from '../../support/arbiter/contract.ts';
 import { clusterId, workersOf } from '../../support/arbiter/directory-world.ts';
 

@@ -13,7 +13,7 @@ import {
 } from '../../../bench/failover/figures.ts';
 import { stagePlot, stageTable } from '../../../bench/failover/stages.ts';
 import { percentile } from '../../../bench/suite/statistics.ts';
-import type { EventRecord } from '../../../src/host/face.ts';
+import type { EventRecord } from '../../../src/contract/agent.ts';
 import type { ClientRecord } from '../../../src/lab/clients.ts';
 import { fc } from '../../support/random.ts';
 

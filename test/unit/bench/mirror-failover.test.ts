@@ -12,7 +12,7 @@ import {
 } from '../../../bench/takeover/figures.ts';
 import { type Row, tablesOf, targetsOf } from '../../../bench/takeover/tables.ts';
 import { verdictOf } from '../../../bench/suite/form.ts';
-import type { EventRecord } from '../../../src/host/face.ts';
+import type { EventRecord } from '../../../src/contract/agent.ts';
 
 function event(
   bootMs: number,

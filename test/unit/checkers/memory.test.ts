@@ -1,4 +1,4 @@
-/** Tests how the memory of a unit is measured. test/unit/core/leak.test.ts tests what follows. */
+/** Tests how the memory of a unit is measured. test/unit/core/checks/memory-leak.test.ts tests what follows. */
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

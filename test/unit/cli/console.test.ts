@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import type { Invitation, Person } from '../../../src/api/answers/people.ts';
+import type { Invitation, Person } from '../../../src/contract/answers/users.ts';
 import { main } from '../../../src/cli/program.ts';
 import { TestCluster, type TestNode } from '../../support/api/fixture.ts';
 import { fakeIo } from '../../support/cli/fake.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { parseClusterConfig } from '../../../src/config/cluster.ts';
-import type { DetectionStatus } from '../../../src/host/face.ts';
+import type { DetectionStatus } from '../../../src/contract/agent.ts';
 import { clusterXml } from '../../support/config/fixtures.ts';
 import { cli, FakeNode } from '../../support/cli/fake.ts';
 

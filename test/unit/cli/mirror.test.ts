@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { HoldfastError } from '../../../src/errors.ts';
-import type { DistantStatus, ModuleStatus } from '../../../src/host/face.ts';
+import type { DistantStatus, ModuleStatus } from '../../../src/contract/agent.ts';
 import { cli, FakeNode, moduleStatus, replicaStatus } from '../../support/cli/fake.ts';
 
 const mirror = (change: Parameters<typeof moduleStatus>[0] = {}) =>

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { HoldfastError } from '../../../src/errors.ts';
-import type { ModuleStatus, AutomaticStatus } from '../../../src/host/face.ts';
+import type { ModuleStatus, AutomaticStatus } from '../../../src/contract/agent.ts';
 import {
   cli,
   eventRecord,

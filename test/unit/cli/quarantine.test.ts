@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import type { ModuleState } from '../../../src/host/face.ts';
+import type { ModuleState } from '../../../src/contract/agent.ts';
 import { cli, FakeNode, moduleStatus, replicaStatus } from '../../support/cli/fake.ts';
 
 const folder = '20260131-120000-epoch5';

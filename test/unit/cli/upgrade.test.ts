@@ -4,10 +4,10 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import type { AgentClient, Call } from '../../../src/api/client.ts';
+import type { AgentClient, Call } from '../../../src/client/client.ts';
 import { HoldfastError } from '../../../src/errors.ts';
-import type { ModuleStatus } from '../../../src/host/face.ts';
-import type { ReleaseStatus, UpgradeStep } from '../../../src/host/rolling/face.ts';
+import type { ModuleStatus } from '../../../src/contract/agent.ts';
+import type { ReleaseStatus, UpgradeStep } from '../../../src/contract/upgrade.ts';
 import { cli, type CliOptions, moduleStatus, nodeStatus } from '../../support/cli/fake.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'holdfast-upgrade-'));

@@ -4,10 +4,10 @@ import { createServer } from 'node:http';
 import { createServer as createTcp, type AddressInfo, type Server } from 'node:net';
 import { test, type TestContext } from 'node:test';
 import { chooseService } from '../../../src/cli/choose-service.ts';
-import { choosePortChecks } from '../../../src/host/port-checks.ts';
-import { moduleName, moduleXml, type PortCheck } from '../../../src/host/service-module.ts';
-import type { RunningService } from '../../../src/host/face.ts';
-import { withModules } from '../../../src/host/services.ts';
+import { choosePortChecks } from '../../../src/agent/watch/port-checks.ts';
+import { moduleName, moduleXml, type PortCheck } from '../../../src/agent/watch/service-module.ts';
+import type { RunningService } from '../../../src/contract/agent.ts';
+import { withModules } from '../../../src/agent/watch/discovery.ts';
 import { configOf } from '../../support/module/host.ts';
 import { cli, FakeNode, moduleStatus } from '../../support/cli/fake.ts';
 

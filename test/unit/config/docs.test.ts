@@ -5,7 +5,7 @@ import { describe, it } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { parseClusterConfig, parseModuleConfig } from '../../../src/config/index.ts';
 import { type ElementRule, schemaOf } from '../../../src/config/schema.ts';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { config, lines } from '../../support/config/fixtures.ts';
 
 interface Generator {

@@ -126,7 +126,7 @@ describe('the registry of configuration errors', () => {
       '054',
       '055',
       '138', // needs a cluster with one server: mirror.test.ts
-      '169', // concerns a value in a form: test/unit/api/forms.test.ts
+      '169', // concerns a value in a form: test/unit/cluster/modules/forms.test.ts
       '001',
       '003',
       '020',

@@ -5,7 +5,7 @@ import {
   parseClusterConfig,
   parseModuleConfig,
 } from '../../../src/config/index.ts';
-import { stopNeededFor } from '../../../src/host/automatic-ports.ts';
+import { stopNeededFor } from '../../../src/agent/mirror/automatic/ports.ts';
 import { config, edited, places } from '../../support/config/fixtures.ts';
 import { confXml, mirrorClusterXml, mirrorXml } from '../../support/config/mirror-cases.ts';
 

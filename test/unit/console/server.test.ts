@@ -8,7 +8,7 @@ import { request } from 'node:https';
 import type { TLSSocket } from 'node:tls';
 import { after, before, describe, test } from 'node:test';
 import * as agentLimits from '../../../src/api/route.ts';
-import { makeCa } from '../../../src/api/pki.ts';
+import { makeCa } from '../../../src/cluster/certificates/pki.ts';
 import { maxArchiveBytes, maxJsonBytes } from '../../../src/console/forward.ts';
 import { freePort } from '../../support/api/fixture.ts';
 import { type Answer, Console, password, person, until } from '../../support/console/fixture.ts';

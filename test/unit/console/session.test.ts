@@ -1,7 +1,7 @@
 /** Which cookies open a session. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { ConsoleAccess } from '../../../src/api/answers/access.ts';
+import type { ConsoleAccess } from '../../../src/contract/answers/access.ts';
 import { begin, sessionIn, sign } from '../../../src/console/session.ts';
 
 const anna = { name: 'anna', role: 'admin', generation: 1, password: null } as const;

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
-import { mirrorWhy } from '../../../src/core/mirror.ts';
+import { mirrorWhy } from '../../../src/core/mirror/machine.ts';
 import { explainRefusal } from '../../../src/errors/explain.ts';
 import { formerSentences } from '../../../src/errors/former.ts';
 import { refusalErrors } from '../../../src/errors/refusal.ts';
-import { runMirrorSeed } from '../../../src/sim/mirror-run.ts';
-import { MirrorWorld } from '../../../src/sim/mirror-world.ts';
+import { runMirrorSeed } from '../../../sim/mirror-run.ts';
+import { MirrorWorld } from '../../../sim/mirror-world.ts';
 
 const seeds = 60;
 
@@ -72,15 +72,13 @@ describe('what a mirror says of its decisions', () => {
 
   it('is said by a machine: no sentence of the registry has outlived its use', () => {
     const core = [
-      ...readdirSync('src/core')
-        .filter((file) => file.startsWith('mirror'))
-        .map((file) => `src/core/${file}`),
-      'src/core/ladder.ts',
-      'src/core/setback.ts',
+      ...readdirSync('src/core/mirror').map((file) => `src/core/mirror/${file}`),
+      'src/core/recovery/ladder.ts',
+      'src/core/recovery/backoff.ts',
       'src/errors/mirror.ts',
       // Sentences that the engine reports to the host, and the host to the state machine.
       'native/replica/worker/copy_mark.cc',
-      'src/host/automatic-engine.ts',
+      'src/agent/mirror/automatic/engine.ts',
     ]
       .map((file) => readFileSync(file, 'utf8').replace(/\$\{[^}]*\}/g, '{}'))
       .join('\n');

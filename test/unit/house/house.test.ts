@@ -27,7 +27,7 @@ import {
 
 const typeScript = ['.ts'];
 const native = ['.cc', '.h', '.hpp', '.c'];
-const product = sources(['src'], typeScript);
+const product = sources(['src', 'sim', 'demo'], typeScript);
 const engines = sources(['native'], native);
 const packageJson = JSON.parse(read('package.json')) as PackageJson;
 
@@ -38,7 +38,7 @@ function none(findings: readonly string[]): void {
 describe('import directions', () => {
   test('there is something to look at', () => {
     const parts = new Set(product.map(({ path }) => path.split('/')[1]));
-    for (const part of ['core', 'config', 'native', 'host', 'api', 'cli']) {
+    for (const part of ['core', 'config', 'native', 'agent', 'api', 'cli']) {
       assert.ok(parts.has(part), part);
     }
   });
@@ -69,12 +69,15 @@ describe('import directions', () => {
     none(impurities(product.filter(({ path }) => path.startsWith('src/core/'))));
   });
 
-  test('agent: only starting.ts starts programs, because others would not expect an exception', () => {
-    const agent = /^src\/(agent\.ts|(api|arbiter|checkers|host|module|native)\/)/;
+  test('agent: only spawn.ts starts programs, because others would not expect an exception', () => {
+    const agent =
+      /^src\/(agent\.ts|(agent|api|arbiter|checkers|client|cluster|module|native|system)\/)/;
     const direct = /^import (?!type )[^;]*'node:child_process';$/m;
     none(
       product
-        .filter(({ path, text }) => agent.test(path) && direct.test(text))
+        .filter(
+          ({ path, text }) => agent.test(path) && direct.test(text) && !path.endsWith('/spawn.ts'),
+        )
         .map(({ path }) => path),
     );
   });
@@ -95,6 +98,8 @@ describe('files', () => {
   test('nothing is left over', () => {
     const folders = [
       'src',
+      'sim',
+      'demo',
       'native',
       'test',
       'bench',

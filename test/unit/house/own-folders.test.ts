@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 
 test('nothing that runs in a lab names a file in the home directories of the machine', () => {
   const found = [
@@ -12,7 +12,7 @@ test('nothing that runs in a lab names a file in the home directories of the mac
     'test/long/lab',
     'test/support/lab',
     'src/lab',
-    'src/demo',
+    'demo',
   ].flatMap((folder) =>
     readdirSync(join(packageRoot, folder), { recursive: true, encoding: 'utf8' })
       .filter((name) => name.endsWith('.ts'))

@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { scriptEnvironment } from '../../../src/module/environment.ts';
-import { pathsBelow } from '../../../src/paths.ts';
+import { pathsBelow } from '../../../src/system/paths.ts';
 import { fieldsIn, namesIn } from '../../support/house/promised.ts';
 import { root } from '../../support/house/source.ts';
 

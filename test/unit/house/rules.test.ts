@@ -20,15 +20,15 @@ describe('wrongImports', () => {
     ['src/core/farm.ts', "import { readFileSync } from 'node:fs';"],
     ['src/core/farm.ts', "import { HoldfastError } from '../errors.ts';"],
     ['src/core/farm.ts', "import type { ClusterConfig } from '../config/model.ts';"],
-    ['src/sim/run.ts', "import * as z from 'zod';"],
-    ['src/config/cluster.ts', "import { Host } from '../host/agent.ts';"],
-    ['src/native/beat.ts', "const { x } = await import('../host/x.ts');"],
-    ['src/host/agent.ts', "import { serve } from '../api/server.ts';"],
-    ['src/host/agent.ts', "export * from '../cli/io.ts';"],
+    ['sim/run.ts', "import * as z from 'zod';"],
+    ['src/config/cluster.ts', "import { Host } from '../agent/agent.ts';"],
+    ['src/native/beat.ts', "const { x } = await import('../agent/x.ts');"],
+    ['src/agent/agent.ts', "import { serve } from '../api/server.ts';"],
+    ['src/agent/agent.ts', "export * from '../cli/io.ts';"],
     ['src/api/server.ts', "import { main } from '../cli/program.ts';"],
     ['src/api/server.ts', "import { up } from '../lab/lab.ts';"],
-    ['src/errors/agent.ts', "import { paths } from '../paths.ts';"],
-    ['src/module/package.ts', "import {\n  type A,\n  b,\n} from '../host/face.ts';"],
+    ['src/errors/agent.ts', "import { paths } from '../system/paths.ts';"],
+    ['src/module/package.ts', "import {\n  type A,\n  b,\n} from '../agent/face.ts';"],
     ['src/cli/program.ts', "import '../agent.ts';"],
     ['src/cli/program.ts', "import { none } from '../../test/support/house/tidy.ts';"],
   ];
@@ -40,9 +40,9 @@ describe('wrongImports', () => {
 
   const good: readonly (readonly [string, string])[] = [
     ['src/core/farm.ts', "import { bucketCount } from './farm-types.ts';"],
-    ['src/core/farm.ts', "// import { x } from '../host/x.ts'\n/* from 'node:fs' */"],
-    ['src/sim/run.ts', "import { step } from '../core/farm.ts';"],
-    ['src/host/agent.ts', "import { step } from '../core/farm.ts';\nimport * as z from 'zod';"],
+    ['src/core/farm.ts', "// import { x } from '../agent/x.ts'\n/* from 'node:fs' */"],
+    ['sim/run.ts', "import { step } from '../src/core/farm.ts';"],
+    ['src/agent/agent.ts', "import { step } from '../core/farm.ts';\nimport * as z from 'zod';"],
     ['src/errors.ts', "import { agentErrors } from './errors/agent.ts';"],
     ['src/cli/program.ts', "const { labCommands } = await import('../lab/cli.ts');"],
     ['src/agent.ts', "import { serve } from './api/server.ts';"],
@@ -54,7 +54,7 @@ describe('wrongImports', () => {
   }
 
   test('the line is that of the import', () => {
-    const text = "import { a } from './a.ts';\n\nimport { b } from '../host/b.ts';\n";
+    const text = "import { a } from './a.ts';\n\nimport { b } from '../agent/b.ts';\n";
     assert.match(wrongImports([file('src/config/x.ts', text)])[0] ?? '', /^src\/config\/x\.ts:3: /);
   });
 });
@@ -140,7 +140,7 @@ describe('tidy rules', () => {
     ]) {
       assert.equal(leftoversIn([file('src/a.ts', text)]).length, 1, text);
     }
-    for (const text of ['mastodon', 'onlyOne(1)', 'at https://host/work/x', '$HOME/x', 'TODOs']) {
+    for (const text of ['mastodon', 'onlyOne(1)', 'at https://agent/work/x', '$HOME/x', 'TODOs']) {
       assert.deepEqual(leftoversIn([file('src/a.ts', text)]), [], text);
     }
   });

@@ -88,7 +88,7 @@ test('a runner that is told to end also ends its test files', { timeout: 120_000
 test('a mistyped pattern or seed is refused', () => {
   const node = (args: string[], env = {}) =>
     spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8', env });
-  const pattern = node(['tools/test.mjs', 'core/table', 'core/tabel']);
+  const pattern = node(['tools/test.mjs', 'bucket-table', 'core/tabel']);
   assert.match(pattern.stderr, /no test file matches core\/tabel/);
   const seed = node(['dist/test/unit/sim/manual.test.js'], { MANUAL_SEED: 'abc' });
   assert.match(seed.stderr, /MANUAL_SEED must be a whole number/);

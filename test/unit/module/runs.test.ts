@@ -17,7 +17,7 @@ import { test, type TestContext } from 'node:test';
 import { type ModuleDirs, moduleDirs } from '../../../src/module/name.ts';
 import { beginRun, endRun, listRuns, readRun, runsMax } from '../../../src/module/runs.ts';
 import { runScript } from '../../../src/module/scripts.ts';
-import { pathsBelow } from '../../../src/paths.ts';
+import { pathsBelow } from '../../../src/system/paths.ts';
 
 function world(t: TestContext): {
   readonly dirs: ModuleDirs;

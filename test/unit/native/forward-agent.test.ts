@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 
 function prepare(t: TestContext, agent: string) {
   const folder = mkdtempSync(join(tmpdir(), 'forward-'));

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { packageRoot } from '../../../src/version.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 
 /** Runs a script in a separate process, so that a crash at its end shows up as a signal. */
 function run(body: string): { code: number | null; signal: string | null; out: string } {

@@ -10,9 +10,9 @@ import {
   type MirrorRules,
   mirrorRules,
   without,
-} from '../../../src/core/mirror.ts';
-import { Violation } from '../../../src/sim/kit.ts';
-import { calmNetwork, wholeMirror } from '../../../src/sim/mirror-run.ts';
+} from '../../../src/core/mirror/machine.ts';
+import { Violation } from '../../../sim/kit.ts';
+import { calmNetwork, wholeMirror } from '../../../sim/mirror-run.ts';
 
 const seeds = 40;
 

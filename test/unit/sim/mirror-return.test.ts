@@ -6,8 +6,8 @@ import {
   type MirrorRules,
   mirrorRules,
   without,
-} from '../../../src/core/mirror.ts';
-import { wholeMirror } from '../../../src/sim/mirror-run.ts';
+} from '../../../src/core/mirror/machine.ts';
+import { wholeMirror } from '../../../sim/mirror-run.ts';
 
 /** The former primary keeps its copy as it was, while the new one serves and then stops. */
 function stopAfterWrites(rules: MirrorRules): void {

@@ -5,11 +5,11 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type MirrorPace, mirrorProfiles } from '../../../src/core/mirror-timing.ts';
-import { shownOf } from '../../../src/core/mirror.ts';
-import { slowDisk } from '../../../src/sim/mirror-faults.ts';
-import { wholeMirror } from '../../../src/sim/mirror-run.ts';
-import { arbiter, type MirrorWorld, planes } from '../../../src/sim/mirror-world.ts';
+import { type MirrorPace, mirrorProfiles } from '../../../src/core/mirror/timing.ts';
+import { shownOf } from '../../../src/core/mirror/machine.ts';
+import { slowDisk } from '../../../sim/mirror-faults.ts';
+import { wholeMirror } from '../../../sim/mirror-run.ts';
+import { arbiter, type MirrorWorld, planes } from '../../../sim/mirror-world.ts';
 
 const seeds = 20;
 

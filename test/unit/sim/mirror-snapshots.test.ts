@@ -9,8 +9,8 @@ import {
   type MirrorRules,
   mirrorRules,
   without,
-} from '../../../src/core/mirror.ts';
-import { wholeMirror } from '../../../src/sim/mirror-run.ts';
+} from '../../../src/core/mirror/machine.ts';
+import { wholeMirror } from '../../../sim/mirror-run.ts';
 
 /** Returns the number of changes that were on both servers, but are on neither at the end. */
 function lostBySnapshot(seed: number, rules: MirrorRules = mirrorRules): number {

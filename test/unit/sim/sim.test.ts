@@ -6,8 +6,8 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
-import { mutants } from '../../../src/sim/mutants.ts';
-import { runSeed, type SimResult, variants } from '../../../src/sim/run.ts';
+import { mutants } from '../../../sim/mutants.ts';
+import { runSeed, type SimResult, variants } from '../../../sim/run.ts';
 import { seedSetting } from '../../support/seeds.ts';
 
 type Variant = keyof typeof variants;

@@ -1,6 +1,6 @@
 /** Shows what would change, and applies it on all servers or on none. */
 import { useState } from 'preact/hooks';
-import type { TogetherAnswer } from '../../../src/api/answers/configuration.ts';
+import type { TogetherAnswer } from '../../../src/contract/answers/configuration.ts';
 import { call, Refusal } from '../../lib/api.ts';
 import { readEverywhere } from '../../lib/configuration.ts';
 import { list, plural } from '../../lib/text.ts';

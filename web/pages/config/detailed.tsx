@@ -1,6 +1,6 @@
 /** The configuration as text: errors at their lines, and help for the element at the cursor. */
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { FilledForm, SchemaElement } from '../../../src/api/answers/configuration.ts';
+import type { FilledForm, SchemaElement } from '../../../src/contract/answers/configuration.ts';
 import type { ErrorRecord } from '../../../src/errors.ts';
 import { call } from '../../lib/api.ts';
 import { placeAt, type XmlPlace } from '../../lib/xml-place.ts';

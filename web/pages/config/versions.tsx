@@ -1,6 +1,6 @@
 /** The configurations that were in force before. Restoring one makes it a draft. */
 import { useState } from 'preact/hooks';
-import type { FormerConfiguration } from '../../../src/api/answers/configuration.ts';
+import type { FormerConfiguration } from '../../../src/contract/answers/configuration.ts';
 import { call, ofModule } from '../../lib/api.ts';
 import { ErrorNotice } from '../../parts/notice.tsx';
 import { Time } from '../../parts/time.tsx';

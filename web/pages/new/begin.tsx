@@ -9,8 +9,8 @@ import type {
   ModuleConfiguration,
   NextStep,
   Template,
-} from '../../../src/api/answers/configuration.ts';
-import type { ModuleSummary } from '../../../src/api/answers/overview.ts';
+} from '../../../src/contract/answers/configuration.ts';
+import type { ModuleSummary } from '../../../src/contract/answers/overview.ts';
 import { call, ofModule, send } from '../../lib/api.ts';
 import { cell, names, server } from '../../lib/live.ts';
 import { followed } from '../../lib/operations.ts';

@@ -1,5 +1,5 @@
 /** What clients of a new module connect to, and what they still need. */
-import type { FormField } from '../../../src/api/answers/configuration.ts';
+import type { FormField } from '../../../src/contract/answers/configuration.ts';
 import { Copy } from '../../parts/copy.tsx';
 import { Notice } from '../../parts/notice.tsx';
 

@@ -4,7 +4,7 @@ import type {
   FilledForm,
   Template,
   TogetherAnswer,
-} from '../../../src/api/answers/configuration.ts';
+} from '../../../src/contract/answers/configuration.ts';
 import { call, Refusal } from '../../lib/api.ts';
 import { useDraft, withoutSecrets } from '../../lib/drafts.ts';
 import { mistakesOf, useFilling } from '../../lib/fill.ts';

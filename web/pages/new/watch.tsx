@@ -1,7 +1,7 @@
 /** Lists what runs on a server, and makes a module that restarts a service when it fails. */
 import { useEffect, useState } from 'preact/hooks';
-import type { WatchedService } from '../../../src/api/answers/watched.ts';
-import type { RunningService } from '../../../src/host/face.ts';
+import type { WatchedService } from '../../../src/contract/answers/watched.ts';
+import type { RunningService } from '../../../src/contract/agent.ts';
 import { call, on, Refusal } from '../../lib/api.ts';
 import { answeredBy, names } from '../../lib/live.ts';
 import { link } from '../../lib/route.ts';

@@ -2,7 +2,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { packageRoot } from '../../../../src/version.ts';
+import { packageRoot } from '../../../../src/system/version.ts';
 import { type Cleanup, launch, loopback, type Place } from './process.ts';
 
 /** Makes the programs of Net-SNMP read HOLDFAST-MIB. Debian lacks the IETF's base modules, but net-snmp has them. */

@@ -1,7 +1,7 @@
 /** The table of healing times in docs/reference/monitors.md. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { packageRoot } from '../../../../src/version.ts';
+import { packageRoot } from '../../../../src/system/version.ts';
 import type { Healing } from './measure.ts';
 import { faults } from './rows.ts';
 

@@ -1,11 +1,11 @@
 /** A server with systemd on which Holdfast watches services as their packages ship them. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type AgentClient, connectAgent } from '../../../../src/api/client.ts';
+import { type AgentClient, connectAgent } from '../../../../src/client/client.ts';
 import { parseClusterConfig } from '../../../../src/config/cluster.ts';
 import type { ModuleConfig } from '../../../../src/config/model.ts';
 import { parseModuleConfig } from '../../../../src/config/module.ts';
-import { packageRoot } from '../../../../src/version.ts';
+import { packageRoot } from '../../../../src/system/version.ts';
 import { SystemdHost } from '../systemd-host.ts';
 import type { Service } from './services.ts';
 

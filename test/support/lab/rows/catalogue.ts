@@ -43,7 +43,7 @@ export const rows: readonly Row[] = [
     fault: 'the application dies',
     proofs: [
       [
-        'test/unit/core/mirror-orders.test.ts',
+        'test/unit/core/mirror/orders.test.ts',
         'maxloop: the automatic action over the limit is a stop',
       ],
       [
@@ -122,7 +122,7 @@ export const rows: readonly Row[] = [
     proofs: [
       ['test/long/lab/pair-arbiters.test.ts', 'a witness that lost its records is given them anew'],
       ['test/unit/arbiter/witness-hostile.test.ts', 'is empty where a backup was brought back'],
-      ['test/unit/core/mirror-lead.test.ts', 'a register that was rolled back changes nothing'],
+      ['test/unit/core/mirror/primary.test.ts', 'a register that was rolled back changes nothing'],
     ],
   },
   {
@@ -195,7 +195,7 @@ export const rows: readonly Row[] = [
     proofs: [
       [vip, 'another host that answers for it is told of'],
       [
-        'test/unit/host/mirror-vip.test.ts',
+        'test/unit/agent/mirror/vip/primary.test.ts',
         'another host that answers is told of; the address is defended each 10 s',
       ],
     ],
@@ -206,11 +206,11 @@ export const rows: readonly Row[] = [
     proofs: [
       [vip, 'the gateway is asked, and said to know the address'],
       [
-        'test/unit/host/mirror-vip.test.ts',
+        'test/unit/agent/mirror/vip/primary.test.ts',
         'spread over the first seconds, then each minute, while it is open',
       ],
       [
-        'test/unit/host/mirror-vip.test.ts',
+        'test/unit/agent/mirror/vip/primary.test.ts',
         'the gateway that does not is an alert after 20 s, until it does',
       ],
     ],
@@ -236,7 +236,7 @@ export const rows: readonly Row[] = [
       ],
       ['test/unit/sim/mirror.test.ts', 'nothing lost, one answer, whole again'],
       [
-        'test/unit/core/mirror-timing.test.ts',
+        'test/unit/core/mirror/timing.test.ts',
         'suspicion, head start, lease and grace follow one another',
       ],
     ],
@@ -254,10 +254,10 @@ export const rows: readonly Row[] = [
     proofs: [
       [input, 'a full disk of the state folder: the farm serves on'],
       [
-        'test/unit/host/logger.test.ts',
+        'test/unit/system/logger.test.ts',
         'a full disk is said once, and the log goes on when there is room',
       ],
-      ['test/unit/host/store.test.ts', 'a full disk is a result, the former value stays'],
+      ['test/unit/system/store.test.ts', 'a full disk is a result, the former value stays'],
     ],
   },
   {
@@ -277,7 +277,7 @@ export const rows: readonly Row[] = [
     proofs: [
       ['native/test/replica_marks.cc', 'marks: a failing disk fails the guard'],
       [
-        'test/unit/core/mirror-orders.test.ts',
+        'test/unit/core/mirror/orders.test.ts',
         'a primary whose disk failed gives way to a secondary that has everything',
       ],
       [sim, 'it cannot write any more: the other, which can, takes over'],
@@ -340,11 +340,11 @@ export const rows: readonly Row[] = [
         'its marks are damaged: all is compared, and that is said',
       ],
       [
-        'test/unit/core/mirror-start.test.ts',
+        'test/unit/core/mirror/start.test.ts',
         'a blank server that the record names does not claim',
       ],
       [
-        'test/unit/host/store.test.ts',
+        'test/unit/system/store.test.ts',
         'a value comes back, also the one before it when the file is damaged',
       ],
       [
@@ -376,7 +376,7 @@ export const rows: readonly Row[] = [
         'test/long/replica/resync-cut.test.ts',
         'the worker of the target dies: the resync goes on where it was',
       ],
-      ['test/unit/core/mirror-start.test.ts', 'no takeover in the middle of a resync'],
+      ['test/unit/core/mirror/start.test.ts', 'no takeover in the middle of a resync'],
     ],
   },
   {
@@ -406,11 +406,11 @@ export const rows: readonly Row[] = [
     proofs: [
       ['test/package/mixed.test.ts', 'a cluster of the first version, joined by this one'],
       [
-        'test/unit/host/store.test.ts',
+        'test/unit/system/store.test.ts',
         'a lower version is read, a higher one is refused and left in place',
       ],
       [
-        'test/unit/api/peers.test.ts',
+        'test/unit/cluster/transport/peer-links.test.ts',
         'a node of the CA that cluster.xml does not name, and another protocol',
       ],
     ],
@@ -422,7 +422,7 @@ export const rows: readonly Row[] = [
     proofs: [
       ['test/long/lab/replica-distant.test.ts', 'ports that differ are refused with what to do'],
       [
-        'test/unit/api/peers.test.ts',
+        'test/unit/cluster/transport/peer-links.test.ts',
         'a certificate of another CA, none, an older TLS, and no TLS',
       ],
       ['test/long/lab/module-changes.test.ts', 'ports that differ raise an alert'],
@@ -439,7 +439,7 @@ export const rows: readonly Row[] = [
     fault: 'both servers start at once',
     proofs: [
       [
-        'test/unit/core/mirror-start.test.ts',
+        'test/unit/core/mirror/start.test.ts',
         'both first: they ask, and the former primary goes first',
       ],
     ],
@@ -471,7 +471,7 @@ export const rows: readonly Row[] = [
     fault: 'the network of a cloud ignores gratuitous ARP',
     proofs: [
       [
-        'test/unit/host/mirror-vip.test.ts',
+        'test/unit/agent/mirror/vip/primary.test.ts',
         'the gateway that does not is an alert after 20 s, until it does',
       ],
     ],
@@ -489,7 +489,7 @@ export const rows: readonly Row[] = [
         'the power of the leader is pulled, then that of the next',
       ],
       ['test/long/lab/fault-network.test.ts', 'a farm in two parts: each side answers its clients'],
-      ['test/unit/core/table.test.ts', 'moves only the buckets of a node that died'],
+      ['test/unit/core/farm/bucket-table.test.ts', 'moves only the buckets of a node that died'],
       ['test/unit/sim/sim.test.ts', 'one answer at most, whole again after'],
     ],
   },

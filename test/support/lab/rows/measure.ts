@@ -2,7 +2,7 @@
  * Calculates the cost of a fault from the observations of the clients, the probe and the journals
  * of both servers.
  */
-import type { EventRecord } from '../../../../src/host/face.ts';
+import type { EventRecord } from '../../../../src/contract/agent.ts';
 import type { Answer } from '../set-check.ts';
 
 /** The cost of a fault that was injected once. Times are in milliseconds. */

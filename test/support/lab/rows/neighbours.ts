@@ -5,10 +5,10 @@
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { clusterKeys, loadKeys } from '../../../../src/api/pki.ts';
+import { clusterKeys, loadKeys } from '../../../../src/cluster/certificates/pki.ts';
 import type { Host } from '../../../../src/lab/host.ts';
-import { pathsBelow } from '../../../../src/paths.ts';
-import { packageRoot } from '../../../../src/version.ts';
+import { pathsBelow } from '../../../../src/system/paths.ts';
+import { packageRoot } from '../../../../src/system/version.ts';
 import { module } from '../pair-support.ts';
 import { eventually } from '../support.ts';
 import { heartbeats } from './network.ts';

@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { packageRoot } from '../../../../src/version.ts';
+import { packageRoot } from '../../../../src/system/version.ts';
 import type { WorldOptions } from './world.ts';
 
 /** The faults: wall clocks that jump, and syncs that fail. */

@@ -18,7 +18,7 @@ import { type Answer, parseAnswer, twoAnswerers, wrongRecords } from '../set-che
 import { agentCommand, engineCommand, eventually } from '../support.ts';
 import { type Measured, measuredOf } from './measure.ts';
 import { Inconclusive } from '../../inconclusive.ts';
-import type { EventRecord } from '../../../../src/host/face.ts';
+import type { EventRecord } from '../../../../src/contract/agent.ts';
 
 export const programs = {
   agent: agentCommand,

@@ -1,0 +1,171 @@
+/** Finds what people want to hear of, but no part of the agent reports: takeovers, refused ones, finished resyncs. */
+import type { Severity } from '../../alerts/message.ts';
+import { type Takeover, takeoversOf } from '../../core/history/takeover-timing.ts';
+import { explainRefusal } from '../../errors/explain.ts';
+import type { Alerts } from './active-alerts.ts';
+import type { Agent, EventRecord, ModuleStatus } from '../../contract/agent.ts';
+
+export interface Notice {
+  readonly id: string;
+  readonly severity: Severity;
+  readonly text: string;
+  /** The server from whose loss it follows, or null. */
+  readonly cause: string | null;
+}
+
+export interface NoteworthyPorts {
+  readonly agent: Pick<Agent, 'node' | 'status' | 'events' | 'why'>;
+  readonly alerts: Pick<Alerts, 'set' | 'get'>;
+  isLost(node: string): boolean;
+  /** Returns false if there is no channel, so that notices would go nowhere. */
+  isHeard(): boolean;
+  notice(notice: Notice): void;
+}
+
+const allRecords = 100_000;
+/** Older takeovers are no news, even if nobody was told of them. */
+const newsMs = 10 * 60_000;
+/** A mirror also runs alone for a moment in every swap. */
+const aloneMs = 10_000;
+const noticeIds = /^module\..+\.(?:takeover|rebalanced|handover|restarted)$/;
+
+export class Noteworthy {
+  readonly #ports: NoteworthyPorts;
+  /** The modules whose records have not been searched for takeovers; null for all. */
+  #unread: Set<string> | null = null;
+  /** For each mirror that has stopped running alone, when it had begun to. */
+  readonly #aloneSince = new Map<string, number>();
+  #modules: readonly ModuleStatus[] = [];
+  #found: Notice[] = [];
+  /** True while this server takes over a mirror, or waits to see whether it has to. */
+  isBusy = false;
+
+  constructor(ports: NoteworthyPorts) {
+    this.#ports = ports;
+  }
+
+  onEvent({ kind, module, data }: EventRecord): void {
+    if (module !== null && (kind === 'transition' || kind === 'view')) this.#unread?.add(module);
+    if (module !== null && kind === 'check') this.#onCheck(module, data);
+    const alone = kind === 'alert' ? /^module\.(.+)\.alone$/.exec(String(data['id'])) : null;
+    if (alone?.[1] === undefined) return;
+    if (data['raised'] === false) this.#aloneSince.set(alone[1], Number(data['sinceWallMs']));
+    else this.#aloneSince.delete(alone[1]);
+  }
+
+  /** Returns the other server of a mirror, or null. */
+  partnerOf(module: string): string | null {
+    const status = this.#modules.find(({ name }) => name === module);
+    return status?.pair?.peer.node ?? status?.replica?.peer ?? null;
+  }
+
+  look(): void {
+    this.#modules = this.#ports.agent.status().modules;
+    const unread = (this.#unread ??= new Set(this.#modules.map(({ name }) => name)));
+    for (const notice of this.#found.splice(0)) this.#ports.notice(notice);
+    this.isBusy = false;
+    for (const status of this.#modules) {
+      const { name, pair, state, readiness } = status;
+      const isLeft = pair !== null && state !== 'STOP' && this.#ports.isLost(pair.peer.node);
+      const refusal = this.#refusalOf(status, isLeft);
+      this.#ports.alerts.set(
+        `module.${name}.refused`,
+        refusal !== null,
+        'critical',
+        `${name} may be down, and is not taken over: ${refusal}`,
+      );
+      const isOpening = pair?.role === 'primary' && pair.phase !== 'prim';
+      if (isLeft && refusal === null && (isOpening || pair.role === 'secondary'))
+        this.isBusy = true;
+      if (isLeft && this.#awaitsEngine(status)) this.isBusy = true;
+      if (!this.#ports.isHeard()) continue;
+      if (readiness === 'Ready' && pair?.vip?.open !== false && unread.delete(name))
+        this.#tellTakeovers(status);
+      this.#tellResync(status);
+    }
+  }
+
+  /** The engine reports the lost redundancy a moment after the takeover, and both belong in the same message. */
+  #awaitsEngine({ name, state, replica }: ModuleStatus): boolean {
+    return (
+      state === 'ALONE' &&
+      replica?.alone === true &&
+      !this.#ports.alerts.get(`module.${name}.alone`)
+    );
+  }
+
+  /** The other server sees only an orderly handover, so the cause has to be reported from here. */
+  #onCheck(module: string, { action, by }: EventRecord['data']): void {
+    const isPrimary = this.#modules.find(({ name }) => name === module)?.pair?.role === 'primary';
+    if (!isPrimary || typeof by !== 'string' || action === 'restart' || !this.#ports.isHeard())
+      return;
+    const text = `${module}: ${this.#ports.agent.node} gives up the service after a failure (${by})`;
+    if (typeof action === 'string')
+      this.#found.push({ id: `module.${module}.failed`, severity: 'critical', text, cause: null });
+  }
+
+  /** Returns why a mirror without a primary does not get one here, or null. */
+  #refusalOf({ name, pair, replica, state }: ModuleStatus, isLeft: boolean): string | null {
+    const isManual = pair === null && replica?.role === 'second' && replica.behind === null;
+    if (isManual && this.#ports.isLost(replica.peer))
+      return `without an arbiter, an operator decides; if ${replica.peer} is really off, see docs/operate/mirror-by-hand.md`;
+    if (pair === null || pair.role === 'primary' || state === 'STOP') return null;
+    const refuses = (text: string): boolean => {
+      const code = explainRefusal(text, name)?.code ?? '';
+      // The first ones say "not taking over". The others are only wrong if the other server is lost.
+      return (
+        /^HF-MIRROR-10\d$/.test(code) || (isLeft && /^HF-MIRROR-1(?:[12]\d|5[02])$/.test(code))
+      );
+    };
+    const isServed = !isLeft && (pair.peer.state === 'PRIM' || pair.peer.state === 'ALONE');
+    return isServed ? null : (this.#ports.agent.why(name).find(refuses) ?? null);
+  }
+
+  #tellTakeovers({ name: module, mode }: ModuleStatus): void {
+    const { agent } = this.#ports;
+    const all = agent.events({ after: 0, limit: allRecords, module: null });
+    // The journal itself shows what has been told, also to the next agent.
+    const told = all.findLastIndex(
+      (one) => one.module === module && noticeIds.test(String(one.data['id'])),
+    );
+    const clock = (wallMs: number): string => new Date(wallMs).toTimeString().slice(0, 8);
+    for (const takeover of takeoversOf(all.slice(told + 1), {
+      module,
+      mode,
+      node: agent.node,
+      clock,
+    })) {
+      if (Date.now() - takeover.endedWallMs < newsMs)
+        this.#ports.notice(noticeOf(takeover, module, mode));
+    }
+  }
+
+  #tellResync({ name, state, replica }: ModuleStatus): void {
+    const sinceMs = this.#aloneSince.get(name);
+    if (sinceMs === undefined || state === 'ALONE') return;
+    this.#aloneSince.delete(name);
+    if (state !== 'PRIM' || Date.now() - sinceMs < aloneMs) return;
+    const text = `${name}: the copy on ${replica?.peer ?? 'the other server'} is up to date again`;
+    this.#ports.notice({ id: `module.${name}.resynced`, severity: 'info', text, cause: null });
+  }
+}
+
+function noticeOf(
+  { kind, from, node, text: own }: Takeover,
+  module: string,
+  mode: ModuleStatus['mode'],
+): Notice {
+  // Each server of a farm knows only about its own share.
+  const text =
+    mode === 'farm' ? own.replace(`${node} took over`, 'the other servers took over the') : own;
+  const notice = (what: string, severity: Severity, cause: string | null): Notice => ({
+    ...{ id: `module.${module}.${what}`, text: `${module}: ${text}` },
+    ...{ severity, cause },
+  });
+  if (kind === 'handover') return notice('handover', 'info', null);
+  if (kind === 'restart') return notice('restarted', 'warning', null);
+  const [lost = null] = from?.split(', ') ?? [];
+  return mode === 'farm'
+    ? notice('rebalanced', 'warning', lost)
+    : notice('takeover', 'critical', lost);
+}

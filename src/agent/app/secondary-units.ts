@@ -1,0 +1,105 @@
+/**
+ * Finds services of a mirror that run on its secondary. Such a service keeps what it has read at its start. After a
+ * takeover, `systemctl start` would leave it running, and it would serve that data and save it over the current data.
+ */
+import { hostSystemd, orderUnits, showUnit, whyNoSystemd } from '../../checkers/systemctl.ts';
+import type { ModuleConfig } from '../../config/model.ts';
+import { hasEnded, type UnitState } from '../../core/checks/systemd-unit.ts';
+import { HoldfastError } from '../../errors.ts';
+import type { MirrorPorts } from '../mirror/ports.ts';
+import type { MirrorRole } from '../mirror/state.ts';
+import { primaryUnits } from './listed-units.ts';
+
+const everyMs = 5000;
+/** A service is killed if it takes longer to stop. On a secondary, it has nothing to save, and clients are waiting. */
+const stopMs = { onSecondary: 2000, otherwise: 30_000 };
+
+export class MirrorUnits {
+  readonly #config: () => ModuleConfig;
+  readonly #ports: Pick<MirrorPorts, 'alert' | 'record'>;
+  #role: MirrorRole | null = null;
+  #isAbandoned = false;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(config: () => ModuleConfig, ports: Pick<MirrorPorts, 'alert' | 'record'>) {
+    this.#config = config;
+    this.#ports = ports;
+  }
+
+  /** Raises an alert while the services do not fit this role; null ends that. `prim` is for mirrors without monitors. */
+  watch(role: MirrorRole | null): void {
+    if (role === this.#role || this.#isAbandoned) return;
+    this.#tell([]);
+    clearInterval(this.#timer);
+    this.#role = role;
+    if (role !== null) this.#timer = setInterval(() => void this.#look(), everyMs).unref();
+  }
+
+  abandon(): void {
+    this.#isAbandoned = true;
+    clearInterval(this.#timer);
+    this.#role = null;
+  }
+
+  /** Stops the services before the directories become writable. Throws HF-MIRROR-195 if one of them survives. */
+  async stop(): Promise<void> {
+    const units = running(await this.#states());
+    if (units.length === 0) return;
+    const text = `stopping ${units.join(', ')}, which was started before this server became primary`;
+    this.#ports.record('check', text, { units });
+    const limitMs = this.#role === 'second' ? stopMs.onSecondary : stopMs.otherwise;
+    if (await orderUnits(['stop'], units, hostSystemd, limitMs)) return;
+    await orderUnits(['kill', '--signal=KILL'], units, hostSystemd);
+    if (await orderUnits(['stop'], units, hostSystemd)) return;
+    throw new HoldfastError('HF-MIRROR-195', {
+      module: this.#config().name,
+      units: units.join(' '),
+    });
+  }
+
+  /** Returns the states of the services and of their workers, as far as systemd tells them. */
+  async #states(): Promise<readonly UnitState[]> {
+    const units = primaryUnits(this.#config());
+    if (units.length === 0 || whyNoSystemd(hostSystemd) !== null) return [];
+    const listed = await statesOf(units);
+    return [...listed, ...(await statesOf(listed.flatMap(({ workers }) => workers)))];
+  }
+
+  async #look(): Promise<void> {
+    const role = this.#role;
+    const states = await this.#states();
+    if (role === this.#role) this.#tell(role === 'second' ? running(states) : missing(states));
+  }
+
+  #tell(units: readonly string[]): void {
+    if (this.#role === null) return;
+    const { name } = this.#config();
+    const [id, text] =
+      this.#role === 'second'
+        ? ['running', 'runs on the secondary, where it may answer with outdated data']
+        : ['ended', 'does not run, and a mirror without an arbiter restarts nothing'];
+    const severity = this.#role === 'second' ? 'warning' : 'critical';
+    this.#ports.alert(
+      `module.${name}.${id}`,
+      units.length > 0,
+      severity,
+      `${name}: ${units.join(', ')} ${text}`,
+    );
+  }
+}
+
+async function statesOf(units: readonly string[]): Promise<readonly UnitState[]> {
+  const asked = units.map((unit) =>
+    showUnit(unit, hostSystemd, new AbortController().signal).catch(() => null),
+  );
+  return (await Promise.all(asked)).filter((state) => state !== null);
+}
+
+function running(states: readonly UnitState[]): readonly string[] {
+  return states.filter((state) => !hasEnded(state)).map(({ id }) => id);
+}
+
+function missing(states: readonly UnitState[]): readonly string[] {
+  const lasting = states.filter(({ load, isOneshot }) => load === 'loaded' && !isOneshot);
+  return lasting.filter(hasEnded).map(({ id }) => id);
+}

@@ -1,0 +1,65 @@
+/** Looks at the directories that a mirror will replicate, in a process of its own (system/subprocess.ts). */
+import { mkdir, readdir, readFile } from 'node:fs/promises';
+import { errnoOf } from '../../system/durable.ts';
+import type { Prerequisite } from '../../module/prerequisites.ts';
+
+export interface Place {
+  readonly prerequisite: Prerequisite;
+  readonly hasFiles: boolean;
+}
+
+const met = (text: string): Prerequisite => ({ state: 'met', text, command: '' });
+
+export interface DirectoriesOrder {
+  readonly dirs: readonly string[];
+  /** Creates those that are missing. */
+  readonly doIt: boolean;
+}
+
+export function lookAtDirectories({ dirs, doIt }: DirectoriesOrder): Promise<readonly Place[]> {
+  return Promise.all(dirs.map((dir) => lookAt(dir, doIt)));
+}
+
+/** Looks at a directory that will be replicated. */
+async function lookAt(dir: string, doIt: boolean): Promise<Place> {
+  const none = (prerequisite: Prerequisite): Place => ({ prerequisite, hasFiles: false });
+  const absent = await unmountedAbove(dir);
+  if (absent !== null) {
+    const text = `The file system of ${absent} is not mounted, although /etc/fstab names it.`;
+    return none({ state: 'missing', text, command: `mount ${absent}` });
+  }
+  try {
+    const own = /^(?:lost\+found|\.holdfast.*)$/;
+    const hasFiles = (await readdir(dir)).some((name) => !own.test(name));
+    return { prerequisite: met(`${dir} ${hasFiles ? 'contains files' : 'is empty'}.`), hasFiles };
+  } catch (error) {
+    if (errnoOf(error) !== 'ENOENT') {
+      const text = `${dir} cannot be used as a directory (${errnoOf(error)}).`;
+      return none({ state: 'missing', text, command: `ls -ld ${dir}` });
+    }
+  }
+  if (!doIt) {
+    const text = `${dir} does not exist. Holdfast creates it when the module is installed.`;
+    return none({ state: 'automatic', text, command: '' });
+  }
+  try {
+    await mkdir(dir, { recursive: true, mode: 0o755 });
+    return none(met(`${dir} was created.`));
+  } catch (error) {
+    const text = `${dir} does not exist, and cannot be created (${errnoOf(error)}).`;
+    return none({ state: 'missing', text, command: `mkdir -p ${dir}` });
+  }
+}
+
+/** Returns the mount point above a directory at which a file system of /etc/fstab is missing, or null. */
+async function unmountedAbove(dir: string): Promise<string | null> {
+  const pointsIn = async (file: string): Promise<readonly string[]> => {
+    const text = await readFile(file, 'utf8').catch(() => '');
+    const lines = text.split('\n').filter((line) => !line.trimStart().startsWith('#'));
+    return lines.map((line) => line.trim().split(/\s+/)[1] ?? '');
+  };
+  const mounted = await pointsIn('/proc/self/mounts');
+  const wanted = (await pointsIn('/etc/fstab')).filter((point) => point.length > 1);
+  const isAbove = (point: string): boolean => dir === point || dir.startsWith(`${point}/`);
+  return wanted.find((point) => isAbove(point) && !mounted.includes(point)) ?? null;
+}

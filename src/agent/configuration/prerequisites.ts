@@ -1,0 +1,108 @@
+/**
+ * Finds out what a module needs on this server before its first start, so that people are told in advance rather than
+ * by a script that fails. What is special about an application is known to its module, in bin/prerequisites.
+ */
+import { join } from 'node:path';
+import { aside } from '../../system/subprocess.ts';
+import { vipsOf } from '../../config/conflicts.ts';
+import type { ModuleConfig } from '../../config/model.ts';
+import { nearest } from '../../config/reach.ts';
+import { scriptEnvironment } from '../../module/environment.ts';
+import { moduleDirs } from '../../module/name.ts';
+import { readUserconfig } from '../../module/package.ts';
+import { type Finding, type Prerequisite, runPrerequisites } from '../../module/prerequisites.ts';
+import { templateFolder } from '../../module/templates.ts';
+import type { Configured, Entry } from './active-config.ts';
+import type { Draft, Prepared } from '../../contract/configuration.ts';
+import type { lookAtDirectories, Place } from './directories.ts';
+import type { NodeParts } from '../node-parts.ts';
+
+export interface PrerequisitePorts extends Pick<NodeParts, 'paths' | 'name' | 'fabric'> {
+  readonly modules: ReadonlyMap<string, Entry>;
+  readonly configured: Pick<Configured, 'parse'>;
+}
+
+/** How long another machine may take to answer for an address. */
+const probeMs = 1000;
+/** How long the disk of a replicated directory may take to answer. */
+const diskMs = 20_000;
+
+/**
+ * Checks the prerequisites of a module, which need not be installed. With `doIt`, creates missing directories.
+ * Finds nothing if the configuration has errors.
+ */
+export async function findPrerequisites(
+  ports: PrerequisitePorts,
+  module: string,
+  draft: Draft,
+  doIt: boolean,
+): Promise<Prepared> {
+  const { paths } = ports;
+  const xml = draft.xml ?? (await readUserconfig(paths, module));
+  const { config } = ports.configured.parse(module, xml);
+  if (config === null) return { prerequisites: [], shared: [], hasFiles: false };
+  const dirs = config.rfs?.directories.map(({ dir }) => dir) ?? [];
+  const places = await lookAt(dirs, doIt);
+  const [addresses, own] = await Promise.all([
+    takenAddresses(ports, module, config),
+    ownFindings(ports, module, config, draft),
+  ]);
+  return {
+    prerequisites: [...places.map(({ prerequisite }) => prerequisite), ...addresses, ...own.found],
+    shared: own.shared,
+    hasFiles: places.some(({ hasFiles }) => hasFiles),
+  };
+}
+
+const met = (text: string): Prerequisite => ({ state: 'met', text, command: '' });
+
+/** Looks at the directories that will be replicated. Their disk may not respond. */
+async function lookAt(dirs: readonly string[], doIt: boolean): Promise<readonly Place[]> {
+  if (dirs.length === 0) return [];
+  try {
+    return await aside<typeof lookAtDirectories>('directories', { dirs, doIt }, diskMs);
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
+    const text = `${dirs.join(', ')} cannot be examined: ${reason}.`;
+    return [{ prerequisite: { state: 'missing', text, command: '' }, hasFiles: false }];
+  }
+}
+
+/** Asks the network who has the virtual IPs, except those that this module already uses. */
+async function takenAddresses(
+  { fabric, modules }: PrerequisitePorts,
+  module: string,
+  config: ModuleConfig,
+): Promise<readonly Prerequisite[]> {
+  const present = modules.get(module)?.hosted?.config;
+  const known = present === undefined ? [] : vipsOf(present, null).map(({ addr }) => addr);
+  const wanted = vipsOf(config, null).filter(({ addr }) => !known.includes(addr));
+  const answers = wanted.map(async ({ addr }): Promise<readonly Prerequisite[]> => {
+    const near = nearest(fabric.link.addresses(), addr);
+    // The review reports an address that is in no network of this server, or belongs to it.
+    if (near === null || near.addr === addr) return [];
+    const mac = await fabric.link.probe(near.device, addr, probeMs).catch(() => null);
+    if (mac === null) return [met(`No machine answers for ${addr}.`)];
+    const text = `${addr} belongs to another machine, with the MAC address ${mac}. Choose a free address.`;
+    return [{ state: 'missing', text, command: '' }];
+  });
+  return (await Promise.all(answers)).flat();
+}
+
+/** Runs bin/prerequisites of the ready-made or the installed module, if there is one. */
+async function ownFindings(
+  { paths, name: node, modules }: PrerequisitePorts,
+  module: string,
+  config: ModuleConfig,
+  { template }: Draft,
+): Promise<Finding> {
+  const installed = moduleDirs(paths, module);
+  if (template === null && !modules.has(module)) return { found: [], shared: [] };
+  const root = template === null ? installed.root : templateFolder(template);
+  const vars = config.user?.vars ?? {};
+  return runPrerequisites(join(root, 'bin'), {
+    ...scriptEnvironment(paths, { name: module, node, vars }, 'STOP'),
+    SAFEUSERBIN: join(root, 'bin'),
+    SAFEUSERCONF: join(root, 'conf'),
+  });
+}

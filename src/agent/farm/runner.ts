@@ -1,0 +1,496 @@
+/**
+ * The farm side of one module. It passes everything that the node observes to core/farm, and performs the
+ * effects in order on the filter, the heartbeats and the peer channel.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { ModuleConfig } from '../../config/model.ts';
+import { isEmpty } from '../../core/farm/bits.ts';
+import { type BalancingRule, canStandIn } from '../../core/farm/balancing.ts';
+import type {
+  CompiledTable,
+  FarmEffect,
+  FarmEvent,
+  FarmTiming,
+  Message,
+  Snapshot,
+} from '../../core/farm/types.ts';
+import { bitmapBytes, nobody, tableFlag } from '../../core/farm/types.ts';
+import { homesOf } from '../../core/farm/next-view.ts';
+import { silentTables } from '../../core/farm/filter-table.ts';
+import { snapshotOf, speakerOf } from '../../core/farm/member.ts';
+import { farmDeadline, farmInit, farmStep, type FarmState } from '../../core/farm/machine.ts';
+import { HoldfastError } from '../../errors.ts';
+import { resetAddrsOf, resetClients, type ResetPorts } from '../connections/reset.ts';
+import type { DevicePart, FarmDevice, PartRule, PartVip } from '../network/device.ts';
+import type { DrainResult, EventRecord, FarmStatus } from '../../contract/agent.ts';
+import { FarmAnnouncing } from './announcements.ts';
+import { type BalancingPorts, FarmBalancing } from './balancing.ts';
+import { FarmNews } from './view-events.ts';
+import { balancingOf, groupsOf, partRules, partVips } from './filter-rules.ts';
+import { type ClusterTimes, retimed } from './timing.ts';
+import { linkless } from '../network/interfaces.ts';
+import { Patience } from '../state-waiter.ts';
+
+/** What a farm needs from its node. */
+export interface FarmPorts extends BalancingPorts, Pick<ResetPorts, 'link'> {
+  readonly me: number;
+  readonly nowMs: () => number;
+  /** One device for each `<interface>` of the configuration, in its order. */
+  readonly devices: readonly FarmDevice[];
+  readonly leaseSlot: number;
+  /** Sets this module's part of the heartbeats and whether its lease is renewed. */
+  readonly announce: (effect: Extract<FarmEffect, { kind: 'announce' }>) => void;
+  readonly send: (to: number, message: Message) => void;
+  readonly record: (
+    kind: EventRecord['kind'],
+    text: string,
+    data: Readonly<Record<string, unknown>>,
+  ) => void;
+  readonly persist: (snapshot: Snapshot) => void;
+  /** Called when tables or members may have changed. */
+  readonly changed: () => void;
+}
+
+/** What one interface carries. The tables belong to the module as a whole. */
+interface Place {
+  readonly device: FarmDevice;
+  readonly vips: readonly PartVip[];
+  readonly rules: readonly PartRule[];
+}
+
+/** How often a node counts its old connections while it keeps buckets for them. */
+const socketScanMs = 1000;
+
+/** An event without its time, which the farm adds. */
+type Untimed<E> = E extends FarmEvent ? Omit<E, 'nowMs'> : never;
+
+/** What operators have ordered for this server. It applies until they stop the module. */
+export type Orders = Pick<Snapshot, 'draining' | 'powers'>;
+
+export const ordersOf = ({ draining, powers }: Orders): Orders => ({ draining, powers });
+
+/**
+ * Why a farm must not accept clients here: the other servers take this one for dead, no client can
+ * reach it, or another server has different rules.
+ */
+export type FarmBar = 'stranded' | 'link' | 'rules';
+
+export class Farm {
+  readonly rules: readonly BalancingRule[];
+  readonly #config: ModuleConfig;
+  readonly #ports: FarmPorts;
+  readonly #places: readonly Place[];
+  readonly #announcing: FarmAnnouncing;
+  readonly #news: FarmNews;
+  readonly #balancing: FarmBalancing;
+  readonly #queue: FarmEvent[] = [];
+  #state: FarmState;
+  #tables: readonly CompiledTable[];
+  #timer: NodeJS.Timeout | null = null;
+  #scan: NodeJS.Timeout | null = null;
+  #scanning = false;
+  #scanAgain = false;
+  #running = false;
+  #serving = false;
+  #kept: Snapshot | null = null;
+  #busy = false;
+  #abandoned = false;
+  /**
+   * Whether the application and the operator want the farm to accept clients, and what prevents it.
+   */
+  #isReady = false;
+  readonly #bars = new Set<FarmBar>();
+  readonly #patience: Patience;
+
+  constructor(
+    config: ModuleConfig,
+    nodes: readonly number[],
+    timing: FarmTiming,
+    ports: FarmPorts,
+  ) {
+    this.#config = config;
+    this.#ports = ports;
+    this.#patience = new Patience(ports.nowMs);
+    this.#news = new FarmNews(ports.nodeName);
+    this.rules = balancingOf(groupsOf(config));
+    this.#balancing = new FarmBalancing(config.name, this.rules, ports);
+    this.#places = ports.devices.map((device, index) => {
+      const vips = partVips(config, index);
+      return { device, vips, rules: partRules(config, vips) };
+    });
+    this.#announcing = new FarmAnnouncing(config.vip?.interfaces ?? [], {
+      isUp: (place) => ports.devices[place]?.isUp() ?? false,
+      announce: (place) => ports.devices[place]?.announce(config.name),
+      isSpeaker: () => this.#view !== null && speakerOf(this.#view) === ports.me,
+      record: (text) => ports.record('refusal', text, {}),
+    });
+    this.#tables = silentTables(groupsOf(config).length);
+    this.#state = farmInit({
+      me: ports.me,
+      nodes,
+      timing,
+      groups: groupsOf(config).map((group) => ({ name: group.name, powers: group.powers })),
+      sessions: config.udpSessions,
+    });
+    // Otherwise, clients would wait for this calculation when this node replaces a leader.
+    homesOf(this.#state.config);
+  }
+
+  /** Follows a change of the times after which the heartbeats suspect a server. */
+  retime(times: ClusterTimes): void {
+    const { config } = this.#state;
+    const timing = retimed(config.timing, times);
+    // With another configuration, the core calculates its home tables again, which delays a failover.
+    if (isDeepStrictEqual(timing, config.timing)) return;
+    this.#state = { ...this.#state, config: { ...config, timing } };
+  }
+
+  /**
+   * Bars the farm or ends that. While it is barred, this node accepts no clients, as if its
+   * application did not answer.
+   */
+  bar(why: FarmBar, on: boolean): void {
+    if (this.#bars.has(why) === on) return;
+    if (on) this.#bars.add(why);
+    else this.#bars.delete(why);
+    if (!this.#running) return;
+    this.dispatch({ kind: 'ready', on: this.#isReady });
+    void this.scanSockets();
+  }
+
+  /** Bars the farm, or ends that, according to the rules that the other servers have reported. */
+  compareRules(): void {
+    if (!this.#abandoned) this.bar('rules', this.#balancing.judge(this.#state));
+  }
+
+  /** Returns the reasons outside its application for which this server answers no clients. */
+  why(): readonly string[] {
+    const module = this.#config.name;
+    const devices = this.#bars.has('link') ? this.links().down.join(', ') : '';
+    const isLeftOut = this.#state.role === 'excluded' || this.#bars.has('stranded');
+    return [
+      devices === '' ? null : new HoldfastError('HF-AGENT-028', { module, devices }),
+      this.#balancing.error,
+      isLeftOut ? new HoldfastError('HF-AGENT-031', { module }) : null,
+    ].flatMap((error) => error?.message ?? []);
+  }
+
+  /** Returns the device of each watched interface that has no link, and whether no device at all has one. */
+  links(): { readonly down: readonly string[]; readonly isCut: boolean } {
+    const { devices } = this.#ports;
+    const isCut = devices.length > 0 && !devices.some((device) => device.isUp());
+    return {
+      down: isCut ? devices.map(({ name }) => name) : linkless(this.#config, devices),
+      isCut,
+    };
+  }
+
+  /** Returns true if those of the other servers that `isFit` accepts could serve all clients of this one. */
+  hasStandIn(isFit: (node: number) => boolean): boolean {
+    return canStandIn(this.#state, this.#state.others.filter(isFit));
+  }
+
+  /**
+   * Handles an event. Its effects are performed before this returns, unless it is called from
+   * within an effect.
+   */
+  dispatch(event: Untimed<FarmEvent>): void {
+    if (this.#abandoned) return;
+    this.#queue.push({ ...this.#gated(event), nowMs: this.#ports.nowMs() } as FarmEvent);
+    if (this.#busy) return;
+    this.#busy = true;
+    try {
+      for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
+        if (next.kind === 'start') this.#onStart(next.adopt);
+        if (next.kind === 'stop') this.#setRunning(false);
+        const [state, effects] = farmStep(this.#state, next);
+        this.#state = state;
+        for (const effect of effects) this.#perform(effect);
+        // An order may leave the view unchanged, but must still survive this agent.
+        const isOrder = next.kind === 'drain' || next.kind === 'power';
+        if (isOrder) this.#keep({ ...(this.#kept ?? snapshotOf(state)), ...ordersOf(state) });
+      }
+    } finally {
+      this.#busy = false;
+    }
+    this.compareRules();
+    this.#arm();
+    this.#ports.changed();
+    this.#patience.changed();
+  }
+
+  #keep(snapshot: Snapshot): void {
+    this.#kept = snapshot;
+    this.#ports.persist(snapshot);
+  }
+
+  get #view(): Snapshot['view'] {
+    return this.#kept?.view ?? null;
+  }
+
+  #onStart(adopt: Snapshot | null): void {
+    if (!this.#running) this.#news.resume(adopt?.view?.members ?? 0n);
+    this.#setRunning(true);
+  }
+
+  #setRunning(on: boolean): void {
+    this.#running = on;
+    if (on) this.#announcing.begin();
+    else this.#announcing.stop();
+  }
+
+  #gated(event: Untimed<FarmEvent>): Untimed<FarmEvent> {
+    if (event.kind === 'ready') {
+      this.#isReady = event.on;
+      return { ...event, on: event.on && this.#bars.size === 0 };
+    }
+    if (event.kind !== 'start') return event;
+    this.#isReady = event.ready;
+    return { ...event, ready: event.ready && this.#bars.size === 0 };
+  }
+
+  /** Applies the orders that operators gave before the module was stopped for a restart. */
+  obey({ draining, powers }: Orders): void {
+    if (draining) this.dispatch({ kind: 'drain', on: true });
+    for (const [group, power] of powers.entries()) {
+      if (power !== null) this.dispatch({ kind: 'power', group, power });
+    }
+  }
+
+  /** Resets the connections that the application has left. Never rejects. */
+  async resetClients(): Promise<void> {
+    const record: ResetPorts['record'] = (...what) => this.#ports.record('peer', ...what);
+    await resetClients(resetAddrsOf(this.#config), { link: this.#ports.link, record });
+  }
+
+  /** Removes the virtual IPs and the rules. Returns the devices that have no module left. */
+  remove(): readonly FarmDevice[] {
+    this.abandon();
+    return this.#places
+      .filter((place) => place.device.removePart(this.#config.name))
+      .map((place) => place.device);
+  }
+
+  /** Ends the timers and leaves everything in the kernel for the next agent. */
+  abandon(): void {
+    if (this.#timer !== null) clearTimeout(this.#timer);
+    if (this.#scan !== null) clearInterval(this.#scan);
+    this.#timer = null;
+    this.#scan = null;
+    this.#announcing.stop();
+    this.#balancing.stop();
+    this.#abandoned = true;
+  }
+
+  get running(): boolean {
+    return this.#running;
+  }
+
+  /**
+   * Returns the number of buckets that this node owns in all groups. If it is 0, the node accepts
+   * no new clients.
+   */
+  owned(): number {
+    return this.#tables.reduce((sum, table) => sum + countFlag(table.flags, tableFlag.own), 0);
+  }
+
+  /**
+   * Returns the number of buckets that this node keeps only because it still has connections from
+   * them.
+   */
+  holding(): number {
+    return this.#tables.reduce((sum, table) => sum + countFlag(table.flags, tableFlag.hold), 0);
+  }
+
+  /**
+   * Waits until this node neither owns nor holds any buckets, has stopped, is no longer being
+   * drained, or the time is over.
+   */
+  async drained(untilMs: number): Promise<DrainResult> {
+    const left = (): number => (this.#running ? this.owned() + this.holding() : 0);
+    const isOver = (): boolean => left() === 0 || !this.#state.draining;
+    await this.#patience.until(() => isOver() || this.#patience.isLate(untilMs), untilMs);
+    if (left() === 0) return { outcome: 'drained', left: 0 };
+    return { outcome: this.#state.draining ? 'timeout' : 'undone', left: left() };
+  }
+
+  get devices(): readonly FarmDevice[] {
+    return this.#ports.devices;
+  }
+
+  status(): FarmStatus {
+    const info = this.#ports.devices[0]?.info() ?? null;
+    const view = this.#view;
+    const members = view === null ? [] : maskNodes(view.members);
+    return {
+      viewEpoch: view?.epoch ?? 0,
+      leader: view === null || view.leader === nobody ? null : this.#ports.nodeName(view.leader),
+      members: members.map((node) => this.#ports.nodeName(node)),
+      // The lease is already held before the application answers. The virtual IP opens only after
+      // that.
+      serving: this.#serving && this.#isReady && this.#bars.size === 0,
+      draining: this.#state.draining,
+      groups: groupsOf(this.#config).map((group, index) => ({
+        name: group.name,
+        buckets: countFlag(this.#tables[index]?.flags ?? new Uint8Array(), tableFlag.own),
+        power: view?.powers[index]?.[this.#ports.me] ?? group.powers[this.#ports.me] ?? 0,
+        holding: countFlag(this.#tables[index]?.flags ?? new Uint8Array(), tableFlag.hold),
+      })),
+      vips: this.#places.flatMap((place) => place.vips.map((vip) => vip.addr)),
+      hook: info?.hook ?? null,
+      device: info?.device ?? null,
+      hookReasons: info?.reasons ?? [],
+    };
+  }
+
+  #perform(effect: FarmEffect): void {
+    switch (effect.kind) {
+      case 'install':
+        this.#install(effect.tables);
+        this.#queue.push({
+          kind: 'installed',
+          nowMs: this.#ports.nowMs(),
+          install: effect.install,
+        });
+        this.#watchSockets();
+        return;
+      case 'announce':
+        this.#serving = effect.serving;
+        this.#ports.announce(effect);
+        return;
+      case 'send':
+        this.#ports.send(effect.to, effect.message);
+        return;
+      case 'record':
+        this.#ports.record(effect.record, effect.text, this.#news.told(effect.data));
+        return;
+      case 'gratuitous':
+        this.#announcing.tell();
+        return;
+      case 'count':
+        void this.scanSockets();
+        return;
+      case 'persist':
+        this.#keep(effect.snapshot);
+        return;
+    }
+  }
+
+  #install(tables: readonly CompiledTable[]): void {
+    const before = this.owned();
+    this.#tables = tables;
+    for (const place of this.#places) place.device.setPart(this.#config.name, this.#part(place));
+    const isComplete = tables.every(({ owner }) => !owner.includes(nobody));
+    const tookOver = this.#news.tookOver(this.owned() - before, isComplete);
+    if (tookOver.length === 0) return;
+    const text = `answers the clients of ${tookOver.join(', ')}`;
+    this.#ports.record('view', text, { tookOver });
+  }
+
+  #part(place: Place): DevicePart {
+    return {
+      vips: place.vips,
+      rules: place.rules,
+      tables: this.#tables,
+      leaseSlot: this.#ports.leaseSlot,
+    };
+  }
+
+  #arm(): void {
+    if (this.#timer !== null) clearTimeout(this.#timer);
+    this.#timer = null;
+    const at = farmDeadline(this.#state);
+    if (at === null) return;
+    const delayMs = Math.max(0, Math.ceil(at - this.#ports.nowMs()));
+    this.#timer = setTimeout(() => this.dispatch({ kind: 'tick' }), delayMs);
+  }
+
+  /** Returns true if this node may still have connections in buckets that it no longer owns. */
+  isHolding(): boolean {
+    return this.#tables.some((table) => countFlag(table.flags, tableFlag.hold) > 0);
+  }
+
+  /** Returns true if this node has answered a client's SYN and is still waiting for its ACK. */
+  async hasHalfOpen(): Promise<boolean> {
+    const maps = await Promise.all(
+      this.#places.map(({ device }) => device.socketBuckets(this.#config.name, 'halfOpen')),
+    );
+    return !isEmpty(maps.flat());
+  }
+
+  /** Counts connections regularly, but only while there are buckets that are merely held. */
+  #watchSockets(): void {
+    if (this.isHolding() === (this.#scan !== null)) return;
+    if (this.#scan !== null) {
+      clearInterval(this.#scan);
+      this.#scan = null;
+      return;
+    }
+    this.#scan = setInterval(() => void this.scanSockets(), socketScanMs);
+  }
+
+  /**
+   * Tells the device about this module before the farm starts, so that its connections can be
+   * counted in advance. The device is still collecting parts at that time, so packets are not
+   * affected.
+   */
+  prepare(): void {
+    for (const place of this.#places) place.device.setPart(this.#config.name, this.#part(place));
+  }
+
+  /** Reports to the core in which buckets this node has connections. */
+  async scanSockets(): Promise<void> {
+    if (this.#scanning) {
+      // The count that is under way began too early to include the current state.
+      this.#scanAgain = true;
+      return;
+    }
+    this.#scanning = true;
+    const beganMs = this.#ports.nowMs();
+    try {
+      const maps = await Promise.all(
+        this.#places.map(({ device }) => device.socketBuckets(this.#config.name)),
+      );
+      // Without a link, no packets of these connections arrive, so the other servers need not wait
+      // for them.
+      const reached = this.#bars.has('link') ? [] : maps;
+      const groups = this.#tables.map((_table, group) =>
+        unionOf(reached.map((perDevice) => perDevice[group])),
+      );
+      this.dispatch({ kind: 'sockets', beganMs, groups });
+    } catch (error) {
+      // Without a count, the node keeps holding its buckets, which is safe. It is counted again
+      // later.
+      this.#ports.record('alert', `connections of ${this.#config.name} could not be counted`, {
+        reason: error instanceof Error ? error.message : String(error),
+      });
+    } finally {
+      this.#scanning = false;
+    }
+    if (!this.#scanAgain) return;
+    this.#scanAgain = false;
+    await this.scanSockets();
+  }
+}
+
+function countFlag(flags: Uint8Array, bit: number): number {
+  let count = 0;
+  for (const flag of flags) if ((flag & bit) !== 0) count++;
+  return count;
+}
+
+function maskNodes(mask: bigint): readonly number[] {
+  const nodes: number[] = [];
+  for (let node = 0; mask >> BigInt(node) !== 0n; node++) {
+    if (((mask >> BigInt(node)) & 1n) === 1n) nodes.push(node);
+  }
+  return nodes;
+}
+
+/** Returns the bits that are set in any of the maps. */
+function unionOf(maps: readonly (Uint8Array | undefined)[]): Uint8Array {
+  const union = new Uint8Array(bitmapBytes);
+  for (const map of maps)
+    map?.forEach((bits, index) => (union[index] = (union[index] ?? 0) | bits));
+  return union;
+}

@@ -1,0 +1,129 @@
+/**
+ * Warns about a firewall that keeps strays from the kernel (firewall.ts). After a server has died, its clients
+ * would then hang instead of reconnecting at once. The alert shows the rule that lets the packets in.
+ */
+import { readFile } from 'node:fs/promises';
+import { isIPv4 } from 'node:net';
+import { hasArbiter } from '../../config/heart.ts';
+import type { ClusterConfig, ModuleConfig } from '../../config/model.ts';
+import { HoldfastError } from '../../errors.ts';
+import { execute } from '../../system/spawn.ts';
+import type { Alerts } from '../alerts/active-alerts.ts';
+import { isDropped, type Stray } from './firewall.ts';
+import { readIptables } from './iptables.ts';
+import { readNft } from './nftables.ts';
+
+const looseFile = '/proc/sys/net/netfilter/nf_conntrack_tcp_loose';
+
+/** The current rules of the firewall; empty if there are none of that kind. */
+export interface Rulesets {
+  readonly nft: string;
+  readonly iptables: string;
+  readonly ip6tables: string;
+  /**
+   * The setting nf_conntrack_tcp_loose. With it, a packet from the middle of an unknown connection
+   * is `new`, otherwise `invalid`.
+   */
+  readonly isLoose: boolean;
+}
+
+/** A virtual IP with the TCP ports of its rules. An empty list means all ports. */
+export interface Service {
+  readonly addr: string;
+  readonly ports: readonly (readonly [low: number, high: number])[];
+}
+
+export function servicesOf({ vip }: Pick<ModuleConfig, 'vip'>): readonly Service[] {
+  const rules = vip?.groups.flatMap((group) => group.rules).filter(({ proto }) => proto === 'tcp');
+  const addrs = vip?.interfaces.flatMap((iface) => iface.virtualInterface?.addrs ?? []) ?? [];
+  return addrs.flatMap(({ addr }) => {
+    const own = rules?.filter(({ virtualAddr }) => (virtualAddr ?? addr) === addr) ?? [];
+    const ports = own.map(({ portLow, portHigh }) => [portLow, portHigh] as const);
+    // A farm answers only on ports with a rule. A mirror has no rules, and answers on all ports.
+    if (ports.length === 0 && (vip?.groups.length ?? 0) > 0) return [];
+    return [{ addr, ports: ports.some(([low]) => low === 0) ? [] : ports }];
+  });
+}
+
+/**
+ * Returns the commands that let in the strays of these services, or an empty list if they already
+ * get in.
+ */
+export function missingRules(services: readonly Service[], rulesets: Rulesets): readonly string[] {
+  return [...new Set(services.flatMap((service) => missingFor(service, rulesets)))];
+}
+
+function missingFor({ addr, ports }: Service, rulesets: Rulesets): readonly string[] {
+  const family = isIPv4(addr) ? 4 : 6;
+  const state = rulesets.isLoose ? 'new' : 'invalid';
+  const tries = ports.length === 0 ? [null] : ports.map(([low]) => low);
+  return tries.flatMap((port, at) => {
+    const stray: Stray = { addr, family, port, state };
+    const range = ports[at]?.[0] === ports[at]?.[1] ? [ports[at]?.[0]] : (ports[at] ?? []);
+    const found: string[] = [];
+    for (const { table, chains, bases } of readNft(rulesets.nft || '{}', stray)) {
+      for (const base of bases.filter((name) => isDropped(chains, name))) {
+        const to = port === null ? '' : ` tcp dport ${range.join('-')}`;
+        const ip = family === 4 ? 'ip' : 'ip6';
+        const only = 'tcp flags & (syn | ack) == ack accept';
+        found.push(`nft 'insert rule ${table} ${base} ${ip} daddr ${addr}${to} ${only}'`);
+      }
+    }
+    const tool = family === 4 ? 'iptables' : 'ip6tables';
+    if (isDropped(readIptables(rulesets[tool], stray), 'INPUT')) {
+      const to = port === null ? '' : ` --dport ${range.join(':')}`;
+      found.push(`${tool} -I INPUT -d ${addr} -p tcp${to} --tcp-flags SYN,ACK ACK -j ACCEPT`);
+    }
+    return found;
+  });
+}
+
+export async function readRulesets(): Promise<Rulesets> {
+  const [nft, iptables, ip6tables, loose] = await Promise.all([
+    // Leaves out the members of sets, because a list of blocked addresses may have a million.
+    output('nft', ['-j', '-t', 'list', 'ruleset']),
+    output('iptables-save', []),
+    output('ip6tables-save', []),
+    readFile(looseFile, 'utf8').catch(() => '1'),
+  ]);
+  return { nft, iptables, ip6tables, isLoose: loose.trim() !== '0' };
+}
+
+/**
+ * Returns an empty text if the program is missing or fails, because there is nothing to warn about
+ * then.
+ */
+async function output(program: string, args: readonly string[]): Promise<string> {
+  const options = { timeout: 10_000, maxBuffer: 64 << 20 };
+  const { error, stdout } = await execute(program, args, options);
+  return error === null ? stdout : '';
+}
+
+/**
+ * Checks whether the firewall blocks strays of the modules that are running. Sets or clears an
+ * alert for each module.
+ */
+export async function checkFirewall(
+  modules: Iterable<
+    readonly [string, { readonly config: ModuleConfig; readonly stopped: boolean }]
+  >,
+  cluster: ClusterConfig,
+  alerts: Pick<Alerts, 'set'>,
+  read: () => Promise<Rulesets> = readRulesets,
+): Promise<void> {
+  // The operator manages the address of a manual mirror, whatever its <vip> says.
+  const isOurs = ({ service }: ModuleConfig): boolean =>
+    service.mode !== 'mirror' || hasArbiter(cluster);
+  const all = [...modules].map(([name, { config, stopped }]) => ({
+    id: `module.${name}.firewall`,
+    services: !stopped && isOurs(config) ? servicesOf(config) : [],
+  }));
+  const rulesets = all.some(({ services }) => services.length > 0) ? await read() : null;
+  for (const { id, services } of all) {
+    const missing = rulesets === null ? [] : missingRules(services, rulesets);
+    const rules = missing.map((rule) => `\`${rule}\``).join(', ');
+    const text =
+      missing.length === 0 ? '' : new HoldfastError('HF-AGENT-025', { rules }).line('warning');
+    alerts.set(id, missing.length > 0, 'warning', text);
+  }
+}

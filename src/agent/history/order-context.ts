@@ -1,0 +1,46 @@
+/**
+ * Remembers who gave the order that is being carried out, so that the records which it writes can name that person
+ * without passing the name through every function.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import type { EventRecord } from '../../contract/agent.ts';
+
+/** Who gave an order. Both are empty if they are unknown. */
+export interface Orderer {
+  readonly person: string;
+  /** The address of the person's browser; empty for the command line. */
+  readonly from: string;
+}
+
+/** `by` becomes null when the order is done, because its timers and scripts may live on. */
+const orders = new AsyncLocalStorage<{ by: Orderer | null }>();
+
+/** Carries out an order. What happens after its end is nobody's order, even if it was the cause. */
+export async function inOrderOf<T>(by: Orderer, work: () => T | Promise<T>): Promise<T> {
+  const order: { by: Orderer | null } = { by };
+  try {
+    return await orders.run(order, work);
+  } finally {
+    order.by = null;
+  }
+}
+
+/** Does something that the agent decides itself, even if an order happens to be the cause. */
+export function unordered<T>(work: () => T): T {
+  return orders.run({ by: null }, work);
+}
+
+/** Returns who gave the order that is being carried out, or null if there is none. */
+export function orderer(): Orderer | null {
+  return orders.getStore()?.by ?? null;
+}
+
+/** Adds `by` and `from` to the data of a record, if it reports what somebody ordered. */
+export function withOrderer(
+  kind: EventRecord['kind'],
+  data: EventRecord['data'],
+): EventRecord['data'] {
+  const by = kind === 'command' || kind === 'config' ? orderer() : null;
+  if (by === null || by.person === '') return data;
+  return { ...data, by: by.person, ...(by.from === '' ? {} : { from: by.from }) };
+}

@@ -1,0 +1,492 @@
+/**
+ * One automatic mirror on this server. core/mirror decides; this file reports events to it, and performs its
+ * effects on the scripts, the replication engine, the virtual IP, the heartbeats and the register. "What the
+ * host owes" in docs/internals/mirror-core.md lists its obligations.
+ */
+import { randomInt } from 'node:crypto';
+import type { ModuleConfig } from '../../../config/model.ts';
+import { mayNamePeer } from '../../../core/mirror/arbiter.ts';
+import { checkedMirror } from '../../../core/mirror/check-state.ts';
+import type { MirrorDriver } from '../../../core/mirror/driver.ts';
+import {
+  type Message,
+  mirrorInit,
+  type MirrorState,
+  type MirrorVerb,
+  mirrorWhy,
+  shownOf,
+} from '../../../core/mirror/machine.ts';
+import { momentOf } from '../../../core/mirror/status.ts';
+import { runsMax } from '../../../core/mirror/writer.ts';
+import { HoldfastError } from '../../../errors.ts';
+import type { ModuleStatus, ModuleVerb, SecondWay, VerifyStatus } from '../../../contract/agent.ts';
+import { Followers } from '../hooks/hooks.ts';
+import { checkStopped, type Hosted } from '../../hosted-module.ts';
+import type { MirrorRecord } from '../state.ts';
+import { askRegister, type Question } from './arbiter-query.ts';
+import { ModuleChecks } from '../../app/checks.ts';
+import { AutomaticData } from './directory-check.ts';
+import { AutomaticEngine } from './engine.ts';
+import { LinkWatch } from './link-watch.ts';
+import { automaticLoop } from './loop.ts';
+import { PeerGate, type PeerNews } from './peer-heartbeats.ts';
+import { type AutomaticPorts, coreConfig, type MirrorAddress, stopNeededFor } from './ports.ts';
+import { Patience } from '../../state-waiter.ts';
+import { ModuleScripts } from '../../app/scripts.ts';
+import {
+  announced,
+  followRole,
+  followsPrimary,
+  refusalOf,
+  rests,
+  say,
+  statusOf,
+  summaryOf,
+  tellAlerts,
+} from './status.ts';
+import { type AutomaticMemory, type AutomaticRecord, MemoryFile } from './state.ts';
+import { arbiterFault, untilArbiterIsAsked, untilSwapped } from './swap.ts';
+import { hasGoneSilent, ReadyWatch } from '../../app/health-watch.ts';
+import { patientGate } from '../../app/systemctl-gate.ts';
+import { keepForNext } from '../../state/runtime.ts';
+
+/** A start command returns after this time at the latest, as it does for a farm. */
+const answerMs = 60_000;
+/** The core's message begins like this if it refuses an order. */
+const refused = 'not carrying out';
+
+/** What an automatic mirror consists of, apart from what its node provides. */
+export interface AutomaticParts {
+  readonly config: ModuleConfig;
+  readonly peer: number;
+  readonly record: AutomaticRecord;
+  /** Epochs of the replication engine, for when this becomes a manual mirror again. */
+  readonly epochs: MirrorRecord;
+}
+
+export class AutomaticMirror implements Hosted {
+  readonly name: string;
+  readonly farm = null;
+  readonly pair = this;
+  readonly #ports: AutomaticPorts;
+  readonly #peer: number;
+  readonly #record: AutomaticRecord;
+  readonly #runtime: MemoryFile;
+  readonly #engine: AutomaticEngine;
+  readonly #scripts: ModuleScripts;
+  readonly #followers: Followers;
+  readonly #gate: PeerGate;
+  readonly #loop: MirrorDriver;
+  readonly #data: AutomaticData;
+  readonly #checks: ModuleChecks;
+  readonly #links: LinkWatch;
+  readonly #patience: Patience;
+  #config: ModuleConfig;
+  /** The state that a previous agent left, until it is taken over. */
+  #former: AutomaticMemory | null = null;
+  #vip: MirrorAddress | null = null;
+  readonly #ready: ReadyWatch;
+  #abandoned = false;
+  /** Number of stop orders so far. */
+  #stops = 0;
+  /** Number of start orders whose data is still being checked. */
+  #begins = 0;
+
+  private constructor({ config, peer, record, epochs }: AutomaticParts, ports: AutomaticPorts) {
+    this.name = config.name;
+    this.#config = config;
+    this.#peer = peer;
+    this.#ports = ports;
+    this.#record = record;
+    const { mirror } = ports;
+    this.#patience = new Patience(mirror.nowMs);
+    this.#runtime = new MemoryFile(mirror.paths.run, config.name);
+    const current = (): ModuleConfig => this.#config;
+    this.#engine = new AutomaticEngine(current, epochs, mirror, peer, {
+      news: (event) => this.#loop.take(event),
+      changed: () => {
+        const { phase } = this.#loop.state;
+        this.#engine.mirror.checkAlerts(phase === 'prim' || phase === 'second');
+        this.#changed();
+      },
+      mayWait: () => followsPrimary(this.#loop.state),
+    });
+    this.#scripts = new ModuleScripts(current, mirror, (event) => {
+      this.#engine.endWaits(false);
+      this.#loop.take(event);
+    });
+    this.#followers = new Followers(current, mirror);
+    this.#gate = new PeerGate({
+      nowMs: mirror.nowMs,
+      suspectMs: () => this.#loop.state.config.timing.suspectMs,
+      detectMs: ports.detectMs,
+      poll: ports.poll,
+      hasEnded: () => ports.peer(peer)?.ended === true,
+      suspect: (times) => {
+        const text = `${ports.names()[peer] ?? 'the other server'} is suspect: silent for too long`;
+        mirror.record('peer', text, times);
+      },
+      news: (news) => this.#loop.take({ kind: 'peer', ...news }),
+      resumed: () => (mayNamePeer(this.#loop.state) ? undefined : this.#vip?.reannounce()),
+    });
+    const gate = patientGate(ports.watch, () => this.#checks.starts);
+    this.#ready = new ReadyWatch(gate, (answer) => this.#loop.take({ kind: 'health', ...answer }));
+    this.#loop = automaticLoop(mirrorInit(this.#coreConfig(), randomInt(runsMax)), {
+      nowMs: mirror.nowMs,
+      persist: (durable) => this.#record.write(durable),
+      arbiter: (question) => void this.#ask(question),
+      send: ({ message }) => ports.send(peer, message),
+      engine: ({ id, order }) => {
+        if (this.#hasData) this.#engine.order(id, order);
+        else this.#loop.take({ kind: 'engineDone', id, ok: true, why: '' });
+      },
+      announce: ports.announce,
+      consent: (on) => ports.consent(on),
+      vip: (vip) => this.#vip?.perform(vip),
+      run: (effect) => {
+        this.#engine.endWaits(effect.script === 'stop_prim' && effect.force);
+        const variables = this.#followers.variables(momentOf(this.#loop.state));
+        this.#scripts.run({ ...effect, variables });
+      },
+      guard: this.#engine.guard,
+      cancel: () => this.#scripts.cancel(),
+      transition: (now) => this.#followers.pass(now),
+      watch: (on) => this.#ready.watch(on ? this.#config : null),
+      recover: (effect) => this.#checks.recover(effect),
+      record: (effect) => say(effect, this.name, mirror),
+      poll: ports.poll,
+      keep: (state) => this.#keep(state),
+      changed: () => this.#changed(),
+    });
+    this.#data = new AutomaticData(
+      () => this.#openVip(),
+      async (force, probe) => (this.#hasData ? this.#engine.look(force, probe) : null),
+      () => this.#loop.state,
+      (why) => this.#loop.take({ kind: 'data', why }),
+    );
+    this.#links = new LinkWatch({
+      ...ports,
+      loop: this.#loop,
+      config: current,
+      vip: () => this.#vip,
+    });
+    this.#checks = new ModuleChecks(config, ports.checks, {
+      node: mirror.node,
+      order: (verb, auto, canRepair) => this.#loop.take({ kind: 'order', verb, auto, canRepair }),
+      hold: (why) => this.#loop.take({ kind: 'hold', why }),
+      veto: (why) => this.#loop.take({ kind: 'veto', why }),
+      record: (text, data) => mirror.record('check', text, data),
+      untried: ports.untried,
+    });
+  }
+
+  /** Reads the stored state. A mirror that no previous agent left running begins stopped. */
+  static async open(parts: AutomaticParts, ports: AutomaticPorts): Promise<AutomaticMirror> {
+    const mirror = new AutomaticMirror(parts, ports);
+    mirror.#former = mirror.#runtime.read()?.state ?? null;
+    if (mirror.#former === null) await mirror.#boot();
+    return mirror;
+  }
+
+  async #boot(): Promise<void> {
+    // A previous agent may have left something running about which nothing is known.
+    this.#ports.clearVip(this.#config);
+    if (this.#hasData) await this.#engine.endLeft();
+    const { copy, epoch } = this.#engine.mirror.superblock();
+    const { value } = this.#record;
+    // The engine refuses epochs older than the one it last received, whichever agent sent that.
+    const durable = { ...value, promised: Math.max(value.promised, epoch) };
+    this.#loop.take({ kind: 'boot', durable, copy });
+    this.#hearPeer();
+  }
+
+  #hearPeer(): void {
+    const news = this.#ports.peer(this.#peer);
+    if (news !== null) this.#gate.onPeer(news);
+  }
+
+  get config(): ModuleConfig {
+    return this.#config;
+  }
+
+  /** Id of the other server. */
+  get peer(): number {
+    return this.#peer;
+  }
+
+  get stopped(): boolean {
+    return this.#former === null && this.#loop.state.phase === 'stopped';
+  }
+
+  get #hasData(): boolean {
+    return this.#config.rfs !== null;
+  }
+
+  async findFormer(): Promise<boolean> {
+    return this.#former !== null;
+  }
+
+  adopt(): void {
+    const former = this.#former;
+    if (former === null) return;
+    this.#former = null;
+    const { phase } = former;
+    this.#vip = this.#ports.openVip(this.#config);
+    const hasVip = ['primStarting', 'primGate', 'prim', 'primStopping', 'primForcing'];
+    if (hasVip.includes(phase)) this.#vip?.adopt(phase === 'prim');
+    else {
+      this.#ports.clearVip(this.#config);
+      this.#vip?.guard();
+    }
+    // This must happen in the same turn: heartbeats without the module would end its lease.
+    const last = announced(former);
+    const { leaseMs } = this.#coreConfig().timing;
+    if (last !== null) void this.#ports.announce({ ...last, leaseMs });
+    this.#loop.assume(last?.consent ?? false);
+    this.#scripts.settle();
+    const { engine } = former;
+    if (this.#hasData && engine.role !== 'none') {
+      this.#engine.adopt(engine.role, engine.pending !== null);
+    }
+    const state: MirrorState = { ...former, config: this.#coreConfig() };
+    this.#loop.take({ kind: 'adopt', state, lapsed: !this.#ports.leaseHeld() });
+    if (hasGoneSilent(former, this.#config.ready)) this.#ready.assumeSilent();
+    this.#links.look();
+    this.#hearPeer();
+  }
+
+  /** Handles news from the peer's heartbeats. */
+  onPeer(node: number, news: PeerNews): void {
+    if (node === this.#peer && this.#former === null) this.#gate.onPeer(news);
+  }
+
+  /** Handles a message from the peer's agent. */
+  onMessage(from: number, message: Message): void {
+    if (from === this.#peer && this.#former === null) this.#loop.take({ kind: 'message', message });
+  }
+
+  /** Handles that the kernel's lease of the virtual IP is renewed again, or has expired. */
+  onLease(held: boolean): void {
+    if (this.#former !== null) return;
+    if (held) this.#vip?.reannounce();
+    this.#loop.take({ kind: 'lease', held });
+  }
+
+  async command(verb: ModuleVerb): Promise<void> {
+    if (verb === 'stop' || verb === 'forcestop') {
+      this.#stops += 1;
+      this.#order(verb);
+      await this.#patience.until(() => this.stopped && this.#loop.idle);
+      return this.#engine.guard.done;
+    }
+    await this.#begin(verb);
+    return this.#untilRests();
+  }
+
+  /** @see MirrorEngine.refuseHeld */
+  async refuseHeld(): Promise<void> {
+    if (this.#hasData) await this.#engine.mirror.refuseHeld();
+  }
+
+  /** @see Agent.prim */
+  async prim(force: boolean): Promise<void> {
+    await this.#begin(force ? 'primforce' : 'prim');
+    await this.#untilRests();
+    const { phase, refusal, ladder, why } = this.#loop.state;
+    if (phase.startsWith('prim') && phase !== 'primResting') return;
+    const reason = refusal ?? ladder.setback?.why ?? why[0] ?? 'it was stopped';
+    const values = { module: this.name, role: 'primary (prim)', reason };
+    throw refusalOf(reason, this.name) ?? new HoldfastError('HF-MIRROR-015', values);
+  }
+
+  /** @see Agent.second */
+  async second(way: SecondWay): Promise<void> {
+    const verbs = {
+      plain: 'second',
+      fullsync: 'secondFullsync',
+      discard: 'secondDiscard',
+    } as const satisfies Record<SecondWay, MirrorVerb>;
+    await this.#begin(verbs[way]);
+    await this.#untilRests();
+  }
+
+  /** @see Agent.swap */
+  async swap(sync: boolean): Promise<void> {
+    const nowMs = () => this.#ports.mirror.nowMs();
+    const ports = { loop: this.#loop, patience: this.#patience, nowMs };
+    const verb = sync ? 'swap' : 'swap nosync';
+    const fault = await arbiterFault(this.#loop.state, () =>
+      this.#ports.register().read(this.name),
+    );
+    if (fault !== null)
+      throw new HoldfastError('HF-MIRROR-137', { module: this.name, verb, reason: fault });
+    await untilArbiterIsAsked(ports);
+    const { phase } = this.#loop.state;
+    if (!['prim', 'primGate', 'primResting', 'second'].includes(phase))
+      throw this.#impossible(verb);
+    this.#order(sync ? 'swap' : 'swapNosync');
+    await untilSwapped(ports, this.#config, phase, verb);
+  }
+
+  /** @see Agent.failover */
+  async failover(on: boolean): Promise<void> {
+    this.#order(on ? 'failoverOn' : 'failoverOff');
+    await this.#patience.until(() => this.#loop.idle);
+  }
+
+  /** @see Agent.verify */
+  async verify(): Promise<VerifyStatus> {
+    const { mirror } = this.#engine;
+    const { state } = shownOf(this.#loop.state);
+    const isWith = state === 'PRIM' || mirror.peerConnected;
+    if (this.#loop.state.phase === 'prim' && isWith) return mirror.verify();
+    throw new HoldfastError('HF-MIRROR-011', { module: this.name, state });
+  }
+
+  /** @see Agent.setResource */
+  setResource(resource: string, state: 'up' | 'down', reason: string): void {
+    if (this.#checks.set(resource, state, reason)) return;
+    throw new HoldfastError('HF-MIRROR-041', { module: this.name, resource });
+  }
+
+  /** @see Hosted.maintain */
+  maintain(on: boolean): void {
+    this.#checks.maintain(on);
+    this.#ready.maintain(on);
+    this.#links.maintain(on);
+    if (this.#former === null) this.#loop.reconfigure(this.#coreConfig());
+  }
+
+  stopNeeded(config: ModuleConfig): string | null {
+    return this.stopped ? null : stopNeededFor(this.#config, config);
+  }
+
+  setConfig(config: ModuleConfig): void {
+    const former = this.#config;
+    checkStopped(this, config);
+    this.#config = config;
+    if (this.#former !== null) return;
+    this.#checks.reconfigure(config);
+    this.#loop.reconfigure(this.#coreConfig());
+    const { failover } = config.service;
+    if (failover !== former.service.failover) this.#order(failover ? 'failoverOn' : 'failoverOff');
+    const { phase } = this.#loop.state;
+    if (phase === 'prim' || phase === 'primGate') this.#ready.watch(config);
+  }
+
+  why(): readonly string[] {
+    if (this.#former !== null) return [];
+    const { obstacles } = this.#engine.mirror;
+    return [...obstacles, ...mirrorWhy(this.#loop.state), ...this.#checks.why()];
+  }
+
+  status(): ModuleStatus {
+    const { state } = this.#loop;
+    const { mirror } = this.#engine;
+    const hasEngine = this.#hasData && state.engine.role !== 'none';
+    return {
+      ...summaryOf(this.#config, state, this.why(), this.#checks.resources()),
+      replica: hasEngine ? mirror.status() : null,
+      pair: statusOf(state, this.#ports.register().text, this.#vip),
+    };
+  }
+
+  abandon(): void {
+    this.#abandoned = true;
+    this.#loop.end();
+    this.#followers.abandon();
+    this.#data.end();
+    this.#gate.end();
+    this.#links.end();
+    this.#ready.watch(null);
+    this.#checks.abandon();
+    this.#vip?.abandon();
+    this.#engine.abandon();
+    this.#patience.end();
+  }
+
+  #coreConfig(): MirrorState['config'] {
+    const config = this.#ready.inForce(this.#config);
+    return coreConfig(config, this.#ports.me, this.#peer, this.#ports.names());
+  }
+
+  /** Orders the mirror to take a role, after checking whether its data is there. */
+  async #begin(verb: MirrorVerb): Promise<void> {
+    const stops = this.#stops;
+    // Keeps the packet filter attached while the module is still stopped.
+    this.#begins++;
+    const why = await this.#data.found(verb).finally(() => this.#begins--);
+    // A stop order came first, and has been carried out by now.
+    if (stops !== this.#stops) throw this.#impossible(verb);
+    if (why !== null) this.#data.tell(why);
+    if (why === null || why === undefined) this.#openVip();
+    this.#order(verb);
+    this.#data.tell(why);
+  }
+
+  #order(verb: MirrorVerb): void {
+    this.#loop.take({ kind: 'order', verb, auto: null });
+    const [reason] = this.#loop.state.why;
+    if (reason?.startsWith(refused) !== true) return;
+    const values = { module: this.name, verb, reason };
+    throw refusalOf(reason, this.name) ?? new HoldfastError('HF-MIRROR-040', values);
+  }
+
+  #impossible(verb: string): HoldfastError {
+    const { state, readiness } = shownOf(this.#loop.state);
+    const values = { module: this.name, state: `${state} (${readiness})`, verb };
+    return new HoldfastError('HF-AGENT-005', values);
+  }
+
+  /** Asks the register. The core asks one question at a time, and always gets an answer. */
+  async #ask(question: Question): Promise<void> {
+    const answer = await askRegister(this.#ports.register(), this.name, question);
+    // Heartbeat events that arrived in the meantime must be handled first.
+    this.#ports.poll();
+    this.#loop.take({ kind: 'arbiter', id: question.id, answer });
+  }
+
+  /** Throws HF-AGENT-008, -020 or -021 if the device is missing. It may appear later. */
+  #openVip(): void {
+    this.#vip ??= this.#ports.openVip(this.#config);
+    this.#vip?.guard();
+    this.#links.look();
+  }
+
+  #keep(state: MirrorState): void {
+    keepForNext(this.name, this.#ports.mirror.alert, () => {
+      const { config: _, ...memory } = state;
+      if (state.phase === 'stopped') this.#runtime.remove();
+      else this.#runtime.write(this.#ports.leaseSlot, memory);
+    });
+  }
+
+  #changed(): void {
+    // Stopping has already removed everything that belongs to the virtual IP.
+    const isDown = this.stopped && this.#begins === 0 && this.#loop.idle;
+    if (this.#vip !== null && isDown && !this.#abandoned) {
+      this.#vip.remove();
+      this.#vip = null;
+    }
+    const { state, idle } = this.#loop;
+    if (!this.#abandoned) tellAlerts(this.name, state, this.stopped, this.#ports.mirror.alert);
+    if (!this.#abandoned && this.#former === null) {
+      // Until the effects have been performed, a new epoch may not be durable.
+      if (idle) this.#followers.follow(momentOf(state), followRole(state));
+      else this.#followers.limit(followRole(state));
+      this.#checks.follow(checkedMirror(state));
+    }
+    this.#patience.changed();
+  }
+
+  #untilRests(): Promise<void> {
+    const byMs = this.#ports.mirror.nowMs() + answerMs;
+    return this.#patience.until(
+      () =>
+        (this.#loop.idle && rests(this.#loop.state)) ||
+        this.#engine.mirror.waits ||
+        this.#patience.isLate(byMs),
+      byMs,
+    );
+  }
+}

@@ -1,0 +1,497 @@
+/**
+ * The replication engine of a mirror and its messages: events become journal records and alerts, and its status
+ * becomes the status of the module. This file makes no decisions.
+ */
+import { constants } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { ModuleConfig } from '../../../config/model.ts';
+import { HoldfastError } from '../../../errors.ts';
+import type { ReplicaStatus, VerifyStatus } from '../../../contract/agent.ts';
+import { DistantCopies } from './distant-copies.ts';
+import { apartError, errnoText, eventText, peerText, toldText } from './events.ts';
+import { untilListening } from '../../network/late-addresses.ts';
+import { MirrorHolders } from './directory-holders.ts';
+import { MirrorLag } from './distant-lag.ts';
+import { checkPaths, rfsOf } from '../paths.ts';
+import {
+  engineFigures,
+  engineFolder,
+  type MirrorPorts,
+  openValues,
+  type OpenWay,
+} from '../ports.ts';
+import { Readdresser, sourceValues } from './readdress.ts';
+import type { MirrorRecord, MirrorRole } from '../state.ts';
+import { readSuperblock, type Superblock } from './superblock.ts';
+import { type EngineAnswer, type EngineValues, Replica } from './process.ts';
+import { Verification } from './verification.ts';
+
+/** The connection of a secondary is cut for this long before its role ends. */
+const cutMs = 1000;
+/** After one of these errors, the copy tries again by itself. */
+const noRoom: ReadonlySet<number> = new Set([constants.errno.ENOSPC, constants.errno.EDQUOT]);
+/** The engines reconnect when a secondary gets in sync. Requests that need both wait for that. */
+const reconnectMs = 2000;
+const retryMs = 20;
+
+export interface MirrorEngineHooks {
+  /** Called when the engine's status has been read again. */
+  readonly changed: () => void;
+  /** Called when the engine or one of its directories is gone, so that nothing can be served. */
+  readonly gone: () => void;
+  /** Called when the peer's engine has reported that it is leaving. */
+  readonly left?: () => void;
+  /** Returns whether to keep waiting for a missing address that the copy needs to be opened. */
+  readonly mayWait: () => boolean;
+}
+
+export class MirrorEngine {
+  /** How far this copy is behind, if it is a distant copy. */
+  readonly lag: MirrorLag;
+  readonly #ports: MirrorPorts;
+  readonly #distant: DistantCopies;
+  readonly #holders: MirrorHolders;
+  readonly #readdresser: Readdresser;
+  readonly #record: MirrorRecord;
+  readonly #hooks: MirrorEngineHooks;
+  readonly #config: () => ModuleConfig;
+  #role: MirrorRole = 'prim';
+  #replica: Replica | null = null;
+  #verification: Verification | null = null;
+  /** Resolves when the engine has accepted the order to compare. */
+  #comparing: Promise<unknown> = Promise.resolve();
+  #apart: HoldfastError | null = null;
+  /** What is still missing to open the copy. */
+  #early: HoldfastError | null = null;
+  #peerReason = '';
+
+  constructor(
+    config: () => ModuleConfig,
+    record: MirrorRecord,
+    ports: MirrorPorts,
+    hooks: MirrorEngineHooks,
+  ) {
+    this.#config = config;
+    this.#record = record;
+    this.#ports = ports;
+    this.#hooks = hooks;
+    this.#distant = new DistantCopies(config, ports);
+    this.#holders = new MirrorHolders(config, ports);
+    this.#readdresser = new Readdresser(config, ports);
+    this.lag = new MirrorLag(config, ports);
+  }
+
+  /** True if the engine's processes answer. */
+  get connected(): boolean {
+    return this.#replica?.connected === true;
+  }
+
+  /** @see Replica.mayHaveServed */
+  get mayHaveServed(): boolean {
+    return this.#replica?.mayHaveServed === true;
+  }
+
+  /** Name of the server that this one is connected to, or waits for. */
+  get peer(): string {
+    const seen = Number(this.values['peer_node'] ?? 0);
+    return this.#ports.peerName(this.#config(), this.#role, seen);
+  }
+
+  get peerConnected(): boolean {
+    return this.peerState === 'connected';
+  }
+
+  /** As the engine reports, except that heartbeats reveal a dead primary before `sendtimeout`. */
+  get peerState(): string {
+    const { peer = 'none', peer_node: node = '0' } = this.values;
+    const isMute = peer === 'connected' && this.#role === 'second' && Number(node) > 0;
+    return isMute && this.#ports.isSilent(this.#config(), Number(node)) ? 'lost' : peer;
+  }
+
+  /** Why the peer is not connected, as last reported by the engine; empty while it is. */
+  get peerReason(): string {
+    return this.#peerReason;
+  }
+
+  /** The most important reasons: no rule can bring the two copies together, or this one waits. */
+  get obstacles(): readonly string[] {
+    const waits = this.#early === null ? [] : [`waiting: ${this.#early.message}`];
+    return this.#apart === null ? waits : [this.#apart.message, ...waits];
+  }
+
+  /** True if an order to open the copy waits for something that may still appear. */
+  get waits(): boolean {
+    return this.#early !== null;
+  }
+
+  /** True if the primary acknowledges writes without its peer. */
+  get alone(): boolean {
+    return this.#role === 'prim' && engineFigures(this.values).alone;
+  }
+
+  /** True if the secondary could not write. It has left, and its copy is not updated any more. */
+  get failed(): boolean {
+    return this.values['failed'] === '1';
+  }
+
+  /** True if the secondary's copy is outdated, whether it is being updated or waits. */
+  get behind(): boolean {
+    const state = this.values['state'] ?? 'in_sync';
+    return this.#role === 'second' && state !== 'in_sync';
+  }
+
+  /** True if a primary's synchronous writes are answered, or a secondary is in sync. */
+  get ready(): boolean {
+    return (this.peerConnected && !this.failed && !this.behind) || this.alone;
+  }
+
+  /** The engine's latest status under its own names; empty while it does not answer. */
+  get values(): EngineAnswer {
+    return this.#replica?.status ?? {};
+  }
+
+  /** Finds the engine that a previous agent started. Returns false if there is none. */
+  async attach(role: MirrorRole): Promise<boolean> {
+    this.#role = role;
+    this.#replica = this.#newReplica();
+    const isThere = await this.#replica.attach();
+    if (isThere) this.#holders.watch();
+    return isThere;
+  }
+
+  /** Finds the engine and waits for its role. Returns false if it is gone or has another role. */
+  async find(role: MirrorRole): Promise<boolean> {
+    if (!(await this.attach(role))) return false;
+    return (await this.#replica?.whenKnown()) === true && this.values['role'] === role;
+  }
+
+  /** Reads the state of the copy from the disk, for a server without a running engine. */
+  superblock(): Superblock {
+    return readSuperblock(join(engineFolder(this.#ports.paths, this.#config().name), 'super'));
+  }
+
+  /** Starts the engine if necessary, and gives it its role. The directories can be used then. */
+  async open(role: MirrorRole, way: OpenWay): Promise<void> {
+    await this.#begin(role, way);
+    // The engine may have learned of a newer epoch after its last status, and uses that one.
+    await this.#record.raise(this.superblock().epoch);
+    const epoch =
+      role === 'prim' ? await this.#nextEpoch(way.heard.epoch) : Math.max(1, this.#record.epoch);
+    this.#replica = this.#newReplica();
+    await this.#replica.start();
+    await this.#replica.whenSettled();
+    if (this.values['role'] === role) return;
+    await this.#replica.request('open', this.#openValues(role, epoch, way));
+    this.#holders.watch();
+  }
+
+  /** Throws HF-MIRROR-042 if processes would write past the mirror after a start. */
+  async refuseHeld(): Promise<void> {
+    if (this.#replica === null) await this.#holders.refuse();
+  }
+
+  async #begin(role: MirrorRole, { heard }: OpenWay): Promise<void> {
+    this.#role = role;
+    this.#peerReason = '';
+    this.#verification?.fail('the role of this server has changed');
+    this.#verification = null;
+    for (const what of ['engine', 'local', 'differs']) this.#alert(what, false, '');
+    this.#setApart(null);
+    this.#distant.forget();
+    await checkPaths(rfsOf(this.#config()));
+    if (role === 'prim') return;
+    // If a VLAN or bond appears late, a failed start would count as a fault of the module.
+    // The wait also ends if cluster.xml gives this server another address in the meantime.
+    const listen = (): string => this.#ports.places(this.#config(), heard.primary).listen;
+    await untilListening(
+      () => this.#ports.whyNotListening(listen()),
+      (early) => this.#setEarly(early),
+      this.#hooks.mayWait,
+    );
+  }
+
+  #setEarly(early: HoldfastError | null): void {
+    const isNews = early !== null && early.message !== this.#early?.message;
+    if (early === null && this.#early === null) return;
+    this.#early = early;
+    if (isNews) this.#ports.record('check', `waiting: ${early.line()}`, {});
+    this.#hooks.changed();
+  }
+
+  /**
+   * Returns why the directories could not be opened while no engine has them open, or null if no reason is known.
+   * `force` is for a primary by force, which accepts whatever is there.
+   */
+  async look(force: boolean, probe = false): Promise<string | null> {
+    const config = this.#config();
+    const rfs = rfsOf(config);
+    try {
+      await checkPaths(rfs);
+    } catch (error) {
+      return error instanceof Error ? error.message : String(error);
+    }
+    const dirs = rfs.directories.map(({ dir }) => dir);
+    const state = engineFolder(this.#ports.paths, config.name);
+    const found = await this.#ports.engine.look(state, dirs, force, probe);
+    return found?.text ?? null;
+  }
+
+  /**
+   * Takes a role that was decided elsewhere, under its epoch, after closing the current one. Does nothing if the
+   * engine already has that role from an order of a previous agent.
+   */
+  async take(role: MirrorRole, epoch: number, way: OpenWay): Promise<void> {
+    await this.#begin(role, way);
+    // If the mirror becomes manual again, it begins above this epoch. The engine need not wait for that.
+    const results = [this.#record.raise(epoch), this.#change(role, epoch, way)];
+    await Promise.allSettled(results);
+    await Promise.all(results);
+  }
+
+  async #change(role: MirrorRole, epoch: number, way: OpenWay): Promise<void> {
+    this.#replica ??= this.#newReplica();
+    const replica = this.#replica;
+    await replica.start();
+    await replica.whenSettled();
+    const { role: former, epoch: known } = this.values;
+    if (former === role && (role === 'second' || Number(known) === epoch)) return;
+    // The primary is lost, so signing off would only cause a wait.
+    if (former === 'second') await replica.step('cut', [['ms', String(cutMs)]]);
+    // The directories stay protected in between, so that the next role need not scan them.
+    if (former !== 'none') await replica.step('close', [['follows', '1']]);
+    await replica.request('open', [...this.#openValues(role, epoch, way), ['decided', '1']]);
+    this.#holders.watchSoon();
+  }
+
+  #openValues(role: MirrorRole, epoch: number, way: OpenWay): EngineValues {
+    const config = this.#config();
+    const from = role === 'prim' ? sourceValues(this.#ports.places(config, null), this.values) : [];
+    // An older engine refuses this key.
+    const watch: EngineValues = Number(this.values['control_highest']) >= 4 ? [['watch', '1']] : [];
+    return [...openValues(this.#ports, config, role, epoch, way), ...from, ...watch];
+  }
+
+  /** Tells a primary's engine to stop waiting for the peer, or just to use a new epoch. */
+  async tell(what: 'alone' | 'joined', epoch: number): Promise<void> {
+    await this.#record.raise(epoch);
+    await this.#running().request(what, [['epoch', String(epoch)]]);
+  }
+
+  /** Makes writes fail that have waited for the peer this long. They are not acknowledged. */
+  async giveUp(afterMs: number): Promise<void> {
+    await this.#replica?.request('giveup', [['ms', String(afterMs)]]);
+  }
+
+  /** Ends the engine and leaves plain directories, or read-only ones. Resolves with what went wrong, or null. */
+  async close(limitMs: number | null = null, guard = false): Promise<string | null> {
+    this.#holders.end();
+    const reason = (await this.#replica?.end(limitMs, guard)) ?? null;
+    this.#replica = null;
+    this.#verification?.fail('the module was stopped');
+    await this.#ports.unmountLeft(this.#config(), guard ? 'served' : 'both');
+    for (const what of ['peer', 'alone', 'bypassed']) this.#alert(what, false, '');
+    this.#setApart(null);
+    this.#distant.forget();
+    return reason;
+  }
+
+  /** @see Agent.verify */
+  async verify(): Promise<VerifyStatus> {
+    const { name } = this.#config();
+    if (this.#verification?.status.running === true) {
+      throw new HoldfastError('HF-MIRROR-012', { module: name });
+    }
+    const verification = new Verification(name);
+    this.#verification = verification;
+    this.#ports.record('check', 'comparison of both servers started', {});
+    try {
+      this.#comparing = this.#compare();
+      await this.#comparing;
+    } catch (error) {
+      verification.fail(error instanceof Error ? error.message : String(error));
+      throw error;
+    }
+    const found = await verification.ended;
+    const outcome = found.differing === 0 ? 'equal' : `${found.differing} differences`;
+    this.#ports.record('check', `comparison ended: ${outcome}`, found.figures);
+    this.#alert('differs', found.differing > 0, `the servers differ in ${found.differing} places`);
+    return found;
+  }
+
+  status(): ReplicaStatus {
+    const config = this.#config();
+    return {
+      role: this.#role,
+      peer: this.peer,
+      peerState: this.peerState,
+      peerReason: this.#peerReason,
+      alone: this.alone,
+      epoch: this.#record.epoch,
+      port: this.#ports.port(config),
+      directories: rfsOf(config).directories.map(({ dir }) => dir),
+      distant: this.#role === 'prim' ? this.#distant.status(this.values) : [],
+      behind: this.#role === 'prim' ? null : this.lag.status,
+      engine: this.values,
+      verify: this.#verification?.statusBeside(this.values) ?? null,
+    };
+  }
+
+  /** Updates the alerts for operators. `serving` is true while the application is running. */
+  checkAlerts(serving: boolean): void {
+    if (this.failed || this.values['own_failed'] === '1')
+      this.#alert('local', true, 'its copy on this server has failed');
+    const bypassed = 'files were changed past the replication, and the copies may differ';
+    this.#alert('bypassed', this.values['bypassed'] === '1', bypassed);
+    const { peer } = this;
+    if (this.#role === 'prim') this.#distant.checkAlerts(this.values, serving);
+    const what =
+      this.#role === 'prim' ? 'synchronous writes are waiting' : 'this copy may be outdated';
+    const isCut = serving && !this.ready && !this.peerConnected;
+    this.#alert('peer', isCut, `${peer} is not connected; ${what}`);
+    this.#alert(
+      'alone',
+      serving && this.alone,
+      this.peerConnected
+        ? 'new changes exist only on this server until the other copy is up to date'
+        : 'it runs alone: new changes exist only on this server',
+    );
+  }
+
+  abandon(): void {
+    this.#holders.end();
+    this.#replica?.abandon();
+    this.#verification?.fail('the agent ended');
+  }
+
+  /** Resolves when the engine has begun to compare. */
+  async #compare(): Promise<void> {
+    const byMs = performance.now() + reconnectMs;
+    for (;;) {
+      try {
+        return void (await this.#running().request('verify'));
+      } catch (error) {
+        const isAway = error instanceof HoldfastError && error.code === 'HF-MIRROR-030';
+        if (!isAway || performance.now() > byMs) throw error;
+      }
+      await delay(retryMs);
+    }
+  }
+
+  /** A comparison is valid only on the connection on which it began. */
+  #compareAgain(): void {
+    if (this.#verification?.running !== true) return;
+    // This is refused if the comparison began on this connection. Its result then arrives here.
+    this.#comparing.then(() => this.#replica?.request('verify')).catch(() => undefined);
+  }
+
+  #setApart(apart: HoldfastError | null): void {
+    this.#apart = apart;
+    this.#alert('apart', apart !== null, apart?.line() ?? '');
+  }
+
+  #onEvent(name: string, values: EngineAnswer): void {
+    if (this.#distant.take(name, values)) return;
+    if (this.#verification?.take(name, values) === true) return;
+    switch (name) {
+      case 'peer': {
+        const state = values['state'] ?? 'unknown';
+        this.#peerReason = state === 'connected' ? '' : peerText(values);
+        if (state === 'connected') this.#compareAgain();
+        else this.#verification?.fail('the connection was lost');
+        if (state === 'left') this.#hooks.left?.();
+        const { peer } = this;
+        const apart = apartError(this.#config().name, peer, values);
+        if (apart !== null || state === 'connected') this.#setApart(apart);
+        const said = apart?.line() ?? `${peer} ${peerText(values)}`;
+        this.#ports.record('peer', `replication: ${said}`, values);
+        return;
+      }
+      case 'local_failed': {
+        const error = errnoText(values);
+        const isFull = noRoom.has(Number(values['errno']));
+        const next = isFull ? 'free up space; it then continues' : 'stop it, then repair the disk';
+        this.#alert(
+          'local',
+          true,
+          `a file could not be written on this server (${error}): ${next}`,
+        );
+        this.#ports.record('alert', `the local copy failed: ${error}`, values);
+        return;
+      }
+      case 'insync':
+        // A failed copy is equal to the primary's again.
+        if (this.#role === 'second') this.#alert('local', false, '');
+        this.#ports.record('peer', `replication: ${eventText(name, values)}`, values);
+        return;
+      case 'role':
+        this.#ports.record('peer', `replication: role ${values['role'] ?? '?'}`, values);
+        if (values['role'] === 'none') this.#hooks.gone();
+        return;
+      case 'unmounted': {
+        const dir = values['dir'] ?? 'a directory';
+        const text = `${dir} was unmounted by another program`;
+        this.#alert('engine', true, `${text}; the copies are compared at the next start`);
+        this.#ports.record('alert', text, values);
+        // The application has lost its directory. It is stopped first, then the role ends.
+        this.#hooks.gone();
+        return;
+      }
+      case 'resumed':
+        // The comparison ran in the previous worker.
+        this.#verification?.fail('the engine was restarted');
+        this.#ports.record('peer', `replication: resumed ${pauseText(values)}`, values);
+        return;
+      default: {
+        const told = toldText(this.#config().name, name, values);
+        const said = told ?? eventText(name, values);
+        this.#ports.record('peer', `replication: ${said}`, values);
+      }
+    }
+  }
+
+  #onStatus(): void {
+    const { epoch } = engineFigures(this.values);
+    // This is only a record. The engine stores the epoch itself, and acts on that.
+    if (epoch > this.#record.epoch) this.#record.raise(epoch).catch(() => undefined);
+    if (this.#role === 'second') this.lag.look();
+    if (this.#replica !== null) void this.#readdresser.follow(this.#replica);
+    this.#hooks.changed();
+  }
+
+  #onGone(): void {
+    this.#alert('engine', true, 'it was stopped because its replication engine has ended');
+    this.#verification?.fail('the engine ended');
+    this.#hooks.gone();
+  }
+
+  async #nextEpoch(heard: number): Promise<number> {
+    const known = engineFigures(this.values).epoch;
+    return this.#record.raise(Math.max(known, heard, this.#record.epoch) + 1);
+  }
+
+  #newReplica(): Replica {
+    return new Replica({
+      paths: this.#ports.paths,
+      module: this.#config().name,
+      access: this.#ports.engine,
+      onEvent: (name, values) => this.#onEvent(name, values),
+      onStatus: () => this.#onStatus(),
+      onGone: () => this.#onGone(),
+    });
+  }
+
+  #running(): Replica {
+    if (this.#replica !== null) return this.#replica;
+    throw new HoldfastError('HF-MIRROR-002', { module: this.#config().name });
+  }
+
+  #alert(what: string, on: boolean, message: string): void {
+    const { name } = this.#config();
+    this.#ports.alert(`module.${name}.${what}`, on, 'critical', `${name}: ${message}`);
+  }
+}
+
+function pauseText({ pause_us: pauseUs }: EngineAnswer): string {
+  return pauseUs === undefined ? '' : `after ${Math.round(Number(pauseUs) / 1000)} ms`;
+}

@@ -1,0 +1,374 @@
+/**
+ * One manual mirror on this server. The machine in src/core/manual/machine.ts makes the decisions. This
+ * file turns what happens into its events, and performs its effects.
+ */
+import type { ModuleConfig } from '../../../config/model.ts';
+import { manualShown, manualWaitsFor } from '../../../core/manual/status.ts';
+import type {
+  ManualEffect,
+  ManualEvent,
+  ManualFacts,
+  ManualOrder,
+  ManualRefusal,
+  ManualSaved,
+  RunEffect,
+} from '../../../core/manual/types.ts';
+import {
+  manualDeadline,
+  manualStart,
+  manualStep,
+  mayVerify,
+  mayWaitToOpen,
+} from '../../../core/manual/machine.ts';
+import { HoldfastError } from '../../../errors.ts';
+import { scriptTimeoutMs, settleScript } from '../../../module/scripts.ts';
+import type { MirrorClients } from '../../connections/tickle.ts';
+import type { DistantVip } from '../vip/distant.ts';
+import type { ModuleStatus, ModuleVerb, SecondWay, VerifyStatus } from '../../../contract/agent.ts';
+import { Followers } from '../hooks/hooks.ts';
+import { checkStopped, type Hosted } from '../../hosted-module.ts';
+import { MirrorEngine } from '../engine/engine.ts';
+import { isDistant } from '../endpoints.ts';
+import { engineFigures, fixedOf, type MirrorPorts } from '../ports.ts';
+import { type MirrorRecord, MirrorRuntimeFile } from '../state.ts';
+import { executeScript } from '../../app/scripts.ts';
+import { keepForNext } from '../../state/runtime.ts';
+import { MirrorUnits } from '../../app/secondary-units.ts';
+
+export class ManualMirror implements Hosted {
+  readonly name: string;
+  readonly farm = null;
+  readonly pair = null;
+  readonly #ports: MirrorPorts;
+  readonly #runtime: MirrorRuntimeFile;
+  readonly #engine: MirrorEngine;
+  /** Null if the virtual IPs are not managed here. */
+  readonly #vip: DistantVip | null;
+  readonly #clients: MirrorClients | null;
+  readonly #epochs: MirrorRecord;
+  readonly #followers: Followers;
+  readonly #units: MirrorUnits;
+  readonly #events: ManualEvent[] = [];
+  /** The callers that wait for the answer to an order, by its id. */
+  readonly #callers = new Map<number, (refusal: ManualRefusal | null) => void>();
+  #config: ModuleConfig;
+  #state = manualStart;
+  #stepping = false;
+  #lastId = 0;
+  #script: AbortController | null = null;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(
+    config: ModuleConfig,
+    record: MirrorRecord,
+    ports: MirrorPorts,
+    vip: DistantVip | null = null,
+    clients: MirrorClients | null = null,
+  ) {
+    this.name = config.name;
+    this.#config = config;
+    this.#ports = ports;
+    this.#vip = vip;
+    this.#clients = clients;
+    this.#epochs = record;
+    this.#followers = new Followers(() => this.#config, ports);
+    this.#units = new MirrorUnits(() => this.#config, ports);
+    this.#engine = new MirrorEngine(() => this.#config, record, ports, {
+      changed: () => {
+        this.#engine.checkAlerts(this.#state.phase === 'serving');
+        this.#take({ kind: 'changed' });
+      },
+      gone: () => this.#take({ kind: 'gone' }),
+      mayWait: () => mayWaitToOpen(this.#state),
+    });
+    this.#runtime = new MirrorRuntimeFile(ports.paths.run, config.name);
+  }
+
+  get config(): ModuleConfig {
+    return this.#config;
+  }
+
+  get stopped(): boolean {
+    return this.#state.phase === 'stopped';
+  }
+
+  async findFormer(): Promise<boolean> {
+    const saved = this.#runtime.read();
+    this.#take({ kind: 'found', saved });
+    return saved !== null;
+  }
+
+  adopt(): void {
+    this.#vip?.adopt(this.#config, this.#state.phase, this.#state.role);
+    void this.#followClients(this.#state);
+    this.#take({ kind: 'adopt' });
+  }
+
+  command(verb: ModuleVerb): Promise<void> {
+    return this.#order({ verb });
+  }
+
+  /** @see MirrorEngine.refuseHeld */
+  readonly refuseHeld = (): Promise<void> => this.#engine.refuseHeld();
+
+  /** @see Agent.prim */
+  prim(alone: boolean, force = false): Promise<void> {
+    return this.#order({ verb: 'prim', alone, force, lacks: this.#engine.lag.text });
+  }
+
+  /** @see Agent.second */
+  second(way: SecondWay = 'plain'): Promise<void> {
+    return this.#order({ verb: 'second', way });
+  }
+
+  /** @see Agent.verify */
+  async verify(): Promise<VerifyStatus> {
+    const facts = this.#facts();
+    if (mayVerify(this.#state, facts)) return this.#engine.verify();
+    const { state } = manualShown(this.#state, facts);
+    throw new HoldfastError('HF-MIRROR-011', { module: this.name, state });
+  }
+
+  stopNeeded(config: ModuleConfig): string | null {
+    if (this.stopped) return null;
+    if (this.#config.service.mode !== config.service.mode) return 'mode';
+    const isSame = JSON.stringify(fixedOf(this.#config)) === JSON.stringify(fixedOf(config));
+    return isSame ? null : '<rfs>';
+  }
+
+  setConfig(config: ModuleConfig): void {
+    checkStopped(this, config);
+    this.#config = config;
+    if (!this.stopped) this.#take({ kind: 'changed' });
+  }
+
+  why(): readonly string[] {
+    const { obstacles, peer, peerReason } = this.#engine;
+    const names = { module: this.name, peer, peerReason };
+    return [...obstacles, ...manualWaitsFor(this.#state, this.#facts(), names), ...this.#state.why];
+  }
+
+  status(): ModuleStatus {
+    const { mode, maxloop } = this.#config.service;
+    return {
+      name: this.name,
+      mode,
+      ...manualShown(this.#state, this.#facts()),
+      why: this.why(),
+      loopCount: 0,
+      maxloop,
+      signature: this.#config.signature,
+      resources: {},
+      farm: null,
+      // Other servers decide by this role, and the engine learns it only when it is opened.
+      replica: this.stopped ? null : { ...this.#engine.status(), role: this.#state.role },
+      pair: null,
+    };
+  }
+
+  abandon(): void {
+    this.#take({ kind: 'abandon' });
+    this.#followers.abandon();
+    this.#units.abandon();
+    this.#engine.abandon();
+    this.#vip?.abandon();
+    this.#clients?.stop();
+  }
+
+  /** The operator moves the address, so the application can still end its connections itself, and none is reset. */
+  async #followClients({ phase, role }: Pick<Effect<'address'>, 'phase' | 'role'>): Promise<void> {
+    if (phase !== 'serving' || role !== 'prim') await this.#clients?.leave(false);
+    else if (!this.#ports.isDistant(this.#config)) this.#clients?.serve(this.#config);
+  }
+
+  #order(order: ManualOrder): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const id = ++this.#lastId;
+      this.#callers.set(id, (refusal) => (refusal ? reject(this.#error(refusal)) : resolve()));
+      this.#take({ kind: 'order', id, order });
+    });
+  }
+
+  #facts(): ManualFacts {
+    const { connected, peerConnected, ready, alone, failed, waits, values } = this.#engine;
+    return {
+      nowMs: this.#ports.nowMs(),
+      isDistant: this.#ports.isDistant(this.#config),
+      port: this.#ports.port(this.#config),
+      epoch: Math.max(this.#epochs.epoch, engineFigures(values).epoch),
+      connected,
+      peerConnected,
+      ready,
+      alone,
+      failed,
+      waits,
+    };
+  }
+
+  /** Handles an event. One that an effect causes waits until all effects of the step have begun. */
+  #take(event: ManualEvent): void {
+    this.#events.push(event);
+    if (this.#stepping) return;
+    this.#stepping = true;
+    // A deadline that passes during these steps has not been seen by them.
+    const beforeMs = this.#ports.nowMs();
+    try {
+      for (let next = this.#events.shift(); next !== undefined; next = this.#events.shift()) {
+        const [state, effects] = manualStep(this.#state, next, this.#facts());
+        this.#state = state;
+        for (const effect of effects) this.#perform(effect);
+      }
+    } finally {
+      this.#stepping = false;
+    }
+    this.#units.watch(this.#state.phase === 'serving' ? this.#state.role : null);
+    clearTimeout(this.#timer);
+    const atMs = manualDeadline(this.#state, beforeMs);
+    if (atMs === null) return;
+    this.#timer = setTimeout(() => this.#take({ kind: 'tick' }), atMs - beforeMs + 1);
+  }
+
+  #perform(effect: ManualEffect): void {
+    switch (effect.kind) {
+      case 'save':
+        return this.#save(effect.saved);
+      case 'log':
+        return this.#ports.record('transition', effect.text, effect.data);
+      case 'warn': {
+        const error = this.#error(effect.refusal);
+        if (error instanceof HoldfastError) this.#ports.record('refusal', error.line(), {});
+        return;
+      }
+      case 'follow': {
+        const now = { ...effect.shown, action: effect.action, ...this.#term() };
+        return this.#followers.follow(now, effect.role);
+      }
+      case 'answer':
+        this.#callers.get(effect.id)?.(effect.refusal);
+        this.#callers.delete(effect.id);
+        return;
+      case 'cancel':
+        return this.#script?.abort();
+      case 'ask':
+      case 'store':
+      case 'alone':
+        void this.#forOrder(effect)
+          .catch((cause: unknown) => ({ kind: 'failed', id: effect.id, cause }) as const)
+          .then((event) => this.#take(event));
+        return;
+      default:
+        void this.#forPhase(effect).then((event) => this.#take(event));
+    }
+  }
+
+  /** Performs an effect that an order waits for, and returns the event for its success. */
+  async #forOrder(effect: Effect<'ask' | 'store' | 'alone'>): Promise<ManualEvent> {
+    const { id } = effect;
+    if (effect.kind !== 'ask') {
+      if (effect.kind === 'store') await this.#epochs.raise(effect.epoch);
+      else await this.#engine.tell('alone', effect.epoch);
+      return { kind: 'done', id };
+    }
+    const config = this.#config;
+    // This throws if the server has no part in the mirror.
+    this.#ports.places(config, null);
+    const others = (await this.#ports.askOthers(config)).map(({ replica, ...other }) => {
+      const { role, port, epoch } = replica;
+      return { ...other, isDistant: isDistant(config, other.id), role, port, epoch };
+    });
+    return { kind: 'answers', id, others };
+  }
+
+  /** Performs an effect that the phases wait for, and returns the event for its end. */
+  async #forPhase(
+    effect: Effect<'settle' | 'attach' | 'address' | 'run' | 'open' | 'close'>,
+  ): Promise<ManualEvent> {
+    switch (effect.kind) {
+      case 'settle':
+        await this.#settle();
+        return { kind: 'settled' };
+      case 'attach':
+        return { kind: 'attached', isThere: await this.#engine.attach(effect.role) };
+      case 'address':
+        await this.#followClients(effect);
+        await this.#vip?.follow(this.#config, effect.phase, effect.role);
+        return { kind: 'addressed' };
+      case 'run':
+        return { kind: 'ran', why: await this.#run(effect) };
+      case 'open':
+        try {
+          if (effect.role === 'prim') await this.#units.stop();
+          await this.#engine.open(effect.role, effect.way);
+          return { kind: 'opened', why: null };
+        } catch (error) {
+          return { kind: 'opened', why: error instanceof Error ? error.message : String(error) };
+        }
+      case 'close':
+        return { kind: 'closed', why: await this.#engine.close() };
+    }
+  }
+
+  async #settle(): Promise<void> {
+    const timeoutMs = scriptTimeoutMs(this.#config.user, false);
+    this.#script = new AbortController();
+    const settled = await settleScript(
+      this.#ports.paths,
+      this.name,
+      timeoutMs,
+      this.#script.signal,
+    );
+    this.#script = null;
+    if (settled === null) return;
+    const { script, ended } = settled;
+    this.#ports.record('script', `${script} of the previous agent ended`, { ended });
+  }
+
+  /** Returns why the script has failed, or null. */
+  async #run({ kind: _kind, ...run }: RunEffect): Promise<string | null> {
+    this.#script = new AbortController();
+    const { ok, script, why } = await executeScript(this.#config, this.#ports, {
+      ...run,
+      variables: this.#followers.variables(this.#term()),
+      signal: this.#script.signal,
+    });
+    this.#script = null;
+    return ok ? null : `${script} failed: ${why}`;
+  }
+
+  #term(): { readonly incarnation: number; readonly epoch: number } {
+    return { incarnation: 0, epoch: this.#epochs.epoch };
+  }
+
+  #save(saved: ManualSaved | null): void {
+    keepForNext(this.name, this.#ports.alert, () => {
+      if (saved === null) this.#runtime.remove();
+      else this.#runtime.write({ ...saved, leaseSlot: this.#vip?.leaseSlot });
+    });
+  }
+
+  #error(refusal: ManualRefusal): unknown {
+    const module = this.name;
+    switch (refusal.reason) {
+      case 'onlyAutomatic':
+        return new HoldfastError('HF-MIRROR-005', { module, ...refusal });
+      case 'notServing':
+        return new HoldfastError('HF-AGENT-005', { module, ...refusal });
+      case 'impossible':
+        return new HoldfastError('HF-MIRROR-006', { module, ...refusal });
+      case 'roleTaken':
+        return new HoldfastError('HF-MIRROR-007', { module, ...refusal });
+      case 'needsAlone':
+        return new HoldfastError('HF-MIRROR-008', { module, node: this.#engine.peer });
+      case 'otherPort':
+        return new HoldfastError('HF-MIRROR-014', { module, ...refusal });
+      case 'notStarted':
+        return new HoldfastError('HF-MIRROR-015', { module, ...refusal, reason: refusal.why });
+      case 'needsForce':
+        return this.#engine.lag.refusal();
+      case 'failed':
+        return refusal.cause;
+    }
+  }
+}
+
+type Effect<Kind extends ManualEffect['kind']> = ManualEffect & { readonly kind: Kind };

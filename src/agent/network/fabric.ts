@@ -1,0 +1,422 @@
+/**
+ * What the modules of a node share in the kernel and on the network: devices with their filters, lease slots,
+ * and the part of the heartbeats that describes modules.
+ */
+import { existsSync } from 'node:fs';
+import { isIPv4 } from 'node:net';
+import { join } from 'node:path';
+import type { ClusterConfig, Lan, ModuleConfig, VipInterface } from '../../config/model.ts';
+import { isNear, nearest } from '../../config/reach.ts';
+import { HoldfastError } from '../../errors.ts';
+import type { Beat, BeatConfig, BeatModule } from '../../native/beat.ts';
+import { nameKey } from '../../native/beat-commands.ts';
+import type { Filter, OpenFilterOptions } from '../../native/filter.ts';
+import type { Link, LinkAddress } from '../../native/link.ts';
+import { type DeviceUpkeep, FarmDevice } from './device.ts';
+import { Links } from './interfaces.ts';
+import { lansOf, type PeerTable } from '../peers/peers.ts';
+import { Settling } from './link-settling.ts';
+import { suspectMs } from '../configuration/deadlines.ts';
+
+/** For this long after a boot, any missing address may still appear. */
+const bootMs = 120_000;
+/** Number of slots in the lease map; see native/filter/farm_abi.h. */
+export const leaseSlotCount = 64;
+
+export interface FabricOptions {
+  readonly me: number;
+  readonly beat: Beat;
+  readonly link: Link;
+  readonly peers: PeerTable;
+  readonly openFilter: (options: OpenFilterOptions) => Filter;
+  /** The folder for pinned BPF objects. */
+  readonly pinDir: string;
+  readonly clusterId: string;
+  readonly beatKey: Uint8Array;
+  readonly hashKey: Uint8Array;
+}
+
+export class Fabric {
+  readonly #options: FabricOptions;
+  readonly #devices = new Set<FarmDevice>();
+  readonly #slots = new Map<string, number>();
+  readonly #announced = new Map<string, BeatModule>();
+  /** The device that has this node's address on each network, or had it last. */
+  readonly #lanDevices = new Map<string, string>();
+  /** The devices and addresses of this server, and their changes. */
+  readonly links: Links;
+  readonly #settling: Settling;
+  #cluster: ClusterConfig;
+  /** Nodes whose heartbeats are silent, but whose agents can be reached. */
+  #spoken = 0n;
+  #onAnnounced: () => void = () => undefined;
+  /**
+   * True until all modules that a previous agent left running are back. Until then, their parts and
+   * announcements are only collected.
+   */
+  #gathering = true;
+
+  constructor(cluster: ClusterConfig, options: FabricOptions) {
+    this.#cluster = cluster;
+    this.#options = options;
+    this.links = new Links(options.link);
+    this.#settling = new Settling({
+      isUp: (device) => options.link.devices().some(({ name, up }) => up && name === device),
+      nowMs: () => options.beat.nowMs(),
+      restMs: () => suspectMs(this.#cluster) + 2 * this.#cluster.heartbeatMs,
+    });
+    this.#configureBeat();
+  }
+
+  get clusterId(): string {
+    return this.#options.clusterId;
+  }
+
+  get link(): Link {
+    return this.#options.link;
+  }
+
+  /**
+   * Returns the name of the cluster's server that has reported this MAC address as its own, or null
+   * if there is none.
+   */
+  serverOf(mac: string): string | null {
+    for (const lan of this.#cluster.lans) {
+      const own = this.#macOf(this.#lastDeviceOfLan(lan)) ?? '';
+      const id = this.#options.peers.macs(lan.name, own).indexOf(mac);
+      if (id >= 0) return this.#cluster.nodes.find((node) => node.id === id)?.name ?? null;
+    }
+    return null;
+  }
+
+  setCluster(cluster: ClusterConfig): void {
+    this.#cluster = cluster;
+    this.#configureBeat();
+    this.updateMacs();
+  }
+
+  /**
+   * Returns the lease slot of a module, which is the previous one if an earlier agent had assigned
+   * one.
+   */
+  takeSlot(module: string, wanted: number | null): number {
+    const taken = new Set(this.#slots.values());
+    const known = this.#slots.get(module);
+    if (known !== undefined) return known;
+    let slot = wanted !== null && !taken.has(wanted) ? wanted : 0;
+    while (taken.has(slot)) slot++;
+    if (slot >= leaseSlotCount) throw new HoldfastError('HF-AGENT-011', { max: leaseSlotCount });
+    this.#slots.set(module, slot);
+    return slot;
+  }
+
+  releaseSlot(module: string): void {
+    this.#slots.delete(module);
+  }
+
+  /**
+   * Returns one device for each interface of the module, opened if necessary. HF-AGENT-008, -020
+   * and -021 mean that something is missing that may appear later than this agent. They are not the
+   * module's fault, and the caller should try again. `lans` are the networks that the configuration
+   * refers to (Configured.clusterOf).
+   */
+  devicesFor(
+    config: ModuleConfig,
+    node: string,
+    lans: readonly Lan[] = this.#cluster.lans,
+  ): readonly FarmDevice[] {
+    const { name: module } = config;
+    const interfaces = config.vip?.interfaces ?? [];
+    const names = interfaces.map((iface) => {
+      const name = iface.name ?? this.#deviceOf(config, iface, lans);
+      if (name === null) throw new HoldfastError('HF-AGENT-008', { node, module });
+      return name;
+    });
+    const there = new Set(this.#options.link.devices().map(({ name }) => name));
+    const missing = names.find((name) => !there.has(name));
+    if (missing !== undefined) {
+      throw new HoldfastError('HF-AGENT-020', { device: missing, module });
+    }
+    const devices = names.map((name) => this.#open(name));
+    const isMirror = config.service.mode === 'mirror';
+    const wishes = interfaces.map(({ hook }) => (hook === 'auto' && isMirror ? 'any' : hook));
+    for (const device of devices) {
+      const own = wishes.filter((_wish, at) => devices[at] === device);
+      this.#settling.watch(device.name, () => device.hook.ask(module, own));
+    }
+    const device = names.find((name) => !this.#gathering && !this.#settling.isReady(name));
+    if (device !== undefined) throw new HoldfastError('HF-AGENT-021', { device });
+    return devices;
+  }
+
+  /** Detaches the filters of devices that no module uses. */
+  closeDevices(devices: readonly FarmDevice[]): void {
+    for (const device of devices) {
+      // Until everything that a previous agent left is back, other modules may have their virtual
+      // IPs on these devices.
+      if (this.#gathering || device.modules().length > 0) continue;
+      this.#devices.delete(device);
+      device.close();
+    }
+  }
+
+  devices(): readonly FarmDevice[] {
+    return [...this.#devices];
+  }
+
+  /**
+   * Puts the collected parts and announcements in force, after everything that the previous agent
+   * left is back.
+   */
+  release(): void {
+    this.#gathering = false;
+    this.#say();
+    for (const device of this.#devices) device.release();
+    this.closeDevices(this.devices());
+  }
+
+  announce(module: string, entry: BeatModule): void {
+    this.#announced.set(module, entry);
+    this.#say();
+  }
+
+  silence(module: string): void {
+    if (this.#announced.delete(module)) this.#say();
+  }
+
+  /** Returns what the heartbeats currently announce about the modules. */
+  announced(): readonly BeatModule[] {
+    return this.#gathering ? [] : [...this.#announced.values()];
+  }
+
+  /** Sets a function to call after each change of the announcements. */
+  onAnnounced(listener: () => void): void {
+    this.#onAnnounced = listener;
+  }
+
+  /** Sets the nodes whose echoes the leases of farms do not wait for. */
+  setSpoken(nodes: bigint): void {
+    this.#spoken = nodes;
+    this.#say();
+  }
+
+  #say(): void {
+    this.#tellBeat();
+    if (!this.#gathering) this.#onAnnounced();
+  }
+
+  /**
+   * Announces all modules at once, because a module that is missing in the heartbeats counts as
+   * ended.
+   */
+  #tellBeat(): void {
+    if (this.#gathering) return;
+    const spoken = this.#spoken;
+    const modules = this.announced().map((module) =>
+      module.lease.rule === 'view' ? { ...module, lease: { ...module.lease, spoken } } : module,
+    );
+    this.#options.beat.announce(modules);
+  }
+
+  /**
+   * Resolves when the heartbeat thread has applied the announcements, which proves that it is
+   * running.
+   */
+  beating(): Promise<void> {
+    this.#tellBeat();
+    return this.#options.beat.announced();
+  }
+
+  /**
+   * Returns the networks on which this node's address in cluster.xml is missing on all devices.
+   * `all` is true if every one of its addresses is missing.
+   */
+  missingAddresses(): { readonly lans: readonly { lan: string; addr: string }[]; all: boolean } {
+    const there = new Set(this.#options.link.addresses().map(({ addr }) => addr));
+    const own = this.#cluster.lans.flatMap(({ name, nodes }) =>
+      nodes
+        .filter(({ node }) => node === this.#options.me)
+        .map(({ laddr }) => ({ lan: name, addr: laddr })),
+    );
+    const lans = own.filter(({ addr }) => !there.has(addr));
+    return { lans, all: own.length > 0 && lans.length === own.length };
+  }
+
+  /** Restores what others have removed on the devices of all modules; see FarmDevice.lookAfter. */
+  lookAfter(): readonly (DeviceUpkeep & { readonly device: string })[] {
+    let all: readonly LinkAddress[];
+    try {
+      all = this.#options.link.addresses();
+    } catch {
+      return []; // The next attempt follows in a second.
+    }
+    const found = this.devices().map((device) => {
+      const { name } = device;
+      try {
+        return { device: name, ...device.lookAfter(all) };
+      } catch (error) {
+        const failed = error instanceof Error ? error.message : String(error);
+        return { device: name, mended: [], failed };
+      }
+    });
+    // The heartbeat thread may have looked for the lease map while it was not pinned.
+    if (found.some(({ mended }) => mended.length > 0)) this.#configureBeat();
+    return found;
+  }
+
+  /**
+   * Returns the MAC address of this node's device on each network. This includes a device that has
+   * lost its address, because it still answers clients, and the other servers still forward to it.
+   */
+  ownMacs(): Readonly<Record<string, string>> {
+    const macs: Record<string, string> = {};
+    for (const lan of this.#cluster.lans) {
+      const mac = this.#macOf(this.#lastDeviceOfLan(lan));
+      if (mac !== null) macs[lan.name] = mac;
+    }
+    return macs;
+  }
+
+  /** Gives the devices the MAC addresses of the peers, which only vmac_directed needs. */
+  updateMacs(): void {
+    for (const lan of this.#cluster.lans) {
+      const name = this.#lastDeviceOfLan(lan);
+      const device = this.devices().find((each) => each.name === name);
+      const own = this.#macOf(name);
+      if (device !== undefined && own !== null) {
+        device.setMacs(this.#options.peers.macs(lan.name, own));
+      }
+    }
+  }
+
+  #open(name: string): FarmDevice {
+    const known = this.devices().find((each) => each.name === name);
+    if (known !== undefined) return known;
+    const { link, me, hashKey, openFilter, pinDir } = this.#options;
+    // A newly opened filter takes over the pinned lease map, which must be the one that the other
+    // filters use.
+    this.lookAfter();
+    const options = { device: name, pinDir, hashKey, me, link, openFilter };
+    const device = new FarmDevice(options, this.#gathering);
+    this.#devices.add(device);
+    // The first filter pins the lease map. Before that, there was nothing to renew.
+    this.#configureBeat();
+    this.updateMacs();
+    return device;
+  }
+
+  #configureBeat(): void {
+    this.#options.beat.configure(this.#beatConfig());
+  }
+
+  #beatConfig(): BeatConfig {
+    const { me, clusterId, beatKey, pinDir } = this.#options;
+    const leaseMap = join(pinDir, 'leases');
+    const cluster = this.#cluster;
+    return {
+      clusterId,
+      me,
+      key: beatKey,
+      lans: cluster.lans.flatMap((lan) => {
+        const own = lan.nodes.find((entry) => entry.node === me);
+        if (own === undefined) return [];
+        const peers = lan.nodes.filter((entry) => entry.node !== me);
+        return [
+          {
+            name: lan.name,
+            local: own.laddr,
+            port: cluster.port,
+            peers: peers.map(({ node, addr }) => {
+              return { node, addr, number: lansOf(cluster, node).indexOf(lan) };
+            }),
+          },
+        ];
+      }),
+      heartbeatMs: cluster.heartbeatMs,
+      suspectMs: suspectMs(cluster),
+      askMs: cluster.askMs,
+      leaseMs: cluster.leaseMs,
+      agentDeadlineMs: cluster.agentDeadlineMs,
+      leaseMap: existsSync(leaseMap) ? leaseMap : null,
+    };
+  }
+
+  /**
+   * Chooses the device for an interface that names none. A farm uses the device on which it is
+   * already running, or else the one on the farm network that contains its address, or else the one
+   * on its first network. A mirror uses the device whose network contains its address, or else the
+   * one on its first network.
+   */
+  #deviceOf(config: ModuleConfig, iface: VipInterface, lans: readonly Lan[]): string | null {
+    const vip = iface.virtualInterface?.addrs[0]?.addr;
+    if (config.service.mode !== 'mirror') return this.#deviceOfFarm(config, vip, lans);
+    const own = this.#options.link.addresses();
+    const near = vip === undefined ? null : nearestDevice(own, vip);
+    // After a boot, the network of the virtual IP may appear later than that of the heartbeats.
+    if (near !== null || (!this.#gathering && this.#mayCome(own, vip))) return near;
+    return this.#deviceOfLan(config.heart?.heartbeats[0]?.lan, lans);
+  }
+
+  #deviceOfFarm(
+    config: ModuleConfig,
+    vip: string | undefined,
+    lans: readonly Lan[],
+  ): string | null {
+    const used = this.devices().find((device) => device.modules().includes(config.name));
+    if (used !== undefined && config.vip?.interfaces.length === 1) return used.name;
+    const devices = config.farmLans.map((lan) => this.#deviceOfLan(lan, lans));
+    const own = this.#options.link.addresses().filter(({ device }) => devices.includes(device));
+    const near = vip === undefined ? null : nearestDevice(own, vip);
+    return near ?? devices[0] ?? null;
+  }
+
+  /**
+   * Returns whether an address of this node is still missing on all devices and could be in the
+   * network of the virtual IP.
+   */
+  #mayCome(own: readonly LinkAddress[], vip: string | undefined): boolean {
+    const there = new Set(own.map(({ addr }) => addr));
+    const missing = this.#cluster.lans
+      .flatMap(({ nodes }) => nodes)
+      .filter(({ node, laddr }) => node === this.#options.me && !there.has(laddr));
+    if (this.#options.beat.nowMs() < bootMs) return missing.length > 0;
+    // The prefix length is unknown until the address exists, so the most common one is assumed.
+    return missing.some(({ laddr }) => {
+      const likely = { addr: laddr, prefix: isIPv4(laddr) ? 24 : 64 };
+      return vip !== undefined && isNear(likely, vip);
+    });
+  }
+
+  #deviceOfLan(
+    lanName: string | undefined,
+    lans: readonly Lan[] = this.#cluster.lans,
+  ): string | null {
+    const lan = lans.find((entry) => entry.name === lanName);
+    const own = lan?.nodes.find((entry) => entry.node === this.#options.me);
+    if (own === undefined) return null;
+    const found = this.#options.link.addresses().find((entry) => entry.addr === own.laddr);
+    return found?.device ?? null;
+  }
+
+  #lastDeviceOfLan({ name, nodes }: Lan): string | null {
+    if (!nodes.some(({ node }) => node === this.#options.me)) return null;
+    const device = this.#deviceOfLan(name);
+    if (device !== null) this.#lanDevices.set(name, device);
+    return device ?? this.#lanDevices.get(name) ?? null;
+  }
+
+  #macOf(device: string | null): string | null {
+    if (device === null) return null;
+    return this.#options.link.devices().find((entry) => entry.name === device)?.mac ?? null;
+  }
+}
+
+/**
+ * Returns the device with the smallest network that contains the address, or null if there is none.
+ */
+export function nearestDevice(addresses: readonly LinkAddress[], other: string): string | null {
+  return nearest(addresses, other)?.device ?? null;
+}
+
+/** Returns the key of a module in heartbeats. */
+export const moduleKey = nameKey;

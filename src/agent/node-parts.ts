@@ -1,0 +1,54 @@
+/** The parts from which src/agent.ts builds a node. */
+import type { ClusterConfig } from '../config/model.ts';
+import type { Beat } from '../native/beat.ts';
+import type { Paths } from '../system/paths.ts';
+import type { Alerts } from './alerts/active-alerts.ts';
+import type { LoadedCluster } from './configuration/cluster-file.ts';
+import type { Fabric } from './network/fabric.ts';
+import type { NodeStatus, PeerChannel, RemoteAgent } from '../contract/agent.ts';
+import type { Journal } from './history/journal.ts';
+import type { OpenAddresses } from './light/addresses.ts';
+import type { Logger } from '../system/logger.ts';
+import type { MetricsPage } from './metrics/prometheus-format.ts';
+import type { AddressChange } from './peers/address-change.ts';
+import type { PeerTable } from './peers/peers.ts';
+import type { EngineAccess } from './mirror/engine/process.ts';
+
+export interface NodeParts {
+  readonly paths: Paths;
+  readonly name: string;
+  readonly me: number;
+  readonly cluster: LoadedCluster;
+  readonly beat: Beat;
+  readonly fabric: Fabric;
+  /** Creates the virtual IPs of light modules. */
+  readonly openAddresses: OpenAddresses;
+  readonly peerTable: PeerTable;
+  readonly channel: PeerChannel;
+  readonly alerts: Alerts;
+  /** Resolves when the messages that are due have been delivered, or after this time. */
+  readonly sendAlerts: (limitMs: number) => Promise<void>;
+  readonly journal: Journal;
+  readonly logger: Logger;
+  /**
+   * Adapts the peer channel when the configuration of the cluster has changed, or when this server
+   * begins to take part.
+   */
+  readonly onCluster: (cluster: ClusterConfig, takesPart: boolean) => void;
+  readonly addressChange: AddressChange;
+  /** Ends the agent. With `again`, holdfastd restarts it at once. */
+  readonly onShutdown: (again: boolean) => void;
+  /**
+   * Returns the agent of another node, for orders that only that node can carry out. Throws
+   * HF-AGENT-009.
+   */
+  readonly remote: (node: string) => RemoteAgent;
+  /** 32 bytes that all servers of the cluster share. */
+  readonly secret: Uint8Array;
+  /** PEM files with this node's certificate and key, and with the CA certificate. */
+  readonly keyFiles: { readonly cert: string; readonly key: string; readonly caCert: string };
+  /** Adds the metrics of the parts that the node does not know. */
+  readonly moreMetrics: (page: MetricsPage, status: NodeStatus) => void;
+  /** Starts replication engines and connects to them. */
+  readonly engine: EngineAccess;
+}

@@ -1,0 +1,33 @@
+/** Has systemd restart the unit in which this agent runs, and no other. */
+import { existsSync } from 'node:fs';
+import { execute } from '../../system/spawn.ts';
+import { daemonPid } from './running-release.ts';
+
+const unit = 'holdfast.service';
+const answerMs = 30_000;
+
+export interface OwnUnit {
+  /** Returns the pid of holdfastd, or null if it is not the main process of the unit. */
+  daemon(): Promise<number | null>;
+  /** Resolves when systemd has accepted the job. */
+  restart(): Promise<void>;
+}
+
+export function ownUnit(): OwnUnit {
+  const systemctl = (...words: readonly string[]) =>
+    execute('systemctl', [...words, unit], { timeout: answerMs });
+  let known: number | null = null;
+  return {
+    async daemon() {
+      if (known !== null || !existsSync('/run/systemd/system')) return known;
+      const pid = await daemonPid();
+      const { stdout } = await systemctl('show', '--value', '--property=MainPID');
+      if (stdout.trim() === String(pid)) known = pid;
+      return known;
+    },
+    async restart() {
+      const { error, stderr } = await systemctl('restart', '--no-block');
+      if (error !== null) throw new Error(`systemctl failed: ${stderr.trim() || error.message}`);
+    },
+  };
+}

@@ -1,0 +1,97 @@
+/** Routes that configure modules and their arbiter on all servers at once. */
+import * as z from 'zod';
+import type { TogetherAnswer } from '../../contract/answers/configuration.ts';
+import { arbiterForm, setArbiter } from '../arbiter-form.ts';
+import {
+  checkTogether,
+  configureTogether,
+  installTogether,
+} from '../../cluster/modules/cluster-modules.ts';
+import { nextStep } from '../overview/next-step.ts';
+import { json, name, of, type Route, type RouteContext, xml } from '../route.ts';
+
+const nodes = z.array(name).min(1).max(64).nullable().default(null);
+const InstallBody = z.strictObject({ template: name, xml: xml.nullable().default(null), nodes });
+const CheckBody = z.strictObject({
+  template: name.nullable().default(null),
+  xml: xml.nullable().default(null),
+  nodes,
+});
+const ConfigBody = z.strictObject({ xml, nodes, force: z.boolean().default(false) });
+const ArbiterBody = z.strictObject({
+  type: name,
+  values: z.record(z.string().max(64), z.string().max(1024)).default({}),
+});
+
+export function togetherRoutes({ agent, cluster, views: { turns } }: RouteContext): Route[] {
+  const servers = { agent, cluster };
+  // Otherwise, some servers could end with the configuration of one administrator, and the others with that of another.
+  const inTurn = async (module: string, order: () => Promise<TogetherAnswer>) =>
+    json(await turns.take(module, order));
+  return [
+    {
+      method: 'POST',
+      path: '/cluster/modules/:module/check',
+      summary:
+        'What a module needs on the named servers (null: all) before its first start, whether it is installed or a template',
+      answer: 'PrerequisitesAnswer',
+      body: CheckBody,
+      audit: 'never',
+      handle: async ({ params, body }) =>
+        json(await checkTogether(servers, of(params), body as z.infer<typeof CheckBody>)),
+    },
+    {
+      method: 'POST',
+      path: '/cluster/modules/:module',
+      summary:
+        'Installs a ready-made module with a userconfig.xml on the named servers (null: all), or on none if one refuses it',
+      answer: 'TogetherAnswer',
+      body: InstallBody,
+      shown: ['template', 'nodes'],
+      handle: async ({ params, body }) =>
+        inTurn(of(params), () =>
+          installTogether(servers, of(params), body as z.infer<typeof InstallBody>),
+        ),
+    },
+    {
+      method: 'PUT',
+      path: '/cluster/modules/:module/config',
+      summary:
+        'Applies a userconfig.xml on the named servers (null: all that have the module), or on none if one refuses it; force: even if some do not answer',
+      answer: 'TogetherAnswer',
+      body: ConfigBody,
+      shown: ['nodes', 'force'],
+      handle: async ({ params, body }) =>
+        inTurn(of(params), () =>
+          configureTogether(servers, of(params), body as z.infer<typeof ConfigBody>),
+        ),
+    },
+    {
+      method: 'GET',
+      path: '/cluster/modules/:module/next',
+      role: 'control',
+      summary: 'Which order the module needs next, for instance at its first start',
+      answer: 'NextStep',
+      handle: async ({ params }) => json(await nextStep(servers, of(params))),
+    },
+    {
+      method: 'GET',
+      path: '/cluster/arbiter',
+      summary: 'The arbiter of the cluster, and which others it could have',
+      answer: 'ArbiterAnswer',
+      handle: () => json(arbiterForm(servers)),
+    },
+    {
+      method: 'PUT',
+      path: '/cluster/arbiter',
+      summary: 'Sets the arbiter in the cluster.xml of all servers; operator: none',
+      answer: 'ClusterStatus',
+      body: ArbiterBody,
+      shown: ['type'],
+      handle: async ({ body }) => {
+        const { type, values } = body as z.infer<typeof ArbiterBody>;
+        return json(await setArbiter(servers, type, values));
+      },
+    },
+  ];
+}

@@ -1,0 +1,78 @@
+/** The port on which other agents call. It completes their TLS handshakes and passes the connections on. */
+import { once } from 'node:events';
+import { createServer, type Server, type TLSSocket } from 'node:tls';
+import { HoldfastError } from '../../errors.ts';
+import { Accepted } from './accepted-connections.ts';
+import { handshakeMs, tlsIdentity } from './dial.ts';
+import type { NodeKeys } from '../certificates/pki.ts';
+
+export const peerProtocol = 'holdfast-peer/1';
+/** Maximum number of accepted connections: two per peer, and room for handshakes of strangers. */
+const maxConnections = 256;
+
+export interface PortListeners {
+  /** Called with a connection whose caller has shown a certificate of the cluster CA. */
+  readonly onCall: (socket: TLSSocket) => void;
+  readonly onFailedHandshake: () => void;
+}
+
+export class PeerPort {
+  readonly #accepted = new Accepted(maxConnections / 2);
+  readonly #server: Server;
+  readonly #listeners: PortListeners;
+
+  constructor(keys: NodeKeys, listeners: PortListeners) {
+    this.#listeners = listeners;
+    this.#server = createServer({
+      ...tlsIdentity(keys),
+      requestCert: true,
+      rejectUnauthorized: true,
+      handshakeTimeout: handshakeMs,
+      ALPNProtocols: [peerProtocol],
+      noDelay: true,
+      keepAlive: true,
+    });
+    this.#server.maxConnections = maxConnections;
+    this.#server.on('connection', (socket) => this.#accepted.add(socket));
+    this.#server.on('tlsClientError', (_error, socket) => {
+      listeners.onFailedHandshake();
+      // Node.js leaves the socket open after a handshake timeout, so strangers could use up all
+      // connections.
+      socket.destroy();
+    });
+    this.#server.on('secureConnection', listeners.onCall);
+  }
+
+  /** Listens on one address, or on all if `addr` is undefined. Rejects with HF-PEER-002. */
+  async open(port: number, addr: string | undefined): Promise<void> {
+    try {
+      if (addr !== undefined) await this.#listen(port, addr);
+      else {
+        // A kernel without IPv6 has no "::".
+        await this.#listen(port, '::').catch((cause: NodeJS.ErrnoException) => {
+          if (cause.code !== 'EAFNOSUPPORT' && cause.code !== 'EADDRNOTAVAIL') throw cause;
+          return this.#listen(port, '0.0.0.0');
+        });
+      }
+    } catch (cause) {
+      const reason = cause instanceof Error ? cause.message : String(cause);
+      throw new HoldfastError('HF-PEER-002', { port, reason }, null, cause);
+    }
+    this.#server.on('error', this.#listeners.onFailedHandshake);
+  }
+
+  /** Records that a connection is that of a peer, so that it is never closed to make room. */
+  know(socket: TLSSocket): void {
+    this.#accepted.know(socket);
+  }
+
+  async close(): Promise<void> {
+    this.#accepted.close();
+    if (this.#server.listening) await new Promise<void>((done) => this.#server.close(() => done()));
+  }
+
+  async #listen(port: number, host: string): Promise<void> {
+    this.#server.listen({ port, host, exclusive: true });
+    await once(this.#server, 'listening');
+  }
+}

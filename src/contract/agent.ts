@@ -1,0 +1,488 @@
+/** The interface of the agent. The API, the command line and the lab share these types. */
+import type { ClusterConfig } from '../config/model.ts';
+import type { ErrorRecord } from '../errors.ts';
+import type { ModuleLoss } from '../agent/configuration/active-config.ts';
+import type { DetectionStatus } from '../agent/heartbeats/statistics.ts';
+import type { ReleaseStatus } from './upgrade.ts';
+import type { TimingQuery, TimingRow } from '../agent/configuration/deadlines.ts';
+
+import type { Service } from '../core/checks/services.ts';
+import type { ConfigurationDesk } from './configuration.ts';
+
+export type { ConfigVersion, Draft, Prepared, StoredConfig } from './configuration.ts';
+export type { ModuleLoss } from '../agent/configuration/active-config.ts';
+export type { DetectionStatus } from '../agent/heartbeats/statistics.ts';
+export type { TimingQuery, TimingRow } from '../agent/configuration/deadlines.ts';
+
+/**
+ * `STOP`: not running. `WAIT`: starting, stopping, or waiting for something. `UP`: running, in a farm or a light module.
+ * `PRIM`, `SECOND`: the two servers of a mirror. `ALONE`: primary while the secondary is not in sync.
+ */
+export type ModuleState = 'STOP' | 'WAIT' | 'ALONE' | 'UP' | 'PRIM' | 'SECOND';
+/** Shown in red, magenta and green. */
+export type Readiness = 'NotReady' | 'Transient' | 'Ready';
+
+/** The part of one group's buckets that this node has. */
+export interface GroupStatus {
+  readonly name: string;
+  readonly buckets: number;
+  readonly power: number;
+  /** Buckets that this node keeps only because it still has connections from them. */
+  readonly holding: number;
+}
+
+/** A farm, as this server sees it. */
+export interface FarmStatus {
+  readonly viewEpoch: number;
+  readonly leader: string | null;
+  readonly members: readonly string[];
+  readonly serving: boolean;
+  readonly draining: boolean;
+  readonly groups: readonly GroupStatus[];
+  readonly vips: readonly string[];
+  readonly hook: string | null;
+  readonly device: string | null;
+  /** Why a faster hook is not used. */
+  readonly hookReasons: readonly string[];
+}
+
+/**
+ * How a drain ended. `timeout`: there were connections left at the end of `drain_timeout`, which
+ * the new owners refuse. `undone`: another command cancelled the drain. `left` is the number of
+ * buckets with remaining connections, each from one client or more.
+ */
+export interface DrainResult {
+  readonly outcome: 'drained' | 'timeout' | 'undone';
+  readonly left: number;
+}
+
+/** The result of comparing both servers. */
+export interface VerifyStatus {
+  readonly running: boolean;
+  /** Number of files and bytes compared so far. */
+  readonly figures: Readonly<Record<string, number>>;
+  /** One entry for each file that differs, up to 1000; `differing` counts all of them. */
+  readonly differences: readonly Readonly<Record<string, string>>[];
+  readonly differing: number;
+}
+
+/**
+ * How a server becomes the secondary of a mirror. `fullsync`: its copy is ignored, and everything
+ * comes from the primary. `discard`: changes that it acknowledged while it was alone are undone.
+ */
+export const secondWays = ['plain', 'fullsync', 'discard'] as const;
+export type SecondWay = (typeof secondWays)[number];
+
+/** A distant copy, as its primary sees it. */
+export interface DistantStatus {
+  readonly node: string;
+  /** `none` means that the replication engine does not answer. */
+  readonly state: 'connected' | 'lost' | 'refused' | 'none';
+  /** Why the copy is refused, otherwise empty. */
+  readonly reason: string;
+  /**
+   * True if the copy is connected, contains the primary's state of some moment, and receives all
+   * changes since then.
+   */
+  readonly inSync: boolean;
+  /** False if it is not known what the copy lacks, so that everything is compared. */
+  readonly isKnown: boolean;
+  /** Size of the changes that are not durable in the copy yet, as far as known. */
+  readonly lagBytes: number;
+  /** Age of the oldest change that is not durable in the copy yet; 0 if there is none. */
+  readonly lagMs: number;
+  /** The resynchronisation that is under way, or null. */
+  readonly resync: {
+    readonly kind: string;
+    readonly leftBytes: number;
+    readonly bytesPerS: number;
+  } | null;
+  readonly sentBytes: number;
+  /**
+   * Number of changes that did not fit into the copy's ring. The files they affect are sent later
+   * in their state at that time.
+   */
+  readonly diverted: number;
+}
+
+/** How far a distant copy was behind when its primary last reported it. */
+export interface BehindStatus {
+  readonly primary: string;
+  /** False if the copy may have lacked more or less than `bytes`. */
+  readonly isKnown: boolean;
+  /**
+   * True during a resynchronisation. If the copy became primary now, it would return to its last
+   * complete state.
+   */
+  readonly inRun: boolean;
+  readonly bytes: number;
+  readonly ms: number;
+  /** Time since that report. */
+  readonly ageMs: number;
+}
+
+/** The replication engine of a mirror on this node. */
+export interface ReplicaStatus {
+  readonly role: 'prim' | 'second' | 'none';
+  readonly peer: string;
+  /**
+   * `connected`, or why there is no connection, in the engine's words: lost, refused, left, none.
+   */
+  readonly peerState: string;
+  readonly peerReason: string;
+  /** True if this primary acknowledges writes without its peer. */
+  readonly alone: boolean;
+  readonly epoch: number;
+  /** The TCP port for replication. */
+  readonly port: number;
+  readonly directories: readonly string[];
+  /** The distant copies that a primary supplies, in the order of the configuration. */
+  readonly distant: readonly DistantStatus[];
+  /**
+   * Only on the server of a distant copy; null elsewhere, and as long as its primary has reported
+   * nothing.
+   */
+  readonly behind: BehindStatus | null;
+  /** The complete status of the engine under its own names; empty while it does not answer. */
+  readonly engine: Readonly<Record<string, string>>;
+  /** The last comparison since the module was started, or null. */
+  readonly verify: VerifyStatus | null;
+}
+
+/** An automatic mirror, as this server sees it. */
+export interface AutomaticStatus {
+  readonly role: 'primary' | 'secondary' | 'none';
+  /** Its current phase of starting or stopping; see `Phase` in src/core/mirror/types.ts. */
+  readonly phase: string;
+  /** The newest record of the arbiter's register that this server knows, or null. */
+  readonly record: {
+    readonly incarnation: number;
+    readonly epoch: number;
+    readonly primary: string;
+    /** The servers that have every acknowledged change. */
+    readonly inSync: readonly string[];
+  } | null;
+  /** This server neither accepts nor serves anything of an older epoch. */
+  readonly promised: number;
+  /**
+   * The state of this server's copy, regardless of the other one. `inSync`: complete. `stale`:
+   * known to be outdated. `inconsistent`: in the middle of a resynchronisation.
+   */
+  readonly copy: 'none' | 'inSync' | 'stale' | 'inconsistent' | 'failed';
+  readonly arbiter: {
+    /** A description such as "witness w1 (10.0.0.9:9530)". */
+    readonly text: string;
+    /** `unknown`: not asked yet. `bad`: the arbiter answers, but its answers cannot be used. */
+    readonly state: 'ok' | 'silent' | 'bad' | 'unknown';
+    readonly why: string;
+  };
+  /**
+   * Which server's permission the virtual IP needs to answer here, and whether it may answer now.
+   */
+  readonly lease: { readonly rule: 'off' | 'own' | 'peer'; readonly held: boolean };
+  readonly peer: {
+    readonly node: string;
+    readonly reach: 'silent' | 'heard' | 'both' | 'unknown';
+    /** As reported by the peer; null if nothing has been heard from it. */
+    readonly state: ModuleState | null;
+    readonly readiness: Readiness | null;
+  };
+  /** Whether this server may take over, as set by `failover on|off`. */
+  readonly failover: boolean;
+  readonly defaultPrim: string;
+  /**
+   * The server to which the service returns if `defaultprim` is `lastprim`; null if there is none
+   * yet.
+   */
+  readonly home: string | null;
+  readonly vip: {
+    readonly addrs: readonly string[];
+    readonly open: boolean;
+    readonly device: string | null;
+    readonly hook: string | null;
+  } | null;
+}
+
+/** The virtual IPs of a light module that are on one network card, and can move to others together. */
+export interface CardsStatus {
+  readonly addrs: readonly string[];
+  /** The card that has them; null if none does. */
+  readonly device: string | null;
+  /** Why they are not on the first card, or cannot be reached, as a sentence; otherwise empty. */
+  readonly why: string;
+  /** All cards; the preferred one comes first. */
+  readonly cards: readonly { readonly device: string; readonly link: boolean }[];
+}
+
+/** A module on one server. */
+export interface ModuleStatus {
+  readonly name: string;
+  readonly mode: 'mirror' | 'farm' | 'light';
+  readonly state: ModuleState;
+  readonly readiness: Readiness;
+  /** One sentence for each reason why the module cannot reach its next state. */
+  readonly why: readonly string[];
+  /** Number of automatic actions within `loop_interval`, and its limit. */
+  readonly loopCount: number;
+  readonly maxloop: number;
+  /** Present if no limit applies, so that the module keeps trying. */
+  readonly keepsTrying?: true;
+  /** Present if the application does not start on this server, or keeps failing there. */
+  readonly failure?: { readonly why: string; readonly needsOperator: boolean };
+  readonly signature: string;
+  readonly resources: Readonly<Record<string, 'init' | 'up' | 'down' | 'unknown'>>;
+  readonly farm: FarmStatus | null;
+  /** Null if the module is not a mirror, or is stopped. */
+  readonly replica: ReplicaStatus | null;
+  /** Null unless the module is an automatic mirror. */
+  readonly pair: AutomaticStatus | null;
+  /** Null unless the module is in maintenance. Servers with older versions do not report it. */
+  readonly maintenance?: MaintenanceStatus | null;
+  /** Missing unless the module is a light one with virtual IPs, and on servers with older versions. */
+  readonly cards?: readonly CardsStatus[];
+  /** True if the template of the module has changed, so that `module update` is due. Servers with older versions do not report it. */
+  readonly updateAvailable?: boolean;
+}
+
+/** What runs on a server, by systemd unit or by program. */
+export interface RunningService extends Service {
+  /** The module that watches it, or null. */
+  readonly module: string | null;
+}
+
+/** While it lasts, the checks of a module lead to no action. */
+export interface MaintenanceStatus {
+  readonly untilWallMs: number;
+  readonly leftMs: number;
+  readonly reason: string;
+}
+
+export interface MaintenanceOrder {
+  readonly forMs: number;
+  readonly reason: string;
+}
+
+/** The answer to `drain`. Servers with older versions do not report how the drain ended. */
+export interface DrainedModule extends ModuleStatus {
+  readonly drain?: DrainResult;
+}
+
+/** Another server of the cluster, as this one sees it. */
+export interface PeerStatus {
+  readonly node: string;
+  readonly id: number;
+  readonly reach: 'silent' | 'heard' | 'both' | 'self';
+  readonly lans: readonly { readonly name: string; readonly up: boolean; readonly rttUs: number }[];
+  /** Whether the channel to the peer is open. */
+  readonly connected: boolean;
+  /** True if the peer has the same cluster configuration; null while this is unknown. */
+  readonly sameConfig: boolean | null;
+}
+
+/** A condition that needs the attention of an operator. */
+export interface Alert {
+  readonly id: string;
+  readonly severity: 'warning' | 'critical';
+  readonly message: string;
+  readonly sinceWallMs: number;
+}
+
+/** A server with its modules, its peers and its alerts. */
+export interface NodeStatus {
+  readonly node: string;
+  readonly id: number;
+  readonly version: string;
+  readonly clusterSignature: string;
+  readonly startedWallMs: number;
+  readonly modules: readonly ModuleStatus[];
+  readonly peers: readonly PeerStatus[];
+  readonly alerts: readonly Alert[];
+  /** The channels to which alerts are sent. Servers with older versions do not report them. */
+  readonly alertChannels?: readonly string[];
+  /** What runs, and what is installed. Servers with older versions do not report it. */
+  readonly release?: ReleaseStatus;
+}
+
+/** A record of the event journal, such as a transition, a refusal, an alert or a command. */
+export interface EventRecord {
+  /** Position in this node's journal, counted from 1 without gaps. */
+  readonly seq: number;
+  readonly wallMs: number;
+  readonly bootMs: number;
+  readonly node: string;
+  readonly module: string | null;
+  readonly kind:
+    | 'transition'
+    | 'refusal'
+    | 'view'
+    | 'script'
+    | 'alert'
+    | 'command'
+    | 'check'
+    | 'config'
+    | 'peer';
+  readonly text: string;
+  readonly data: Readonly<Record<string, unknown>>;
+}
+
+/** What is wrong with a userconfig.xml on one node. */
+export interface ConfigReview {
+  readonly errors: readonly ErrorRecord[];
+  readonly warnings: readonly ErrorRecord[];
+}
+
+export type ModuleVerb = 'start' | 'stop' | 'restart' | 'stopstart' | 'forcestop';
+
+/** What the API can ask of the agent. Rejections are HoldfastErrors. */
+export interface Agent extends ConfigurationDesk {
+  readonly node: string;
+  status(): NodeStatus;
+  /** Resolves when the command has been carried out, not just accepted. */
+  command(module: string, verb: ModuleVerb): Promise<ModuleStatus>;
+  /**
+   * Unpacks a .safe archive as module `name`. Refuses if the module exists and `replace` is false.
+   */
+  installModule(name: string, archive: Uint8Array, replace: boolean): Promise<ModuleStatus>;
+  packageModule(name: string): Promise<Uint8Array>;
+  uninstallModule(name: string): Promise<void>;
+  /**
+   * Returns everything that `applyConfig` would refuse a module's userconfig.xml for, or warn
+   * about. Changes nothing. The module need not be installed if `isDraft` is true.
+   */
+  reviewConfig(name: string, xml: string | null, isDraft?: boolean): Promise<ConfigReview>;
+  /**
+   * Stores `xml`, if given, and puts the module's configuration in force. If it is refused, nothing
+   * changes.
+   */
+  applyConfig(name: string, xml: string | null): Promise<ModuleStatus>;
+  /**
+   * Moves the buckets of a node away and waits until its connections have ended, up to the module's
+   * limit.
+   */
+  drain(module: string, node: string, on: boolean): Promise<DrainedModule>;
+  /**
+   * Sets the power of a node in one group, or in all groups if `group` is null. It applies until it
+   * is changed or the module stops.
+   */
+  power(module: string, node: string, group: string | null, power: number): Promise<ModuleStatus>;
+  /**
+   * Makes this node the primary of a mirror. If it is already primary and its peer is away, `alone`
+   * confirms that it should acknowledge writes without the peer. `force` also accepts a copy that
+   * is known to be outdated, and lets the server of a distant copy continue alone. Resolves when
+   * the application is running or waits for the peer. For an automatic mirror, the order is `prim`,
+   * or `primforce` with `force`; the mirror decides itself whether to continue alone.
+   */
+  prim(module: string, alone: boolean, force: boolean): Promise<ModuleStatus>;
+  /** Makes this node the secondary of a mirror. */
+  second(module: string, way: SecondWay): Promise<ModuleStatus>;
+  /**
+   * For automatic mirrors, on either server: moves the application to the other server. Without
+   * `sync`, the server that it leaves keeps its copy as it is until `start`. Resolves when the
+   * application has moved, or cannot move.
+   */
+  swap(module: string, sync: boolean): Promise<ModuleStatus>;
+  /** For automatic mirrors: sets whether this server may take over if the primary is lost. */
+  failover(module: string, on: boolean): Promise<ModuleStatus>;
+  /** Sets the state of a resource that one of the module's own checkers monitors. */
+  setResource(
+    module: string,
+    resource: string,
+    state: 'up' | 'down',
+    reason: string,
+  ): Promise<ModuleStatus>;
+  /** Begins maintenance of a module on this server, or ends it if `order` is null. */
+  maintain(module: string, order: MaintenanceOrder | null): Promise<ModuleStatus>;
+  /** Compares both servers while the application is running. Resolves with the result. */
+  verify(module: string): Promise<VerifyStatus>;
+  /** Returns the services that run on this server, without Holdfast itself. */
+  processes(): Promise<readonly RunningService[]>;
+  /** Returns events, newest last. With `after`, only records with a higher `seq`. */
+  events(options: {
+    readonly after: number;
+    readonly limit: number;
+    readonly module: string | null;
+  }): readonly EventRecord[];
+  onEvent(listener: (event: EventRecord) => void): () => void;
+  /**
+   * Returns the last lines of the module's user log (script output), or of the agent's own log if
+   * `module` is null.
+   */
+  log(module: string | null, lines: number): Promise<readonly string[]>;
+  /** Returns why the module is in its current state: its refusals and conditions, newest first. */
+  why(module: string): readonly string[];
+  /** Returns the chains of deadlines that are in force, or those that a profile would result in. */
+  timing(query: TimingQuery): readonly TimingRow[];
+  /** Returns statistics about the heartbeats of the other nodes, which help to choose timeouts. */
+  detection(): DetectionStatus;
+  /** Returns metrics in the Prometheus text format. */
+  metrics(): string;
+  /** Returns the cluster.xml in force, as text and as a model. */
+  cluster(): { readonly xml: string; readonly config: ClusterConfig };
+  /**
+   * Returns the modules of this node that would have no valid configuration with a new cluster.xml.
+   * Changes nothing. Throws what `applyCluster` would reject with.
+   */
+  checkCluster(xml: string): readonly ModuleLoss[];
+  /**
+   * Checks a cluster.xml, stores it durably and applies it without a restart. If it is refused,
+   * nothing changes.
+   */
+  applyCluster(xml: string): Promise<void>;
+  /**
+   * Ends the agent. Calls that the API forwards to other nodes are not handled in this interface;
+   * see api/proxy.ts.
+   */
+  shutdown(): Promise<void>;
+}
+
+/** What one agent can ask of another. */
+export interface RemoteAgent extends Pick<Agent, 'drain' | 'power'> {
+  module(name: string): Promise<ModuleStatus>;
+}
+
+/** Sends messages to peers. Implemented by cluster/transport/peer-links.ts with mutual TLS. */
+export interface PeerChannel {
+  /**
+   * Queues a message that can be encoded as JSON. Returns false if the peer is not connected or its
+   * queue is full.
+   */
+  send(node: number, message: unknown): boolean;
+  onMessage(listener: (from: number, message: unknown) => void): void;
+  onConnection(listener: (node: number, connected: boolean) => void): void;
+  /**
+   * Called when a peer reports that its cluster.xml does not contain this node. `admits` is true if
+   * that peer is the one that writes the file.
+   */
+  onRefusal(listener: (node: number, admits: boolean) => void): void;
+  /**
+   * Called with the signature of a peer's cluster.xml when it connects and whenever the signature
+   * changes.
+   */
+  onSignature(listener: (node: { readonly id: number }, signature: string) => void): void;
+  connected(node: number): boolean;
+  /** Returns true if the peer's agent seems to have ended: its kernel closed the connection, and there is no new one. */
+  hasEnded(node: number): boolean;
+  /**
+   * Call this when a peer's heartbeats return. Connects to the peer immediately if the next attempt
+   * is not due yet, if an attempt hangs, or if the connection dates from before the silence. TCP's
+   * own retransmissions may be seconds apart by then.
+   */
+  kick(node: number): void;
+  /**
+   * Reports that heartbeats to one address of a peer have stopped or returned. A connection over a
+   * silent address is replaced immediately with one on another network; TCP would take seconds to
+   * notice.
+   */
+  setPath(node: number, addr: string, up: boolean): void;
+  /** Reconnects to a peer, because nothing arrives over a connection that seems to be open. */
+  renew(node: number): void;
+  /** Reconnects what was connected from an address that this server no longer has. */
+  leaveAddress(addr: string): void;
+  /**
+   * Returns the address from which a peer has called if cluster.xml does not contain it, otherwise
+   * null.
+   */
+  callsFrom(node: number): string | null;
+  stats(): Readonly<Record<string, number>>;
+  close(): Promise<void>;
+}

@@ -1,0 +1,63 @@
+/** What the agents of a mirror tell each other. src/agent/mirror/automatic/wire.ts checks it on arrival. */
+import type { ArbiterRecord, CopyState, Readiness, ShownState } from './types.ts';
+
+/** The links of a server to the clients (links.ts). */
+export interface Links {
+  /** The device of each watched `<interface>` that has no link. */
+  readonly down: readonly string[];
+  /** The device of the replication has no link either. */
+  readonly cutsStream: boolean;
+  readonly inMaintenance: boolean;
+}
+
+export const allLinked: Links = { down: [], cutsStream: false, inMaintenance: false };
+
+export const noLinkText = ({ down }: Links): string =>
+  `no link on ${[...new Set(down)].join(', ')}`;
+
+/**
+ * The complete state of a server, sent on each change, every statusMs, and when the peer says hello. A message that
+ * arrives late costs time, but does no other harm.
+ */
+export interface StatusMessage {
+  readonly kind: 'status';
+  readonly state: ShownState;
+  readonly readiness: Readiness;
+  /** primary: the server holds the epoch of `record`, or is about to serve under it. */
+  readonly role: 'none' | 'primary' | 'secondary';
+  readonly record: ArbiterRecord | null;
+  readonly promised: number;
+  /** As in Durable. A primary that recreates the register raises its own first, and then waits for the peer's. */
+  readonly incarnation: number;
+  readonly copy: CopyState;
+  readonly files: boolean | null;
+  /**
+   * The epoch under which this server was primary and will never again serve or acknowledge anything: its
+   * application is stopped and its engine is closed. 0 means none.
+   */
+  readonly released: number;
+  /** The secondary is about to leave, and the primary may continue alone before it does. */
+  readonly leaving: boolean;
+  /** This server is handing the service over. The other one is to take over even if its `failover` is off. */
+  readonly handOver: boolean;
+  /** Why this server would refuse to become primary; null if it would not. */
+  readonly refuses: string | null;
+  /** Why a primary cannot write, if its disk does not respond. The other server may then take over, if it can. */
+  readonly stalled: string | null;
+  readonly links: Links;
+  /** The secondary has more links than the primary and reaches the arbiter, so it offers to take over. */
+  readonly offers: boolean;
+  readonly home: number | null;
+  readonly failover: boolean;
+  /** Why the application did not run when this server was last primary; null if nothing is known against it. */
+  readonly failure: string | null;
+  /** Length of the sender's lease of the virtual IP. The two configurations may differ for a while. */
+  readonly leaseMs: number;
+  /** Asks the receiver for its status, because the sender does not know it. */
+  readonly hello: boolean;
+}
+
+export type Message =
+  | StatusMessage
+  /** An operator requested a swap on the secondary, but only the primary can carry it out. */
+  | { readonly kind: 'swap'; readonly sync: boolean };

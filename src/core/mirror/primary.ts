@@ -1,0 +1,229 @@
+/**
+ * The primary role. A primary continues alone only with a new epoch, names its peer again only when every
+ * acknowledgement waits for it, and gives way to a newer record at once.
+ */
+import { askRead, askSwap } from './arbiter.ts';
+import { preferred, renew } from './claim.ts';
+import { givesWay, hasOffer } from './links.ts';
+import { automatic } from './loops.ts';
+import { noLinkText } from './messages.ts';
+import { goDown } from './phase.ts';
+import {
+  blame,
+  has,
+  isLater,
+  isPrimary,
+  isSet,
+  mayWrite,
+  nameOf,
+  noteRecord,
+  orderEngine,
+  peerName,
+  promise,
+  say,
+  setTimer,
+  successor,
+  type Work,
+} from './state.ts';
+import { shownOf } from './status.ts';
+import type { ArbiterRecord, MirrorState } from './types.ts';
+
+export function decidePrimary(work: Work): void {
+  const { record } = work.durable;
+  if (!mayWrite(work) || record === null || record.primary !== work.config.me) return;
+  const told = work.peer.status?.record ?? null;
+  if (told !== null && told.primary !== work.config.me && isLater(told, record)) {
+    noteRecord(work, told);
+    return stepDown(work, told);
+  }
+  // This server's disk has failed, but the peer has everything. Hand over to it instead of continuing alone with a
+  // broken copy. If no peer is in sync, continue with what is left.
+  if (work.copy === 'failed' && has(record, work.config.peer)) {
+    if (isPrimary(work) && work.pendingDown === null) handOver(work, 'its copy has failed');
+    return;
+  }
+  leaveIfUnfit(work);
+  const gone = goneCause(work);
+  if (gone !== null && needsPeer(work, record)) return goAlone(work, record, gone);
+  if (work.asked !== null || work.pendingDown !== null || !isPrimary(work)) return;
+  if (work.arbiterBad !== null) return renew(work, record);
+  // Find out what became of an unanswered swap, or who has been serving while the lease was not running.
+  if ((work.unsure.length > 0 || work.lapsed) && !work.read) askRead(work);
+  if (wantsJoin(work, record)) {
+    const { me, peer } = work.config;
+    askSwap(work, 'join', record, successor(work, record, [me, peer]));
+    return;
+  }
+  swapHome(work, record);
+  if (!isSet(work, 'look')) setTimer(work, 'look', work.config.timing.lookMs);
+}
+
+/** Ends the service if a check forbids it here, or if more clients reach the other server. Neither needs the arbiter. */
+function leaveIfUnfit(work: Work): void {
+  const { hold } = work;
+  if (!isPrimary(work) || work.phase === 'primResting' || work.pendingDown !== null) return;
+  if (hold !== null) {
+    return goDown(work, { ...automatic(work, 'stopwait', hold), forHold: true }, hold);
+  }
+  if (!hasOffer(work) || swapObstacle(work) !== null) return;
+  const by = `it has ${noLinkText(work.links)}`;
+  say(work, 'check', `handing over to ${peerName(work)}: ${by}`, { action: 'swap', by });
+  handOver(work, by);
+}
+
+/**
+ * Returns true if only a new epoch lets this server continue without the peer: the register names the peer or may
+ * come to do so, or acknowledgements wait for it in vain.
+ */
+function needsPeer(work: Work, record: ArbiterRecord): boolean {
+  const { config, engine } = work;
+  if ([record, ...work.unsure].some((one) => has(one, config.peer))) return true;
+  // If acknowledgements wait for a peer that the register does not name, no new epoch is needed as long as the peer
+  // acknowledges.
+  const { peerCopy } = engine;
+  const acknowledges = peerCopy === 'caughtUp' || peerCopy === 'inSync';
+  return !engine.alone && (engine.peer !== 'connected' || !acknowledges);
+}
+
+/** Returns why acknowledgements must not wait for the peer, or null if it is a working secondary. */
+function goneCause(work: Work): string | null {
+  const { reach, status } = work.peer;
+  const peer = peerName(work);
+  if (reach === 'silent') return `${peer} is silent on all networks`;
+  // The peer will soon miss this server, and claim.
+  if (reach === 'heard') return `${peer} does not hear this server`;
+  const { engine, config, durable } = work;
+  // Only while the register names the peer. It keeps acknowledging until it has left, in case its engine is waited
+  // for again.
+  if (status?.leaving === true && has(durable.record, config.peer)) return `${peer} is leaving`;
+  // If the two engines are connected, that counts more than a status message, which may be outdated.
+  const isTogether = config.hasData && engine.peer === 'connected';
+  if (status !== null && status.role !== 'secondary' && !isTogether) {
+    return `${peer} is ${status.state}`;
+  }
+  if (!config.hasData) return null;
+  if (engine.peer === 'lost') return `the connection to the engine of ${peer} is lost`;
+  if (engine.peer === 'left') return `the engine of ${peer} has left`;
+  const isNamed = has(durable.record, config.peer);
+  // Acknowledgements would wait until the resynchronisation ends, and the peer could not take over meanwhile.
+  if ((isNamed || !engine.alone) && engine.peerCopy === 'resync') {
+    return `${peer} is being brought up to date`;
+  }
+  // The engines are connected again, but the report that the peer is in sync was lost with the old connection. Only
+  // another resynchronisation can produce a new one.
+  const isVoid = !engine.alone && engine.peerCopy === 'none' && engine.pending === null;
+  if (!isVoid || isNamed) return null;
+  return `the connection to the engine of ${peer} was lost before the register named it`;
+}
+
+/** Requests an epoch without the peer. Acknowledgements wait for the peer until that swap has succeeded. */
+function goAlone(work: Work, record: ArbiterRecord, cause: string): void {
+  const { me } = work.config;
+  const { rules } = work.out;
+  work.out.cause = cause;
+  const isLapsed = work.lapsed && isPrimary(work);
+  if (isLapsed && work.arbiterWhy !== null && work.peer.reach !== 'both') {
+    blame(work, `${cause}, and the arbiter does not answer: the lease expired`);
+    return goDown(work, { after: 'wait', action: 'stopwait', forced: false }, 'the lease expired');
+  }
+  if (givesWay(work)) return;
+  if (!rules.aloneNeedsSwap) {
+    work.durable = { ...work.durable, record: { ...record, inSync: [me] } };
+    return beAlone(work, record.epoch);
+  }
+  if (work.asked !== null) return;
+  if (!rules.shrinkNeedsEpoch && !has(record, work.config.peer)) return askRead(work);
+  askSwap(work, 'degrade', record, successor(work, record, [me]));
+}
+
+function beAlone(work: Work, epoch: number): void {
+  work.engine = { ...work.engine, alone: true, peerCopy: 'none', permit: epoch };
+  orderEngine(work, { what: 'alone', epoch });
+}
+
+/** Handles a successful swap that this server requested as primary. */
+export function ownRecord(work: Work, record: ArbiterRecord): void {
+  const { me, peer } = work.config;
+  promise(work, record, work.durable.home ?? me);
+  const cause = work.out.cause || 'the register says so';
+  if (!has(record, peer)) {
+    say(work, 'transition', `continues alone from epoch ${record.epoch} on: ${cause}`, { record });
+    return beAlone(work, record.epoch);
+  }
+  say(work, 'transition', `${nameOf(work, peer)} is in sync from epoch ${record.epoch} on`, {
+    record,
+  });
+  orderEngine(work, { what: 'joined', epoch: record.epoch });
+}
+
+/** Handles a read that showed nothing new. Only a mutant of the simulator then stops waiting for the peer. */
+export function sameRecord(work: Work, record: ArbiterRecord): void {
+  if (work.out.rules.shrinkNeedsEpoch || work.engine.alone) return;
+  if (!has(record, work.config.peer) && goneCause(work) !== null) beAlone(work, record.epoch);
+}
+
+function wantsJoin(work: Work, record: ArbiterRecord): boolean {
+  const { config, engine, out, phase } = work;
+  const { reach, status } = work.peer;
+  if (has(record, config.peer) || phase === 'primOpening') return false;
+  if (reach !== 'both' || status?.role !== 'secondary' || status.leaving) return false;
+  if (engine.pending !== null) return false;
+  if (!config.hasData) return true;
+  if (engine.peer !== 'connected') return false;
+  if (engine.peerCopy === 'inSync') return true;
+  if (engine.peerCopy === 'caughtUp') return !out.rules.joinNeedsRequired;
+  return engine.peerCopy === 'resync' && !out.rules.joinNeedsCaughtUp;
+}
+
+/** Ends the service because another server holds a later epoch. */
+export function stepDown(work: Work, record: ArbiterRecord): void {
+  const text = `${nameOf(work, record.primary)} holds epoch ${record.epoch}`;
+  blame(work, text);
+  if (!isPrimary(work) && work.phase !== 'primStopping') return;
+  // The application's synchronous writes wait for an acknowledgement that cannot come, so an orderly stop would
+  // only take long.
+  goDown(work, { after: 'wait', action: 'stopwait', forced: work.config.hasData }, text);
+}
+
+/** Returns why the service cannot move to the other server at present, or null if it can. */
+export function swapObstacle(work: MirrorState): string | null {
+  const { record } = work.durable;
+  const peer = peerName(work);
+  if (work.phase !== 'prim' && work.phase !== 'primGate' && work.phase !== 'primResting')
+    return 'this server is not serving as primary';
+  const { reach, status } = work.peer;
+  if (reach !== 'both' || status === null) return `${peer} cannot be reached`;
+  if (status.state !== 'SECOND') return `${peer} is ${status.state}`;
+  if (!has(record, work.config.peer)) return `the copy of ${peer} is not up to date`;
+  return status.refuses === null ? null : `${peer} would not become primary: ${status.refuses}`;
+}
+
+/**
+ * Returns why a swap that can wait should not begin, or null if it may. Without the arbiter, neither server could
+ * serve afterwards. A swap by a rule is still tried, because the fault may be this server's own network.
+ */
+export function plannedSwapObstacle(work: MirrorState): string | null {
+  const links = work.peer.status?.links ?? work.links;
+  if (links.down.length > work.links.down.length) {
+    return `${peerName(work)} would not become primary: it has ${noLinkText(links)}`;
+  }
+  const why = work.arbiterBad ?? work.arbiterWhy;
+  return swapObstacle(work) ?? (why === null ? null : `the arbiter cannot be used: ${why}`);
+}
+
+export function handOver(work: Work, why: string): void {
+  work.handOver = true;
+  goDown(work, { after: 'wait', action: 'swap', forced: false }, why);
+}
+
+/** Implements defaultprim: moves the service to the preferred server once both are in sync. */
+function swapHome(work: Work, record: ArbiterRecord): void {
+  if (work.phase !== 'prim' || work.swapTried || work.asked !== null) return;
+  if (preferred(work, record) !== work.config.peer || plannedSwapObstacle(work) !== null) return;
+  if (isSet(work, 'peerLink')) return;
+  if (shownOf(work).readiness !== 'Ready' || work.peer.status?.readiness !== 'Ready') return;
+  if (work.peer.status.failure !== null && work.out.rules.homeMustWork) return;
+  work.swapTried = true;
+  say(work, 'check', 'Transition SWAP from defaultprim', { epoch: record.epoch });
+  handOver(work, 'defaultprim');
+}

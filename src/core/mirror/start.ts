@@ -1,0 +1,203 @@
+/**
+ * Decides for a server without a role which server to follow, when to become primary, and what to wait for. Its
+ * memory alone never makes it primary. Only a successful swap of the epoch does.
+ */
+import { askRead } from './arbiter.ts';
+import { mayClaim } from './clone-detection.ts';
+import { claim, create, preferred, waitsFor } from './claim.ts';
+import { waitingToSecondOpening } from './phase.ts';
+import { claimWait, owesCopy, roleWait } from './backoff.ts';
+import {
+  clearTimer,
+  has,
+  isSet,
+  isWhole,
+  peerName,
+  primaryPeer,
+  promise,
+  refuse,
+  setTimer,
+  type Work,
+} from './state.ts';
+import type { ArbiterRecord, CopyState, StatusMessage } from './types.ts';
+import { isCall } from './writer.ts';
+
+export function decideWaiting(work: Work): void {
+  if (work.phase !== 'waiting' || (work.asked !== null && work.asked.what !== 'read')) return;
+  if (work.asked === null && work.unsure.length === 0) work.dissentMs = null;
+  const held = work.data ?? (work.out.rules.heldServerFollows ? null : work.hold);
+  if (held !== null) return refuse(work, `waiting: ${held}`);
+  // A primary whose heartbeats are silent would be lost again at once.
+  const isThere = work.peer.reach !== 'silent' && !work.peer.hung;
+  const leader = isThere ? primaryPeer(work) : null;
+  if (work.parked !== null && !(work.parked.follow && leader !== null)) {
+    return refuse(work, work.parked.why);
+  }
+  const wait = leader === null ? claimWait(work) : roleWait(work, 'second');
+  if (wait !== null) return refuse(work, wait);
+  if (leader !== null) return follow(work, leader);
+  const mayRest = work.order !== 'primforce' && owesCopy(work);
+  if (work.hold !== null && !mayRest) return refuse(work, `waiting: ${work.hold}`);
+  if (work.order.startsWith('second')) {
+    return refuse(work, `waiting for ${peerName(work)} to become primary`);
+  }
+  if (!work.read) {
+    askRead(work);
+    if (work.order === 'primforce' && work.arbiterBad !== null) return forceCreate(work);
+    const trouble = work.arbiterBad ?? work.arbiterWhy;
+    if (trouble !== null) refuse(work, `waiting for the arbiter: ${trouble}`);
+    return;
+  }
+  if (!isSet(work, 'look')) setTimer(work, 'look', work.config.timing.pollMs);
+  const { record } = work.durable;
+  if (record === null) return decideFirst(work);
+  const reason = obstacle(work, record);
+  if (reason !== null) {
+    refuse(work, reason);
+    if (work.order !== 'start') work.order = 'start';
+    return;
+  }
+  if (work.order === 'start' && awaitsPeer(work, record)) {
+    work.refusal = null;
+    return;
+  }
+  work.isCurrent = true;
+  if (!mayClaim(work, record)) return;
+  refuse(work, null);
+  claim(work, record);
+}
+
+function follow(work: Work, leader: StatusMessage): void {
+  if (work.order === 'prim' || work.order === 'primforce') {
+    refuse(work, `not becoming primary: ${peerName(work)} is ${leader.state}`);
+    work.order = 'start';
+  } else {
+    work.refusal = null;
+  }
+  work.parked = null;
+  clearTimer(work, 'look');
+  if (leader.record !== null) promise(work, leader.record, leader.home);
+  const epoch = leader.record?.epoch ?? 0;
+  const why = `${peerName(work)} is ${leader.state} in epoch ${epoch}`;
+  waitingToSecondOpening(work, work.durable.promised, why);
+}
+
+/** Creates the register on an operator's order, although its present content cannot be trusted. */
+function forceCreate(work: Work): void {
+  if (work.asked !== null) return;
+  clearTimer(work, 'retry');
+  create(work);
+}
+
+/** Handles a mirror that has never had a primary, as far as this server and the register know. */
+function decideFirst(work: Work): void {
+  const known = work.peer.status?.record ?? null;
+  const isOrdered = work.order === 'prim' || work.order === 'primforce' || hasOnlyFiles(work);
+  if (known !== null && work.order !== 'primforce') {
+    refuse(
+      work,
+      `waiting: the arbiter's register is empty, but ${peerName(work)} knows epoch ${known.epoch}`,
+    );
+  } else if (!isOrdered) {
+    refuse(
+      work,
+      'waiting: no server has been primary yet; run `prim` on the server that has the right data',
+    );
+  } else if (work.order === 'prim' && (work.copy === 'inconsistent' || work.copy === 'failed')) {
+    refuse(work, `not becoming primary: its copy is ${work.copy}`);
+    work.order = 'start';
+  } else {
+    refuse(work, null);
+    create(work);
+  }
+}
+
+/** Files that appear after the start decide nothing, because they may still be being copied. */
+export function onFiles(work: Work, files: boolean | null): void {
+  const isLate = files === true && work.files !== true && work.phase !== 'stopped';
+  work.files = isLate ? null : files;
+}
+
+/**
+ * Returns true if this server has the only data there is: files in its directories, while those of
+ * the other server, which waits as well, are empty. This is how an application that ran on one
+ * server becomes a mirror. Neither server may ever have had a copy, because an empty directory could
+ * then be a loss.
+ */
+function hasOnlyFiles(work: Work): boolean {
+  const { status } = work.peer;
+  if (work.order !== 'start' || work.veto !== null || status === null) return false;
+  const isNew = (copy: CopyState, promised: number) => copy === 'none' && promised === 0;
+  if (!isNew(work.copy, work.durable.promised) || !isNew(status.copy, status.promised))
+    return false;
+  return work.files === true && status.files === false && status.state === 'WAIT';
+}
+
+/** Returns what prevents this server from becoming primary under the record, or null. */
+function obstacle(work: Work, record: ArbiterRecord): string | null {
+  if (work.veto !== null) return `not becoming primary because ${work.veto}`;
+  if (work.order === 'primforce') return null;
+  const force =
+    work.order === 'prim'
+      ? '; `primforce` would discard changes that only the other server has'
+      : '';
+  const { claimNeedsInSync } = work.out.rules;
+  if (claimNeedsInSync && !has(record, work.config.me)) {
+    return `waiting for ${waitsFor(work, record)}${force}`;
+  }
+  const isOld = isWhole(work) && isOlder(work, record);
+  if (isWhole(work) && !isOld) return null;
+  const copy = isOld
+    ? `has a copy of epoch ${work.durable.promised}`
+    : work.copy === 'none'
+      ? 'has no copy'
+      : `has a copy that is ${work.copy}`;
+  if (!has(record, work.config.peer)) {
+    return `waiting for \`primforce\`: only this server had the data of epoch ${record.epoch}, and it ${copy}`;
+  }
+  if (work.copy === 'none' && work.peer.status?.copy === 'none') {
+    return 'waiting for `primforce`: neither server has a copy of the data';
+  }
+  return `waiting for ${waitsFor(work, record)}: this server ${copy}${force}`;
+}
+
+/**
+ * Returns true if the disk of this server has gone back to an older state, for example that of a snapshot. The
+ * record may still name this server, if it fell behind after the snapshot and was brought up to date again. That
+ * takes two epochs. A server that still has its current copy has promised the epoch of the record, or the one
+ * before if it died while it was being added. A call adds one more epoch. If both servers are running, the one that
+ * has promised more and has a whole copy goes first, whatever the record says.
+ */
+function isOlder(work: Work, record: ArbiterRecord): boolean {
+  const { config, durable, peer, out } = work;
+  if (!out.rules.olderCopyWaits || !config.hasData || !has(record, config.peer)) return false;
+  // This is checked only once, before this server raises the epoch itself.
+  if (work.isKnown || work.isCurrent) return false;
+  const { status } = peer;
+  // The peer has no newer copy to wait for.
+  if (status !== null && (status.copy !== 'inSync' || status.promised <= durable.promised)) {
+    return false;
+  }
+  return record.epoch - durable.promised > (isCall(record) ? 2 : 1);
+}
+
+/**
+ * Returns true if it is worth waiting a moment for the peer to report or go first, because both servers may become
+ * primary.
+ */
+function awaitsPeer(work: Work, record: ArbiterRecord): boolean {
+  const { me, peer } = work.config;
+  const { reach, status } = work.peer;
+  if (!has(record, peer)) return false;
+  const isPreferred = preferred(work, record) !== me;
+  // The peer is about to become primary. It first asks through the register whether another server is serving,
+  // which takes longer.
+  const isAbout = status?.state === 'WAIT' && status.readiness === 'Transient' && reach === 'both';
+  if (!isSet(work, 'ask')) return isPreferred && isAbout && !work.isKnown;
+  if (status === null) return reach !== 'silent';
+  if (status.state === 'STOP' || status.refuses !== null || status.copy !== 'inSync') {
+    return work.config.hasData ? false : status.state !== 'STOP' && status.refuses === null;
+  }
+  if (status.role === 'secondary') return status.failover || work.handOver;
+  return status.role === 'none' && isPreferred;
+}

@@ -1,0 +1,190 @@
+/** Names the state of a mirror, for people and scripts. */
+import { noLinkText } from './messages.ts';
+import { has, isAnswering, isPrimaryYet, isSecondaryYet, isWhole } from './state.ts';
+import type { MirrorAction, MirrorState, Phase, Readiness, ShownState } from './types.ts';
+import { failureOf, waitOf } from '../recovery/backoff.ts';
+
+export interface Shown {
+  readonly state: ShownState;
+  readonly readiness: Readiness;
+}
+
+/** Returns state and readiness in SafeKit's terms. */
+export function shownOf(state: MirrorState): Shown {
+  return { state: stateOf(state), readiness: readinessOf(state) };
+}
+
+/** What scripts are told about a state. Without a record, the numbers are 0. */
+export interface Moment extends Shown {
+  readonly action: MirrorAction;
+  readonly incarnation: number;
+  readonly epoch: number;
+}
+
+export function momentOf(state: MirrorState): Moment {
+  const { incarnation = 0, epoch = 0 } = state.durable.record ?? {};
+  // A secondary is promoted in the same way whether its primary is lost or hands the service over.
+  const isSwap = state.action === 'failover' && state.peer.status?.handOver === true;
+  return { ...shownOf(state), action: isSwap ? 'swap' : state.action, incarnation, epoch };
+}
+
+export function shownText(state: MirrorState): string {
+  const { state: name, readiness } = shownOf(state);
+  return `${name} (${readiness})`;
+}
+
+function stateOf(state: MirrorState): ShownState {
+  if (isPrimaryYet(state)) return has(state.durable.record, state.config.peer) ? 'PRIM' : 'ALONE';
+  if (isSecondaryYet(state)) return 'SECOND';
+  return state.phase === 'stopped' || state.phase === 'poststop' ? 'STOP' : 'WAIT';
+}
+
+function readinessOf(state: MirrorState): Readiness {
+  switch (state.phase) {
+    case 'stopped':
+    case 'primResting':
+      return 'NotReady';
+    case 'waiting': {
+      const { ask, call } = state.timers;
+      const isAsking = ask !== undefined || call !== undefined || state.asked !== null;
+      return state.refusal === null && isAsking ? 'Transient' : 'NotReady';
+    }
+    case 'second':
+      if (state.copy === 'failed' || state.suspecting) return 'NotReady';
+      return isInSync(state) ? 'Ready' : 'Transient';
+    case 'prim':
+      return state.lapsed || isFrozen(state) ? 'Transient' : 'Ready';
+    default:
+      return 'Transient';
+  }
+}
+
+/** Returns true if this server is a secondary in sync: it has everything acknowledged, and the record says so. */
+export function isInSync(state: MirrorState): boolean {
+  if (!hasAll(state)) return false;
+  return !state.config.hasData || state.engine.peer === 'connected';
+}
+
+/** Returns true if this copy contains everything acknowledged under the newest record that this server knows. */
+function hasAll(state: MirrorState): boolean {
+  return isWhole(state) && has(state.durable.record, state.config.me);
+}
+
+/** Returns true if synchronous writes on this primary wait for a peer that is not there. */
+export function isFrozen(state: MirrorState): boolean {
+  const { config, durable, engine, peer } = state;
+  if (!has(durable.record, config.peer)) return false;
+  if (peer.reach === 'silent' || peer.reach === 'heard') return true;
+  return config.hasData && (engine.peer === 'lost' || engine.peer === 'left');
+}
+
+/** Returns the next state, as it is passed to the script of this phase. */
+export function nextState(state: MirrorState, phase: Phase): ShownState {
+  if (phase === 'prestart') return 'WAIT';
+  if (phase === 'primStarting') return 'ALONE';
+  if (phase === 'secondStarting') return 'SECOND';
+  switch (state.after) {
+    case 'prim':
+      return 'ALONE';
+    case 'wait':
+      return state.action === 'swap' ? 'SECOND' : 'WAIT';
+    case 'restart':
+      return stateOf(state);
+    case 'stop':
+    case 'start':
+      return 'STOP';
+  }
+}
+
+/** Returns what is known of another server with this server's identity (its copy or its original), or null. */
+export function namesakeOf(state: MirrorState): string | null {
+  const { config, timers, durable, called, refusal } = state;
+  if (timers.namesake !== undefined) {
+    const name = config.names[config.me] ?? `node ${config.me}`;
+    return `another server has the name ${name}, and has been told to wait`;
+  }
+  const wasAnswered = timers.call !== undefined && called === null;
+  return wasAnswered && durable.record?.primary === config.me ? refusal : null;
+}
+
+/** Returns the sentence about the missing links of a running mirror, or null if none is missing. */
+export function linkWhy({ links, phase }: MirrorState): string | null {
+  if (links.down.length === 0 || phase === 'stopped') return null;
+  return `this server is cut off from clients: it has ${noLinkText(links)}`;
+}
+
+/** Returns the sentence about a secondary that a check keeps from the primary role, or null. */
+export function holdWhy({ hold, phase, refusal }: MirrorState): string | null {
+  if (hold === null || phase !== 'second' || refusal !== null) return null;
+  return `this server keeps its copy up to date, but would not take over at present: ${hold}`;
+}
+
+/** Explains the state for `holdfast why`, most important reason first. Empty if all is well. */
+export function mirrorWhy(state: MirrorState): readonly string[] {
+  const peer = state.config.names[state.config.peer] ?? `node ${state.config.peer}`;
+  const { arbiterBad, arbiterWhy, phase } = state;
+  const why: string[] = [];
+  const isPeerSilent = state.peer.reach === 'silent';
+  if (state.refusal !== null) why.push(state.refusal);
+  for (const text of [linkWhy(state), holdWhy(state)]) if (text !== null) why.push(text);
+  if (isPrimaryYet(state)) {
+    if (state.copy === 'failed')
+      why.push('this copy has failed: stop the module, then repair the disk');
+    if (state.stalled !== null) why.push(state.stalled);
+    if (isFrozen(state)) why.push(`synchronous writes are waiting for ${peer}`);
+    if (state.lapsed) why.push('the virtual IP is silent: its lease expired');
+    if (phase === 'primGate' && !isAnswering(state))
+      why.push('waiting for the application to answer');
+    else if (phase === 'primGate')
+      why.push(`waiting until the lease of ${peer} has surely expired`);
+  }
+  if (phase === 'second' && state.refusal === null) {
+    if (state.copy === 'failed')
+      why.push('this copy has failed: stop the module, then repair the disk');
+    // A complete copy does not become outdated because the other server died.
+    else if (!isInSync(state) && !(isPeerSilent && hasAll(state))) {
+      why.push(`this copy is not yet up to date with ${peer}`);
+    }
+    if (!state.durable.failover)
+      why.push(`failover is off: this server will not take over from ${peer}`);
+  }
+  if (state.leaving) why.push(`asking ${peer} for permission to leave`);
+  if (phase === 'waiting' && state.refusal === null && state.timers.ask !== undefined) {
+    why.push(`asking ${peer} which server goes first`);
+  }
+  if (phase === 'waiting' && state.refusal === null && state.called !== null) {
+    const { primary } = state.called;
+    why.push(
+      `asking through the arbiter whether ${state.config.names[primary] ?? primary} is serving`,
+    );
+  }
+  const namesake = namesakeOf(state);
+  if (namesake !== null && namesake !== state.refusal) why.push(namesake);
+  const arbiter =
+    arbiterBad ?? (arbiterWhy === null ? null : `the arbiter does not answer: ${arbiterWhy}`);
+  if (arbiter !== null && !why.some((text) => text.includes(arbiter))) {
+    const isServing = isPrimaryYet(state) || isSecondaryYet(state);
+    if (isSecondaryYet(state) && isPeerSilent) {
+      why.push(`${arbiter}; ${peer} is silent: either it is serving alone, or no server is`);
+    } else if (isServing && !state.lapsed) {
+      why.push(`${arbiter}; service continues, but would not survive a failure`);
+    } else {
+      why.push(arbiter);
+    }
+  }
+  return [...why, ...setbackWhy(state, peer)];
+}
+
+/** Returns the past causes, or a sentence that sums them up and says what follows. */
+function setbackWhy(state: MirrorState, peer: string): readonly string[] {
+  const { phase, ladder, refusal, after, hold, why } = state;
+  const wait = waitOf(ladder.setback, state.nowMs);
+  if (wait !== null && refusal?.endsWith(wait) === true) return [];
+  if (phase === 'primResting') {
+    if (wait !== null && after === 'start') return [wait];
+    const held = hold === null ? [] : [`waiting: ${hold}`];
+    return [...held, `waiting until ${peer} can take over`, ...why];
+  }
+  const failure = phase === 'second' ? failureOf(ladder.setback) : null;
+  return failure === null ? why : [wait ?? `the application has failed on this server: ${failure}`];
+}

@@ -1,0 +1,51 @@
+/** The process in which the agent does what would stop its other work. system/subprocess.ts starts it for one task. */
+import { writeFileSync } from 'node:fs';
+import { setPriority } from 'node:os';
+import { signCertificate } from './cluster/users/self-signed.ts';
+import { signReader, signRenamed } from './cluster/certificates/pki.ts';
+import type { Answer, Task, TaskName } from './system/subprocess.ts';
+import { HoldfastError } from './errors.ts';
+import { lookAtDirectories } from './agent/configuration/directories.ts';
+import { restoreFiles, viewQuarantine } from './agent/mirror/quarantine/listing.ts';
+
+const tasks: Readonly<Record<TaskName, Task>> = {
+  certificate: signCertificate,
+  directories: lookAtDirectories,
+  quarantine: viewQuarantine,
+  reader: signReader,
+  rename: signRenamed,
+  restore: restoreFiles,
+};
+
+interface Order {
+  readonly name: TaskName;
+  readonly input: never;
+}
+
+function errorOf(cause: unknown): Answer['error'] {
+  if (cause instanceof HoldfastError) {
+    return { code: cause.code, message: cause.message, hint: cause.hint };
+  }
+  return { code: null, message: cause instanceof Error ? cause.message : String(cause), hint: '' };
+}
+
+async function answer({ name, input }: Order): Promise<Answer> {
+  try {
+    return { result: await tasks[name](input), error: null };
+  } catch (cause) {
+    return { error: errorOf(cause) };
+  }
+}
+
+try {
+  // The agent may have more priority than this needs. When memory is short, applications come first.
+  setPriority(0);
+  writeFileSync('/proc/self/oom_score_adj', '800');
+} catch {
+  // This system does not allow it.
+}
+process.once('message', (order: Order) => {
+  void answer(order).then((message) => process.send?.(message, () => process.exit(0)));
+});
+// The agent has ended.
+process.once('disconnect', () => process.exit(0));

@@ -1,0 +1,78 @@
+/**
+ * Does work in a process of its own that would stop everything else in the agent: it takes long, needs much memory, or
+ * waits for a disk that may not respond. Such a disk would hold one of the four threads with which Node.js accesses all
+ * files, and the scripts of a module need them, too.
+ */
+import { join } from 'node:path';
+import { type ErrorCode, HoldfastError } from '../errors.ts';
+import { start } from './spawn.ts';
+import { packageRoot } from './version.ts';
+
+/** The tasks in subprocess-main.ts. */
+export type TaskName =
+  | 'certificate'
+  | 'directories'
+  | 'quarantine'
+  | 'reader'
+  | 'rename'
+  | 'restore';
+export type Task = (input: never) => Promise<unknown>;
+
+export interface Answer {
+  readonly result?: unknown;
+  readonly error: {
+    /** Null if the error is not a HoldfastError. */
+    readonly code: ErrorCode | null;
+    readonly message: string;
+    readonly hint: string;
+  } | null;
+}
+
+/** Processes that wait for a disk which does not respond. Not even SIGKILL ends them before it does. */
+const stuck = new Set<ReturnType<typeof start>>();
+const stuckMax = 4;
+
+/**
+ * Carries out a task, whose type is `Of`. Rejects with its error, or with an Error that tells why there is no answer.
+ */
+export async function aside<Of extends Task>(
+  name: TaskName,
+  input: Parameters<Of>[0],
+  limitMs: number,
+): Promise<Awaited<ReturnType<Of>>> {
+  if (stuck.size >= stuckMax) throw new Error('a disk does not respond to earlier questions');
+  const program = join(packageRoot, 'dist/programs/aside-child.js');
+  const child = start(process.execPath, [program], {
+    stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+  });
+  let timer: NodeJS.Timeout | undefined;
+  const answer = new Promise<Answer>((resolve, reject) => {
+    const lose = (why: string): void => reject(new Error(why));
+    timer = setTimeout(() => {
+      stuck.add(child);
+      child.once('exit', () => stuck.delete(child));
+      lose(`no answer within ${limitMs / 1000} s`);
+    }, limitMs);
+    // This listener stays, because a later error must not end the agent.
+    child.on('error', (error) => lose(error.message));
+    child.once('message', (message) => resolve(message as Answer));
+    // This comes after the last message.
+    child.once('disconnect', () => lose('the process ended early'));
+    // Without a process, an error follows.
+    if (child.connected) child.send({ name, input }, (error) => error && lose(error.message));
+  });
+  try {
+    const { result, error } = await answer;
+    if (error !== null) throw errorOf(error);
+    return result as Awaited<ReturnType<Of>>;
+  } finally {
+    clearTimeout(timer);
+    child.kill('SIGKILL');
+  }
+}
+
+function errorOf({ code, message, hint }: NonNullable<Answer['error']>): Error {
+  return code === null
+    ? new Error(message)
+    : Object.assign(new HoldfastError(code), { message, hint });
+}
