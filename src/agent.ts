@@ -33,11 +33,11 @@ import { Journal } from './agent/history/journal.ts';
 import { lightAddresses } from './agent/light/addresses.ts';
 import { takeLock } from './agent/lock.ts';
 import { createLogger, type Logger } from './system/logger.ts';
-import { Lookout } from './agent/observers.ts';
+import { Observers } from './agent/observers.ts';
 import { HostNode } from './agent/node.ts';
 import { changeEntry } from './agent/alerts/records.ts';
 import { AlertService } from './agent/alerts/service.ts';
-import { Past } from './agent/history/history.ts';
+import { NodeHistory } from './agent/history/history.ts';
 import { PeerTable } from './agent/peers/peers.ts';
 import { engineAccess } from './agent/mirror/engine/process.ts';
 import { openRestart } from './agent/upgrade/service.ts';
@@ -225,7 +225,7 @@ async function main(): Promise<void> {
     secret: keys.secret,
     keyFiles: keyFiles(paths),
     engine: engineAccess,
-    moreMetrics: (page, status) => lookout.write(page, status),
+    moreMetrics: (page, status) => observers.write(page, status),
     onCluster: (config, takesPart) => channel.setPeers(otherNodes(config, name, takesPart)),
     addressChange: {
       isTaken: (addr) => isClusterAt(addr, keys),
@@ -246,14 +246,14 @@ async function main(): Promise<void> {
   const service = servers.cluster;
   const clusterNow = (): ClusterConfig => node.cluster().config;
   const devices = () => fabric.devices();
-  const past = new Past({ paths, agent: node, devices, bootMs: () => beat.nowMs() });
-  const lookout = new Lookout({ paths, keys, alerts, beat, fabric, node, past, service });
+  const past = new NodeHistory({ paths, agent: node, devices, bootMs: () => beat.nowMs() });
+  const observers = new Observers({ paths, keys, alerts, beat, fabric, node, past, service });
   let ending = false;
   const replacement = openReplacement(paths, node, reports, () => ending);
   const starting = node.load().then(async () => {
     // Only the API, the console and the alerts need these files, and the modules must not wait for them.
     const [audit, deliveries] = await Promise.all([open('audit'), open('deliveries')]);
-    const alertDesk = await sender.open({ agent: node, deliveries });
+    const alertCommands = await sender.open({ agent: node, deliveries });
     const people = await PeopleService.open({ paths, keys, cluster: clusterNow, channel, alerts });
     // The HTTP server takes as long to load as everything else together, and the farm must not wait
     // for it.
@@ -266,8 +266,8 @@ async function main(): Promise<void> {
       past,
       audit,
       alerts,
-      alertDesk,
-      upgrade: openRestart({ paths, node, beat, service, alertDesk, journal }),
+      alertCommands,
+      upgrade: openRestart({ paths, node, beat, service, alertCommands, journal }),
       replacement,
       socketPath: paths.agentSocket,
       console: consoleSocket(paths, clusterNow, alerts),
@@ -283,7 +283,7 @@ async function main(): Promise<void> {
   beat.ready();
   people.run(logger, alerts, clusterNow, node);
   void past.start();
-  void lookout.start();
+  void observers.start();
 
   async function end(why: string, status: number): Promise<void> {
     if (ending) return;

@@ -15,7 +15,7 @@ import { storeCluster } from './configuration/cluster-file.ts';
 import { openCheckPorts } from './app/check-ports.ts';
 import type { CheckPorts } from './app/checks.ts';
 import { Configured, type Entry } from './configuration/active-config.ts';
-import { type DetectionStatus, detectionStatus } from './heartbeats/statistics.ts';
+import { detectionStatus } from './heartbeats/statistics.ts';
 import { Exchange } from './peers/exchange.ts';
 import type {
   Agent,
@@ -41,11 +41,12 @@ import { Reboots } from './reboot/reboots.ts';
 import { withoutOldRefusals } from './mirror/automatic/refusal-expiry.ts';
 import { ReleaseWatch } from './upgrade/running-release.ts';
 import { RuntimeFile } from './state/runtime.ts';
-import { timingChains, type TimingQuery, type TimingRow } from './configuration/deadlines.ts';
+import { timingChains } from './configuration/deadlines.ts';
 import { runningServices, withModules } from './watch/discovery.ts';
 import { Starts } from './pending-starts.ts';
 import { startUpkeep } from './network/upkeep.ts';
 import { watchReady } from './app/health-gate.ts';
+import type { TimingQuery, TimingRow, DetectionStatus } from '../contract/timing.ts';
 
 type CheckWord = readonly [resource: string, state: 'up' | 'down', reason: string];
 

@@ -10,22 +10,22 @@ import type { Fabric } from './network/fabric.ts';
 import type { Agent, NodeStatus } from '../contract/agent.ts';
 import { IdleWatch } from './network/idle-alert.ts';
 import type { MetricsPage } from './metrics/prometheus-format.ts';
-import type { Past } from './history/history.ts';
+import type { NodeHistory } from './history/history.ts';
 import { SecondLag } from './mirror/engine/secondary-lag.ts';
-import { Tally } from './metrics/takeover-metrics.ts';
+import { TakeoverMetrics } from './metrics/takeover-metrics.ts';
 
 interface Asked {
   ask(call: { readonly method: 'GET'; readonly path: string }): Promise<unknown>;
 }
 
-export interface LookoutPorts {
+export interface ObserverPorts {
   readonly paths: Pick<Paths, 'consoleCertificate'>;
   readonly keys: CertificatePorts['keys'];
   readonly alerts: Pick<Alerts, 'set'>;
   readonly beat: { nowMs(): number };
   readonly fabric: Pick<Fabric, 'devices'>;
   readonly node: Pick<Agent, 'node' | 'status' | 'events'> & { configs(): readonly ModuleConfig[] };
-  readonly past: Pick<Past, 'traffic'>;
+  readonly past: Pick<NodeHistory, 'traffic'>;
   /** Provides a client for the API of another server. */
   readonly service: { client(node: string): Asked };
 }
@@ -34,20 +34,20 @@ const everyMs = 5000;
 /** Number of rounds between looks at the certificates. */
 const certificatesEach = 12;
 
-export class Lookout {
-  readonly #ports: LookoutPorts;
+export class Observers {
+  readonly #ports: ObserverPorts;
   readonly #certificates: CertificateWatch;
   readonly #idle: IdleWatch;
-  readonly #tally: Tally;
+  readonly #takeovers: TakeoverMetrics;
   readonly #lag = new SecondLag();
   #round = 0;
 
   /** Create it before the modules are loaded, so that what happens to them is counted. */
-  constructor(ports: LookoutPorts) {
+  constructor(ports: ObserverPorts) {
     const { paths, keys, alerts, fabric, node, past, service } = ports;
     const wallMs = (): number => Date.now();
     this.#ports = ports;
-    this.#tally = new Tally(node);
+    this.#takeovers = new TakeoverMetrics(node);
     const consoleFolder = paths.consoleCertificate;
     this.#certificates = new CertificateWatch({ keys, consoleFolder, alerts, wallMs });
     this.#idle = new IdleWatch({
@@ -73,7 +73,7 @@ export class Lookout {
   /** Adds its metrics to a page. */
   write(page: MetricsPage, status: NodeStatus): void {
     const nowMs = this.#count(status);
-    this.#tally.write(page);
+    this.#takeovers.write(page);
     this.#lag.write(page, nowMs);
     this.#certificates.write(page);
   }
@@ -88,7 +88,7 @@ export class Lookout {
   /** Brings the figures up to date, and returns the time for which they apply. */
   #count({ modules }: NodeStatus): number {
     const nowMs = this.#ports.beat.nowMs();
-    this.#tally.look(modules);
+    this.#takeovers.look(modules);
     this.#lag.look(modules, nowMs);
     return nowMs;
   }

@@ -1,6 +1,6 @@
 /** Waits until a module reaches a state. */
 
-export class Patience {
+export class StateWaiter {
   readonly #nowMs: () => number;
   readonly #waiters = new Set<() => void>();
   #ended = false;

@@ -7,8 +7,9 @@ import { duration } from '../config/values.ts';
 import { kindOf } from './catalogue.ts';
 import type { Envelope, Fact, Sent, Tracked, Word } from './forms.ts';
 import { flapWindowMs, type Ledger, partName } from './ledger.ts';
-import type { Message, MessageKind } from './message.ts';
+import type { Message } from './message.ts';
 import { channelsFor, severities } from './routes.ts';
+import type { Reason, MessageKind } from '../contract/alert-delivery.ts';
 
 /** Another server, with what it said last. */
 export interface Other {
@@ -34,9 +35,6 @@ export interface Situation {
   readonly isSilenced: (fact: Pick<Fact, 'key' | 'code'>) => boolean;
   newId(): string;
 }
-
-/** Why an alert has not been sent. */
-export type Reason = 'hold-down' | 'silenced' | 'part of another' | 'another server' | 'no route';
 
 const shortHoldMs = 2000;
 /** The servers need this long to tell each other what they see. */

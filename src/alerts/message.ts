@@ -1,12 +1,7 @@
 /** What Holdfast tells people, and what every channel must do with it. */
+import type { MessageKind } from '../contract/alert-delivery.ts';
 
 export type Severity = 'info' | 'warning' | 'critical';
-
-/**
- * `begin`, `end`: an alert has begun or ended. `repeat`: it still lasts. `flapping`: it keeps beginning and ending, and
- * counts as lasting until it has calmed down. `notice`: something has happened, and no end follows.
- */
-export type MessageKind = 'begin' | 'repeat' | 'flapping' | 'end' | 'notice';
 
 export interface Message {
   /** Names this message. It stays the same if the message is delivered again. Only letters, digits, `.` and `-`. */

@@ -2,11 +2,10 @@
 import * as z from 'zod';
 import type { Alerts } from '../agent/alerts/active-alerts.ts';
 import type { Agent } from '../contract/agent.ts';
-import type { Past } from '../agent/history/history.ts';
+import type { NodeHistory } from '../agent/history/history.ts';
 import type { Journal } from '../agent/history/journal.ts';
-import type { AlertDesk } from '../contract/alert-delivery.ts';
-import type { Orderer } from '../agent/history/order-context.ts';
-import type { UpgradeDesk } from '../contract/upgrade.ts';
+import type { AlertCommands } from '../contract/alert-delivery.ts';
+import type { UpgradeCommands } from '../contract/upgrade.ts';
 import type { Replacement } from '../agent/upgrade/agent-replacement.ts';
 import type { FileAnswers, JsonAnswers, PrivateAnswers, StreamAnswers } from './answers.ts';
 import type { ClusterService } from '../cluster/membership/service.ts';
@@ -14,6 +13,7 @@ import type { Views } from './views.ts';
 import type { PeopleService } from '../cluster/users/service.ts';
 import type { Role } from '../contract/role.ts';
 import type { ServerService } from '../cluster/membership/server-commands.ts';
+import type { Orderer } from '../contract/caller-headers.ts';
 
 export { mayDo, type Role, roles } from '../contract/role.ts';
 
@@ -97,12 +97,12 @@ export interface RouteContext {
   readonly servers: ServerService;
   readonly views: Views;
   readonly people: PeopleService;
-  readonly past: Past;
+  readonly past: NodeHistory;
   /** The orders that this server received through the API. */
   readonly audit: Journal;
   readonly alerts: Alerts;
-  readonly alertDesk: AlertDesk;
-  readonly upgrade: UpgradeDesk;
+  readonly alertCommands: AlertCommands;
+  readonly upgrade: UpgradeCommands;
   /** Missing where no holdfastd would start another agent. */
   readonly replacement?: Replacement;
   /** Throws HF-CLUSTER-013 if an address sends too many requests. */

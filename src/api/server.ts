@@ -12,10 +12,10 @@ import type { Account } from '../system/accounts.ts';
 import type { Alerts } from '../agent/alerts/active-alerts.ts';
 import type { Agent } from '../contract/agent.ts';
 import type { Journal } from '../agent/history/journal.ts';
-import type { AlertDesk } from '../contract/alert-delivery.ts';
-import type { UpgradeDesk } from '../contract/upgrade.ts';
+import type { AlertCommands } from '../contract/alert-delivery.ts';
+import type { UpgradeCommands } from '../contract/upgrade.ts';
 import type { Operation } from '../contract/answers/operation.ts';
-import type { Past } from '../agent/history/history.ts';
+import type { NodeHistory } from '../agent/history/history.ts';
 import { carryOut, isChange, writeAudit } from './audit.ts';
 import { Admittance, type Need, type Place } from './caller.ts';
 import { checked, errorAnswer } from './validation.ts';
@@ -47,8 +47,8 @@ import {
   type RouteContext,
 } from './route.ts';
 import { routes } from './routes.ts';
-import { EventStreams } from './stream.ts';
 import { openViews, type Views } from './views.ts';
+import { EventStreams } from './journal-stream.ts';
 
 export interface ApiOptions extends Pick<RouteContext, 'replacement'> {
   readonly keys: NodeKeys;
@@ -57,14 +57,14 @@ export interface ApiOptions extends Pick<RouteContext, 'replacement'> {
   /** Who may use the console. */
   readonly people: PeopleService;
   /** Answers questions about the past of this server. */
-  readonly past: Past;
+  readonly past: NodeHistory;
   /** Where the orders that arrive are recorded. */
   readonly audit: Journal;
   readonly alerts: Alerts;
   /** The delivery of alerts. */
-  readonly alertDesk: AlertDesk;
+  readonly alertCommands: AlertCommands;
   /** The planned restart of this server. */
-  readonly upgrade: UpgradeDesk;
+  readonly upgrade: UpgradeCommands;
   /** Path of the unix socket for root, or null for none. */
   readonly socketPath: string | null;
   /** The socket for the console's process; none by default. */

@@ -24,8 +24,7 @@ import type {
   VerifyStatus,
 } from '../contract/agent.ts';
 import type { ModuleUpdate } from '../contract/module-update.ts';
-import type { Orderer } from '../agent/history/order-context.ts';
-import { ordererHeaders } from '../contract/caller-headers.ts';
+import { ordererHeaders, type Orderer } from '../contract/caller-headers.ts';
 import { readEventStream, type StreamEvent } from './event-stream.ts';
 
 /**

@@ -1,18 +1,14 @@
 /** The interface of the agent. The API, the command line and the lab share these types. */
 import type { ClusterConfig } from '../config/model.ts';
 import type { ErrorRecord } from '../errors.ts';
-import type { ModuleLoss } from '../agent/configuration/active-config.ts';
-import type { DetectionStatus } from '../agent/heartbeats/statistics.ts';
 import type { ReleaseStatus } from './upgrade.ts';
-import type { TimingQuery, TimingRow } from '../agent/configuration/deadlines.ts';
 
 import type { Service } from '../core/checks/services.ts';
-import type { ConfigurationDesk } from './configuration.ts';
+import type { ConfigurationCommands } from './configuration.ts';
+import type { TimingQuery, TimingRow, DetectionStatus } from './timing.ts';
 
 export type { ConfigVersion, Draft, Prepared, StoredConfig } from './configuration.ts';
-export type { ModuleLoss } from '../agent/configuration/active-config.ts';
-export type { DetectionStatus } from '../agent/heartbeats/statistics.ts';
-export type { TimingQuery, TimingRow } from '../agent/configuration/deadlines.ts';
+export type { TimingQuery, TimingRow, DetectionStatus } from './timing.ts';
 
 /**
  * `STOP`: not running. `WAIT`: starting, stopping, or waiting for something. `UP`: running, in a farm or a light module.
@@ -334,7 +330,7 @@ export interface ConfigReview {
 export type ModuleVerb = 'start' | 'stop' | 'restart' | 'stopstart' | 'forcestop';
 
 /** What the API can ask of the agent. Rejections are HoldfastErrors. */
-export interface Agent extends ConfigurationDesk {
+export interface Agent extends ConfigurationCommands {
   readonly node: string;
   status(): NodeStatus;
   /** Resolves when the command has been carried out, not just accepted. */
@@ -485,4 +481,10 @@ export interface PeerChannel {
   callsFrom(node: number): string | null;
   stats(): Readonly<Record<string, number>>;
   close(): Promise<void>;
+}
+
+/** A module that would have no valid configuration with a new cluster.xml. */
+export interface ModuleLoss {
+  readonly module: string;
+  readonly error: ErrorRecord;
 }

@@ -1,6 +1,4 @@
 /** What the API and the command line see of the delivery of alerts. */
-import type { Reason } from '../alerts/compose.ts';
-import type { MessageKind } from '../alerts/message.ts';
 import type { ChannelConfig } from '../config/alerts-model.ts';
 import type { Alert } from './agent.ts';
 
@@ -70,7 +68,7 @@ export interface SettingChanged {
   readonly doubt: string | null;
 }
 
-export interface AlertDesk {
+export interface AlertCommands {
   list(): AlertList;
   /** Returns the newest attempts, oldest first. */
   log(limit: number): readonly Attempt[];
@@ -81,3 +79,12 @@ export interface AlertDesk {
   /** Null removes a secret. Rejects with HF-NOTIFY-003, -004 or -006. */
   setSecret(name: string, value: string | null, by: string): Promise<SettingChanged>;
 }
+
+/** Why an alert has not been sent. */
+export type Reason = 'hold-down' | 'silenced' | 'part of another' | 'another server' | 'no route';
+
+/**
+ * `begin`, `end`: an alert has begun or ended. `repeat`: it still lasts. `flapping`: it keeps beginning and ending, and
+ * counts as lasting until it has calmed down. `notice`: something has happened, and no end follows.
+ */
+export type MessageKind = 'begin' | 'repeat' | 'flapping' | 'end' | 'notice';

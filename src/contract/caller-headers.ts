@@ -1,5 +1,4 @@
 /** The headers in which the console's process, other servers and the command line say who asks. */
-import type { Orderer } from '../agent/history/order-context.ts';
 
 export const personHeader = 'holdfast-person';
 export const roleHeader = 'holdfast-role';
@@ -10,4 +9,11 @@ export function ordererHeaders(by: Orderer | null): Readonly<Record<string, stri
   if (by === null || by.person === '') return {};
   const person = { [personHeader]: encodeURIComponent(by.person) };
   return by.from === '' ? person : { ...person, [fromHeader]: by.from };
+}
+
+/** Who gave an order. Both are empty if they are unknown. */
+export interface Orderer {
+  readonly person: string;
+  /** The address of the person's browser; empty for the command line. */
+  readonly from: string;
 }

@@ -1,5 +1,4 @@
 /** The part of the agent that helps people to configure modules. */
-import type { Prerequisite, SharedFact } from '../module/prerequisites.ts';
 import type { ModuleUpdate } from './module-update.ts';
 
 /** A configuration of a module that was applied at some time. */
@@ -37,7 +36,7 @@ export interface Prepared {
   readonly hasFiles: boolean;
 }
 
-export interface ConfigurationDesk {
+export interface ConfigurationCommands {
   /**
    * Returns what a module needs on this server before its first start. With `doIt`, does what is
    * safe, such as creating its directories.
@@ -47,4 +46,24 @@ export interface ConfigurationDesk {
   storedConfig(name: string): Promise<StoredConfig>;
   /** Updates a module from its template without stopping it. A failure leaves it as it was. */
   updateModule(name: string, isDryRun: boolean): Promise<ModuleUpdate>;
+}
+
+/** Something that a module needs on a server. */
+export interface Prerequisite {
+  /**
+   * `missing`: the module would not work without it. `automatic`: Holdfast does it when the module is installed.
+   * `advice`: the module works, but would work better with it.
+   */
+  readonly state: 'met' | 'automatic' | 'advice' | 'missing';
+  readonly text: string;
+  /** The command that helps, for root on this server; empty if there is none. */
+  readonly command: string;
+}
+
+/** A fact that must or should be the same on all servers of the module. */
+export interface SharedFact {
+  readonly name: string;
+  readonly value: string;
+  /** What a difference means. */
+  readonly state: 'advice' | 'missing';
 }

@@ -42,7 +42,7 @@ export interface UpgradeStatus {
   readonly step: UpgradeStep | null;
 }
 
-export interface UpgradeDesk {
+export interface UpgradeCommands {
   /** Brings `release` in the status of the agent up to date. */
   look(): Promise<void>;
   status(): Promise<UpgradeStatus>;

@@ -6,26 +6,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { endGroup, spawnGroup } from './process.ts';
-
-/** Something that a module needs on a server. */
-export interface Prerequisite {
-  /**
-   * `missing`: the module would not work without it. `automatic`: Holdfast does it when the module is installed.
-   * `advice`: the module works, but would work better with it.
-   */
-  readonly state: 'met' | 'automatic' | 'advice' | 'missing';
-  readonly text: string;
-  /** The command that helps, for root on this server; empty if there is none. */
-  readonly command: string;
-}
-
-/** A fact that must or should be the same on all servers of the module. */
-export interface SharedFact {
-  readonly name: string;
-  readonly value: string;
-  /** What a difference means. */
-  readonly state: 'advice' | 'missing';
-}
+import type { Prerequisite, SharedFact } from '../contract/configuration.ts';
 
 export interface Finding {
   readonly found: readonly Prerequisite[];

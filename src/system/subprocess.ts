@@ -35,7 +35,7 @@ const stuckMax = 4;
 /**
  * Carries out a task, whose type is `Of`. Rejects with its error, or with an Error that tells why there is no answer.
  */
-export async function aside<Of extends Task>(
+export async function inSubprocess<Of extends Task>(
   name: TaskName,
   input: Parameters<Of>[0],
   limitMs: number,

@@ -1,11 +1,11 @@
 /** What must be on each server before a module can start there, with the command that does it. */
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { PrerequisitesAnswer } from '../../src/contract/answers/configuration.ts';
-import type { Prerequisite } from '../../src/module/prerequisites.ts';
 import { call } from '../lib/api.ts';
 import { Copy } from './copy.tsx';
 import { ErrorNotice, upper } from './notice.tsx';
 import { Mark, type Tone } from './state.tsx';
+import type { Prerequisite } from '../../src/contract/configuration.ts';
 import '../styles/lists.css';
 
 export interface NeedsOrder {

@@ -5,7 +5,7 @@ import { DeliveryError, type Message } from '../../alerts/message.ts';
 import type { BeatConfig, ChannelConfig } from '../../config/alerts-model.ts';
 import { nobodyAccount } from '../../system/accounts.ts';
 import type { Journal } from '../history/journal.ts';
-import { Courier } from './sender-process.ts';
+import { SenderProcess } from './sender-process.ts';
 import type { Attempt } from '../../contract/alert-delivery.ts';
 import type { AlertSettings } from './settings.ts';
 
@@ -14,7 +14,7 @@ const answerChars = 300;
 export class Channels {
   readonly #settings: Pick<AlertSettings, 'secret'>;
   readonly #log: Journal;
-  readonly #courier = new Courier();
+  readonly #courier = new SenderProcess();
   /** Why the last attempt of a channel has failed, be it a test. */
   readonly errors = new Map<string, string>();
   #all: readonly ChannelConfig[] = [];

@@ -5,7 +5,7 @@ import type { Setting } from '../../alerts/forms.ts';
 import { asDeliveryError, type Message } from '../../alerts/message.ts';
 import { HoldfastError } from '../../errors.ts';
 import type {
-  AlertDesk,
+  AlertCommands,
   AlertList,
   Attempt,
   ChannelTest,
@@ -15,7 +15,7 @@ import type {
 import type { Notifier, NotifierPorts } from './notifier.ts';
 import { factOf } from './records.ts';
 
-export class NotifierDesk implements AlertDesk {
+export class NotifierCommands implements AlertCommands {
   readonly #notifier: Notifier;
   readonly #ports: NotifierPorts;
 

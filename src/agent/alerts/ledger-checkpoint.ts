@@ -26,7 +26,7 @@ const stored: StoreKind<Checkpoint> = {
   parse: (content) => Checkpoint.parse(content),
 };
 
-export interface BookPorts {
+export interface CheckpointPorts {
   readonly state: string;
   readonly journal: Journal;
   readonly outbox: Outbox;
@@ -40,9 +40,9 @@ export interface BookPorts {
 const checkpointRecords = 1000;
 const allRecords = 100_000;
 
-export class Book {
+export class LedgerCheckpoint {
   readonly ledger: Ledger;
-  readonly #ports: BookPorts;
+  readonly #ports: CheckpointPorts;
   readonly #file: DurableFile<Checkpoint>;
   /** The newest record that the ledger and the outbox know, and that of the last checkpoint. */
   #seq: number;
@@ -51,7 +51,11 @@ export class Book {
   #isDirty = false;
   #isClosed = false;
 
-  private constructor(ports: BookPorts, file: DurableFile<Checkpoint>, found: Checkpoint | null) {
+  private constructor(
+    ports: CheckpointPorts,
+    file: DurableFile<Checkpoint>,
+    found: Checkpoint | null,
+  ) {
     this.#ports = ports;
     this.#file = file;
     this.ledger = new Ledger(found?.memory);
@@ -60,12 +64,12 @@ export class Book {
     this.#savedSeq = this.#seq;
   }
 
-  static async open(ports: BookPorts): Promise<Book> {
+  static async open(ports: CheckpointPorts): Promise<LedgerCheckpoint> {
     const { file, stored: found } = await DurableFile.open(
       join(ports.state, 'alerts.json'),
       stored,
     );
-    const book = new Book(ports, file, found.value);
+    const book = new LedgerCheckpoint(ports, file, found.value);
     await book.#catchUp(found.value?.cursors ?? []);
     if (found.value?.seq !== book.#savedSeq) book.save();
     return book;

@@ -20,12 +20,12 @@ import type { Alerts } from './active-alerts.ts';
 import type { Agent, PeerStatus } from '../../contract/agent.ts';
 import type { Journal } from '../history/journal.ts';
 import type { Logger } from '../../system/logger.ts';
-import { Book } from './ledger-checkpoint.ts';
+import { LedgerCheckpoint } from './ledger-checkpoint.ts';
 import { Channels } from './channels.ts';
 import { type Notice, Noteworthy } from './derived-alerts.ts';
 import { changeEntry, messageEntry, noticeEntry, type Surroundings } from './records.ts';
 import { AlertSettings } from './settings.ts';
-import type { Words } from './peer-reports.ts';
+import type { PeerReports } from './peer-reports.ts';
 
 export interface NotifierPorts {
   readonly paths: Pick<Paths, 'state'>;
@@ -37,7 +37,7 @@ export interface NotifierPorts {
   readonly logger: Pick<Logger, 'error'>;
   /** Where the attempts to deliver are recorded. */
   readonly deliveries: Journal;
-  readonly words: Words;
+  readonly words: PeerReports;
 }
 
 /** The modules are looked at this long after an event, when the agent has dealt with it. */
@@ -67,7 +67,7 @@ export class Notifier {
   readonly #noteworthy: Noteworthy;
   readonly #relay = new Relay();
   readonly #startedMs = performance.now();
-  #book: Book | null = null;
+  #book: LedgerCheckpoint | null = null;
   #cluster: ClusterConfig | null = null;
   /** What each lost server had said last. It is back when it has said something newer. */
   readonly #lastWords = new Map<number, Word>();
@@ -126,7 +126,7 @@ export class Notifier {
     );
     notifier.#configure();
     notifier.#noteworthy.look();
-    notifier.#book = await Book.open({
+    notifier.#book = await LedgerCheckpoint.open({
       ...ports,
       state: ports.paths.state,
       outbox: notifier.outbox,
@@ -147,9 +147,9 @@ export class Notifier {
   }
 
   /** Returns what decides about messages at this moment, with the ledger on which it works. */
-  now(): { readonly composer: Composer; readonly book: Book } {
+  now(): { readonly composer: Composer; readonly book: LedgerCheckpoint } {
     const { me, alerts } = this.#ports;
-    const book = this.#book as Book;
+    const book = this.#book as LedgerCheckpoint;
     const silences = this.settings.inForce('silence');
     const composer = new Composer(book.ledger, {
       ...{ wallMs: Date.now(), config: this.config, me, sender: this.sender() },
@@ -248,7 +248,7 @@ export class Notifier {
 
   #start(): void {
     const { alerts, journal, words } = this.#ports;
-    const { ledger } = this.#book as Book;
+    const { ledger } = this.#book as LedgerCheckpoint;
     const backdate = (id: string): void =>
       alerts.backdate(id, ledger.holderOf(id)?.fact.sinceWallMs ?? Date.now());
     for (const alert of alerts.list()) {
@@ -349,7 +349,7 @@ export class Notifier {
   }
 
   /** Ends the alerts of a former agent that this one has not raised again within the calm. */
-  #endStale({ ledger }: Book): void {
+  #endStale({ ledger }: LedgerCheckpoint): void {
     if (performance.now() - this.#startedMs < this.config.calmMs) return;
     const { alerts, journal } = this.#ports;
     for (const { ids, fact } of ledger.tracked.values()) {
@@ -377,7 +377,7 @@ export class Notifier {
     for (const envelope of all.values()) this.#ports.journal.append(messageEntry(envelope));
   }
 
-  #word(composer: Composer, { ledger }: Book): Word {
+  #word(composer: Composer, { ledger }: LedgerCheckpoint): Word {
     const shared = [...ledger.tracked.values()].filter(
       ({ fact }) => kindOf(fact.id).shared !== undefined,
     );

@@ -12,7 +12,7 @@ export interface Speaker {
   onWord(): void;
 }
 
-export class Words {
+export class PeerReports {
   readonly #channel: Pick<PeerChannel, 'send'>;
   /** What each server said last. It stays when the server is lost, because that is when it is needed. */
   readonly heard = new Map<number, Word>();

@@ -11,7 +11,7 @@ import { startUnprivileged } from '../../system/unprivileged.ts';
 const jobMs = 120_000;
 const maxSaidChars = 2000;
 
-export class Courier {
+export class SenderProcess {
   readonly #open = new Map<number, (done: Done) => void>();
   #child: ChildProcess | null = null;
   #count = 0;

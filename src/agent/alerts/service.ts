@@ -1,9 +1,9 @@
 /** The delivery of alerts, from the start of the agent to its end. It begins to work when the modules are loaded. */
 import type { PeerChannel } from '../../contract/agent.ts';
-import { NotifierDesk } from './commands.ts';
-import type { AlertDesk } from '../../contract/alert-delivery.ts';
+import { NotifierCommands } from './commands.ts';
+import type { AlertCommands } from '../../contract/alert-delivery.ts';
 import { Notifier, type NotifierPorts } from './notifier.ts';
-import { Words } from './peer-reports.ts';
+import { PeerReports } from './peer-reports.ts';
 
 type Late = Pick<NotifierPorts, 'agent' | 'deliveries'>;
 
@@ -20,14 +20,14 @@ export class AlertService {
     ports: Omit<NotifierPorts, keyof Late | 'words'>,
     channel: Pick<PeerChannel, 'send' | 'onMessage' | 'onConnection'>,
   ) {
-    this.#early = { ...ports, words: new Words(channel) };
+    this.#early = { ...ports, words: new PeerReports(channel) };
   }
 
-  async open(late: Late): Promise<AlertDesk> {
+  async open(late: Late): Promise<AlertCommands> {
     const ports = { ...this.#early, ...late };
     this.#late = late;
     this.#notifier = await Notifier.open(ports);
-    return new NotifierDesk(this.#notifier, ports);
+    return new NotifierCommands(this.#notifier, ports);
   }
 
   /** Resolves when the messages that are due have been delivered, or after this time. */

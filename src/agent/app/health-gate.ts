@@ -4,7 +4,6 @@ import { systemTimers } from '../../checkers/poll.ts';
 import { virtualAddrsOf } from '../../config/conflicts.ts';
 import type { ModuleConfig, ReadyConfig } from '../../config/model.ts';
 import type { Paths } from '../../system/paths.ts';
-import type { ReportReady } from '../module/ports.ts';
 
 type SetAlert = (id: string, on: boolean, message: string) => void;
 
@@ -81,3 +80,6 @@ function askOnce(
     );
   });
 }
+
+/** Takes a result of the health gate. `isAlive`: the application is not up, but has asked its clients to wait. */
+export type ReportReady = (up: boolean, why: string, isAlive?: boolean) => void;

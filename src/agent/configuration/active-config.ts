@@ -9,10 +9,11 @@ import { broughtBy, sharedHealth } from '../../config/conflicts.ts';
 import type { ClusterConfig, ModuleConfig } from '../../config/model.ts';
 import { parseModuleConfig } from '../../config/module.ts';
 import { checkReach, type OwnAddress } from '../../config/reach.ts';
-import { HoldfastError, type ErrorRecord } from '../../errors.ts';
+import { HoldfastError } from '../../errors.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
 import type { Hosted } from '../hosted-module.ts';
 import type { RecordFile } from '../state/module-record.ts';
+import type { ModuleLoss } from '../../contract/agent.ts';
 
 /** An installed module. */
 export interface Entry {
@@ -25,12 +26,6 @@ export interface Entry {
   hosted: Hosted | null;
   /** True if `module update` would bring something new. */
   updateAvailable?: boolean;
-}
-
-/** A module that would have no valid configuration with a new cluster.xml. */
-export interface ModuleLoss {
-  readonly module: string;
-  readonly error: ErrorRecord;
 }
 
 export interface ConfiguredPorts {

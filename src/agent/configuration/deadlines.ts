@@ -3,28 +3,11 @@ import type { ClusterConfig, ModuleConfig, TimingProfile } from '../../config/mo
 import { askAfterBeats, shortestSuspectMs } from '../../config/silence.ts';
 import { type MirrorPace, mirrorTiming, paceOfProfile } from '../../core/mirror/timing.ts';
 import { HoldfastError } from '../../errors.ts';
-
-/** A deadline in the chain that follows a failure. */
-export interface TimingRow {
-  /** What the chain belongs to: `cluster`, `mirror NAME` or `profile NAME`. */
-  readonly of: string;
-  readonly name: string;
-  readonly ms: number;
-  readonly meaning: string;
-}
+import type { TimingQuery, TimingRow } from '../../contract/timing.ts';
 
 /** Returns how long a peer that is not asked must be silent on all networks to be suspect, in ms. */
 export function suspectMs(cluster: ClusterConfig): number {
   return cluster.heartbeatMs * cluster.lostCount;
-}
-
-/**
- * Which chains to return: those of a module, or those that a profile would result in for a mirror
- * in this cluster.
- */
-export interface TimingQuery {
-  readonly module: string | null;
-  readonly profile: TimingProfile | null;
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Looks at the directories that a mirror will replicate, in a process of its own (system/subprocess.ts). */
 import { mkdir, readdir, readFile } from 'node:fs/promises';
 import { errnoOf } from '../../system/durable.ts';
-import type { Prerequisite } from '../../module/prerequisites.ts';
+import type { Prerequisite } from '../../contract/configuration.ts';
 
 export interface Place {
   readonly prerequisite: Prerequisite;

@@ -3,17 +3,17 @@
  * by a script that fails. What is special about an application is known to its module, in bin/prerequisites.
  */
 import { join } from 'node:path';
-import { aside } from '../../system/subprocess.ts';
+import { inSubprocess } from '../../system/subprocess.ts';
 import { vipsOf } from '../../config/conflicts.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import { nearest } from '../../config/reach.ts';
 import { scriptEnvironment } from '../../module/environment.ts';
 import { moduleDirs } from '../../module/name.ts';
 import { readUserconfig } from '../../module/package.ts';
-import { type Finding, type Prerequisite, runPrerequisites } from '../../module/prerequisites.ts';
+import { type Finding, runPrerequisites } from '../../module/prerequisites.ts';
 import { templateFolder } from '../../module/templates.ts';
 import type { Configured, Entry } from './active-config.ts';
-import type { Draft, Prepared } from '../../contract/configuration.ts';
+import type { Draft, Prepared, Prerequisite } from '../../contract/configuration.ts';
 import type { lookAtDirectories, Place } from './directories.ts';
 import type { NodeParts } from '../node-parts.ts';
 
@@ -60,7 +60,7 @@ const met = (text: string): Prerequisite => ({ state: 'met', text, command: '' }
 async function lookAt(dirs: readonly string[], doIt: boolean): Promise<readonly Place[]> {
   if (dirs.length === 0) return [];
   try {
-    return await aside<typeof lookAtDirectories>('directories', { dirs, doIt }, diskMs);
+    return await inSubprocess<typeof lookAtDirectories>('directories', { dirs, doIt }, diskMs);
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     const text = `${dirs.join(', ')} cannot be examined: ${reason}.`;

@@ -29,7 +29,7 @@ import { FarmNews } from './view-events.ts';
 import { balancingOf, groupsOf, partRules, partVips } from './filter-rules.ts';
 import { type ClusterTimes, retimed } from './timing.ts';
 import { linkless } from '../network/interfaces.ts';
-import { Patience } from '../state-waiter.ts';
+import { StateWaiter } from '../state-waiter.ts';
 
 /** What a farm needs from its node. */
 export interface FarmPorts extends BalancingPorts, Pick<ResetPorts, 'link'> {
@@ -100,7 +100,7 @@ export class Farm {
    */
   #isReady = false;
   readonly #bars = new Set<FarmBar>();
-  readonly #patience: Patience;
+  readonly #waiter: StateWaiter;
 
   constructor(
     config: ModuleConfig,
@@ -110,7 +110,7 @@ export class Farm {
   ) {
     this.#config = config;
     this.#ports = ports;
-    this.#patience = new Patience(ports.nowMs);
+    this.#waiter = new StateWaiter(ports.nowMs);
     this.#news = new FarmNews(ports.nodeName);
     this.rules = balancingOf(groupsOf(config));
     this.#balancing = new FarmBalancing(config.name, this.rules, ports);
@@ -216,7 +216,7 @@ export class Farm {
     this.compareRules();
     this.#arm();
     this.#ports.changed();
-    this.#patience.changed();
+    this.#waiter.changed();
   }
 
   #keep(snapshot: Snapshot): void {
@@ -309,7 +309,7 @@ export class Farm {
   async drained(untilMs: number): Promise<DrainResult> {
     const left = (): number => (this.#running ? this.owned() + this.holding() : 0);
     const isOver = (): boolean => left() === 0 || !this.#state.draining;
-    await this.#patience.until(() => isOver() || this.#patience.isLate(untilMs), untilMs);
+    await this.#waiter.until(() => isOver() || this.#waiter.isLate(untilMs), untilMs);
     if (left() === 0) return { outcome: 'drained', left: 0 };
     return { outcome: this.#state.draining ? 'timeout' : 'undone', left: left() };
   }

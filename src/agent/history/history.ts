@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { lastChangeOf, type RoleChange } from '../../core/history/role-change.ts';
 import { type Takeover, takeoversOf } from '../../core/history/takeover-timing.ts';
-import { aside } from '../../system/subprocess.ts';
+import { inSubprocess } from '../../system/subprocess.ts';
 import { HoldfastError } from '../../errors.ts';
 import { moduleDirs } from '../../module/name.ts';
 import { listRuns, readRun, type ScriptRun } from '../../module/runs.ts';
@@ -15,7 +15,7 @@ import type { QuarantineView, restoreFiles, viewQuarantine } from '../mirror/qua
 import { Sampling, type SamplingPorts, seriesNamed } from './sampling.ts';
 import { TrafficBook } from '../network/traffic.ts';
 
-export interface PastPorts extends SamplingPorts {
+export interface HistoryPorts extends SamplingPorts {
   readonly paths: Paths;
   readonly agent: SamplingPorts['agent'] & Pick<Agent, 'node' | 'events'>;
 }
@@ -35,16 +35,16 @@ function timeAndDay(wallMs: number): string {
   return `${time} on ${local.toISOString().slice(0, 10)}`;
 }
 
-export class Past {
+export class NodeHistory {
   /** When clients reached the virtual IPs. agent/network/idle-alert.ts keeps it up to date. */
   readonly traffic: TrafficBook;
-  readonly #ports: PastPorts;
+  readonly #ports: HistoryPorts;
   readonly #figures = new Figures();
   readonly #file: FiguresFile;
   /** Ends with the last question about a quarantine. */
   #asked: Promise<unknown> = Promise.resolve();
 
-  constructor(ports: PastPorts) {
+  constructor(ports: HistoryPorts) {
     this.#ports = ports;
     this.#file = new FiguresFile(join(ports.paths.state, 'figures'));
     this.traffic = new TrafficBook(join(ports.paths.state, 'traffic.json'));
@@ -116,7 +116,7 @@ export class Past {
     const status = this.#module(module);
     // One after the other: a disk that does not respond holds each process that asks it.
     const found = this.#asked.then(() =>
-      aside<typeof viewQuarantine>(
+      inSubprocess<typeof viewQuarantine>(
         'quarantine',
         { paths: this.#ports.paths, status, folder },
         diskMs,
@@ -138,7 +138,7 @@ export class Past {
     const status = this.#module(module);
     checkPlace(status, null);
     const order = { paths: this.#ports.paths, status, folder, files: paths };
-    return aside<typeof restoreFiles>('restore', order, restoreMs).catch((cause: unknown) =>
+    return inSubprocess<typeof restoreFiles>('restore', order, restoreMs).catch((cause: unknown) =>
       this.#refuse(module, cause),
     );
   }

@@ -4,13 +4,7 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { EventRecord } from '../../contract/agent.ts';
-
-/** Who gave an order. Both are empty if they are unknown. */
-export interface Orderer {
-  readonly person: string;
-  /** The address of the person's browser; empty for the command line. */
-  readonly from: string;
-}
+import type { Orderer } from '../../contract/caller-headers.ts';
 
 /** `by` becomes null when the order is done, because its timers and scripts may live on. */
 const orders = new AsyncLocalStorage<{ by: Orderer | null }>();

@@ -27,7 +27,7 @@ interface Counts {
   seconds: number;
 }
 
-export class Tally {
+export class TakeoverMetrics {
   readonly #agent: Pick<Agent, 'node' | 'events'>;
   readonly #modules = new Map<string, Counts>();
   /** The last record of earlier agents, and the last one that has been read. */

@@ -6,6 +6,7 @@ import type { CheckPorts } from '../app/checks.ts';
 import type { EventRecord } from '../../contract/agent.ts';
 import type { Farm } from '../farm/runner.ts';
 import type { OpenAddresses } from '../light/addresses.ts';
+import type { ReportReady } from '../app/health-gate.ts';
 
 /** What a module needs from its node. */
 export interface ModulePorts {
@@ -41,9 +42,6 @@ export interface ModulePorts {
   /** Called when something that the status shows may have changed. */
   readonly changed: () => void;
 }
-
-/** Takes a result of the health gate. `isAlive`: the application is not up, but has asked its clients to wait. */
-export type ReportReady = (up: boolean, why: string, isAlive?: boolean) => void;
 
 /** What a farm reports to its module. */
 export interface FarmHooks {

@@ -33,7 +33,7 @@ import type { LightAddresses } from '../light/addresses.ts';
 import type { ModulePorts } from './ports.ts';
 import { movesClients, settingsOf, stopNeededFor } from './settings.ts';
 import { ModuleScripts, type ScriptNews } from '../app/scripts.ts';
-import { Patience } from '../state-waiter.ts';
+import { StateWaiter } from '../state-waiter.ts';
 import { ordersBeforeRestart } from '../upgrade/restart-record.ts';
 import type { RecordFile } from '../state/module-record.ts';
 import {
@@ -61,7 +61,7 @@ export class HostedModule implements Hosted {
   readonly #ports: ModulePorts;
   readonly #runtime: RuntimeFile;
   readonly #queue: ModuleEvent[] = [];
-  readonly #patience: Patience;
+  readonly #waiter: StateWaiter;
   #config: ModuleConfig;
   #state: ModuleState;
   /** The state that a previous agent left, until it is taken over. */
@@ -90,7 +90,7 @@ export class HostedModule implements Hosted {
     this.name = config.name;
     this.#config = config;
     this.#ports = ports;
-    this.#patience = new Patience(ports.nowMs);
+    this.#waiter = new StateWaiter(ports.nowMs);
     this.#runtime = new RuntimeFile(ports.paths.run, config.name);
     this.#state = initialModule(settingsOf(config));
     this.#scripts = new ModuleScripts(
@@ -170,7 +170,7 @@ export class HostedModule implements Hosted {
     const byMs = this.#ports.nowMs() + startAnswerMs;
     // The current phase may look like the result of the command (a restart begins in `serving`), so
     // this checks only after the core has handled the command.
-    await this.#patience.until(() => this.#settled(up, byMs), byMs);
+    await this.#waiter.until(() => this.#settled(up, byMs), byMs);
   }
 
   stopNeeded(config: ModuleConfig): string | null {
@@ -242,7 +242,7 @@ export class HostedModule implements Hosted {
   /** Leaves the application and the kernel as they are, so that the next agent can take over. */
   abandon(): void {
     this.#abandoned = true;
-    this.#patience.end();
+    this.#waiter.end();
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#handshakes.cancel();
     clearTimeout(this.#joining);
@@ -271,7 +271,7 @@ export class HostedModule implements Hosted {
     const { phase, pending, hold, ladder } = this.#state;
     if (pending !== null) return false;
     if (!up) return phase === 'stopped';
-    const isLate = this.#patience.isLate(byMs);
+    const isLate = this.#waiter.isLate(byMs);
     const isHeld = phase === 'waiting' && (hold !== null || isLasting(ladder.setback));
     const isDone = phase === 'serving' || phase === 'stopped' || isHeld;
     return isDone || (isLate && (phase === 'opening' || phase === 'waiting'));
@@ -312,7 +312,7 @@ export class HostedModule implements Hosted {
     }
     this.#arm();
     if (this.#former === null) this.#checks.follow(checkedModule(this.#state));
-    this.#patience.changed();
+    this.#waiter.changed();
     this.#ports.changed();
   }
 

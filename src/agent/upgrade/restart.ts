@@ -9,7 +9,7 @@ import { hasNotStarted } from '../hosted-module.ts';
 import { unordered } from '../history/order-context.ts';
 import {
   isAway,
-  type UpgradeDesk,
+  type UpgradeCommands,
   type UpgradeStatus,
   type UpgradeStep,
 } from '../../contract/upgrade.ts';
@@ -56,7 +56,7 @@ const early: ReadonlySet<string> = new Set(['HF-AGENT-008', 'HF-AGENT-014', 'HF-
 
 const textOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
-export class PlannedRestart implements UpgradeDesk {
+export class PlannedRestart implements UpgradeCommands {
   readonly #ports: RestartPorts;
   readonly #file: NoteFile;
   #note: Note | null = null;

@@ -1,9 +1,9 @@
 /** Connects the planned restart with the other parts of the agent. */
 import type { Paths } from '../../system/paths.ts';
 import type { Journal } from '../history/journal.ts';
-import type { AlertDesk } from '../../contract/alert-delivery.ts';
+import type { AlertCommands } from '../../contract/alert-delivery.ts';
 import type { ReleaseWatch } from './running-release.ts';
-import type { UpgradeDesk } from '../../contract/upgrade.ts';
+import type { UpgradeCommands } from '../../contract/upgrade.ts';
 import { silenceRestart } from './alert-silence.ts';
 import { PlannedRestart, type RestartPorts } from './restart.ts';
 import { ownUnit } from './systemd-unit.ts';
@@ -13,13 +13,13 @@ export interface RestartParts {
   readonly node: RestartPorts['agent'] & { readonly release: ReleaseWatch };
   readonly beat: { nowMs(): number };
   readonly service: { readonly client: RestartPorts['other'] };
-  readonly alertDesk: AlertDesk;
+  readonly alertCommands: AlertCommands;
   readonly journal: Journal;
 }
 
 /** Call this once the modules are loaded. It continues a restart that a previous agent began. */
-export function openRestart(parts: RestartParts): UpgradeDesk {
-  const { paths, node, beat, service, alertDesk, journal } = parts;
+export function openRestart(parts: RestartParts): UpgradeCommands {
+  const { paths, node, beat, service, alertCommands, journal } = parts;
   const restart = new PlannedRestart({
     run: paths.run,
     agent: node,
@@ -27,7 +27,7 @@ export function openRestart(parts: RestartParts): UpgradeDesk {
     nowMs: () => beat.nowMs(),
     other: (name) => service.client(name),
     look: () => node.release.look(),
-    silence: (forMs, by) => silenceRestart(alertDesk, node.node, forMs, by),
+    silence: (forMs, by) => silenceRestart(alertCommands, node.node, forMs, by),
     record: (text) => void journal.append({ kind: 'command', text, data: {} }),
   });
   node.release.start();

@@ -9,7 +9,7 @@ import { dialNode, otherNodes } from '../../cluster/transport/dial.ts';
 import { aliveMs, Neighbour } from './peer-summary.ts';
 import type { OwnSummary } from './own-summary.ts';
 import type { NodeKeys } from '../../cluster/certificates/pki.ts';
-import { eventText, type OpenStream, Streams } from '../stream.ts';
+import { eventText, type OpenStream, Streams } from '../server-sent-events.ts';
 
 /** Maximum number of readers of the overview, such as browsers. */
 const maxReaders = 64;

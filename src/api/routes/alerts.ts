@@ -24,7 +24,7 @@ const SecretBody = z.strictObject({
   value: z.string().min(1).max(secretChars).nullable().describe('Null removes the secret'),
 });
 
-export function alertRoutes({ alertDesk: desk }: RouteContext): Route[] {
+export function alertRoutes({ alertCommands: commands }: RouteContext): Route[] {
   return [
     {
       method: 'GET',
@@ -32,7 +32,7 @@ export function alertRoutes({ alertDesk: desk }: RouteContext): Route[] {
       role: 'monitor',
       summary: 'The alerts of this server with their next steps, its channels, and the silences',
       answer: 'AlertList',
-      handle: () => json(desk.list()),
+      handle: () => json(commands.list()),
     },
     {
       method: 'GET',
@@ -41,7 +41,7 @@ export function alertRoutes({ alertDesk: desk }: RouteContext): Route[] {
       summary: 'The newest attempts of this server to deliver messages, with the answers',
       answer: 'Attempt[]',
       query: LogQuery,
-      handle: ({ query }) => json(desk.log((query as z.infer<typeof LogQuery>).limit)),
+      handle: ({ query }) => json(commands.log((query as z.infer<typeof LogQuery>).limit)),
     },
     {
       method: 'POST',
@@ -53,7 +53,7 @@ export function alertRoutes({ alertDesk: desk }: RouteContext): Route[] {
       shown: ['channel'],
       handle: async ({ body, caller }) => {
         const { channel } = body as z.infer<typeof TestBody>;
-        return json(await desk.test(channel ?? null, caller.person ?? ''));
+        return json(await commands.test(channel ?? null, caller.person ?? ''));
       },
     },
     {
@@ -66,7 +66,7 @@ export function alertRoutes({ alertDesk: desk }: RouteContext): Route[] {
       shown: ['pattern', 'forMs', 'reason'],
       handle: async ({ body, caller }) => {
         const { pattern, forMs, reason } = body as z.infer<typeof SilenceBody>;
-        return json(await desk.silence(pattern, forMs, reason, caller.person ?? ''));
+        return json(await commands.silence(pattern, forMs, reason, caller.person ?? ''));
       },
     },
     {
@@ -78,7 +78,7 @@ export function alertRoutes({ alertDesk: desk }: RouteContext): Route[] {
       shown: ['name'],
       handle: async ({ body, caller }) => {
         const secret = body as z.infer<typeof SecretBody>;
-        return json(await desk.setSecret(secret.name, secret.value, caller.person ?? ''));
+        return json(await commands.setSecret(secret.name, secret.value, caller.person ?? ''));
       },
     },
   ];

@@ -8,11 +8,11 @@ import type {
   Spread,
 } from '../../contract/answers/users.ts';
 import type { AgentClient, Call } from '../../client/client.ts';
-import { type Role, roles } from '../../api/route.ts';
 import { HoldfastError } from '../../errors.ts';
 import { readText } from '../files.ts';
 import { duration, plural, table, timestamp } from '../format.ts';
 import { act, type CommonOptions, printJson, type Run, withJson } from '../run.ts';
+import { type Role, roles } from '../../contract/role.ts';
 
 /** More links than this would hide the rest of the text. */
 const linksShown = 8;

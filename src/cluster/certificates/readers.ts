@@ -8,7 +8,7 @@
  */
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { aside } from '../../system/subprocess.ts';
+import { inSubprocess } from '../../system/subprocess.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { IssuedReader, Reader } from '../../contract/answers/readers.ts';
 import type { ReaderEntry } from '../users/merge.ts';
@@ -67,7 +67,7 @@ export class Readers {
   async issue(ca: KeyPair, name: string, request: string): Promise<IssuedReader> {
     this.#checkNew(name);
     // Loading the library takes longer than the lease of a fast mirror, so another process signs.
-    const cert = await aside<typeof signReader>('reader', { ca, name, request }, signMs);
+    const cert = await inSubprocess<typeof signReader>('reader', { ca, name, request }, signMs);
     // Somebody else may have been faster.
     this.#checkNew(name);
     const key = fingerprint(cert).toString('hex');

@@ -7,7 +7,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
-import { aside } from '../../system/subprocess.ts';
+import { inSubprocess } from '../../system/subprocess.ts';
 import { parseClusterConfig } from '../../config/cluster.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { parseModuleConfig } from '../../config/module.ts';
@@ -75,7 +75,7 @@ export class Renamer {
     const addrs = config.lans.flatMap(({ nodes }) => nodes.filter((at) => at.node === node.id));
     const cert = views.get(from)?.cert ?? '';
     const order = { ca, cert, from, to, addrs: [...new Set(addrs.map(({ addr }) => addr))] };
-    const certs = await aside<typeof signRenamed>('rename', order, signMs);
+    const certs = await inSubprocess<typeof signRenamed>('rename', order, signMs);
     await this.#onAll((name) => ({
       ...plan,
       certs: name === from ? certs : null,

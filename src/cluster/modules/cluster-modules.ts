@@ -2,10 +2,9 @@
 import { hasArbiter } from '../../config/index.ts';
 import { modeOf } from '../../config/form.ts';
 import { type ErrorRecord, HoldfastError } from '../../errors.ts';
-import type { Draft, Prepared } from '../../contract/configuration.ts';
+import type { Draft, Prepared, Prerequisite, SharedFact } from '../../contract/configuration.ts';
 import type { Agent, ModuleStatus } from '../../contract/agent.ts';
 import { packageFolder } from '../../module/package.ts';
-import type { Prerequisite, SharedFact } from '../../module/prerequisites.ts';
 import { readTemplate } from '../../module/templates.ts';
 import type { PrerequisitesAnswer, TogetherAnswer } from '../../contract/answers/configuration.ts';
 import type { AgentClient } from '../../client/client.ts';

@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { createSecureContext } from 'node:tls';
 import { join } from 'node:path';
-import { aside } from '../../system/subprocess.ts';
+import { inSubprocess } from '../../system/subprocess.ts';
 import { consoleOf } from '../../config/console.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
@@ -33,7 +33,7 @@ export function consoleHosts(cluster: ClusterConfig): readonly string[] {
  * the lease of a fast mirror, so another process does it.
  */
 export function makeConsoleCertificate(hosts: readonly string[], nowMs: number): Promise<KeyPair> {
-  return aside<typeof signCertificate>('certificate', { hosts, nowMs }, limitMs);
+  return inSubprocess<typeof signCertificate>('certificate', { hosts, nowMs }, limitMs);
 }
 
 /** Returns whether a browser refuses the certificate because a server made it while its clock was ahead. */

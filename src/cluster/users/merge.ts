@@ -14,7 +14,7 @@
  */
 import type { OidcAccess } from '../../contract/answers/access.ts';
 import type { KeyPair } from '../certificates/pki.ts';
-import type { Role } from '../../api/route.ts';
+import type { Role } from '../../contract/role.ts';
 
 export interface Versioned<T> {
   readonly version: number;

@@ -8,8 +8,8 @@ import * as z from 'zod';
 import type { HoldfastError } from '../../errors.ts';
 import { DurableFile, type StoreKind } from '../../system/store.ts';
 import type { OidcAccess } from '../../contract/answers/access.ts';
-import { roles } from '../../api/route.ts';
 import { type ConsoleState, emptyState, merge, textOf } from './merge.ts';
+import { roles } from '../../contract/role.ts';
 
 /** Used invitations are remembered for this long after they expire, because clocks may differ. */
 export const rememberMs = 24 * 3600_000;

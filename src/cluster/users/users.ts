@@ -13,7 +13,6 @@ import type { OidcAccess, PersonAccess } from '../../contract/answers/access.ts'
 import type { ConsoleCertificate, Invitation, Person } from '../../contract/answers/users.ts';
 import { hostPort } from '../transport/dial.ts';
 import type { KeyPair } from '../certificates/pki.ts';
-import type { Role } from '../../api/route.ts';
 import {
   beginsLater,
   consoleHosts,
@@ -31,6 +30,7 @@ import {
 } from './merge.ts';
 import { keyOf, personName } from './names.ts';
 import type { ConsoleStore } from './store.ts';
+import type { Role } from '../../contract/role.ts';
 
 const invitationMs = 30 * 60_000;
 const peopleMax = 200;

@@ -2,7 +2,7 @@
  * What the console's process needs to know, and the agent tells only it. The process runs without root and can
  * read no key of the cluster.
  */
-import type { Role } from '../../api/route.ts';
+import type { Role } from '../role.ts';
 
 export interface ConsoleAccess {
   /** Changes whenever anything else in this answer changes. */

@@ -2,7 +2,7 @@
 import type { FieldKind } from '../../config/form.ts';
 import type { ErrorRecord } from '../../errors.ts';
 import type { ModuleStatus } from '../agent.ts';
-import type { Prerequisite } from '../../module/prerequisites.ts';
+import type { Prerequisite } from '../configuration.ts';
 
 /** A macro of a userconfig.xml, with the comment above it. */
 export interface FormField {

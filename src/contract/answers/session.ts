@@ -1,6 +1,6 @@
 /** What the console's process tells its page about the person who uses it. */
 import type { ErrorRecord } from '../../errors.ts';
-import type { Role } from '../../api/route.ts';
+import type { Role } from '../role.ts';
 
 /** Answers `GET` and `POST console/session`, `POST console/invitation` and `PUT console/password`. */
 export interface ConsoleSession {

@@ -1,5 +1,5 @@
 /** The people who may use the console. */
-import type { Role } from '../../api/route.ts';
+import type { Role } from '../role.ts';
 
 /** Somebody who may use the console, or is invited to. */
 export interface Person {

@@ -3,16 +3,16 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { Alerts } from '../../../src/agent/alerts/active-alerts.ts';
 import { Journal, type JournalOptions } from '../../../src/agent/history/journal.ts';
-import { NotifierDesk } from '../../../src/agent/alerts/commands.ts';
+import { NotifierCommands } from '../../../src/agent/alerts/commands.ts';
 import { Notifier, type NotifierPorts } from '../../../src/agent/alerts/notifier.ts';
 import { changeEntry } from '../../../src/agent/alerts/records.ts';
-import { Words } from '../../../src/agent/alerts/peer-reports.ts';
+import { PeerReports } from '../../../src/agent/alerts/peer-reports.ts';
 
 export interface Opened {
   readonly alerts: Alerts;
   readonly journal: Journal;
   readonly notifier: Notifier;
-  readonly desk: NotifierDesk;
+  readonly commands: NotifierCommands;
   /** Ends it without delivering anything more. */
   readonly close: () => Promise<void>;
 }
@@ -35,7 +35,11 @@ export async function openNotifier(
     (change) => journal.append(changeEntry(change)),
   );
   load(alerts);
-  const words = new Words({ send: () => false, onMessage: () => null, onConnection: () => null });
+  const words = new PeerReports({
+    send: () => false,
+    onMessage: () => null,
+    onConnection: () => null,
+  });
   const ports = {
     paths: { state },
     me: 0,
@@ -54,5 +58,5 @@ export async function openNotifier(
     notifier.close();
     await Promise.all([book.saved(), journal.close(), deliveries.close()]);
   };
-  return { alerts, journal, notifier, desk: new NotifierDesk(notifier, ports), close };
+  return { alerts, journal, notifier, commands: new NotifierCommands(notifier, ports), close };
 }

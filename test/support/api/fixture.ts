@@ -36,9 +36,9 @@ import type {
   VerifyStatus,
 } from '../../../src/contract/agent.ts';
 import { Alerts } from '../../../src/agent/alerts/active-alerts.ts';
-import type { AlertDesk } from '../../../src/contract/alert-delivery.ts';
+import type { AlertCommands } from '../../../src/contract/alert-delivery.ts';
 import { openNotifier } from '../alerts/notifier.ts';
-import { Past } from '../../../src/agent/history/history.ts';
+import { NodeHistory } from '../../../src/agent/history/history.ts';
 import { Journal } from '../../../src/agent/history/journal.ts';
 import { type Paths, pathsBelow } from '../../../src/system/paths.ts';
 import { Network } from './network.ts';
@@ -334,14 +334,14 @@ export interface TestNode {
   readonly alerts: ReadonlyMap<string, string>;
   readonly api: Api;
   readonly audit: Journal;
-  readonly alertDesk: AlertDesk;
+  readonly alertCommands: AlertCommands;
   readonly local: AgentClient;
   /** The reported conflicts with a cluster.xml that could not be applied. */
   readonly conflicts: readonly HoldfastError[];
 }
 
-export function pastOf(agent: FakeAgent, paths: Paths): Past {
-  return new Past({ agent, paths, devices: () => [], bootMs: () => performance.now() });
+export function pastOf(agent: FakeAgent, paths: Paths): NodeHistory {
+  return new NodeHistory({ agent, paths, devices: () => [], bootMs: () => performance.now() });
 }
 
 /** For an agent that is never restarted. */
@@ -353,10 +353,10 @@ export const noUpgrade: RouteContext['upgrade'] = {
 
 /** Returns what the table of routes needs, for tests that only read the table. */
 export function contextOf(node: TestNode): RouteContext {
-  const { agent, alertDesk, audit, cluster, keys, people, paths } = node;
+  const { agent, alertCommands, audit, cluster, keys, people, paths } = node;
   return {
     agent,
-    alertDesk,
+    alertCommands,
     upgrade: noUpgrade,
     cluster,
     servers: node.servers,
@@ -461,7 +461,7 @@ export class TestCluster {
     const told = await openNotifier(agent, paths.state);
     this.#removals.push(told.close);
     const api = await startApi(agent, {
-      alertDesk: told.desk,
+      alertCommands: told.commands,
       upgrade: noUpgrade,
       keys,
       cluster,
@@ -501,7 +501,7 @@ export class TestCluster {
       alerts,
       api,
       audit,
-      alertDesk: told.desk,
+      alertCommands: told.commands,
       local,
       conflicts,
     };

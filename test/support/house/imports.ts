@@ -138,6 +138,23 @@ export function circles(files: readonly Source[]): Finding[] {
   return [...open.keys()].filter(inCircle).map((path) => `${path}: loads itself by a circle`);
 }
 
+/** Returns the imports from another folder that lead back to the importing file. Imports of every kind count. */
+export function cyclesAcrossFolders(files: readonly Source[]): Finding[] {
+  const targetsOf = (source: Source): string[] =>
+    importsOf(source).map(({ target }) => posix.join(posix.dirname(source.path), target));
+  const graph = new Map(files.map((source) => [source.path, targetsOf(source)]));
+  const leadsTo = (from: string, to: string): boolean => {
+    const reached = new Set([from]);
+    for (const path of reached) for (const target of graph.get(path) ?? []) reached.add(target);
+    return reached.has(to);
+  };
+  return [...graph].flatMap(([path, targets]) =>
+    targets
+      .filter((target) => posix.dirname(target) !== posix.dirname(path) && leadsTo(target, path))
+      .map((target) => `${path}: its import of ${target} leads back to it`),
+  );
+}
+
 /** Returns the places in src/core that depend on time, chance or the environment. */
 export function impurities(files: readonly Source[]): Finding[] {
   const findings: Finding[] = [];

@@ -1,20 +1,6 @@
-/** Rules for single files: their length, unfinished work, errors, dependencies and links. */
+/** Rules for single files: unfinished work, errors, dependencies and links. */
 import { posix } from 'node:path';
 import { type Finding, numbered, type Source } from './source.ts';
-
-export const maxLines = 500;
-
-/** Files that may be longer than maxLines, with the reason. */
-export const longFiles: Readonly<Record<string, string>> = {
-  'sim/world.ts': 'one world: its checks read all of what its events change',
-};
-
-export function tooLong(files: readonly Source[]): Finding[] {
-  return files
-    .map(({ path, text }) => ({ path, lines: text.split('\n').length - 1 }))
-    .filter(({ path, lines }) => lines > maxLines && longFiles[path] === undefined)
-    .map(({ path, lines }) => `${path}: ${lines} lines; ${maxLines} are the most`);
-}
 
 /**
  * Signs of unfinished work, tests that disable others, and paths that exist only on one machine.

@@ -12,7 +12,7 @@ import { CertificateWatch, urgency } from '../../../src/agent/alerts/certificate
 import type { EventRecord } from '../../../src/contract/agent.ts';
 import { MetricsPage } from '../../../src/agent/metrics/prometheus-format.ts';
 import { SecondLag } from '../../../src/agent/mirror/engine/secondary-lag.ts';
-import { Tally } from '../../../src/agent/metrics/takeover-metrics.ts';
+import { TakeoverMetrics } from '../../../src/agent/metrics/takeover-metrics.ts';
 import { replicaStatus } from '../../support/cli/fake.ts';
 
 const dayMs = 86_400_000;
@@ -89,13 +89,13 @@ test('takeovers and restarts are counted once, and only those of this agent', ()
     add(atMs, null, 'peer', { node: 'b', reach: 'silent', heardMs: atMs - 200 });
   lose(1000);
   add(1100, 'web', 'view', { tookOver: ['b'] });
-  const tally = new Tally({
+  const takeovers = new TakeoverMetrics({
     node: 'a',
     events: ({ after, limit }) => journal.filter(({ seq }) => seq > after).slice(-limit),
   });
   const has = (...wanted: readonly string[]): void => {
-    tally.look([{ name: 'web', mode: 'farm' }]);
-    const lines = linesOf((page) => tally.write(page));
+    takeovers.look([{ name: 'web', mode: 'farm' }]);
+    const lines = linesOf((page) => takeovers.write(page));
     for (const line of wanted)
       assert.ok(lines.includes(`holdfast_${line}`), `${line}\n${lines.join('\n')}`);
   };

@@ -71,7 +71,7 @@ describe('a new agent', { skip: lacksOtherUsers(), timeout: 300_000 }, () => {
     arrived = [];
     await once(server.listen(0, '127.0.0.1'), 'listening');
     now = await openNotifier(agent, state);
-    await now.desk.setSecret(
+    await now.commands.setSecret(
       'url',
       `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,
       '',
@@ -100,7 +100,7 @@ describe('a new agent', { skip: lacksOtherUsers(), timeout: 300_000 }, () => {
     await restart(undefined, sizes);
     status = 500;
     now.alerts.raise('log', 'warning', 'waits');
-    await until(() => now.desk.log(1)[0]?.outcome === 'failed');
+    await until(() => now.commands.log(1)[0]?.outcome === 'failed');
     await fill(40);
     await restart(undefined, sizes);
     status = 200;
@@ -113,7 +113,7 @@ describe('a new agent', { skip: lacksOtherUsers(), timeout: 300_000 }, () => {
     await restart(undefined, sizes);
     status = 500;
     now.alerts.raise('log', 'warning', 'is lost');
-    await until(() => now.desk.log(1)[0]?.outcome === 'failed');
+    await until(() => now.commands.log(1)[0]?.outcome === 'failed');
     await fill(40);
     await restart(undefined, sizes);
     status = 200;
@@ -133,11 +133,11 @@ describe('a new agent', { skip: lacksOtherUsers(), timeout: 300_000 }, () => {
   });
 
   test('does not send what the former one had rightly kept back', async () => {
-    await now.desk.silence('*', 60_000, '', '');
+    await now.commands.silence('*', 60_000, '', '');
     now.alerts.raise('log', 'warning', 'comes and goes in the silence');
     now.alerts.clear('log');
     now.notifier.step();
-    await now.desk.silence('*', 0, '', '');
+    await now.commands.silence('*', 0, '', '');
     await restart((alerts) => alerts.raise('audit', 'warning', 'is news'));
     await delivered(1);
     assert.deepEqual(told(), ['begin s1/audit']);
@@ -156,7 +156,7 @@ describe('a new agent', { skip: lacksOtherUsers(), timeout: 300_000 }, () => {
     now.alerts.raise('log', 'warning', 'waits');
     now.notifier.step();
     now.alerts.clear('log');
-    await until(() => now.desk.log(1)[0]?.outcome === 'failed');
+    await until(() => now.commands.log(1)[0]?.outcome === 'failed');
     cluster = clusterOf(xml.replace('name="hook"', 'name="tickets"'));
     now.notifier.step();
     await restart();
@@ -166,7 +166,7 @@ describe('a new agent', { skip: lacksOtherUsers(), timeout: 300_000 }, () => {
   });
 
   test('finds no trace of a secret that has been removed', async () => {
-    await now.desk.setSecret('url', null, '');
+    await now.commands.setSecret('url', null, '');
     const files = readdirSync(state).filter((name) => name.startsWith('alert-settings'));
     assert.deepEqual(
       files.filter((name) => readFileSync(join(state, name), 'utf8').includes('http')),
@@ -175,12 +175,12 @@ describe('a new agent', { skip: lacksOtherUsers(), timeout: 300_000 }, () => {
   });
 
   test('knows the silences, and a refused secret leaves the former one in force', async () => {
-    await now.desk.silence('LOG', 60_000, 'a new disk', 'anna');
-    await assert.rejects(now.desk.setSecret('url', 'no URL', ''), { code: 'HF-NOTIFY-004' });
+    await now.commands.silence('LOG', 60_000, 'a new disk', 'anna');
+    await assert.rejects(now.commands.setSecret('url', 'no URL', ''), { code: 'HF-NOTIFY-004' });
     await restart((alerts) => alerts.raise('log', 'warning', 'is silenced'));
-    assert.equal(now.desk.list().alerts[0]?.delivery, 'silenced');
-    await now.desk.silence('log', 0, '', 'anna');
+    assert.equal(now.commands.list().alerts[0]?.delivery, 'silenced');
+    await now.commands.silence('log', 0, '', 'anna');
     await delivered(1);
-    assert.deepEqual(now.desk.list().silences, []);
+    assert.deepEqual(now.commands.list().silences, []);
   });
 });

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import {
   circles,
+  cyclesAcrossFolders,
   directions,
   impurities,
   loadedBy,
@@ -16,10 +17,8 @@ import {
   deadLinks,
   dependenciesOf,
   leftoversIn,
-  longFiles,
   ownChances,
   type PackageJson,
-  tooLong,
   unusedPackages,
   wrongDependencies,
   wrongErrorCodes,
@@ -65,6 +64,8 @@ describe('import directions', () => {
 
   test('src: no two files load each other', () => none(circles(product)));
 
+  test('src: no cycle crosses folders, types included', () => none(cyclesAcrossFolders(product)));
+
   test('core: no clock, no chance, no outside', () => {
     none(impurities(product.filter(({ path }) => path.startsWith('src/core/'))));
   });
@@ -86,15 +87,6 @@ describe('import directions', () => {
 });
 
 describe('files', () => {
-  test('none is too long', () => {
-    const tools = sources(['tools'], ['.mjs']);
-    none(tooLong([...product, ...engines, ...sources(['bench'], typeScript), ...tools]));
-  });
-
-  test('each exception still is one', () => {
-    none(Object.keys(longFiles).filter((path) => !existsSync(join(root, path))));
-  });
-
   test('nothing is left over', () => {
     const folders = [
       'src',

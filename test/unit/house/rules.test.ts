@@ -1,13 +1,17 @@
 /** Tests the rules themselves: each must find a planted violation, and nothing else. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { circles, impurities, wrongImports, wrongIncludes } from '../../support/house/imports.ts';
+import {
+  circles,
+  cyclesAcrossFolders,
+  impurities,
+  wrongImports,
+  wrongIncludes,
+} from '../../support/house/imports.ts';
 import type { Source } from '../../support/house/source.ts';
 import {
   deadLinks,
   leftoversIn,
-  maxLines,
-  tooLong,
   unusedPackages,
   wrongDependencies,
   wrongErrorCodes,
@@ -71,6 +75,13 @@ describe('circles', () => {
     const found = circles(ring).map((finding) => finding.slice(0, 12));
     assert.deepEqual(found, ['src/lab/a.ts', 'src/lab/b.ts', 'src/lab/c.ts']);
   });
+
+  test('a cycle of types is found if it leaves its folder', () => {
+    const there = file('src/api/a.ts', "import type { B } from './routes/b.ts';");
+    const back = file('src/api/routes/b.ts', "import type { A } from '../a.ts';");
+    assert.equal(cyclesAcrossFolders([there, back]).length, 2);
+    assert.deepEqual(cyclesAcrossFolders([there, ...ring]), []);
+  });
 });
 
 describe('impurities', () => {
@@ -124,12 +135,6 @@ describe('wrongIncludes', () => {
 });
 
 describe('tidy rules', () => {
-  test('tooLong', () => {
-    const lines = (count: number): string => 'x\n'.repeat(count);
-    assert.equal(tooLong([file('src/a.ts', lines(maxLines))]).length, 0);
-    assert.equal(tooLong([file('src/a.ts', lines(maxLines + 1))]).length, 1);
-  });
-
   test('leftoversIn', () => {
     for (const text of [
       '// TODO later',

@@ -31,7 +31,7 @@ import { LinkWatch } from './link-watch.ts';
 import { automaticLoop } from './loop.ts';
 import { PeerGate, type PeerNews } from './peer-heartbeats.ts';
 import { type AutomaticPorts, coreConfig, type MirrorAddress, stopNeededFor } from './ports.ts';
-import { Patience } from '../../state-waiter.ts';
+import { StateWaiter } from '../../state-waiter.ts';
 import { ModuleScripts } from '../../app/scripts.ts';
 import {
   announced,
@@ -80,7 +80,7 @@ export class AutomaticMirror implements Hosted {
   readonly #data: AutomaticData;
   readonly #checks: ModuleChecks;
   readonly #links: LinkWatch;
-  readonly #patience: Patience;
+  readonly #waiter: StateWaiter;
   #config: ModuleConfig;
   /** The state that a previous agent left, until it is taken over. */
   #former: AutomaticMemory | null = null;
@@ -99,7 +99,7 @@ export class AutomaticMirror implements Hosted {
     this.#ports = ports;
     this.#record = record;
     const { mirror } = ports;
-    this.#patience = new Patience(mirror.nowMs);
+    this.#waiter = new StateWaiter(mirror.nowMs);
     this.#runtime = new MemoryFile(mirror.paths.run, config.name);
     const current = (): ModuleConfig => this.#config;
     this.#engine = new AutomaticEngine(current, epochs, mirror, peer, {
@@ -276,7 +276,7 @@ export class AutomaticMirror implements Hosted {
     if (verb === 'stop' || verb === 'forcestop') {
       this.#stops += 1;
       this.#order(verb);
-      await this.#patience.until(() => this.stopped && this.#loop.idle);
+      await this.#waiter.until(() => this.stopped && this.#loop.idle);
       return this.#engine.guard.done;
     }
     await this.#begin(verb);
@@ -313,7 +313,7 @@ export class AutomaticMirror implements Hosted {
   /** @see Agent.swap */
   async swap(sync: boolean): Promise<void> {
     const nowMs = () => this.#ports.mirror.nowMs();
-    const ports = { loop: this.#loop, patience: this.#patience, nowMs };
+    const ports = { loop: this.#loop, waiter: this.#waiter, nowMs };
     const verb = sync ? 'swap' : 'swap nosync';
     const fault = await arbiterFault(this.#loop.state, () =>
       this.#ports.register().read(this.name),
@@ -331,7 +331,7 @@ export class AutomaticMirror implements Hosted {
   /** @see Agent.failover */
   async failover(on: boolean): Promise<void> {
     this.#order(on ? 'failoverOn' : 'failoverOff');
-    await this.#patience.until(() => this.#loop.idle);
+    await this.#waiter.until(() => this.#loop.idle);
   }
 
   /** @see Agent.verify */
@@ -402,7 +402,7 @@ export class AutomaticMirror implements Hosted {
     this.#checks.abandon();
     this.#vip?.abandon();
     this.#engine.abandon();
-    this.#patience.end();
+    this.#waiter.end();
   }
 
   #coreConfig(): MirrorState['config'] {
@@ -476,16 +476,16 @@ export class AutomaticMirror implements Hosted {
       else this.#followers.limit(followRole(state));
       this.#checks.follow(checkedMirror(state));
     }
-    this.#patience.changed();
+    this.#waiter.changed();
   }
 
   #untilRests(): Promise<void> {
     const byMs = this.#ports.mirror.nowMs() + answerMs;
-    return this.#patience.until(
+    return this.#waiter.until(
       () =>
         (this.#loop.idle && rests(this.#loop.state)) ||
         this.#engine.mirror.waits ||
-        this.#patience.isLate(byMs),
+        this.#waiter.isLate(byMs),
       byMs,
     );
   }

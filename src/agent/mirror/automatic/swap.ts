@@ -7,7 +7,7 @@ import { failureOf } from '../../../core/recovery/backoff.ts';
 import { HoldfastError } from '../../../errors.ts';
 import { scriptTimeoutMs } from '../../../module/scripts.ts';
 import { rests, serves, works } from './status.ts';
-import type { Patience } from '../../state-waiter.ts';
+import type { StateWaiter } from '../../state-waiter.ts';
 
 /** A primary that accepts a request to swap begins within this time. */
 const refusalMs = 5000;
@@ -16,7 +16,7 @@ const answerMs = 60_000;
 
 export interface SwapPorts {
   readonly loop: { readonly state: MirrorState; readonly idle: boolean };
-  readonly patience: Patience;
+  readonly waiter: StateWaiter;
   readonly nowMs: () => number;
 }
 
@@ -38,12 +38,12 @@ export async function arbiterFault(
  * A primary refuses a swap if its last question to the arbiter has failed. The arbiter may be back since then, so
  * this waits for the answer to the next one.
  */
-export function untilArbiterIsAsked({ loop, patience, nowMs }: SwapPorts): Promise<void> {
+export function untilArbiterIsAsked({ loop, waiter, nowMs }: SwapPorts): Promise<void> {
   const byMs = nowMs() + 2 * loop.state.config.timing.lookMs;
-  return patience.until(() => {
+  return waiter.until(() => {
     const { phase, arbiterWhy, arbiterBad } = loop.state;
     const isPrimary = phase === 'prim' || phase === 'primGate';
-    return !isPrimary || (arbiterBad ?? arbiterWhy) === null || patience.isLate(byMs);
+    return !isPrimary || (arbiterBad ?? arbiterWhy) === null || waiter.isLate(byMs);
   }, byMs);
 }
 
@@ -70,7 +70,7 @@ export async function untilSwapped(
   phase: MirrorState['phase'],
   verb: 'swap' | 'swap nosync',
 ): Promise<void> {
-  const { loop, patience, nowMs } = ports;
+  const { loop, waiter, nowMs } = ports;
   const { me, peer, startMs } = loop.state.config;
   const [from, to] = phase === 'second' ? [peer, me] : [me, peer];
   const epoch = loop.state.durable.record?.epoch ?? 0;
@@ -82,7 +82,7 @@ export async function untilSwapped(
   const limitMs = answerMs + scriptTimeoutMs(user, false) + startMs;
   const within = (ms: number, isSo: () => boolean): Promise<void> => {
     const byMs = nowMs() + ms;
-    return patience.until(() => isSo() || patience.isLate(byMs), byMs);
+    return waiter.until(() => isSo() || waiter.isLate(byMs), byMs);
   };
   await within(limitMs, () => on(to).readiness !== 'Transient');
   const { readiness, failure } = on(to);
@@ -127,22 +127,22 @@ export function swapFailure(
 
 /** Resolves with null as soon as the primary role has moved, or with the reason why it has not. */
 async function untilMoved(
-  { loop, patience, nowMs }: SwapPorts,
+  { loop, waiter, nowMs }: SwapPorts,
   phase: MirrorState['phase'],
   hasMoved: () => boolean,
   limitMs: number = answerMs,
 ): Promise<string | null> {
   const beganMs = nowMs();
   let [left, byMs] = [false, beganMs + limitMs];
-  await patience.until(() => {
+  await waiter.until(() => {
     const now = loop.state;
     left ||= now.phase !== phase;
     if (works(now)) byMs = nowMs() + limitMs;
-    const isRefused = !left && patience.isLate(beganMs + refusalMs) && serves(now);
+    const isRefused = !left && waiter.isLate(beganMs + refusalMs) && serves(now);
     // A server without a role rests at once after `swap nosync`, but the other one still has its time to claim.
     const mayClaim = now.timers.ask !== undefined && now.arbiterWhy === null;
     const isOver = left && loop.idle && rests(now) && !mayClaim && !isPromoted(now);
-    return hasMoved() || isOver || isRefused || patience.isLate(byMs);
+    return hasMoved() || isOver || isRefused || waiter.isLate(byMs);
   }, byMs);
   if (hasMoved()) return null;
   if (!left) return 'it had no effect';

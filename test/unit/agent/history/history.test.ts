@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { Past } from '../../../../src/agent/history/history.ts';
+import { NodeHistory } from '../../../../src/agent/history/history.ts';
 import { pathsBelow } from '../../../../src/system/paths.ts';
 import { FakeAgent, moduleStatus } from '../../../support/api/fixture.ts';
 
@@ -25,7 +25,7 @@ test('a device that disappears while its counters are read is a gap', async (t) 
     },
   };
   const ports = { devices: () => [device], bootMs: () => performance.now() };
-  const past = new Past({ ...ports, agent, paths: pathsBelow(root) });
+  const past = new NodeHistory({ ...ports, agent, paths: pathsBelow(root) });
   t.mock.timers.enable({ apis: ['setInterval', 'Date'], now: 1_800_000_000_000 });
   await past.start();
   t.mock.timers.tick(5000);

@@ -8,7 +8,6 @@ import type {
 } from '../../../../src/contract/answers/overview.ts';
 import { JoinLimit } from '../../../../src/system/rate-limit.ts';
 import { buildApi } from '../../../../src/api/server.ts';
-import { EventStreams } from '../../../../src/api/stream.ts';
 import { StateTimes, summarise, summaryKey } from '../../../../src/api/overview/summary.ts';
 import { HoldfastError } from '../../../../src/errors.ts';
 import type {
@@ -20,6 +19,7 @@ import type {
 import { contextOf, moduleStatus, TestCluster } from '../../../support/api/fixture.ts';
 import { OverviewReader, read } from '../../../support/api/overview-reader.ts';
 import { eventually } from '../../../support/lab/support.ts';
+import { EventStreams } from '../../../../src/api/journal-stream.ts';
 
 const statusOf = (modules: ModuleStatus[], over: Partial<NodeStatus> = {}): NodeStatus => ({
   node: 'a',
