@@ -57,7 +57,7 @@ const bugs: readonly PlantedBug[] = [
       'of listedUnits(config)',
       'of [listedUnits(config)[0]]',
     ],
-    test: ['unit/host/units', 'each listed unit has one monitor'],
+    test: ['unit/agent/app/units', 'each listed unit has one monitor'],
     seen: /- +'mail_'/,
   },
   {

@@ -17,7 +17,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   core: [],
   sim: ['core'],
   errors: [],
-  system: ['errors'],
+  system: ['core', 'errors'],
   config: ['core', ...leafs],
   contract: ['core', 'config', ...leafs],
   native: leafs,
