@@ -45,7 +45,6 @@ import { timingChains } from './configuration/deadlines.ts';
 import { runningServices, withModules } from './watch/discovery.ts';
 import { Starts } from './pending-starts.ts';
 import { startUpkeep } from './network/upkeep.ts';
-import { watchReady } from './app/health-gate.ts';
 import type { TimingQuery, TimingRow, DetectionStatus } from '../contract/timing.ts';
 
 type CheckWord = readonly [resource: string, state: 'up' | 'down', reason: string];
@@ -280,7 +279,7 @@ export class HostNode implements Agent {
   async setResource(module: string, ...word: CheckWord): Promise<ModuleStatus> {
     const hosted = this.#hosted(module);
     if (!(hosted instanceof HostedModule)) return this.#mirrors.setResource(module, ...word);
-    hosted.setResource(...word);
+    hosted.supervisor.setResource(...word);
     return hosted.status();
   }
 
@@ -433,7 +432,6 @@ export class HostNode implements Agent {
       openFarm: (config, hooks) => this.#exchange.openFarm(config, leaseSlot, hooks),
       closeFarm: (farm) => this.#exchange.closeFarm(farm),
       replayPeers: (farm) => this.#exchange.replayPeers(name, farm),
-      watch: (ready, config, report) => watchReady(ready, config, this.node, this.#checks, report),
       silence: () => this.#exchange.silence(name),
       alert: (id, on, message) => alerts.set(id, on, 'warning', message),
       changed: () => {},

@@ -1,8 +1,13 @@
-/** Creates the health gate of a module from its configuration. */
+/**
+ * The health gate of a module, which runs while its application does. During maintenance, clients are kept away from an
+ * application that does not answer, but nothing else follows.
+ */
 import { startReadyGate, type GateDeps } from '../../checkers/checker.ts';
-import { systemTimers } from '../../checkers/poll.ts';
+import type { LastStart } from '../../checkers/last-start.ts';
+import { systemTimers, type Timers } from '../../checkers/poll.ts';
 import { virtualAddrsOf } from '../../config/conflicts.ts';
 import type { ModuleConfig, ReadyConfig } from '../../config/model.ts';
+import type { MirrorState } from '../../core/mirror/machine.ts';
 import type { Paths } from '../../system/paths.ts';
 
 type SetAlert = (id: string, on: boolean, message: string) => void;
@@ -83,3 +88,137 @@ function askOnce(
 
 /** Takes a result of the health gate. `isAlive`: the application is not up, but has asked its clients to wait. */
 export type ReportReady = (up: boolean, why: string, isAlive?: boolean) => void;
+
+export type Gate = (
+  ready: ReadyConfig,
+  config: ModuleConfig,
+  report: ReportReady,
+) => { stop(): void };
+
+const againMs = 1000;
+
+/** Returns a gate that reports an application as not ready, rather than failed, while an administrator stops or starts it. */
+export function patientGate(
+  gate: Gate,
+  starts: () => LastStart,
+  timers: Timers = systemTimers,
+): Gate {
+  return (ready, config, report) => {
+    /** The last success was at most this long before the gate reports a failure. */
+    const noticeMs = (ready.failures + 1) * (ready.intervalMs + ready.timeoutMs);
+    let wellMs = timers.nowMs();
+    /** Changes with each result, which ends the judgement of the one before. */
+    let turn = 0;
+
+    const judge = async (
+      why: string,
+      own: number,
+      sinceMs: number,
+      isTold: boolean,
+    ): Promise<void> => {
+      const atMs = await starts().lastOrderMs();
+      if (own !== turn) return;
+      const hasTime = ready.startTimeoutMs === 0 || timers.nowMs() - atMs < ready.startTimeoutMs;
+      if (atMs <= sinceMs || !hasTime) return report(false, why, false);
+      if (!isTold) report(false, `systemd was told to stop or start it: ${why}`, true);
+      timers.after(againMs, () => own === turn && void judge(why, own, sinceMs, true));
+    };
+
+    const running = gate(ready, config, (up, why, isAlive) => {
+      turn += 1;
+      if (up) wellMs = timers.nowMs();
+      if (up || isAlive === true || !starts().hasUnits) return report(up, why, isAlive);
+      void judge(why, turn, Math.max(wellMs, timers.nowMs() - noticeMs), false);
+    });
+    return {
+      stop() {
+        turn += 1;
+        running.stop();
+      },
+    };
+  };
+}
+
+/** `overdue`: the application may not have answered since the end of maintenance, so that its action is due. */
+export interface HealthNews {
+  readonly up: boolean;
+  readonly why: string;
+  readonly overdue: boolean;
+  readonly alive?: boolean;
+}
+
+/**
+ * Returns true if the application of a former agent had answered since its start, and then stopped answering. Until its
+ * first answer, the timer of its start limit runs. If there is no limit, it may still be starting.
+ */
+export function hasGoneSilent(
+  { phase, timers }: Pick<MirrorState, 'phase' | 'timers'>,
+  ready: Pick<ReadyConfig, 'startTimeoutMs'> | null,
+): boolean {
+  const isLimited = ready !== null && ready.startTimeoutMs > 0;
+  return phase === 'primGate' && isLimited && timers.answer === undefined;
+}
+
+export class ReadyWatch {
+  readonly #start: Gate;
+  readonly #hear: (news: HealthNews) => void;
+  #watcher: { stop(): void } | null = null;
+  #config: ModuleConfig | null = null;
+  #maintenance = false;
+  #answered = false;
+  /** The application has answered and then stopped answering, which has led to nothing so far. */
+  #isSilent = false;
+  /** Its last answer was that it is alive but not ready. */
+  #isAlive = false;
+
+  constructor(start: Gate, hear: (news: HealthNews) => void) {
+    this.#start = start;
+    this.#hear = hear;
+  }
+
+  get isOn(): boolean {
+    return this.#config !== null;
+  }
+
+  /** Returns the configuration as it is in force: without the action of `<ready>` during maintenance. */
+  inForce(config: ModuleConfig): ModuleConfig {
+    if (!this.#maintenance || config.ready === null) return config;
+    return { ...config, ready: { ...config.ready, action: 'noaction' } };
+  }
+
+  /** Starts the gate for a running application, or ends it if `config` is null. */
+  watch(config: ModuleConfig | null): void {
+    this.#answered = false;
+    this.#isSilent = false;
+    if (config === null) this.#isAlive = false;
+    this.#run(config);
+  }
+
+  /** Takes over an application that did not answer when the previous agent ended. */
+  assumeSilent(): void {
+    this.#isSilent = true;
+  }
+
+  /** At the end of maintenance, the application has to fail as often as at any other time before it is restarted. */
+  maintain(on: boolean): void {
+    const hasEnded = this.#maintenance && !on;
+    this.#maintenance = on;
+    if (hasEnded) this.#run(this.#config);
+  }
+
+  #run(config: ModuleConfig | null): void {
+    this.#watcher?.stop();
+    this.#watcher = null;
+    this.#config = config;
+    if (config === null || config.ready === null) return;
+    this.#watcher = this.#start(config.ready, config, (up, why, isAlive = false) => {
+      const wasAlive = this.#isAlive;
+      this.#isAlive = isAlive;
+      if (isAlive) return this.#hear({ up, why, overdue: false, alive: true });
+      this.#isSilent = !up && (this.#isSilent || this.#answered);
+      this.#answered = up;
+      const overdue = this.#isSilent && !this.#maintenance;
+      this.#hear({ up, why, overdue, ...(wasAlive && { alive: false }) });
+    });
+  }
+}

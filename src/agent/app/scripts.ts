@@ -12,7 +12,7 @@ import type { Paths } from '../../system/paths.ts';
 import type { EventRecord } from '../../contract/agent.ts';
 
 type Options = Parameters<typeof runScript>[0];
-type Run = Omit<Options, 'paths' | 'module' | 'timeoutMs' | 'log'>;
+export type ScriptRun = Omit<Options, 'paths' | 'module' | 'timeoutMs' | 'log'>;
 
 export interface ScriptPorts {
   readonly paths: Paths;
@@ -24,13 +24,7 @@ export interface ScriptPorts {
   ) => void;
 }
 
-/** How a script has ended; `why` is empty if it succeeded. */
-export interface ScriptNews {
-  readonly kind: 'scriptDone';
-  readonly ok: boolean;
-  readonly why: string;
-  readonly isRefusal?: boolean;
-}
+export type ScriptNews = ScriptOutcome & { readonly kind: 'scriptDone' };
 
 export class ModuleScripts {
   readonly #config: () => ModuleConfig;
@@ -51,7 +45,7 @@ export class ModuleScripts {
    * Waits for a script that the previous agent may have left running, because the next one must not
    * run at the same time.
    */
-  settle(): void {
+  settle(): Promise<void> {
     const { name, user } = this.#config();
     const { signal } = this.#former;
     const settling = settleScript(this.#ports.paths, name, scriptTimeoutMs(user, false), signal);
@@ -60,15 +54,16 @@ export class ModuleScripts {
       const { script, ended } = settled;
       this.#ports.record('script', `${script} of the previous agent ended`, { ended });
     });
+    return this.#end;
   }
 
-  run(effect: Run): void {
+  run(effect: ScriptRun): void {
     const abort = new AbortController();
     this.#running = abort;
     this.#end = this.#end.then(async () => {
       const run = { ...effect, signal: abort.signal };
-      const { ok, why, isRefusal = false } = await executeScript(this.#config(), this.#ports, run);
-      this.#news({ kind: 'scriptDone', ok, why, isRefusal });
+      const outcome = await executeScript(this.#config(), this.#ports, run);
+      this.#news({ kind: 'scriptDone', ...outcome });
     });
   }
 
@@ -110,7 +105,7 @@ async function lastLines(log: string): Promise<string> {
 export async function executeScript(
   { name, user, service }: ModuleConfig,
   ports: ScriptPorts,
-  run: Run,
+  run: ScriptRun,
 ): Promise<ScriptOutcome> {
   const { force } = run;
   const result = await runScript({

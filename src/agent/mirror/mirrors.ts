@@ -143,7 +143,7 @@ export class Mirrors {
     reason: string,
   ): Promise<ModuleStatus> {
     const mirror = this.#automaticOne(module, 'set');
-    mirror.setResource(resource, state, reason);
+    mirror.supervisor.setResource(resource, state, reason);
     return mirror.status();
   }
 

@@ -21,18 +21,15 @@ import {
 } from '../../core/module/machine.ts';
 import { isLasting } from '../../core/recovery/backoff.ts';
 import { HoldfastError } from '../../errors.ts';
-import { ModuleChecks } from '../app/checks.ts';
+import { type AppEvent, Supervisor } from '../app/supervisor.ts';
 import { atMost } from '../connections/reset.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
 import { type Farm, type Orders, ordersOf } from '../farm/runner.ts';
 import { Handshakes } from '../farm/handshakes.ts';
 import { checkStopped, type Hosted, triesStatus } from '../hosted-module.ts';
-import { ReadyWatch } from '../app/health-watch.ts';
-import { patientGate } from '../app/systemctl-gate.ts';
 import type { LightAddresses } from '../light/addresses.ts';
 import type { ModulePorts } from './ports.ts';
 import { movesClients, settingsOf, stopNeededFor } from './settings.ts';
-import { ModuleScripts, type ScriptNews } from '../app/scripts.ts';
 import { StateWaiter } from '../state-waiter.ts';
 import { ordersBeforeRestart } from '../upgrade/restart-record.ts';
 import type { RecordFile } from '../state/module-record.ts';
@@ -58,6 +55,7 @@ type Untimed<E> = E extends ModuleEvent ? Omit<E, 'nowMs'> : never;
 export class HostedModule implements Hosted {
   readonly name: string;
   readonly pair = null;
+  readonly supervisor: Supervisor;
   readonly #ports: ModulePorts;
   readonly #runtime: RuntimeFile;
   readonly #queue: ModuleEvent[] = [];
@@ -72,9 +70,6 @@ export class HostedModule implements Hosted {
   #snapshot: Snapshot | null = null;
   /** Orders of operators, kept while the module is stopped for a restart. */
   #orders: Orders | null = null;
-  readonly #ready: ReadyWatch;
-  readonly #scripts: ModuleScripts;
-  readonly #checks: ModuleChecks;
   #timer: NodeJS.Timeout | null = null;
   /**
    * True if this node owned buckets when the gate last changed. Clients may then be on their way.
@@ -93,26 +88,12 @@ export class HostedModule implements Hosted {
     this.#waiter = new StateWaiter(ports.nowMs);
     this.#runtime = new RuntimeFile(ports.paths.run, config.name);
     this.#state = initialModule(settingsOf(config));
-    this.#scripts = new ModuleScripts(
-      () => this.#config,
-      ports,
-      (event) => this.#onScriptDone(event),
-    );
-    const gate = patientGate(ports.watch, () => this.#checks.starts);
-    this.#ready = new ReadyWatch(gate, (answer) => this.#dispatch({ kind: 'health', ...answer }));
-    this.#checks = new ModuleChecks(config, ports.checks, {
-      node: ports.node,
-      // There is no other server to which the application could move: swapObstacle says so.
-      order: (verb, by, canRepair) =>
-        verb !== 'swap' && this.#dispatch({ kind: 'order', verb, by, canRepair }),
-      hold: (why) => this.#dispatch({ kind: 'hold', why }),
-      veto: (why) => this.#dispatch({ kind: 'veto', why }),
-      record: (text, data) => ports.record('check', text, data),
-      untried: {
-        read: () => record.value.untried,
-        write: (untried) => void record.change({ untried }),
-      },
-    });
+    const untried = {
+      read: () => record.value.untried,
+      write: (names: readonly string[]) => void record.change({ untried: names }),
+    };
+    const tell = (event: AppEvent): void => this.#onApp(event);
+    this.supervisor = new Supervisor(() => this.#config, ports, { ...ports, untried }, tell);
   }
 
   get config(): ModuleConfig {
@@ -149,8 +130,7 @@ export class HostedModule implements Hosted {
     const { phase, after, loops, ladder, orders, hold } = this.#former;
     this.#former = null;
     this.#orders = orders;
-    // The next script must not run at the same time as one that the previous agent left.
-    this.#scripts.settle();
+    void this.supervisor.settle();
     this.#dispatch({ kind: 'adopt', phase, after, loops, ladder, hold });
   }
 
@@ -186,31 +166,21 @@ export class HostedModule implements Hosted {
     // With other rules, this server's buckets would contain clients that the other servers answer.
     if (movesClients(this.#config, config)) this.#snapshot = unsettled(this.#snapshot);
     this.#config = config;
-    this.#checks.reconfigure(config);
-    this.#dispatch({ kind: 'settings', settings: settingsOf(this.#ready.inForce(config)) });
+    this.supervisor.reconfigure();
+    this.#dispatch({ kind: 'settings', settings: settingsOf(this.supervisor.inForce) });
     if (this.#farm !== null) this.#replaceFarm(this.#farm);
-    const { phase } = this.#state;
-    if (phase === 'serving' || phase === 'opening') this.#perform({ kind: 'watch', on: true });
   }
 
   /** @see Hosted.maintain */
   maintain(on: boolean): void {
-    this.#checks.maintain(on);
-    this.#ready.maintain(on);
-    const settings = settingsOf(this.#ready.inForce(this.#config));
-    this.#dispatch({ kind: 'settings', settings });
+    this.supervisor.maintain(on);
+    this.#dispatch({ kind: 'settings', settings: settingsOf(this.supervisor.inForce) });
   }
 
   why(): readonly string[] {
     const moved = this.#addresses?.status().map(({ why }) => why) ?? [];
     const closed = [...moved.filter((why) => why !== ''), ...(this.#farm?.why() ?? [])];
-    return [...moduleWhy(this.#state), ...closed, ...this.#checks.why()];
-  }
-
-  /** Takes the result of a custom monitor. Throws HF-MIRROR-041 if no such monitor runs. */
-  setResource(resource: string, state: 'up' | 'down', reason: string): void {
-    if (this.#checks.set(resource, state, reason)) return;
-    throw new HoldfastError('HF-MIRROR-041', { module: this.name, resource });
+    return [...moduleWhy(this.#state), ...closed, ...this.supervisor.why()];
   }
 
   status(): ModuleStatus {
@@ -218,8 +188,6 @@ export class HostedModule implements Hosted {
     const { service } = this.#config;
     const { mode } = service;
     const nowMs = this.#ports.nowMs();
-    const { health: answers } = this.#state;
-    const health = answers === null ? 'init' : answers ? 'up' : 'down';
     return {
       name: this.name,
       mode,
@@ -228,10 +196,7 @@ export class HostedModule implements Hosted {
       why: this.why(),
       ...triesStatus(service, loopCount(this.#state, nowMs), moduleSetback(this.#state, nowMs)),
       signature: this.#config.signature,
-      resources: {
-        ...(this.#config.ready === null ? {} : { [`${mode}.ready`]: health }),
-        ...this.#checks.resources(),
-      },
+      resources: this.supervisor.resources(this.#state.health),
       farm: this.#farm?.status() ?? null,
       ...(this.#addresses === null ? {} : { cards: this.#addresses.status() }),
       replica: null,
@@ -246,8 +211,7 @@ export class HostedModule implements Hosted {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#handshakes.cancel();
     clearTimeout(this.#joining);
-    this.#ready.watch(null);
-    this.#checks.abandon();
+    this.supervisor.abandon();
     this.#farm?.abandon();
     this.#addresses?.abandon();
   }
@@ -277,8 +241,14 @@ export class HostedModule implements Hosted {
     return isDone || (isLate && (phase === 'opening' || phase === 'waiting'));
   }
 
-  /** The virtual IPs go after the forced stop script. Clients that are still connected then would wait forever. */
-  #onScriptDone(event: ScriptNews): void {
+  #onApp(event: AppEvent): void {
+    if (event.kind === 'order') {
+      // There is no other server to which the application could move: swapObstacle says so.
+      if (event.verb !== 'swap') this.#dispatch({ ...event, verb: event.verb });
+      return;
+    }
+    if (event.kind !== 'scriptDone') return this.#dispatch(event);
+    // The virtual IPs go after the forced stop script. Clients that are still connected then would wait forever.
     const { phase, after } = this.#state;
     const isLast = phase === 'forcing' && after !== 'restart' && !this.#abandoned;
     const addresses = this.#farm ?? this.#addresses;
@@ -311,19 +281,13 @@ export class HostedModule implements Hosted {
       this.#busy = false;
     }
     this.#arm();
-    if (this.#former === null) this.#checks.follow(checkedModule(this.#state));
+    if (this.#former === null) this.supervisor.follow(checkedModule(this.#state));
     this.#waiter.changed();
     this.#ports.changed();
   }
 
   #perform(effect: ModuleEffect): void {
     switch (effect.kind) {
-      case 'run':
-        this.#scripts.run(effect);
-        return;
-      case 'cancel':
-        this.#scripts.cancel();
-        return;
       case 'farm':
         if (this.#config.service.mode === 'light') this.#placeAddresses(effect.on);
         else if (effect.on) this.#joinFarm();
@@ -334,16 +298,11 @@ export class HostedModule implements Hosted {
         this.#farm?.dispatch({ kind: 'ready', on: effect.open });
         if (!effect.open) this.#checkClosed();
         return;
-      case 'watch':
-        this.#ready.watch(effect.on ? this.#config : null);
-        return;
-      case 'repair':
-      case 'reboot':
-        this.#checks.recover(effect);
-        return;
       case 'record':
         this.#ports.record(effect.record, effect.text, effect.data);
         return;
+      default:
+        this.supervisor.perform(effect);
     }
   }
 

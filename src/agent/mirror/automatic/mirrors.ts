@@ -22,7 +22,6 @@ import type { CheckPorts } from '../../app/checks.ts';
 import { peerOf } from './ports.ts';
 import { AutomaticRecord, MemoryFile } from './state.ts';
 import type { RecordFile } from '../../state/module-record.ts';
-import { watchReady } from '../../app/health-gate.ts';
 
 type Announce = Extract<MirrorEffect, { kind: 'announce' }>;
 
@@ -122,8 +121,6 @@ export class AutomaticMirrors {
         clearVip: (current) => this.#clearVip(current, mirror),
         streamAddr: (current) =>
           placesOf(current, this.#options.clusterOf(name), me, null)?.listen ?? null,
-        watch: (ready, current, report) =>
-          watchReady(ready, current, this.#options.node, this.#options.checks, report),
         checks: this.#options.checks,
         untried: {
           // The checks of mirrors have led to actions in every version.

@@ -1,6 +1,6 @@
 /** What an automatic mirror needs from its node, and how its configuration is translated for the core. */
 import type { Register } from '../../../arbiter/register.ts';
-import type { ModuleConfig, ReadyConfig } from '../../../config/model.ts';
+import type { ModuleConfig } from '../../../config/model.ts';
 import {
   type Message,
   type MirrorConfig,
@@ -10,7 +10,7 @@ import {
 import type { AutomaticStatus } from '../../../contract/agent.ts';
 import type { WatchedDevice } from '../../network/interfaces.ts';
 import { fixedOf, type MirrorPorts } from '../ports.ts';
-import type { CheckActs, CheckPorts } from '../../app/checks.ts';
+import type { MonitorPorts } from '../../app/supervisor.ts';
 import type { PeerNews } from './peer-heartbeats.ts';
 
 type Of<K extends MirrorEffect['kind']> = Extract<MirrorEffect, { kind: K }>;
@@ -36,7 +36,7 @@ export interface MirrorAddress {
   remove(): void;
 }
 
-export interface AutomaticPorts {
+export interface AutomaticPorts extends MonitorPorts {
   readonly mirror: MirrorPorts;
   readonly me: number;
   readonly leaseSlot: number;
@@ -58,13 +58,6 @@ export interface AutomaticPorts {
   readonly clearVip: (config: ModuleConfig) => void;
   /** Returns this server's address on the network of the replication, or null if there is none. */
   readonly streamAddr: (config: ModuleConfig) => string | null;
-  readonly watch: (
-    ready: ReadyConfig,
-    config: ModuleConfig,
-    report: (up: boolean, why: string, isAlive?: boolean) => void,
-  ) => { stop(): void };
-  readonly checks: CheckPorts;
-  readonly untried: NonNullable<CheckActs['untried']>;
   /** Returns what the heartbeats have reported about a node, or null if nothing yet. */
   readonly peer: (node: number) => PeerNews | null;
   /** Returns false if the lease of the virtual IP has expired. */

@@ -24,7 +24,7 @@ import { Followers } from '../hooks/hooks.ts';
 import { checkStopped, type Hosted } from '../../hosted-module.ts';
 import type { MirrorRecord } from '../state.ts';
 import { askRegister, type Question } from './arbiter-query.ts';
-import { ModuleChecks } from '../../app/checks.ts';
+import { Supervisor } from '../../app/supervisor.ts';
 import { AutomaticData } from './directory-check.ts';
 import { AutomaticEngine } from './engine.ts';
 import { LinkWatch } from './link-watch.ts';
@@ -32,7 +32,6 @@ import { automaticLoop } from './loop.ts';
 import { PeerGate, type PeerNews } from './peer-heartbeats.ts';
 import { type AutomaticPorts, coreConfig, type MirrorAddress, stopNeededFor } from './ports.ts';
 import { StateWaiter } from '../../state-waiter.ts';
-import { ModuleScripts } from '../../app/scripts.ts';
 import {
   announced,
   followRole,
@@ -46,8 +45,7 @@ import {
 } from './status.ts';
 import { type AutomaticMemory, type AutomaticRecord, MemoryFile } from './state.ts';
 import { arbiterFault, untilArbiterIsAsked, untilSwapped } from './swap.ts';
-import { hasGoneSilent, ReadyWatch } from '../../app/health-watch.ts';
-import { patientGate } from '../../app/systemctl-gate.ts';
+import { hasGoneSilent } from '../../app/health-gate.ts';
 import { keepForNext } from '../../state/runtime.ts';
 
 /** A start command returns after this time at the latest, as it does for a farm. */
@@ -68,24 +66,22 @@ export class AutomaticMirror implements Hosted {
   readonly name: string;
   readonly farm = null;
   readonly pair = this;
+  readonly supervisor: Supervisor;
   readonly #ports: AutomaticPorts;
   readonly #peer: number;
   readonly #record: AutomaticRecord;
   readonly #runtime: MemoryFile;
   readonly #engine: AutomaticEngine;
-  readonly #scripts: ModuleScripts;
   readonly #followers: Followers;
   readonly #gate: PeerGate;
   readonly #loop: MirrorDriver;
   readonly #data: AutomaticData;
-  readonly #checks: ModuleChecks;
   readonly #links: LinkWatch;
   readonly #waiter: StateWaiter;
   #config: ModuleConfig;
   /** The state that a previous agent left, until it is taken over. */
   #former: AutomaticMemory | null = null;
   #vip: MirrorAddress | null = null;
-  readonly #ready: ReadyWatch;
   #abandoned = false;
   /** Number of stop orders so far. */
   #stops = 0;
@@ -111,9 +107,9 @@ export class AutomaticMirror implements Hosted {
       },
       mayWait: () => followsPrimary(this.#loop.state),
     });
-    this.#scripts = new ModuleScripts(current, mirror, (event) => {
-      this.#engine.endWaits(false);
-      this.#loop.take(event);
+    this.supervisor = new Supervisor(current, mirror, ports, (event) => {
+      if (event.kind === 'scriptDone') this.#engine.endWaits(false);
+      this.#loop.take(event.kind === 'order' ? { ...event, auto: event.by } : event);
     });
     this.#followers = new Followers(current, mirror);
     this.#gate = new PeerGate({
@@ -129,8 +125,6 @@ export class AutomaticMirror implements Hosted {
       news: (news) => this.#loop.take({ kind: 'peer', ...news }),
       resumed: () => (mayNamePeer(this.#loop.state) ? undefined : this.#vip?.reannounce()),
     });
-    const gate = patientGate(ports.watch, () => this.#checks.starts);
-    this.#ready = new ReadyWatch(gate, (answer) => this.#loop.take({ kind: 'health', ...answer }));
     this.#loop = automaticLoop(mirrorInit(this.#coreConfig(), randomInt(runsMax)), {
       nowMs: mirror.nowMs,
       persist: (durable) => this.#record.write(durable),
@@ -146,13 +140,13 @@ export class AutomaticMirror implements Hosted {
       run: (effect) => {
         this.#engine.endWaits(effect.script === 'stop_prim' && effect.force);
         const variables = this.#followers.variables(momentOf(this.#loop.state));
-        this.#scripts.run({ ...effect, variables });
+        this.supervisor.perform({ ...effect, variables });
       },
       guard: this.#engine.guard,
-      cancel: () => this.#scripts.cancel(),
+      cancel: () => this.supervisor.perform({ kind: 'cancel' }),
       transition: (now) => this.#followers.pass(now),
-      watch: (on) => this.#ready.watch(on ? this.#config : null),
-      recover: (effect) => this.#checks.recover(effect),
+      watch: (on) => this.supervisor.perform({ kind: 'watch', on }),
+      recover: (effect) => this.supervisor.perform(effect),
       record: (effect) => say(effect, this.name, mirror),
       poll: ports.poll,
       keep: (state) => this.#keep(state),
@@ -169,14 +163,6 @@ export class AutomaticMirror implements Hosted {
       loop: this.#loop,
       config: current,
       vip: () => this.#vip,
-    });
-    this.#checks = new ModuleChecks(config, ports.checks, {
-      node: mirror.node,
-      order: (verb, auto, canRepair) => this.#loop.take({ kind: 'order', verb, auto, canRepair }),
-      hold: (why) => this.#loop.take({ kind: 'hold', why }),
-      veto: (why) => this.#loop.take({ kind: 'veto', why }),
-      record: (text, data) => mirror.record('check', text, data),
-      untried: ports.untried,
     });
   }
 
@@ -243,14 +229,14 @@ export class AutomaticMirror implements Hosted {
     const { leaseMs } = this.#coreConfig().timing;
     if (last !== null) void this.#ports.announce({ ...last, leaseMs });
     this.#loop.assume(last?.consent ?? false);
-    this.#scripts.settle();
+    void this.supervisor.settle();
     const { engine } = former;
     if (this.#hasData && engine.role !== 'none') {
       this.#engine.adopt(engine.role, engine.pending !== null);
     }
     const state: MirrorState = { ...former, config: this.#coreConfig() };
     this.#loop.take({ kind: 'adopt', state, lapsed: !this.#ports.leaseHeld() });
-    if (hasGoneSilent(former, this.#config.ready)) this.#ready.assumeSilent();
+    if (hasGoneSilent(former, this.#config.ready)) this.supervisor.assumeSilent();
     this.#links.look();
     this.#hearPeer();
   }
@@ -343,16 +329,9 @@ export class AutomaticMirror implements Hosted {
     throw new HoldfastError('HF-MIRROR-011', { module: this.name, state });
   }
 
-  /** @see Agent.setResource */
-  setResource(resource: string, state: 'up' | 'down', reason: string): void {
-    if (this.#checks.set(resource, state, reason)) return;
-    throw new HoldfastError('HF-MIRROR-041', { module: this.name, resource });
-  }
-
   /** @see Hosted.maintain */
   maintain(on: boolean): void {
-    this.#checks.maintain(on);
-    this.#ready.maintain(on);
+    this.supervisor.maintain(on);
     this.#links.maintain(on);
     if (this.#former === null) this.#loop.reconfigure(this.#coreConfig());
   }
@@ -366,18 +345,16 @@ export class AutomaticMirror implements Hosted {
     checkStopped(this, config);
     this.#config = config;
     if (this.#former !== null) return;
-    this.#checks.reconfigure(config);
+    this.supervisor.reconfigure();
     this.#loop.reconfigure(this.#coreConfig());
     const { failover } = config.service;
     if (failover !== former.service.failover) this.#order(failover ? 'failoverOn' : 'failoverOff');
-    const { phase } = this.#loop.state;
-    if (phase === 'prim' || phase === 'primGate') this.#ready.watch(config);
   }
 
   why(): readonly string[] {
     if (this.#former !== null) return [];
     const { obstacles } = this.#engine.mirror;
-    return [...obstacles, ...mirrorWhy(this.#loop.state), ...this.#checks.why()];
+    return [...obstacles, ...mirrorWhy(this.#loop.state), ...this.supervisor.why()];
   }
 
   status(): ModuleStatus {
@@ -385,7 +362,7 @@ export class AutomaticMirror implements Hosted {
     const { mirror } = this.#engine;
     const hasEngine = this.#hasData && state.engine.role !== 'none';
     return {
-      ...summaryOf(this.#config, state, this.why(), this.#checks.resources()),
+      ...summaryOf(this.#config, state, this.why(), this.supervisor.resources(state.health)),
       replica: hasEngine ? mirror.status() : null,
       pair: statusOf(state, this.#ports.register().text, this.#vip),
     };
@@ -398,15 +375,14 @@ export class AutomaticMirror implements Hosted {
     this.#data.end();
     this.#gate.end();
     this.#links.end();
-    this.#ready.watch(null);
-    this.#checks.abandon();
+    this.supervisor.abandon();
     this.#vip?.abandon();
     this.#engine.abandon();
     this.#waiter.end();
   }
 
   #coreConfig(): MirrorState['config'] {
-    const config = this.#ready.inForce(this.#config);
+    const config = this.supervisor.inForce;
     return coreConfig(config, this.#ports.me, this.#peer, this.#ports.names());
   }
 
@@ -474,7 +450,7 @@ export class AutomaticMirror implements Hosted {
       // Until the effects have been performed, a new epoch may not be durable.
       if (idle) this.#followers.follow(momentOf(state), followRole(state));
       else this.#followers.limit(followRole(state));
-      this.#checks.follow(checkedMirror(state));
+      this.supervisor.follow(checkedMirror(state));
     }
     this.#waiter.changed();
   }

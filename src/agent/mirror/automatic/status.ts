@@ -92,12 +92,11 @@ export function say(
 
 /** Returns the part of the status that modules of all modes have. */
 export function summaryOf(
-  { name, service, signature, ready }: ModuleConfig,
+  { name, service, signature }: ModuleConfig,
   state: MirrorState,
   why: readonly string[],
   resources: ModuleStatus['resources'],
 ): Omit<ModuleStatus, 'replica' | 'pair'> {
-  const health = state.health === null ? 'init' : state.health ? 'up' : 'down';
   return {
     name,
     mode: service.mode,
@@ -109,7 +108,7 @@ export function summaryOf(
       state.phase === 'stopped' ? null : state.ladder.setback,
     ),
     signature,
-    resources: { ...(ready === null ? {} : { 'mirror.ready': health }), ...resources },
+    resources,
     farm: null,
   };
 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ModuleConfig } from '../../../../src/config/model.ts';
-import { hasGoneSilent, ReadyWatch } from '../../../../src/agent/app/health-watch.ts';
+import { hasGoneSilent, ReadyWatch } from '../../../../src/agent/app/health-gate.ts';
 
 const config = { ready: { action: 'restart' } } as ModuleConfig;
 
