@@ -50,6 +50,9 @@ interface Row {
   readonly chunks: readonly number[];
 }
 
+/** A cost is the difference of two times. If it is negative, their noise was larger than the cost. */
+const costOf = (figure: Figure): Figure => ((figure.value ?? 0) < 0 ? { value: null } : figure);
+
 function tableOf(rows: readonly Row[], base: readonly number[]): Table {
   return {
     title: 'ns per packet',
@@ -60,7 +63,11 @@ function tableOf(rows: readonly Row[], base: readonly number[]): Table {
     ],
     rows: rows.map(({ name, rounds, chunks }) => ({
       name,
-      cells: [medianOf(rounds), plain(percentile(chunks, 0.1)), ratioOf(rounds, base)],
+      cells: [
+        costOf(medianOf(rounds)),
+        costOf(plain(percentile(chunks, 0.1))),
+        ratioOf(rounds, base),
+      ],
     })),
   };
 }

@@ -1,7 +1,8 @@
 // `node tools/docs.mjs`, after `npm run build`: writes
 // docs/reference/{cluster.xml,userconfig.xml,errors,refusals,alerts,faults,performance}.md from the
 // annotations of the schemas, the error registry, the fault table and the results of the
-// benchmarks, and schema/answers.json from the types of the API. A test checks that the files are up to date.
+// benchmarks, bench/results.md from those results, and schema/answers.json from the types of the API.
+// A test checks that the files are up to date.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { mibText } from '../dist/src/alerts/channels/mib.js';
@@ -10,6 +11,7 @@ import { errorRegistry } from '../dist/src/errors.js';
 import { refusalErrors } from '../dist/src/errors/refusal.js';
 import { schemaOf } from '../dist/src/config/schema.js';
 import { performanceText } from '../dist/bench/report/performance.js';
+import { resultsText } from '../dist/bench/report/targets.js';
 import { parseResults } from '../dist/bench/suite/form.js';
 import { alertReference } from './docs-alerts.mjs';
 import { answerSchemas } from './docs-answers.mjs';
@@ -84,14 +86,21 @@ function fileReference({ schema: name, where, example }) {
   ].join('\n');
 }
 
+const refusals = Object.keys(refusalErrors).toSorted();
+
 function errorReference() {
   const areas = new Map();
   for (const code of Object.keys(errorRegistry).toSorted()) {
+    if (code in refusalErrors) continue;
     const area = code.split('-').slice(0, 2).join('-');
     areas.set(area, [...(areas.get(area) ?? []), code]);
   }
   const lines = [note, '# Errors', ''];
-  lines.push('Every error of Holdfast has a code. Words in braces are placeholders.', '');
+  lines.push(
+    'Every error of Holdfast has a code. Words in braces are placeholders.',
+    `[Refusals](refusals.md) lists the codes from ${refusals[0]} to ${refusals.at(-1)}, with which a mirror explains its state.`,
+    '',
+  );
   for (const [area, codes] of areas) {
     lines.push(`## ${area}`, '', '| code | error | what to do |', '|---|---|---|');
     for (const code of codes) {
@@ -118,19 +127,14 @@ function refusalReference() {
   lines.push(
     'Holdfast always reports why it refuses something. For an automatic mirror, `holdfast why` shows the reason with its code and the next step;',
     '`holdfast status` and the event journal (`holdfast events`) show it as well. A refused command reports its reason at once. Words in braces are',
-    'placeholders. [How a mirror works](../concepts/mirror.md) explains the states.',
+    'placeholders. [How a mirror works](../concepts/mirror.md) explains the states, and [Errors](errors.md) lists all other codes, including those of other refused commands.',
     '',
   );
-  const codes = Object.keys(refusalErrors).toSorted();
   for (const [index, [first, title]] of refusalGroups.entries()) {
     const next = refusalGroups[index + 1]?.[0] ?? Number.POSITIVE_INFINITY;
-    const own = codes.filter((code) => numberOf(code) >= first && numberOf(code) < next);
+    const own = refusals.filter((code) => numberOf(code) >= first && numberOf(code) < next);
     lines.push(`## ${title}`, '', ...refusalTable(own));
   }
-  const commands = Object.keys(errorRegistry)
-    .filter((code) => errorRegistry[code].http === 409 && !(code in refusalErrors))
-    .toSorted();
-  lines.push('## Commands that are refused', '', ...refusalTable(commands));
   return lines.join('\n');
 }
 
@@ -158,6 +162,7 @@ export function renderDocs() {
     ['packaging/HOLDFAST-MIB.txt', mibText()],
     ['schema/answers.json', answerSchemas()],
     ['docs/reference/performance.md', performanceText(measured(), note)],
+    ['bench/results.md', resultsText(measured(), note)],
   ]);
 }
 

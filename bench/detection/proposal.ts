@@ -5,15 +5,13 @@
 import { adviceOf, type TimeoutRow } from '../../src/agent/heartbeats/timeout-advice.ts';
 import { rough } from '../../src/cli/advice-text.ts';
 import { type Expected, perYear, type Silences } from '../../src/core/peers/false-suspicions.ts';
-import { mirrorProfiles } from '../../src/core/mirror/timing.ts';
 import type { DetectionStatus } from '../../src/contract/agent.ts';
 import type { Findings, Run } from '../suite/bench.ts';
 import type { Plot, Table, Target } from '../suite/form.ts';
 import { plain } from '../suite/statistics.ts';
 import { type DetectionRig, pairs, randomly, silencesOf } from './rig.ts';
+import { profileTimeouts, shipped } from './timeouts.ts';
 
-/** The default values of the product. */
-export const shipped = { heartbeatMs: 50, lostCount: 4 } as const;
 const { heartbeatMs } = shipped;
 /** So high that a timeout that is too short fails within seconds. */
 const lossPercent = 50;
@@ -49,12 +47,16 @@ function curveOf(nodes: readonly DetectionStatus[]): {
   ] as const;
   const yearly = (sample: Silences, intervals: number) =>
     perYear(sample, heartbeatMs, intervals, pairs);
-  const noteOf = ({ name, intervals }: TimeoutRow) => {
-    if (!name.startsWith('slost_count')) return name.includes(`"${profile}"`) ? 'proposed' : null;
+  const noteOf = ({ name, suspectMs }: Pick<TimeoutRow, 'name' | 'suspectMs'>) => {
+    const intervals = suspectMs / heartbeatMs;
+    if (!name.startsWith('slost_count'))
+      return name.includes(`"${profile}"`) && intervals >= proposed ? 'proposed' : null;
     if (intervals === proposed) return 'proposed';
     return intervals === shipped.lostCount ? 'as shipped' : null;
   };
-  const timeouts = rows.toSorted((a, b) => a.suspectMs - b.suspectMs);
+  // The advice stretches the profiles to fit its proposal, but the table shows them as shipped.
+  const counts = rows.filter(({ name }) => name.startsWith('slost_count'));
+  const timeouts = [...counts, ...profileTimeouts].toSorted((a, b) => a.suspectMs - b.suspectMs);
   return {
     proposed,
     table: {
@@ -68,7 +70,7 @@ function curveOf(nodes: readonly DetectionStatus[]): {
         name: row.name,
         cells: [
           plain(row.suspectMs),
-          ...samples.map(([, sample]) => priceText(yearly(sample, row.intervals))),
+          ...samples.map(([, sample]) => priceText(yearly(sample, row.suspectMs / heartbeatMs))),
           noteOf(row),
         ],
       })),
@@ -81,9 +83,7 @@ function curveOf(nodes: readonly DetectionStatus[]): {
       marks: marksOf([
         [shipped.lostCount * heartbeatMs, 'farm as shipped'],
         [proposed * heartbeatMs, 'proposed'],
-        ...Object.entries(mirrorProfiles).map(
-          ([name, { suspectMs }]) => [suspectMs, `mirror: ${name}`] as const,
-        ),
+        ...profileTimeouts.map((one) => [one.suspectMs, `mirror: ${one.profile}`] as const),
       ]),
       lines: samples.map(([name, sample]) => ({
         name,

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { silencesBeyond } from '../../src/core/peers/false-suspicions.ts';
 import type { Findings, Run } from '../suite/bench.ts';
 import { plain } from '../suite/statistics.ts';
-import { shipped } from './proposal.ts';
+import { shipped } from './timeouts.ts';
 import { type DetectionRig, silencesOf } from './rig.ts';
 
 const stressors = '--cpu 8 --io 4 --vm 2 --vm-bytes 64M';

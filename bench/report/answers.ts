@@ -98,7 +98,7 @@ export function doubtsOf(results: readonly Result[], failed: readonly string[]):
   });
   if (busy.length > 0) {
     doubts.push(
-      `The machine was busy when these began, with other programs or with the benchmark before, so they may look worse than they are: ${busy.join(', ')}.`,
+      `The machine was busy when these benchmarks began, with other programs or with the benchmark before, so they may look worse than they are: ${busy.join(', ')}.`,
     );
   }
   return doubts;

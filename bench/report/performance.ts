@@ -1,152 +1,213 @@
 /**
- * Generates docs/reference/performance.md: the design targets of Holdfast with the results of the
- * last full run.
+ * Generates docs/reference/performance.md, which shows Holdfast beside its peers to somebody who
+ * chooses a product. Every measured figure comes from the stored results.
  */
-import { type Result, type Target, type Verdict, verdictOf } from '../suite/form.ts';
-import { line, resultLines } from './markdown.ts';
+import { profileTimeouts, shipped } from '../detection/timeouts.ts';
+import type { Result, Table } from '../suite/form.ts';
+import { cellText, textOf } from '../suite/print.ts';
+import { doubtsOf } from './answers.ts';
+import { line } from './markdown.ts';
 
-interface Goal {
-  readonly what: string;
-  readonly toReach: string;
-  /** The beginnings of the ids of its targets. */
-  readonly ids: readonly string[];
-  /** How a part of the target that no benchmark measures is ensured. */
-  readonly also?: string;
+const missing = 'not measured';
+
+/** Maps the names of stored rows or columns to what the page calls them. */
+type Labels = Readonly<Record<string, string>>;
+
+const tableIn = (result: Result, title: string) =>
+  result.tables.find((table) => table.title.startsWith(title));
+
+function cellIn(table: Table | undefined, row: string | undefined, column: string): string {
+  const at = table?.columns.findIndex(({ name }) => name === column) ?? -1;
+  const cell = table?.rows.find(({ name }) => name === row)?.cells[at];
+  const format = table?.columns[at];
+  return cell === undefined || format === undefined ? missing : cellText(cell, format);
 }
 
-const testLink = (path: string) => `[${path}](../../test/${path})`;
+function figureIn({ targets }: Result, id: string): string {
+  const target = targets.find((one) => one.id === id);
+  return target === undefined ? missing : textOf(target.figure, target.digits, true);
+}
 
-const goals: readonly Goal[] = [
-  {
-    what: 'filter, a packet of another server, XDP native, end to end',
-    toReach: '<= 1.35 x a bare XDP_DROP; >= 5 x faster than xt_cluster, >= 2.5 x than nft jhash',
-    ids: ['filter-bare', 'filter-xt-cluster', 'filter-nft'],
-  },
-  {
-    what: 'table flip at 4096 buckets',
-    toReach: '< 1 ms, no packet misjudged',
-    ids: ['filter-flip'],
-    also: `misjudged packets: ${testLink('system/native/filter-live.test.ts')}`,
-  },
-  {
-    what: 'rebalance under load',
-    toReach: '0 connections reset, 0 requests answered twice',
-    ids: [],
-    also: `test: ${testLink('long/lab/farm-moves.test.ts')}`,
-  },
-  {
-    what: 'farm: power of a server pulled',
-    toReach: 'all clients answered by the others in < 300 ms',
-    ids: ['farm-power'],
-  },
-  {
-    what: 'mirror: power of the primary pulled',
-    toReach:
-      'p50 <= 850 ms and at most 1 s (`default`), 220 and 300 ms (`fast`); never two that answer; no acknowledged write lost',
-    ids: ['mirror-power', 'mirror-two-answer'],
-    also: 'acknowledged writes: [faults.md](faults.md)',
-  },
-  {
-    what: 'farm of many servers',
-    toReach:
-      '<= 4 messages for each pair at a joint start; 16 busy servers replace their leader: clients served < 1 s, one view < 5 s',
-    ids: ['farm-messages', 'farm-scale'],
-  },
-  {
-    what: 'mirror: takeover during `verify` of 200,000 files',
-    toReach: '<= 1.1 x that without it',
-    ids: ['verify-takeover'],
-  },
-  { what: 'mirror: swap', toReach: '<= 60 ms', ids: ['mirror-swap'] },
-  {
-    what: 'mirror: a client that waits for an answer',
-    toReach: 'has its error <= 1 s after the address opens again',
-    ids: ['waiting-clients'],
-  },
-  {
-    what: 'beside keepalived',
-    toReach: 'farm: <= 1 x at the same interval; mirror: <= 1.05 x at the same stalls borne',
-    ids: ['farm-keepalived', 'mirror-keepalived'],
-  },
-  {
-    what: 'false failovers, 60 s of stress on all cores',
-    toReach: '0 in every profile',
-    ids: ['detection-false'],
-    also: `test: ${testLink('long/lab/pair-calm.test.ts')}`,
-  },
-  {
-    what: '4 KiB write, synced, on two servers',
-    toReach:
-      '<= 1.7 x (tmpfs) and 1.3 x (ext4) the floor program; >= 5 x faster than GlusterFS replica 2 on tmpfs',
-    ids: ['write-synced', 'write-gluster'],
-  },
-  { what: '4 KiB write, not synced', toReach: 'added p50 <= 25 us', ids: ['write-buffered'] },
-  {
-    what: 'large sequential writes',
-    toReach: '>= GlusterFS replica 2, on ext4',
-    ids: ['write-sequential'],
-  },
-  {
-    what: 'PostgreSQL, pgbench TPC-B',
-    toReach: '>= its own synchronous replication, with 1 and 8 clients',
-    ids: ['write-pgbench'],
-  },
-  {
-    what: 'return after an outage',
-    toReach:
-      'bytes sent <= 1.1 x bytes changed; nothing unchanged is read; p99 of writes meanwhile <= 3 x that alone',
-    ids: ['resync-sent', 'resync-read', 'resync-p99'],
-  },
-  {
-    what: 'what the agent takes',
-    toReach: '< 120 MiB of memory; heartbeats < 1 % of a core',
-    ids: ['agent-memory', 'agent-heartbeats'],
-  },
-];
+const grid = (head: readonly string[], rows: readonly (readonly string[])[]) =>
+  [line(head), `|---|${'---:|'.repeat(head.length - 1)}`, ...rows.map(line)].join('\n');
+
+/** Formats some columns of a table. Without `rows`, all rows appear under their own names. */
+function excerpt(table: Table | undefined, corner: string, columns: Labels, rows?: Labels): string {
+  const shown = rows ?? Object.fromEntries((table?.rows ?? []).map(({ name }) => [name, name]));
+  return grid(
+    [corner, ...Object.values(columns)],
+    Object.entries(shown).map(([row, label]) => [
+      label,
+      ...Object.keys(columns).map((column) => cellIn(table, row, column)),
+    ]),
+  );
+}
+
+const waits = { p50: 'median, ms', max: 'worst, ms', 'x keepalived': 'median / keepalived' };
+
+const farmFailover = (result: Result) => `## Farm failover
+
+One server loses its power, and the table shows the longest wait of its clients. Holdfast ships with \`50 ms x 4\`: it waits for four heartbeats and then for
+an agreement, so it is slower than keepalived unless you set [\`ask\`](../operate/timeouts.md). All three of its servers serve, so fewer clients are affected.
+
+${excerpt(tableIn(result, 'longest wait'), 'product and heartbeat interval', { ...waits, 'clients hit %': 'clients affected, %' })}
+
+At rest, the agent needs ${figureIn(result, 'agent-memory')} MiB of memory, and \`holdfastd\` ${figureIn(result, 'agent-heartbeats')} % of a core.`;
+
+function farmScale(result: Result): string {
+  const table = tableIn(result, 'the leader');
+  const title = table?.title.replace(/, ms$/, '') ?? 'the leader loses its power';
+  return `## Large farms
+
+Clients wait this long when ${title}. So many servers saturate the one machine that they share.
+
+${excerpt(table, 'machine', { 'clients wait p50': waits.p50, 'clients wait max': waits.max })}`;
+}
+
+const mirrorFailover = (result: Result) => `## Mirror failover
+
+The table shows the longest wait of any client when the primary loses its power, its daemon is killed, or an operator swaps the roles. keepalived is set to
+tolerate the same stalls as the profile above it. It moves only an address, so its swap is far faster: Holdfast also moves a replicated directory, and stops and starts a
+small application. Add the time that your own application needs. A killed keepalived leaves its address behind, so that two servers answer.
+
+${excerpt(tableIn(result, 'longest wait'), 'fault and product', { ...waits, 'two answer': 'rounds in which two servers answered' })}`;
+
+const writeJobs = [
+  ['4 KiB, fdatasync after each', 'per s'],
+  ['4 KiB, O_DSYNC', 'per s'],
+  ['4 KiB, not synced', 'per s'],
+  ['1 MiB sequential, one fdatasync', 'MB/s'],
+  ['small file: create, write, fsync, rename', 'per s'],
+  ['SQLite, WAL mode, insert', 'per s'],
+  ['SQLite, DELETE mode, insert', 'per s'],
+] as const;
+
+function writes(result: Result): string {
+  const sides = ['bare', 'fsync', 'GlusterFS'];
+  const head = ['not replicated', 'Holdfast', 'GlusterFS'];
+  const figures = (job: string, column: string, rows = sides) =>
+    rows.map((side) => cellIn(tableIn(result, `ext4: ${job}`), side, column));
+  const [[synced]] = writeJobs;
+  const latencies = [
+    ['median, µs', ...figures(synced, 'p50 us')],
+    ['99th percentile, µs', ...figures(synced, 'p99 us')],
+    ['processor time of both servers, µs', ...figures(synced, 'CPU us/op')],
+  ];
+  const rates = writeJobs.map(([job, unit]) => [`${job} (${unit})`, ...figures(job, unit)]);
+  const transactions = ['1 client', '8 clients'].map((clients) => [
+    clients,
+    ...figures(`PostgreSQL, pgbench TPC-B, ${clients}`, 'per s', [...sides, 'PostgreSQL']),
+  ]);
+  return `## Writes
+
+Replication slows down every write. These figures are for ext4, with Holdfast and a GlusterFS volume of two replicas as shipped. Add the round trip of your
+network to each synced write.
+
+${grid(['a write of 4 KiB with fdatasync', ...head], latencies)}
+
+${grid(['throughput', ...head], rates)}
+
+Whenever the disk is the limit, large writes are [slower than with GlusterFS](../decisions/the-secondary-writes-data-twice.md). A database can also be faster with its own replication:
+
+${grid(['PostgreSQL, pgbench TPC-B (per s)', ...head, 'its own synchronous replication'], transactions)}`;
+}
+
+const resync = (result: Result) => `## Resynchronisation
+
+A secondary returns after a part of the data has changed (${result.title}). No peer was measured. The application is idle at first:
+
+${excerpt(tableIn(result, 'the way back,'), 'changed', { 'sent x': 'bytes sent / bytes changed', 'back s': 'in sync after, s' })}
+
+If the application keeps making synced writes, the resynchronisation gives way to them, and still slows them down:
+
+${excerpt(tableIn(result, 'the way back under'), 'changed', { 'took s': 'duration, s', 'p99 alone': '99th percentile of writes before, µs', during: 'meanwhile, µs', 'in sync': 'afterwards, µs' })}`;
+
+const filters = {
+  'foreign, tc': 'Holdfast at tc (as shipped)',
+  'foreign, XDP generic': 'Holdfast with generic XDP',
+  'foreign, XDP native': 'Holdfast with native XDP',
+  'nft jhash, netdev': 'nftables with jhash',
+  'iptables xt_cluster': 'iptables with xt_cluster',
+  'XDP_DROP, bare': 'a bare drop with native XDP',
+};
+
+const filter = (result: Result) => `## Filter
+
+Every server of a farm receives all packets, and drops those of the others. This is the cost of one such packet on a veth pair.
+
+${excerpt(tableIn(result, 'ns per packet'), 'filter', { p50: 'median, ns', 'x bare': 'median / bare drop' }, filters)}
+
+Activating a new table of buckets takes ${figureIn(result, 'filter-flip')} µs (99th percentile).`;
+
+function detection(result: Result): string {
+  const { heartbeatMs, lostCount } = shipped;
+  const stress = (column: string) =>
+    cellIn(tableIn(result, 'stress-ng'), `heartbeats of ${heartbeatMs} ms`, column);
+  const yearly = tableIn(result, 'false suspicions a year');
+  const farm = { name: 'farm as shipped', suspectMs: heartbeatMs * lostCount };
+  // A forecast is looked up by its timeout, because a profile may have changed since the run.
+  const forecasts = [farm, ...profileTimeouts].map(({ name, suspectMs }) => {
+    const timeout = String(suspectMs);
+    const row = yearly?.rows.find(
+      (one) => cellIn(yearly, one.name, 'suspect after, ms') === timeout,
+    );
+    return [
+      name,
+      timeout,
+      ...['two networks', 'one network'].map((by) => cellIn(yearly, row?.name, by)),
+    ];
+  });
+  return `## Detection
+
+A short timeout can take a running server for dead. With all processors overloaded and no loss, the shipped timeout of ${farm.suspectMs} ms caused ${stress(`slost_count ${lostCount}`)} false
+suspicions. The longest silence was ${stress('longest silence, ms')} ms, and the heartbeat timer was at most ${stress('timer late, most, ms')} ms late.
+
+The table forecasts the false suspicions a year between two servers whose networks each **lose half of all heartbeats**, far more than any acceptable network.
+Heartbeats are sent every ${heartbeatMs} ms, as shipped, which stretches the timeout of \`fast\`. [\`holdfast detection\`](../operate/timeouts.md) makes this forecast for your own networks.
+
+${grid(['setting', 'suspect after, ms', 'two networks', 'one network'], forecasts)}`;
+}
+
+const sections = {
+  'farm-failover': farmFailover,
+  'farm-scale': farmScale,
+  'mirror-failover': mirrorFailover,
+  'write-latency': writes,
+  resync,
+  filter,
+  detection,
+};
 
 const head = `# Performance
 
-The first table lists everything that Holdfast was designed to reach, and whether the last full run of each benchmark reached it. The sections below it
-contain the figures. A figure with a target is followed by *met* or **MISSED**, and by the target. Brackets contain the 95 % confidence interval.
+This page compares Holdfast with keepalived, ucarp, GlusterFS, PostgreSQL's own replication and the packet filters of Linux. All servers of a run were network
+namespaces on one machine, and shared its processors and its disk; nothing was measured on separate physical servers. Compare figures within a table, whose products
+took turns in the same run. The sections come from [different runs](#machines-and-commits). Brackets contain the 95 % confidence interval.`;
 
-[Benchmarks](benchmarks.md) describes what each benchmark does, and what its figures include. \`npm run bench -- all --peers --docs\` measures everything
-again and writes this page.
-`;
-
-function verdictsOf(targets: readonly Target[]): string {
-  const named = (verdict: Verdict, label: string) => {
-    const found = targets.filter((target) => verdictOf(target) === verdict);
-    const share = found.length === targets.length ? '' : `${found.length} of ${targets.length} `;
-    const names = found.map(({ what }) => what).join('; ');
-    return found.length === 0 ? [] : [`${share}${label}: ${names}`];
-  };
-  const open = [...named('MISSED', '**MISSED**'), ...named('not measured', 'not measured')];
-  return open.length === 0 ? 'met' : open.join('. ');
-}
-
-function goalLine({ what, toReach, ids, also }: Goal, results: readonly Result[]): string {
-  const isOwn = ({ id }: Target) => ids.some((prefix) => id.startsWith(prefix));
-  const targets = results.flatMap((result) => result.targets.filter(isOwn));
-  const sections = results
-    .filter((result) => result.targets.some(isOwn))
-    .map(({ bench }) => `[${bench}](#${bench})`);
-  const without = ids.length === 0 ? 'tested' : 'not measured yet';
-  return line([
-    what,
-    toReach,
-    targets.length === 0 ? without : verdictsOf(targets),
-    [...sections, ...(also === undefined ? [] : [also])].join('; '),
+function runs(results: readonly Result[]): string {
+  const facts = ['holdfast', 'machine', 'kernel', 'load', 'peers'];
+  const rows = results.map((result) => [
+    `[${result.bench}](benchmarks.md#${result.bench})`,
+    result.started.slice(0, 10),
+    ...facts.map((name) => result.facts[name]?.replace(', the bench included', '') ?? ''),
   ]);
+  return `## Machines and commits
+
+${grid(['benchmark and its method', 'date', 'version (commit)', 'machine', 'kernel', 'load', 'peers installed'], rows)}
+
+\`npm run bench -- all --peers --docs\` measures everything again and writes this page. \`bench/results.md\` in the sources has every figure of these runs.
+`;
 }
 
 export function performanceText(results: readonly Result[], note: string): string {
+  const shown = Object.entries(sections).flatMap(([bench, section]) =>
+    results.filter((result) => result.bench === bench).map((result) => ({ result, section })),
+  );
+  const used = shown.map(({ result }) => result);
   return [
-    note,
-    head,
-    '| what | to reach | result | figures and tests |',
-    '|---|---|---|---|',
-    ...goals.map((goal) => goalLine(goal, results)),
-    '',
-    ...results.flatMap(resultLines),
-  ].join('\n');
+    `${note}\n${head}`,
+    ...doubtsOf(used, []),
+    ...shown.map(({ result, section }) => section(result)),
+    runs(used),
+  ].join('\n\n');
 }

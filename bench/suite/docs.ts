@@ -1,6 +1,6 @@
 /**
  * Updates docs/reference/performance.json, the last full result of each benchmark. tools/docs.mjs
- * generates performance.md from it.
+ * generates performance.md and bench/results.md from it.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';

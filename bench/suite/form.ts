@@ -33,7 +33,7 @@ const table = z.object({
 const relation = z.enum(['<', '<=', '>=', '=']);
 
 const target = z.object({
-  /** Identifies the target in docs/reference/performance.md, even if its description changes. */
+  /** Identifies the target in bench/results.md, even if its description changes. */
   id: z.string(),
   what: z.string(),
   figure,

@@ -11,7 +11,7 @@ import { pathToFileURL } from 'node:url';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { judgedCells } from '../../../bench/report/cells.ts';
 import { renderPage } from '../../../bench/report/page.ts';
-import { performanceText } from '../../../bench/report/performance.ts';
+import { resultsText } from '../../../bench/report/targets.ts';
 import { parseResults, type Result } from '../../../bench/suite/form.ts';
 import { histogramOf } from '../../../bench/suite/histogram.ts';
 import { medianOf, plain, randomOf } from '../../../bench/suite/statistics.ts';
@@ -174,7 +174,7 @@ describe('the top of the page', () => {
     const busy = { ...result.facts, load: '3.2 at the start, 9.3 at the end' };
     const text = textOf(renderPage([{ ...result, facts: busy }], ['filter']));
     assert.match(text, /These benchmarks failed and are not on this page: filter\./);
-    assert.match(text, /busy when these began, .*: mirror-failover \(load 3\.2 on 2 processors\)/);
+    assert.match(text, /busy when these benchmarks began, .*: mirror-failover \(load 3\.2 on 2 processors\)/);
     assert.match(text, /Quick runs have few rounds/);
     const calm = { ...result.facts, load: '0.4 at the start, 9.3 at the end' };
     assert.doesNotMatch(textOf(renderPage([{ ...result, facts: calm }])), /was busy/);
@@ -183,7 +183,7 @@ describe('the top of the page', () => {
 
 describe('the document of all numbers', () => {
   test('a missed target is called so, and what no run measured, too', () => {
-    const text = performanceText([result], '');
+    const text = resultsText([result], '');
     assert.match(text, /^\| default: power pulled, p50 .* 1\.60 \| <= 1 \| \*\*MISSED\*\* \|$/m);
     assert.match(text, /^\| beside keepalived .*\| \*\*MISSED\*\*: default: power pulled, p50 /m);
     assert.match(text, /^\| PostgreSQL, pgbench TPC-B \| .* \| not measured yet \|/m);
@@ -199,7 +199,7 @@ describe('the document of all numbers', () => {
       ...target,
       figure: plain([1712.3, 1.6][at] ?? null),
     }));
-    const text = performanceText([{ ...result, tables, targets }], '');
+    const text = resultsText([{ ...result, tables, targets }], '');
     assert.match(text, /\| 1712\.3, met: < 1900 \| 1\.6, \*\*MISSED\*\*: <= 1 \|/);
     assert.equal(text.split('1712.3').length, 2);
   });

@@ -5,8 +5,10 @@ import { describe, it } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { parseClusterConfig, parseModuleConfig } from '../../../src/config/index.ts';
 import { type ElementRule, schemaOf } from '../../../src/config/schema.ts';
+import { errorRegistry } from '../../../src/errors.ts';
 import { packageRoot } from '../../../src/system/version.ts';
 import { config, lines } from '../../support/config/fixtures.ts';
+import { read } from '../../support/house/source.ts';
 
 interface Generator {
   renderDocs(): Map<string, string>;
@@ -24,6 +26,12 @@ function example(markdown: string): string {
 }
 
 describe('the reference', () => {
+  it('lists each code once, either as an error or as a refusal', () => {
+    const pages = read('docs/reference/errors.md') + read('docs/reference/refusals.md');
+    const codes = pages.match(/(?<=^\| )HF-\S+/gm) ?? [];
+    assert.deepEqual(codes.toSorted(), Object.keys(errorRegistry).toSorted());
+  });
+
   it('is as its sources', async () => {
     for (const [path, text] of await generated()) {
       const same = readFileSync(join(packageRoot, path), 'utf8') === text;
