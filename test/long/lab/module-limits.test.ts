@@ -173,8 +173,9 @@ describe('ready-made modules at their limits', { skip, timeout: 1_200_000 }, () 
       const startsBefore = await each(starts);
       const refused = new Set<LimitApp>();
       // It is repeated, because applications free some space when they fail.
-      const fill = `for size in 64M 4M 256K 4K; do
-        while fallocate -o $(stat -c %s ${disk}/filler || echo 0) -l $size ${disk}/filler; do :; done; done`;
+      // What they free in the meantime is left to the next round, since small steps would take minutes.
+      const fill = `for size in 64M 4M 256K 4K; do for step in $(seq 64); do
+        fallocate -o $(stat -c %s ${disk}/filler || echo 0) -l $size ${disk}/filler || break; done; done`;
       await Promise.all(hosts.map((host) => sh(host, fill)));
       const endMs = performance.now() + minuteMs;
       const repeat = async (act: () => Promise<unknown>): Promise<void> => {
