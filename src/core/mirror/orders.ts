@@ -141,7 +141,7 @@ function onRestart(work: Work): void {
   goDown(work, { after: 'restart', action: 'restart', forced: false }, 'restart');
 }
 
-/** docs/internals/mirror-core.md explains `nosync`. */
+/** docs/operate/mirror.md explains `nosync`. */
 export function onSwap(work: Work, sync: boolean): void {
   const verb = sync ? 'swap' : 'swap nosync';
   if (isSecondary(work)) {

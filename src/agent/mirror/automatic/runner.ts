@@ -1,7 +1,7 @@
 /**
  * One automatic mirror on this server. core/mirror decides; this file reports events to it, and performs its
  * effects on the scripts, the replication engine, the virtual IP, the heartbeats and the register. "What the
- * host owes" in docs/internals/mirror-core.md lists its obligations.
+ * agent must guarantee" in docs/internals/mirror-core.md lists its obligations.
  */
 import { randomInt } from 'node:crypto';
 import type { ModuleConfig } from '../../../config/model.ts';
