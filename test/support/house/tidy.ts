@@ -103,8 +103,10 @@ export function wrongDependencies(
   document: string,
 ): Finding[] {
   const findings: Finding[] = [];
+  // Packages with a common purpose share the first cell of a row.
+  const firstCells = document.match(/^\|[^|\n]+/gm)?.join('') ?? '';
   const rows = new Set(
-    [...document.matchAll(/^\| *`([^`]+)`(?: ([\d.]+))? *\|/gm)].flatMap(([, name, version]) => [
+    [...firstCells.matchAll(/`([^`]+)`(?: ([\d.]+))?/g)].flatMap(([, name, version]) => [
       name,
       `${name} ${version}`,
     ]),
