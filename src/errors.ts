@@ -140,3 +140,8 @@ function fill(template: string, values: Readonly<Record<string, string | number>
     name in values ? String(values[name]) : whole,
   );
 }
+
+/** Returns the message of anything that was thrown. */
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import type { FastifyInstance } from 'fastify';
 import { HoldfastError } from '../errors.ts';
 import type { Account } from '../system/accounts.ts';
-import { makePrivateFolder } from '../system/files.ts';
+import { makePrivateFolder } from '../system/durable.ts';
 
 /** Rejects with HF-API-013. */
 export async function listenRemote(

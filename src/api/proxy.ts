@@ -2,14 +2,13 @@
  * `/api/v1/nodes/NODE/…`: lets another node carry out the same request. The request goes over mutual TLS to the
  * API port of that node, without the prefix. A forwarded request is never forwarded again.
  */
-import { request as httpRequest } from 'node:http';
 import { pipeline, type Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { HoldfastError } from '../errors.ts';
 import type { Agent } from '../contract/agent.ts';
 import { ordererHeaders, roleHeader } from '../contract/caller-headers.ts';
 import { dialNode, otherNodes } from '../cluster/transport/dial.ts';
-import { answerTo, keptOpen } from './request-body.ts';
+import { keptOpen, send } from '../client/transport.ts';
 import type { NodeKeys } from '../cluster/certificates/pki.ts';
 import type { Caller } from './route.ts';
 
@@ -64,7 +63,6 @@ export async function forward(
   if (node === undefined) throw new HoldfastError('HF-API-007', { node: name.slice(0, 64) });
   const socket = await dialNode(node, port, keys);
   const headers: Record<string, string> = {
-    host: 'agent',
     ...keptOpen,
     [forwardedHeader]: agent.node,
     [roleHeader]: caller.role ?? '',
@@ -74,11 +72,6 @@ export async function forward(
     const value = request.headers[header];
     if (typeof value === 'string') headers[header] = value;
   }
-  const bytes = json === undefined ? null : Buffer.from(JSON.stringify(json));
-  if (bytes !== null) {
-    headers['content-type'] = 'application/json';
-    headers['content-length'] = String(bytes.length);
-  }
   // Nobody else listens to the connection after the answer, and an error must not end the agent.
   socket.on('error', () => null);
   // If the caller gives up, the forwarded request is cancelled too.
@@ -87,17 +80,11 @@ export async function forward(
     socket.destroy();
     throw new HoldfastError('HF-PEER-001', { node: name, reason: 'the caller has gone', port });
   }
-  const outgoing = httpRequest({
-    method: request.method,
-    path: `/api/v1/${path}`,
-    headers,
-    createConnection: () => socket,
+  const body = request.body as Readable | undefined;
+  const outgoing = { method: request.method, path: `/api/v1/${path}`, headers, json, body };
+  const incoming = await send(socket, outgoing).catch((cause: Error) => {
+    throw new HoldfastError('HF-PEER-001', { node: name, reason: cause.message, port });
   });
-  const incoming = await answerTo(outgoing, bytes ?? (request.body as Readable | undefined)).catch(
-    (cause: Error) => {
-      throw new HoldfastError('HF-PEER-001', { node: name, reason: cause.message, port });
-    },
-  );
   reply.hijack();
   const passed = { ...reply.getHeaders() } as Record<string, string>;
   for (const header of passedBack) {

@@ -1,6 +1,6 @@
 /** `<arbiter type="fence">`: the register of two servers that can switch each other off. */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { mkdir, open, rename } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
@@ -11,6 +11,7 @@ import { type PowerSwitch, powerOff, powerOn, switchesOf } from './fence-agent.t
 import { FenceMember, type MemberState } from './fence-member.ts';
 import { moduleForm, recordForm, type RegisterQuestion, whyNotAsked } from './record.ts';
 import type { Register, RegisterPorts } from './register.ts';
+import { replaceFile } from '../system/durable.ts';
 
 type FenceConfig = Extract<ArbiterConfig, { type: 'fence' }>;
 
@@ -205,23 +206,8 @@ export class FenceRegister implements Register {
       crc32: crc32(JSON.stringify(state)),
       state,
     });
-    const folder = dirname(this.#file);
-    await mkdir(folder, { recursive: true });
-    const temporary = `${this.#file}.tmp`;
-    const file = await open(temporary, 'w', 0o600);
-    try {
-      await file.writeFile(text);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-    await rename(temporary, this.#file);
-    const handle = await open(folder, 'r');
-    try {
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
+    await mkdir(dirname(this.#file), { recursive: true });
+    await replaceFile(this.#file, text, 0o600, { temporary: `${this.#file}.tmp` });
   }
 
   /** Returns true if the marker was written during this boot. This is right even if nothing clears /run. */

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { writeDurable } from '../system/files.ts';
+import { writeDurable } from '../system/durable.ts';
 import { HoldfastError } from '../errors.ts';
 import { type Paths, pathsBelow } from '../system/paths.ts';
 import { packageRoot } from '../system/version.ts';

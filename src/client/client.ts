@@ -2,7 +2,7 @@
  * The typed client for the API of the agent. The command line, the lab and callers of the node proxy use it. It
  * has full rights over the unix socket. Over HTTPS, it needs the key of a node in the cluster.
  */
-import { type ClientRequest, type IncomingMessage, request } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { errorRegistry, HoldfastError, type ErrorCode, type ErrorRecord } from '../errors.ts';
 import type {
@@ -26,6 +26,7 @@ import type {
 import type { ModuleUpdate } from '../contract/module-update.ts';
 import { ordererHeaders, type Orderer } from '../contract/caller-headers.ts';
 import { readEventStream, type StreamEvent } from './event-stream.ts';
+import { readBody, send } from './transport.ts';
 
 /**
  * How to reach the agent: through its unix socket, or with a function that opens a TLS connection
@@ -319,81 +320,38 @@ function targetName(target: AgentTarget): string {
   return 'socketPath' in target ? target.socketPath : target.where;
 }
 
-/** Opens a request, whose body the caller must write and end. */
-async function open(
-  target: AgentTarget,
-  method: string,
-  path: string,
-  headers: Record<string, string>,
-): Promise<ClientRequest> {
-  const by = ordererHeaders(target.by?.() ?? null);
-  const common = { method, path, headers: { host: 'agent', ...by, ...headers } } as const;
-  if ('socketPath' in target)
-    return request({ ...common, agent: false, socketPath: target.socketPath });
-  const socket = await target.dial();
-  return request({ ...common, createConnection: () => socket });
+/** Returns the way to the agent, and the headers that every request has. */
+async function connect(target: AgentTarget, accept: string) {
+  const headers: Record<string, string> = { ...ordererHeaders(target.by?.() ?? null), accept };
+  return { headers, to: 'socketPath' in target ? target.socketPath : await target.dial() };
 }
 
-/**
- * Sends a request and returns the complete response. Rejects with the original error if the agent
- * sent one.
- */
+/** Sends a request and returns the complete response. Rejects with the original error if the agent sent one. */
 export async function exchange(target: AgentTarget, call: Call): Promise<Buffer> {
-  const headers: Record<string, string> = { accept: 'application/json' };
-  let body: Uint8Array | null = null;
-  if (call.bytes !== undefined) {
-    body = call.bytes;
-    headers['content-type'] = 'application/octet-stream';
-  } else if (call.json !== undefined) {
-    body = Buffer.from(JSON.stringify(call.json));
-    headers['content-type'] = 'application/json';
-  }
-  if (body !== null) headers['content-length'] = String(body.length);
-  const timeoutMs = call.timeoutMs ?? readTimeoutMs;
-  const outgoing = await open(target, call.method, call.path, headers);
-  const timer = setTimeout(
-    () =>
-      outgoing.destroy(
-        new HoldfastError('HF-API-011', { where: targetName(target), ms: timeoutMs }),
-      ),
-    timeoutMs,
-  );
+  const { method, path, json, bytes, timeoutMs: ms = readTimeoutMs } = call;
+  const { to, headers } = await connect(target, 'application/json');
+  if (bytes !== undefined) headers['content-type'] = 'application/octet-stream';
+  const content = bytes === undefined ? { json } : { body: bytes };
+  const late = new AbortController();
+  const timer = setTimeout(() => late.abort(), ms);
   try {
-    const answer = await response(outgoing, body, target);
-    const bytes = await readAll(answer);
-    if ((answer.statusCode ?? 500) >= 400) throw errorOf(bytes, answer.statusCode ?? 500);
-    return bytes;
+    const answer = await send(to, { method, path, headers, signal: late.signal, ...content });
+    const body = await readAll(answer);
+    if ((answer.statusCode ?? 500) >= 400) throw errorOf(body, answer.statusCode ?? 500);
+    return body;
   } catch (cause) {
-    throw asHoldfastError(cause, target);
+    if (!(cause instanceof Error) || cause.name !== 'AbortError')
+      throw asHoldfastError(cause, target);
+    throw new HoldfastError('HF-API-011', { where: targetName(target), ms });
   } finally {
     clearTimeout(timer);
   }
 }
 
-function response(
-  outgoing: ClientRequest,
-  body: Uint8Array | null,
-  target: AgentTarget,
-): Promise<IncomingMessage> {
-  return new Promise((resolve, reject) => {
-    outgoing.once('response', resolve);
-    // This listener stays, because an error after the response must not become an uncaught
-    // exception.
-    outgoing.on('error', (cause) => reject(asHoldfastError(cause, target)));
-    if (body === null) outgoing.end();
-    else outgoing.end(body);
-  });
-}
-
 async function readAll(answer: IncomingMessage): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  let size = 0;
-  for await (const chunk of answer as AsyncIterable<Buffer>) {
-    size += chunk.length;
-    if (size > maxAnswerBytes) throw new Error(`the answer exceeds ${maxAnswerBytes} bytes`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
+  const body = await readBody(answer, maxAnswerBytes);
+  if (body === null) throw new Error(`the answer exceeds ${maxAnswerBytes} bytes`);
+  return body;
 }
 
 function asHoldfastError(cause: unknown, target: AgentTarget): HoldfastError {
@@ -452,23 +410,16 @@ export async function* followStream(
   // The signal can abort at any moment, which the compiler does not know.
   const isStopped = (): boolean => signal?.aborted === true;
   if (isStopped()) return;
-  const outgoing = await open(target, 'GET', path, { accept: 'text/event-stream' });
-  const stop = (): void => {
-    outgoing.destroy();
-  };
-  signal?.addEventListener('abort', stop, { once: true });
+  const { to, headers } = await connect(target, 'text/event-stream');
   try {
-    if (isStopped()) return;
-    const answer = await response(outgoing, null, target);
+    const answer = await send(to, { path, headers, signal });
     if (answer.statusCode !== 200) {
       throw errorOf(await readAll(answer), answer.statusCode ?? 500);
     }
+    // A reader that leaves early destroys the answer, and with it the connection.
     yield* readEventStream(answer);
   } catch (cause) {
     if (isStopped()) return;
     throw asHoldfastError(cause, target);
-  } finally {
-    signal?.removeEventListener('abort', stop);
-    outgoing.on('error', () => undefined).destroy();
   }
 }

@@ -2,12 +2,11 @@
  * The connection to the agent of this server. It keeps what the agent last said about people, keys and settings, so
  * that pages and logins work while the agent is away.
  */
-import { type IncomingMessage, request, type RequestOptions } from 'node:http';
-import type { Readable } from 'node:stream';
+import type { IncomingMessage } from 'node:http';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { ConsoleAccess } from '../contract/answers/access.ts';
-import { answerTo, keptOpen } from '../api/request-body.ts';
-import { HoldfastError } from '../errors.ts';
+import { type AgentRequest, keptOpen, readBody, send } from '../client/transport.ts';
+import { HoldfastError, messageOf } from '../errors.ts';
 
 /** The agent answers after 20 s even if nothing has changed. */
 const answerMs = 30_000;
@@ -15,10 +14,6 @@ const answerMs = 30_000;
 const pauseMs = 100;
 const retryMs = 500;
 const maxAnswerBytes = 16 * 1024 * 1024;
-
-interface Sent extends Pick<RequestOptions, 'method' | 'path' | 'signal'> {
-  readonly headers: Readonly<Record<string, string>>;
-}
 
 export class AgentLink {
   readonly socketPath: string;
@@ -48,7 +43,7 @@ export class AgentLink {
   async #next(signal: AbortSignal): Promise<boolean> {
     const after = encodeURIComponent(this.#access?.revision ?? '');
     const path = `/api/v1/console/access${after === '' ? '' : `?after=${after}`}`;
-    return this.#take(await this.#ask('GET', path, null, signal));
+    return this.#take(await this.#ask({ path, signal }));
   }
 
   /**
@@ -56,8 +51,9 @@ export class AgentLink {
    * person has shown their former password. Returns when the change is in force here.
    */
   async setPassword(name: string, password: string, invitation: string | null): Promise<void> {
-    await this.#ask('PUT', '/api/v1/console/password', { name, password, invitation });
-    this.#take(await this.#ask('GET', '/api/v1/console/access', null));
+    const json = { name, password, invitation };
+    await this.#ask({ method: 'PUT', path: '/api/v1/console/password', json });
+    this.#take(await this.#ask({ path: '/api/v1/console/access' }));
   }
 
   /** Returns false for the answer null: nobody has been invited. */
@@ -71,54 +67,26 @@ export class AgentLink {
     return true;
   }
 
-  async #ask(
-    method: 'GET' | 'PUT',
-    path: string,
-    json: unknown,
-    signal?: AbortSignal,
-  ): Promise<unknown> {
-    const bytes = json === null ? undefined : Buffer.from(JSON.stringify(json));
-    const headers =
-      bytes === undefined
-        ? {}
-        : { 'content-type': 'application/json', 'content-length': String(bytes.length) };
+  async #ask({ signal, ...call }: Omit<AgentRequest, 'headers'>): Promise<unknown> {
     const ends = AbortSignal.any([
       AbortSignal.timeout(answerMs),
       ...(signal === undefined ? [] : [signal]),
     ]);
-    const answer = await this.send({ method, path, headers, signal: ends }, bytes);
-    const parts: Buffer[] = [];
-    let length = 0;
-    for await (const part of answer as AsyncIterable<Buffer>) {
-      length += part.length;
-      if (length > maxAnswerBytes) {
-        throw new HoldfastError('HF-LOGIN-007', { reason: 'its answer is too long' });
-      }
-      parts.push(part);
-    }
-    const answered: unknown = JSON.parse(Buffer.concat(parts).toString());
+    const answer = await this.send({ ...call, headers: {}, signal: ends });
+    const body = await readBody(answer, maxAnswerBytes);
+    if (body === null)
+      throw new HoldfastError('HF-LOGIN-007', { reason: 'its answer is too long' });
+    const answered: unknown = JSON.parse(body.toString());
     if (answer.statusCode === 200) return answered;
     throw new AgentRefusal(answer.statusCode ?? 502, answered);
   }
 
-  /**
-   * Sends a request to the agent, over a connection of its own: the agent may close an idle one at any time, and
-   * an order must not be sent twice. Rejects with HF-LOGIN-007.
-   */
-  async send(
-    { headers, ...options }: Sent,
-    body: Readable | Uint8Array | undefined,
-  ): Promise<IncomingMessage> {
-    try {
-      const own = { socketPath: this.socketPath, agent: false } as const;
-      return await answerTo(
-        request({ ...options, ...own, headers: { ...headers, ...keptOpen } }),
-        body,
-      );
-    } catch (cause) {
-      const reason = cause instanceof Error ? cause.message : String(cause);
-      throw new HoldfastError('HF-LOGIN-007', { reason }, null, cause);
-    }
+  /** Sends a request to the agent. Rejects with HF-LOGIN-007. */
+  send(call: AgentRequest, body = call.body): Promise<IncomingMessage> {
+    const headers = { ...call.headers, ...keptOpen };
+    return send(this.socketPath, { ...call, headers, body }).catch((cause: unknown) => {
+      throw new HoldfastError('HF-LOGIN-007', { reason: messageOf(cause) }, null, cause);
+    });
   }
 }
 

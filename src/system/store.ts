@@ -1,8 +1,8 @@
-import { link, mkdir, open, readFile, rename, rm } from 'node:fs/promises';
+import { link, mkdir, readFile, rename, rm } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { HoldfastError } from '../errors.ts';
-import { errnoOf, syncDirectory } from './durable.ts';
+import { errnoOf, replaceFile } from './durable.ts';
 
 /*
  * Small durable JSON files. Each consists of a header line {"kind","version","crc32"} and the JSON
@@ -161,7 +161,6 @@ export class DurableFile<T> {
   }
 
   async #replace(value: T): Promise<WriteOutcome> {
-    const fresh = `${this.#path}.new`;
     try {
       const body = `${JSON.stringify(value)}\n`;
       if (body.length > maxBytes) return this.#failed(new Error(`larger than ${maxBytes} bytes`));
@@ -171,21 +170,23 @@ export class DurableFile<T> {
         crc32: checksum(body),
       };
       await mkdir(dirname(this.#path), { recursive: true, mode: 0o711 });
-      await writeWhole(fresh, `${JSON.stringify(header)}\n${body}`);
-      if (this.#currentWhole) {
-        await rm(`${this.#path}.previous`, { force: true });
-        await link(this.#path, `${this.#path}.previous`);
-      }
-      await rename(fresh, this.#path);
+      await replaceFile(this.#path, `${JSON.stringify(header)}\n${body}`, 0o600, {
+        temporary: `${this.#path}.new`,
+        beforeRename: () => this.#keepPrevious(),
+      });
       this.#currentWhole = true;
-      await syncDirectory(dirname(this.#path));
       return { ok: true };
     } catch (error) {
-      await rm(fresh, { force: true }).catch(() => undefined);
       return this.#failed(error);
     } finally {
       if (this.#next === null) this.#writing = null;
     }
+  }
+
+  async #keepPrevious(): Promise<void> {
+    if (!this.#currentWhole) return;
+    await rm(`${this.#path}.previous`, { force: true });
+    await link(this.#path, `${this.#path}.previous`);
   }
 
   #failed(cause: unknown): WriteOutcome {
@@ -208,14 +209,4 @@ interface Header {
 
 function checksum(text: string): string {
   return crc32(text).toString(16).padStart(8, '0');
-}
-
-async function writeWhole(path: string, text: string): Promise<void> {
-  const handle = await open(path, 'w', 0o600);
-  try {
-    await handle.writeFile(text);
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
 }

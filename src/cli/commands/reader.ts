@@ -5,7 +5,7 @@ import type { Command } from 'commander';
 import type { Spread } from '../../contract/answers/users.ts';
 import type { IssuedReader, Reader } from '../../contract/answers/readers.ts';
 import type { AgentClient } from '../../client/client.ts';
-import { writeDurable } from '../../system/files.ts';
+import { writeDurable } from '../../system/durable.ts';
 import { HoldfastError } from '../../errors.ts';
 import { table, timestamp } from '../format.ts';
 import { act, type CommonOptions, oneAgent, printJson, type Run, withNodes } from '../run.ts';

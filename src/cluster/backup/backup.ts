@@ -8,7 +8,7 @@ import { listModules, packageModule } from '../../module/package.ts';
 import type { Paths } from '../../system/paths.ts';
 import { version } from '../../system/version.ts';
 import { ClusterAge } from '../membership/config-age.ts';
-import { writeDurable } from '../../system/files.ts';
+import { writeDurable } from '../../system/durable.ts';
 import { loadKeys } from '../certificates/pki.ts';
 import { type BackupEntry, openBackup, packBackup, stateFiles } from './format.ts';
 import { recordOf } from '../membership/rename-files.ts';

@@ -14,7 +14,7 @@ import type { Paths } from '../../system/paths.ts';
 import type { AgentClient, ClusterStatus } from '../../client/client.ts';
 import { ClusterAge } from '../membership/config-age.ts';
 import { apiPort, connectNode, type NodeAddress, otherNodes, peerPort } from '../transport/dial.ts';
-import { makePrivateFolder, writeDurable } from '../../system/files.ts';
+import { makePrivateFolder, writeDurable } from '../../system/durable.ts';
 import { missingAddresses } from '../membership/join.ts';
 import { keyFiles } from '../certificates/pki.ts';
 import { type Backup, stateFiles } from './format.ts';

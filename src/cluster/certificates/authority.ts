@@ -11,7 +11,7 @@ import { HoldfastError } from '../../errors.ts';
 import type { Paths } from '../../system/paths.ts';
 import type { AuthorityStatus } from '../../contract/answers/servers.ts';
 import type { AgentClient } from '../../client/client.ts';
-import { syncFolder, writeDurable } from '../../system/files.ts';
+import { syncFolder, writeDurable } from '../../system/durable.ts';
 import { keyFiles, type KeyPair, loadCa } from './pki.ts';
 
 const Term = z.object({ sinceMs: z.number().min(0), heir: z.string().nullable() });

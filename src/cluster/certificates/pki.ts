@@ -24,7 +24,7 @@ import type { Pkcs10CertificateRequest, PublicKey } from '@peculiar/x509';
 import { witnessSubject } from '../../arbiter/witness.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { Paths } from '../../system/paths.ts';
-import { makePrivateFolder, writeDurable } from '../../system/files.ts';
+import { makePrivateFolder, writeDurable } from '../../system/durable.ts';
 
 /** A certificate and its private key, both in PEM format. */
 export interface KeyPair {

@@ -11,7 +11,7 @@ import { storeCluster } from '../../agent/configuration/cluster-file.ts';
 import { DurableFile, type StoreKind } from '../../system/store.ts';
 import { listModules, readUserconfig } from '../../module/package.ts';
 import type { Paths } from '../../system/paths.ts';
-import { writeDurable } from '../../system/files.ts';
+import { writeDurable } from '../../system/durable.ts';
 import {
   isNodeName,
   keyFiles,

@@ -11,7 +11,7 @@ import { readdirSync, readFileSync, unlinkSync } from 'node:fs';
 import { uptime } from 'node:os';
 import { join } from 'node:path';
 import { HoldfastError } from '../../errors.ts';
-import { makePrivateFolder, syncFolder, writeDurable } from '../../system/files.ts';
+import { makePrivateFolder, syncFolder, writeDurable } from '../../system/durable.ts';
 
 /** Returns the id of the current boot, and the time since then in ms. */
 export interface BootClock {

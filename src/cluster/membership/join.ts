@@ -15,7 +15,7 @@ import type { Paths } from '../../system/paths.ts';
 import { exchange } from '../../client/client.ts';
 import { joinLine } from './service.ts';
 import { apiPort, hostPort } from '../transport/dial.ts';
-import { makePrivateFolder, writeDurable } from '../../system/files.ts';
+import { makePrivateFolder, writeDurable } from '../../system/durable.ts';
 import { JoinAnswer, type JoinRequest } from './node-allocation.ts';
 import {
   checkNodeName,

@@ -10,7 +10,7 @@ import { removedAlert } from '../../agent/peers/admission.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
 import type { Removal } from '../../contract/answers/servers.ts';
 import { onEach } from '../modules/cluster-modules.ts';
-import { syncFolder } from '../../system/files.ts';
+import { syncFolder } from '../../system/durable.ts';
 import { keyFiles } from '../certificates/pki.ts';
 import type { ServerPorts } from './ports.ts';
 

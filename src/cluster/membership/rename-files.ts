@@ -15,7 +15,7 @@ import { RecordFile } from '../../agent/state/module-record.ts';
 import { moduleDirs } from '../../module/name.ts';
 import { listModules, readUserconfig, writeUserconfig } from '../../module/package.ts';
 import type { Paths } from '../../system/paths.ts';
-import { syncFolder, writeDurable } from '../../system/files.ts';
+import { syncFolder, writeDurable } from '../../system/durable.ts';
 import { keyFiles } from '../certificates/pki.ts';
 
 const pem = z.string().max(8192);
