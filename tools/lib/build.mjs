@@ -21,6 +21,7 @@ import { dirname, join, relative } from 'node:path';
 import { forwarders, writeForwarders } from './former-paths.mjs';
 import { lackPackages, needNode, needPackages, nodeFloor } from './machine.mjs';
 import { buildPage, pageSources } from './page.mjs';
+import { writeModuleScripts } from './shell.mjs';
 import { quietly, root, say, StepError } from './step.mjs';
 
 /** Returns every file below `folder`, sorted, or an empty list if it does not exist. */
@@ -282,6 +283,7 @@ export async function build(groups) {
   const isLater = process.getuid() === 0 && lackPackages(groups);
   needPackages(isLater ? ['build'] : groups);
   const others = isLater ? installBeside(groups) : Promise.resolve();
+  writeModuleScripts();
   installModules();
   buildTypeScript();
   buildPrograms();

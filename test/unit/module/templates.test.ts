@@ -3,8 +3,8 @@
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { packageRoot } from '../../../src/system/version.ts';
 import { temporaryPaths } from '../../support/module/helpers.ts';
@@ -70,28 +70,10 @@ test('light: a service that does not start leaves its own messages in the log', 
   );
 });
 
-test('modules are copied and changed one by one, so each has all of its functions: the same text in each', () => {
-  const functionsOf = (module: string): ReadonlyMap<string, string> => {
-    const text = readFileSync(join(packageRoot, 'modules', module, 'bin/common.sh'), 'utf8')
-      // Only the names of the application's processes may differ.
-      .replace(/^.*\) echo "\$process" ;;$/m, '')
-      .replace(/has no data of .* in data/, '');
-    const found = text.matchAll(/^(\w+)\(\) \{\n[^]*?^\}$/gm);
-    return new Map(Array.from(found, ([body, name = '']) => [name, body]));
-  };
-  const same = (one: string, other: string, names: readonly string[]): void => {
-    const [a, b] = [functionsOf(one), functionsOf(other)];
-    for (const name of names) {
-      assert.ok(a.has(name), `${one}: ${name}`);
-      assert.equal(b.get(name), a.get(name), `${name} of ${one} and ${other}`);
-    }
-  };
-  const processes = ['members', 'working', 'started', 'note', 'wait_end', 'kill_all', 'may_begin'];
-  same('redis', 'mariadb', [...processes, 'own_data', 'as_user']);
-  same('redis', 'nginx_sqlite', [...processes, 'own_data', 'as_user']);
-  same('redis', 'postgresql', ['wait_end', 'kill_all', 'may_begin']);
-  for (const other of ['mariadb', 'postgresql'])
-    same('redis', other, ['listeners', 'rivals', 'stop_rivals']);
-  same('farm', 'mirror', [...functionsOf('farm').keys()]);
-  same('farm', 'light', [...functionsOf('farm').keys()]);
+test('the functions of each module are complete, and need no other file', () => {
+  for (const source of readdirSync(join(packageRoot, 'shell/modules'))) {
+    const common = join(packageRoot, 'modules', basename(source, '.sh'), 'bin/common.sh');
+    assert.doesNotMatch(readFileSync(common, 'utf8'), /^#:|@\w+@|^\s*\. /m, source);
+    execFileSync('/bin/sh', ['-n', common]);
+  }
 });

@@ -64,90 +64,15 @@ note() {
     done >"$SAFEUSERVAR/noted"
 }
 
-# wait_end SECONDS: succeeds as soon as nothing of it runs any more, fails after that time.
-wait_end() {
-    left=$(($1 * 5))
-    while [ -n "$(members)" ]; do
-        [ "$left" -gt 0 ] || return 1
-        left=$((left - 1))
-        sleep 0.2
-    done
-}
+#: use wait_end kill_all
 
-# Ends all of it now; fails when something outlives that for 10 s.
-kill_all() {
-    tries=50
-    while pids=$(members | tr '\n' ' ') && [ -n "$pids" ]; do
-        [ "$tries" -gt 0 ] || return 1
-        [ "$tries" -lt 50 ] || echo "is killed: $pids"
-        tries=$((tries - 1))
-        # shellcheck disable=SC2086 # several numbers
-        kill -KILL $pids 2>/dev/null
-        sleep 0.2
-    done
-}
-
-# Succeeds if a new database may be created: in an empty folder, at the first start of the mirror. At any other time, the
-# data is lost or not mounted, and an empty database would hide that.
-may_begin() {
-    rest=$(find "$DIR/" -mindepth 1 -maxdepth 1 ! -name lost+found ! -name '.holdfast*' ! -name data.new \
-        ! \( -name data -type d -empty \) -print -quit)
-    if [ -n "$rest" ]; then
-        echo "$DIR has no data of PostgreSQL in data/, and is not empty: it contains $rest. Put the complete database into $DATA." >&2
-        return 1
-    fi
-    [ "$HOLDFAST_ACTION" != failover ] || touch "$SAFEUSERVAR/had-data"
-    if [ "$HOLDFAST_ACTION" = failover ] || [ -e "$SAFEUSERVAR/had-data" ]; then
-        echo "If you want an empty database, stop the mirror and remove $SAFEUSERVAR/had-data."
-        echo "$DIR is empty, although this mirror has run before. Mount or restore its data." >&2
-        return 1
-    fi
-}
-
-# own_data [FOLDER...]: gives the user everything in the data and in these folders. It may have another number on the other
-# server, and single files may have been restored by root. Links are not followed.
-own_data() {
-    stranger=$(find "$@" "$DATA/" ! -user "$user" ! -name 'holdfast-*' -print -quit) || return 1
-    [ -n "$stranger" ] || return 0
-    echo "$stranger does not belong to $user: all such files get a new owner"
-    # What the user has beside the data comes first, because only the folder of the data tells its former number.
-    former=$(stat -c %u "$DATA/") || return 1
-    if [ "$former" != 0 ] && [ "$former" != "$(id -u "$user")" ]; then
-        find "$DIR/" -samefile "$DATA/" -prune -o -uid "$former" -exec chown -h "$user:" {} + || return 1
-    fi
-    # Servers refuse a private key of their own that others can read.
-    find "$DATA/" -type f -name '*.key' -uid 0 -exec chmod go= {} + &&
-        find "$@" "$DATA/" ! -user "$user" -exec chown -h "$user:" {} +
-}
+#: set application PostgreSQL
+#: use may_begin own_data
 
 # The names that distributions give the service of this database.
 services='postgresql|postgresql-[0-9]+'
 
-# Prints what listens on the port of the module, or on its socket.
-listeners() {
-    ss -Hltn "$@" "sport = :$PORT" 2>/dev/null
-    [ -z "$socket" ] || ss -Hlx "$@" src "$socket" 2>/dev/null
-}
-
-# Prints the distribution's services of this database that listen there. Instances on other ports are not in the way.
-rivals() {
-    [ -n "$(listeners)" ] || return 0
-    for process in $(listeners -p | grep -o 'pid=[0-9]*'); do
-        sed -nE "s,^[^/]*/system\.slice/([^/]*\.slice/)?(($services)(@[^/]*)?\.service)\$,\2,p" "/proc/${process#pid=}/cgroup"
-    done 2>/dev/null | sort -u
-}
-
-# Stops these services, except at the first start of the mirror, when they may still have the real data and clients.
-stop_rivals() {
-    [ "$HOLDFAST_ACTION" = failover ] || [ -e "$SAFEUSERVAR/had-data" ] || return 0
-    for unit in $(rivals); do
-        echo "stopping $unit, which listens in the place of this module"
-        timeout 10 systemctl stop "$unit" && continue
-        echo "killing $unit, which has not ended within 10 s"
-        systemctl kill --signal=KILL "$unit"
-        timeout 10 systemctl stop "$unit" || return 1
-    done
-}
+#: use listeners rivals stop_rivals
 
 # Runs a command as the user of the database, without any other right.
 as_user() {
@@ -168,11 +93,7 @@ master() {
     members | grep -qx -- "$pid"
 }
 
-# Sets now to the seconds since the server was switched on, a clock that nobody sets.
-seconds() {
-    read -r now words </proc/uptime
-    now=${now%.*}
-}
+#: use seconds
 
 # Does its pid file say that it accepts connections? That stands in the last line.
 says_ready() {

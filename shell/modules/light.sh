@@ -1,0 +1,6 @@
+# Shared by the scripts of this module: how its application is started and ended.
+# shellcheck shell=sh
+
+#: use property is_up workers dependents went_with note_dependents start_dependents
+
+#: use order start_services end_services began end_app

@@ -1,0 +1,107 @@
+# Shared by the scripts of this module: how to find its own Redis, and no other.
+# shellcheck shell=sh
+
+# Folder of the data; as a pattern for find.
+DATA=$DIR/data
+pattern=$(printf %s "$DATA" | sed 's/[][*?\\]/\\&/g')
+
+#: set subject this module's server
+#: set programs redis-server | redis-check-rdb | valkey-server | valkey-check-rdb
+#: use members working started note
+
+# Succeeds if the process that start_prim has noted still runs.
+is_noted() {
+    read -r boot number ticks 2>/dev/null <"$SAFEUSERVAR/noted" && [ -n "$ticks" ] &&
+        [ "$boot $ticks" = "$(cat /proc/sys/kernel/random/boot_id) $(started "$number")" ]
+}
+
+#: use wait_end kill_all
+
+#: set application Redis
+#: use may_begin own_data
+
+# The names that distributions give the service of this database.
+services='redis|redis-server|valkey|valkey-server'
+
+#: use listeners rivals stop_rivals as_user
+
+# Redis, or Valkey, which took its place in some distributions: sets server, client and user.
+programs() {
+    for name in redis valkey; do
+        server=$(command -v "$name-server") || continue
+        client=$name-cli
+        user=$name
+        # With Valkey's package for compatibility, redis-server is Valkey.
+        id -u "$user" >/dev/null 2>&1 || user=valkey
+        return 0
+    done
+    echo "Neither Redis nor Valkey is installed on this server (apt install redis-server)" >&2
+    return 1
+}
+
+#: use seconds
+
+# setting NAME [DEFAULT]: prints the value that redis.conf of this module gives a setting.
+setting() {
+    value=$(sed -nE "s/^\s*$1\s+([\"']?)(.*[^\"'[:space:]])\1\s*$/\2/Ip" "$SAFEUSERCONF/redis.conf" 2>/dev/null | tail -n 1)
+    printf '%s\n' "${value:-$2}"
+}
+
+# Succeeds if Redis serves clients, even if only some of them. It admits that it is loading only after a login.
+answers() {
+    said=$(
+        password=${PASSWORD:-$(setting requirepass)}
+        [ -z "$password" ] || export REDISCLI_AUTH="$password"
+        timeout 3 "$client" -h 127.0.0.1 -p "$PORT" ping 2>&1
+    )
+    case $said in
+        *LOADING*) echo "holdfast-alive: Redis is loading its data" && return 1 ;;
+        *'max number of clients'*) echo "holdfast-alive: Redis has as many clients as maxclients allows" ;;
+        *MISCONF*) echo "holdfast-alive: Redis cannot save, and refuses writes; its disk may be full" ;;
+        *BUSY*) echo "holdfast-alive: Redis is busy with a script" ;;
+        # A refused login, as after a change of the password, is an answer too.
+        *PONG | *NOAUTH* | *NOPERM*) echo "$said" ;;
+        *) echo "$said" && return 1 ;;
+    esac
+}
+
+# Sets snapshot and logs to the paths of the snapshot and of the folder of the append-only file, and log to the name of that file.
+data_files() {
+    snapshot=$DATA/$(setting dbfilename dump.rdb)
+    logs=$DATA/$(setting appenddirname appendonlydir)
+    log=$(setting appendfilename appendonly.aof)
+}
+
+snapshot_id() {
+    stat -c '%s %Y' "$snapshot" 2>/dev/null || echo none
+}
+
+# Succeeds if there is an append-only file, in the form of Redis 7 or in the earlier one.
+has_log() {
+    [ ! -e "$logs/$log.manifest" ] && [ ! -e "$DATA/$log" ] || return 0
+    # An included file may have given it another name.
+    [ -n "$(setting include)" ] && [ -n "$(find "$DATA/" -maxdepth 2 -name '*.manifest' 2>/dev/null)" ]
+}
+
+# Succeeds if the append-only file is that of a first start, and nothing has ever been written to it.
+log_is_unused() {
+    [ -e "$DATA/$log" ] && [ ! -s "$DATA/$log" ] && [ ! -e "$logs" ] && return 0
+    [ -e "$logs/$log.1.base.rdb" ] &&
+        [ -z "$(find "$logs/" -type f ! -empty ! -name '*.manifest' ! \( -name '*.1.base.rdb' -size 1 \))" ] &&
+        "$name-check-rdb" "$logs/$log.1.base.rdb" | grep -q ' 0 keys read'
+}
+
+# A snapshot is a valid beginning of an append-only file in the earlier form, which Redis converts by itself.
+load_snapshot() {
+    if [ -n "$(ls -A "$logs" 2>/dev/null)" ] && ! log_is_unused; then
+        echo "$logs has no manifest, and may be newer than $snapshot. Restore $logs, or move it away." >&2
+        return 78
+    fi
+    if ! "$name-check-rdb" "$snapshot"; then
+        echo "$snapshot is damaged, or was written by a newer version. Replace it with a snapshot that $name-check-rdb accepts." >&2
+        return 78
+    fi
+    echo "Redis loads $snapshot, and keeps its data in $logs from now on"
+    cp "$snapshot" "$DATA/$log.new" && sync "$DATA/$log.new" && rm -rf "$logs" &&
+        mv "$DATA/$log.new" "$DATA/$log" && sync "$DATA"
+}
