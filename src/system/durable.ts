@@ -75,7 +75,11 @@ export async function writeSynced(
 /** Makes renames, creations and removals in a folder durable. */
 export async function syncDirectory(path: string): Promise<void> {
   const handle = await open(path, 'r');
-  await handle.sync().finally(() => handle.close());
+  try {
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
 }
 
 /** The blocking form of `syncDirectory`. */
