@@ -84,7 +84,7 @@ export class HostNode implements Agent {
       modules: () => this.#hostedModules(),
       refusal: () => this.#admission.refusal,
       isRebooting: () => this.#reboots?.isUnderWay === true,
-      record: (module, kind, text) => this.#record(module, kind, text, {}),
+      record: (module, kind, text, data) => this.#record(module, kind, text, data),
       alert: (id, on, severity, message) => parts.alerts.set(id, on, severity, message),
     });
     this.#exchange = new Exchange({
@@ -243,7 +243,7 @@ export class HostNode implements Agent {
 
   async command(module: string, verb: ModuleVerb): Promise<ModuleStatus> {
     const hosted = this.#hosted(module);
-    this.#record(module, 'command', verb, { verb });
+    this.#record(module, 'command', verb, { event: 'order', order: verb, verb });
     if (verb === 'start') await this.#mirrors.checkStart(hosted);
     // This is stored first, so that a reboot during the command continues with what was ordered.
     const isStart = verb === 'start' || verb === 'stopstart' || verb === 'restart';

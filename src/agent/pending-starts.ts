@@ -15,6 +15,7 @@ import { refusalExit } from './app/scripts.ts';
 import { unordered } from './history/order-context.ts';
 import type { PeerTable } from './peers/peers.ts';
 import { Presence, type PresencePorts } from './peers/clone-detection.ts';
+import type { EventData } from '../messages/events.ts';
 
 /**
  * Errors that can disappear by themselves, for example when a network appears later than the agent.
@@ -36,7 +37,12 @@ export interface StartsPorts extends PresencePorts, GivenUpPorts {
   readonly peerTable: Pick<PeerTable, 'unlike' | 'differs'>;
   /** Returns null if the module is not installed or has no valid configuration. */
   readonly hosted: (module: string) => Hosted | null;
-  readonly record: (module: string, kind: 'command' | 'refusal', text: string) => void;
+  readonly record: (
+    module: string,
+    kind: 'command' | 'refusal',
+    text: string,
+    data: EventData,
+  ) => void;
   /** Returns HF-AGENT-016 if this server was removed from the cluster. */
   readonly refusal: () => HoldfastError | null;
   /** While the server is about to reboot, nothing starts. If the reboot is refused, the starts follow. */
@@ -228,7 +234,8 @@ export class Starts {
     if (module?.stopped === false) this.#waiting.delete(name);
     if (!this.#waiting.has(name)) return;
     if (this.#ports.isRebooting()) return this.#again(name, told, againMs);
-    if (told === '') unordered(() => record(name, 'command', 'start at boot'));
+    if (told === '')
+      unordered(() => record(name, 'command', 'start at boot', { event: 'order', order: 'boot' }));
     try {
       const absence = this.#absence();
       if (absence !== null) throw absence;
@@ -241,7 +248,7 @@ export class Starts {
       else this.#waiting.delete(name);
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      if (reason !== told) record(name, 'refusal', `start at boot: ${reason}`);
+      if (reason !== told) record(name, 'refusal', `start at boot: ${reason}`, {});
       const isEarly = error instanceof HoldfastError && early.has(error.code);
       if (isEarly) this.#again(name, reason, againMs);
       else this.#waiting.delete(name);

@@ -318,6 +318,7 @@ export interface EventRecord {
     | 'config'
     | 'peer';
   readonly text: string;
+  /** The details. If it has `event`, it is one of the events that programs can act on. */
   readonly data: Readonly<Record<string, unknown>>;
 }
 

@@ -3,6 +3,8 @@ import type { EventRecord } from '../../src/contract/agent.ts';
 import type { Tone } from '../parts/state.tsx';
 import { plain } from './plain.ts';
 import { duration } from './text.ts';
+import type { HoldfastEvent } from '../../src/messages/events.ts';
+import { eventOf } from '../../src/messages/legacy.ts';
 
 export type Group = 'state' | 'script' | 'refusal' | 'order' | 'note';
 
@@ -39,11 +41,6 @@ const tones: Readonly<Record<string, Tone>> = {
   Transient: 'moving',
   NotReady: 'bad',
 };
-/** Such as `WAIT(Transient) starting -> UP(Ready) serving: the application runs`. */
-const change = /^(\w+) ?\((\w+)\) \w+ -> (\w+) ?\((\w+)\) \w+: (.*)$/s;
-/** Such as `second -> prim: PRIM (Ready), by order`. */
-const manual = /^\w+ -> (\w+): (\w+) \((\w+)\), (.*)$/s;
-const script = /^(\S+)( force)? (done|failed: .*) after (\d+) ms$/s;
 
 const readiness: Readonly<Record<string, string>> = {
   Ready: 'ready',
@@ -54,12 +51,10 @@ const readiness: Readonly<Record<string, string>> = {
 /** Returns the sentence for a record. What is not recognised is shown as it is. */
 export function tell(event: EventRecord): Told {
   const text = plain(event.text);
-  if (event.kind === 'transition') return tellState(text);
-  if (event.kind === 'script') return tellScript(text);
-  if (event.kind === 'refusal') {
-    const [, code = '', message = text] = /^(HF-[A-Z]+-\d+): (.*)$/s.exec(text) ?? [];
-    return { tone: 'warn', title: message, more: code };
-  }
+  const fact = eventOf(event);
+  if (fact?.event === 'phase') return tellState(fact, text);
+  if (fact?.event === 'script') return tellScript(fact);
+  if (event.kind === 'refusal') return { tone: 'warn', title: text, more: '' };
   if (event.kind === 'command' || event.kind === 'config') {
     const by = texts(event.data['by']);
     const from = texts(event.data['from']);
@@ -69,31 +64,23 @@ export function tell(event: EventRecord): Told {
   return { tone: event.kind === 'alert' ? 'warn' : 'idle', title: text, more: '' };
 }
 
-function tellState(text: string): Told {
-  const [, before = '', was = '', state = '', is = '', why = ''] = change.exec(text) ?? [];
-  if (state !== '') {
-    const tone = toneIn(state, is);
-    // Within the same state, only the reason matters.
-    if (before === state && was === is) return { tone, title: why, more: '' };
-    return { tone, title: `${state}, ${readiness[is] ?? is}`, more: why, state };
-  }
-  const [, , now = '', ready = '', reason = ''] = manual.exec(text) ?? [];
-  if (now === '') return { tone: 'idle', title: text, more: '' };
-  const title = `${now}, ${readiness[ready] ?? ready}`;
-  return { tone: toneIn(now, ready), title, more: reason, state: now };
+function tellState({ before, shown, why }: HoldfastEvent<'phase'>, text: string): Told {
+  if (shown === undefined) return { tone: 'idle', title: text, more: '' };
+  const { state, readiness: is } = shown;
+  const tone = toneIn(state, is);
+  // Within the same state, only the reason matters.
+  if (before?.state === state && before.readiness === is)
+    return { tone, title: plain(why), more: '' };
+  return { tone, title: `${state}, ${readiness[is] ?? is}`, more: plain(why), state };
 }
 
 /** A module that was stopped is not a failure. */
 const toneIn = (state: string, ready: string): Tone =>
   state === 'STOP' ? 'idle' : (tones[ready] ?? 'idle');
 
-function tellScript(text: string): Told {
-  const [, name = '', force = '', outcome = '', ms = ''] = script.exec(text) ?? [];
-  if (name === '') return { tone: 'idle', title: text, more: '' };
-  const took = duration(Number(ms));
-  if (outcome === 'done') {
-    return { tone: 'good', title: `${name}${force} was done after ${took}.`, more: '' };
-  }
-  const why = outcome.slice('failed: '.length);
-  return { tone: 'bad', title: `${name}${force} failed after ${took}.`, more: why };
+function tellScript({ script, force, ms, failure }: HoldfastEvent<'script'>): Told {
+  const name = `${plain(script)}${force ? ' force' : ''}`;
+  return failure === null
+    ? { tone: 'good', title: `${name} was done after ${duration(ms)}.`, more: '' }
+    : { tone: 'bad', title: `${name} failed after ${duration(ms)}.`, more: plain(failure) };
 }

@@ -4,6 +4,8 @@ import { type Takeover, takeoversOf } from '../../core/history/takeover-timing.t
 import { explainRefusal } from '../../errors/explain.ts';
 import type { Alerts } from './active-alerts.ts';
 import type { Agent, EventRecord, ModuleStatus } from '../../contract/agent.ts';
+import type { HoldfastEvent } from '../../messages/events.ts';
+import { eventOf } from '../../messages/legacy.ts';
 
 export interface Notice {
   readonly id: string;
@@ -44,13 +46,16 @@ export class Noteworthy {
     this.#ports = ports;
   }
 
-  onEvent({ kind, module, data }: EventRecord): void {
+  onEvent(record: EventRecord): void {
+    const { kind, module } = record;
+    const fact = eventOf(record);
     if (module !== null && (kind === 'transition' || kind === 'view')) this.#unread?.add(module);
-    if (module !== null && kind === 'check') this.#onCheck(module, data);
-    const alone = kind === 'alert' ? /^module\.(.+)\.alone$/.exec(String(data['id'])) : null;
-    if (alone?.[1] === undefined) return;
-    if (data['raised'] === false) this.#aloneSince.set(alone[1], Number(data['sinceWallMs']));
-    else this.#aloneSince.delete(alone[1]);
+    if (module !== null && fact?.event === 'action') this.#onAction(module, fact);
+    if (fact?.event !== 'alert') return;
+    const [, alone] = /^module\.(.+)\.alone$/.exec(fact.id) ?? [];
+    if (alone === undefined) return;
+    if (fact.raised) this.#aloneSince.delete(alone);
+    else this.#aloneSince.set(alone, fact.sinceWallMs);
   }
 
   /** Returns the other server of a mirror, or null. */
@@ -95,13 +100,11 @@ export class Noteworthy {
   }
 
   /** The other server sees only an orderly handover, so the cause has to be reported from here. */
-  #onCheck(module: string, { action, by }: EventRecord['data']): void {
+  #onAction(module: string, { action, by }: HoldfastEvent<'action'>): void {
     const isPrimary = this.#modules.find(({ name }) => name === module)?.pair?.role === 'primary';
-    if (!isPrimary || typeof by !== 'string' || action === 'restart' || !this.#ports.isHeard())
-      return;
+    if (!isPrimary || action === 'restart' || !this.#ports.isHeard()) return;
     const text = `${module}: ${this.#ports.agent.node} gives up the service after a failure (${by})`;
-    if (typeof action === 'string')
-      this.#found.push({ id: `module.${module}.failed`, severity: 'critical', text, cause: null });
+    this.#found.push({ id: `module.${module}.failed`, severity: 'critical', text, cause: null });
   }
 
   /** Returns why a mirror without a primary does not get one here, or null. */
@@ -129,12 +132,8 @@ export class Noteworthy {
       (one) => one.module === module && noticeIds.test(String(one.data['id'])),
     );
     const clock = (wallMs: number): string => new Date(wallMs).toTimeString().slice(0, 8);
-    for (const takeover of takeoversOf(all.slice(told + 1), {
-      module,
-      mode,
-      node: agent.node,
-      clock,
-    })) {
+    const context = { module, mode, node: agent.node, clock, speaksForFarm: mode === 'farm' };
+    for (const takeover of takeoversOf(all.slice(told + 1), context)) {
       if (Date.now() - takeover.endedWallMs < newsMs)
         this.#ports.notice(noticeOf(takeover, module, mode));
     }
@@ -151,13 +150,10 @@ export class Noteworthy {
 }
 
 function noticeOf(
-  { kind, from, node, text: own }: Takeover,
+  { kind, from, text }: Takeover,
   module: string,
   mode: ModuleStatus['mode'],
 ): Notice {
-  // Each server of a farm knows only about its own share.
-  const text =
-    mode === 'farm' ? own.replace(`${node} took over`, 'the other servers took over the') : own;
   const notice = (what: string, severity: Severity, cause: string | null): Notice => ({
     ...{ id: `module.${module}.${what}`, text: `${module}: ${text}` },
     ...{ severity, cause },

@@ -6,6 +6,8 @@ import type { AlertChange } from './active-alerts.ts';
 import type { EventRecord } from '../../contract/agent.ts';
 import type { JournalEntry } from '../history/journal.ts';
 import type { Notice } from './derived-alerts.ts';
+import type { HoldfastEvent } from '../../messages/events.ts';
+import { eventOf } from '../../messages/legacy.ts';
 
 export interface Surroundings extends Names {
   /** Returns the other server of a mirror, or null. */
@@ -14,15 +16,19 @@ export interface Surroundings extends Names {
 
 /** Enough for the longest message with the longest story. */
 const envelopeChars = 64_000;
+const messageChars = 1000;
 
 /** @param isStale true for an end that happened while no agent was running */
 export function changeEntry({ raised, alert }: AlertChange, isStale = false): JournalEntry {
-  const { id, severity, message, sinceWallMs } = alert;
+  const { id, severity, sinceWallMs } = alert;
   const code = codeOf(kindOf(id));
+  // The journal would leave out the whole event for a very long message.
+  const message = alert.message.slice(0, messageChars);
+  const event: HoldfastEvent = { event: 'alert', id, raised, message, sinceWallMs };
   return {
     kind: 'alert',
     text: `${raised ? 'raised' : 'ended'}: ${message}`,
-    data: { id, severity, raised, code, sinceWallMs, ...(isStale ? { stale: true } : {}) },
+    data: { ...event, severity, code, ...(isStale ? { stale: true } : {}) },
   };
 }
 
@@ -65,7 +71,8 @@ export function follow(ledger: Ledger, record: EventRecord, around: Surroundings
   const severity = Fact.shape.severity.safeParse(data['severity']).data;
   if (kind !== 'alert' || typeof id !== 'string' || severity === undefined) return;
   if (raised === false) return ledger.end(id, wallMs, data['stale'] === true);
-  const text = record.text.replace(/^raised: /, '');
+  const event = eventOf(record);
+  const text = event?.event === 'alert' ? event.message : record.text;
   const fact = factOf({ id, severity, text, sinceWallMs: wallMs }, around);
   if (raised === true) ledger.raise(fact);
   else ledger.notice({ ...fact, cause: typeof cause === 'string' ? cause : null });

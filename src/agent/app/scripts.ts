@@ -10,6 +10,7 @@ import {
 import { readOutput } from '../../module/userlog.ts';
 import type { Paths } from '../../system/paths.ts';
 import type { EventRecord } from '../../contract/agent.ts';
+import type { HoldfastEvent } from '../../messages/events.ts';
 
 type Options = Parameters<typeof runScript>[0];
 export type ScriptRun = Omit<Options, 'paths' | 'module' | 'timeoutMs' | 'log'>;
@@ -118,11 +119,12 @@ export async function executeScript(
   });
   const ok = succeeded(result);
   const why = ok ? '' : failure(result);
-  const { script } = result;
+  const { script, durationMs: ms } = result;
   if (!result.missing) {
     const outcome = ok ? 'done' : `failed: ${why}`;
-    const text = `${script}${force ? ' force' : ''} ${outcome} after ${result.durationMs} ms`;
-    ports.record('script', text, { script, force, exit: result.exit, log: result.log });
+    const text = `${script}${force ? ' force' : ''} ${outcome} after ${ms} ms`;
+    const event: HoldfastEvent = { event: 'script', script, force, ms, failure: ok ? null : why };
+    ports.record('script', text, { ...event, exit: result.exit, log: result.log });
   }
   if (ok || !script.includes('start')) return { script, ok, why };
   const said = result.log === null ? '' : await lastLines(result.log);

@@ -46,7 +46,8 @@ export class FarmOrders implements Pick<Agent, 'drain' | 'power'> {
     const hosted = find(module);
     const farm = farmOf(module, hosted);
     farm.dispatch({ kind: 'drain', on });
-    record(module, 'command', on ? 'drain' : 'end of drain', { on });
+    const order = on ? 'farm drain' : 'farm undrain';
+    record(module, 'command', on ? 'drain' : 'end of drain', { event: 'order', order, on });
     if (!on) return hosted.status();
     const waitMs = Math.max(0, hosted.config.drainTimeoutMs - drainCountMs);
     const drain = await farm.drained(nowMs() + waitMs);

@@ -384,7 +384,7 @@ export class Farm {
     const tookOver = this.#news.tookOver(this.owned() - before, isComplete);
     if (tookOver.length === 0) return;
     const text = `answers the clients of ${tookOver.join(', ')}`;
-    this.#ports.record('view', text, { tookOver });
+    this.#ports.record('view', text, { event: 'tookOver', tookOver });
   }
 
   #part(place: Place): DevicePart {

@@ -27,7 +27,7 @@ export class FarmNews {
     const names = nodesOf(members).map(this.#nameOf);
     this.#lost = [...this.#lost, ...this.#members].filter((name) => !names.includes(name));
     this.#members = names;
-    return { ...data, members: names };
+    return { ...data, event: 'view', members: names };
   }
 
   /**

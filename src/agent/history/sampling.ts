@@ -6,6 +6,7 @@ import { execute } from '../../system/spawn.ts';
 import type { FarmDevice } from '../network/device.ts';
 import type { Agent, EventRecord, ModuleStatus, ReplicaStatus } from '../../contract/agent.ts';
 import type { Sample, Series, Values } from './time-series.ts';
+import { eventOf } from '../../messages/legacy.ts';
 
 export interface SamplingPorts {
   readonly agent: Pick<Agent, 'status' | 'detection' | 'onEvent'>;
@@ -105,8 +106,9 @@ export class Sampling {
     return sample;
   }
 
-  #onEvent({ module, kind, data }: EventRecord): void {
-    if (module === null || kind !== 'check' || typeof data['action'] !== 'string') return;
+  #onEvent(record: EventRecord): void {
+    const { module } = record;
+    if (module === null || eventOf(record)?.event !== 'action') return;
     this.#actions.set(module, (this.#actions.get(module) ?? 0) + 1);
   }
 

@@ -5,6 +5,7 @@
 import { type Takeover, TakeoverReader } from '../../core/history/takeover-timing.ts';
 import type { Agent, EventRecord, ModuleStatus } from '../../contract/agent.ts';
 import type { MetricsPage } from './prometheus-format.ts';
+import { eventOf } from '../../messages/legacy.ts';
 
 /** The bounds of the histogram, in seconds. */
 const bounds = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300];
@@ -114,8 +115,7 @@ function count(counts: Counts, takeover: Takeover): void {
   }
 }
 
-function countAction({ actions: counted }: Counts, { kind, data }: EventRecord): void {
-  const { action } = data;
-  if (kind !== 'check' || typeof action !== 'string') return;
-  counted.set(action, (counted.get(action) ?? 0) + 1);
+function countAction({ actions: counted }: Counts, record: EventRecord): void {
+  const fact = eventOf(record);
+  if (fact?.event === 'action') counted.set(fact.action, (counted.get(fact.action) ?? 0) + 1);
 }

@@ -99,7 +99,7 @@ export class Mirrors {
     const mirror = this.#mirror(module, 'prim');
     this.#options.mustTakePart();
     const order = `prim${alone ? ' alone' : ''}${force ? ' force' : ''}`;
-    this.#options.record(module, 'command', order, { alone, force });
+    this.#options.record(module, 'command', order, { event: 'order', order, alone, force });
     if (!force) this.#checkPort(mirror);
     if (!force) await mirror.refuseHeld();
     if (mirror instanceof AutomaticMirror) {
@@ -112,7 +112,8 @@ export class Mirrors {
   async second(module: string, way: SecondWay): Promise<ModuleStatus> {
     const mirror = this.#mirror(module, 'second');
     this.#options.mustTakePart();
-    this.#options.record(module, 'command', way === 'plain' ? 'second' : `second ${way}`, { way });
+    const order = way === 'plain' ? 'second' : `second ${way}`;
+    this.#options.record(module, 'command', order, { event: 'order', order, way });
     this.#checkPort(mirror);
     await mirror.refuseHeld();
     if (mirror instanceof AutomaticMirror) await this.#options.want(module);
@@ -123,7 +124,7 @@ export class Mirrors {
   async swap(module: string, sync: boolean): Promise<ModuleStatus> {
     const verb = sync ? 'swap' : 'swap nosync';
     const mirror = this.#automaticOne(module, verb);
-    this.#options.record(module, 'command', verb, { sync });
+    this.#options.record(module, 'command', verb, { event: 'order', order: verb, sync });
     await mirror.swap(sync);
     return mirror.status();
   }
@@ -131,7 +132,7 @@ export class Mirrors {
   async failover(module: string, on: boolean): Promise<ModuleStatus> {
     const verb = `failover ${on ? 'on' : 'off'}`;
     const mirror = this.#automaticOne(module, verb);
-    this.#options.record(module, 'command', verb, { on });
+    this.#options.record(module, 'command', verb, { event: 'order', order: verb, on });
     await mirror.failover(on);
     return mirror.status();
   }

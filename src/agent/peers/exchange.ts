@@ -344,6 +344,7 @@ export class Exchange {
     for (const item of heard) this.#feed(item, news);
     if (event.kind === 'peer') {
       this.#ports.record(null, 'peer', reachText(this.nodeName(event.node), event), {
+        event: 'reach',
         node: this.nodeName(event.node),
         reach: event.reach,
         hung: event.hung,

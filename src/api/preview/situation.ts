@@ -1,6 +1,7 @@
 /** What a preview knows when it judges an order: the module on this server, and on all others. */
 import type { EventRecord, ModuleStatus } from '../../contract/agent.ts';
 import type { ModuleSummary, ServerView } from '../../contract/answers/overview.ts';
+import { eventOf } from '../../messages/legacy.ts';
 
 /** Orders that only mirrors understand. */
 export const mirrorVerbs = [
@@ -86,15 +87,16 @@ function lastSpan(
 ): number | null {
   let beganMs: number | null = null;
   let spanMs: number | null = null;
-  for (const { kind, data, bootMs } of events) {
-    const phase = data['to'] ?? data['phase'];
-    if (kind !== 'transition' || typeof phase !== 'string') continue;
-    if (beganMs !== null && to.includes(phase)) {
+  for (const record of events) {
+    const { bootMs } = record;
+    const fact = eventOf(record);
+    if (fact?.event !== 'phase') continue;
+    if (beganMs !== null && to.includes(fact.to)) {
       // After a reboot, the clock begins again.
       if (bootMs >= beganMs) spanMs = bootMs - beganMs;
       beganMs = null;
     }
-    if (from.includes(phase)) beganMs ??= bootMs;
+    if (from.includes(fact.to)) beganMs ??= bootMs;
   }
   return spanMs;
 }

@@ -36,6 +36,7 @@ export function setRole(work: Work, to: FarmRole, why: string): void {
   if (from === to) return;
   work.role = to;
   record(work, 'transition', `${from}->${to}: ${why}`, {
+    event: 'role',
     from,
     to,
     why,

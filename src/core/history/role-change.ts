@@ -8,6 +8,8 @@ import {
   type TakeoverContext,
   takeoversOf,
 } from './takeover-timing.ts';
+import type { HoldfastEvent } from '../../messages/events.ts';
+import { eventOf, isRelayedSwap } from '../../messages/legacy.ts';
 
 /** A change of who serves the clients of a module. */
 export interface RoleChange {
@@ -38,18 +40,20 @@ export interface RoleChange {
   readonly epoch: number | null;
   /** The server's part in the last handover: why it gave up the service, or who ordered the swap there. */
   readonly handoverCause: string | null;
+  /** True if the cause is a swap that was ordered on the other server. Servers with older versions do not report it. */
+  readonly isRelayed?: boolean;
 }
 
-const orders = /^(?:start|stop|stopstart|forcestop|restart|swap|prim|primforce|second)\b/;
+const orders = /^(?:boot|start|stop|stopstart|forcestop|restart|swap|prim|primforce|second)\b/;
+const stops = ['force', 'stop', 'stopstart', 'forcestop', 'restart', 'swap', 'swap nosync'];
 const swaps = /^swap\b/;
 /** The phases in which a module is at rest while it runs. */
 const serving = new Set(['prim', 'serving']);
 
-const text = (value: unknown): string => (typeof value === 'string' ? value : '');
 const because = (cause: string): string => (cause === '' ? '' : `: ${cause}`);
 
 function ordered(order: string, by: string): string {
-  if (order === 'start at boot') return 'it was started at boot';
+  if (order === 'boot') return 'it was started at boot';
   return by === '' ? `\`${order}\` was ordered` : `${by} ordered \`${order}\``;
 }
 
@@ -61,9 +65,11 @@ export function lastChangeOf(
   const takeovers = new Map(takeoversOf(events, context).map((one) => [one.endedWallMs, one]));
   const story = new Story(context);
   for (const event of events) {
-    if (event.module === null) story.onServerEvent(event);
-    if (event.module !== context.module) continue;
-    story.onModuleEvent(event);
+    if (event.module !== null && event.module !== context.module) continue;
+    const fact = eventOf(event);
+    if (fact?.event === 'reach') story.onReach(fact);
+    if (event.module === null) continue;
+    if (fact !== null) story.onModuleEvent(event, fact);
     const takeover = takeovers.get(Math.round(event.wallMs));
     if (takeover !== undefined) story.onTakeover(takeover);
   }
@@ -79,6 +85,7 @@ class Story {
   #isBack = false;
   #epoch: number | null = null;
   #handoverCause: string | null = null;
+  #isRelayed = false;
   /** The last order that has not been carried out completely. */
   #order: { readonly verb: string; readonly by: string } | null = null;
   /** Whether the module was running when its server failed, until it runs again. */
@@ -93,24 +100,17 @@ class Story {
     this.#context = context;
   }
 
-  onServerEvent({ kind, data: { node, reach, hung } }: PastEvent): void {
-    if (kind !== 'peer' || typeof reach !== 'string') return;
-    if (reach === 'silent') this.#trouble.set(text(node), 'no heartbeat arrived');
-    else if (hung === true) this.#trouble.set(text(node), 'its agent did not respond');
-    else this.#trouble.delete(text(node));
+  onReach({ node, reach, hung }: HoldfastEvent<'reach'>): void {
+    if (reach === 'silent') this.#trouble.set(node, 'no heartbeat arrived');
+    else if (hung) this.#trouble.set(node, 'its agent did not respond');
+    else this.#trouble.delete(node);
   }
 
-  onModuleEvent(event: PastEvent): void {
-    const { kind, data } = event;
-    if (kind === 'command') this.#onCommand(event);
-    if (kind === 'view' && Array.isArray(data['members'])) {
-      this.#onMembers(event, data['members'].map(text));
-    }
-    // A farm also records the roles of its members as transitions, and those have no `cause`.
-    const isPhase = this.#context.mode === 'mirror' || 'cause' in data;
-    const to = text(data['to']) || text(data['phase']);
-    if (kind === 'transition' && isPhase && to !== '') this.#onPhase(event, to);
-    else if (kind === 'transition') this.#onRole(event, to);
+  onModuleEvent(event: PastEvent, fact: HoldfastEvent): void {
+    if (fact.event === 'order') this.#onOrder(event, fact);
+    if (fact.event === 'view' && fact.members !== undefined) this.#onMembers(event, fact.members);
+    if (fact.event === 'phase') this.#onPhase(event, fact);
+    if (fact.event === 'role') this.#onRole(event, fact);
   }
 
   onTakeover(takeover: Takeover): void {
@@ -123,32 +123,27 @@ class Story {
     for (const lost of from?.split(', ') ?? []) this.#gone.set(lost, told);
   }
 
-  #onCommand(event: PastEvent): void {
-    const { text: verb } = event;
-    const by = text(event.data['by']);
+  #onOrder(event: PastEvent, { order: verb, by = '' }: HoldfastEvent<'order'>): void {
     if (orders.test(verb)) this.#order = { verb, by };
-    if (verb === 'drain') this.#tell('drain', event, 'began to drain', ordered('farm drain', by));
-    if (verb === 'end of drain') {
-      this.#tell('undrain', event, 'took clients again', ordered('farm undrain', by));
-    }
+    const cause = ordered(verb, by);
+    if (verb === 'farm drain') this.#tell('drain', event, 'began to drain', cause);
+    if (verb === 'farm undrain') this.#tell('undrain', event, 'took clients again', cause);
   }
 
-  #onPhase(event: PastEvent, to: string): void {
-    const { data } = event;
-    const from = text(data.from);
+  #onPhase(event: PastEvent, { from, to, why, epoch, shown }: HoldfastEvent<'phase'>): void {
     // A server that fails leaves no record, so its next start is the only sign.
     if (from === 'stopped' && this.#phase !== 'stopped') this.#onCutOff();
     this.#phase = to;
-    if (typeof data['epoch'] === 'number') this.#epoch = data['epoch'];
-    // Manual mirrors have the cause and the role only in the text.
-    const why = text(data['cause']) || text(data['why']) || event.text.replace(/^.*?\), /, '');
-    const isSecondary = to === 'secondOpening' || (to === 'serving' && / SECOND /.test(event.text));
+    this.#epoch = epoch ?? this.#epoch;
+    const isSecondary = to === 'secondOpening' || (to === 'serving' && shown?.state === 'SECOND');
     if (isSecondary) this.#onSecondary(event);
     else if (serving.has(to)) this.#onServing(event);
     else if (to === 'poststop') this.#onStop(event, this.#cause(why));
     else if (serving.has(from) && this.#isServing) {
       this.#isServing = false;
       this.#handoverCause = this.#cause(why);
+      const isNamed = this.#order?.verb === why && this.#order.by !== '';
+      this.#isRelayed = (why === 'swap' || why === 'swap nosync') && !isNamed;
       this.#tell('leave', event, 'stopped serving', this.#handoverCause);
     }
   }
@@ -165,6 +160,7 @@ class Story {
   #onServing(event: PastEvent): void {
     const order = this.#order;
     this.#isServing = true;
+    this.#isRelayed = false;
     this.#isBack = this.last?.kind === 'leave';
     this.#handoverCause = order && swaps.test(order.verb) ? ordered(order.verb, order.by) : null;
     const what = this.#context.mode === 'mirror' ? 'became primary' : 'began to serve';
@@ -187,14 +183,14 @@ class Story {
   }
 
   /** A server that the others leave out gets no view that says so. Only its role shows it. */
-  #onRole({ wallMs, data }: PastEvent, to: string): void {
+  #onRole({ wallMs }: PastEvent, { from, to }: HoldfastEvent<'role'>): void {
     if (!this.#isServing) return;
     const { node, clock } = this.#context;
     if (to === 'excluded') {
       const told = `the other servers continued without ${node} at ${clock(wallMs)}`;
       this.#gone.set(node, told);
       this.#set('loss', node, wallMs, told);
-    } else if (data.from === 'excluded' && this.#gone.has(node)) {
+    } else if (from === 'excluded' && this.#gone.has(node)) {
       const told = `${node} returned at ${clock(wallMs)}, after ${this.#gone.get(node)}`;
       this.#gone.delete(node);
       this.#set('join', node, wallMs, told);
@@ -237,7 +233,7 @@ class Story {
   /** Converts the reason of a transition, which for an order is only its name. */
   #cause(why: string): string {
     const { verb = '', by = '' } = this.#order ?? {};
-    if (!/^(?:force|stop|stopstart|forcestop|restart|swap|swap nosync)$/.test(why)) return why;
+    if (!stops.includes(why)) return why;
     const isSame = verb === why || (verb === 'forcestop' && (why === 'force' || why === 'stop'));
     return isSame ? ordered(verb, by) : ordered(why, '');
   }
@@ -250,7 +246,7 @@ class Story {
   #set(kind: RoleChange['kind'], node: string, wallMs: number, told: string, waitedMs?: number) {
     this.last = {
       ...{ kind, node, wallMs: Math.round(wallMs), text: told, waitedMs: waitedMs ?? null },
-      ...{ epoch: this.#epoch, handoverCause: this.#handoverCause },
+      ...{ epoch: this.#epoch, handoverCause: this.#handoverCause, isRelayed: this.#isRelayed },
     };
   }
 }
@@ -264,8 +260,7 @@ export function mirrorChange(own: RoleChange | null, other: RoleChange | null): 
   const [last, former] = isLater(other, own) ? [other, own] : [own, other];
   if (last.kind !== 'handover' || former.handoverCause === null) return last;
   // The primary does not learn who has ordered a swap on the secondary.
-  const isRelayed = former.handoverCause.startsWith('`swap');
-  const cause = (isRelayed ? last.handoverCause : null) ?? former.handoverCause;
+  const cause = (isRelayedSwap(former) ? last.handoverCause : null) ?? former.handoverCause;
   const told = last.text.replace('; clients', () => `${because(cause)}; clients`);
   return { ...last, text: told, handoverCause: cause };
 }

@@ -18,6 +18,8 @@ export interface TakeoverContext {
   readonly node: string;
   /** Returns the time of day, such as 14:03:07. */
   readonly clock: (wallMs: number) => string;
+  /** The sentences speak for all servers of a farm, although this one knows only about its own share. */
+  readonly speaksForFarm?: boolean;
 }
 
 /** How a service moved to another server, or returned on the same one. */
@@ -112,7 +114,7 @@ function sentence(
   { kind, from, cause, beganEarlier }: Course,
   parts: readonly TakeoverPart[],
   { ms, at }: { readonly ms: number; readonly at: string },
-  { node, mode }: TakeoverContext,
+  { node, mode, speaksForFarm }: TakeoverContext,
 ): string {
   const waited = `clients waited ${seconds(ms)}`;
   const silence = parts.find((part) => part.kind === 'silence');
@@ -128,7 +130,8 @@ function sentence(
     return `${node} served again at ${at} after an interruption${reason}; ${down}`;
   }
   const what = mode === 'farm' ? `clients of ${from}` : `from ${from}`;
-  const took = `${node} took over ${what} at ${at}${because}`;
+  const who = speaksForFarm === true ? 'the other servers took over the' : `${node} took over`;
+  const took = `${who} ${what} at ${at}${because}`;
   if (beganEarlier === true) {
     if (cause !== '') return took;
     return `${took}; ${node} had not noticed a failure, so it cannot tell how long clients waited`;

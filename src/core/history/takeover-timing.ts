@@ -11,6 +11,8 @@ import {
   type Takeover,
   type TakeoverContext,
 } from './takeover-parts.ts';
+import type { HoldfastEvent } from '../../messages/events.ts';
+import { eventOf } from '../../messages/legacy.ts';
 
 export type { PastEvent, Takeover, TakeoverContext, TakeoverPart } from './takeover-parts.ts';
 
@@ -37,11 +39,6 @@ interface Reading {
   /** The last view of a farm, which takes effect when the filter enforces it. */
   view: PastEvent | null;
 }
-
-const granted = /^epoch \d+ granted, after (.+)$/;
-const text = (value: unknown): string => (typeof value === 'string' ? value : '');
-const number = (value: unknown): number | null =>
-  typeof value === 'number' && Number.isFinite(value) ? value : null;
 
 /**
  * Returns the takeovers of a module, oldest first. `events` are the records of one server in their order, including
@@ -70,8 +67,8 @@ export class TakeoverReader {
         this.#reading = read(context, found);
       }
       this.#bootMs = event.bootMs;
-      if (event.module === null) onServerEvent(this.#reading, event);
-      else if (event.module === context.module) onModuleEvent(this.#reading, event);
+      const fact = event.module === null || event.module === context.module ? eventOf(event) : null;
+      if (fact !== null) onEvent(this.#reading, event, fact);
     }
     settle(this.#reading);
     return found.splice(0);
@@ -99,75 +96,89 @@ function see(reading: Reading, node: string, change: Seen): void {
 }
 
 /** Heartbeats concern all modules: "db1 is silent". */
-function onServerEvent(reading: Reading, event: PastEvent): void {
-  const { reach, hung, node, heardMs } = event.data;
-  if (event.kind !== 'peer' || typeof reach !== 'string') return;
-  const name = text(node) || (/^(.+) is \w+$/.exec(event.text)?.[1] ?? '');
+function onReach(reading: Reading, event: PastEvent, fact: HoldfastEvent<'reach'>): void {
+  const { node: name, reach, hung, heardMs = event.bootMs } = fact;
   if (reach === 'silent') {
     // A server that was never heard has not been lost.
-    if ((number(heardMs) ?? 0) < 0) return;
-    const silent = { heardMs: number(heardMs) ?? event.bootMs, atMs: event.bootMs };
-    return see(reading, name, { silent });
+    if (heardMs < 0) return;
+    return see(reading, name, { silent: { heardMs, atMs: event.bootMs } });
   }
   const { closedMs, endedMs } = reading.seen.get(name) ?? {};
   reading.seen.set(name, {
-    ...(hung === true ? { hungMs: event.bootMs } : {}),
+    ...(hung ? { hungMs: event.bootMs } : {}),
     ...(closedMs === undefined ? {} : { closedMs }),
     ...(endedMs === undefined ? {} : { endedMs }),
   });
 }
 
-function onModuleEvent(reading: Reading, event: PastEvent): void {
-  const { data, bootMs, kind } = event;
-  if (data['opened'] === true && reading.ready !== null) return end(reading, event);
-  if (data['answered'] === true && reading.course !== null) {
-    const { from } = reading.course;
-    return mark(reading.course, bootMs, 'decision', `the lease of ${from} had to end first`);
+function onEvent(reading: Reading, event: PastEvent, fact: HoldfastEvent): void {
+  const { bootMs } = event;
+  const { course } = reading;
+  switch (fact.event) {
+    case 'reach':
+      return onReach(reading, event, fact);
+    case 'suspect':
+      // The mirror may wait longer than the cluster before a silence counts.
+      return see(reading, fact.node, { silent: { heardMs: fact.heardMs ?? bootMs, atMs: bootMs } });
+    case 'primary':
+      return onPrimaryNews(reading, event, fact);
+    case 'phase':
+      return onTransition(reading, event, fact);
+    case 'role':
+      // A server that has left its farm does not return, but starts anew.
+      if (fact.to === 'stopped') reading.course = null;
+      return;
+    case 'answered':
+      if (course) mark(course, bootMs, 'decision', `the lease of ${course.from} had to end first`);
+      return;
+    case 'opened':
+      return reading.ready === null ? undefined : end(reading, event);
+    case 'tookOver':
+      return onFarmTookOver(reading, event, fact.tookOver);
+    case 'view':
+      if (fact.members === undefined) return onOldView(reading, event);
+      reading.view = event;
+      return;
+    default:
+      return;
   }
-  if (Array.isArray(data['tookOver'])) return onFarmTookOver(reading, event);
-  if (kind === 'view' && number(data['epoch']) !== null) reading.view = event;
-  else if (kind === 'view' && data['left_out'] !== undefined) onOldView(reading, event);
-  if (typeof data['primary'] === 'string') return onPrimaryNews(reading, event);
-  if (kind === 'peer' && number(data['suspectMs']) !== null) return onSuspect(reading, event);
-  const to = text(data['to']) || text(data['phase']);
-  if (kind !== 'transition' || to === '') return;
+}
+
+function onTransition(reading: Reading, event: PastEvent, phase: HoldfastEvent<'phase'>): void {
+  const { to } = phase;
   settle(reading);
   // What happened to the other server before this start did not interrupt a service that follows from it.
   if (to === 'prestart') reading.seen.clear();
-  if (to.startsWith('prim') || /^(?:second|waiting$)/.test(to)) onMirrorPhase(reading, event, to);
-  else onPhase(reading, event, to);
+  if (to.startsWith('prim') || /^(?:second|waiting$)/.test(to))
+    onMirrorPhase(reading, event, phase);
+  else onPhase(reading, event, phase);
 }
 
 /** What the primary of a mirror said about itself: that it closes its address, serves again, or has ended. */
-function onPrimaryNews(reading: Reading, { data, bootMs, text: said }: PastEvent): void {
-  const node = text(data['primary']);
+function onPrimaryNews(
+  reading: Reading,
+  { bootMs, text: said }: PastEvent,
+  { primary: node, service }: HoldfastEvent<'primary'>,
+): void {
   const {
     closedMs: _closed,
     endedMs: _ended,
     linkless: _link,
     ...others
   } = reading.seen.get(node) ?? {};
-  if (data['service'] === 'open') reading.seen.set(node, others);
-  if (data['service'] === 'closed') reading.seen.set(node, { ...others, closedMs: bootMs });
-  if (data['service'] === 'ended') see(reading, node, { endedMs: bootMs });
-  if (data['service'] === 'linkless') see(reading, node, { linkless: said });
+  if (service === 'open') reading.seen.set(node, others);
+  if (service === 'closed') reading.seen.set(node, { ...others, closedMs: bootMs });
+  if (service === 'ended') see(reading, node, { endedMs: bootMs });
+  if (service === 'linkless') see(reading, node, { linkless: said });
 }
 
-/** The mirror may wait longer than the cluster before a silence counts. */
-function onSuspect(reading: Reading, { data, bootMs, text: said }: PastEvent): void {
-  const node = /^(.+) is suspect/.exec(said)?.[1] ?? '';
-  see(reading, node, { silent: { heardMs: number(data['heardMs']) ?? bootMs, atMs: bootMs } });
-}
-
-function onMirrorPhase(reading: Reading, event: PastEvent, to: string): void {
-  const { data, bootMs } = event;
-  const from = text(data.from);
-  const why = text(data['why']);
-  const after = granted.exec(why)?.[1] ?? null;
+function onMirrorPhase(reading: Reading, event: PastEvent, phase: HoldfastEvent<'phase'>): void {
+  const { bootMs } = event;
+  const { from, to, why, after = null } = phase;
   const { node } = reading.context;
   const isKnown = after !== null && reading.seen.has(after);
   const isRise = from.startsWith('second') || (from === 'waiting' && isKnown);
-  if (after !== null && after !== 'none' && after !== node && isRise && reading.course === null) {
+  if (after !== null && after !== node && isRise && reading.course === null) {
     const taken = takenFrom(reading, event, after);
     const cause = reading.seen.get(after)?.linkless;
     reading.course =
@@ -221,11 +232,11 @@ function takenFrom({ seen }: Reading, { bootMs }: PastEvent, from: string): Cour
 }
 
 /** Farms, light modules and mirrors without an arbiter. */
-function onPhase(reading: Reading, event: PastEvent, to: string): void {
-  const { data, bootMs } = event;
+function onPhase(reading: Reading, event: PastEvent, phase: HoldfastEvent<'phase'>): void {
+  const { bootMs } = event;
+  const { from, to, cause: why = '' } = phase;
   const { node } = reading.context;
-  if (data.from === 'serving') {
-    const why = text(data['cause']);
+  if (from === 'serving') {
     reading.course = begin('restart', node, why, bootMs, 'application', 'the application was down');
   }
   if (reading.course === null) return;
@@ -235,8 +246,7 @@ function onPhase(reading: Reading, event: PastEvent, to: string): void {
 }
 
 /** This server of a farm answers clients of servers that were lost. */
-function onFarmTookOver(reading: Reading, event: PastEvent): void {
-  const lost = (event.data['tookOver'] as readonly unknown[]).map(text);
+function onFarmTookOver(reading: Reading, event: PastEvent, lost: readonly string[]): void {
   const [first = ''] = lost;
   const { silent, hungMs } = reading.seen.get(first) ?? {};
   const viewMs = reading.view?.bootMs ?? event.bootMs;

@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import { type Finding, numbered, type Source } from './source.ts';
 
-const leafs = ['errors', 'system'];
+const leafs = ['errors', 'messages', 'system'];
 const engines = ['native', 'config', 'contract', ...leafs];
 const workers = ['arbiter', 'module', 'checkers', 'alerts', 'dns'];
 const belowAgent = ['core', ...engines, ...workers];
@@ -14,8 +14,9 @@ const belowApi = ['cluster', 'client', 'agent', ...belowAgent];
  * is a program: it may import everything, and no file may import it.
  */
 export const directions: Readonly<Record<string, readonly string[]>> = {
-  core: [],
-  sim: ['core'],
+  core: ['messages'],
+  messages: ['errors'],
+  sim: ['core', 'messages'],
   errors: [],
   system: ['core', 'errors'],
   config: ['core', ...leafs],

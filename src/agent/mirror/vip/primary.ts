@@ -225,7 +225,8 @@ export class MirrorVip {
       // If a previous agent has already opened the addresses, the neighbours know them.
       const agoMs = this.#is === 'open' ? (announceMs.at(-1) ?? 0) : 0;
       if (this.#is !== 'open' && !this.#try(() => this.#setParts('open'), 'open')) return;
-      if (this.#is !== 'open') this.#ports.record('the virtual IP is open', { opened: true });
+      if (this.#is !== 'open')
+        this.#ports.record('the virtual IP is open', { event: 'opened', opened: true });
       this.#is = 'open';
       this.#startAnnouncing(agoMs);
     }
