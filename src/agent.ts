@@ -24,7 +24,7 @@ import { TokenStore } from './cluster/membership/join-token.ts';
 import type { ClusterConfig } from './config/model.ts';
 import { consoleOf } from './config/console.ts';
 import { withAddresses } from './config/moved.ts';
-import { HoldfastError } from './errors.ts';
+import { HoldfastError, stackOf } from './errors.ts';
 import { Alerts } from './agent/alerts/active-alerts.ts';
 import { type LoadedCluster, loadCluster } from './agent/configuration/cluster-file.ts';
 import { consoleAccount } from './system/accounts.ts';
@@ -49,6 +49,7 @@ import { openFilter } from './native/filter.ts';
 import { openLink } from './native/link.ts';
 import { loadProcessAddon } from './native/process.ts';
 import { type Paths, paths as ownPaths } from './system/paths.ts';
+import { within } from './system/time-limit.ts';
 
 /** With this exit code, holdfastd does not start the agent again. */
 const exitFinal = 64;
@@ -378,9 +379,9 @@ function tellConflict(alerts: Alerts, conflict: HoldfastError | null): void {
  * unknown state.
  */
 async function fail(logger: Logger, error: unknown): Promise<void> {
-  const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
+  const text = stackOf(error);
   logger.error(`agent failed: ${text}`);
-  await Promise.race([logger.flush(), new Promise((resolve) => setTimeout(resolve, 500))]);
+  await within(500, logger.flush(), () => null);
   process.exit(1);
 }
 
@@ -388,11 +389,7 @@ const [mode, ...operands] = process.argv.slice(2);
 (mode === '--check' ? check(operands) : main()).catch((error: unknown) => {
   const isFinal = error instanceof HoldfastError && error.exit === exitFinal;
   const text =
-    error instanceof HoldfastError
-      ? `${error.line()}\nhint: ${error.hint}`
-      : error instanceof Error
-        ? (error.stack ?? error.message)
-        : String(error);
+    error instanceof HoldfastError ? `${error.line()}\nhint: ${error.hint}` : stackOf(error);
   process.stderr.write(`${text}\n`);
   process.exit(isFinal ? exitFinal : 1);
 });

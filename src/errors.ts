@@ -145,3 +145,8 @@ function fill(template: string, values: Readonly<Record<string, string | number>
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
+
+/** Also returns where it was thrown, for errors that indicate a bug. */
+export function stackOf(error: unknown): string {
+  return (error instanceof Error ? error.stack : undefined) ?? messageOf(error);
+}

@@ -4,7 +4,7 @@ import { setPriority } from 'node:os';
 import { signCertificate } from './cluster/users/self-signed.ts';
 import { signReader, signRenamed } from './cluster/certificates/pki.ts';
 import type { Answer, Task, TaskName } from './system/subprocess.ts';
-import { HoldfastError } from './errors.ts';
+import { HoldfastError, messageOf } from './errors.ts';
 import { lookAtDirectories } from './agent/configuration/directories.ts';
 import { restoreFiles, viewQuarantine } from './agent/mirror/quarantine/listing.ts';
 
@@ -26,7 +26,7 @@ function errorOf(cause: unknown): Answer['error'] {
   if (cause instanceof HoldfastError) {
     return { code: cause.code, message: cause.message, hint: cause.hint };
   }
-  return { code: null, message: cause instanceof Error ? cause.message : String(cause), hint: '' };
+  return { code: null, message: messageOf(cause), hint: '' };
 }
 
 async function answer({ name, input }: Order): Promise<Answer> {

@@ -1,5 +1,6 @@
 /** What Holdfast tells people, and what every channel must do with it. */
 import type { MessageKind } from '../contract/alert-delivery.ts';
+import { messageOf } from '../errors.ts';
 
 export type Severity = 'info' | 'warning' | 'critical';
 
@@ -55,7 +56,7 @@ export class DeliveryError extends Error {
 
 export function asDeliveryError(cause: unknown): DeliveryError {
   if (cause instanceof DeliveryError) return cause;
-  return new DeliveryError(cause instanceof Error ? cause.message : String(cause));
+  return new DeliveryError(messageOf(cause));
 }
 
 /**

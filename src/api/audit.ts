@@ -2,7 +2,7 @@
  * The audit: which orders this server received through the API, from whom, and what became of them. It is a journal
  * of its own, so that a restless checker cannot displace it.
  */
-import { HoldfastError } from '../errors.ts';
+import { HoldfastError, messageOf } from '../errors.ts';
 import type { Journal } from '../agent/history/journal.ts';
 import { inOrderOf } from '../agent/history/order-context.ts';
 import type { AuditRecord } from '../contract/answers/audit.ts';
@@ -29,7 +29,7 @@ export function writeAudit(audit: Journal, entry: AuditEntry, cause: unknown): v
   );
   // The journal would leave out the name, too, if the whole record were too large.
   const details = JSON.stringify(all).length > maxDetailsChars ? { left_out: 'too large' } : all;
-  const message = (cause instanceof Error ? cause.message : String(cause)).slice(0, maxTextChars);
+  const message = messageOf(cause).slice(0, maxTextChars);
   const code = cause instanceof HoldfastError ? cause.code : 'HF-API-005';
   const { person: by, from } = caller;
   audit.append({

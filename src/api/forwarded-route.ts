@@ -2,10 +2,11 @@
  * Finds out what another server will do with a request that is forwarded to it. The rights of the person are checked
  * here, because a server of an older version does not know them.
  */
-import type { Readable } from 'node:stream';
-import { HoldfastError } from '../errors.ts';
+import { Readable } from 'node:stream';
+import { HoldfastError, messageOf } from '../errors.ts';
 import { checked } from './validation.ts';
 import { maxJsonBytes, type Route } from './route.ts';
+import { readBody } from '../client/transport.ts';
 
 /** A route, as far as it matters to the server that forwards a request to it. */
 export type InnerRoute = Omit<Route, 'handle'>;
@@ -38,19 +39,13 @@ export function innerRoute(
 
 /** Reads the body of a request to a route with `roleFor`. Throws HF-API-001, -004 or -012. */
 export async function innerBody(route: InnerRoute, body: Readable | undefined): Promise<unknown> {
-  const chunks: Buffer[] = [];
-  let size = 0;
-  for await (const chunk of (body ?? []) as AsyncIterable<Buffer>) {
-    size += chunk.length;
-    if (size > maxJsonBytes) throw new HoldfastError('HF-API-004', { limit: maxJsonBytes });
-    chunks.push(chunk);
-  }
+  const bytes = await readBody(body ?? Readable.from([]), maxJsonBytes);
+  if (bytes === null) throw new HoldfastError('HF-API-004', { limit: maxJsonBytes });
   let value: unknown;
   try {
-    value = JSON.parse(Buffer.concat(chunks).toString('utf8') || '{}');
+    value = JSON.parse(bytes.toString('utf8') || '{}');
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new HoldfastError('HF-API-012', { reason }, null, cause);
+    throw new HoldfastError('HF-API-012', { reason: messageOf(cause) }, null, cause);
   }
   return route.body === undefined ? value : checked(route.body, value, 'body');
 }

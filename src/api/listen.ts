@@ -2,7 +2,7 @@
 import { chmodSync, chownSync, lstatSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { FastifyInstance } from 'fastify';
-import { HoldfastError } from '../errors.ts';
+import { HoldfastError, messageOf } from '../errors.ts';
 import type { Account } from '../system/accounts.ts';
 import { makePrivateFolder } from '../system/durable.ts';
 
@@ -65,6 +65,6 @@ export async function listenConsole(
 }
 
 function cannotListen(where: string, cause: unknown): HoldfastError {
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const reason = messageOf(cause);
   return new HoldfastError('HF-API-013', { where, reason }, null, cause);
 }

@@ -8,6 +8,7 @@ import { HoldfastError } from '../errors.ts';
 import type { Operation } from '../contract/answers/operation.ts';
 import { errorAnswer } from './validation.ts';
 import { maxArchiveBytes, mayDo, type Role, type Route, type RouteRequest } from './route.ts';
+import { within } from '../system/time-limit.ts';
 
 const keptMax = 200;
 /** How long the summary of the server shows an operation that has ended. */
@@ -69,7 +70,8 @@ export class Operations {
    */
   async read(id: string, waitMs: number, role: Role): Promise<Operation> {
     const kept = this.#find(id);
-    if (waitMs > 0 && kept.operation.state === 'running') await within(waitMs, kept.ended);
+    if (waitMs > 0 && kept.operation.state === 'running')
+      await within(waitMs, kept.ended, () => null);
     const { operation } = this.#kept.get(id) ?? kept;
     return mayDo(role, kept.role) ? operation : { ...operation, result: null };
   }
@@ -174,14 +176,4 @@ function keyOf({ method, path }: Route, request: RouteRequest): string | null {
   // Two hundred configurations would take 100 MB.
   const text = JSON.stringify([method, path, params, query, body]);
   return createHash('sha256').update(text).update(archive).digest('hex');
-}
-
-/** Resolves when the promise does, or when the time is over. */
-async function within(ms: number, promise: Promise<void>): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, ms);
-  });
-  await Promise.race([promise, late]);
-  clearTimeout(timer);
 }

@@ -9,18 +9,12 @@ import type { Readable } from 'node:stream';
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
 import { HoldfastError } from '../errors.ts';
 import type { Account } from '../system/accounts.ts';
-import type { Alerts } from '../agent/alerts/active-alerts.ts';
 import type { Agent } from '../contract/agent.ts';
 import type { Journal } from '../agent/history/journal.ts';
-import type { AlertCommands } from '../contract/alert-delivery.ts';
-import type { UpgradeCommands } from '../contract/upgrade.ts';
 import type { Operation } from '../contract/answers/operation.ts';
-import type { NodeHistory } from '../agent/history/history.ts';
 import { carryOut, isChange, writeAudit } from './audit.ts';
 import { Admittance, type Need, type Place } from './caller.ts';
 import { checked, errorAnswer } from './validation.ts';
-import type { ClusterService } from '../cluster/membership/service.ts';
-import type { ServerService } from '../cluster/membership/server-commands.ts';
 import { apiPort, handshakeMs, tlsIdentity } from '../cluster/transport/dial.ts';
 import { innerBody, type InnerRoute, innerRoute } from './forwarded-route.ts';
 import { JoinLimit } from '../system/rate-limit.ts';
@@ -34,7 +28,6 @@ import {
   summaryStreamRoute,
 } from './openapi.ts';
 import { locationOf, type Operations, wantsOperation } from './operations.ts';
-import type { PeopleService } from '../cluster/users/service.ts';
 import type { NodeKeys } from '../cluster/certificates/pki.ts';
 import { forward, type Forwarding, innerPath, localUrl } from './proxy.ts';
 import {
@@ -50,21 +43,8 @@ import { routes } from './routes.ts';
 import { openViews, type Views } from './views.ts';
 import { EventStreams } from './journal-stream.ts';
 
-export interface ApiOptions extends Pick<RouteContext, 'replacement'> {
+export interface ApiOptions extends Omit<RouteContext, 'agent' | 'views' | 'limitJoin'> {
   readonly keys: NodeKeys;
-  readonly cluster: ClusterService;
-  readonly servers: ServerService;
-  /** Who may use the console. */
-  readonly people: PeopleService;
-  /** Answers questions about the past of this server. */
-  readonly past: NodeHistory;
-  /** Where the orders that arrive are recorded. */
-  readonly audit: Journal;
-  readonly alerts: Alerts;
-  /** The delivery of alerts. */
-  readonly alertCommands: AlertCommands;
-  /** The planned restart of this server. */
-  readonly upgrade: UpgradeCommands;
   /** Path of the unix socket for root, or null for none. */
   readonly socketPath: string | null;
   /** The socket for the console's process; none by default. */

@@ -16,6 +16,7 @@ import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror/types.ts';
 import { systemBundle } from '../system/outbound.ts';
 import { isEqual, parseRecord, type RegisterQuestion, whyNotAsked } from './record.ts';
 import type { Register } from './register.ts';
+import { messageOf } from '../errors.ts';
 
 export interface EtcdOptions {
   readonly config: Extract<ArbiterConfig, { readonly type: 'etcd' }>;
@@ -104,7 +105,7 @@ export class EtcdRegister implements Register {
       try {
         return await this.#askOne(endpoint, question, leftMs / left);
       } catch (error) {
-        const why = error instanceof Error ? error.message : String(error);
+        const why = messageOf(error);
         if (error instanceof Damaged) return { outcome: 'unreachable', why };
         mayLand ||= !(error instanceof NoAnswer) || error.mayLand;
         whys.push(`${endpoint}: ${why}`);
@@ -184,7 +185,7 @@ export class EtcdRegister implements Register {
         : httpRequest(`${endpoint}${path}`, { ...common, agent: http });
     } catch (error) {
       // A file or a key is missing, so nothing was sent.
-      throw new NoAnswer(error instanceof Error ? error.message : String(error), false);
+      throw new NoAnswer(messageOf(error), false);
     }
     return await new Promise((resolve, reject) => {
       let hasLeft = false;

@@ -10,6 +10,7 @@ import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { decodeText } from '../config/text.ts';
 import { start } from '../system/spawn.ts';
+import { messageOf } from '../errors.ts';
 
 /** One power supply of a server, as described by a block of the server's file. */
 export interface PowerSwitch {
@@ -52,14 +53,14 @@ export function readSwitches(path: string): PowerSwitch[] {
     const bytes = readFileSync(fd);
     text = decodeText(bytes) ?? bytes.toString('utf8');
   } catch (error) {
-    throw new Error(`${path}: ${error instanceof Error ? error.message : String(error)}`);
+    throw new Error(`${path}: ${messageOf(error)}`);
   } finally {
     if (fd >= 0) closeSync(fd);
   }
   try {
     return parseSwitches(text);
   } catch (error) {
-    throw new Error(`${path}: ${error instanceof Error ? error.message : String(error)}`);
+    throw new Error(`${path}: ${messageOf(error)}`);
   }
 }
 

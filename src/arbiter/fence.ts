@@ -12,6 +12,7 @@ import { FenceMember, type MemberState } from './fence-member.ts';
 import { moduleForm, recordForm, type RegisterQuestion, whyNotAsked } from './record.ts';
 import type { Register, RegisterPorts } from './register.ts';
 import { replaceFile } from '../system/durable.ts';
+import { messageOf } from '../errors.ts';
 
 type FenceConfig = Extract<ArbiterConfig, { type: 'fence' }>;
 
@@ -96,8 +97,7 @@ export class FenceRegister implements Register {
     try {
       member = this.#open();
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error);
-      return { outcome: 'unreachable', why };
+      return { outcome: 'unreachable', why: messageOf(error) };
     }
     const answered = member.answer(question, performance.now() + limitMs);
     // A disk that hangs must not block the caller.
@@ -150,7 +150,7 @@ export class FenceRegister implements Register {
     try {
       why = await powerOff(this.#switches(), this.#config.timeoutMs);
     } catch (error) {
-      why = error instanceof Error ? error.message : String(error);
+      why = messageOf(error);
     }
     if (why === null) {
       this.#failed = null;
@@ -170,7 +170,7 @@ export class FenceRegister implements Register {
     try {
       why = await powerOn(this.#switches(), this.#config.timeoutMs);
     } catch (error) {
-      why = error instanceof Error ? error.message : String(error);
+      why = messageOf(error);
     }
     if (!this.#isClosed) this.#ports.staysOff?.(this.#peer, why);
   }

@@ -8,6 +8,7 @@ import { DirectoryRegister } from './directory.ts';
 import { parseAnswer, parseQuestion, type RegisterQuestion, whyNotAsked } from './record.ts';
 import type { Register, RegisterPorts } from './register.ts';
 import { Waiting } from './waiting.ts';
+import { messageOf } from '../errors.ts';
 
 /** Thrown if the question has certainly not left this node. */
 export class NotAsked extends Error {}
@@ -81,7 +82,7 @@ class RemoteRegister implements Register {
         }
       },
       (error: unknown) => {
-        const why = `${this.text}: ${error instanceof Error ? error.message : String(error)}`;
+        const why = `${this.text}: ${messageOf(error)}`;
         if (error instanceof NotAsked) this.#waiting.answer(id, { outcome: 'unreachable', why });
         else this.#waiting.giveUp(id, why);
       },

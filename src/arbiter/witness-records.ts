@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import type { ArbiterRecord } from '../core/mirror/types.ts';
 import { parseRecord } from './record.ts';
 import { readRecord } from './witness-wire.ts';
+import { ifMissing } from '../system/durable.ts';
 
 export interface KeptRecord {
   readonly clusterId: string;
@@ -39,13 +40,8 @@ export async function keptRecords(state: string): Promise<readonly KeptRecord[]>
  * written.
  */
 async function namesIn(folder: string): Promise<string[]> {
-  try {
-    return (await readdir(folder)).filter((name) => !name.startsWith('.'));
-  } catch (error) {
-    // The cluster joined while no witness was running.
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
-    throw error;
-  }
+  // The folder is missing if the cluster joined while no witness was running.
+  return (await ifMissing(readdir(folder), [])).filter((name) => !name.startsWith('.'));
 }
 
 function parseFile(bytes: Buffer, module: string): ArbiterRecord | null {

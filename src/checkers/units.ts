@@ -18,6 +18,7 @@ import type { Checker, CheckerDeps, CheckReport } from './checker.ts';
 import { startPolling, Unsure } from './poll.ts';
 import { groupFile, hostSystemd, type Systemd, whyNoSystemd } from './systemctl.ts';
 import { UnitStops } from './unit-stops.ts';
+import { messageOf } from '../errors.ts';
 
 /** The state is also queried at this interval, for changes without an event. */
 const intervalMs = 30_000;
@@ -197,7 +198,7 @@ function watchUnit(
     try {
       [state, end] = await stops.examine(unit, signal);
     } catch (error) {
-      if (!signal.aborted) cannot(error instanceof Error ? error.message : String(error));
+      if (!signal.aborted) cannot(messageOf(error));
       return undefined;
     }
     if (signal.aborted) return undefined;

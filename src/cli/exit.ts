@@ -5,7 +5,7 @@
  */
 import { CommanderError } from 'commander';
 import { ManyErrors } from '../cluster/modules/all-or-none.ts';
-import { type ErrorRecord, HoldfastError } from '../errors.ts';
+import { type ErrorRecord, HoldfastError, stackOf } from '../errors.ts';
 import type { ModuleState } from '../contract/agent.ts';
 import type { Io } from './io.ts';
 
@@ -80,7 +80,7 @@ export function warningLines(record: ErrorRecord): string {
 export function recordsOf(error: unknown): readonly ErrorRecord[] {
   if (error instanceof ManyErrors) return error.records;
   if (error instanceof HoldfastError) return [error.toRecord()];
-  const reason = error instanceof Error ? (error.stack ?? error.message) : String(error);
+  const reason = stackOf(error);
   return [new HoldfastError('HF-API-005', { reason }).toRecord()];
 }
 

@@ -1,18 +1,14 @@
 /** Reads and writes the files that are named on the command line. */
 import { readFile } from 'node:fs/promises';
 import { decodeText } from '../config/text.ts';
-import { HoldfastError } from '../errors.ts';
-
-function reasonOf(cause: unknown): string {
-  return cause instanceof Error ? cause.message : String(cause);
-}
+import { HoldfastError, messageOf } from '../errors.ts';
 
 /** Throws HF-CLI-003. */
 export async function readBytes(file: string): Promise<Uint8Array> {
   try {
     return await readFile(file);
   } catch (cause) {
-    throw new HoldfastError('HF-CLI-003', { file, reason: reasonOf(cause) }, null, cause);
+    throw new HoldfastError('HF-CLI-003', { file, reason: messageOf(cause) }, null, cause);
   }
 }
 
@@ -26,6 +22,6 @@ export async function readText(file: string): Promise<string> {
 /** Returns a handler for `.catch()` of a write, which throws HF-CLI-004. */
 export function cannotWrite(file: string): (cause: unknown) => never {
   return (cause) => {
-    throw new HoldfastError('HF-CLI-004', { file, reason: reasonOf(cause) }, null, cause);
+    throw new HoldfastError('HF-CLI-004', { file, reason: messageOf(cause) }, null, cause);
   };
 }

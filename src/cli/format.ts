@@ -81,3 +81,9 @@ export function timestamp(wallMs: number): string {
 export function plural(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }
+
+/** Names the servers that have not received a change yet. */
+export function pendingText(pending: readonly string[]): string {
+  if (pending.length === 0) return '';
+  return `${pending.join(', ')} did not answer, and will be informed later\n`;
+}

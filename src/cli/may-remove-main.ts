@@ -1,7 +1,7 @@
 /** The program that the Debian package runs before it is removed. It fails, with the way out, if that must not happen. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connectAgent } from '../client/client.ts';
-import { HoldfastError } from '../errors.ts';
+import { HoldfastError, messageOf } from '../errors.ts';
 import type { NodeStatus } from '../contract/agent.ts';
 import { paths } from '../system/paths.ts';
 import { errorLines, recordsOf } from './exit.ts';
@@ -16,7 +16,7 @@ async function status(): Promise<NodeStatus> {
     try {
       return await connectAgent({ socketPath: paths().agentSocket }).status();
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       if (performance.now() > end) throw new HoldfastError('HF-PACKAGE-002', { reason });
       await sleep(200);
     }

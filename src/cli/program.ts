@@ -1,6 +1,6 @@
 /** Builds the tree of commands and runs a command line. */
 import { Command } from 'commander';
-import { HoldfastError } from '../errors.ts';
+import { HoldfastError, messageOf } from '../errors.ts';
 import { version } from '../system/version.ts';
 import { alertCommands } from './commands/alert.ts';
 import { benchCommand } from './commands/bench.ts';
@@ -81,8 +81,7 @@ async function mountLab(program: Command, run: Run): Promise<void> {
     const { labCommands } = await import('../lab/cli.ts');
     labCommands(program, run);
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new HoldfastError('HF-CLI-009', { part: 'lab', reason }, null, cause);
+    throw new HoldfastError('HF-CLI-009', { part: 'lab', reason: messageOf(cause) }, null, cause);
   }
 }
 

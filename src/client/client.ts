@@ -4,7 +4,13 @@
  */
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { errorRegistry, HoldfastError, type ErrorCode, type ErrorRecord } from '../errors.ts';
+import {
+  errorRegistry,
+  HoldfastError,
+  type ErrorCode,
+  type ErrorRecord,
+  messageOf,
+} from '../errors.ts';
 import type {
   ConfigReview,
   DetectionStatus,
@@ -356,7 +362,7 @@ async function readAll(answer: IncomingMessage): Promise<Buffer> {
 
 function asHoldfastError(cause: unknown, target: AgentTarget): HoldfastError {
   if (cause instanceof HoldfastError) return cause;
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const reason = messageOf(cause);
   return new HoldfastError('HF-API-010', { where: targetName(target), reason }, null, cause);
 }
 

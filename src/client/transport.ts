@@ -51,7 +51,7 @@ export function answerTo(
   });
 }
 
-/** Reads the body of an answer. Returns null, and closes the connection, if it has more than `maxBytes`. */
+/** Reads the body of a message. Returns null, and closes the connection, if it has more than `maxBytes`. */
 export async function readBody(answer: Readable, maxBytes: number): Promise<Buffer | null> {
   const chunks: Buffer[] = [];
   let size = 0;

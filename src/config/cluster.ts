@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { HoldfastError } from '../errors.ts';
+import { HoldfastError, messageOf } from '../errors.ts';
 import { readAlerts, tidyAlerts } from './alerts.ts';
 import { alertsAttributes, alertsChildren } from './alerts-text.ts';
 import { arbiterAttributes, readArbiter } from './arbiter.ts';
@@ -78,8 +78,7 @@ export function readConfigText(path: string): string {
   try {
     bytes = readFileSync(path);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new HoldfastError('HF-CONFIG-001', { file: path, reason }, null, error);
+    throw new HoldfastError('HF-CONFIG-001', { file: path, reason: messageOf(error) }, null, error);
   }
   const text = decodeText(bytes);
   if (text !== null) return text;

@@ -6,6 +6,7 @@ import { actions, belowBin, childrenOf, type Fields } from './fields.ts';
 import type { ErrdConfig, FailoverConfig, ProcConfig } from './model.ts';
 import { posixRegex } from './posix.ts';
 import type { Element } from './xml.ts';
+import { messageOf } from '../errors.ts';
 
 /** The module states in which processes are expected. Any other class is user-defined. */
 const states = ['both', 'prim', 'pre', 'second', 'sec'] as const;
@@ -60,7 +61,7 @@ function regex(element: Element, attribute: string, fields: Fields): string | nu
   try {
     posixRegex(value);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     fields.problems.error('HF-CONFIG-079', fields.line(element, attribute), { value, reason });
   }
   return value;

@@ -322,6 +322,9 @@ export interface EventRecord {
   readonly data: Readonly<Record<string, unknown>>;
 }
 
+/** The arguments with which a part of the agent records an event. */
+export type NewEvent = [kind: EventRecord['kind'], text: string, data: EventRecord['data']];
+
 /** What is wrong with a userconfig.xml on one node. */
 export interface ConfigReview {
   readonly errors: readonly ErrorRecord[];

@@ -12,6 +12,7 @@ import { packageFolder } from '../module/package.ts';
 import { packageRoot } from '../system/version.ts';
 import type { AgentOptions, Host, HostProcess } from './host.ts';
 import type { Lab } from './lab.ts';
+import { within } from '../system/time-limit.ts';
 
 /** The timing of heartbeats, and the arbiter. What is not set has the defaults of the product. */
 export type ClusterTiming = Partial<
@@ -204,7 +205,8 @@ export class LabCluster {
   async story(): Promise<string> {
     const told = await Promise.all(
       this.hosts.map(async (host) => {
-        const said = await inTime(this.#told(host)).catch((error: unknown) => [String(error)]);
+        const told = this.#told(host).catch((error: unknown) => [String(error)]);
+        const said = await within(storyMs, told, () => [`Error: no answer within ${storyMs} ms`]);
         return [`-- ${host.name}`, ...said, host.agentSaid()].join('\n');
       }),
     );
@@ -226,19 +228,6 @@ export class LabCluster {
         [Math.round(bootMs), module ?? '', text, JSON.stringify(data)].join(' '),
       ),
     ];
-  }
-}
-
-/** Returns the result of a promise, or rejects if it takes longer than storyMs. */
-async function inTime<T>(promise: Promise<T>): Promise<T> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`no answer within ${storyMs} ms`)), storyMs);
-  });
-  try {
-    return await Promise.race([promise, late]);
-  } finally {
-    clearTimeout(timer);
   }
 }
 

@@ -1,10 +1,11 @@
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
-import { accessSync, readFileSync } from 'node:fs';
+import { accessSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { HoldfastError } from '../errors.ts';
 import { packageRoot } from '../system/version.ts';
+import { startTicks } from '../module/process.ts';
 
 /** Identifies a process by its pid and start time ("PID:START"), because the kernel reuses pids. */
 export type ProcessId = string;
@@ -98,22 +99,7 @@ export function inNet(
   return runTool(step, ['net', process, ...argv], input);
 }
 
-/**
- * Returns the start time of a process (field 22 of /proc/PID/stat), or null if it has ended or is a
- * zombie.
- */
-export function startTime(pid: number): string | null {
-  let stat: string;
-  try {
-    stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-  } catch {
-    return null;
-  }
-  // The command name (field 2) may contain spaces and brackets, so fields are counted from the last
-  // bracket.
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return fields[0] === 'Z' || fields[0] === 'X' ? null : (fields[19] ?? null);
-}
+export const startTime = startTicks;
 
 export function processId(pid: number): ProcessId | null {
   const start = startTime(pid);

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { decodeText } from '../config/text.ts';
 import { HoldfastError } from '../errors.ts';
 import type { Paths } from '../system/paths.ts';
-import { errnoOf, replaceFile, syncDirectory, writeSynced } from '../system/durable.ts';
+import { errnoOf, replaceFile, syncDirectory, writeSynced, ifMissing } from '../system/durable.ts';
 import { type FileChange, undoExchange } from './exchange.ts';
 import { checkModuleName, isModuleName, type ModuleDirs, moduleDirs } from './name.ts';
 import { deflatedEntry, readZip, writeZip, type ZipEntry } from './zip.ts';
@@ -167,7 +167,7 @@ export async function uninstallModule(paths: Paths, name: string): Promise<void>
 /** Returns the names of the installed modules, sorted. */
 export async function listModules(paths: Paths): Promise<readonly string[]> {
   const names: string[] = [];
-  for (const entry of await readdirOrNone(paths.modules)) {
+  for (const entry of await ifMissing(readdir(paths.modules), [])) {
     if (isModuleName(entry) && (await exists(moduleDirs(paths, entry).userconfig))) {
       names.push(entry);
     }
@@ -183,7 +183,7 @@ export async function listModules(paths: Paths): Promise<readonly string[]> {
 export async function recoverModules(paths: Paths): Promise<readonly string[]> {
   const done: string[] = [];
   const leftover = /^\.(.+)\.[0-9a-f]{12}\.(new|old|gone|undo)$/;
-  const entries = await readdirOrNone(paths.modules);
+  const entries = await ifMissing(readdir(paths.modules), []);
   for (const entry of entries) {
     const found = leftover.exec(entry);
     if (found === null) continue;
@@ -254,7 +254,7 @@ export async function remember(dirs: ModuleDirs, xml: string): Promise<void> {
 
 async function historyNumbers(dirs: ModuleDirs): Promise<number[]> {
   const numbers: number[] = [];
-  for (const entry of await readdirOrNone(dirs.history)) {
+  for (const entry of await ifMissing(readdir(dirs.history), [])) {
     const found = /^userconfig\.(\d{1,9})\.xml$/.exec(entry);
     if (found !== null) numbers.push(Number(found[1]));
   }
@@ -359,21 +359,6 @@ async function readFormer(dirs: ModuleDirs): Promise<{ exists: boolean; config: 
   return { exists: true, config };
 }
 
-async function readdirOrNone(path: string): Promise<string[]> {
-  try {
-    return await readdir(path);
-  } catch (error) {
-    if (errnoOf(error) === 'ENOENT') return [];
-    throw error;
-  }
-}
-
 async function exists(path: string): Promise<boolean> {
-  try {
-    await stat(path);
-    return true;
-  } catch (error) {
-    if (errnoOf(error) === 'ENOENT') return false;
-    throw error;
-  }
+  return (await ifMissing<unknown>(stat(path), null)) !== null;
 }

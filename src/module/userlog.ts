@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { mkdir, open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errnoOf } from '../system/durable.ts';
+import { errnoOf, ifMissing } from '../system/durable.ts';
 
 /**
  * Maximum number of files per module. They take up at most 32 MiB with the default userlogKib of
@@ -191,12 +191,7 @@ async function removeOldest(folder: string, keep: number): Promise<void> {
 
 /** Returns the names of the user logs, which sort by time. */
 async function userlogNames(folder: string): Promise<string[]> {
-  try {
-    return (await readdir(folder)).filter((name) => fileSyntax.test(name)).sort();
-  } catch (error) {
-    if (errnoOf(error) === 'ENOENT') return [];
-    throw error;
-  }
+  return (await ifMissing(readdir(folder), [])).filter((name) => fileSyntax.test(name)).sort();
 }
 
 function localDate(now: Date): string {

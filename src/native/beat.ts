@@ -6,7 +6,7 @@
 
 import assert from 'node:assert';
 import { Socket } from 'node:net';
-import { HoldfastError } from '../errors.ts';
+import { HoldfastError, messageOf } from '../errors.ts';
 import { agree, tooFarApart, type Versions } from '../system/protocol-versions.ts';
 import { encodeConfigure, encodeModules, encodeSignal } from './beat-commands.ts';
 import { decodeEvents, decodeStats, layout } from './beat-records.ts';
@@ -305,7 +305,7 @@ class BeatOverShm implements Beat {
     try {
       this.#client = new this.#addon.BeatClient(fds.socket, fds.shm);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       throw new HoldfastError('HF-NATIVE-001', { engine: 'beat', reason }, null, error);
     }
     const { serves, heartbeats } = this.#client.versions();

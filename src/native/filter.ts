@@ -1,5 +1,5 @@
 /** The typed interface to native/filter: the packet filter that decides which server answers a client. */
-import { HoldfastError } from '../errors.ts';
+import { HoldfastError, messageOf } from '../errors.ts';
 import { addressBytes, maxRules, packConfig, reasonNames, usedRules } from './filter-abi.ts';
 import { builtFile, loadAddon } from './load.ts';
 
@@ -252,10 +252,6 @@ export function filterObjectPath(): string {
   return builtFile('farm.bpf.o');
 }
 
-function because(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
-
 class FilterImpl implements Filter {
   readonly #native: NativeFilter;
   readonly #device: string;
@@ -283,7 +279,7 @@ class FilterImpl implements Filter {
     try {
       this.#native.commit(packed);
     } catch (error) {
-      const values = { device: this.#device, reason: because(error) };
+      const values = { device: this.#device, reason: messageOf(error) };
       throw new HoldfastError('HF-NATIVE-012', values, null, error);
     }
     this.#rules = usedRules(packed);
@@ -313,7 +309,7 @@ class FilterImpl implements Filter {
     try {
       return await this.#native.sockets(packed, which === 'halfOpen');
     } catch (error) {
-      throw new HoldfastError('HF-NATIVE-013', { reason: because(error) }, null, error);
+      throw new HoldfastError('HF-NATIVE-013', { reason: messageOf(error) }, null, error);
     }
   }
 
@@ -339,7 +335,7 @@ export function openFilter(options: OpenFilterOptions): Filter {
     });
     return new FilterImpl(native, options.device);
   } catch (error) {
-    const values = { device: options.device, reason: because(error) };
+    const values = { device: options.device, reason: messageOf(error) };
     throw new HoldfastError('HF-NATIVE-010', values, null, error);
   }
 }

@@ -138,27 +138,14 @@ interface NativeEvent {
   readonly addr: string;
 }
 
-interface NativeLink {
+/** The methods whose arguments or results are different in the addon. */
+type Converted = 'devices' | 'addresses' | 'ask' | 'connections' | 'routes' | 'changeRoute';
+
+interface NativeLink extends Omit<Link, Converted | 'onEvents' | 'notify'> {
   devices(): (LinkDevice & { readonly index: number })[];
   addresses(): { readonly index: number; readonly addr: string; readonly prefix: number }[];
-  addAddress(device: string, addr: string, prefix: number): void;
-  removeAddress(device: string, addr: string, prefix: number): void;
-  allowMac(device: string, mac: string): Allowed;
-  disallowMac(device: string, mac: string): void;
-  announce(device: string, addr: string, mac: string): void;
-  probe(device: string, addr: string, timeoutMs: number): Promise<string | null>;
-  ask(
-    device: string,
-    from: string,
-    target: string,
-    timeoutMs: number,
-    via: string | null,
-  ): Promise<string | null>;
-  resetConnections(addr: string): Promise<number>;
+  ask(...question: Required<Parameters<Link['ask']>>): Promise<string | null>;
   connections(reset: boolean, ...addrs: readonly string[]): Promise<LinkConnections>;
-  tickle(addr: string, list: Uint8Array): number;
-  switchDevice(device: string, on: boolean): boolean;
-  forgetUnresolved(device: string): void;
   routes(table: number): { readonly index: number; to: string; prefix: number; gateway: string }[];
   changeRoute(
     device: string,
@@ -168,9 +155,7 @@ interface NativeLink {
     gateway: string,
     change: number,
   ): boolean;
-  changeRule(addr: string, table: number, on: boolean): boolean;
   watch(listener: (events: readonly NativeEvent[]) => void): void;
-  close(): void;
 }
 
 interface LinkAddon {

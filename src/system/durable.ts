@@ -106,3 +106,11 @@ export function errnoOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   return (error as NodeJS.ErrnoException).code ?? error.message;
 }
+
+/** Resolves with `fallback` if the file or folder of a call does not exist. */
+export function ifMissing<T>(call: Promise<T>, fallback: NoInfer<T>): Promise<T> {
+  return call.catch((error: unknown) => {
+    if (errnoOf(error) === 'ENOENT') return fallback;
+    throw error;
+  });
+}

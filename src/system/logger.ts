@@ -1,7 +1,7 @@
 import { mkdir, open, rename, stat } from 'node:fs/promises';
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { errnoOf } from './durable.ts';
+import { ifMissing } from './durable.ts';
 import { Appender, type AppendTarget } from './appender.ts';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
@@ -169,7 +169,7 @@ class Sink {
     );
     if (size >= most) {
       for (let n = this.#options.files ?? files; n > 0; n--) {
-        await renameIfThere(n === 1 ? file : `${file}.${n - 1}`, `${file}.${n}`);
+        await ifMissing(rename(n === 1 ? file : `${file}.${n - 1}`, `${file}.${n}`), undefined);
       }
     }
     const handle = await open(file, size >= most || size === 0 ? 'w' : 'r+', 0o640);
@@ -194,14 +194,6 @@ class Sink {
 
   async close(): Promise<void> {
     await this.#appender?.close();
-  }
-}
-
-async function renameIfThere(from: string, to: string): Promise<void> {
-  try {
-    await rename(from, to);
-  } catch (error) {
-    if (errnoOf(error) !== 'ENOENT') throw error;
   }
 }
 

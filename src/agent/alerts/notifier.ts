@@ -14,7 +14,7 @@ import { failingAlert, fits } from '../../alerts/routes.ts';
 import type { AlertsConfig, ChannelConfig } from '../../config/alerts-model.ts';
 import { consoleOf } from '../../config/console.ts';
 import type { ClusterConfig } from '../../config/model.ts';
-import type { HoldfastError } from '../../errors.ts';
+import { type HoldfastError, stackOf } from '../../errors.ts';
 import type { Paths } from '../../system/paths.ts';
 import type { Alerts } from './active-alerts.ts';
 import type { Agent, PeerStatus } from '../../contract/agent.ts';
@@ -216,7 +216,7 @@ export class Notifier {
     try {
       if (!this.#isClosed) work();
     } catch (error) {
-      const bug = error instanceof Error ? (error.stack ?? error.message) : String(error);
+      const bug = stackOf(error);
       if (bug !== this.#lastBug) this.#ports.logger.error(`alerts cannot be sent: ${bug}`);
       this.#lastBug = bug;
     }

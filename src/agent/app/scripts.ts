@@ -9,7 +9,7 @@ import {
 } from '../../module/scripts.ts';
 import { readOutput } from '../../module/userlog.ts';
 import type { Paths } from '../../system/paths.ts';
-import type { EventRecord } from '../../contract/agent.ts';
+import type { NewEvent } from '../../contract/agent.ts';
 import type { HoldfastEvent } from '../../messages/events.ts';
 
 type Options = Parameters<typeof runScript>[0];
@@ -18,11 +18,7 @@ export type ScriptRun = Omit<Options, 'paths' | 'module' | 'timeoutMs' | 'log'>;
 export interface ScriptPorts {
   readonly paths: Paths;
   readonly node: string;
-  readonly record: (
-    kind: EventRecord['kind'],
-    text: string,
-    data: Readonly<Record<string, unknown>>,
-  ) => void;
+  readonly record: (...event: NewEvent) => void;
 }
 
 export type ScriptNews = ScriptOutcome & { readonly kind: 'scriptDone' };

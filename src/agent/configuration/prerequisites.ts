@@ -16,6 +16,7 @@ import type { Configured, Entry } from './active-config.ts';
 import type { Draft, Prepared, Prerequisite } from '../../contract/configuration.ts';
 import type { lookAtDirectories, Place } from './directories.ts';
 import type { NodeParts } from '../node-parts.ts';
+import { messageOf } from '../../errors.ts';
 
 export interface PrerequisitePorts extends Pick<NodeParts, 'paths' | 'name' | 'fabric'> {
   readonly modules: ReadonlyMap<string, Entry>;
@@ -62,7 +63,7 @@ async function lookAt(dirs: readonly string[], doIt: boolean): Promise<readonly 
   try {
     return await inSubprocess<typeof lookAtDirectories>('directories', { dirs, doIt }, diskMs);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     const text = `${dirs.join(', ')} cannot be examined: ${reason}.`;
     return [{ prerequisite: { state: 'missing', text, command: '' }, hasFiles: false }];
   }

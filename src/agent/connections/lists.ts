@@ -7,6 +7,7 @@ import { isIP } from 'node:net';
 import * as z from 'zod';
 import { connectionBytes, type Link } from '../../native/link.ts';
 import type { PeerChannel } from '../../contract/agent.ts';
+import { messageOf } from '../../errors.ts';
 
 /** The longest list for one address. With IPv6, it still fits into one frame of the peer channel. */
 export const connectionsMax = 32_768;
@@ -136,7 +137,7 @@ export class ConnectionLists {
       }
       return cpuMs;
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error);
+      const why = messageOf(error);
       for (const { served } of this.#served.values()) served.onFault(why);
       return 0;
     }

@@ -2,6 +2,8 @@
 import { virtualAddrsOf } from '../../config/conflicts.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import type { Link } from '../../native/link.ts';
+import { within } from '../../system/time-limit.ts';
+import { messageOf } from '../../errors.ts';
 
 export interface ResetPorts {
   readonly link: Pick<Link, 'connections'>;
@@ -25,7 +27,7 @@ export async function resetClients(
     if (count > 0) record(`${count} ${what} reset`, { count });
     return lists;
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     record(`the connections of clients were not reset: ${reason}`, {});
     return [];
   }
@@ -33,7 +35,5 @@ export async function resetClients(
 
 /** Waits for `work`, but no longer than `ms`. It may be queued behind calls that wait for a disk. */
 export async function atMost(ms: number, work: Promise<unknown>): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  await Promise.race([work, new Promise((resolve) => (timer = setTimeout(resolve, ms)))]);
-  clearTimeout(timer);
+  await within(ms, work, () => null);
 }

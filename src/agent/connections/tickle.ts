@@ -6,6 +6,7 @@ import type { ModuleConfig } from '../../config/model.ts';
 import { connectionBytes, type Link } from '../../native/link.ts';
 import type { ConnectionLists, Served } from './lists.ts';
 import { atMost, resetAddrsOf, resetClients, type ResetPorts } from './reset.ts';
+import { messageOf } from '../../errors.ts';
 
 /**
  * The pauses before the rounds of tickle ACKs. A client's answer is lost until it or its router has heard an
@@ -145,7 +146,7 @@ export class MirrorClients {
       }
       return `former clients of ${addr} were prompted to reconnect: ${count} of ${list.length / size}`;
     } catch (error) {
-      return error instanceof Error ? error.message : String(error);
+      return messageOf(error);
     }
   }
 

@@ -4,6 +4,7 @@
  * of this server.
  */
 import type { VipInterface } from '../../config/model.ts';
+import { messageOf } from '../../errors.ts';
 
 export interface AnnouncingPorts {
   /**
@@ -112,7 +113,7 @@ export class FarmAnnouncing {
       this.#ports.announce(place);
       return null;
     } catch (error) {
-      return error instanceof Error ? error.message : String(error);
+      return messageOf(error);
     }
   }
 

@@ -3,9 +3,9 @@ import { HoldfastError } from '../../errors.ts';
 import type {
   Agent,
   DrainedModule,
-  EventRecord,
   ModuleStatus,
   RemoteAgent,
+  NewEvent,
 } from '../../contract/agent.ts';
 import type { Farm } from './runner.ts';
 import type { Hosted } from '../hosted-module.ts';
@@ -16,12 +16,7 @@ export interface FarmOrderPorts {
   readonly nowMs: () => number;
   readonly remote: (node: string) => RemoteAgent;
   readonly hosted: (module: string) => Hosted;
-  readonly record: (
-    module: string,
-    kind: EventRecord['kind'],
-    text: string,
-    data: Readonly<Record<string, unknown>>,
-  ) => void;
+  readonly record: (module: string, ...event: NewEvent) => void;
 }
 
 /**

@@ -19,10 +19,10 @@ import { homesOf } from '../../core/farm/next-view.ts';
 import { silentTables } from '../../core/farm/filter-table.ts';
 import { snapshotOf, speakerOf } from '../../core/farm/member.ts';
 import { farmDeadline, farmInit, farmStep, type FarmState } from '../../core/farm/machine.ts';
-import { HoldfastError } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import { resetAddrsOf, resetClients, type ResetPorts } from '../connections/reset.ts';
 import type { DevicePart, FarmDevice, PartRule, PartVip } from '../network/device.ts';
-import type { DrainResult, EventRecord, FarmStatus } from '../../contract/agent.ts';
+import type { DrainResult, FarmStatus, NewEvent } from '../../contract/agent.ts';
 import { FarmAnnouncing } from './announcements.ts';
 import { type BalancingPorts, FarmBalancing } from './balancing.ts';
 import { FarmNews } from './view-events.ts';
@@ -41,11 +41,7 @@ export interface FarmPorts extends BalancingPorts, Pick<ResetPorts, 'link'> {
   /** Sets this module's part of the heartbeats and whether its lease is renewed. */
   readonly announce: (effect: Extract<FarmEffect, { kind: 'announce' }>) => void;
   readonly send: (to: number, message: Message) => void;
-  readonly record: (
-    kind: EventRecord['kind'],
-    text: string,
-    data: Readonly<Record<string, unknown>>,
-  ) => void;
+  readonly record: (...event: NewEvent) => void;
   readonly persist: (snapshot: Snapshot) => void;
   /** Called when tables or members may have changed. */
   readonly changed: () => void;
@@ -462,7 +458,7 @@ export class Farm {
       // Without a count, the node keeps holding its buckets, which is safe. It is counted again
       // later.
       this.#ports.record('alert', `connections of ${this.#config.name} could not be counted`, {
-        reason: error instanceof Error ? error.message : String(error),
+        reason: messageOf(error),
       });
     } finally {
       this.#scanning = false;

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { lastChangeOf, type RoleChange } from '../../core/history/role-change.ts';
 import { type Takeover, takeoversOf } from '../../core/history/takeover-timing.ts';
 import { inSubprocess } from '../../system/subprocess.ts';
-import { HoldfastError } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import { moduleDirs } from '../../module/name.ts';
 import { listRuns, readRun, type ScriptRun } from '../../module/runs.ts';
 import type { Paths } from '../../system/paths.ts';
@@ -145,8 +145,7 @@ export class NodeHistory {
 
   #refuse(module: string, cause: unknown): never {
     if (cause instanceof HoldfastError) throw cause;
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new HoldfastError('HF-MIRROR-025', { module, reason }, null, cause);
+    throw new HoldfastError('HF-MIRROR-025', { module, reason: messageOf(cause) }, null, cause);
   }
 
   #module(name: string): ModuleStatus {

@@ -1,7 +1,7 @@
 import { mkdir, open, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { errnoOf, syncDirectory } from '../../system/durable.ts';
+import { errnoOf, syncDirectory, ifMissing } from '../../system/durable.ts';
 import { Appender, type AppendTarget } from '../../system/appender.ts';
 import type { EventRecord } from '../../contract/agent.ts';
 import { withOrderer } from './order-context.ts';
@@ -280,13 +280,7 @@ export class Journal {
   }
 
   async #listSegments(): Promise<number[]> {
-    let names: string[];
-    try {
-      names = await readdir(this.#options.folder);
-    } catch (error) {
-      if (errnoOf(error) === 'ENOENT') return [];
-      throw error;
-    }
+    const names = await ifMissing(readdir(this.#options.folder), []);
     return names
       .map((name) => segmentSyntax.exec(name)?.[1])
       .filter((digits) => digits !== undefined)

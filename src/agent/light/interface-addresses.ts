@@ -6,6 +6,7 @@
 import { isIPv4 } from 'node:net';
 import { isNear, networkOf } from '../../config/reach.ts';
 import { type Link, type LinkRoute, mainTable } from '../../native/link.ts';
+import { messageOf } from '../../errors.ts';
 
 export interface PlacedAddress {
   readonly addr: string;
@@ -105,7 +106,7 @@ export class CardPlace {
       try {
         return this.#link.changeRoute(this.#table, { ...route, device: card }, change);
       } catch (error) {
-        this.#wrong = error instanceof Error ? error.message : String(error);
+        this.#wrong = messageOf(error);
         return false;
       }
     });

@@ -11,7 +11,7 @@ import {
   returnMs,
   stepCards,
 } from '../../core/network/interface-failover.ts';
-import { HoldfastError } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import type { Link } from '../../native/link.ts';
 import { CardPlace, type PlaceLink } from './interface-addresses.ts';
 import type { CardSettings } from './interface-sysctls.ts';
@@ -337,7 +337,7 @@ export class MovingAddresses {
     try {
       return work();
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       const text = `${this.#addrs.join(' and ')} of ${this.#ports.module}: ${reason}`;
       if (this.#isOn) this.#ports.alert(`${this.#id}.place`, true, 'critical', text);
       else this.#ports.record(text, {});

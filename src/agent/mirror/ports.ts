@@ -14,15 +14,16 @@ import type { Paths } from '../../system/paths.ts';
 import { execute } from '../../system/spawn.ts';
 import type {
   Alert,
-  EventRecord,
   ModuleStatus,
   RemoteAgent,
   ReplicaStatus,
+  NewEvent,
 } from '../../contract/agent.ts';
 import { whyNotListening } from '../network/late-addresses.ts';
 import { distantOf, isDistant, type Places, placesOf, serversOf } from './endpoints.ts';
 import { replicationPort } from '../configuration/module-numbers.ts';
 import type { EngineAccess, EngineAnswer, EngineValues } from './engine/process.ts';
+import { within } from '../../system/time-limit.ts';
 
 /** A peer that does not answer within this time counts as unreachable. */
 const askMs = 3000;
@@ -43,11 +44,7 @@ export interface MirrorPortsOptions {
   /** @see Configured.clusterOf */
   readonly clusterOf: (module: string) => ClusterConfig;
   readonly remote: (node: string) => Pick<RemoteAgent, 'module'>;
-  readonly record: (
-    kind: EventRecord['kind'],
-    text: string,
-    data: Readonly<Record<string, unknown>>,
-  ) => void;
+  readonly record: (...event: NewEvent) => void;
   readonly alert: (id: string, on: boolean, severity: Alert['severity'], message: string) => void;
   /** Returns whether nothing has been heard from a server for this long. */
   readonly isSilent?: (node: number, forMs: number) => boolean;
@@ -204,16 +201,10 @@ export class MirrorPorts {
   }
 
   async #ask(node: string, module: string): Promise<ModuleStatus | null> {
-    let timer: NodeJS.Timeout | null = null;
-    const late = new Promise<null>((resolve) => {
-      timer = setTimeout(() => resolve(null), askMs);
-    });
     try {
-      return await Promise.race([this.#options.remote(node).module(module), late]);
+      return await within(askMs, this.#options.remote(node).module(module), () => null);
     } catch {
       return null;
-    } finally {
-      if (timer !== null) clearTimeout(timer);
     }
   }
 

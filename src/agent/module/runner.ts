@@ -20,7 +20,7 @@ import {
   type ModuleVerb,
 } from '../../core/module/machine.ts';
 import { isLasting } from '../../core/recovery/backoff.ts';
-import { HoldfastError } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import { type AppEvent, Supervisor } from '../app/supervisor.ts';
 import { atMost } from '../connections/reset.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
@@ -343,7 +343,7 @@ export class HostedModule implements Hosted {
       this.#ports.alert(id, false, '');
       return farm;
     } catch (error) {
-      this.#ports.alert(id, true, error instanceof Error ? error.message : String(error));
+      this.#ports.alert(id, true, messageOf(error));
       // The heartbeats do not announce this farm while it waits.
       this.#snapshot = unsettled(this.#snapshot);
       clearTimeout(this.#joining);

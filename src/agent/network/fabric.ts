@@ -7,7 +7,7 @@ import { isIPv4 } from 'node:net';
 import { join } from 'node:path';
 import type { ClusterConfig, Lan, ModuleConfig, VipInterface } from '../../config/model.ts';
 import { isNear, nearest } from '../../config/reach.ts';
-import { HoldfastError } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import type { Beat, BeatConfig, BeatModule } from '../../native/beat.ts';
 import { nameKey } from '../../native/beat-commands.ts';
 import type { Filter, OpenFilterOptions } from '../../native/filter.ts';
@@ -255,8 +255,7 @@ export class Fabric {
       try {
         return { device: name, ...device.lookAfter(all) };
       } catch (error) {
-        const failed = error instanceof Error ? error.message : String(error);
-        return { device: name, mended: [], failed };
+        return { device: name, mended: [], failed: messageOf(error) };
       }
     });
     // The heartbeat thread may have looked for the lease map while it was not pinned.

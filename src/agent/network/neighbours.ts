@@ -7,6 +7,7 @@
 import type { FilterClaim } from '../../native/filter.ts';
 import type { Link } from '../../native/link.ts';
 import type { Alert } from '../../contract/agent.ts';
+import { messageOf } from '../../errors.ts';
 
 /** A virtual IP on a device. */
 export interface Neighbour {
@@ -142,7 +143,7 @@ export class NeighbourWatch {
 
   #enqueue(work: () => Promise<void>): Promise<void> {
     this.#work = this.#work.then(work).catch((error: unknown) => {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       this.#ports.record(`the neighbours of the virtual IP could not be asked: ${reason}`, {});
     });
     return this.#work;

@@ -8,9 +8,9 @@ import {
   repeatedMs,
   withAnswer,
 } from '../../core/peers/admission.ts';
-import { HoldfastError } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
-import type { EventRecord, PeerChannel } from '../../contract/agent.ts';
+import type { PeerChannel, NewEvent } from '../../contract/agent.ts';
 import type { Hosted } from '../hosted-module.ts';
 import { unordered } from '../history/order-context.ts';
 import type { PeerTable } from './peers.ts';
@@ -24,11 +24,7 @@ export interface AdmissionPorts {
   readonly modules: () => Iterable<readonly [string, Hosted]>;
   /** Starts a module as soon as nothing prevents it. */
   readonly start: (module: string) => void;
-  readonly record: (
-    kind: EventRecord['kind'],
-    text: string,
-    data: Readonly<Record<string, unknown>>,
-  ) => void;
+  readonly record: (...event: NewEvent) => void;
 }
 
 const returnMs = 2000;
@@ -98,7 +94,7 @@ export class Admission {
       await hosted.command('stop');
       this.#ports.start(name);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       this.#ports.record('alert', `${name} could not be stopped: ${reason}`, { module: name });
     }
   }

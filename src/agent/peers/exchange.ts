@@ -9,7 +9,7 @@ import type { Beat, BeatEvent } from '../../native/beat.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
 import type { Message as PairMessage } from '../../core/mirror/types.ts';
 import { parseFarmMessage } from '../../system/codec.ts';
-import type { EventRecord, PeerChannel } from '../../contract/agent.ts';
+import type { PeerChannel, NewEvent } from '../../contract/agent.ts';
 import { type Fabric, moduleKey } from '../network/fabric.ts';
 import { Farm } from '../farm/runner.ts';
 import type { AutomaticIntake } from '../hosted-module.ts';
@@ -54,12 +54,7 @@ export interface ExchangePorts {
   readonly modules: () => Iterable<readonly [string, Listener]>;
   readonly module: (module: string) => Listener | null;
   readonly numbers: () => ModuleNumbers;
-  readonly record: (
-    module: string | null,
-    kind: EventRecord['kind'],
-    text: string,
-    data: Readonly<Record<string, unknown>>,
-  ) => void;
+  readonly record: (module: string | null, ...event: NewEvent) => void;
 }
 
 /**

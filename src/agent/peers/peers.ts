@@ -2,7 +2,7 @@
  * What this node knows about the others: their reachability from the heartbeats, and what they report over the
  * peer channel. Modules, status and alerts all use this one source, so they agree.
  */
-import type { HoldfastError } from '../../errors.ts';
+import { type HoldfastError, messageOf } from '../../errors.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import type { BalancingRule } from '../../core/farm/balancing.ts';
 import type { BeatEvent, BeatStats, Reach } from '../../native/beat.ts';
@@ -307,7 +307,7 @@ export class PeerTable {
     try {
       this.#macFile.write(this.#macs);
     } catch (error) {
-      reason = error instanceof Error ? error.message : String(error);
+      reason = messageOf(error);
     }
     const message = `cannot save in /run what other servers reported about their devices: ${reason}`;
     this.#alerts.set('peers.runtime', reason !== '', 'critical', message);

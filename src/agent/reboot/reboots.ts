@@ -15,7 +15,7 @@ import {
   stepReboots,
   stepsLeft,
 } from '../../core/recovery/reboot.ts';
-import { HoldfastError } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import type { Paths } from '../../system/paths.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
 import type { Hosted } from '../hosted-module.ts';
@@ -260,7 +260,7 @@ export class Reboots {
     try {
       if (typeof power !== 'string') power.reboot(way);
     } catch (error) {
-      this.#ports.record(null, `${way}: ${error instanceof Error ? error.message : String(error)}`);
+      this.#ports.record(null, `${way}: ${messageOf(error)}`);
     }
   }
 

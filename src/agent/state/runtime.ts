@@ -12,6 +12,7 @@ import type { After, ModulePhase } from '../../core/module/machine.ts';
 import { decodeJson, encodeJson, snapshotSchema } from '../../system/codec.ts';
 import type { Alert } from '../../contract/agent.ts';
 import type { Orders } from '../farm/runner.ts';
+import { messageOf } from '../../errors.ts';
 
 /** Six bytes as hex in lower case. */
 export const macSchema = z.string().regex(/^([0-9a-f]{2}:){5}[0-9a-f]{2}$/);
@@ -168,7 +169,7 @@ export function keepForNext(
     write();
     alert(id, false, 'warning', '');
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     alert(id, true, 'warning', `state of module ${module} cannot be kept in /run: ${reason}`);
   }
 }

@@ -3,7 +3,7 @@
  * starts what ran before. The agents do all of it, so that a caller who disappears never leaves a server half done.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { HoldfastError } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import type { Agent, EventRecord, ModuleStatus, NodeStatus } from '../../contract/agent.ts';
 import { hasNotStarted } from '../hosted-module.ts';
 import { unordered } from '../history/order-context.ts';
@@ -53,8 +53,6 @@ const validMs = 30 * 60_000;
 const aloneValidMs = 2 * 60_000;
 /** These refusals end by themselves when the server takes part in the cluster. */
 const early: ReadonlySet<string> = new Set(['HF-AGENT-008', 'HF-AGENT-014', 'HF-AGENT-015']);
-
-const textOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
 export class PlannedRestart implements UpgradeCommands {
   readonly #ports: RestartPorts;
@@ -115,7 +113,7 @@ export class PlannedRestart implements UpgradeCommands {
       this.#by = by;
       this.#ports.record('restart for an upgrade');
       void unordered(() => this.#leave(before, drains, risks)).catch((error: unknown) =>
-        this.#comeBack(textOf(error)),
+        this.#comeBack(messageOf(error)),
       );
     } catch (error) {
       this.#step = null;
@@ -230,7 +228,7 @@ export class PlannedRestart implements UpgradeCommands {
         return '';
       } catch (error) {
         const isEarly = error instanceof HoldfastError && early.has(error.code);
-        if (!isEarly) return `${name} does not start: ${textOf(error)}`;
+        if (!isEarly) return `${name} does not start: ${messageOf(error)}`;
         await delay(5 * lookMs, null, { ref: false });
       }
     }

@@ -10,7 +10,7 @@ import type {
 import type { AgentClient, Call } from '../../client/client.ts';
 import { HoldfastError } from '../../errors.ts';
 import { readText } from '../files.ts';
-import { duration, plural, table, timestamp } from '../format.ts';
+import { duration, plural, table, timestamp, pendingText } from '../format.ts';
 import { act, type CommonOptions, printJson, type Run, withJson } from '../run.ts';
 import { type Role, roles } from '../../contract/role.ts';
 
@@ -117,12 +117,6 @@ function invitationText(
 }
 
 const minutes = (ms: number): string => duration(Math.ceil(ms / 60_000) * 60_000);
-
-function pendingText(pending: readonly string[]): string {
-  return pending.length === 0
-    ? ''
-    : `${pending.join(', ')} did not answer, and will be informed later\n`;
-}
 
 function peopleCommand(console: Command, run: Run): void {
   const command = withJson(

@@ -6,8 +6,8 @@ import type { Spread } from '../../contract/answers/users.ts';
 import type { IssuedReader, Reader } from '../../contract/answers/readers.ts';
 import type { AgentClient } from '../../client/client.ts';
 import { writeDurable } from '../../system/durable.ts';
-import { HoldfastError } from '../../errors.ts';
-import { table, timestamp } from '../format.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
+import { table, timestamp, pendingText } from '../format.ts';
 import { act, type CommonOptions, oneAgent, printJson, type Run, withNodes } from '../run.ts';
 
 interface AddOptions extends CommonOptions {
@@ -45,7 +45,7 @@ export function readerCommands(cluster: Command, run: Run): void {
     const own = `${path}/${encodeURIComponent(name)}`;
     const answer = await client.ask<Spread>({ method: 'DELETE', path: own, timeoutMs });
     if (options.json === true) printJson(run.io, answer);
-    else run.io.out(`the certificate of ${name} is withdrawn\n${pendingText(answer)}`);
+    else run.io.out(`the certificate of ${name} is withdrawn\n${pendingText(answer.pending)}`);
   });
 }
 
@@ -74,7 +74,7 @@ function addCommand(reader: Command, run: Run): void {
     run.io.out(
       `${name} may read the metrics and states of every server with these files:\n\n` +
         `  ca_file: ${files.caCert}\n  cert_file: ${files.cert}\n  key_file: ${files.key}\n\n` +
-        `only you can read the key; give it to the user that the program runs as\n${pendingText(issued)}`,
+        `only you can read the key; give it to the user that the program runs as\n${pendingText(issued.pending)}`,
     );
   });
 }
@@ -86,7 +86,7 @@ function prepare(folder: string, files: ReaderFiles): void {
   try {
     mkdirSync(folder, { recursive: true });
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = messageOf(cause);
     throw new HoldfastError('HF-CLUSTER-015', { file: folder, reason }, null, cause);
   }
 }
@@ -122,9 +122,4 @@ function listText(readers: readonly Reader[]): string {
     fingerprint.slice(0, 16),
   ]);
   return table(['NAME', 'ISSUED', 'FINGERPRINT'], rows, false);
-}
-
-function pendingText({ pending }: Spread): string {
-  if (pending.length === 0) return '';
-  return `${pending.join(', ')} did not answer, and will be informed later\n`;
 }

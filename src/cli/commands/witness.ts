@@ -5,7 +5,7 @@ import { hostname } from 'node:os';
 import { dirname } from 'node:path';
 import { type Command, Option } from 'commander';
 import { type KeptRecord, keptRecords } from '../../arbiter/witness-records.ts';
-import { HoldfastError } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import { builtFile } from '../../native/load.ts';
 import { provideWitnessUnit } from '../agent-unit.ts';
 import { table } from '../format.ts';
@@ -133,7 +133,7 @@ function listCommand(witness: Command, run: Run): void {
     try {
       kept = await keptRecords(state);
     } catch (cause) {
-      const reason = cause instanceof Error ? cause.message : String(cause);
+      const reason = messageOf(cause);
       throw new HoldfastError('HF-ARBITER-002', { folder: state, reason }, null, cause);
     }
     if (json === true) printJson(run.io, kept);

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import * as z from 'zod';
 import { parseClusterConfig } from '../../config/cluster.ts';
 import type { ClusterConfig } from '../../config/model.ts';
-import { HoldfastError } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import { readPackage } from '../../module/package.ts';
 import { deflatedEntry, readZip, writeZip, type ZipEntry } from '../../module/zip.ts';
 import { checkPair, type NodeKeys } from '../certificates/pki.ts';
@@ -66,7 +66,7 @@ export function openBackup(file: string, archive: Uint8Array): Backup {
     return checked(readZip(archive, backupLimits).filter(({ directory }) => !directory));
   } catch (cause) {
     const isForm = cause instanceof z.ZodError || cause instanceof SyntaxError;
-    const said = cause instanceof Error ? cause.message : String(cause);
+    const said = messageOf(cause);
     const isZip = !(cause instanceof HoldfastError && cause.code === 'HF-MODULE-010');
     const reason = isForm
       ? `${manifestName} is not valid`

@@ -22,7 +22,7 @@ import { isIP } from 'node:net';
 import { join } from 'node:path';
 import type { Pkcs10CertificateRequest, PublicKey } from '@peculiar/x509';
 import { witnessSubject } from '../../arbiter/witness.ts';
-import { HoldfastError } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import type { Paths } from '../../system/paths.ts';
 import { makePrivateFolder, writeDurable } from '../../system/durable.ts';
 
@@ -350,8 +350,7 @@ function readPrivate(file: string): string {
     }
     return readFileSync(file, 'utf8');
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new HoldfastError('HF-CLUSTER-014', { file, reason }, null, cause);
+    throw new HoldfastError('HF-CLUSTER-014', { file, reason: messageOf(cause) }, null, cause);
   }
 }
 
@@ -371,7 +370,7 @@ export function loadKeys(paths: Paths): NodeKeys {
   try {
     node = checkPair({ cert, key }, caCert);
   } catch (cause) {
-    throw bad(files.cert, cause instanceof Error ? cause.message : String(cause), cause);
+    throw bad(files.cert, messageOf(cause), cause);
   }
   return { node, caCert, cert, key, secret };
 }

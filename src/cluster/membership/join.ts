@@ -10,7 +10,7 @@ import { networkInterfaces } from 'node:os';
 import { connect, type DetailedPeerCertificate, type TLSSocket } from 'node:tls';
 import { parseClusterConfig, renderClusterXml } from '../../config/cluster.ts';
 import type { ClusterConfig } from '../../config/model.ts';
-import { HoldfastError } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import type { Paths } from '../../system/paths.ts';
 import { exchange } from '../../client/client.ts';
 import { joinLine } from './service.ts';
@@ -155,7 +155,7 @@ export async function clusterJoin(options: JoinOptions): Promise<JoinResult> {
       throw new Error('the certificate belongs to another server');
     keys = { node, caCert, cert, key, secret: Buffer.from(answer.secret, 'hex') };
   } catch (cause) {
-    throw bad(cause instanceof Error ? cause.message : String(cause), cause);
+    throw bad(messageOf(cause), cause);
   }
   const config = accepted(answer.clusterXml);
   const id = config.nodes.find((at) => at.name === node)?.id;

@@ -7,7 +7,7 @@
 import { parseClusterConfig, renderClusterXml } from '../../config/cluster.ts';
 import { renamed, withIdsOf } from '../../config/ids.ts';
 import type { ClusterConfig, Lan } from '../../config/model.ts';
-import { HoldfastError } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import type { Agent } from '../../contract/agent.ts';
 import { ClusterAge } from './config-age.ts';
 import type {
@@ -374,7 +374,7 @@ export class ClusterService {
       refuseLosses(agent.checkCluster(xml).map((loss) => ({ node: agent.node, ...loss })));
       await this.#set(xml, setMs);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       const values = { node: agent.node, other: peer.name, reason };
       this.#opponent = peer.id;
       onConflict?.(new HoldfastError('HF-CLUSTER-025', values));

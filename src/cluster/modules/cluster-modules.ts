@@ -1,7 +1,7 @@
 /** Installs, configures and checks modules on several servers at once, for people who have only a browser. */
 import { hasArbiter } from '../../config/index.ts';
 import { modeOf } from '../../config/form.ts';
-import { type ErrorRecord, HoldfastError } from '../../errors.ts';
+import { type ErrorRecord, HoldfastError, messageOf } from '../../errors.ts';
 import type { Draft, Prepared, Prerequisite, SharedFact } from '../../contract/configuration.ts';
 import type { Agent, ModuleStatus } from '../../contract/agent.ts';
 import { packageFolder } from '../../module/package.ts';
@@ -265,6 +265,6 @@ const lacksModule = (cause: unknown): boolean =>
 function recordsOf(cause: unknown): readonly ErrorRecord[] {
   if (cause instanceof ManyErrors) return cause.records;
   if (cause instanceof HoldfastError) return [cause.toRecord()];
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const reason = messageOf(cause);
   return [new HoldfastError('HF-API-005', { reason }).toRecord()];
 }

@@ -5,7 +5,7 @@
 import { isIPv6 } from 'node:net';
 import { connect, type PeerCertificate, type TLSSocket } from 'node:tls';
 import type { ClusterConfig } from '../../config/model.ts';
-import { HoldfastError } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import { orderer } from '../../agent/history/order-context.ts';
 import { type AgentClient, connectAgent } from '../../client/client.ts';
 import type { NodeKeys } from '../certificates/pki.ts';
@@ -119,7 +119,7 @@ export async function dialNode(
     try {
       return await dialOnce(host, port, node.name, keys);
     } catch (cause) {
-      reason = cause instanceof Error ? cause.message : String(cause);
+      reason = messageOf(cause);
     }
   }
   throw new HoldfastError('HF-PEER-001', { node: node.name, reason, port });

@@ -1,7 +1,7 @@
 /** The port on which other agents call. It completes their TLS handshakes and passes the connections on. */
 import { once } from 'node:events';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
-import { HoldfastError } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import { Accepted } from './accepted-connections.ts';
 import { handshakeMs, tlsIdentity } from './dial.ts';
 import type { NodeKeys } from '../certificates/pki.ts';
@@ -55,8 +55,7 @@ export class PeerPort {
         });
       }
     } catch (cause) {
-      const reason = cause instanceof Error ? cause.message : String(cause);
-      throw new HoldfastError('HF-PEER-002', { port, reason }, null, cause);
+      throw new HoldfastError('HF-PEER-002', { port, reason: messageOf(cause) }, null, cause);
     }
     this.#server.on('error', this.#listeners.onFailedHandshake);
   }

@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { inSubprocess } from '../../system/subprocess.ts';
 import { consoleOf } from '../../config/console.ts';
 import type { ClusterConfig } from '../../config/model.ts';
-import { HoldfastError } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import type { ConsoleCertificate } from '../../contract/answers/users.ts';
 import type { KeyPair } from '../certificates/pki.ts';
 import type { signCertificate } from './self-signed.ts';
@@ -85,7 +85,7 @@ export function operatorsCertificate(folder: string): KeyPair | null {
       return { cert, key };
     }
   } catch (cause) {
-    throw refuse(cause instanceof Error ? cause.message : String(cause), cause);
+    throw refuse(messageOf(cause), cause);
   }
   throw refuse('the certificate does not belong to the key');
 }
@@ -95,7 +95,7 @@ function readOr(file: string): string | null {
     return readFileSync(file, 'utf8');
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return null;
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = messageOf(cause);
     throw new HoldfastError('HF-PEOPLE-007', { folder: file, reason }, null, cause);
   }
 }

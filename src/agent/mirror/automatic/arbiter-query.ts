@@ -2,6 +2,7 @@
 import type { Register } from '../../../arbiter/register.ts';
 import type { ArbiterAnswer, MirrorEffect } from '../../../core/mirror/machine.ts';
 import { graceOf } from '../../../core/mirror/timing.ts';
+import { within } from '../../../system/time-limit.ts';
 
 export type Question = Extract<MirrorEffect, { kind: 'arbiterRead' | 'arbiterSwap' }>;
 
@@ -36,18 +37,10 @@ export async function askRegister(
   module: string,
   question: Question,
 ): Promise<ArbiterAnswer> {
-  let timer: NodeJS.Timeout | null = null;
-  const late = new Promise<ArbiterAnswer>((resolve) => {
-    const answer = { outcome: 'unknown', why: 'no answer within its time limit' } as const;
-    timer = setTimeout(() => resolve(answer), (register.limitMs ?? 0) + limitMs);
-  });
+  const late = { outcome: 'unknown', why: 'no answer within its time limit' } as const;
   const asked =
     question.kind === 'arbiterRead'
       ? register.read(module)
       : register.swap(module, question.from, question.to);
-  try {
-    return await Promise.race([asked, late]);
-  } finally {
-    if (timer !== null) clearTimeout(timer);
-  }
+  return within((register.limitMs ?? 0) + limitMs, asked, () => late);
 }

@@ -5,6 +5,8 @@
  * device is missing, because a device may appear later than the agent after a boot.
  */
 import type { MirrorState, MirrorVerb } from '../../../core/mirror/machine.ts';
+import { within } from '../../../system/time-limit.ts';
+import { messageOf } from '../../../errors.ts';
 
 /** Returns why the directories cannot be used, or null if no reason is known. */
 export type LookAtData = (force: boolean, probe: boolean) => Promise<string | null>;
@@ -50,7 +52,7 @@ export class AutomaticData {
     try {
       this.#prepare();
     } catch (error) {
-      return error instanceof Error ? error.message : String(error);
+      return messageOf(error);
     }
     // A full synchronisation accepts any directories, because it replaces their content.
     return verb === 'secondFullsync' ? null : this.#looked(verb === 'primforce');
@@ -86,15 +88,7 @@ export class AutomaticData {
     const look = this.#looks.get(force) ?? this.#look(force, probe);
     this.#looks.set(force, look);
     const done = look.finally(() => this.#looks.delete(force));
-    let timer: NodeJS.Timeout | null = null;
-    const late = new Promise<string>((resolve) => {
-      timer = setTimeout(() => resolve('its directories do not answer'), limitMs);
-    });
-    try {
-      return await Promise.race([done, late]);
-    } finally {
-      if (timer !== null) clearTimeout(timer);
-    }
+    return within(limitMs, done, () => 'its directories do not answer');
   }
 }
 

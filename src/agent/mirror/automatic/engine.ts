@@ -11,7 +11,7 @@ import type {
   Outcome,
   PeerCopy,
 } from '../../../core/mirror/machine.ts';
-import { HoldfastError } from '../../../errors.ts';
+import { HoldfastError, messageOf } from '../../../errors.ts';
 import { DirectoryGuard } from './read-only-guard.ts';
 import { MirrorEngine } from '../engine/engine.ts';
 import { hasFiles } from '../reserved-names.ts';
@@ -145,7 +145,7 @@ export class AutomaticEngine {
       () => this.#done(id, { ok: true, why: '' }),
       (error: unknown) => {
         const isRefusal = error instanceof HoldfastError && lasting.has(error.code);
-        const why = error instanceof Error ? error.message : String(error);
+        const why = messageOf(error);
         this.#done(id, { ok: false, why, isRefusal, isUnopened: !this.mirror.mayHaveServed });
       },
     );

@@ -4,7 +4,7 @@
  */
 import { isInstalled, switchesOf } from '../../../arbiter/fence-agent.ts';
 import type { ClusterConfig } from '../../../config/model.ts';
-import { HoldfastError } from '../../../errors.ts';
+import { HoldfastError, messageOf } from '../../../errors.ts';
 import type { Alerts } from '../../alerts/active-alerts.ts';
 
 const alertId = 'arbiter.fence';
@@ -34,6 +34,6 @@ function whyNot(folder: string, node: string, user: string): string | null {
     const missing = switchesOf(folder, node, user).find((one) => !isInstalled(one));
     return missing === undefined ? null : `the program ${missing.program} is not installed`;
   } catch (error) {
-    return error instanceof Error ? error.message : String(error);
+    return messageOf(error);
   }
 }

@@ -15,12 +15,7 @@ import { Kept } from '../../state/runtime.ts';
 /** How often the primary is asked. */
 const everyMs = 5000;
 
-interface Note {
-  readonly primary: string;
-  readonly isKnown: boolean;
-  readonly inRun: boolean;
-  readonly bytes: number;
-  readonly ms: number;
+interface Note extends Omit<BehindStatus, 'ageMs'> {
   /** Time on the clock of this boot. */
   readonly atMs: number;
 }

@@ -6,7 +6,7 @@ import { constants } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ModuleConfig } from '../../../config/model.ts';
-import { HoldfastError } from '../../../errors.ts';
+import { HoldfastError, messageOf } from '../../../errors.ts';
 import type { ReplicaStatus, VerifyStatus } from '../../../contract/agent.ts';
 import { DistantCopies } from './distant-copies.ts';
 import { apartError, errnoText, eventText, peerText, toldText } from './events.ts';
@@ -229,7 +229,7 @@ export class MirrorEngine {
     try {
       await checkPaths(rfs);
     } catch (error) {
-      return error instanceof Error ? error.message : String(error);
+      return messageOf(error);
     }
     const dirs = rfs.directories.map(({ dir }) => dir);
     const state = engineFolder(this.#ports.paths, config.name);
@@ -309,7 +309,7 @@ export class MirrorEngine {
       this.#comparing = this.#compare();
       await this.#comparing;
     } catch (error) {
-      verification.fail(error instanceof Error ? error.message : String(error));
+      verification.fail(messageOf(error));
       throw error;
     }
     const found = await verification.ended;

@@ -6,7 +6,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { HoldfastError } from '../../../errors.ts';
+import { HoldfastError, messageOf } from '../../../errors.ts';
 import {
   findHolders,
   guardDirectories,
@@ -21,6 +21,7 @@ import {
 } from '../../../native/replica.ts';
 import type { Paths } from '../../../system/paths.ts';
 import { agree, tooFarApart, type Versions } from '../../../system/protocol-versions.ts';
+import { within } from '../../../system/time-limit.ts';
 
 /** Keys and values of a line on the control socket, in order. A key may occur more than once. */
 export type EngineValues = readonly (readonly [string, string])[];
@@ -217,18 +218,15 @@ export class Replica {
     this.#ended = true;
     let reason: string | null = null;
     let isRefused = false;
-    let timer: NodeJS.Timeout | null = null;
-    const late = new Promise<never>((_resolve, reject) => {
-      const text = `it did not close within ${limitMs} ms and was killed`;
-      if (limitMs !== null) timer = setTimeout(() => reject(new Error(text)), limitMs);
-    });
+    const late = (): Promise<never> =>
+      Promise.reject(new Error(`it did not close within ${limitMs} ms and was killed`));
     try {
-      await Promise.race([this.#close(guard), late]);
+      const closed = this.#close(guard);
+      await (limitMs === null ? closed : within(limitMs, closed, late));
     } catch (error) {
-      reason = error instanceof Error ? error.message : String(error);
+      reason = messageOf(error);
       isRefused = error instanceof HoldfastError && error.code === 'HF-MIRROR-003';
     }
-    if (timer !== null) clearTimeout(timer);
     this.#letGo();
     // An engine that was already gone has been reported as such.
     if (reason === null || (limitMs === null && isRefused)) return reason;

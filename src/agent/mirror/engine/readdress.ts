@@ -5,6 +5,7 @@ import type { ClusterConfig, ModuleConfig } from '../../../config/model.ts';
 import type { Places } from '../endpoints.ts';
 import { hostPort, type MirrorPorts } from '../ports.ts';
 import type { EngineAnswer, EngineValues, Replica } from './process.ts';
+import { messageOf } from '../../../errors.ts';
 
 /** The version of the control socket that added `readdress` and `open from=`. */
 const sinceVersion = 3;
@@ -61,7 +62,7 @@ export class Readdresser {
       }
       this.#refusal = '';
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       if (reason !== this.#refusal)
         this.#ports.record('refusal', `replication: keeps its addresses for now: ${reason}`, {});
       this.#refusal = reason;

@@ -1,6 +1,6 @@
 /** Finds the quarantine of a mirror on this server, for the command and for the agent. */
 import { readFile } from 'node:fs/promises';
-import { HoldfastError } from '../../../errors.ts';
+import { HoldfastError, messageOf } from '../../../errors.ts';
 import { moduleDirs } from '../../../module/name.ts';
 import type { Paths } from '../../../system/paths.ts';
 import type { ModuleStatus } from '../../../contract/agent.ts';
@@ -45,8 +45,7 @@ async function configured(paths: Paths, module: string): Promise<readonly string
     const rfs = parsed?.config?.rfs;
     if (rfs) return rfs.directories.map(({ dir }) => dir);
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new HoldfastError('HF-MIRROR-025', { module, reason }, null, cause);
+    throw new HoldfastError('HF-MIRROR-025', { module, reason: messageOf(cause) }, null, cause);
   }
   throw new HoldfastError('HF-MIRROR-025', { module, reason: `${userconfig} has errors` });
 }

@@ -17,7 +17,7 @@ import {
 import { dirname, join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import * as z from 'zod';
-import { HoldfastError } from '../../../errors.ts';
+import { HoldfastError, messageOf } from '../../../errors.ts';
 import { errnoOf } from '../../../system/durable.ts';
 import { start } from '../../../system/spawn.ts';
 
@@ -113,7 +113,7 @@ export async function realDirectory(
   try {
     names = await readdir(open);
   } catch (error) {
-    throw failed(error instanceof Error ? error.message : String(error));
+    throw failed(messageOf(error));
   }
   // The status that named the descriptor may be that of an earlier role.
   const isRoot = (real: string) => isThere(Buffer.from(join(real, '.holdfast-copy')));

@@ -11,6 +11,7 @@ import { mirrorTiming } from '../../../core/mirror/machine.ts';
 import type { MirrorPortsOptions } from '../ports.ts';
 import type { MirrorPhase, MirrorRole } from '../state.ts';
 import type { MirrorAddress } from '../automatic/ports.ts';
+import { messageOf } from '../../../errors.ts';
 
 export interface DistantVipPorts {
   readonly isDistant: (config: ModuleConfig) => boolean;
@@ -143,7 +144,7 @@ export class DistantVip {
       this.#alert(null);
       return true;
     } catch (error) {
-      this.#alert(error instanceof Error ? error.message : String(error));
+      this.#alert(messageOf(error));
       return false;
     }
   }

@@ -13,6 +13,7 @@ import type { MirrorClients } from '../../connections/tickle.ts';
 import type { DevicePart, FarmDevice, PartRule, PartVip } from '../../network/device.ts';
 import type { Alert, AutomaticStatus } from '../../../contract/agent.ts';
 import { type Neighbour, NeighbourWatch } from '../../network/neighbours.ts';
+import { messageOf } from '../../../errors.ts';
 
 export interface MirrorVipPorts {
   readonly me: number;
@@ -244,7 +245,7 @@ export class MirrorVip {
           const count = await link.resetConnections(addr);
           if (count > 0) record(`${count} connections of ${addr} were reset`, { addr, count });
         } catch (error) {
-          record(`connections of ${addr} were not reset: ${reasonOf(error)}`, { addr });
+          record(`connections of ${addr} were not reset: ${messageOf(error)}`, { addr });
         }
       }
     }
@@ -262,7 +263,7 @@ export class MirrorVip {
       this.#ports.alert(id, false, 'critical', '');
       return true;
     } catch (error) {
-      const text = `the virtual IP of ${this.#config.name} cannot be ${what}: ${reasonOf(error)}`;
+      const text = `the virtual IP of ${this.#config.name} cannot be ${what}: ${messageOf(error)}`;
       this.#ports.alert(id, true, 'critical', text);
       this.#retry = setTimeout(() => void this.perform(order), retryMs).unref();
       return false;
@@ -338,7 +339,7 @@ export class MirrorVip {
       // by consent begins a moment after the address has opened, so the first refusal is not
       // reported.
       if (++this.#muted === 2) {
-        this.#ports.record(`the virtual IP is not announced: ${reasonOf(error)}`, {});
+        this.#ports.record(`the virtual IP is not announced: ${messageOf(error)}`, {});
       }
     }
   }
@@ -419,8 +420,4 @@ function ownedBy(node: number | null): FilterTable {
     holder: new Uint8Array(bucketCount).fill(nobody),
     view: 0,
   };
-}
-
-function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
