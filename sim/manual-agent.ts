@@ -28,6 +28,13 @@ const askMs = 3000;
 /** An engine that refuses connections for this long is gone. */
 const goneMs = 2000;
 const port = 5600;
+const settings = {
+  maxloop: 6,
+  loopIntervalMs: 3600_000,
+  hasHealth: false,
+  healthAction: 'noaction',
+  startMs: 0,
+} as const;
 
 export class ManualAgent {
   readonly #world: ManualWorld;
@@ -79,6 +86,11 @@ export class ManualAgent {
     if (!this.#isDead && this.orders.has(id)) this.#checks.accepted(this.#server, given);
   }
 
+  /** A monitor reports. It may do so at any time, because its result can be under way while the phase changes. */
+  onMonitor(event: Extract<ManualEvent, { kind: 'fault' | 'hold' | 'veto' }>): void {
+    if (this.state.busy !== 'former') this.#take(event);
+  }
+
   onStatus(): void {
     const connection = this.#connection;
     if (connection === null) return;
@@ -99,7 +111,20 @@ export class ManualAgent {
     const { connected, peerConnected, ready, alone } = this.#view;
     const [epoch, waits] = [this.#epoch, this.#waits];
     const [isDistant, failed] = [false, false];
-    return { nowMs, isDistant, port, epoch, connected, peerConnected, ready, alone, failed, waits };
+    return {
+      nowMs,
+      settings,
+      stalled: false,
+      isDistant,
+      port,
+      epoch,
+      connected,
+      peerConnected,
+      ready,
+      alone,
+      failed,
+      waits,
+    };
   }
 
   #take(event: ManualEvent): void {
@@ -131,6 +156,10 @@ export class ManualAgent {
         return;
       case 'log':
         return this.#world.note(server.id, effect.text);
+      case 'acted':
+        this.#world.note(server.id, effect.text);
+        return this.#checks.acts(server, effect.data, this.facts.ready);
+      case 'repair':
       case 'warn':
       case 'follow':
         return;

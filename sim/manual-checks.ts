@@ -3,6 +3,7 @@
  * operator has ordered and at what happens on the servers, not at the reasons of the machine.
  */
 import type { ManualOrder, ManualRole, ManualState, RunEffect } from '../src/core/manual/types.ts';
+import { manualStart } from '../src/core/manual/machine.ts';
 import { isResting } from '../src/core/manual/phase.ts';
 import { Violation } from './kit.ts';
 import type { ManualServer } from './manual-server.ts';
@@ -16,6 +17,8 @@ export type ManualPromise =
   | 'lost'
   | 'scripts'
   | 'stop'
+  | 'keepsRole'
+  | 'patience'
   | 'answer'
   | 'rest'
   | 'whole';
@@ -36,6 +39,11 @@ interface Truth {
   /** Since the engine was opened, synchronous writes have been answered at some time. */
   wasReady: boolean;
   isToStop: boolean;
+  /** A monitor has acted, and no operator has ordered a restart since. */
+  isRecovering: boolean;
+  /** The starts that have failed in a row without an order in between, and when the last one began. */
+  attempts: number;
+  attemptMs: number;
   stops: number;
 }
 
@@ -51,6 +59,7 @@ export class ManualChecks {
   given(server: ManualServer, order: ManualOrder): Given {
     if (order.verb === 'prim' && (order.alone || order.force)) this.wasForced = true;
     if (order.verb === 'second' && order.way !== 'plain') this.wasForced = true;
+    if (order.verb === 'restart' || order.verb === 'start') this.loseTrack(server);
     return { order, heard: null, stops: this.stops(server) };
   }
 
@@ -113,7 +122,22 @@ export class ManualChecks {
     if (server.engine.view.ready) this.#of(server).wasReady = true;
   }
 
-  scriptBegins(server: ManualServer, { script, next, action }: RunEffect): void {
+  acts(server: ManualServer, { by }: Record<string, unknown>, isReady: boolean): void {
+    const isExcused = server.application === 'prim' && !isReady && by !== 'start_prim';
+    must(!isExcused, 'patience', server, 'stops an application whose writes wait for the peer');
+    this.#of(server).isRecovering = true;
+  }
+
+  started(server: ManualServer): void {
+    this.#of(server).attempts = 0;
+  }
+
+  /** After an order, or the death of an agent, the next start need not belong to an automatic action. */
+  loseTrack(server: ManualServer): void {
+    Object.assign(this.#of(server), { isRecovering: false, attempts: 0 });
+  }
+
+  scriptBegins(server: ManualServer, { script, next, action }: RunEffect, nowMs: number): void {
     const { isToStop, wasReady, isBlind } = this.#of(server);
     must(server.script === null, 'scripts', server, `${script} runs beside another script`);
     if (script.startsWith('stop_') && isToStop) {
@@ -121,6 +145,10 @@ export class ManualChecks {
     }
     if (!script.startsWith('start_')) return;
     must(!isToStop, 'stop', server, `${script} runs after an order to stop`);
+    const truth = this.#of(server);
+    const hasPaused = truth.attempts++ < 2 || nowMs - truth.attemptMs >= 1000;
+    must(hasPaused, 'patience', server, `${script} is repeated without a pause`);
+    truth.attemptMs = nowMs;
     if (script !== 'start_prim') return;
     must(wasReady, 'scripts', server, 'start_prim runs before any write could be answered');
     const { peer } = server;
@@ -130,10 +158,14 @@ export class ManualChecks {
 
   closes(server: ManualServer): void {
     must(server.application === null, 'scripts', server, 'closes while the application runs');
+    const { isRecovering, isToStop } = this.#of(server);
+    const mayClose = !isRecovering || isToStop || server.engine.role === null;
+    must(mayClose, 'keepsRole', server, 'gives up its role because its application has failed');
   }
 
   stopped(server: ManualServer): void {
     this.#of(server).isToStop = false;
+    this.loseTrack(server);
     const isClean = server.application === null && server.engine.role === null;
     must(isClean, 'stop', server, 'is stopped, but its application or its engine runs');
   }
@@ -160,6 +192,10 @@ export class ManualChecks {
     const isIdle = agent !== null && isResting(agent.state) && agent.orders.size === 0;
     must(isIdle, 'rest', server, `stays in ${agent?.state.phase}, or leaves an order unanswered`);
     must(!this.#of(server).isToStop, 'stop', server, 'has forgotten an order to stop');
+    const { phase, role, recovery } = agent?.state ?? manualStart;
+    const isKept = recovery.hold !== null || recovery.ladder.setback?.kind === 'refusal';
+    const isDue = phase === 'waiting' && !isKept && (role === 'second' || engine.view.ready);
+    must(!isDue, 'rest', server, 'does not start its application again');
     const hasFiles = application === null || application === engine.role;
     must(hasFiles, 'rest', server, 'runs the application without its engine');
   }
@@ -167,7 +203,15 @@ export class ManualChecks {
   #of(server: ManualServer): Truth {
     let truth = this.#truths.get(server);
     if (truth === undefined) {
-      truth = { isBlind: false, wasReady: false, isToStop: false, stops: 0 };
+      truth = {
+        isBlind: false,
+        wasReady: false,
+        isToStop: false,
+        isRecovering: false,
+        attempts: 0,
+        attemptMs: 0,
+        stops: 0,
+      };
       this.#truths.set(server, truth);
     }
     return truth;

@@ -42,6 +42,7 @@ const plainProcedures: readonly Procedure[] = [
   here(stop),
   here({ verb: 'forcestop' }),
   here({ verb: 'restart' }),
+  here({ verb: 'start' }),
   here(stop, prim),
   here(stop, second),
   pairUp(),
@@ -121,6 +122,7 @@ class ManualRun {
       ? plainProcedures
       : [...plainProcedures, ...forcingProcedures];
     const faultShare = chance.between(0, 0.4);
+    const monitorShare = chance.pick([0, 0.5, 1]);
     for (let left = 5 + chance.below(35); left > 0; left--) {
       const server = chance.pick(checks.servers);
       if (chance.is(faultShare)) this.#strike(server);
@@ -130,6 +132,7 @@ class ManualRun {
       const pauseMs = chance.between(0, chance.pick([20, 300, 3000, 10_000]));
       for (const one of checks.servers)
         world.after(pauseMs * chance.unit(), () => this.#write(one));
+      if (chance.is(monitorShare)) world.after(pauseMs * chance.unit(), () => this.#monitor());
       world.run(pauseMs);
     }
   }
@@ -140,6 +143,8 @@ class ManualRun {
     this.#round++;
     world.calm();
     first.engine.reconnect();
+    this.#rest();
+    for (const { agent } of checks.servers) agent?.onMonitor({ kind: 'hold', why: null });
     this.#rest();
     let primary = checks.servers.find((server) => this.#becomesWhole(server, pairUp()));
     if (primary === undefined) {
@@ -184,6 +189,21 @@ class ManualRun {
     if (server.application !== 'prim') return;
     const id = ++this.#writes;
     server.engine.write(id, () => this.checks.acknowledges(server, id));
+  }
+
+  #monitor(): void {
+    const { chance } = this.world;
+    const { agent } = chance.pick(this.checks.servers);
+    const verb = chance.pick([
+      'restart',
+      'restart',
+      'stopstart',
+      'reboot',
+      'stop',
+      'wait',
+    ] as const);
+    if (verb === 'wait') agent?.onMonitor({ kind: 'hold', why: chance.is(0.3) ? 'ping' : null });
+    else agent?.onMonitor({ kind: 'fault', verb, by: 'tcp', canRepair: chance.is(0.2) });
   }
 
   #strike(server: ManualServer): void {

@@ -52,6 +52,7 @@ export class ManualServer {
     this.#world.note(this.id, 'the agent dies');
     this.agent = null;
     agent.end();
+    this.#checks.loseTrack(this);
     // The requests of the dead agent have reached the engine by then.
     this.#world.after(this.#world.chance.between(200, 3000), () => this.startAgent());
   }
@@ -84,7 +85,7 @@ export class ManualServer {
 
   runScript(effect: RunEffect, ended: Script['ended']): void {
     const world = this.#world;
-    this.#checks.scriptBegins(this, effect);
+    this.#checks.scriptBegins(this, effect, world.nowMs);
     if (effect.script === 'start_prim') this.application = 'prim';
     if (effect.script === 'start_second') this.application = 'second';
     const script = { effect, ended };
@@ -104,6 +105,7 @@ export class ManualServer {
     if (this.script !== script) return;
     this.script = null;
     if (script.effect.force) this.application = null;
+    if (script.effect.script.startsWith('start_') && why === null) this.#checks.started(this);
     script.ended(why);
   }
 }

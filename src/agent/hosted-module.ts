@@ -3,6 +3,7 @@ import type { Message } from '../core/mirror/types.ts';
 import { failureOf, type Setback } from '../core/recovery/backoff.ts';
 import { HoldfastError } from '../errors.ts';
 import type { ModuleStatus, ModuleVerb } from '../contract/agent.ts';
+import type { Supervisor } from './app/supervisor.ts';
 import type { Farm } from './farm/runner.ts';
 import type { PeerNews } from './mirror/automatic/peer-heartbeats.ts';
 
@@ -24,6 +25,9 @@ export interface Hosted {
   readonly farm: Farm | null;
   /** Null unless the module is an automatic mirror. */
   readonly pair: AutomaticIntake | null;
+  readonly supervisor: Pick<Supervisor, 'setResource'>;
+  /** True for a distant copy of a mirror, which runs no monitors. */
+  readonly isDistant?: boolean;
   readonly stopped: boolean;
   /** Finds what a previous agent left during this boot. If it returns true, `adopt` must follow. */
   findFormer(): Promise<boolean>;
@@ -38,11 +42,8 @@ export interface Hosted {
   stopNeeded(config: ModuleConfig): string | null;
   /** Applies another configuration. Throws HF-AGENT-006 if the module must be stopped for that. */
   setConfig(config: ModuleConfig): void;
-  /**
-   * While maintenance is on, checks and the health gate lead to no action. Missing for mirrors without an arbiter,
-   * which have no checks.
-   */
-  maintain?(on: boolean): void;
+  /** While maintenance is on, checks and the health gate lead to no action. */
+  maintain(on: boolean): void;
   why(): readonly string[];
   status(): ModuleStatus;
   /** Leaves the application and the kernel as they are, so that the next agent can take over. */

@@ -143,7 +143,7 @@ export class HostNode implements Agent {
       alerts: parts.alerts,
       host: async (config, record) => {
         const hosted = await this.#host(config, record);
-        if (record.value.maintenance !== null) hosted.maintain?.(true);
+        if (record.value.maintenance !== null) hosted.maintain(true);
         return hosted;
       },
       isOther: (hosted, config) => this.#isOther(hosted, config),
@@ -278,7 +278,6 @@ export class HostNode implements Agent {
 
   async setResource(module: string, ...word: CheckWord): Promise<ModuleStatus> {
     const hosted = this.#hosted(module);
-    if (!(hosted instanceof HostedModule)) return this.#mirrors.setResource(module, ...word);
     hosted.supervisor.setResource(...word);
     return hosted.status();
   }

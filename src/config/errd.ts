@@ -68,7 +68,7 @@ function regex(element: Element, attribute: string, fields: Fields): string | nu
 }
 
 /**
- * Reads `<failover>`. Earlier versions did not read the rules of farm and light modules, so that one of them may hold a
+ * Reads `<failover>`. Earlier versions read only the rules of automatic mirrors, so those of another module may hold a
  * mistake: such a module keeps its configuration and its other checks, with a warning.
  */
 export function readFailover(
@@ -77,7 +77,7 @@ export function readFailover(
   fields: Fields,
 ): FailoverConfig | null {
   if (element === undefined) return null;
-  const read = kind === 'manual' ? [] : readRules(element.text);
+  const read = readRules(element.text);
   if ('reason' in read) {
     const line = element.line + read.line - 1;
     const { reason } = read;

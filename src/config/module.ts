@@ -123,7 +123,8 @@ function readService(
     mode !== 'mirror' ? 'other' : byHand ? 'manual' : 'automatic',
     fields,
   );
-  checkReboots(element, failover, fields);
+  // A manual mirror never reboots its server, and earlier versions accepted any rule in it.
+  checkReboots(element, byHand ? null : failover, fields);
   const copies = [...servers, ...(rfs?.distant ?? []).map(({ node }) => node)];
   return {
     name: options.name,
@@ -174,12 +175,9 @@ function belongsElsewhere(service: Element, mode: Mode, byHand: boolean, fields:
 
 /** Warns about elements that are accepted but have no effect, so that nobody relies on them. */
 function notActedOn(service: Element, mode: Mode, byHand: boolean, fields: Fields) {
-  for (const name of ['vhost', ...(byHand ? ['errd', 'check', 'failover', 'vip'] : [])]) {
-    const element = childOf(service, name);
-    const isEmpty = name === 'check' && element?.children.length === 0;
-    if (element !== undefined && !isEmpty) {
-      fields.problems.warning('HF-CONFIG-067', element.line, { element: name });
-    }
+  const forArbiter = [childOf(childOf(service, 'check'), 'splitbrain'), childOf(service, 'vip')];
+  for (const element of [childOf(service, 'vhost'), ...(byHand ? forArbiter : [])]) {
+    if (element) fields.problems.warning('HF-CONFIG-067', element.line, { element: element.name });
   }
   const tcp = childOf(childOf(service, 'check'), 'tcp');
   if (mode !== 'farm' || tcp === undefined || gatesOf(service, mode).length > 0) return;

@@ -172,8 +172,7 @@ export const agentErrors = {
     http: 409,
   },
   'HF-AGENT-045': {
-    sentence:
-      '{module} has no checks whose actions could be switched off: it is a mirror without an arbiter',
+    sentence: '{module} has no checks whose actions could be switched off: it is a distant copy',
     hint: 'Nothing happens automatically there. Stop and start the application as needed.',
     http: 409,
   },

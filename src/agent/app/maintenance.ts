@@ -35,7 +35,7 @@ export class MaintenanceOrders {
   async order(name: string, entry: Entry, order: MaintenanceOrder | null): Promise<void> {
     const { hosted, record } = entry;
     if (hosted === null) throw new HoldfastError('HF-AGENT-004', { module: name });
-    if (hosted.maintain === undefined) throw new HoldfastError('HF-AGENT-045', { module: name });
+    if (hosted.isDistant === true) throw new HoldfastError('HF-AGENT-045', { module: name });
     if (order === null) {
       if (record.value.maintenance !== null) await this.#end(name, entry, 'an operator ended it');
       return;
@@ -110,7 +110,7 @@ export class MaintenanceOrders {
       `maintenance has ended, because ${why}: the checks act again`,
     );
     const stored = entry.record.change({ maintenance: null });
-    entry.hosted?.maintain?.(false);
+    entry.hosted?.maintain(false);
     await stored;
     // Until then, a new agent would continue the maintenance.
     if (entry.record.value.maintenance === null)

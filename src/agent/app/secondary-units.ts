@@ -26,7 +26,7 @@ export class MirrorUnits {
     this.#ports = ports;
   }
 
-  /** Raises an alert while the services do not fit this role; null ends that. `prim` is for mirrors without monitors. */
+  /** Raises an alert while the services do not fit this role; null ends that. `prim` is for distant copies. */
   watch(role: MirrorRole | null): void {
     if (role === this.#role || this.#isAbandoned) return;
     this.#tell([]);
@@ -77,7 +77,7 @@ export class MirrorUnits {
     const [id, text] =
       this.#role === 'second'
         ? ['running', 'runs on the secondary, where it may answer with outdated data']
-        : ['ended', 'does not run, and a mirror without an arbiter restarts nothing'];
+        : ['ended', 'does not run, and a distant copy restarts nothing'];
     const severity = this.#role === 'second' ? 'warning' : 'critical';
     this.#ports.alert(
       `module.${name}.${id}`,

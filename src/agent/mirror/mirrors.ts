@@ -40,7 +40,7 @@ export class Mirrors {
   }
 
   async host(config: ModuleConfig, module: RecordFile): Promise<ManualMirror | AutomaticMirror> {
-    const { paths, alert, record, cluster, me } = this.#options;
+    const { paths, alert, record, cluster, me, checks } = this.#options;
     const { name } = config;
     const epochs = await MirrorRecord.open(moduleDirs(paths, name).state, (error) =>
       alert(`module.${name}.epoch`, error !== null, 'critical', error?.line() ?? ''),
@@ -55,7 +55,11 @@ export class Mirrors {
     const shared = this.#automatic;
     if (isAutomatic(config, cluster(), me)) return shared.host(config, ports, epochs, module);
     const vip = shared.distantVip(name, ports);
-    return new ManualMirror(config, epochs, ports, vip, shared.clients(ports));
+    const untried = {
+      read: () => module.value.untriedManual,
+      write: (untriedManual: readonly string[]) => void module.change({ untriedManual }),
+    };
+    return new ManualMirror(config, epochs, ports, { checks, untried }, vip, shared.clients(ports));
   }
 
   /**
@@ -134,17 +138,6 @@ export class Mirrors {
     const mirror = this.#automaticOne(module, verb);
     this.#options.record(module, 'command', verb, { event: 'order', order: verb, on });
     await mirror.failover(on);
-    return mirror.status();
-  }
-
-  async setResource(
-    module: string,
-    resource: string,
-    state: 'up' | 'down',
-    reason: string,
-  ): Promise<ModuleStatus> {
-    const mirror = this.#automaticOne(module, 'set');
-    mirror.supervisor.setResource(resource, state, reason);
     return mirror.status();
   }
 

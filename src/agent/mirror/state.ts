@@ -8,7 +8,7 @@ import {
   type ManualSaved,
 } from '../../core/manual/types.ts';
 import { HoldfastError } from '../../errors.ts';
-import { Kept } from '../state/runtime.ts';
+import { Kept, ladderSchema } from '../state/runtime.ts';
 import { DurableFile, type StoreKind } from '../../system/store.ts';
 
 export type MirrorPhase = ManualPhase;
@@ -24,6 +24,15 @@ const runtimeSchema: z.ZodType<MirrorRuntime> = z.object({
   phase: z.enum(manualPhases),
   role: z.enum(['prim', 'second']),
   goal: z.enum(['up', 'stop', 'force', 'restart']),
+  recovery: z
+    .object({
+      ladder: ladderSchema,
+      loops: z.array(z.number()),
+      isActive: z.boolean(),
+      hold: z.string().nullable(),
+      gate: z.enum(['untried', 'up', 'busy', 'down']),
+    })
+    .optional(),
   leaseSlot: z.int().min(0).optional(),
 });
 

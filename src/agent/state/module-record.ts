@@ -23,10 +23,12 @@ export interface ModuleRecord {
   readonly maintenance: Maintenance | null;
   /**
    * Monitors that have not succeeded since they were configured, so that no action follows from them. Null means all of
-   * them: a version accepted the configuration in which the monitors of farm and light modules had no effect. For a
-   * mirror, null means none, because its monitors have always led to actions.
+   * them: a version accepted the configuration in which the monitors of farm and light modules had no effect. For an
+   * automatic mirror, null means none, because its monitors have always led to actions.
    */
   readonly untried: readonly string[] | null;
+  /** The same for a manual mirror, whose monitors took effect in a later version. */
+  readonly untriedManual: readonly string[] | null;
 }
 
 const maintenanceSchema: z.ZodType<Maintenance> = z.object({
@@ -50,6 +52,7 @@ export const recordKind: StoreKind<ModuleRecord> = {
         // Damage to it must not cost the rest of the record. Older versions do not write it.
         maintenance: maintenanceSchema.nullable().default(null).catch(null),
         untried: z.array(z.string()).nullable().default(null),
+        untriedManual: z.array(z.string()).nullable().default(null),
       })
       .parse(content),
 };
@@ -61,6 +64,7 @@ const nothing: ModuleRecord = {
   number: 0,
   maintenance: null,
   untried: [],
+  untriedManual: [],
 };
 
 /** Returns the lowest number from 1 that is free. */

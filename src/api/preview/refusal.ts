@@ -52,9 +52,11 @@ function farmRefusal({ module: { name, mode, farm } }: Situation): HoldfastError
 function manualRefusal(verb: PreviewVerb, situation: Situation): HoldfastError | null {
   const { module, others } = situation;
   const { name, state, readiness, replica } = module;
+  const isPaused = state !== 'STOP' && readiness === 'NotReady' && module.loopCount > 0;
+  if (verb === 'start' && (isPaused || module.failure !== undefined)) return null;
   if (forAutomatic.includes(verb))
     return new HoldfastError('HF-MIRROR-005', { module: name, verb });
-  if (verb === 'checker on' || verb === 'checker off') {
+  if (verb.startsWith('checker') && replica?.behind) {
     return new HoldfastError('HF-AGENT-045', { module: name });
   }
   const isServing = state === 'PRIM' || state === 'ALONE';

@@ -270,7 +270,10 @@ function onMaintenance(state: ChecksState, on: boolean, nowMs: number): Step {
   if (on === state.maintenance) return [state, []];
   if (!on) {
     const checks = state.checks.map((one) => ({ ...one, state: 'init' as const, reason: '' }));
-    return judge({ ...state, checks, since: new Map(), maintenance: false }, nowMs);
+    return judge(
+      { ...state, checks, since: new Map(), fired: new Set(), maintenance: false },
+      nowMs,
+    );
   }
   const effects: ChecksEffect[] = state.asking.size === 0 ? [] : [{ kind: 'cancelScripts' }];
   const fired = new Set([...state.fired].filter((rule) => !state.asking.has(rule)));

@@ -15,8 +15,9 @@
  * 2. The directories are unmounted only after the forced run of the stop script.
  * 3. An epoch is durable before the engine learns of it.
  * 4. A phase is saved before its work begins, and that work can be repeated by the next agent.
+ * 5. Monitors never change the role. Their restarts lead from `forcing` to `waiting`, where the pause is spent.
  *
- * phase.ts has the phases, orders.ts the orders, and rules.ts the guards.
+ * phase.ts has the phases, orders.ts the orders, recovery.ts the automatic actions, and rules.ts the guards.
  */
 import { onAbandon, onAnswers, onDone, onFailed, onOrder, review } from './orders.ts';
 import {
@@ -30,7 +31,9 @@ import {
   onOpened,
   onRan,
   onSettled,
+  save,
 } from './phase.ts';
+import { amend, noRecovery, onFault, onHealth, supervise } from './recovery.ts';
 import { type ManualRules, manualRules } from './rules.ts';
 import type {
   Busy,
@@ -47,6 +50,9 @@ export const manualStart: ManualState = {
   goal: 'stop',
   action: 'start',
   way: { order: null, heard: { primary: null, epoch: 0 } },
+  recovery: noRecovery,
+  veto: null,
+  answerByMs: null,
   busy: null,
   mayHaveEngine: false,
   isAbandoned: false,
@@ -80,6 +86,10 @@ export function manualStep(
   }
   handle(work, event);
   if (!work.state.isAbandoned) {
+    if (work.state.busy !== 'former') {
+      supervise(work);
+      if (work.state.recovery !== state.recovery && work.state.phase !== 'stopped') save(work);
+    }
     advance(work);
     review(work);
   }
@@ -107,7 +117,16 @@ function handle(work: ManualWork, event: ManualEvent): void {
     case 'attached':
       return onAttached(work, event.isThere);
     case 'ran':
-      return onRan(work, event.why);
+      return onRan(work, event.why, event.isRefusal);
+    case 'fault':
+      return onFault(work, event);
+    case 'health':
+      return onHealth(work, event);
+    case 'hold':
+      return amend(work, { hold: event.why });
+    case 'veto':
+      work.state.veto = event.why;
+      return;
     case 'opened':
       return onOpened(work, event.why);
     case 'closed':
@@ -124,9 +143,14 @@ function handle(work: ManualWork, event: ManualEvent): void {
 }
 
 /** Returns the time after which the machine needs a `tick`, or null if it needs none. */
-export function manualDeadline({ pending }: ManualState, nowMs: number): number | null {
+export function manualDeadline(
+  { pending, answerByMs, recovery }: ManualState,
+  nowMs: number,
+): number | null {
   const rising = pending.find((one) => one.stage === 'rising');
-  return rising !== undefined && rising.byMs >= nowMs ? rising.byMs : null;
+  const times = [rising?.byMs, answerByMs, recovery.ladder.setback?.untilMs];
+  const coming = times.filter((at): at is number => typeof at === 'number' && at >= nowMs);
+  return coming.length === 0 ? null : Math.min(...coming);
 }
 
 /** Returns whether `open` should keep waiting for an address that is still missing. */

@@ -1,5 +1,7 @@
 /** The operator's orders to a manual mirror: which are refused, and when each is answered. */
+import { noLadder } from '../recovery/ladder.ts';
 import { blame, highestEpoch, isResting, isToStop, setGoal, start } from './phase.ts';
+import { amend, obstacleOf } from './recovery.ts';
 import { shownText } from './status.ts';
 import type {
   ManualOrder,
@@ -21,6 +23,13 @@ export function onOrder(work: ManualWork, id: number, order: ManualOrder): void 
   const { state } = work;
   const { verb } = order;
   if (state.isAbandoned) return answer(work, id, impossible(work, verb));
+  const { isActive, ladder } = state.recovery;
+  if (verb === 'start' ? isActive || ladder.setback !== null : verb === 'restart' && isActive) {
+    // The operator has removed the cause, so the next attempt need not wait.
+    amend(work, { ladder: noLadder, loops: [] });
+    state.why = [];
+    return wait(work, id, { stage: 'restarting' });
+  }
   switch (order.verb) {
     case 'start':
     case 'stopstart':
@@ -68,7 +77,8 @@ function onSecond(work: ManualWork, id: number, order: SecondOrder): void {
 /** Returns whether the module has this role or is taking it, and is meant to keep it. */
 function hasRole({ state, rules }: ManualWork, role: ManualRole): boolean {
   const isEnding = state.phase === 'unmounting' || state.phase === 'poststop';
-  return state.role === role && state.goal === 'up' && !(isEnding && rules.failedStartHasNoRole);
+  const stays = state.goal === 'up' || state.recovery.isActive;
+  return state.role === role && stays && !(isEnding && rules.failedStartHasNoRole);
 }
 
 /** Handles `prim` for a module that is running. */
@@ -191,6 +201,7 @@ export function review(work: ManualWork): void {
 function reviewOne(work: ManualWork, pending: Pending): void {
   const { state, facts, rules } = work;
   const { id } = pending;
+  const obstacle = state.phase === 'waiting' ? obstacleOf(state, facts.nowMs) : null;
   switch (pending.stage) {
     case 'asking':
     case 'telling':
@@ -206,11 +217,14 @@ function reviewOne(work: ManualWork, pending: Pending): void {
       return;
     case 'alone':
       if (state.phase === 'stopped' && rules.failedStartIsReported) notStarted(work, id, 'prim');
-      else if (isResting(state) && state.phase !== 'waiting') answer(work, id, null);
+      else if (isResting(state) && (state.phase !== 'waiting' || obstacle !== null))
+        answer(work, id, null);
       return;
     case 'restarting':
       if (state.phase === 'stopped' && rules.failedRestartIsReported)
         notStarted(work, id, state.role);
+      else if (obstacle !== null)
+        answer(work, id, { reason: 'notStarted', role: state.role, why: obstacle });
       else if (isResting(state) && state.goal !== 'restart') answer(work, id, null);
       return;
     case 'stopping':

@@ -1,4 +1,5 @@
 /** The phases of a manual mirror: what each one does, and which one follows it. */
+import { amend, noRecovery, obstacleOf, recover } from './recovery.ts';
 import { manualShown, ownState, shownText } from './status.ts';
 import type {
   Busy,
@@ -53,7 +54,8 @@ export function highestEpoch({ facts, rules }: ManualWork, heard: number): numbe
 
 export function follow({ state, facts, effects }: ManualWork): void {
   const { phase, action } = state;
-  const isUp = state.goal === 'restart' || phase === 'starting' || phase === 'serving';
+  const isRestarting = state.goal === 'restart' || state.recovery.isActive;
+  const isUp = isRestarting || phase === 'starting' || phase === 'serving';
   const primary = state.way.order === 'force' ? 'forced' : 'primary';
   const role = state.role === 'prim' && isUp ? primary : 'none';
   effects.push({ kind: 'follow', shown: manualShown(state, facts), action, role });
@@ -76,6 +78,7 @@ export function setGoal(work: ManualWork, goal: Exclude<ManualGoal, 'up'>): void
   // A normal stop does not replace a forced one.
   if (state.goal !== 'force' || goal !== 'stop') state.goal = goal;
   state.action = actions[goal];
+  state.recovery = { ...noRecovery, hold: state.recovery.hold };
   if (state.phase !== 'stopped' && work.rules.goalIsSaved) save(work);
 }
 
@@ -92,6 +95,7 @@ export function onFound(work: ManualWork, saved: ManualSaved | null): void {
   state.phase = saved.phase;
   state.role = saved.role;
   state.goal = saved.goal;
+  state.recovery = saved.recovery ?? noRecovery;
   if (work.rules.actionFollowsGoal) state.action = actions[saved.goal];
   state.mayHaveEngine = saved.phase === 'opening';
   state.busy = 'former';
@@ -132,21 +136,24 @@ export function onClosed(work: ManualWork, why: string | null): void {
   enter(work, 'poststop');
 }
 
-export function onRan(work: ManualWork, why: string | null): void {
+export function onRan(work: ManualWork, why: string | null, isRefusal = false): void {
   const { state } = work;
   if (why !== null) blame(work, why);
   switch (state.phase) {
     case 'prestart':
       return enter(work, why === null && state.goal === 'up' ? 'opening' : 'poststop');
     case 'starting':
-      if (why !== null && state.goal === 'up') setGoal(work, 'stop');
+      if (why === null) amend(work, { isActive: false });
+      else if (state.recovery.isActive && work.rules.failedRecoveryKeepsRole) {
+        recover(work, 'restart', `start_${state.role}`, { why, isRefusal });
+      } else if (state.goal === 'up') setGoal(work, 'stop');
       return enter(work, state.goal === 'up' ? 'serving' : firstOfStop(state));
     case 'stopping':
       return enter(work, work.rules.stopBeforeClose ? 'forcing' : 'unmounting');
     case 'forcing':
       if (state.goal !== 'restart') return enter(work, 'unmounting');
       state.goal = 'up';
-      return enter(work, 'starting');
+      return enter(work, state.recovery.isActive ? 'waiting' : 'starting');
     case 'poststop':
       state.goal = 'stop';
       return enter(work, 'stopped');
@@ -179,8 +186,9 @@ function carryOut(work: ManualWork): void {
       return begin(work, { kind: 'open', role, way: { ...way, heard } });
     }
     case 'waiting':
-      if (isToStop(state)) enter(work, 'unmounting');
-      else if (facts.ready || !rules.startNeedsPeer) enter(work, 'starting');
+      if (isToStop(state)) return enter(work, 'unmounting');
+      if (obstacleOf(state, rules.restartsBackOff ? facts.nowMs : Infinity) !== null) return;
+      if (role === 'second' || facts.ready || !rules.startNeedsPeer) enter(work, 'starting');
       return;
     case 'starting':
       return isToStop(state) ? enter(work, firstOfStop(state)) : run(work, `start_${role}`);
@@ -211,8 +219,11 @@ function enter(work: ManualWork, phase: ManualPhase, cause?: string): void {
   if (addressPhases.includes(phase)) begin(work, { kind: 'address', phase, role: state.role });
 }
 
-function save({ state: { phase, role, goal }, effects }: ManualWork): void {
-  effects.push({ kind: 'save', saved: phase === 'stopped' ? null : { phase, role, goal } });
+export function save({ state: { phase, role, goal, recovery }, effects }: ManualWork): void {
+  effects.push({
+    kind: 'save',
+    saved: phase === 'stopped' ? null : { phase, role, goal, recovery },
+  });
 }
 
 function run(work: ManualWork, script: ManualScript): void {

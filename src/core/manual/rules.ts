@@ -44,6 +44,16 @@ export const manualRules = {
   failedStartIsReported: true,
   /** `restart` fails if the application does not start again. */
   failedRestartIsReported: true,
+  /** No failure that a monitor finds ends the role of a server. */
+  failureKeepsRole: true,
+  /** Nor does a start script that fails in an automatic restart. */
+  failedRecoveryKeepsRole: true,
+  /** The action of a monitor does not replace an order to stop. */
+  monitorYieldsToStop: true,
+  /** An application is not stopped for failing while its writes wait for the secondary. */
+  waitingWritesExcuse: true,
+  /** An application that keeps failing is started at growing intervals. */
+  restartsBackOff: true,
 };
 
 export type ManualRules = Readonly<typeof manualRules>;

@@ -1,5 +1,13 @@
 /** Names and explains the state of a manual mirror, for people and scripts. */
-import type { ManualFacts, ManualSaved, ManualShown, ManualStateName } from './types.ts';
+import type { CheckedModule } from '../checks/machine.ts';
+import { isSilent, noRecovery, obstacleOf } from './recovery.ts';
+import type {
+  ManualFacts,
+  ManualSaved,
+  ManualShown,
+  ManualState,
+  ManualStateName,
+} from './types.ts';
 
 /** Returns the state in which the application runs in this role. */
 export function ownState({ role }: ManualSaved, { alone }: ManualFacts): ManualStateName {
@@ -8,6 +16,7 @@ export function ownState({ role }: ManualSaved, { alone }: ManualFacts): ManualS
 
 export function manualShown(state: ManualSaved, facts: ManualFacts): ManualShown {
   const own = ownState(state, facts);
+  const { recovery = noRecovery } = state;
   switch (state.phase) {
     case 'stopped':
       return { state: 'STOP', readiness: 'NotReady' };
@@ -16,9 +25,11 @@ export function manualShown(state: ManualSaved, facts: ManualFacts): ManualShown
       return { state: 'WAIT', readiness: 'Transient' };
     case 'poststop':
       return { state: 'STOP', readiness: 'Transient' };
+    case 'waiting':
+      return { state: own, readiness: recovery.isActive ? 'NotReady' : 'Transient' };
     case 'serving':
       if (facts.failed) return { state: own, readiness: 'NotReady' };
-      return { state: own, readiness: facts.ready ? 'Ready' : 'Transient' };
+      return { state: own, readiness: facts.ready && !isSilent(recovery) ? 'Ready' : 'Transient' };
     default:
       return { state: own, readiness: 'Transient' };
   }
@@ -39,16 +50,20 @@ export interface ManualNames {
 
 /** Returns the sentence that says what the module waits for, if there is anything. */
 export function manualWaitsFor(
-  { phase, role }: ManualSaved,
+  state: ManualState,
   facts: ManualFacts,
   { module, peer, peerReason }: ManualNames,
 ): readonly string[] {
+  const { phase, role, recovery } = state;
   const reason = peerReason === '' ? '' : ` (${peerReason})`;
   if (phase === 'waiting') {
+    const obstacle = obstacleOf(state, facts.nowMs);
+    if (obstacle !== null) return [obstacle];
     const orders = `\`holdfast second -m ${module}\` there, or \`holdfast prim -m ${module} --alone\` here`;
     return [`waiting for ${peer}${reason}: run ${orders}`];
   }
-  if (phase !== 'serving' || facts.ready) return [];
+  if (phase !== 'serving') return [];
+  if (facts.ready) return isSilent(recovery) ? ['waiting for the application to answer'] : [];
   if (facts.failed) {
     return ['this copy has failed: its journal or its directory could not be written'];
   }
@@ -56,4 +71,19 @@ export function manualWaitsFor(
   if (facts.peerConnected) return [`this copy is being brought up to date by ${peer}`];
   const what = role === 'prim' ? 'synchronous writes are waiting' : 'this copy may be outdated';
   return [`${peer} is not connected${reason}: ${what}`];
+}
+
+/** Returns what the monitors need to know. */
+export function checkedManual(state: ManualState, facts: ManualFacts): CheckedModule {
+  const { phase, role, goal, recovery, veto } = state;
+  return {
+    shown: manualShown(state, facts).state,
+    started: phase !== 'stopped' && phase !== 'poststop',
+    role: phase === 'serving' ? role : null,
+    alone: facts.alone,
+    leaving: goal !== 'up',
+    hold: recovery.hold,
+    veto,
+    swapObstacle: 'only an operator changes the roles of a manual mirror',
+  };
 }

@@ -1,4 +1,7 @@
 /** The state, events and effects of a manual mirror. `machine.ts` describes the machine. */
+import type { ChecksOrder } from '../checks/machine.ts';
+import type { ModuleEvent, ModuleSettings } from '../module/types.ts';
+import type { Tries } from '../recovery/ladder.ts';
 import type { ManualRules } from './rules.ts';
 
 export const manualPhases = [
@@ -33,11 +36,22 @@ export interface ManualShown {
   readonly readiness: 'NotReady' | 'Transient' | 'Ready';
 }
 
+export interface Recovery extends Tries {
+  /** A monitor has had the application stopped, and it has not been started successfully since. */
+  readonly isActive: boolean;
+  /** Why a monitor does not allow the primary's application to run; null if it may run. */
+  readonly hold: string | null;
+  /** The last result of the health gate. Until it has succeeded once, it may be misconfigured, and has no effect. */
+  readonly gate: 'untried' | 'up' | 'busy' | 'down';
+}
+
 /** What the next agent needs in order to continue during the same boot. */
 export interface ManualSaved {
   readonly phase: ManualPhase;
   readonly role: ManualRole;
   readonly goal: ManualGoal;
+  /** Agents of earlier versions do not write it. */
+  readonly recovery?: Recovery | undefined;
 }
 
 /** How to open the copy: the operator's order, and what the other servers reported before. */
@@ -88,6 +102,11 @@ export type Pending = Stage & { readonly id: number };
 export type Busy = 'former' | 'settle' | 'attach' | 'address' | 'run' | 'open' | 'close';
 
 export interface ManualState extends ManualSaved {
+  readonly recovery: Recovery;
+  /** Why a monitor does not allow the primary's application to start; null if it may start. */
+  readonly veto: string | null;
+  /** When a silent application must have answered. */
+  readonly answerByMs: number | null;
   readonly action: ManualAction;
   /** It is not saved, so the next agent does not order this again. */
   readonly way: ManualWay;
@@ -103,6 +122,7 @@ export interface ManualState extends ManualSaved {
 /** What the host knows at the moment of an event. */
 export interface ManualFacts {
   readonly nowMs: number;
+  readonly settings: Omit<ModuleSettings, 'mayReboot' | 'closeTimeoutMs'>;
   /** Whether the copy on this server is a distant copy. */
   readonly isDistant: boolean;
   /** The TCP port for replication. */
@@ -114,6 +134,8 @@ export interface ManualFacts {
   readonly peerConnected: boolean;
   /** Whether a primary's synchronous writes are answered, or a secondary is in sync. */
   readonly ready: boolean;
+  /** Whether a primary's peer has stopped answering, although it still counts as connected. */
+  readonly stalled: boolean;
   /** Whether the primary acknowledges writes without its peer. */
   readonly alone: boolean;
   /** Whether the secondary could not write. */
@@ -145,7 +167,20 @@ export type ManualEvent =
   | { readonly kind: 'settled' | 'addressed' }
   | { readonly kind: 'attached'; readonly isThere: boolean }
   /** `why` is null if the effect has succeeded. */
-  | { readonly kind: 'ran' | 'opened' | 'closed'; readonly why: string | null }
+  | {
+      readonly kind: 'ran' | 'opened' | 'closed';
+      readonly why: string | null;
+      readonly isRefusal?: boolean;
+    }
+  /** A monitor asks for an action. */
+  | {
+      readonly kind: 'fault';
+      readonly verb: ChecksOrder;
+      readonly by: string;
+      readonly canRepair: boolean;
+    }
+  | { readonly kind: 'hold' | 'veto'; readonly why: string | null }
+  | Omit<Extract<ModuleEvent, { kind: 'health' }>, 'nowMs'>
   /** Servers that are stopped, or did not answer in time, are left out. */
   | { readonly kind: 'answers'; readonly id: number; readonly others: readonly ManualOther[] }
   /** The effect `store` or `alone` of an order has succeeded. */
@@ -186,6 +221,10 @@ export interface RunEffect {
 export type ManualEffect =
   /** Keeps the state for the next agent; null removes it. */
   | { readonly kind: 'save'; readonly saved: ManualSaved | null }
+  /** Runs the repair script of a monitor. */
+  | { readonly kind: 'repair'; readonly by: string }
+  /** Records an automatic action. */
+  | { readonly kind: 'acted'; readonly text: string; readonly data: Record<string, unknown> }
   | { readonly kind: 'log'; readonly text: string; readonly data: Record<string, unknown> }
   /** Records a problem that does not prevent the order. */
   | { readonly kind: 'warn'; readonly refusal: ManualRefusal }

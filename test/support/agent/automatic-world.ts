@@ -12,8 +12,6 @@ import type {
   MirrorEffect,
   StatusMessage,
 } from '../../../src/core/mirror/machine.ts';
-import { systemTimers } from '../../../src/checkers/poll.ts';
-import { ProcessTable } from '../../../src/checkers/processes.ts';
 import type { ModuleConfig } from '../../../src/config/model.ts';
 import { HoldfastError } from '../../../src/errors.ts';
 import { AutomaticMirror } from '../../../src/agent/mirror/automatic/runner.ts';
@@ -21,7 +19,7 @@ import type { MirrorAddress } from '../../../src/agent/mirror/automatic/ports.ts
 import { AutomaticRecord } from '../../../src/agent/mirror/automatic/state.ts';
 import { MirrorRecord } from '../../../src/agent/mirror/state.ts';
 import { moduleDirs } from '../../../src/module/name.ts';
-import { world, type World } from './mirror-world.ts';
+import { checkPorts, world, type World } from './mirror-world.ts';
 
 /** A register that answers at once, from a single record. */
 export class MemoryRegister implements Register {
@@ -131,16 +129,7 @@ export function automaticWorld(t: TestContext): AutomaticWorld {
           clearVip: () => {},
           watch: () => ({ stop: () => {} }),
           peer: () => ({ reach: 'silent', boot: '0', hung: false, heardMs: -1 }),
-          checks: {
-            paths: own.paths,
-            timers: systemTimers,
-            links: { devices: () => [], addresses: () => [], subscribe: () => () => undefined },
-            pinger: { ping: async () => made.noAnswer },
-            processes: new ProcessTable(systemTimers),
-            clusterCa: '',
-            alert: () => undefined,
-            reboot: () => undefined,
-          },
+          checks: checkPorts(own.paths, () => made.noAnswer),
           untried: {
             read: () => made.untried,
             write: (untried) => void (made.untried = untried),

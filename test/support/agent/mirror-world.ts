@@ -3,6 +3,9 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import type { CheckPorts } from '../../../src/agent/app/checks.ts';
+import { systemTimers } from '../../../src/checkers/poll.ts';
+import { ProcessTable } from '../../../src/checkers/processes.ts';
 import { parseClusterConfig, parseModuleConfig } from '../../../src/config/index.ts';
 import type { ClusterConfig, ModuleConfig } from '../../../src/config/model.ts';
 import { HoldfastError } from '../../../src/errors.ts';
@@ -132,6 +135,8 @@ export interface World {
   isEarly: boolean;
   /** The ids of the servers that are not heard. */
   readonly silent: Set<number>;
+  /** The untried monitors that the record of the module names. */
+  untried: readonly string[] | null;
   ports(): MirrorPorts;
   agent(): Promise<ManualMirror>;
   /** Writes a script, which also records each of its calls. */
@@ -148,8 +153,22 @@ export interface Part {
 
 const first: Part = { cluster: twoServers, node: 'db1', distant: '' };
 
-/** `rfs` contains attributes for `<rfs>`. */
-export function world(t: TestContext, rfs = '', part: Part = first): World {
+/** `noAnswer` returns why a ping fails, or null. */
+export function checkPorts(paths: Paths, noAnswer: () => string | null): CheckPorts {
+  return {
+    paths,
+    timers: systemTimers,
+    links: { devices: () => [], addresses: () => [], subscribe: () => () => undefined },
+    pinger: { ping: async () => noAnswer() },
+    processes: new ProcessTable(systemTimers),
+    clusterCa: '',
+    alert: () => undefined,
+    reboot: () => undefined,
+  };
+}
+
+/** `rfs` contains attributes for `<rfs>`, and `more` further elements of `<service>`. */
+export function world(t: TestContext, rfs = '', part: Part = first, more = ''): World {
   const { cluster, node, distant } = part;
   const paths = temporaryPaths(t);
   const dirs = moduleDirs(paths, 'db');
@@ -160,7 +179,7 @@ export function world(t: TestContext, rfs = '', part: Part = first): World {
  <rfs ${rfs}><replicated dir="${data}">
   <notreplicated path="tmp"/><notreplicated regexpath="=.*"/><notreplicated regexpath="!a|b"/>
   <tocheck path="here"/></replicated>${distant}</rfs>
- <user nicestoptimeout="20s" forcestoptimeout="20s"/></service></safe>`;
+ <user nicestoptimeout="20s" forcestoptimeout="20s"/>${more}</service></safe>`;
   writeFileSync(join(data, 'here'), '');
   const parsed = parseModuleConfig(xml, { name: 'db', cluster });
   assert.deepEqual(lines(parsed.errors), []);
@@ -187,6 +206,7 @@ export function world(t: TestContext, rfs = '', part: Part = first): World {
     there: null,
     others: new Map(),
     laterMs: 0,
+    untried: [],
     isEarly: false,
     silent: new Set(),
     script,
@@ -223,7 +243,10 @@ export function world(t: TestContext, rfs = '', part: Part = first): World {
     agent: async () => {
       const ports = made.ports();
       const record = await MirrorRecord.open(dirs.state, () => undefined);
-      const mirror = new ManualMirror(moduleConfig, record, ports);
+      const mirror = new ManualMirror(moduleConfig, record, ports, {
+        checks: checkPorts(paths, () => 'no answer'),
+        untried: { read: () => made.untried, write: (names) => void (made.untried = names) },
+      });
       t.after(() => mirror.abandon());
       return mirror;
     },

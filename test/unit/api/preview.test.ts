@@ -312,7 +312,6 @@ const refusals: readonly (readonly [
   ['stopped', off, [], 'prim force', 'HF-MIRROR-123'],
   ['stopped', off, [], 'swap', 'HF-AGENT-005'],
   ['manual', manual('PRIM', 'Ready', replica('prim')), [], 'swap', 'HF-MIRROR-005'],
-  ['manual', manual('PRIM', 'Ready', replica('prim')), [], 'checker off', 'HF-AGENT-045'],
   ['manual', manual('PRIM', 'Ready', replica('prim')), [], 'second', 'HF-MIRROR-006'],
   ['manual, waiting', manual('WAIT', 'NotReady', replica('prim')), [], 'prim', 'HF-MIRROR-008'],
   [

@@ -42,6 +42,11 @@ const planted: Record<Exclude<keyof ManualSimRules, 'distantNeedsForce'>, Manual
   failedStartHasNoRole: 'answer',
   failedStartIsReported: 'answer',
   failedRestartIsReported: 'answer',
+  failureKeepsRole: 'keepsRole',
+  failedRecoveryKeepsRole: 'keepsRole',
+  monitorYieldsToStop: 'stop',
+  waitingWritesExcuse: 'patience',
+  restartsBackOff: 'patience',
   goneEndsService: 'rest',
 };
 

@@ -27,6 +27,9 @@ import { readSuperblock, type Superblock } from './superblock.ts';
 import { type EngineAnswer, type EngineValues, Replica } from './process.ts';
 import { Verification } from './verification.ts';
 
+/** Writes that wait for this long without any confirmation are stuck. The status is read every second. */
+const stuckMs = 900;
+
 /** The connection of a secondary is cut for this long before its role ends. */
 const cutMs = 1000;
 /** After one of these errors, the copy tries again by itself. */
@@ -64,6 +67,8 @@ export class MirrorEngine {
   #apart: HoldfastError | null = null;
   /** What is still missing to open the copy. */
   #early: HoldfastError | null = null;
+  /** The last change that the peer has confirmed, and since when writes have waited for the next one. */
+  #progress = { durable: '', sinceMs: 0, isStuck: false };
   #peerReason = '';
 
   constructor(
@@ -144,6 +149,13 @@ export class MirrorEngine {
   /** True if a primary's synchronous writes are answered, or a secondary is in sync. */
   get ready(): boolean {
     return (this.peerConnected && !this.failed && !this.behind) || this.alone;
+  }
+
+  /** True if a primary's peer has stopped answering. The engine gives the connection up only after `sendtimeout`. */
+  get stalled(): boolean {
+    if (this.#role !== 'prim' || this.alone) return false;
+    const node = Number(this.values['peer_node']);
+    return this.#progress.isStuck || (node > 0 && this.#ports.isSilent(this.#config(), node));
   }
 
   /** The engine's latest status under its own names; empty while it does not answer. */
@@ -455,6 +467,11 @@ export class MirrorEngine {
     // This is only a record. The engine stores the epoch itself, and acts on that.
     if (epoch > this.#record.epoch) this.#record.raise(epoch).catch(() => undefined);
     if (this.#role === 'second') this.lag.look();
+    const durable = Number(this.values['waiters']) > 0 ? (this.values['durable'] ?? '') : '';
+    const nowMs = this.#ports.nowMs();
+    const sinceMs =
+      durable !== '' && durable === this.#progress.durable ? this.#progress.sinceMs : nowMs;
+    this.#progress = { durable, sinceMs, isStuck: nowMs - sinceMs >= stuckMs };
     if (this.#replica !== null) void this.#readdresser.follow(this.#replica);
     this.#hooks.changed();
   }

@@ -3,7 +3,8 @@
  * file turns what happens into its events, and performs its effects.
  */
 import type { ModuleConfig } from '../../../config/model.ts';
-import { manualShown, manualWaitsFor } from '../../../core/manual/status.ts';
+import { isExcused } from '../../../core/manual/recovery.ts';
+import { checkedManual, manualShown, manualWaitsFor } from '../../../core/manual/status.ts';
 import type {
   ManualEffect,
   ManualEvent,
@@ -11,7 +12,6 @@ import type {
   ManualOrder,
   ManualRefusal,
   ManualSaved,
-  RunEffect,
 } from '../../../core/manual/types.ts';
 import {
   manualDeadline,
@@ -20,18 +20,18 @@ import {
   mayVerify,
   mayWaitToOpen,
 } from '../../../core/manual/machine.ts';
+import { countingLoops } from '../../../core/recovery/loops.ts';
 import { HoldfastError } from '../../../errors.ts';
-import { scriptTimeoutMs, settleScript } from '../../../module/scripts.ts';
 import type { MirrorClients } from '../../connections/tickle.ts';
 import type { DistantVip } from '../vip/distant.ts';
 import type { ModuleStatus, ModuleVerb, SecondWay, VerifyStatus } from '../../../contract/agent.ts';
 import { Followers } from '../hooks/hooks.ts';
-import { checkStopped, type Hosted } from '../../hosted-module.ts';
+import { checkStopped, type Hosted, triesStatus } from '../../hosted-module.ts';
 import { MirrorEngine } from '../engine/engine.ts';
 import { isDistant } from '../endpoints.ts';
 import { engineFigures, fixedOf, type MirrorPorts } from '../ports.ts';
 import { type MirrorRecord, MirrorRuntimeFile } from '../state.ts';
-import { executeScript } from '../../app/scripts.ts';
+import { type AppEvent, type MonitorPorts, Supervisor } from '../../app/supervisor.ts';
 import { keepForNext } from '../../state/runtime.ts';
 import { MirrorUnits } from '../../app/secondary-units.ts';
 
@@ -39,6 +39,7 @@ export class ManualMirror implements Hosted {
   readonly name: string;
   readonly farm = null;
   readonly pair = null;
+  readonly supervisor: Supervisor;
   readonly #ports: MirrorPorts;
   readonly #runtime: MirrorRuntimeFile;
   readonly #engine: MirrorEngine;
@@ -55,13 +56,15 @@ export class ManualMirror implements Hosted {
   #state = manualStart;
   #stepping = false;
   #lastId = 0;
-  #script: AbortController | null = null;
+  #maintenance = false;
+  #isWatched = false;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(
     config: ModuleConfig,
     record: MirrorRecord,
     ports: MirrorPorts,
+    monitors: MonitorPorts,
     vip: DistantVip | null = null,
     clients: MirrorClients | null = null,
   ) {
@@ -71,11 +74,13 @@ export class ManualMirror implements Hosted {
     this.#vip = vip;
     this.#clients = clients;
     this.#epochs = record;
+    const tell = (event: AppEvent): void => this.#take(eventOf(event));
+    this.supervisor = new Supervisor(() => this.#monitored(), ports, monitors, tell);
     this.#followers = new Followers(() => this.#config, ports);
     this.#units = new MirrorUnits(() => this.#config, ports);
     this.#engine = new MirrorEngine(() => this.#config, record, ports, {
       changed: () => {
-        this.#engine.checkAlerts(this.#state.phase === 'serving');
+        this.#engine.checkAlerts(this.#state.phase === 'serving' || this.#state.recovery.isActive);
         this.#take({ kind: 'changed' });
       },
       gone: () => this.#take({ kind: 'gone' }),
@@ -86,6 +91,10 @@ export class ManualMirror implements Hosted {
 
   get config(): ModuleConfig {
     return this.#config;
+  }
+
+  get isDistant(): boolean {
+    return this.#ports.isDistant(this.#config);
   }
 
   get stopped(): boolean {
@@ -139,26 +148,35 @@ export class ManualMirror implements Hosted {
   setConfig(config: ModuleConfig): void {
     checkStopped(this, config);
     this.#config = config;
+    this.supervisor.reconfigure();
     if (!this.stopped) this.#take({ kind: 'changed' });
+  }
+
+  maintain(on: boolean): void {
+    this.#maintenance = on;
+    this.#supervise();
   }
 
   why(): readonly string[] {
     const { obstacles, peer, peerReason } = this.#engine;
     const names = { module: this.name, peer, peerReason };
-    return [...obstacles, ...manualWaitsFor(this.#state, this.#facts(), names), ...this.#state.why];
+    const waits = manualWaitsFor(this.#state, this.#facts(), names);
+    return [...obstacles, ...waits, ...this.#state.why, ...this.supervisor.why()];
   }
 
   status(): ModuleStatus {
-    const { mode, maxloop } = this.#config.service;
+    const { service } = this.#config;
+    const { ladder, loops, gate } = this.#state.recovery;
+    const facts = this.#facts();
+    const health = gate === 'untried' ? null : gate === 'up';
     return {
       name: this.name,
-      mode,
-      ...manualShown(this.#state, this.#facts()),
+      mode: service.mode,
+      ...manualShown(this.#state, facts),
       why: this.why(),
-      loopCount: 0,
-      maxloop,
+      ...triesStatus(service, countingLoops(loops, service, facts.nowMs).length, ladder.setback),
       signature: this.#config.signature,
-      resources: {},
+      resources: facts.isDistant ? {} : this.supervisor.resources(health),
       farm: null,
       // Other servers decide by this role, and the engine learns it only when it is opened.
       replica: this.stopped ? null : { ...this.#engine.status(), role: this.#state.role },
@@ -169,6 +187,7 @@ export class ManualMirror implements Hosted {
   abandon(): void {
     this.#take({ kind: 'abandon' });
     this.#followers.abandon();
+    this.supervisor.abandon();
     this.#units.abandon();
     this.#engine.abandon();
     this.#vip?.abandon();
@@ -178,7 +197,7 @@ export class ManualMirror implements Hosted {
   /** The operator moves the address, so the application can still end its connections itself, and none is reset. */
   async #followClients({ phase, role }: Pick<Effect<'address'>, 'phase' | 'role'>): Promise<void> {
     if (phase !== 'serving' || role !== 'prim') await this.#clients?.leave(false);
-    else if (!this.#ports.isDistant(this.#config)) this.#clients?.serve(this.#config);
+    else if (!this.isDistant) this.#clients?.serve(this.#config);
   }
 
   #order(order: ManualOrder): Promise<void> {
@@ -190,15 +209,19 @@ export class ManualMirror implements Hosted {
   }
 
   #facts(): ManualFacts {
-    const { connected, peerConnected, ready, alone, failed, waits, values } = this.#engine;
+    const { connected, peerConnected, ready, stalled, alone, failed, waits, values } = this.#engine;
+    const { service, ready: gate } = this.supervisor.inForce;
+    const { action: healthAction = 'noaction', startTimeoutMs: startMs = 0 } = gate ?? {};
     return {
+      settings: { ...service, hasHealth: gate !== null, healthAction, startMs },
       nowMs: this.#ports.nowMs(),
-      isDistant: this.#ports.isDistant(this.#config),
+      isDistant: this.isDistant,
       port: this.#ports.port(this.#config),
       epoch: Math.max(this.#epochs.epoch, engineFigures(values).epoch),
       connected,
       peerConnected,
       ready,
+      stalled,
       alone,
       failed,
       waits,
@@ -221,11 +244,35 @@ export class ManualMirror implements Hosted {
     } finally {
       this.#stepping = false;
     }
-    this.#units.watch(this.#state.phase === 'serving' ? this.#state.role : null);
+    this.#supervise();
     clearTimeout(this.#timer);
     const atMs = manualDeadline(this.#state, beforeMs);
-    if (atMs === null) return;
+    if (atMs === null || this.#state.isAbandoned) return;
     this.#timer = setTimeout(() => this.#take({ kind: 'tick' }), atMs - beforeMs + 1);
+  }
+
+  /** Returns the configuration without `<splitbrain>`, which must not overrule an operator. */
+  #monitored(): ModuleConfig {
+    const checks = this.#config.checks.filter(({ kind }) => kind !== 'splitbrain');
+    return { ...this.#config, checks };
+  }
+
+  /** Lets the monitors follow the state. None runs on a distant copy, because they were written for another site. */
+  #supervise(): void {
+    const facts = this.#facts();
+    const { busy, isAbandoned, phase, role, recovery } = this.#state;
+    if (busy === 'former' || isAbandoned) return;
+    const isUnmonitored = facts.isDistant || role === 'second';
+    this.#units.watch(phase === 'serving' && isUnmonitored ? role : null);
+    if (facts.isDistant) return;
+    const isHeld = phase === 'waiting' && role === 'prim' && recovery.hold !== null;
+    const text = `the application of ${this.name} is stopped, and waits: ${recovery.hold}`;
+    this.#ports.alert(`module.${this.name}.ended`, isHeld, 'critical', text);
+    const on = phase === 'serving' && role === 'prim';
+    if (on !== this.#isWatched) this.supervisor.perform({ kind: 'watch', on });
+    this.#isWatched = on;
+    this.supervisor.maintain(this.#maintenance || isExcused(this.#state, facts));
+    this.supervisor.follow(checkedManual(this.#state, facts));
   }
 
   #perform(effect: ManualEffect): void {
@@ -234,6 +281,8 @@ export class ManualMirror implements Hosted {
         return this.#save(effect.saved);
       case 'log':
         return this.#ports.record('transition', effect.text, effect.data);
+      case 'acted':
+        return this.#ports.record('check', effect.text, effect.data);
       case 'warn': {
         const error = this.#error(effect.refusal);
         if (error instanceof HoldfastError) this.#ports.record('refusal', error.line(), {});
@@ -248,7 +297,12 @@ export class ManualMirror implements Hosted {
         this.#callers.delete(effect.id);
         return;
       case 'cancel':
-        return this.#script?.abort();
+      case 'repair':
+        return this.supervisor.perform(effect);
+      case 'run': {
+        const variables = this.#followers.variables(this.#term());
+        return this.supervisor.perform({ ...effect, variables });
+      }
       case 'ask':
       case 'store':
       case 'alone':
@@ -281,11 +335,11 @@ export class ManualMirror implements Hosted {
 
   /** Performs an effect that the phases wait for, and returns the event for its end. */
   async #forPhase(
-    effect: Effect<'settle' | 'attach' | 'address' | 'run' | 'open' | 'close'>,
+    effect: Effect<'settle' | 'attach' | 'address' | 'open' | 'close'>,
   ): Promise<ManualEvent> {
     switch (effect.kind) {
       case 'settle':
-        await this.#settle();
+        await this.supervisor.settle();
         return { kind: 'settled' };
       case 'attach':
         return { kind: 'attached', isThere: await this.#engine.attach(effect.role) };
@@ -293,8 +347,6 @@ export class ManualMirror implements Hosted {
         await this.#followClients(effect);
         await this.#vip?.follow(this.#config, effect.phase, effect.role);
         return { kind: 'addressed' };
-      case 'run':
-        return { kind: 'ran', why: await this.#run(effect) };
       case 'open':
         try {
           if (effect.role === 'prim') await this.#units.stop();
@@ -306,33 +358,6 @@ export class ManualMirror implements Hosted {
       case 'close':
         return { kind: 'closed', why: await this.#engine.close() };
     }
-  }
-
-  async #settle(): Promise<void> {
-    const timeoutMs = scriptTimeoutMs(this.#config.user, false);
-    this.#script = new AbortController();
-    const settled = await settleScript(
-      this.#ports.paths,
-      this.name,
-      timeoutMs,
-      this.#script.signal,
-    );
-    this.#script = null;
-    if (settled === null) return;
-    const { script, ended } = settled;
-    this.#ports.record('script', `${script} of the previous agent ended`, { ended });
-  }
-
-  /** Returns why the script has failed, or null. */
-  async #run({ kind: _kind, ...run }: RunEffect): Promise<string | null> {
-    this.#script = new AbortController();
-    const { ok, script, why } = await executeScript(this.#config, this.#ports, {
-      ...run,
-      variables: this.#followers.variables(this.#term()),
-      signal: this.#script.signal,
-    });
-    this.#script = null;
-    return ok ? null : `${script} failed: ${why}`;
   }
 
   #term(): { readonly incarnation: number; readonly epoch: number } {
@@ -369,6 +394,12 @@ export class ManualMirror implements Hosted {
         return refusal.cause;
     }
   }
+}
+
+function eventOf(event: AppEvent): ManualEvent {
+  if (event.kind === 'order') return { ...event, kind: 'fault' };
+  if (event.kind !== 'scriptDone') return event;
+  return { ...event, kind: 'ran', why: event.ok ? null : `${event.script} failed: ${event.why}` };
 }
 
 type Effect<Kind extends ManualEffect['kind']> = ManualEffect & { readonly kind: Kind };

@@ -93,11 +93,8 @@ test('the record of a module that was removed is not written again', async (t) =
   assert.equal(entry.record.value, stored);
 });
 
-test('a mirror without an arbiter has no checks to switch off', async (t) => {
+test('a distant copy has no checks to switch off', async (t) => {
   const { orders, entry } = await agent(t, temporaryPaths(t), () => 0);
-  entry.hosted = {} as Hosted;
-  await assert.rejects(
-    orders.order('web', entry, { forMs: hour, reason: '' }),
-    /without an arbiter/,
-  );
+  entry.hosted = { isDistant: true } as Hosted;
+  await assert.rejects(orders.order('web', entry, { forMs: hour, reason: '' }), /distant copy/);
 });

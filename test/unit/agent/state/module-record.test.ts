@@ -17,6 +17,7 @@ test('checks that an earlier version accepted are untried', async (t) => {
 
   const old = await RecordFile.open(path, assert.ifError);
   assert.equal(old.value.untried, null, 'all of them');
+  assert.equal(old.value.untriedManual, null);
   await old.change({ untried: ['tcp.web'] });
   assert.deepEqual((await RecordFile.open(path, assert.ifError)).value.untried, ['tcp.web']);
 

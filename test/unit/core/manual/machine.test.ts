@@ -7,6 +7,14 @@ import { manualDeadline, manualStart, manualStep } from '../../../../src/core/ma
 
 const quiet: ManualFacts = {
   nowMs: 0,
+  settings: {
+    maxloop: 3,
+    loopIntervalMs: 0,
+    hasHealth: true,
+    healthAction: 'restart',
+    startMs: 5000,
+  },
+  stalled: false,
   isDistant: false,
   port: 5600,
   epoch: 0,
@@ -73,4 +81,19 @@ test('an agent that ends answers its orders, and begins nothing more', () => {
 
 test('the end of an effect that was never begun is a programming error', () => {
   assert.throws(() => after([{ kind: 'ran', why: null }]), /did not expect ran/);
+});
+
+test('the health gate acts only once it has succeeded, and then limits the time for an answer', () => {
+  const facts = { ...quiet, ready: true };
+  const script: ManualEvent[] = [{ kind: 'addressed' }, { kind: 'ran', why: null }];
+  const start: ManualEvent[] = [...script, { kind: 'addressed' }];
+  const health = (up: boolean): ManualEvent => ({ kind: 'health', up, why: '' });
+  const untried = [...opening(prim), ...start, health(false)];
+  const [serving] = after(untried, facts);
+  assert.deepEqual([serving.phase, manualDeadline(serving, 1)], ['serving', null]);
+  const failed = [...untried, health(true), health(false)];
+  assert.equal(after(failed, { ...facts, stalled: true })[0].phase, 'serving');
+  const [again] = after([...failed, ...script, ...script, ...start, health(false)], facts);
+  assert.deepEqual([again.phase, manualDeadline(again, 1)], ['serving', 5000]);
+  assert.equal(manualStep(again, { kind: 'tick' }, { ...facts, nowMs: 5000 })[0].phase, 'stopping');
 });
