@@ -1,4 +1,6 @@
 /** What every simulated world needs: a seeded random generator, a queue of future events, and a result. */
+import type { Why } from '../src/messages/reason.ts';
+import { sentenceOf } from '../src/messages/wording.ts';
 
 /** Thrown when something happens that must never happen. */
 export class Violation extends Error {
@@ -28,7 +30,7 @@ export interface SeedResult {
 /** The latest lines of what happened, and a hash of everything. */
 export class Trace {
   readonly #keep: number;
-  readonly #lines: string[] = [];
+  readonly #lines: (readonly [nowMs: number, ...words: Why[]])[] = [];
   hash = 0;
 
   /** `keep` is the number of lines that are shown. Up to four times as many are held. */
@@ -36,8 +38,9 @@ export class Trace {
     this.#keep = keep;
   }
 
-  add(nowMs: number, text: string): void {
-    this.#lines.push(`${nowMs.toFixed(1)} ${text}`);
+  /** Few lines are ever shown, so they are put into words only then. */
+  add(...line: readonly [nowMs: number, ...words: Why[]]): void {
+    this.#lines.push(line);
     if (this.#lines.length > 4 * this.#keep) this.#lines.splice(0, 2 * this.#keep);
   }
 
@@ -46,7 +49,9 @@ export class Trace {
   }
 
   last(): string[] {
-    return this.#lines.slice(-this.#keep);
+    return this.#lines
+      .slice(-this.#keep)
+      .map(([nowMs, ...words]) => [nowMs.toFixed(1), ...words].map(sentenceOf).join(' '));
   }
 }
 

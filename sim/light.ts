@@ -39,6 +39,7 @@ import {
 import { initialStarting, judgeStart, startAllowanceMs } from '../src/core/checks/startup.ts';
 import { Agenda, Chance, Trace, Violation } from './kit.ts';
 import { type AppPlan, SimApp } from './light-app.ts';
+import { sentenceOf } from '../src/messages/wording.ts';
 
 export interface MonitorPlan {
   readonly resource: string;
@@ -326,8 +327,9 @@ class SimModule {
   #obey(effect: ChecksEffect): void {
     if (effect.kind !== 'order' || effect.verb === 'swap') return;
     const { nowMs, trace } = this.#world;
-    trace.add(nowMs, `${this.plan.name}: ${effect.verb}, ${effect.by}`);
-    if (this.app.isWell) throw new Violation('false restart', `${this.plan.name}: ${effect.by}`);
+    trace.add(nowMs, `${this.plan.name}: ${effect.verb}, ${sentenceOf(effect.by)}`);
+    if (this.app.isWell)
+      throw new Violation('false restart', `${this.plan.name}: ${sentenceOf(effect.by)}`);
     this.take({ kind: 'order', verb: effect.verb, by: effect.by, nowMs });
   }
 

@@ -154,10 +154,9 @@ export class ManualAgent {
         server.saved = effect.saved;
         if (effect.saved === null) this.#checks.stopped(server);
         return;
-      case 'log':
-        return this.#world.note(server.id, effect.text);
-      case 'acted':
-        this.#world.note(server.id, effect.text);
+      case 'record':
+        this.#world.note(server.id, effect.message);
+        if (effect.record !== 'check') return;
         return this.#checks.acts(server, effect.data, this.facts.ready);
       case 'repair':
       case 'warn':

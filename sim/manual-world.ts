@@ -1,6 +1,7 @@
 /** What the two servers of a simulated manual mirror share: time, chance, network and faults. */
 import { manualRules } from '../src/core/manual/rules.ts';
 import { Agenda, Chance, Trace } from './kit.ts';
+import type { Why } from '../src/messages/reason.ts';
 
 /** The guards of the machine, and those of the parts that the simulator only models. */
 export const manualSimRules = {
@@ -98,7 +99,7 @@ export class ManualWorld {
     this.nowMs = untilMs;
   }
 
-  note(server: number, text: string): void {
-    this.trace.add(this.nowMs, `s${server} ${text}`);
+  note(server: number, what: Why): void {
+    this.trace.add(this.nowMs, `s${server}`, what);
   }
 }

@@ -478,7 +478,7 @@ export class MirrorNode {
         if (effect.on) this.tellHealth(20);
         return;
       case 'record':
-        world.record(this.name, effect.text);
+        world.record(this.name, effect.message);
         return;
       default:
     }

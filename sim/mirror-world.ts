@@ -18,6 +18,7 @@ import type { StreamMessage } from './mirror-engine.ts';
 import type { KeeperTiming, MirrorBeat } from './mirror-keeper.ts';
 import { MirrorNode } from './mirror-node.ts';
 import { type ArbiterRequest, SimRegister } from './mirror-register.ts';
+import type { Why } from '../src/messages/reason.ts';
 
 export interface MirrorNetwork {
   readonly loss: number;
@@ -122,9 +123,9 @@ export class MirrorWorld {
     this.agenda.push(this.nowMs + ms, act);
   }
 
-  record(who: string, text: string): void {
-    this.trace.add(this.nowMs, `${who} ${text}`);
-    this.mix(text.length);
+  record(who: string, what: Why): void {
+    this.trace.add(this.nowMs, who, what);
+    this.mix((typeof what === 'string' ? what : what.code).length);
   }
 
   mix(value: number): void {

@@ -98,6 +98,7 @@ export type ErrorValues<Code extends ErrorCode> = Readonly<
 /** An operating error with a code from the registry. Programming errors are assertions instead. */
 export class HoldfastError<Code extends ErrorCode = ErrorCode> extends Error {
   readonly code: Code;
+  readonly values: Readonly<Record<string, string | number>>;
   readonly hint: string;
   readonly exit: number;
   readonly http: number;
@@ -113,6 +114,7 @@ export class HoldfastError<Code extends ErrorCode = ErrorCode> extends Error {
     super(fill(spec.sentence, values ?? {}), cause === undefined ? undefined : { cause });
     this.name = 'HoldfastError';
     this.code = code;
+    this.values = values ?? {};
     this.hint = fill(spec.hint, values ?? {});
     this.exit = spec.exit ?? 1;
     this.http = spec.http ?? 400;

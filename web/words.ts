@@ -5,6 +5,7 @@
 import type { ModuleSummary, ServerView } from '../src/contract/answers/overview.ts';
 import type { Readiness } from '../src/contract/agent.ts';
 import { bytes, duration, list, plural } from './lib/text.ts';
+import { hasCode } from '../src/messages/reason.ts';
 
 /** How well a module does as a whole. `weak`: it serves, but the next failure could end that. */
 export type Health = 'good' | 'weak' | 'moving' | 'stopped' | 'down';
@@ -14,6 +15,8 @@ export interface Verdict {
   readonly health: Health;
   /** A sentence without the name of the module, such as "answers clients on web1 and web2". */
   readonly text: string;
+  /** A server that is only unreachable from here may well serve its clients. */
+  readonly mayServe?: true;
 }
 
 export const readinessWords: Readonly<Record<Readiness, string>> = {
@@ -23,8 +26,10 @@ export const readinessWords: Readonly<Record<Readiness, string>> = {
 };
 
 /** Returns whether a module is stopped because no automatic action helped. */
-export const gaveUp = ({ state, readiness, why }: ModuleSummary): boolean =>
-  state === 'STOP' && readiness === 'NotReady' && why.some((text) => text.includes(' called by '));
+export const gaveUp = ({ state, readiness, codes = [] }: ModuleSummary): boolean =>
+  state === 'STOP' &&
+  readiness === 'NotReady' &&
+  codes.some((code) => hasCode(code, ['action', 'gaveUp']));
 
 /** Returns what a module does on one server, in a few words. */
 export function meaning(module: ModuleSummary): string {
@@ -79,9 +84,6 @@ const doNot = ({ length }: readonly string[]): string => (length === 1 ? 'does n
 
 const serving = ['UP', 'PRIM', 'ALONE'];
 
-/** A server that is only unreachable from here may well serve its clients. */
-const mayServe = 'and may still serve';
-
 /** Judges a module by what all servers report. Reports of silent servers are not believed. */
 export function verdictOf(module: string, servers: readonly ServerView[]): Verdict {
   const all = servers.flatMap(({ node, error, summary }): At[] => {
@@ -100,7 +102,8 @@ export function verdictOf(module: string, servers: readonly ServerView[]): Verdi
       return verdict('moving', `is starting or moving${silence}`);
     }
     if (all.some(({ isSilent, module: { state } }) => isSilent && state !== 'STOP')) {
-      return verdict('down', `is served by no server that answers${silence} ${mayServe}`);
+      const text = `is served by no server that answers${silence} and may still serve`;
+      return { ...verdict('down', text), mayServe: true };
     }
     const last = heard.length === 0 ? all : heard;
     if (last.some((one) => gaveUp(one.module))) {
@@ -154,7 +157,7 @@ export function headline(
   if (worst === 'down') {
     const [only] = verdicts.filter(({ health }) => health === worst);
     const isOne = count(worst) === 1;
-    const isSure = !verdicts.some(({ text }) => text.endsWith(mayServe));
+    const isSure = !verdicts.some(({ mayServe }) => mayServe);
     const title = isSure
       ? `${isOne ? `${only?.module} serves` : `${count(worst)} modules serve`} nobody`
       : `No server that answers serves ${isOne ? only?.module : `${count(worst)} modules`}`;

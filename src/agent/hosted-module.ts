@@ -6,6 +6,8 @@ import type { ModuleStatus, ModuleVerb } from '../contract/agent.ts';
 import type { Supervisor } from './app/supervisor.ts';
 import type { Farm } from './farm/runner.ts';
 import type { PeerNews } from './mirror/automatic/peer-heartbeats.ts';
+import { asReason, type Why } from '../messages/reason.ts';
+import { sentenceOf, whyFields } from '../messages/wording.ts';
 
 /** Receives news of the other nodes for an automatic mirror. */
 export interface AutomaticIntake {
@@ -44,7 +46,7 @@ export interface Hosted {
   setConfig(config: ModuleConfig): void;
   /** While maintenance is on, checks and the health gate lead to no action. */
   maintain(on: boolean): void;
-  why(): readonly string[];
+  why(): readonly Why[];
   status(): ModuleStatus;
   /** Leaves the application and the kernel as they are, so that the next agent can take over. */
   abandon(): void;
@@ -57,11 +59,14 @@ export function triesStatus(
   setback: Setback | null,
 ): Pick<ModuleStatus, 'loopCount' | 'maxloop' | 'keepsTrying' | 'failure'> {
   const why = failureOf(setback);
+  const needsOperator = setback?.kind === 'refusal';
   return {
     loopCount,
     maxloop,
     ...(keepsTrying || loopIntervalMs === 0 ? { keepsTrying: true } : {}),
-    ...(why === null ? {} : { failure: { why, needsOperator: setback?.kind === 'refusal' } }),
+    ...(why === null
+      ? {}
+      : { failure: { why: sentenceOf(why), reason: asReason(why), needsOperator } }),
   };
 }
 
@@ -88,5 +93,5 @@ export function withoutConfig(name: string, why: readonly string[], xml: string)
   const mode = said === 'mirror' || said === 'light' ? said : 'farm';
   const nothing = { farm: null, replica: null, pair: null, resources: {}, signature: '' };
   const stopped = { state: 'STOP', readiness: 'NotReady', loopCount: 0, maxloop: 0 } as const;
-  return { name, mode, why, ...stopped, ...nothing };
+  return { name, mode, ...whyFields(why), ...stopped, ...nothing };
 }

@@ -46,6 +46,7 @@ import { runningServices, withModules } from './watch/discovery.ts';
 import { Starts } from './pending-starts.ts';
 import { startUpkeep } from './network/upkeep.ts';
 import type { TimingQuery, TimingRow, DetectionStatus } from '../contract/timing.ts';
+import { sentenceOf, whyFields } from '../messages/wording.ts';
 
 type CheckWord = readonly [resource: string, state: 'up' | 'down', reason: string];
 
@@ -308,7 +309,7 @@ export class HostNode implements Agent {
       ...this.#starts.why(hosted),
       ...withoutOldRefusals(hosted.why(), module, this.#parts),
       ...restarted,
-    ];
+    ].map(sentenceOf);
   }
 
   timing(query: TimingQuery): readonly TimingRow[] {
@@ -460,9 +461,14 @@ export class HostNode implements Agent {
     if (hosted === null)
       return { ...withoutConfig(name, this.why(name), installed), updateAvailable };
     const status = hosted.status();
-    const own = withoutOldRefusals(status.why, name, this.#parts);
+    const own = withoutOldRefusals(hosted.why(), name, this.#parts);
     const why = [...this.#maintenance.why(entry), ...this.#starts.why(hosted), ...own];
-    return { ...status, why, maintenance: this.#maintenance.status(entry), updateAvailable };
+    return {
+      ...status,
+      ...whyFields(why),
+      maintenance: this.#maintenance.status(entry),
+      updateAvailable,
+    };
   }
 
   *#hostedModules(): IterableIterator<readonly [string, Hosted]> {

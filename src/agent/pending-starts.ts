@@ -7,15 +7,16 @@
 import type { ClusterConfig } from '../config/model.ts';
 import { longestPauseMs } from '../core/recovery/backoff.ts';
 import { HoldfastError } from '../errors.ts';
-import { explainRefusal } from '../errors/explain.ts';
 import type { Entry } from './configuration/active-config.ts';
 import { GivenUp, type GivenUpPorts, StoppedByOrder } from './state/stopped-modules.ts';
 import type { Hosted } from './hosted-module.ts';
-import { refusalExit } from './app/scripts.ts';
 import { unordered } from './history/order-context.ts';
 import type { PeerTable } from './peers/peers.ts';
 import { Presence, type PresencePorts } from './peers/clone-detection.ts';
 import type { EventData } from '../messages/events.ts';
+import { asReason, isReason, reason, type Reason, type Why } from '../messages/reason.ts';
+import { sentenceOf } from '../messages/wording.ts';
+import { errorOf, reasonOfError } from '../messages/explain.ts';
 
 /**
  * Errors that can disappear by themselves, for example when a network appears later than the agent.
@@ -51,12 +52,18 @@ export interface StartsPorts extends PresencePorts, GivenUpPorts {
   readonly onCluster: (cluster: ClusterConfig, takesPart: boolean) => void;
 }
 
+const prestartFailure = (module: Hosted): Reason | undefined =>
+  module
+    .why()
+    .map(asReason)
+    .find((why) => isReason(why, 'scriptFailed') && why.values['script'] === 'prestart');
+
 const isRefused = (module: Hosted): boolean =>
-  module.why().some((why) => why.startsWith(`prestart failed: exit status ${refusalExit}: `));
+  prestartFailure(module)?.values['needsOperator'] === true;
 
 /** Returns true if a stopped module must not be given up. The action `stop` of a check still stops it for good. */
 function keepsTrying(module: Hosted): boolean {
-  const hasFailed = module.why().some((why) => why.startsWith('prestart failed'));
+  const hasFailed = prestartFailure(module) !== undefined;
   return module.config.service.keepsTrying && hasFailed && !isRefused(module);
 }
 
@@ -151,10 +158,10 @@ export class Starts {
   }
 
   /** Returns why a module that is not running cannot start. */
-  why(hosted: Hosted): readonly string[] {
+  why(hosted: Hosted): readonly Why[] {
     const doubt = this.#waiting.has(hosted.name) ? this.#doubt(hosted) : null;
     const absence = hosted.stopped ? (this.#absence() ?? doubt) : null;
-    return absence === null ? [] : [absence.message];
+    return absence === null ? [] : [reasonOfError(absence)];
   }
 
   /**
@@ -180,7 +187,7 @@ export class Starts {
     });
     for (const [name, hosted] of this.#ports.modules()) {
       const isFailing = (this.#waiting.get(name) ?? 0) > 0;
-      const text = `${name} does not start, and Holdfast will try again: ${hosted.why()[0]}`;
+      const text = `${name} does not start, and Holdfast will try again: ${sentenceOf(hosted.why()[0] ?? '')}`;
       this.#ports.alert(
         `module.${name}.start`,
         isFailing,
@@ -195,9 +202,9 @@ export class Starts {
     const { name } = hosted;
     const { failure, state } = hosted.status();
     const { why = '', needsOperator } = failure ?? {};
-    const wait = `waiting for an operator: ${why}`;
-    const remedy = needsOperator === true ? explainRefusal(wait, name)?.hint : '';
-    const refusal = `${name} is ${wait.replace(/\.$/, '')}. ${remedy}`;
+    const wait = reason('awaitsOperator', { reason: failure?.reason ?? why });
+    const remedy = needsOperator === true ? errorOf(wait, name)?.hint : '';
+    const refusal = `${name} is ${sentenceOf(wait).replace(/\.$/, '')}. ${remedy}`;
     this.#ports.alert(`module.${name}.operator`, needsOperator === true, 'critical', refusal);
     const next =
       state === 'SECOND' ? 'so a takeover would probably fail' : 'and Holdfast will try again';
@@ -209,7 +216,7 @@ export class Starts {
   #failed(module: Hosted): void {
     const { name } = module;
     const failures = (this.#waiting.get(name) ?? 0) + 1;
-    const why = module.why()[0] ?? 'its start failed';
+    const why = sentenceOf(module.why()[0] ?? 'its start failed');
     // If there were automatic actions, they have already repeated the start.
     const isOver = failures > failuresMax || module.status().loopCount > 0 || isRefused(module);
     if (isOver && !keepsTrying(module)) {
@@ -247,10 +254,10 @@ export class Starts {
       if (module.stopped && this.#waiting.has(name)) this.#failed(module);
       else this.#waiting.delete(name);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
-      if (reason !== told) record(name, 'refusal', `start at boot: ${reason}`, {});
+      const why = error instanceof Error ? error.message : String(error);
+      if (why !== told) record(name, 'refusal', `start at boot: ${why}`, {});
       const isEarly = error instanceof HoldfastError && early.has(error.code);
-      if (isEarly) this.#again(name, reason, againMs);
+      if (isEarly) this.#again(name, why, againMs);
       else this.#waiting.delete(name);
     }
   }

@@ -6,6 +6,7 @@ import type { ReleaseStatus } from './upgrade.ts';
 import type { Service } from '../core/checks/services.ts';
 import type { ConfigurationCommands } from './configuration.ts';
 import type { TimingQuery, TimingRow, DetectionStatus } from './timing.ts';
+import type { CodedReason } from '../messages/reason.ts';
 
 export type { ConfigVersion, Draft, Prepared, StoredConfig } from './configuration.ts';
 export type { TimingQuery, TimingRow, DetectionStatus } from './timing.ts';
@@ -218,13 +219,19 @@ export interface ModuleStatus {
   readonly readiness: Readiness;
   /** One sentence for each reason why the module cannot reach its next state. */
   readonly why: readonly string[];
+  /** The same as codes and values, in the same order. Servers with older versions do not report them. */
+  readonly reasons?: readonly CodedReason[];
   /** Number of automatic actions within `loop_interval`, and its limit. */
   readonly loopCount: number;
   readonly maxloop: number;
   /** Present if no limit applies, so that the module keeps trying. */
   readonly keepsTrying?: true;
   /** Present if the application does not start on this server, or keeps failing there. */
-  readonly failure?: { readonly why: string; readonly needsOperator: boolean };
+  readonly failure?: {
+    readonly why: string;
+    readonly reason?: CodedReason;
+    readonly needsOperator: boolean;
+  };
   readonly signature: string;
   readonly resources: Readonly<Record<string, 'init' | 'up' | 'down' | 'unknown'>>;
   readonly farm: FarmStatus | null;

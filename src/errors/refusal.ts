@@ -1,7 +1,7 @@
 /**
  * The sentences with which an automatic mirror explains its decisions, each with a code and the
- * next step. src/core/mirror produces the sentences. They are compared with these entries from
- * top to bottom, so a specific entry must come before a general one.
+ * next step. The state machines report only codes and values. The sentences of older servers are compared
+ * with these entries from top to bottom, so a specific entry must come before a general one.
  */
 export const refusalErrors = {
   // What follows a failure, in all modes. These come first, because the output of a script may contain any words.

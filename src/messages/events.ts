@@ -2,9 +2,11 @@
  * The events that programs act on. Each is the `data` of a record in the journal, whose `text` is only for people.
  * `eventOf` in legacy.ts returns the event of a record of any version.
  */
+import type { Reason, Why } from './reason.ts';
+
 type Shown = { readonly state: string; readonly readiness: string };
 
-interface Events {
+interface Events<Text> {
   /** A module has entered another phase. */
   phase: {
     from: string;
@@ -13,8 +15,8 @@ interface Events {
     before?: Shown;
     shown?: Shown;
     /** The name of an order, or a sentence. Farm and light modules repeat it as `cause`. */
-    why: string;
-    cause?: string;
+    why: Text;
+    cause?: Text;
     epoch?: number;
     /** The former primary, if the arbiter has just granted the role to this server. */
     after?: string;
@@ -38,7 +40,9 @@ interface Events {
   /** An order in the words of the command line, such as `swap nosync`, or `boot`. `by` is who gave it. */
   order: { order: string; by?: string };
   /** An automatic action follows from the check, script or rule that `by` describes. */
-  action: { action: string; by: string };
+  action: { action: string; by: Text };
+  /** A module refuses an order, or to take a role. */
+  refusal: { because: Reason };
   /** A script has ended. `failure` is null if it has succeeded. */
   script: { script: string; force: boolean; ms: number; failure: string | null };
   /** An alert was raised or has ended. */
@@ -46,10 +50,21 @@ interface Events {
 }
 
 /** One of the events, which `event` tells apart. Later versions may add events and fields. */
-export type HoldfastEvent<Name extends keyof Events = keyof Events> = {
-  [One in Name]: Readonly<{ event: One } & Events[One]>;
+export type HoldfastEvent<Name extends keyof Events<Text> = keyof Events<string>, Text = string> = {
+  [One in Name]: Readonly<{ event: One } & Events<Text>[One]>;
 }[Name];
 
 /** The data of a record: an event or none, with any further details. */
-export type EventData = (HoldfastEvent | { readonly event?: never }) &
+export type EventData<Text = string> = (
+  | HoldfastEvent<keyof Events<Text>, Text>
+  | { readonly event?: never }
+) &
   Readonly<Record<string, unknown>>;
+
+/** The effect by which a state machine adds a record to the journal. */
+export interface Report<Kind extends string> {
+  readonly kind: 'record';
+  readonly record: Kind;
+  readonly message: Why;
+  readonly data: EventData<Why>;
+}

@@ -262,7 +262,13 @@ function buildPrograms() {
 
 /** Builds dist/page/ if its sources have changed, or the types of answers that they share. */
 function buildConsolePage() {
-  const shared = ['src/api', 'src/contract', 'tools/lib/page.mjs', 'package-lock.json'];
+  const shared = [
+    'src/api',
+    'src/contract',
+    'src/messages',
+    'tools/lib/page.mjs',
+    'package-lock.json',
+  ];
   const sources = [pageSources, ...shared.map((path) => join(root, path))];
   const hash = hashOf(
     sources.flatMap((path) => (statSync(path).isFile() ? path : filesBelow(path))),

@@ -1,6 +1,7 @@
 /** What a person can order on the page of a module, depending on its mode and state. */
 import type { Role } from '../../src/api/route.ts';
 import type { ModuleSummary } from '../../src/contract/answers/overview.ts';
+import { hasCode } from '../../src/messages/reason.ts';
 
 export interface Order {
   /** As the command line and the preview name it, such as `swap nosync`. */
@@ -28,8 +29,8 @@ const order = (
 
 const start = order('start', 'Start', true);
 const tryAgain = order('start', 'Try again now', true);
-const afterFailure =
-  /(?:pausing before the next attempt|waiting for an operator|has failed on this server): /;
+const isSetback = (code: string): boolean =>
+  hasCode(code, ['pausing', 'awaitsOperator', 'noTakeoverWithoutOperator', 'failedHere']);
 const stop = order('stop', 'Stop', true);
 const restart = order('restart', 'Restart the application', false);
 const forcestop = order('forcestop', 'Force it to stop', false);
@@ -126,6 +127,6 @@ export function ordersFor(module: ModuleSummary, node: string): readonly Order[]
         : state === 'STOP'
           ? [start]
           : [{ ...restart, isFrequent: true }, stop];
-  const again = module.why.some((text) => afterFailure.test(text)) ? [tryAgain] : [];
+  const again = module.codes?.some(isSetback) ? [tryAgain] : [];
   return [...again, ...own, ...(state === 'STOP' ? [uninstall] : [maintenance(module), forcestop])];
 }

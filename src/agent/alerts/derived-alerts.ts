@@ -1,11 +1,11 @@
 /** Finds what people want to hear of, but no part of the agent reports: takeovers, refused ones, finished resyncs. */
 import type { Severity } from '../../alerts/message.ts';
 import { type Takeover, takeoversOf } from '../../core/history/takeover-timing.ts';
-import { explainRefusal } from '../../errors/explain.ts';
 import type { Alerts } from './active-alerts.ts';
 import type { Agent, EventRecord, ModuleStatus } from '../../contract/agent.ts';
 import type { HoldfastEvent } from '../../messages/events.ts';
-import { eventOf } from '../../messages/legacy.ts';
+import { isReason, type Why } from '../../messages/reason.ts';
+import { eventOf, reasonsOf } from '../../messages/legacy.ts';
 
 export interface Notice {
   readonly id: string;
@@ -16,7 +16,7 @@ export interface Notice {
 }
 
 export interface NoteworthyPorts {
-  readonly agent: Pick<Agent, 'node' | 'status' | 'events' | 'why'>;
+  readonly agent: Pick<Agent, 'node' | 'status' | 'events'>;
   readonly alerts: Pick<Alerts, 'set' | 'get'>;
   isLost(node: string): boolean;
   /** Returns false if there is no channel, so that notices would go nowhere. */
@@ -30,6 +30,20 @@ const newsMs = 10 * 60_000;
 /** A mirror also runs alone for a moment in every swap. */
 const aloneMs = 10_000;
 const noticeIds = /^module\..+\.(?:takeover|rebalanced|handover|restarted)$/;
+const refusals = [
+  'noFailover',
+  'noTakeover',
+  'noTakeoverBehind',
+  'noTakeoverIncomplete',
+  'noTakeoverWithoutOperator',
+] as const;
+/** These are only wrong if the other server is lost. */
+const waits = [
+  ...(['noPrimaryYet', 'peerKnowsEpoch', 'awaitsArbiter', 'awaitsPrimary', 'waiting'] as const),
+  ...(['awaitsData', 'awaitsDataOrForce', 'awaitsBetterCopy', 'onlyCopyLost'] as const),
+  ...(['copyUnfit', 'primaryExists', 'vetoed', 'arbiterSilent', 'serviceUnknown'] as const),
+  ...(['parkedWithoutFailover', 'parkedAfterSwap', 'parkedUnsaved'] as const),
+];
 
 export class Noteworthy {
   readonly #ports: NoteworthyPorts;
@@ -108,20 +122,16 @@ export class Noteworthy {
   }
 
   /** Returns why a mirror without a primary does not get one here, or null. */
-  #refusalOf({ name, pair, replica, state }: ModuleStatus, isLeft: boolean): string | null {
+  #refusalOf(status: ModuleStatus, isLeft: boolean): string | null {
+    const { pair, replica, state, why } = status;
     const isManual = pair === null && replica?.role === 'second' && replica.behind === null;
     if (isManual && this.#ports.isLost(replica.peer))
       return `without an arbiter, an operator decides; if ${replica.peer} is really off, see docs/operate/mirror-by-hand.md`;
     if (pair === null || pair.role === 'primary' || state === 'STOP') return null;
-    const refuses = (text: string): boolean => {
-      const code = explainRefusal(text, name)?.code ?? '';
-      // The first ones say "not taking over". The others are only wrong if the other server is lost.
-      return (
-        /^HF-MIRROR-10\d$/.test(code) || (isLeft && /^HF-MIRROR-1(?:[12]\d|5[02])$/.test(code))
-      );
-    };
+    const refuses = (one: Why): boolean =>
+      isReason(one, ...refusals) || (isLeft && isReason(one, ...waits));
     const isServed = !isLeft && (pair.peer.state === 'PRIM' || pair.peer.state === 'ALONE');
-    return isServed ? null : (this.#ports.agent.why(name).find(refuses) ?? null);
+    return isServed ? null : (why[reasonsOf(status).findIndex(refuses)] ?? null);
   }
 
   #tellTakeovers({ name: module, mode }: ModuleStatus): void {

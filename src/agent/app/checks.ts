@@ -24,7 +24,7 @@ import {
   type ChecksOrder,
   type ChecksState,
   checksDeadline,
-  checksWhy,
+  checksReasons,
   initialChecks,
   isDue,
   mayAct,
@@ -35,22 +35,23 @@ import type { ResourceState } from '../../core/checks/failover-rules.ts';
 import { changedChecks, momentOf, rulesOf } from './check-rules.ts';
 import { aliveAlert, sharedAddrs } from './health-gate.ts';
 import { careOf, withListedUnits } from './listed-units.ts';
+import type { Why } from '../../messages/reason.ts';
 
 /** What the checks of a module need from their node. */
 export interface CheckPorts extends Omit<CheckerDeps, 'report' | 'state' | 'module' | 'warn'> {
   /** Raises or clears an alert. */
   readonly alert: (id: string, on: boolean, message: string) => void;
   /** Asks for a reboot of this server; `by` is the cause. */
-  readonly reboot: (module: ModuleConfig, by: string) => void;
+  readonly reboot: (module: ModuleConfig, by: Why) => void;
 }
 
 /** What the results of the checks lead to. */
 export interface CheckActs {
   readonly node: string;
   /** `canRepair`: the check has a repair script, which `recover` runs. */
-  readonly order: (verb: ChecksOrder, by: string, canRepair: boolean) => void;
-  readonly hold: (why: string | null) => void;
-  readonly veto: (why: string | null) => void;
+  readonly order: (verb: ChecksOrder, by: Why, canRepair: boolean) => void;
+  readonly hold: (why: Why | null) => void;
+  readonly veto: (why: Why | null) => void;
   readonly record: (text: string, data: Readonly<Record<string, unknown>>) => void;
   /** Keeps the names of untried checks for the next agent; null stands for all. */
   readonly untried?: {
@@ -206,7 +207,7 @@ export class ModuleChecks {
   }
 
   /** Carries out a step of the ladder that does not concern the module itself; see ModuleEffect. */
-  recover({ kind, by }: { readonly kind: 'repair' | 'reboot'; readonly by: string }): void {
+  recover({ kind, by }: { readonly kind: 'repair' | 'reboot'; readonly by: Why }): void {
     if (kind === 'repair') this.#take({ kind, by });
     else this.#ports.reboot(this.#config, by);
   }
@@ -220,9 +221,9 @@ export class ModuleChecks {
     return Object.fromEntries(resourceTable(this.#state));
   }
 
-  why(): readonly string[] {
+  why(): readonly Why[] {
     const { load = systemLoad } = this.#ports;
-    return [...checksWhy(this.#state), ...(load?.why(this.#config.name) ?? [])];
+    return [...checksReasons(this.#state), ...(load?.why(this.#config.name) ?? [])];
   }
 
   /** Ends all checks. The next agent starts them again. */

@@ -9,6 +9,7 @@ import { HoldfastError } from '../../errors.ts';
 import { type CheckActs, type CheckPorts, ModuleChecks } from './checks.ts';
 import { type Gate, type HealthNews, patientGate, ReadyWatch, watchReady } from './health-gate.ts';
 import { ModuleScripts, type ScriptNews, type ScriptPorts, type ScriptRun } from './scripts.ts';
+import type { Why } from '../../messages/reason.ts';
 
 export interface MonitorPorts {
   readonly checks: CheckPorts;
@@ -26,7 +27,7 @@ export type AppEffect =
   | ({ readonly kind: 'run' } & ScriptRun)
   | { readonly kind: 'cancel' }
   | { readonly kind: 'watch'; readonly on: boolean }
-  | { readonly kind: 'repair' | 'reboot'; readonly by: string };
+  | { readonly kind: 'repair' | 'reboot'; readonly by: Why };
 
 export class Supervisor {
   readonly #config: () => ModuleConfig;
@@ -114,7 +115,7 @@ export class Supervisor {
     return { ...(ready && { [`${service.mode}.ready`]: gate }), ...this.#checks.resources() };
   }
 
-  why(): readonly string[] {
+  why(): readonly Why[] {
     return this.#checks.why();
   }
 

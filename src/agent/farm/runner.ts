@@ -30,6 +30,8 @@ import { balancingOf, groupsOf, partRules, partVips } from './filter-rules.ts';
 import { type ClusterTimes, retimed } from './timing.ts';
 import { linkless } from '../network/interfaces.ts';
 import { StateWaiter } from '../state-waiter.ts';
+import type { Why } from '../../messages/reason.ts';
+import { reasonOfError } from '../../messages/explain.ts';
 
 /** What a farm needs from its node. */
 export interface FarmPorts extends BalancingPorts, Pick<ResetPorts, 'link'> {
@@ -160,7 +162,7 @@ export class Farm {
   }
 
   /** Returns the reasons outside its application for which this server answers no clients. */
-  why(): readonly string[] {
+  why(): readonly Why[] {
     const module = this.#config.name;
     const devices = this.#bars.has('link') ? this.links().down.join(', ') : '';
     const isLeftOut = this.#state.role === 'excluded' || this.#bars.has('stranded');
@@ -168,7 +170,7 @@ export class Farm {
       devices === '' ? null : new HoldfastError('HF-AGENT-028', { module, devices }),
       this.#balancing.error,
       isLeftOut ? new HoldfastError('HF-AGENT-031', { module }) : null,
-    ].flatMap((error) => error?.message ?? []);
+    ].flatMap((error) => (error === null ? [] : reasonOfError(error)));
   }
 
   /** Returns the device of each watched interface that has no link, and whether no device at all has one. */

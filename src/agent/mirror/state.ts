@@ -8,8 +8,9 @@ import {
   type ManualSaved,
 } from '../../core/manual/types.ts';
 import { HoldfastError } from '../../errors.ts';
-import { Kept, ladderSchema } from '../state/runtime.ts';
+import { Kept, ladderSchema, mapRecovery } from '../state/runtime.ts';
 import { DurableFile, type StoreKind } from '../../system/store.ts';
+import { sentenceOf } from '../../messages/wording.ts';
 
 export type MirrorPhase = ManualPhase;
 
@@ -40,6 +41,10 @@ const runtimeSchema: z.ZodType<MirrorRuntime> = z.object({
 export class MirrorRuntimeFile extends Kept<MirrorRuntime> {
   constructor(runFolder: string, module: string) {
     super(join(runFolder, 'modules', `${module}.mirror`), runtimeSchema);
+  }
+
+  override write({ recovery, ...rest }: MirrorRuntime): void {
+    super.write(recovery ? { ...rest, recovery: mapRecovery(recovery, sentenceOf) } : rest);
   }
 }
 

@@ -11,7 +11,7 @@ import {
   loopCount,
   moduleDeadline,
   moduleSetback,
-  moduleWhy,
+  moduleReasons,
   shownState,
   stepModule,
   type ModuleEffect,
@@ -40,6 +40,8 @@ import {
   RuntimeFile,
   unsettled,
 } from '../state/runtime.ts';
+import type { Why } from '../../messages/reason.ts';
+import { journalFields, whyFields } from '../../messages/wording.ts';
 
 /**
  * A start command returns after this time at the latest, even if the application does not answer.
@@ -177,10 +179,10 @@ export class HostedModule implements Hosted {
     this.#dispatch({ kind: 'settings', settings: settingsOf(this.supervisor.inForce) });
   }
 
-  why(): readonly string[] {
+  why(): readonly Why[] {
     const moved = this.#addresses?.status().map(({ why }) => why) ?? [];
     const closed = [...moved.filter((why) => why !== ''), ...(this.#farm?.why() ?? [])];
-    return [...moduleWhy(this.#state), ...closed, ...this.supervisor.why()];
+    return [...moduleReasons(this.#state), ...closed, ...this.supervisor.why()];
   }
 
   status(): ModuleStatus {
@@ -193,7 +195,7 @@ export class HostedModule implements Hosted {
       mode,
       state,
       readiness,
-      why: this.why(),
+      ...whyFields(this.why()),
       ...triesStatus(service, loopCount(this.#state, nowMs), moduleSetback(this.#state, nowMs)),
       signature: this.#config.signature,
       resources: this.supervisor.resources(this.#state.health),
@@ -299,7 +301,7 @@ export class HostedModule implements Hosted {
         if (!effect.open) this.#checkClosed();
         return;
       case 'record':
-        this.#ports.record(effect.record, effect.text, effect.data);
+        this.#ports.record(effect.record, ...journalFields(effect));
         return;
       default:
         this.supervisor.perform(effect);

@@ -23,6 +23,8 @@ import { leaveServer } from '../evacuation.ts';
 import { openPower } from './system-reboot.ts';
 import { Kept } from '../state/runtime.ts';
 import { DurableFile, type StoreKind } from '../../system/store.ts';
+import { asReason, causeOf, isReason, type Why, withCauses } from '../../messages/reason.ts';
+import { sentenceOf } from '../../messages/wording.ts';
 
 export interface RebootPorts {
   readonly paths: Paths;
@@ -139,10 +141,11 @@ export class Reboots {
   }
 
   /** Reboots the server for a module that has stopped, unless there were too many reboots already. */
-  want({ name: module, service }: ModuleConfig, by: string): void {
+  want({ name: module, service }: ModuleConfig, by: Why): void {
     const power = openPower();
     // The name of the rule says nothing that the check does not say.
-    const cause = by.replace(/^\S+: (?=\S+ is down, )/, '');
+    const isOfCheck = withCauses(by).some((one) => isReason(one, 'ruleResource'));
+    const cause = sentenceOf(isOfCheck ? causeOf(asReason(by)) : by);
     if (typeof power === 'string') return this.#refuse(module, cause, power);
     this.#take({ kind: 'want', module, cause, wallMs: Date.now(), limits: service.reboot });
   }

@@ -13,6 +13,8 @@ import { decodeJson, encodeJson, snapshotSchema } from '../../system/codec.ts';
 import type { Alert } from '../../contract/agent.ts';
 import type { Orders } from '../farm/runner.ts';
 import { messageOf } from '../../errors.ts';
+import type { Why } from '../../messages/reason.ts';
+import { sentenceOf } from '../../messages/wording.ts';
 
 /** Six bytes as hex in lower case. */
 export const macSchema = z.string().regex(/^([0-9a-f]{2}:){5}[0-9a-f]{2}$/);
@@ -23,7 +25,7 @@ export interface ModuleRuntime {
   readonly loops: readonly number[];
   readonly ladder: Ladder;
   /** Why a check does not allow the application to run; null if it may run. */
-  readonly hold: string | null;
+  readonly hold: Why | null;
   readonly leaseSlot: number;
   readonly farm: Snapshot | null;
   /** What operators have ordered for a farm that is stopped for a restart. */
@@ -63,7 +65,17 @@ export const ladderSchema: z.ZodType<Ladder> = z
       .nullable()
       .default(null),
   })
-  .default(noLadder);
+  .default({ ...noLadder, setback: null });
+
+/** Converts the reasons of a hold and of the last failure. They are saved as sentences, which every version reads. */
+export function mapRecovery<T extends Pick<ModuleRuntime, 'hold' | 'ladder'>>(
+  state: T,
+  convert: (why: Why) => Why,
+): T {
+  const { hold, ladder } = state;
+  const setback = ladder.setback && { ...ladder.setback, why: convert(ladder.setback.why) };
+  return { ...state, hold: hold && convert(hold), ladder: { ...ladder, setback } };
+}
 
 const runtimeSchema: z.ZodType<ModuleRuntime> = z.object({
   phase: z.enum([
@@ -142,6 +154,10 @@ export class Kept<T> {
 export class RuntimeFile extends Kept<ModuleRuntime> {
   constructor(runFolder: string, module: string) {
     super(join(runFolder, 'modules', `${module}.state`), runtimeSchema);
+  }
+
+  override write(runtime: ModuleRuntime): void {
+    super.write(mapRecovery(runtime, sentenceOf));
   }
 }
 

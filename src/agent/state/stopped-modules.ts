@@ -9,6 +9,8 @@ import type { Paths } from '../../system/paths.ts';
 import type { Alert } from '../../contract/agent.ts';
 import type { Hosted } from '../hosted-module.ts';
 import { Kept } from './runtime.ts';
+import { isReason, type Why, withCauses } from '../../messages/reason.ts';
+import { sentenceOf } from '../../messages/wording.ts';
 
 export interface GivenUpPorts {
   readonly paths: Pick<Paths, 'run'>;
@@ -40,9 +42,10 @@ export class StoppedByOrder {
 }
 
 /** That maxloop was reached does not say what went wrong. The failed action and its cause come next in `why`. */
-function reasonOf([last = 'no automatic action helped', ...earlier]: readonly string[]): string {
-  const causes = last.includes('called by maxloop') ? earlier.slice(0, 2) : [];
-  return causes.length === 0 ? last : `${last}; before that: ${causes.join('; ')}`;
+function reasonOf([last = 'no automatic action helped', ...earlier]: readonly Why[]): string {
+  const isLimit = withCauses(last).some((one) => isReason(one, 'gaveUp', 'maxloop'));
+  const causes = isLimit ? earlier.slice(0, 2).map(sentenceOf).join('; ') : '';
+  return sentenceOf(last) + (causes && `; before that: ${causes}`);
 }
 
 export class GivenUp {

@@ -1,6 +1,7 @@
 /** Decides what the restart of a server takes and what it would cost, and in which order servers restart. It is pure. */
-import { explainRefusal } from '../../errors/explain.ts';
 import type { ModuleStatus, NodeStatus } from '../../contract/agent.ts';
+import { isReason, type Why } from '../../messages/reason.ts';
+import { reasonsOf } from '../../messages/legacy.ts';
 
 export type Server = Pick<NodeStatus, 'node' | 'modules'>;
 
@@ -32,7 +33,7 @@ function serves({ readiness, farm }: ModuleStatus): boolean {
 }
 
 /** The reasons for which a secondary refuses a swap although it is up to date. */
-const unfitCodes: ReadonlySet<string | undefined> = new Set(['HF-MIRROR-190', 'HF-MIRROR-191']);
+const isUnfit = (why: Why): boolean => isReason(why, 'cutOff', 'held');
 
 /** Returns why an automatic mirror would suffer, or null. */
 function automaticRisk(node: string, own: ModuleStatus, other?: ModuleStatus): string | null {
@@ -46,7 +47,7 @@ function automaticRisk(node: string, own: ModuleStatus, other?: ModuleStatus): s
   }
   if (isPrimary(own)) {
     const isWhole = state === 'PRIM' && other?.state === 'SECOND' && other.readiness === 'Ready';
-    const unfit = other?.why.find((text) => unfitCodes.has(explainRefusal(text, name)?.code));
+    const unfit = other?.why[reasonsOf(other).findIndex(isUnfit)];
     if (unfit !== undefined)
       return `${name} cannot be moved, because ${peer} reports that ${unfit}`;
     if (isWhole && own.readiness === 'Ready') return null;

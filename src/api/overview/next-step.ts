@@ -3,18 +3,16 @@
  * decision follows from states and from the codes of refusals, never from their texts.
  */
 import { hasArbiter } from '../../config/index.ts';
-import { explainRefusal } from '../../errors/explain.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
 import type { NextOrder, NextStep } from '../../contract/answers/configuration.ts';
 import { onEach, serverOf, type Servers } from '../../cluster/modules/cluster-modules.ts';
+import { isReason } from '../../messages/reason.ts';
+import { reasonsOf } from '../../messages/legacy.ts';
 
 interface At {
   readonly node: string;
   readonly status: ModuleStatus;
-  /** The codes of the reasons for its state. */
-  readonly codes: readonly string[];
-  readonly reason: string;
 }
 
 /** A server that could be the first primary. */
@@ -22,17 +20,11 @@ interface Candidate extends At {
   readonly hasFiles: boolean;
 }
 
-/** No server has been primary yet. */
-const unclaimed = 'HF-MIRROR-110';
-
 /** Throws HF-AGENT-003 if no server that answers has the module. */
 export async function nextStep(servers: Servers, module: string): Promise<NextStep> {
   const answers = await onEach(servers, null, async (server, node): Promise<At | null> => {
     const status = (await server.modules()).find(({ name }) => name === module);
-    if (status === undefined) return null;
-    const why = await server.why(module);
-    const codes = why.map((text) => explainRefusal(text, module)?.code ?? '');
-    return { node, status, codes, reason: why[0] ?? '' };
+    return status === undefined ? null : { node, status };
   });
   const all = answers.flatMap(({ result }) => (result ? [result] : []));
   const [first] = all;
@@ -51,7 +43,7 @@ export async function nextStep(servers: Servers, module: string): Promise<NextSt
       : []
     : all.some(isStopped)
       ? []
-      : all.filter(({ codes }) => codes.includes(unclaimed));
+      : all.filter(({ status }) => reasonsOf(status).some((one) => isReason(one, 'noPrimaryYet')));
   if (candidates.length === 0) return startOf(all, module, isManual ? 'second' : 'start');
   return choiceOf(await withFiles(servers, candidates, module), module, isManual);
 }
@@ -91,7 +83,11 @@ function startOf(all: readonly At[], module: string, verb: NextOrder['verb']): N
   }
   const busy = all.find(({ status }) => status.readiness !== 'Ready');
   if (busy === undefined) return { step: 'none', text: 'The module is running.', choices: [] };
-  return { step: 'wait', text: `${busy.node}: ${busy.reason || 'it is starting'}`, choices: [] };
+  return {
+    step: 'wait',
+    text: `${busy.node}: ${busy.status.why[0] ?? 'it is starting'}`,
+    choices: [],
+  };
 }
 
 const isStopped = ({ status }: At): boolean =>

@@ -7,7 +7,7 @@ import { HoldfastError } from '../../errors.ts';
 import type { NodeStatus, PeerStatus } from '../../contract/agent.ts';
 import type { ServerSummary, ServerView } from '../../contract/answers/overview.ts';
 import { type AgentTarget, exchange, followStream } from '../../client/client.ts';
-import { StateTimes, summarise, summaryKey } from './summary.ts';
+import { StateTimes, summarise, summaryKey, withCodes } from './summary.ts';
 
 /** How often a stream of summaries shows that it is alive. The console gives a silent one up after 1.6 s. */
 export const aliveMs = 500;
@@ -121,7 +121,7 @@ export class Neighbour {
         timer.refresh();
         // The other server sends a summary only if it has changed, so the text can be compared as it is.
         if (kind !== 'summary') this.#hear(null, this.#key);
-        else this.#hear(JSON.parse(data) as ServerSummary, data);
+        else this.#hear(withCodes(JSON.parse(data) as ServerSummary), data);
       }
     } catch (error) {
       if (!(error instanceof HoldfastError && error.code === 'HF-API-003')) throw error;

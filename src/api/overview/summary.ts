@@ -12,6 +12,8 @@ import type {
   ModuleSummary,
   ServerSummary,
 } from '../../contract/answers/overview.ts';
+import { withCauses } from '../../messages/reason.ts';
+import { reasonsOf } from '../../messages/legacy.ts';
 
 /** Maximum number of reasons for the state of a module, and maximum length of each. */
 const whyMax = 3;
@@ -61,10 +63,24 @@ function moduleSummary(module: ModuleStatus, sinceWallMs: number | null): Module
     readiness,
     sinceWallMs,
     why: why.slice(0, whyMax).map((text) => text.slice(0, whyChars)),
+    codes: codesOf(module),
     maintenance,
     farm: farmSummary(module),
     mirror: mirrorSummary(module),
   };
+}
+
+function codesOf(module: Pick<ModuleStatus, 'why' | 'reasons'>): readonly string[] {
+  return reasonsOf(module)
+    .slice(0, whyMax)
+    .flatMap(withCauses)
+    .map(({ code }) => code);
+}
+
+/** Adds the codes that the summary of an older server lacks. */
+export function withCodes(summary: ServerSummary): ServerSummary {
+  const modules = summary.modules.map((one) => ({ ...one, codes: one.codes ?? codesOf(one) }));
+  return { ...summary, modules };
 }
 
 function farmSummary({ farm }: ModuleStatus): FarmSummary | null {

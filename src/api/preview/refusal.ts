@@ -1,8 +1,9 @@
 /** Predicts with which error a server would refuse an order, as far as the known states allow it. */
-import { explainRefusal } from '../../errors/explain.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { AutomaticStatus } from '../../contract/agent.ts';
 import { mirrorVerbs, type PreviewVerb, type Situation } from './situation.ts';
+import { reason, type Why, wrongState } from '../../messages/reason.ts';
+import { errorOf } from '../../messages/explain.ts';
 
 const forMirrors: readonly PreviewVerb[] = mirrorVerbs;
 const forAutomatic: readonly PreviewVerb[] = [
@@ -99,41 +100,40 @@ function automaticRefusal(
   const { name, state, readiness } = module;
   const { peer, record, phase, copy } = pair;
   const isPrimary = state === 'PRIM' || state === 'ALONE';
-  const not = (why: string | null): HoldfastError | null =>
-    why === null ? null : explained(`not carrying out ${verb}: ${why}`, name);
-  const itself = `it is ${state} (${readiness})`;
+  const not = (why: Why | null): HoldfastError | null =>
+    why === null ? null : errorOf(reason('orderRefused', { verb, reason: why }), name);
+  const itself = errorOf(wrongState(verb, module), name);
   switch (verb) {
     case 'restart':
-      return running.includes(phase) ? null : not('its application is not running');
+      return running.includes(phase) ? null : not(reason('notRunning'));
     case 'swap':
     case 'swap nosync':
       if (!running.includes(phase)) return impossible(verb, situation);
       if (peer.reach !== 'both' || peer.state === null)
-        return not(`${peer.node} cannot be reached`);
+        return not(reason('peerUnreachable', { node: peer.node }));
       if (!isPrimary) return not(readiness === 'Ready' ? null : copyOf(node));
-      if (peer.state !== 'SECOND') return not(`${peer.node} is ${peer.state}`);
+      if (peer.state !== 'SECOND')
+        return not(reason('peerState', { node: peer.node, state: peer.state }));
       if (record?.inSync.includes(peer.node) !== true) return not(copyOf(peer.node));
       return not(withoutArbiter(pair));
     case 'prim':
     case 'prim force':
       if (isPrimary) return null;
-      if (state === 'SECOND' && readiness !== 'NotReady') return not(itself);
+      if (state === 'SECOND' && readiness !== 'NotReady') return itself;
       if (peer.reach !== 'silent' && (peer.state === 'PRIM' || peer.state === 'ALONE')) {
-        return explained(`not becoming primary: ${peer.node} is ${peer.state}`, name);
+        return errorOf(reason('primaryExists', { node: peer.node, state: peer.state }), name);
       }
       if (verb === 'prim force' || record === null) return null;
       if (!record.inSync.includes(node)) {
-        const waits = `waiting for ${peer.node}, which has the up-to-date data (epoch ${record.epoch})`;
-        const force = '; `primforce` would discard changes that only the other server has';
-        return explained(`${waits}${force}`, name);
+        return errorOf(reason('awaitsDataOrForce', { node: peer.node, epoch: record.epoch }), name);
       }
       if (copy === 'inSync') return null;
-      return explained(`not becoming primary: its copy is ${copy}`, name);
+      return errorOf(reason('copyUnfit', { copy }), name);
     case 'second':
-      return isPrimary ? not(itself) : null;
+      return isPrimary ? itself : null;
     case 'second fullsync':
     case 'second discard':
-      return isPrimary || state === 'SECOND' ? not(itself) : null;
+      return isPrimary || state === 'SECOND' ? itself : null;
     case 'verify':
       if (state === 'PRIM' || (isPrimary && module.replica?.peerState === 'connected')) return null;
       return new HoldfastError('HF-MIRROR-011', { module: name, state });
@@ -142,15 +142,8 @@ function automaticRefusal(
   }
 }
 
-const copyOf = (node: string): string => `the copy of ${node} is not up to date`;
+const copyOf = (node: string): Why => reason('peerOutdated', { node });
 
-function withoutArbiter({ arbiter: { state, why } }: AutomaticStatus): string | null {
-  return state === 'silent' || state === 'bad' ? `the arbiter cannot be used: ${why}` : null;
-}
-
-/** Returns the registered error for a sentence in which a mirror refuses something. */
-function explained(text: string, module: string): HoldfastError {
-  const told = explainRefusal(text, module);
-  if (told !== null) return new HoldfastError(told.code, told.values);
-  return new HoldfastError('HF-MIRROR-015', { module, role: 'what was ordered', reason: text });
+function withoutArbiter({ arbiter: { state, why } }: AutomaticStatus): Why | null {
+  return state === 'silent' || state === 'bad' ? reason('arbiterUnusable', { reason: why }) : null;
 }

@@ -5,7 +5,7 @@ import type { AgentClient } from '../../client/client.ts';
 import { mirrorProfiles } from '../../core/mirror/timing.ts';
 import type { RoleChange } from '../../core/history/role-change.ts';
 import { HoldfastError } from '../../errors.ts';
-import { type Explained, explainRefusal } from '../../errors/explain.ts';
+import { type Explained, explainRefusal } from '../../messages/explain.ts';
 import type { EventRecord, AutomaticStatus, TimingRow } from '../../contract/agent.ts';
 import { version } from '../../system/version.ts';
 import { newLines } from '../follow.ts';
@@ -64,13 +64,13 @@ export function observeCommands(program: Command, run: Run): void {
 }
 
 async function explanationOf(client: AgentClient, name: string) {
-  const [{ state, readiness, pair }, reasons, lastChange] = await Promise.all([
+  const [{ state, readiness, pair, why, reasons }, texts, lastChange] = await Promise.all([
     client.module(name),
     client.why(name),
     lastChangeOf(client, name),
   ]);
-  const explained = reasons.map((text) => explainRefusal(text, name));
-  return { name, state, readiness, why: reasons, explained, pair, lastChange };
+  const explained = texts.map((text) => explainRefusal(text, name, reasons?.[why.indexOf(text)]));
+  return { name, state, readiness, why: texts, explained, pair, lastChange };
 }
 
 type Explanation = Awaited<ReturnType<typeof explanationOf>>;

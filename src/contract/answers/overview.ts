@@ -50,6 +50,8 @@ export interface ModuleSummary {
   readonly sinceWallMs: number | null;
   /** The most important reasons for its state, as sentences. */
   readonly why: readonly string[];
+  /** The codes of those reasons and of their causes. Servers with older versions do not report them. */
+  readonly codes?: readonly string[];
   readonly maintenance: MaintenanceStatus | null;
   readonly farm: FarmSummary | null;
   readonly mirror: MirrorSummary | null;

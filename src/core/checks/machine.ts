@@ -15,6 +15,8 @@ import {
   type ResourceState,
   type RuleAction,
 } from './failover-rules.ts';
+import { isSameReason, labelOf, reason, type Why } from '../../messages/reason.ts';
+import { sentenceOf } from '../../messages/wording.ts';
 
 /**
  * script: a file in bin/ that may repair the fault. If it fails, the module is stopped and started; if the fault is
@@ -47,10 +49,10 @@ export interface CheckedModule {
   readonly alone: boolean;
   /** The application will be stopped as soon as a script has ended. */
   readonly leaving: boolean;
-  readonly hold: string | null;
-  readonly veto: string | null;
+  readonly hold: Why | null;
+  readonly veto: Why | null;
   /** Why the application cannot move to another server; null if it can. */
-  readonly swapObstacle: string | null;
+  readonly swapObstacle: Why | null;
 }
 
 /** One check and its last result. */
@@ -74,7 +76,7 @@ export interface ChecksState {
   /** When a rule whose script has succeeded may act again. */
   readonly again: ReadonlyMap<number, number>;
   /** Why an action that is due has not been carried out. */
-  readonly why: readonly string[];
+  readonly why: readonly Why[];
   /** During maintenance, results are shown but lead to no action. What forbids a start still does. */
   readonly maintenance: boolean;
   /** When the rules were last applied. */
@@ -94,8 +96,8 @@ export type ChecksEvent = { readonly nowMs: number } & (
       readonly state: Exclude<ResourceState, 'unknown'>;
       readonly reason: string;
     }
-  /** The repair script of a rule is to run. `by` begins with the label of the rule. */
-  | { readonly kind: 'repair'; readonly by: string }
+  /** The repair script of a rule is to run. `by` has the label of the rule. */
+  | { readonly kind: 'repair'; readonly by: Why }
   /** The script of a rule has ended; `why` is null if it succeeded. */
   | { readonly kind: 'scriptDone'; readonly rule: number; readonly why: string | null }
   /** Maintenance begins or ends. When it ends, the host starts all checks again. */
@@ -109,11 +111,11 @@ export type ChecksEffect =
   | {
       readonly kind: 'order';
       readonly verb: ChecksOrder;
-      readonly by: string;
+      readonly by: Why;
       readonly canRepair: boolean;
     }
-  | { readonly kind: 'hold'; readonly why: string | null }
-  | { readonly kind: 'veto'; readonly why: string | null }
+  | { readonly kind: 'hold'; readonly why: Why | null }
+  | { readonly kind: 'veto'; readonly why: Why | null }
   | { readonly kind: 'script'; readonly rule: number; readonly file: string }
   | { readonly kind: 'cancelScripts' }
   /** Starts these checks again, because their last results no longer count. */
@@ -195,15 +197,15 @@ export function stepChecks(state: ChecksState, event: ChecksEvent): Step {
     case 'module':
       return onModule(state, event.module, nowMs);
     case 'report': {
-      const { resource, reason } = event;
+      const { resource } = event;
       const from = state.checks.find((one) => one.resource === resource);
       // A result that was under way when the check ended.
       if (from === undefined || !isDue(from.when, state.module)) return [state, []];
       const checks = state.checks.map((one) =>
-        one === from ? { ...one, state: event.state, reason } : one,
+        one === from ? { ...one, state: event.state, reason: event.reason } : one,
       );
-      const text = `${resource}: ${from.state} -> ${event.state}, ${reason}`;
-      const data = { resource, from: from.state, state: event.state, reason };
+      const text = `${resource}: ${from.state} -> ${event.state}, ${event.reason}`;
+      const data = { resource, from: from.state, state: event.state, reason: event.reason };
       const untried = new Set(state.untried);
       if (event.state === 'up') untried.delete(resource);
       return after({ kind: 'record', text, data }, judge({ ...state, checks, untried }, nowMs));
@@ -225,16 +227,19 @@ export function resourceTable(state: ChecksState): ReadonlyMap<string, ResourceS
 }
 
 /** What is wrong, and what cannot be checked. */
-export function checksWhy({ why, checks }: ChecksState): readonly string[] {
-  const known = checks.filter(({ reason }) => reason !== '');
+export function checksReasons({ why, checks }: ChecksState): readonly Why[] {
+  const known = checks.filter((one) => one.reason !== '');
   const down = known.filter(({ state }) => state === 'down');
   const open = known.filter(({ state }) => state === 'init');
   return [
     ...why,
-    ...down.map((one) => `${one.resource} is down: ${one.reason}`),
-    ...open.map((one) => `${one.resource} has no result: ${one.reason}`),
+    ...down.map((one) => reason('checkDown', { resource: one.resource, reason: one.reason })),
+    ...open.map((one) => reason('checkOpen', { resource: one.resource, reason: one.reason })),
   ];
 }
+
+export const checksWhy = (state: ChecksState): readonly string[] =>
+  checksReasons(state).map(sentenceOf);
 
 /**
  * What a check found before the application started says nothing about the application that runs: a `pre` check that
@@ -280,8 +285,8 @@ function onMaintenance(state: ChecksState, on: boolean, nowMs: number): Step {
   return [{ ...state, fired, asking: new Set(), maintenance: true }, effects];
 }
 
-function onRepair(state: ChecksState, by: string): Step {
-  const index = state.rules.findIndex(({ label }) => by === label || by.startsWith(`${label}: `));
+function onRepair(state: ChecksState, by: Why): Step {
+  const index = state.rules.findIndex(({ label }) => label === labelOf(by));
   const file = state.rules[index]?.repair ?? null;
   if (file === null || state.maintenance) return [state, []];
   const asking = new Set([...state.asking, index]);
@@ -316,7 +321,7 @@ function onScriptDone(
     return [{ ...heard, again: new Map([...state.again, [index, nowMs + action.againMs]]) }, []];
   }
   const verb = typeof action === 'object' || action === 'wait' ? 'stopstart' : action;
-  const by = `${cause(heard, rule)}: ${why}`;
+  const by = cause(heard, rule, why);
   return [heard, [{ kind: 'order', verb, by, canRepair: false }]];
 }
 
@@ -326,9 +331,9 @@ function judge(before: ChecksState, nowMs: number): Step {
   const { module } = state;
   const ripe = [...state.since.keys()].filter((rule) => isRipe(state, rule, nowMs));
   const veto = vetoOf(state);
-  if (veto !== module.veto) return [state, [...cancelled, { kind: 'veto', why: veto }]];
+  if (!isSameReason(veto, module.veto)) return [state, [...cancelled, { kind: 'veto', why: veto }]];
   const hold = holdOf(state, ripe);
-  if (hold !== module.hold) return [state, [...cancelled, { kind: 'hold', why: hold }]];
+  if (!isSameReason(hold, module.hold)) return [state, [...cancelled, { kind: 'hold', why: hold }]];
   if (module.role === null || module.leaving || state.maintenance) return [state, cancelled];
   const [fired, effects] = fire(
     state,
@@ -369,18 +374,19 @@ function rest(state: ChecksState): Step {
 }
 
 /** A server whose witness does not answer, or whose checks have no result yet, does not start anything. */
-function vetoOf({ checks, module, rules, untried }: ChecksState): string | null {
+function vetoOf({ checks, module, rules, untried }: ChecksState): Why | null {
   const waits = lookedAt(
     rules.filter(({ action }) => action === 'wait'),
     checks,
   );
-  for (const { resource, when, state, reason } of checks) {
+  for (const { resource, when, state, reason: detail } of checks) {
     if (!isDue(when, module) || untried.has(resource)) continue;
     const isWitness = resource.startsWith('splitbrain.');
-    if (isWitness && state === 'down') return `${resource} is down: ${reason}`;
+    if (isWitness && state === 'down') return reason('checkDown', { resource, reason: detail });
     const isNeeded = isWitness || (when === 'pre' && waits.has(resource));
     if (isNeeded && state === 'init') {
-      return `${resource} has not reported anything yet${reason === '' ? '' : `: ${reason}`}`;
+      const silent = reason('checkSilent', { resource });
+      return detail === '' ? silent : reason('detail', { reason: silent, detail });
     }
   }
   return null;
@@ -390,7 +396,7 @@ function vetoOf({ checks, module, rules, untried }: ChecksState): string | null 
  * A hold that the previous agent set stays until the checks of this one have reported. During maintenance, no hold
  * begins, but one that is no longer needed ends.
  */
-function holdOf(state: ChecksState, ripe: readonly number[]): string | null {
+function holdOf(state: ChecksState, ripe: readonly number[]): Why | null {
   const { module, checks, rules } = state;
   if (!module.started) return null;
   if (state.maintenance && module.hold === null) return null;
@@ -428,16 +434,23 @@ function fire(state: ChecksState, due: readonly number[]): Step {
       return [{ ...state, fired, why }, [effect]];
     }
     // It is tried again with each change of either server. A secondary has nothing to hand over.
-    if (state.module.role === 'prim') why = [...why, `${label} would swap, but ${obstacle}`];
+    if (state.module.role === 'prim')
+      why = [...why, reason('cannotSwap', { label, reason: obstacle })];
   }
   return [{ ...state, why }, []];
 }
 
 /** The rule by its label, and those of its resources that are down. */
-function cause({ checks }: ChecksState, rule: CheckRule): string {
+function cause({ checks }: ChecksState, rule: CheckRule, ...more: Why[]): Why {
   const names = lookedAt([rule], checks);
   const down = checks.filter((one) => one.state === 'down' && names.has(one.resource));
-  return [rule.label, ...down.map((one) => `${one.resource} is down, ${one.reason}`)].join(': ');
+  const found = [
+    ...down.map((one) => reason('ruleResource', { resource: one.resource, reason: one.reason })),
+    ...more,
+  ];
+  if (found.length === 0) return rule.label;
+  const all = found.reduce((first, detail) => reason('detail', { reason: first, detail }));
+  return reason('rule', { label: rule.label, reason: all });
 }
 
 /** The resources on which these rules depend. */

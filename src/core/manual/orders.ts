@@ -15,6 +15,7 @@ import type {
   SecondOrder,
   Stage,
 } from './types.ts';
+import { reason } from '../../messages/reason.ts';
 
 /** A start command returns after this time at the latest, as it does for a farm. */
 const answerMs = 60_000;
@@ -170,8 +171,8 @@ export function onDone(work: ManualWork, id: number): void {
     wait(work, id, { stage: 'telling', epoch });
   } else if (pending?.stage === 'telling') {
     const { epoch } = pending;
-    const text = `continues alone from epoch ${epoch} on, by order`;
-    work.effects.push({ kind: 'log', text, data: { epoch } });
+    const message = reason('aloneByOrder', { epoch });
+    work.effects.push({ kind: 'record', record: 'transition', message, data: { epoch } });
     wait(work, id, { stage: 'alone' });
   }
 }
@@ -238,13 +239,13 @@ function risen(work: ManualWork, id: number, order: PrimOrder | SecondOrder): vo
   if (state.phase === 'stopped') return notStarted(work, id, order.verb);
   if (order.verb === 'second' || !(order.alone || facts.isDistant)) return answer(work, id, null);
   if (facts.isDistant) {
-    blame(work, `it was a distant copy, and was forced to be primary; ${order.lacks}`);
+    blame(work, reason('distantForced', { reason: order.lacks }));
   }
   considerAlone(work, id, order);
 }
 
 function notStarted(work: ManualWork, id: number, role: ManualRole): void {
-  const [why = 'it was stopped'] = work.state.why;
+  const [why = reason('wasStopped')] = work.state.why;
   answer(work, id, { reason: 'notStarted', role, why });
 }
 

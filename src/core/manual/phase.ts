@@ -1,6 +1,5 @@
 /** The phases of a manual mirror: what each one does, and which one follows it. */
 import { amend, noRecovery, obstacleOf, recover } from './recovery.ts';
-import { manualShown, ownState, shownText } from './status.ts';
 import type {
   Busy,
   ManualAction,
@@ -14,8 +13,10 @@ import type {
   ManualWay,
   ManualWork,
 } from './types.ts';
+import { manualShown, ownState } from './status.ts';
+import { reason, type Why } from '../../messages/reason.ts';
 
-/** Number of newest sentences kept for `why`. */
+/** Number of newest reasons kept for `why`. */
 const whyMax = 8;
 
 /** The phases at whose beginning the virtual IPs may have to change. */
@@ -43,8 +44,8 @@ export function isResting({ busy, phase }: ManualState): boolean {
   return busy === null && (phase === 'stopped' || phase === 'waiting' || phase === 'serving');
 }
 
-export function blame({ state }: ManualWork, text: string): void {
-  state.why = [text, ...state.why].slice(0, whyMax);
+export function blame({ state }: ManualWork, why: Why): void {
+  state.why = [why, ...state.why].slice(0, whyMax);
 }
 
 /** Returns the epoch that a new one must exceed. `heard` is the highest of the other servers. */
@@ -84,7 +85,7 @@ export function setGoal(work: ManualWork, goal: Exclude<ManualGoal, 'up'>): void
 
 /** The application has lost its files, so there is nothing to wait for. */
 export function onGone(work: ManualWork): void {
-  blame(work, 'the replication engine has ended, and its mounts with it');
+  blame(work, reason('mountsGone'));
   if (work.rules.goneEndsService) setGoal(work, 'force');
 }
 
@@ -121,7 +122,7 @@ export function onAttached(work: ManualWork, isThere: boolean): void {
   follow(work);
 }
 
-export function onOpened(work: ManualWork, why: string | null): void {
+export function onOpened(work: ManualWork, why: Why | null): void {
   const { state, facts, rules } = work;
   const mayBeLeft = state.mayHaveEngine && !facts.connected && rules.formerEngineIsClosed;
   state.mayHaveEngine = false;
@@ -131,12 +132,12 @@ export function onOpened(work: ManualWork, why: string | null): void {
   else enter(work, 'unmounting');
 }
 
-export function onClosed(work: ManualWork, why: string | null): void {
-  if (why !== null) blame(work, `the directories were not closed cleanly: ${why}`);
+export function onClosed(work: ManualWork, why: Why | null): void {
+  if (why !== null) blame(work, reason('closedUncleanly', { reason: why }));
   enter(work, 'poststop');
 }
 
-export function onRan(work: ManualWork, why: string | null, isRefusal = false): void {
+export function onRan(work: ManualWork, why: Why | null, isRefusal = false): void {
   const { state } = work;
   if (why !== null) blame(work, why);
   switch (state.phase) {
@@ -212,8 +213,10 @@ function enter(work: ManualWork, phase: ManualPhase, cause?: string): void {
   const from = state.phase;
   state.phase = phase;
   const why = cause ?? state.why[0] ?? state.goal;
-  const text = `${from} -> ${phase}: ${shownText(state, facts)}, ${why}`;
-  work.effects.push({ kind: 'log', text, data: { from, phase } });
+  const shown = manualShown(state, facts);
+  const message = reason('manualPhase', { from, to: phase, ...shown, reason: why });
+  const data = { event: 'phase', from, to: phase, phase, shown, why } as const;
+  work.effects.push({ kind: 'record', record: 'transition', message, data });
   save(work);
   follow(work);
   if (addressPhases.includes(phase)) begin(work, { kind: 'address', phase, role: state.role });

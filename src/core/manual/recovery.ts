@@ -14,6 +14,7 @@ import {
   tryRepair,
 } from '../recovery/ladder.ts';
 import type { ManualEvent, ManualFacts, ManualState, ManualWork, Recovery } from './types.ts';
+import { reason, type Why } from '../../messages/reason.ts';
 
 export const noRecovery: Recovery = {
   ladder: noLadder,
@@ -36,30 +37,27 @@ export function isExcused({ phase, role }: ManualState, facts: ManualFacts): boo
 }
 
 /** Returns why the application may not start now, apart from its peer, or null if it may. */
-export function obstacleOf({ role, recovery, veto }: ManualState, nowMs: number): string | null {
+export function obstacleOf({ role, recovery, veto }: ManualState, nowMs: number): Why | null {
   const check = role === 'prim' ? (recovery.hold ?? veto) : null;
-  return waitOf(recovery.ladder.setback, nowMs) ?? (check && `waiting: ${check}`);
+  return waitOf(recovery.ladder.setback, nowMs) ?? (check && reason('waiting', { reason: check }));
 }
 
 /** Counts a failure, and has the application restarted. Instead of a stop, it waits for an operator. */
-export function recover(work: ManualWork, wanted: RuleAction, by: string, fault: Fault = {}): void {
+export function recover(work: ManualWork, wanted: RuleAction, by: Why, fault: Fault = {}): void {
   const { state, facts, rules } = work;
   const limits = { ...facts.settings, mayReboot: false };
   const asked = { ...fault, action: wanted, by, role: state.role };
   const { action, ladder, loops, cause, limit } = climb(state.recovery, asked, limits, facts.nowMs);
   const step = action === 'stop' || action === 'wait' ? action : 'restart';
-  const text = limit ?? (step === action ? cause : `Action restart called by ${by}`);
+  const message = limit ?? (step === action ? cause : reason('action', { action: 'restart', by }));
   let { setback } = ladder;
   if (step === 'stop' && setback !== null) setback = { ...setback, kind: 'refusal' };
   const gate = state.recovery.gate === 'untried' ? 'untried' : 'down';
   amend(work, { ladder: { ...ladder, setback }, loops, gate, isActive: true });
   state.goal = state.action = step === 'stop' && !rules.failureKeepsRole ? 'stop' : 'restart';
-  state.why = [text];
-  work.effects.push({
-    kind: 'acted',
-    text,
-    data: { event: 'action', action: step, by, loops: loops.length },
-  });
+  state.why = [message];
+  const data = { event: 'action', action: step, by, loops: loops.length } as const;
+  work.effects.push({ kind: 'record', record: 'check', message, data });
 }
 
 function mayAct({ state, facts, rules }: ManualWork): boolean {
@@ -83,10 +81,11 @@ export function onHealth(work: ManualWork, { up, why, overdue, alive }: Event<'h
   if (alive !== true && (gate === 'up' || overdue)) onSilent(work, why);
 }
 
-function onSilent(work: ManualWork, why: string): void {
+function onSilent(work: ManualWork, why: Why): void {
   const { healthAction } = work.facts.settings;
   if (!mayAct(work) || healthAction === 'noaction' || healthAction === 'wait') return;
-  recover(work, healthAction, `health: ${why}`, { why: `the application does not answer: ${why}` });
+  const by = reason('rule', { label: 'health', reason: why });
+  recover(work, healthAction, by, { why: reason('noAnswer', { reason: why }) });
 }
 
 /** Call this after every event. It enforces a hold and the time limit for an answer, and notes a recovery. */
@@ -100,7 +99,7 @@ export function supervise(work: ManualWork): void {
   state.answerByMs = isAwaited ? (state.answerByMs ?? nowMs + settings.startMs) : null;
   if (state.answerByMs !== null && nowMs >= state.answerByMs) {
     state.answerByMs = null;
-    onSilent(work, `no answer within ${Math.round(settings.startMs / 1000)} s of its start`);
+    onSilent(work, reason('startLimit', { seconds: Math.round(settings.startMs / 1000) }));
   }
   const isWell = state.phase === 'serving' && state.goal === 'up' && !isSilent(state.recovery);
   const followed = followLadder(state.recovery.ladder, isWell, nowMs);

@@ -8,6 +8,7 @@ import type {
   ManualState,
   ManualStateName,
 } from './types.ts';
+import { reason, type Why } from '../../messages/reason.ts';
 
 /** Returns the state in which the application runs in this role. */
 export function ownState({ role }: ManualSaved, { alone }: ManualFacts): ManualStateName {
@@ -48,29 +49,24 @@ export interface ManualNames {
   readonly peerReason: string;
 }
 
-/** Returns the sentence that says what the module waits for, if there is anything. */
+/** Returns what the module waits for, if there is anything. */
 export function manualWaitsFor(
   state: ManualState,
   facts: ManualFacts,
-  { module, peer, peerReason }: ManualNames,
-): readonly string[] {
+  { module, peer: node, peerReason }: ManualNames,
+): readonly Why[] {
   const { phase, role, recovery } = state;
-  const reason = peerReason === '' ? '' : ` (${peerReason})`;
+  const detail = peerReason === '' ? '' : ` (${peerReason})`;
   if (phase === 'waiting') {
-    const obstacle = obstacleOf(state, facts.nowMs);
-    if (obstacle !== null) return [obstacle];
-    const orders = `\`holdfast second -m ${module}\` there, or \`holdfast prim -m ${module} --alone\` here`;
-    return [`waiting for ${peer}${reason}: run ${orders}`];
+    return [obstacleOf(state, facts.nowMs) ?? reason('awaitsPeer', { node, detail, module })];
   }
   if (phase !== 'serving') return [];
-  if (facts.ready) return isSilent(recovery) ? ['waiting for the application to answer'] : [];
-  if (facts.failed) {
-    return ['this copy has failed: its journal or its directory could not be written'];
-  }
-  if (!facts.connected) return ['the replication engine is being restarted'];
-  if (facts.peerConnected) return [`this copy is being brought up to date by ${peer}`];
-  const what = role === 'prim' ? 'synchronous writes are waiting' : 'this copy may be outdated';
-  return [`${peer} is not connected${reason}: ${what}`];
+  if (facts.ready)
+    return isSilent(recovery) ? [reason('awaitsNextAnswer', { reason: reason('gateFails') })] : [];
+  if (facts.failed) return [reason('copyUnwritable')];
+  if (!facts.connected) return [reason('engineRestarts')];
+  if (facts.peerConnected) return [reason('resyncing', { node })];
+  return [reason(role === 'prim' ? 'secondaryAway' : 'primaryAway', { node, detail })];
 }
 
 /** Returns what the monitors need to know. */
@@ -84,6 +80,6 @@ export function checkedManual(state: ManualState, facts: ManualFacts): CheckedMo
     leaving: goal !== 'up',
     hold: recovery.hold,
     veto,
-    swapObstacle: 'only an operator changes the roles of a manual mirror',
+    swapObstacle: reason('rolesAreManual'),
   };
 }

@@ -3,6 +3,8 @@ import type { ChecksOrder } from '../checks/machine.ts';
 import type { ModuleEvent, ModuleSettings } from '../module/types.ts';
 import type { Tries } from '../recovery/ladder.ts';
 import type { ManualRules } from './rules.ts';
+import type { Report } from '../../messages/events.ts';
+import type { Why } from '../../messages/reason.ts';
 
 export const manualPhases = [
   'stopped',
@@ -40,7 +42,7 @@ export interface Recovery extends Tries {
   /** A monitor has had the application stopped, and it has not been started successfully since. */
   readonly isActive: boolean;
   /** Why a monitor does not allow the primary's application to run; null if it may run. */
-  readonly hold: string | null;
+  readonly hold: Why | null;
   /** The last result of the health gate. Until it has succeeded once, it may be misconfigured, and has no effect. */
   readonly gate: 'untried' | 'up' | 'busy' | 'down';
 }
@@ -104,7 +106,7 @@ export type Busy = 'former' | 'settle' | 'attach' | 'address' | 'run' | 'open' |
 export interface ManualState extends ManualSaved {
   readonly recovery: Recovery;
   /** Why a monitor does not allow the primary's application to start; null if it may start. */
-  readonly veto: string | null;
+  readonly veto: Why | null;
   /** When a silent application must have answered. */
   readonly answerByMs: number | null;
   readonly action: ManualAction;
@@ -116,7 +118,7 @@ export interface ManualState extends ManualSaved {
   readonly isAbandoned: boolean;
   readonly pending: readonly Pending[];
   /** What has gone wrong since the last order, newest first. */
-  readonly why: readonly string[];
+  readonly why: readonly Why[];
 }
 
 /** What the host knows at the moment of an event. */
@@ -169,17 +171,17 @@ export type ManualEvent =
   /** `why` is null if the effect has succeeded. */
   | {
       readonly kind: 'ran' | 'opened' | 'closed';
-      readonly why: string | null;
+      readonly why: Why | null;
       readonly isRefusal?: boolean;
     }
   /** A monitor asks for an action. */
   | {
       readonly kind: 'fault';
       readonly verb: ChecksOrder;
-      readonly by: string;
+      readonly by: Why;
       readonly canRepair: boolean;
     }
-  | { readonly kind: 'hold' | 'veto'; readonly why: string | null }
+  | { readonly kind: 'hold' | 'veto'; readonly why: Why | null }
   | Omit<Extract<ModuleEvent, { kind: 'health' }>, 'nowMs'>
   /** Servers that are stopped, or did not answer in time, are left out. */
   | { readonly kind: 'answers'; readonly id: number; readonly others: readonly ManualOther[] }
@@ -205,7 +207,7 @@ export type ManualRefusal =
       readonly node: string;
     }
   | { readonly reason: 'needsAlone' | 'needsForce' }
-  | { readonly reason: 'notStarted'; readonly role: ManualRole; readonly why: string }
+  | { readonly reason: 'notStarted'; readonly role: ManualRole; readonly why: Why }
   | { readonly reason: 'failed'; readonly cause: unknown };
 
 export interface RunEffect {
@@ -222,10 +224,9 @@ export type ManualEffect =
   /** Keeps the state for the next agent; null removes it. */
   | { readonly kind: 'save'; readonly saved: ManualSaved | null }
   /** Runs the repair script of a monitor. */
-  | { readonly kind: 'repair'; readonly by: string }
+  | { readonly kind: 'repair'; readonly by: Why }
   /** Records an automatic action. */
-  | { readonly kind: 'acted'; readonly text: string; readonly data: Record<string, unknown> }
-  | { readonly kind: 'log'; readonly text: string; readonly data: Record<string, unknown> }
+  | Report<'transition' | 'check'>
   /** Records a problem that does not prevent the order. */
   | { readonly kind: 'warn'; readonly refusal: ManualRefusal }
   /** Informs the names in DNS and the scripts `transition` and `move_clients`. */

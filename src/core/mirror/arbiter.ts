@@ -21,6 +21,7 @@ import {
 } from './state.ts';
 import type { ArbiterAnswer, ArbiterRecord, Asked, MirrorState } from './types.ts';
 import { isCall } from './writer.ts';
+import { isSameReason, type Reason, reason } from '../../messages/reason.ts';
 
 /** Returns true if no question may be asked at present: one is unanswered, or the last one has just failed. */
 export const isBusy = (work: Work): boolean => work.asked !== null || isSet(work, 'retry');
@@ -72,7 +73,9 @@ export function onAnswer(work: Work, id: number, answer: ArbiterAnswer): Found {
       if (answer.outcome === 'unknown' && asked.to !== null) doubt(work, asked.to);
       work.read = false;
       if (work.arbiterWhy === null) {
-        say(work, 'arbiter', `the arbiter does not answer: ${answer.why}`, { asked: asked.what });
+        say(work, 'arbiter', reason('arbiterSilent', { reason: answer.why }), {
+          asked: asked.what,
+        });
         // One lost request must not make a primary miss a call, so it does not wait for its next regular look.
         if (isPrimary(work)) setTimer(work, 'look', 2 * work.config.timing.retryMs);
       }
@@ -94,7 +97,7 @@ export function onAnswer(work: Work, id: number, answer: ArbiterAnswer): Found {
 const done = (asked: Asked, record: ArbiterRecord): Found => ({ what: 'done', asked, record });
 
 function answered(work: Work): void {
-  if (work.arbiterWhy !== null) say(work, 'arbiter', 'the arbiter answers again');
+  if (work.arbiterWhy !== null) say(work, 'arbiter', reason('arbiterBack'));
   work.arbiterWhy = null;
   work.arbiterBad = null;
 }
@@ -108,8 +111,9 @@ function judged(work: Work, asked: Asked, record: ArbiterRecord | null): Found {
     settleDoubts(work, record);
     if (own !== undefined) return done({ ...asked, to: own }, own);
   }
-  const bad = badness(work, record);
-  if (bad !== work.arbiterBad && bad !== null) say(work, 'arbiter', bad, { record });
+  const fault = badness(work, record);
+  const bad = fault && reason('badRegister', { reason: fault });
+  if (bad !== null && !isSameReason(bad, work.arbiterBad)) say(work, 'arbiter', bad, { record });
   work.arbiterBad = bad;
   if (bad !== null) {
     setTimer(work, 'retry', work.config.timing.pollMs);
@@ -126,29 +130,29 @@ function isOvertakenAnswer(work: Work, asked: Asked, record: ArbiterRecord | nul
 }
 
 /** Returns why the register cannot be trusted, or null if it can. */
-function badness(work: Work, record: ArbiterRecord | null): string | null {
+function badness(work: Work, record: ArbiterRecord | null): Reason | null {
   const known = work.durable.record;
   if (known === null || !work.out.rules.registerNeverOlder) return null;
   if (record === null) {
-    return `the arbiter's register is empty, but this server knows epoch ${known.epoch}`;
+    return reason('registerEmpty', { epoch: known.epoch });
   }
   const { incarnation } = work.durable;
   if (record.incarnation < incarnation) {
-    return `the arbiter's register is an abandoned one (number ${record.incarnation}, the newest is ${incarnation})`;
+    return reason('registerAbandoned', { own: record.incarnation, newest: incarnation });
   }
   if (isLater(known, record)) {
-    return `the arbiter's register is outdated: it has epoch ${record.epoch}, but this server knows epoch ${known.epoch}`;
+    return reason('registerOutdated', { epoch: record.epoch, known: known.epoch });
   }
   // This happens after a time as a manual mirror, whose epochs are in no register.
   const { promised } = work.durable;
   if (promised > record.epoch) {
-    return `the arbiter's register is outdated: it has epoch ${record.epoch}, but this server knows epoch ${promised}`;
+    return reason('registerOutdated', { epoch: record.epoch, known: promised });
   }
   // If the record names this primary but another server wrote it, `onForeign` must handle it. Reported as bad, it
   // would be overwritten.
   const isNamesake = record.primary === work.config.me && mayWrite(work);
   if (record.epoch === known.epoch && !isSame(record, known) && !isNamesake) {
-    return `the arbiter's register was changed by a third party in epoch ${known.epoch}`;
+    return reason('registerChanged', { epoch: known.epoch });
   }
   return null;
 }
@@ -168,7 +172,7 @@ export function noteFound(work: Work, record: ArbiterRecord): void {
     say(
       work,
       'arbiter',
-      `epoch ${record.epoch}: ${nameOf(work, record.primary)}; in sync: ${members}`,
+      reason('newRecord', { epoch: record.epoch, node: nameOf(work, record.primary), members }),
       {
         record,
       },

@@ -8,15 +8,16 @@
 import { has, isSecondary, isSet } from './state.ts';
 import type { MirrorState } from './types.ts';
 import { waitOf } from '../recovery/backoff.ts';
+import type { Why } from '../../messages/reason.ts';
 
 /** Returns why the last failure keeps this server from a role at present, or null if it does not. */
-export function roleWait({ ladder, nowMs }: MirrorState, role: 'prim' | 'second'): string | null {
+export function roleWait({ ladder, nowMs }: MirrorState, role: 'prim' | 'second'): Why | null {
   const failed = ladder.setback?.role;
   return failed === role || failed === 'both' ? waitOf(ladder.setback, nowMs) : null;
 }
 
 /** Returns why the last failure keeps this server from claiming, or null if it does not. */
-export function claimWait(state: MirrorState): string | null {
+export function claimWait(state: MirrorState): Why | null {
   const { ladder, durable, config, peer } = state;
   const isNeeded =
     ladder.setback?.kind === 'refusal'

@@ -19,6 +19,7 @@ import {
 } from './state.ts';
 import { graceOf } from './timing.ts';
 import type { ArbiterRecord } from './types.ts';
+import { reason, type Why } from '../../messages/reason.ts';
 
 /** How long news from the heartbeat thread may take to arrive here. */
 export const newsMs = 50;
@@ -94,9 +95,11 @@ export function granted(work: Work, record: ArbiterRecord): void {
   if (isSecondary(work)) noteLinkless(work);
   const ordered = work.order === 'prim' || work.order === 'primforce';
   promise(work, record, ordered ? me : (work.durable.home ?? me));
-  const why = `epoch ${record.epoch} granted, after ${
-    before === null ? 'none' : nameOf(work, before.primary)
-  }`;
+  const { epoch } = record;
+  const why =
+    before === null
+      ? reason('grantedFirst', { epoch })
+      : reason('granted', { epoch, after: nameOf(work, before.primary) });
   if (work.phase === 'waiting') waitingToPrimOpening(work, work.order === 'primforce', why);
   else if (isSecondary(work)) promote(work, why);
 }
@@ -149,18 +152,19 @@ export function outlastLease(work: Work, leaseMs: number): void {
 }
 
 /** Returns why this server would refuse to become primary, or null if it would not. */
-export function refusesClaim(work: Work): string | null {
+export function refusesClaim(work: Work): Why | null {
   if (work.hold !== null) return work.hold;
   if (work.data !== null) return work.data;
   if (work.veto !== null) return work.veto;
-  if (work.phase === 'stopped' || work.phase === 'poststop') return 'it is stopped';
-  if (work.pendingDown !== null || work.leaving) return 'it is being stopped';
+  if (work.phase === 'stopped' || work.phase === 'poststop') return reason('stopped');
+  if (work.pendingDown !== null || work.leaving) return reason('stopping');
   if (work.parked !== null) return work.parked.why;
-  return work.copy === 'failed' ? 'its copy has failed' : roleWait(work, 'prim');
+  return work.copy === 'failed' ? reason('copyBroken') : roleWait(work, 'prim');
 }
 
-export const waitsFor = (work: Work, record: ArbiterRecord): string => {
+/** Returns who has the up-to-date data. */
+export const waitsFor = (work: Work, record: ArbiterRecord): { node: string; epoch: number } => {
   const others = record.inSync.filter((node) => node !== work.config.me);
   const names = others.map((node) => nameOf(work, node)).join(', ') || peerName(work);
-  return `${names}, which has the up-to-date data (epoch ${record.epoch})`;
+  return { node: names, epoch: record.epoch };
 };

@@ -32,6 +32,7 @@ import {
 } from './state.ts';
 import type { ArbiterRecord } from './types.ts';
 import { isCall, writtenAs } from './writer.ts';
+import { reason } from '../../messages/reason.ts';
 
 /**
  * Returns true if this server, which has no role, may claim from the record. Otherwise it calls, or waits for the
@@ -74,8 +75,8 @@ export function onCalled(work: Work, record: ArbiterRecord): void {
   noteRecord(work, record);
   if (work.phase !== 'waiting' || !isSame(record, work.called)) return;
   setTimer(work, 'call', work.config.timing.callMs);
-  const text = `asking through the arbiter whether ${nameOf(work, record.primary)} is serving`;
-  say(work, 'arbiter', text, { record });
+  const why = reason('calling', { node: nameOf(work, record.primary) });
+  say(work, 'arbiter', why, { record });
 }
 
 function onAnswered(work: Work, record: ArbiterRecord): void {
@@ -93,8 +94,8 @@ function onAnswered(work: Work, record: ArbiterRecord): void {
   refuse(
     work,
     record.primary === config.me
-      ? `waiting: another server with the name ${name} is serving (epoch ${record.epoch})`
-      : `waiting: ${name} is serving (epoch ${record.epoch}), but cannot be reached`,
+      ? reason('namesakeServes', { node: name, epoch: record.epoch })
+      : reason('peerServes', { node: name, epoch: record.epoch }),
   );
 }
 
@@ -110,7 +111,7 @@ function answer(work: Work, call: ArbiterRecord): void {
   if (asked === null || writtenAs(call) !== 'namesake') return;
   if (!isSet(work, 'namesake')) {
     const name = nameOf(work, work.config.me);
-    say(work, 'arbiter', `another server has the name ${name}, and has been told to wait`, {
+    say(work, 'arbiter', reason('namesakeWaits', { node: name }), {
       call,
     });
   }
@@ -124,10 +125,10 @@ function answer(work: Work, call: ArbiterRecord): void {
  */
 function giveWay(work: Work, record: ArbiterRecord): void {
   const name = nameOf(work, work.config.me);
-  const text = `another server with the name ${name} holds epoch ${record.epoch}`;
-  blame(work, text);
+  const why = reason('namesakeOvertook', { node: name, epoch: record.epoch });
+  blame(work, why);
   work.isKnown = false;
   work.called = null;
   if (!isPrimary(work) && work.phase !== 'primStopping') return;
-  goDown(work, { after: 'wait', action: 'stopwait', forced: true }, text);
+  goDown(work, { after: 'wait', action: 'stopwait', forced: true }, why);
 }

@@ -8,6 +8,7 @@
 import { askSwap } from './arbiter.ts';
 import { has, isSame, peerName, promise, say, successor, type Work } from './state.ts';
 import type { ArbiterRecord, Phase } from './types.ts';
+import { reason } from '../../messages/reason.ts';
 
 /** In these phases, no engine is open or about to open. */
 const withoutRole: readonly Phase[] = ['poststop', 'prestart', 'waiting'];
@@ -42,6 +43,6 @@ export function onReturned(work: Work, record: ArbiterRecord): void {
   work.unused &&= { ...work.unused, record };
   work.released = record.epoch;
   promise(work, record);
-  const text = `${peerName(work)} may take over again, because nothing was written here`;
-  say(work, 'arbiter', text, { record });
+  const message = reason('handedBack', { node: peerName(work) });
+  say(work, 'arbiter', message, { record });
 }

@@ -3,6 +3,7 @@ import { climb, type Fault, tryRepair } from '../recovery/ladder.ts';
 import { countingLoops } from '../recovery/loops.ts';
 import { blame, isSecondaryYet, say, type Work } from './state.ts';
 import type { Down, MirrorAction, MirrorState } from './types.ts';
+import type { Why } from '../../messages/reason.ts';
 
 export type AutoAction = 'restart' | 'stopstart' | 'reboot' | 'stop' | 'stopwait' | 'swap';
 
@@ -16,16 +17,13 @@ const downOf = {
   swap: { after: 'wait', action: 'swap' },
 } as const satisfies Record<string, { after: Down['after']; action: MirrorAction }>;
 
-/** The cause of a failure is sent to the other server, which accepts only texts of a limited length. */
-const whyMax = 2000;
-
 /** Returns how many automatic actions count at present. */
 export function loopCount(state: MirrorState): number {
   return countingLoops(state.loops, state.config, state.nowMs).length;
 }
 
 /** Runs the repair script of a check. Returns false if it has already run without lasting success. */
-export function repair(work: Work, by: string): boolean {
+export function repair(work: Work, by: Why): boolean {
   const ladder = tryRepair(work.ladder, by, work.nowMs);
   if (ladder === null) return false;
   work.ladder = ladder;
@@ -37,18 +35,17 @@ export function repair(work: Work, by: string): boolean {
  * Counts an automatic action and returns how to carry it out. `by` names the checker, script or rule that caused
  * it.
  */
-export function automatic(work: Work, wanted: AutoAction, by: string, fault: Fault = {}): Down {
+export function automatic(work: Work, wanted: AutoAction, by: Why, fault: Fault = {}): Down {
   const name = wanted === 'stopwait' ? 'wait' : wanted;
   const role = isSecondaryYet(work) ? 'second' : 'prim';
-  const why = (fault.why ?? by).slice(0, whyMax);
-  const climbed = climb(work, { role, ...fault, why, action: name, by }, work.config, work.nowMs);
+  const climbed = climb(work, { role, ...fault, action: name, by }, work.config, work.nowMs);
   const { action, cause, limit } = climbed;
   work.loops = climbed.loops;
   work.ladder = climbed.ladder;
   // Earlier causes are cleared whenever the module becomes ready, and maxloop alone explains nothing.
   if (limit !== null) blame(work, cause);
   blame(work, limit ?? cause);
-  say(work, 'check', limit ?? cause, { action, by, loops: work.loops.length });
+  say(work, 'check', limit ?? cause, { event: 'action', action, by, loops: work.loops.length });
   if (action === 'reboot') work.out.effects.push({ kind: 'reboot', by });
   const down = { ...downOf[action], forced: false };
   return action === 'reboot' || !work.out.rules.failedPrimaryRests

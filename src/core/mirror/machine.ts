@@ -92,10 +92,11 @@ import {
 import { isCall } from './writer.ts';
 import { tellBeats, tellShown, tellStatus } from './reports.ts';
 import type { ArbiterRecord, MirrorEffect, MirrorEvent, MirrorState, TimerName } from './types.ts';
+import { reason, type Why } from '../../messages/reason.ts';
 
 export type * from './types.ts';
 export { mirrorRules, type MirrorRule, type MirrorRules, without } from './rules.ts';
-export { mirrorWhy, namesakeOf, shownOf } from './status.ts';
+export { mirrorReasons, mirrorWhy, namesakeOf, shownOf } from './status.ts';
 export { mirrorProfiles, mirrorTiming, timingFaults } from './timing.ts';
 export { blankDurable, mirrorInit } from './state.ts';
 
@@ -202,8 +203,8 @@ function perform(work: Work, event: MirrorEvent): void {
 function onPersistFailed(work: Work, why: string): void {
   work.unsaved = true;
   work.told = { ...work.told, status: '', announce: '' };
-  blame(work, `its state cannot be saved: ${why}`);
-  work.parked = { why: 'waiting for `start`: its state cannot be saved', follow: false };
+  blame(work, reason('unsaved', { reason: why }));
+  work.parked = { why: reason('parkedUnsaved'), follow: false };
   goDown(work, { after: 'wait', action: 'stopwait', forced: false }, why);
 }
 
@@ -309,10 +310,10 @@ function onPeerCopy(work: Work, event: MirrorEvent & { kind: 'peerCopy' }): void
   work.engine = { ...work.engine, peerCopy: event.copy, alone };
 }
 
-function onEngineGone(work: Work, why: string): void {
+function onEngineGone(work: Work, why: Why): void {
   const { engine } = work;
   if (engine.role === 'none' || engine.pending?.order.what === 'close') return;
-  blame(work, `the replication engine has ended: ${why}`);
+  blame(work, reason('engineGone', { reason: why }));
   // While an engine is opening, the unanswered order passes to the next engine process.
   const isOpening = work.phase === 'primOpening' || work.phase === 'secondOpening';
   if (!isOpening) work.engine = { ...engine, role: 'none', peer: 'unknown', peerCopy: 'none' };

@@ -1,5 +1,6 @@
 /** What the agents of a mirror tell each other. src/agent/mirror/automatic/wire.ts checks it on arrival. */
 import type { ArbiterRecord, CopyState, Readiness, ShownState } from './types.ts';
+import { reason, type Why } from '../../messages/reason.ts';
 
 /** The links of a server to the clients (links.ts). */
 export interface Links {
@@ -12,8 +13,8 @@ export interface Links {
 
 export const allLinked: Links = { down: [], cutsStream: false, inMaintenance: false };
 
-export const noLinkText = ({ down }: Links): string =>
-  `no link on ${[...new Set(down)].join(', ')}`;
+export const noLink = ({ down }: Links): Why =>
+  reason('noLink', { devices: [...new Set(down)].join(', ') });
 
 /**
  * The complete state of a server, sent on each change, every statusMs, and when the peer says hello. A message that
@@ -41,16 +42,16 @@ export interface StatusMessage {
   /** This server is handing the service over. The other one is to take over even if its `failover` is off. */
   readonly handOver: boolean;
   /** Why this server would refuse to become primary; null if it would not. */
-  readonly refuses: string | null;
+  readonly refuses: Why | null;
   /** Why a primary cannot write, if its disk does not respond. The other server may then take over, if it can. */
-  readonly stalled: string | null;
+  readonly stalled: Why | null;
   readonly links: Links;
   /** The secondary has more links than the primary and reaches the arbiter, so it offers to take over. */
   readonly offers: boolean;
   readonly home: number | null;
   readonly failover: boolean;
   /** Why the application did not run when this server was last primary; null if nothing is known against it. */
-  readonly failure: string | null;
+  readonly failure: Why | null;
   /** Length of the sender's lease of the virtual IP. The two configurations may differ for a while. */
   readonly leaseMs: number;
   /** Asks the receiver for its status, because the sender does not know it. */

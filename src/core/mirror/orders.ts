@@ -4,7 +4,7 @@ import { type Fault, noLadder } from '../recovery/ladder.ts';
 import { automatic, repair } from './loops.ts';
 import { noteAnswer } from './milestones.ts';
 import { goDown, isUp, primToGate, startAgain, toPrestart } from './phase.ts';
-import { shownText } from './status.ts';
+import { shownOf } from './status.ts';
 import {
   blame,
   clearTimer,
@@ -17,6 +17,7 @@ import {
   type Work,
 } from './state.ts';
 import type { Down, MirrorEvent, MirrorVerb, StartOrder } from './types.ts';
+import { isSameReason, reason, type Why, wrongState } from '../../messages/reason.ts';
 
 export function onOrder(work: Work, event: MirrorEvent & { kind: 'order' }): void {
   const { verb, auto, canRepair } = event;
@@ -56,7 +57,7 @@ export function onOrder(work: Work, event: MirrorEvent & { kind: 'order' }): voi
     case 'failoverOff':
       return persist(work, { failover: false });
     case 'reboot':
-      return refuseOrder(work, verb, 'only a check or a rule can order it');
+      return refuseOrder(work, verb, reason('onlyForRules'));
   }
 }
 
@@ -75,10 +76,14 @@ const words: Readonly<Partial<Record<StartOrder, string>>> = {
   secondDiscard: 'second discard',
 };
 
-function refuseOrder(work: Work, verb: string, why: string): void {
-  const text = `not carrying out ${verb}: ${why}`;
-  blame(work, text);
-  say(work, 'refusal', text, { verb, why });
+function refuseOrder(
+  work: Work,
+  verb: string,
+  why: Why,
+  refusal = reason('orderRefused', { verb, reason: why }),
+): void {
+  blame(work, refusal);
+  say(work, 'refusal', refusal, { verb, why });
 }
 
 function onStart(work: Work, order: StartOrder): void {
@@ -112,7 +117,7 @@ function onStart(work: Work, order: StartOrder): void {
       work.order = 'start';
       return;
     }
-    return refuseOrder(work, words[order] ?? order, 'it is being stopped');
+    return refuseOrder(work, words[order] ?? order, reason('stopping'));
   }
   // A secondary that has lost its primary but cannot take over by itself gives up its role, and then carries out
   // the order.
@@ -124,7 +129,8 @@ function onStart(work: Work, order: StartOrder): void {
   const has = isPrimaryYet(work)
     ? order.startsWith('prim')
     : isSecondary(work) && order === 'second';
-  if (!has) refuseOrder(work, words[order] ?? order, `it is ${shownText(work)}`);
+  const [verb, shown] = [words[order] ?? order, shownOf(work)];
+  if (!has) refuseOrder(work, verb, reason('ownState', { ...shown }), wrongState(verb, shown));
 }
 
 function onStop(work: Work, down: Down): void {
@@ -136,7 +142,7 @@ function onStop(work: Work, down: Down): void {
 function onRestart(work: Work): void {
   const { phase } = work;
   if (phase !== 'prim' && phase !== 'primGate' && phase !== 'second') {
-    return refuseOrder(work, 'restart', 'its application is not running');
+    return refuseOrder(work, 'restart', reason('notRunning'));
   }
   goDown(work, { after: 'restart', action: 'restart', forced: false }, 'restart');
 }
@@ -151,14 +157,14 @@ export function onSwap(work: Work, sync: boolean): void {
   const obstacle = plannedSwapObstacle(work);
   if (obstacle !== null) return refuseOrder(work, verb, obstacle);
   persist(work, { home: work.config.peer });
-  if (!sync) work.parked = { why: 'waiting for `start` after `swap nosync`', follow: false };
+  if (!sync) work.parked = { why: reason('parkedAfterSwap'), follow: false };
   handOver(work, verb);
 }
 
 function onAutomatic(
   work: Work,
   verb: MirrorVerb | 'reboot',
-  by: string,
+  by: Why,
   canRepair: boolean = false,
   fault: Fault = {},
 ): void {
@@ -179,12 +185,12 @@ function onAutomatic(
     case 'stop':
       return goDown(work, automatic(work, verb, by, fault), by);
     default:
-      return refuseOrder(work, verb, 'rules cannot order it');
+      return refuseOrder(work, verb, reason('notForRules'));
   }
 }
 
 /** Handles `wait` of a checker. It forbids only the primary role, which `decidePrimary` ends. */
-export function onHold(work: Work, why: string | null): void {
+export function onHold(work: Work, why: Why | null): void {
   work.hold = why;
   // Nothing has been stopped yet, so cancel the stop.
   if (why === null && work.pendingDown?.forHold === true) {
@@ -206,9 +212,9 @@ export function onHealth(work: Work, event: MirrorEvent & { kind: 'health' }): v
   if (!wasAnswering) noteAnswer(work);
   const isOverdue = work.phase === 'primGate' && event.overdue === true;
   if (event.up || (work.phase !== 'prim' && !isOverdue)) return;
-  const text = `the application does not answer: ${event.why}`;
-  if (!isOverdue) primToGate(work, text);
-  onSilent(work, text);
+  const why = reason('noAnswer', { reason: event.why });
+  if (!isOverdue) primToGate(work, why);
+  onSilent(work, why);
 }
 
 /**
@@ -222,22 +228,22 @@ export function onStartLimit(work: Work): void {
   // The application answers, and only the grace period keeps the virtual IP shut.
   if (isAnswering(work)) return;
   const seconds = Math.round(startMs / 1000);
-  onSilent(work, `the application does not answer: no answer within ${seconds} s of its start`);
+  onSilent(work, reason('noAnswer', { reason: reason('startLimit', { seconds }) }));
 }
 
-function onSilent(work: Work, text: string): void {
-  blame(work, text);
+function onSilent(work: Work, why: Why): void {
+  blame(work, why);
   const { healthAction } = work.config;
   if (healthAction === 'noaction' || healthAction === 'wait') return;
   const cannotSwap = healthAction === 'swap' && swapObstacle(work) !== null;
   // After a swap, the clients do not wait for a second attempt: the application ran on the other server.
   const goesBack = healthAction === 'restart' && work.isOnTrial;
   onAutomatic(work, cannotSwap || goesBack ? 'stopstart' : healthAction, 'health', false, {
-    why: text,
+    why,
   });
 }
 
-const copyFailed = 'its copy has failed: a file or the journal could not be written';
+const copyFailed = reason('copyFailed');
 
 export function onCopy(work: Work, copy: Work['copy']): void {
   const was = work.copy;
@@ -247,5 +253,5 @@ export function onCopy(work: Work, copy: Work['copy']): void {
     return;
   }
   // It accepts changes again, for example because a full disk has space again.
-  work.why = work.why.filter((text) => text !== copyFailed);
+  work.why = work.why.filter((why) => !isSameReason(why, copyFailed));
 }

@@ -6,7 +6,7 @@ import { repeatOrders } from './adopt.ts';
 import { automatic } from './loops.ts';
 import { noteAnswer } from './milestones.ts';
 import { restStep } from './backoff.ts';
-import { nextState, shownOf, shownText } from './status.ts';
+import { nextState, shownOf } from './status.ts';
 import {
   blame,
   clearTimer,
@@ -22,6 +22,7 @@ import {
   type Work,
 } from './state.ts';
 import type { Down, MirrorEvent, Outcome, Phase, ScriptName } from './types.ts';
+import { asReason, reason, scriptFailure, type Why } from '../../messages/reason.ts';
 
 const ways = {
   stopped: ['prestart'],
@@ -45,18 +46,24 @@ const ways = {
 } as const satisfies Record<Phase, readonly Phase[]>;
 
 /** Changes the phase, and logs each change. Apart from `adopt`, nothing else sets the phase. */
-function move<F extends Phase>(work: Work, from: F, to: (typeof ways)[F][number], why: string) {
+function move<F extends Phase>(work: Work, from: F, to: (typeof ways)[F][number], why: Why) {
   if (work.phase !== from) throw new Error(`not in ${from}, but in ${work.phase}`);
-  const before = shownText(work);
+  const before = shownOf(work);
   work.phase = to;
   work.out.cause = why;
   const epoch = work.durable.record?.epoch ?? 0;
-  say(work, 'transition', `${before} ${from} -> ${shownText(work)} ${to}: ${why}`, {
+  const shown = shownOf(work);
+  const message = reason('mirrorPhase', {
+    was: before.state,
+    wasReady: before.readiness,
     from,
+    ...shown,
     to,
-    why,
-    epoch,
+    reason: why,
   });
+  const { after } = asReason(why).values;
+  const data = { event: 'phase', from, to, before, shown, why, epoch } as const;
+  say(work, 'transition', message, typeof after === 'string' ? { ...data, after } : data);
 }
 
 function run(work: Work, script: ScriptName, force = false): void {
@@ -72,7 +79,7 @@ function run(work: Work, script: ScriptName, force = false): void {
   });
 }
 
-export function toPrestart(work: Work, why: string): void {
+export function toPrestart(work: Work, why: Why): void {
   if (work.phase === 'stopped') move(work, 'stopped', 'prestart', why);
   else move(work, 'poststop', 'prestart', why);
   work.pendingDown = null;
@@ -82,7 +89,8 @@ export function toPrestart(work: Work, why: string): void {
 /** Enters `waiting`, without a role. `ms` is how long to wait for the other server to report or take over. */
 function toWaiting(work: Work, ms: number): void {
   const { phase } = work;
-  if (phase === 'prestart') move(work, phase, 'waiting', 'prestart is done');
+  if (phase === 'prestart')
+    move(work, phase, 'waiting', reason('scriptDone', { script: 'prestart' }));
   else if (phase === 'primClosing') move(work, phase, 'waiting', work.why[0] ?? work.action);
   else if (phase === 'secondClosing') move(work, phase, 'waiting', work.why[0] ?? work.action);
   work.after = 'stop';
@@ -92,7 +100,7 @@ function toWaiting(work: Work, ms: number): void {
   setTimer(work, 'ask', ms);
 }
 
-export function waitingToPrimOpening(work: Work, force: boolean, why: string): void {
+export function waitingToPrimOpening(work: Work, force: boolean, why: Why): void {
   move(work, 'waiting', 'primOpening', why);
   openPrim(work, force);
 }
@@ -119,7 +127,7 @@ function openPrim(work: Work, force: boolean): void {
   orderEngine(work, { what: 'prim', epoch, force });
 }
 
-export function waitingToSecondOpening(work: Work, floor: number, why: string): void {
+export function waitingToSecondOpening(work: Work, floor: number, why: Why): void {
   const way =
     work.order === 'secondFullsync'
       ? 'fullsync'
@@ -140,13 +148,13 @@ export function waitingToSecondOpening(work: Work, floor: number, why: string): 
 
 /** Adds the virtual IP for the application, but keeps it shut: the other server may still answer for it. */
 function primOpeningToStarting(work: Work): void {
-  move(work, 'primOpening', 'primStarting', 'the engine is open');
+  move(work, 'primOpening', 'primStarting', reason('engineOpen'));
   work.out.effects.push({ kind: 'vip', vip: 'on' });
   run(work, 'start_prim');
 }
 
 function primStartingToGate(work: Work): void {
-  move(work, 'primStarting', 'primGate', 'start_prim is done');
+  move(work, 'primStarting', 'primGate', reason('scriptDone', { script: 'start_prim' }));
   work.health = null;
   if (work.config.startMs > 0) setTimer(work, 'answer', work.config.startMs);
   work.out.effects.push({ kind: 'watch', on: true });
@@ -156,19 +164,19 @@ function primStartingToGate(work: Work): void {
 /** Opens the virtual IP once the application answers and no other server can still answer for the address. */
 export function settleGate(work: Work): void {
   if (work.phase !== 'primGate' || isSet(work, 'grace') || !isAnswering(work)) return;
-  move(work, 'primGate', 'prim', 'the application answers');
+  move(work, 'primGate', 'prim', reason('answers'));
   clearTimer(work, 'answer');
   work.why = [];
   work.isOnTrial = false;
   work.out.effects.push({ kind: 'vip', vip: 'open' });
 }
 
-export function primToGate(work: Work, why: string): void {
+export function primToGate(work: Work, why: Why): void {
   work.out.effects.push({ kind: 'vip', vip: 'shut' });
   move(work, 'prim', 'primGate', why);
 }
 
-function leavePrim(work: Work, forced: boolean, why: string): void {
+function leavePrim(work: Work, forced: boolean, why: Why): void {
   work.out.effects.push({ kind: 'vip', vip: 'shut' }, { kind: 'watch', on: false });
   clearTimer(work, 'answer');
   const to = forced ? 'primForcing' : 'primStopping';
@@ -178,7 +186,7 @@ function leavePrim(work: Work, forced: boolean, why: string): void {
   run(work, 'stop_prim', forced);
 }
 
-function leaveSecond(work: Work, forced: boolean, why: string): void {
+function leaveSecond(work: Work, forced: boolean, why: Why): void {
   const to = forced ? 'secondForcing' : 'secondStopping';
   if (work.phase === 'second') move(work, 'second', to, why);
   else move(work, 'secondStarting', to, why);
@@ -187,7 +195,7 @@ function leaveSecond(work: Work, forced: boolean, why: string): void {
 }
 
 /** Promotes a secondary whose claim was granted: its scripts stop, and then its engine opens as primary. */
-export function promote(work: Work, why: string): void {
+export function promote(work: Work, why: Why): void {
   const down: Down = { after: 'prim', action: 'failover', forced: false };
   work.leaving = false;
   if (work.phase === 'secondStarting') {
@@ -201,7 +209,7 @@ export function promote(work: Work, why: string): void {
   leaveSecond(work, false, why);
 }
 
-function closePrim(work: Work, why: string): void {
+function closePrim(work: Work, why: Why): void {
   work.out.effects.push({ kind: 'vip', vip: 'off' });
   const { phase } = work;
   work.lapsed = false;
@@ -214,13 +222,13 @@ function closePrim(work: Work, why: string): void {
   orderEngine(work, { what: 'close' });
 }
 
-function closeSecond(work: Work, why: string): void {
+function closeSecond(work: Work, why: Why): void {
   if (work.phase === 'secondForcing') move(work, 'secondForcing', 'secondClosing', why);
   else move(work, 'secondOpening', 'secondClosing', why);
   orderEngine(work, { what: 'close' });
 }
 
-function toPoststop(work: Work, why: string): void {
+function toPoststop(work: Work, why: Why): void {
   const { phase } = work;
   if (phase === 'prestart') move(work, phase, 'poststop', why);
   else if (phase === 'waiting') move(work, phase, 'poststop', why);
@@ -237,7 +245,7 @@ function toPoststop(work: Work, why: string): void {
  * Stops the module or ends its role, whatever its phase. A running script is allowed to finish first, unless
  * `forced` interrupts it.
  */
-export function goDown(work: Work, down: Down, why: string): void {
+export function goDown(work: Work, down: Down, why: Why): void {
   switch (work.phase) {
     case 'stopped':
       return;
@@ -312,7 +320,7 @@ export function secondToLeave(work: Work): void {
   const waits = mustAskLeave(work, down) && work.timers.leave !== undefined;
   if (waits) return;
   aim(work, down);
-  leaveSecond(work, down.forced, `${down.action}: ${peerName(work)} continues without it`);
+  leaveSecond(work, down.forced, reason('mayLeave', { action: down.action, node: peerName(work) }));
 }
 
 export function onScriptDone(work: Work, event: MirrorEvent & { kind: 'scriptDone' }): void {
@@ -320,7 +328,7 @@ export function onScriptDone(work: Work, event: MirrorEvent & { kind: 'scriptDon
   const failed = event.ok ? null : event.why;
   switch (phase) {
     case 'prestart':
-      if (failed !== null) blame(work, `prestart failed: ${failed}`);
+      if (failed !== null) blame(work, scriptFailure('prestart', failed, event.isRefusal));
       if (pendingDown !== null || failed !== null) {
         aim(work, pendingDown ?? { after: 'stop', action: 'stop', forced: false });
         return toPoststop(work, work.why[0] ?? work.action);
@@ -328,18 +336,18 @@ export function onScriptDone(work: Work, event: MirrorEvent & { kind: 'scriptDon
       return toWaiting(work, work.config.timing.askMs);
     case 'secondStarting':
       if (pendingDown === null && failed === null) {
-        return move(work, phase, 'second', 'start_second is done');
+        return move(work, phase, 'second', reason('scriptDone', { script: 'start_second' }));
       }
       return endStart(work, 'start_second', event, leaveSecond);
     case 'primStarting':
       if (pendingDown === null && failed === null) return primStartingToGate(work);
       return endStart(work, 'start_prim', event, leavePrim);
     case 'secondStopping':
-      if (failed !== null) blame(work, `stop_second failed: ${failed}`);
+      if (failed !== null) blame(work, scriptFailure('stop_second', failed));
       move(work, phase, 'secondForcing', work.action);
       return run(work, 'stop_second', true);
     case 'primStopping':
-      if (failed !== null) blame(work, `stop_prim failed: ${failed}`);
+      if (failed !== null) blame(work, scriptFailure('stop_prim', failed));
       move(work, phase, 'primForcing', work.action);
       return run(work, 'stop_prim', true);
     case 'secondForcing':
@@ -363,10 +371,10 @@ function endStart(
   work: Work,
   script: ScriptName,
   { ok, why, isRefusal = false }: Outcome,
-  leave: (work: Work, forced: boolean, why: string) => void,
+  leave: (work: Work, forced: boolean, why: Why) => void,
 ): void {
   const down = work.pendingDown;
-  const fault = { why: `${script} failed: ${why}`, isRefusal };
+  const fault = { why: scriptFailure(script, why, isRefusal), isRefusal };
   if (!ok) blame(work, fault.why);
   aim(work, down ?? automatic(work, 'stopstart', script, fault));
   leave(work, down?.forced === true, work.why[0] ?? work.action);
@@ -449,7 +457,7 @@ export function onEngineOpened(work: Work, { ok, why, isRefusal }: Outcome): voi
     return close(work, work.why[0] ?? work.action);
   }
   if (phase === 'secondOpening') {
-    move(work, phase, 'secondStarting', 'the engine is open');
+    move(work, phase, 'secondStarting', reason('engineOpen'));
     return run(work, 'start_second');
   }
   // From here on, this copy contains everything that is acknowledged.
@@ -476,7 +484,7 @@ export function settleEngine(work: Work): void {
   const { phase, engine, pendingDown } = work;
   if (engine.role !== 'none' || pendingDown !== null || !isUp(work)) return;
   if (phase === 'primOpening' || phase === 'secondOpening' || phase === 'primResting') return;
-  const why = work.why[0] ?? 'the engine has ended';
+  const why = work.why[0] ?? reason('engineEnded');
   goDown(work, automatic(work, 'stopstart', 'the engine', { why }), why);
 }
 
@@ -491,5 +499,5 @@ export function reenter(work: Work): void {
   if (!isInterrupted) return run(work, script, phase.endsWith('Forcing'));
   // The previous agent may have died before it had interrupted the script.
   work.out.effects.push({ kind: 'cancel' });
-  onScriptDone(work, { kind: 'scriptDone', nowMs, ok: false, why: 'it was interrupted' });
+  onScriptDone(work, { kind: 'scriptDone', nowMs, ok: false, why: reason('interrupted') });
 }

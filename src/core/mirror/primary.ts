@@ -6,7 +6,7 @@ import { askRead, askSwap } from './arbiter.ts';
 import { preferred, renew } from './claim.ts';
 import { givesWay, hasOffer } from './links.ts';
 import { automatic } from './loops.ts';
-import { noLinkText } from './messages.ts';
+import { noLink } from './messages.ts';
 import { goDown } from './phase.ts';
 import {
   blame,
@@ -27,6 +27,7 @@ import {
 } from './state.ts';
 import { shownOf } from './status.ts';
 import type { ArbiterRecord, MirrorState } from './types.ts';
+import { reason, type Why } from '../../messages/reason.ts';
 
 export function decidePrimary(work: Work): void {
   const { record } = work.durable;
@@ -39,7 +40,7 @@ export function decidePrimary(work: Work): void {
   // This server's disk has failed, but the peer has everything. Hand over to it instead of continuing alone with a
   // broken copy. If no peer is in sync, continue with what is left.
   if (work.copy === 'failed' && has(record, work.config.peer)) {
-    if (isPrimary(work) && work.pendingDown === null) handOver(work, 'its copy has failed');
+    if (isPrimary(work) && work.pendingDown === null) handOver(work, reason('copyBroken'));
     return;
   }
   leaveIfUnfit(work);
@@ -66,8 +67,12 @@ function leaveIfUnfit(work: Work): void {
     return goDown(work, { ...automatic(work, 'stopwait', hold), forHold: true }, hold);
   }
   if (!hasOffer(work) || swapObstacle(work) !== null) return;
-  const by = `it has ${noLinkText(work.links)}`;
-  say(work, 'check', `handing over to ${peerName(work)}: ${by}`, { action: 'swap', by });
+  const by = reason('lacksLink', { reason: noLink(work.links) });
+  say(work, 'check', reason('handsOver', { node: peerName(work), reason: by }), {
+    event: 'action',
+    action: 'swap',
+    by,
+  });
   handOver(work, by);
 }
 
@@ -86,45 +91,50 @@ function needsPeer(work: Work, record: ArbiterRecord): boolean {
 }
 
 /** Returns why acknowledgements must not wait for the peer, or null if it is a working secondary. */
-function goneCause(work: Work): string | null {
+function goneCause(work: Work): Why | null {
   const { reach, status } = work.peer;
-  const peer = peerName(work);
-  if (reach === 'silent') return `${peer} is silent on all networks`;
+  const node = peerName(work);
+  if (reach === 'silent') return reason('peerSilent', { node });
   // The peer will soon miss this server, and claim.
-  if (reach === 'heard') return `${peer} does not hear this server`;
+  if (reach === 'heard') return reason('peerDeaf', { node });
   const { engine, config, durable } = work;
   // Only while the register names the peer. It keeps acknowledging until it has left, in case its engine is waited
   // for again.
-  if (status?.leaving === true && has(durable.record, config.peer)) return `${peer} is leaving`;
+  if (status?.leaving === true && has(durable.record, config.peer))
+    return reason('peerLeaving', { node });
   // If the two engines are connected, that counts more than a status message, which may be outdated.
   const isTogether = config.hasData && engine.peer === 'connected';
   if (status !== null && status.role !== 'secondary' && !isTogether) {
-    return `${peer} is ${status.state}`;
+    return reason('peerState', { node, state: status.state });
   }
   if (!config.hasData) return null;
-  if (engine.peer === 'lost') return `the connection to the engine of ${peer} is lost`;
-  if (engine.peer === 'left') return `the engine of ${peer} has left`;
+  if (engine.peer === 'lost') return reason('streamLost', { node });
+  if (engine.peer === 'left') return reason('streamLeft', { node });
   const isNamed = has(durable.record, config.peer);
   // Acknowledgements would wait until the resynchronisation ends, and the peer could not take over meanwhile.
   if ((isNamed || !engine.alone) && engine.peerCopy === 'resync') {
-    return `${peer} is being brought up to date`;
+    return reason('peerResyncs', { node });
   }
   // The engines are connected again, but the report that the peer is in sync was lost with the old connection. Only
   // another resynchronisation can produce a new one.
   const isVoid = !engine.alone && engine.peerCopy === 'none' && engine.pending === null;
   if (!isVoid || isNamed) return null;
-  return `the connection to the engine of ${peer} was lost before the register named it`;
+  return reason('streamLostEarly', { node });
 }
 
 /** Requests an epoch without the peer. Acknowledgements wait for the peer until that swap has succeeded. */
-function goAlone(work: Work, record: ArbiterRecord, cause: string): void {
+function goAlone(work: Work, record: ArbiterRecord, cause: Why): void {
   const { me } = work.config;
   const { rules } = work.out;
   work.out.cause = cause;
   const isLapsed = work.lapsed && isPrimary(work);
   if (isLapsed && work.arbiterWhy !== null && work.peer.reach !== 'both') {
-    blame(work, `${cause}, and the arbiter does not answer: the lease expired`);
-    return goDown(work, { after: 'wait', action: 'stopwait', forced: false }, 'the lease expired');
+    blame(work, reason('isolated', { cause }));
+    return goDown(
+      work,
+      { after: 'wait', action: 'stopwait', forced: false },
+      reason('leaseExpired'),
+    );
   }
   if (givesWay(work)) return;
   if (!rules.aloneNeedsSwap) {
@@ -145,12 +155,12 @@ function beAlone(work: Work, epoch: number): void {
 export function ownRecord(work: Work, record: ArbiterRecord): void {
   const { me, peer } = work.config;
   promise(work, record, work.durable.home ?? me);
-  const cause = work.out.cause || 'the register says so';
+  const cause = work.out.cause || reason('registerSaysSo');
   if (!has(record, peer)) {
-    say(work, 'transition', `continues alone from epoch ${record.epoch} on: ${cause}`, { record });
+    say(work, 'transition', reason('alone', { epoch: record.epoch, reason: cause }), { record });
     return beAlone(work, record.epoch);
   }
-  say(work, 'transition', `${nameOf(work, peer)} is in sync from epoch ${record.epoch} on`, {
+  say(work, 'transition', reason('joined', { node: nameOf(work, peer), epoch: record.epoch }), {
     record,
   });
   orderEngine(work, { what: 'joined', epoch: record.epoch });
@@ -177,41 +187,44 @@ function wantsJoin(work: Work, record: ArbiterRecord): boolean {
 
 /** Ends the service because another server holds a later epoch. */
 export function stepDown(work: Work, record: ArbiterRecord): void {
-  const text = `${nameOf(work, record.primary)} holds epoch ${record.epoch}`;
-  blame(work, text);
+  const why = reason('overtaken', { node: nameOf(work, record.primary), epoch: record.epoch });
+  blame(work, why);
   if (!isPrimary(work) && work.phase !== 'primStopping') return;
   // The application's synchronous writes wait for an acknowledgement that cannot come, so an orderly stop would
   // only take long.
-  goDown(work, { after: 'wait', action: 'stopwait', forced: work.config.hasData }, text);
+  goDown(work, { after: 'wait', action: 'stopwait', forced: work.config.hasData }, why);
 }
 
 /** Returns why the service cannot move to the other server at present, or null if it can. */
-export function swapObstacle(work: MirrorState): string | null {
+export function swapObstacle(work: MirrorState): Why | null {
   const { record } = work.durable;
-  const peer = peerName(work);
+  const node = peerName(work);
   if (work.phase !== 'prim' && work.phase !== 'primGate' && work.phase !== 'primResting')
-    return 'this server is not serving as primary';
+    return reason('notServing');
   const { reach, status } = work.peer;
-  if (reach !== 'both' || status === null) return `${peer} cannot be reached`;
-  if (status.state !== 'SECOND') return `${peer} is ${status.state}`;
-  if (!has(record, work.config.peer)) return `the copy of ${peer} is not up to date`;
-  return status.refuses === null ? null : `${peer} would not become primary: ${status.refuses}`;
+  if (reach !== 'both' || status === null) return reason('peerUnreachable', { node });
+  if (status.state !== 'SECOND') return reason('peerState', { node, state: status.state });
+  if (!has(record, work.config.peer)) return reason('peerOutdated', { node });
+  return status.refuses === null ? null : reason('peerRefuses', { node, reason: status.refuses });
 }
 
 /**
  * Returns why a swap that can wait should not begin, or null if it may. Without the arbiter, neither server could
  * serve afterwards. A swap by a rule is still tried, because the fault may be this server's own network.
  */
-export function plannedSwapObstacle(work: MirrorState): string | null {
+export function plannedSwapObstacle(work: MirrorState): Why | null {
   const links = work.peer.status?.links ?? work.links;
   if (links.down.length > work.links.down.length) {
-    return `${peerName(work)} would not become primary: it has ${noLinkText(links)}`;
+    return reason('peerRefuses', {
+      node: peerName(work),
+      reason: reason('lacksLink', { reason: noLink(links) }),
+    });
   }
   const why = work.arbiterBad ?? work.arbiterWhy;
-  return swapObstacle(work) ?? (why === null ? null : `the arbiter cannot be used: ${why}`);
+  return swapObstacle(work) ?? (why === null ? null : reason('arbiterUnusable', { reason: why }));
 }
 
-export function handOver(work: Work, why: string): void {
+export function handOver(work: Work, why: Why): void {
   work.handOver = true;
   goDown(work, { after: 'wait', action: 'swap', forced: false }, why);
 }
@@ -224,6 +237,6 @@ function swapHome(work: Work, record: ArbiterRecord): void {
   if (shownOf(work).readiness !== 'Ready' || work.peer.status?.readiness !== 'Ready') return;
   if (work.peer.status.failure !== null && work.out.rules.homeMustWork) return;
   work.swapTried = true;
-  say(work, 'check', 'Transition SWAP from defaultprim', { epoch: record.epoch });
+  say(work, 'check', reason('swapsHome'), { epoch: record.epoch });
   handOver(work, 'defaultprim');
 }

@@ -5,7 +5,7 @@
 import { askRead } from './arbiter.ts';
 import { claim, granted, waitsFor } from './claim.ts';
 import { hasJustLostLink, mustReplace, prepareOffer } from './links.ts';
-import { noLinkText } from './messages.ts';
+import { noLink } from './messages.ts';
 import { goDown, secondToLeave } from './phase.ts';
 import { claimWait } from './backoff.ts';
 import {
@@ -24,6 +24,7 @@ import {
   type Work,
 } from './state.ts';
 import type { ArbiterRecord } from './types.ts';
+import { reason, type Why } from '../../messages/reason.ts';
 
 export function decideSecond(work: Work): void {
   if (work.phase !== 'second' && work.phase !== 'secondStarting') return;
@@ -49,9 +50,9 @@ export function decideSecond(work: Work): void {
   // A server that is about to stop does not claim.
   if (work.pendingDown !== null) return;
   if (!work.durable.failover && !isHandedOver(work, record)) return park(work);
-  const reason = obstacle(work, record, cause);
-  if (reason !== null) {
-    refuse(work, reason);
+  const refusal = obstacle(work, record, cause);
+  if (refusal !== null) {
+    refuse(work, refusal);
     if (!work.read) askRead(work);
     else if (!isSet(work, 'look')) setTimer(work, 'look', work.config.timing.pollMs);
     return;
@@ -84,7 +85,7 @@ function trust(work: Work): void {
 }
 
 /** Gives the primary a head start, so that it keeps its role if only the connection is cut. */
-function suspect(work: Work, cause: string, released: boolean): void {
+function suspect(work: Work, cause: Why, released: boolean): void {
   work.suspecting = true;
   work.read = false;
   work.out.cause = cause;
@@ -93,7 +94,7 @@ function suspect(work: Work, cause: string, released: boolean): void {
   // If the primary has lost its link as well, it waits before it continues alone.
   const waitMs = headStartMs + (hasJustLostLink(work) ? linkMs : 0);
   if (!hasEnded(work)) return setTimer(work, 'headStart', waitMs);
-  say(work, 'check', `the agent of ${peerName(work)} has ended, so it gets no head start`);
+  say(work, 'check', reason('peerEnded', { node: peerName(work) }));
 }
 
 /**
@@ -105,9 +106,9 @@ function hasEnded({ peer }: Work): boolean {
 }
 
 function park(work: Work): void {
-  work.parked = { why: 'Failover-off configured: waiting for `prim` or the primary', follow: true };
-  refuse(work, `not taking over because failover is off`);
-  goDown(work, { after: 'wait', action: 'stopwait', forced: false }, 'Failover-off configured');
+  work.parked = { why: reason('parkedWithoutFailover'), follow: true };
+  refuse(work, reason('noFailover'));
+  goDown(work, { after: 'wait', action: 'stopwait', forced: false }, reason('failoverIsOff'));
 }
 
 /** Returns true if the peer has reported that it ended its service under the epoch of the record. */
@@ -126,33 +127,38 @@ function isHandedOver({ peer: { status }, config, durable }: Work, record: Arbit
 }
 
 /** Returns why there is no primary to follow, or null if there is one. */
-function lostCause(work: Work, record: ArbiterRecord): string | null {
+function lostCause(work: Work, record: ArbiterRecord): Why | null {
   const { reach, hung, status } = work.peer;
-  const peer = peerName(work);
-  if (isReleased(work, record)) return `${peer} ended its service cleanly`;
-  if (record.primary === work.config.me) return 'the register names this server';
-  if (reach === 'silent') return `${peer} is silent on all networks`;
-  if (hung) return `the agent of ${peer} hangs`;
+  const node = peerName(work);
+  if (isReleased(work, record)) return reason('peerReleased', { node });
+  if (record.primary === work.config.me) return reason('registerNamesMe');
+  if (reach === 'silent') return reason('peerSilent', { node });
+  if (hung) return reason('peerHangs', { node });
   // A primary whose disk does not respond continues if no other server can take over. With failover off, it is
   // therefore no reason to leave the primary.
   if (status !== null && status.stalled !== null && work.durable.failover) {
-    return `${peer} cannot write: ${status.stalled}`;
+    return reason('peerStalled', { node, reason: status.stalled });
   }
-  if (status !== null && mustReplace(work)) return `${peer} has ${noLinkText(status.links)}`;
+  if (status !== null && mustReplace(work))
+    return reason('peerLacksLink', { node, reason: noLink(status.links) });
   if (status !== null && status.role === 'none' && reach === 'both') {
-    return `${peer} is ${status.state}`;
+    return reason('peerState', { node, state: status.state });
   }
   return null;
 }
 
-function obstacle(work: Work, record: ArbiterRecord, cause: string): string | null {
-  const not = `not taking over (${cause}) because`;
-  if (work.hold !== null) return `${not} ${work.hold}`;
-  if (work.parked !== null) return `${not} this server takes no part: ${work.parked.why}`;
-  if (work.veto !== null) return `${not} ${work.veto}`;
+function obstacle(work: Work, record: ArbiterRecord, cause: Why): Why | null {
+  const because = (why: Why) => reason('noTakeover', { cause, reason: why });
+  if (work.hold !== null) return because(work.hold);
+  if (work.parked !== null) return because(reason('takesNoPart', { reason: work.parked.why }));
+  if (work.veto !== null) return because(work.veto);
   const wait = claimWait(work);
-  if (wait !== null) return `${not} this server is ${wait}`;
-  if (!isWhole(work)) return `${not} this copy is not up to date: it is ${work.copy}`;
+  if (wait !== null) {
+    const { setback } = work.ladder;
+    if (setback?.kind !== 'refusal') return because(reason('serverWaits', { reason: wait }));
+    return reason('noTakeoverWithoutOperator', { cause, reason: setback.why });
+  }
+  if (!isWhole(work)) return reason('noTakeoverIncomplete', { cause, copy: work.copy });
   if (has(record, work.config.me) || !work.out.rules.claimNeedsInSync) return null;
-  return `${not} this copy is not up to date: waiting for ${waitsFor(work, record)}`;
+  return reason('noTakeoverBehind', { cause, ...waitsFor(work, record) });
 }

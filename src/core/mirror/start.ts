@@ -21,12 +21,13 @@ import {
 } from './state.ts';
 import type { ArbiterRecord, CopyState, StatusMessage } from './types.ts';
 import { isCall } from './writer.ts';
+import { reason, type Why } from '../../messages/reason.ts';
 
 export function decideWaiting(work: Work): void {
   if (work.phase !== 'waiting' || (work.asked !== null && work.asked.what !== 'read')) return;
   if (work.asked === null && work.unsure.length === 0) work.dissentMs = null;
   const held = work.data ?? (work.out.rules.heldServerFollows ? null : work.hold);
-  if (held !== null) return refuse(work, `waiting: ${held}`);
+  if (held !== null) return refuse(work, reason('waiting', { reason: held }));
   // A primary whose heartbeats are silent would be lost again at once.
   const isThere = work.peer.reach !== 'silent' && !work.peer.hung;
   const leader = isThere ? primaryPeer(work) : null;
@@ -37,23 +38,23 @@ export function decideWaiting(work: Work): void {
   if (wait !== null) return refuse(work, wait);
   if (leader !== null) return follow(work, leader);
   const mayRest = work.order !== 'primforce' && owesCopy(work);
-  if (work.hold !== null && !mayRest) return refuse(work, `waiting: ${work.hold}`);
+  if (work.hold !== null && !mayRest) return refuse(work, reason('waiting', { reason: work.hold }));
   if (work.order.startsWith('second')) {
-    return refuse(work, `waiting for ${peerName(work)} to become primary`);
+    return refuse(work, reason('awaitsPrimary', { node: peerName(work) }));
   }
   if (!work.read) {
     askRead(work);
     if (work.order === 'primforce' && work.arbiterBad !== null) return forceCreate(work);
     const trouble = work.arbiterBad ?? work.arbiterWhy;
-    if (trouble !== null) refuse(work, `waiting for the arbiter: ${trouble}`);
+    if (trouble !== null) refuse(work, reason('awaitsArbiter', { reason: trouble }));
     return;
   }
   if (!isSet(work, 'look')) setTimer(work, 'look', work.config.timing.pollMs);
   const { record } = work.durable;
   if (record === null) return decideFirst(work);
-  const reason = obstacle(work, record);
-  if (reason !== null) {
-    refuse(work, reason);
+  const refusal = obstacle(work, record);
+  if (refusal !== null) {
+    refuse(work, refusal);
     if (work.order !== 'start') work.order = 'start';
     return;
   }
@@ -69,7 +70,7 @@ export function decideWaiting(work: Work): void {
 
 function follow(work: Work, leader: StatusMessage): void {
   if (work.order === 'prim' || work.order === 'primforce') {
-    refuse(work, `not becoming primary: ${peerName(work)} is ${leader.state}`);
+    refuse(work, reason('primaryExists', { node: peerName(work), state: leader.state }));
     work.order = 'start';
   } else {
     work.refusal = null;
@@ -78,7 +79,7 @@ function follow(work: Work, leader: StatusMessage): void {
   clearTimer(work, 'look');
   if (leader.record !== null) promise(work, leader.record, leader.home);
   const epoch = leader.record?.epoch ?? 0;
-  const why = `${peerName(work)} is ${leader.state} in epoch ${epoch}`;
+  const why = reason('follows', { node: peerName(work), state: leader.state, epoch });
   waitingToSecondOpening(work, work.durable.promised, why);
 }
 
@@ -94,17 +95,11 @@ function decideFirst(work: Work): void {
   const known = work.peer.status?.record ?? null;
   const isOrdered = work.order === 'prim' || work.order === 'primforce' || hasOnlyFiles(work);
   if (known !== null && work.order !== 'primforce') {
-    refuse(
-      work,
-      `waiting: the arbiter's register is empty, but ${peerName(work)} knows epoch ${known.epoch}`,
-    );
+    refuse(work, reason('peerKnowsEpoch', { node: peerName(work), epoch: known.epoch }));
   } else if (!isOrdered) {
-    refuse(
-      work,
-      'waiting: no server has been primary yet; run `prim` on the server that has the right data',
-    );
+    refuse(work, reason('noPrimaryYet'));
   } else if (work.order === 'prim' && (work.copy === 'inconsistent' || work.copy === 'failed')) {
-    refuse(work, `not becoming primary: its copy is ${work.copy}`);
+    refuse(work, reason('copyUnfit', { copy: work.copy }));
     work.order = 'start';
   } else {
     refuse(work, null);
@@ -134,31 +129,29 @@ function hasOnlyFiles(work: Work): boolean {
 }
 
 /** Returns what prevents this server from becoming primary under the record, or null. */
-function obstacle(work: Work, record: ArbiterRecord): string | null {
-  if (work.veto !== null) return `not becoming primary because ${work.veto}`;
+function obstacle(work: Work, record: ArbiterRecord): Why | null {
+  if (work.veto !== null) return reason('vetoed', { reason: work.veto });
   if (work.order === 'primforce') return null;
-  const force =
-    work.order === 'prim'
-      ? '; `primforce` would discard changes that only the other server has'
-      : '';
+  const isOrdered = work.order === 'prim';
   const { claimNeedsInSync } = work.out.rules;
   if (claimNeedsInSync && !has(record, work.config.me)) {
-    return `waiting for ${waitsFor(work, record)}${force}`;
+    return reason(isOrdered ? 'awaitsDataOrForce' : 'awaitsData', waitsFor(work, record));
   }
   const isOld = isWhole(work) && isOlder(work, record);
   if (isWhole(work) && !isOld) return null;
   const copy = isOld
-    ? `has a copy of epoch ${work.durable.promised}`
+    ? reason('copyOld', { epoch: work.durable.promised })
     : work.copy === 'none'
-      ? 'has no copy'
-      : `has a copy that is ${work.copy}`;
+      ? reason('copyMissing')
+      : reason('copyState', { copy: work.copy });
   if (!has(record, work.config.peer)) {
-    return `waiting for \`primforce\`: only this server had the data of epoch ${record.epoch}, and it ${copy}`;
+    return reason('onlyCopyLost', { epoch: record.epoch, copy });
   }
   if (work.copy === 'none' && work.peer.status?.copy === 'none') {
-    return 'waiting for `primforce`: neither server has a copy of the data';
+    return reason('noCopies');
   }
-  return `waiting for ${waitsFor(work, record)}: this server ${copy}${force}`;
+  const told = isOrdered ? reason('forceDiscards', { reason: copy }) : copy;
+  return reason('awaitsBetterCopy', { ...waitsFor(work, record), copy: told });
 }
 
 /**

@@ -14,6 +14,8 @@ import type {
   StatusMessage,
   TimerName,
 } from './types.ts';
+import type { EventData } from '../../messages/events.ts';
+import { isSameReason, type Why } from '../../messages/reason.ts';
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
@@ -22,7 +24,7 @@ export interface Work extends Mutable<MirrorState> {
     readonly effects: MirrorEffect[];
     readonly rules: MirrorRules;
     /** Cause of the change that this event brings, for the log. */
-    cause: string;
+    cause: Why;
     /** The status must be sent even if it has not changed. */
     tell: boolean;
     /** The event is an order, so a refusal is logged even if it is the same as the last one. */
@@ -30,7 +32,7 @@ export interface Work extends Mutable<MirrorState> {
   };
 }
 
-/** Maximum number of sentences kept for `why`. */
+/** Maximum number of reasons kept for `why`. */
 const whyMax = 8;
 /** The epoch at which nothing is promised and no server is primary. */
 export const noEpoch = 0;
@@ -266,27 +268,27 @@ export function promise(
 const floorOf = (work: Work, record: ArbiterRecord): number =>
   Math.max(work.durable.incarnation, record.incarnation);
 
-export function blame(work: Work, text: string): void {
-  work.why = [text, ...work.why.filter((old) => old !== text)].slice(0, whyMax);
+export function blame(work: Work, why: Why): void {
+  work.why = [why, ...work.why.filter((old) => !isSameReason(old, why))].slice(0, whyMax);
 }
 
 export function say(
   work: Work,
   record: (MirrorEffect & { readonly kind: 'record' })['record'],
-  text: string,
-  data: Readonly<Record<string, unknown>> = {},
+  message: Why,
+  data: EventData<Why> = {},
 ): void {
-  work.out.effects.push({ kind: 'record', record, text, data });
+  work.out.effects.push({ kind: 'record', record, message, data });
 }
 
 /**
  * Sets why this server does not do what it otherwise would, for `holdfast why`, and logs each new reason once. null
  * means that there is no such reason.
  */
-export function refuse(work: Work, text: string | null): void {
-  if (text === work.refusal && !work.out.ordered) return;
-  work.refusal = text;
-  if (text !== null) say(work, 'refusal', text, { epoch: work.durable.record?.epoch ?? 0 });
+export function refuse(work: Work, why: Why | null): void {
+  if (isSameReason(why, work.refusal) && !work.out.ordered) return;
+  work.refusal = why;
+  if (why !== null) say(work, 'refusal', why, { epoch: work.durable.record?.epoch ?? 0 });
 }
 
 /**

@@ -1,8 +1,17 @@
 /** Names the state of a mirror, for people and scripts. */
-import { noLinkText } from './messages.ts';
+import { noLink } from './messages.ts';
 import { has, isAnswering, isPrimaryYet, isSecondaryYet, isWhole } from './state.ts';
 import type { MirrorAction, MirrorState, Phase, Readiness, ShownState } from './types.ts';
 import { failureOf, waitOf } from '../recovery/backoff.ts';
+import {
+  asReason,
+  isReason,
+  isSameReason,
+  reason,
+  type Why,
+  withCauses,
+} from '../../messages/reason.ts';
+import { sentenceOf } from '../../messages/wording.ts';
 
 export interface Shown {
   readonly state: ShownState;
@@ -97,77 +106,71 @@ export function nextState(state: MirrorState, phase: Phase): ShownState {
 }
 
 /** Returns what is known of another server with this server's identity (its copy or its original), or null. */
-export function namesakeOf(state: MirrorState): string | null {
+export function namesakeOf(state: MirrorState): Why | null {
   const { config, timers, durable, called, refusal } = state;
   if (timers.namesake !== undefined) {
     const name = config.names[config.me] ?? `node ${config.me}`;
-    return `another server has the name ${name}, and has been told to wait`;
+    return reason('namesakeWaits', { node: name });
   }
   const wasAnswered = timers.call !== undefined && called === null;
   return wasAnswered && durable.record?.primary === config.me ? refusal : null;
 }
 
-/** Returns the sentence about the missing links of a running mirror, or null if none is missing. */
-export function linkWhy({ links, phase }: MirrorState): string | null {
+/** Returns the reason about the missing links of a running mirror, or null if none is missing. */
+export function linkWhy({ links, phase }: MirrorState): Why | null {
   if (links.down.length === 0 || phase === 'stopped') return null;
-  return `this server is cut off from clients: it has ${noLinkText(links)}`;
+  return reason('cutOff', { reason: noLink(links) });
 }
 
-/** Returns the sentence about a secondary that a check keeps from the primary role, or null. */
-export function holdWhy({ hold, phase, refusal }: MirrorState): string | null {
+/** Returns the reason about a secondary that a check keeps from the primary role, or null. */
+export function holdWhy({ hold, phase, refusal }: MirrorState): Why | null {
   if (hold === null || phase !== 'second' || refusal !== null) return null;
-  return `this server keeps its copy up to date, but would not take over at present: ${hold}`;
+  return reason('held', { reason: hold });
 }
 
 /** Explains the state for `holdfast why`, most important reason first. Empty if all is well. */
-export function mirrorWhy(state: MirrorState): readonly string[] {
+export function mirrorReasons(state: MirrorState): readonly Why[] {
   const peer = state.config.names[state.config.peer] ?? `node ${state.config.peer}`;
   const { arbiterBad, arbiterWhy, phase } = state;
-  const why: string[] = [];
+  const why: Why[] = [];
   const isPeerSilent = state.peer.reach === 'silent';
   if (state.refusal !== null) why.push(state.refusal);
-  for (const text of [linkWhy(state), holdWhy(state)]) if (text !== null) why.push(text);
+  for (const one of [linkWhy(state), holdWhy(state)]) if (one !== null) why.push(one);
   if (isPrimaryYet(state)) {
-    if (state.copy === 'failed')
-      why.push('this copy has failed: stop the module, then repair the disk');
+    if (state.copy === 'failed') why.push(reason('needsRepair'));
     if (state.stalled !== null) why.push(state.stalled);
-    if (isFrozen(state)) why.push(`synchronous writes are waiting for ${peer}`);
-    if (state.lapsed) why.push('the virtual IP is silent: its lease expired');
-    if (phase === 'primGate' && !isAnswering(state))
-      why.push('waiting for the application to answer');
-    else if (phase === 'primGate')
-      why.push(`waiting until the lease of ${peer} has surely expired`);
+    if (isFrozen(state)) why.push(reason('writesWait', { node: peer }));
+    if (state.lapsed) why.push(reason('addressSilent'));
+    if (phase === 'primGate' && !isAnswering(state)) why.push(reason('awaitsAnswer'));
+    else if (phase === 'primGate') why.push(reason('awaitsLease', { node: peer }));
   }
   if (phase === 'second' && state.refusal === null) {
-    if (state.copy === 'failed')
-      why.push('this copy has failed: stop the module, then repair the disk');
+    if (state.copy === 'failed') why.push(reason('needsRepair'));
     // A complete copy does not become outdated because the other server died.
     else if (!isInSync(state) && !(isPeerSilent && hasAll(state))) {
-      why.push(`this copy is not yet up to date with ${peer}`);
+      why.push(reason('catchingUp', { node: peer }));
     }
-    if (!state.durable.failover)
-      why.push(`failover is off: this server will not take over from ${peer}`);
+    if (!state.durable.failover) why.push(reason('willNotTakeOver', { node: peer }));
   }
-  if (state.leaving) why.push(`asking ${peer} for permission to leave`);
+  if (state.leaving) why.push(reason('asksToLeave', { node: peer }));
   if (phase === 'waiting' && state.refusal === null && state.timers.ask !== undefined) {
-    why.push(`asking ${peer} which server goes first`);
+    why.push(reason('asksWhoIsFirst', { node: peer }));
   }
   if (phase === 'waiting' && state.refusal === null && state.called !== null) {
     const { primary } = state.called;
-    why.push(
-      `asking through the arbiter whether ${state.config.names[primary] ?? primary} is serving`,
-    );
+    why.push(reason('calling', { node: state.config.names[primary] ?? primary }));
   }
   const namesake = namesakeOf(state);
   if (namesake !== null && namesake !== state.refusal) why.push(namesake);
+  const quotesArbiter = (one: Why) => isSameReason(asReason(one).values['reason'], arbiter);
   const arbiter =
-    arbiterBad ?? (arbiterWhy === null ? null : `the arbiter does not answer: ${arbiterWhy}`);
-  if (arbiter !== null && !why.some((text) => text.includes(arbiter))) {
+    arbiterBad ?? (arbiterWhy === null ? null : reason('arbiterSilent', { reason: arbiterWhy }));
+  if (arbiter !== null && !why.some(quotesArbiter)) {
     const isServing = isPrimaryYet(state) || isSecondaryYet(state);
     if (isSecondaryYet(state) && isPeerSilent) {
-      why.push(`${arbiter}; ${peer} is silent: either it is serving alone, or no server is`);
+      why.push(reason('serviceUnknown', { reason: arbiter, node: peer }));
     } else if (isServing && !state.lapsed) {
-      why.push(`${arbiter}; service continues, but would not survive a failure`);
+      why.push(reason('unprotected', { reason: arbiter }));
     } else {
       why.push(arbiter);
     }
@@ -175,16 +178,21 @@ export function mirrorWhy(state: MirrorState): readonly string[] {
   return [...why, ...setbackWhy(state, peer)];
 }
 
-/** Returns the past causes, or a sentence that sums them up and says what follows. */
-function setbackWhy(state: MirrorState, peer: string): readonly string[] {
+export const mirrorWhy = (state: MirrorState): readonly string[] =>
+  mirrorReasons(state).map(sentenceOf);
+
+/** Returns the past causes, or a reason that sums them up and says what follows. */
+function setbackWhy(state: MirrorState, peer: string): readonly Why[] {
   const { phase, ladder, refusal, after, hold, why } = state;
   const wait = waitOf(ladder.setback, state.nowMs);
-  if (wait !== null && refusal?.endsWith(wait) === true) return [];
+  const isTold = (one: Why) =>
+    isSameReason(one, wait) || isReason(one, 'noTakeoverWithoutOperator');
+  if (wait !== null && withCauses(refusal ?? '').some(isTold)) return [];
   if (phase === 'primResting') {
     if (wait !== null && after === 'start') return [wait];
-    const held = hold === null ? [] : [`waiting: ${hold}`];
-    return [...held, `waiting until ${peer} can take over`, ...why];
+    const held = hold === null ? [] : [reason('waiting', { reason: hold })];
+    return [...held, reason('awaitsTakeover', { node: peer }), ...why];
   }
   const failure = phase === 'second' ? failureOf(ladder.setback) : null;
-  return failure === null ? why : [wait ?? `the application has failed on this server: ${failure}`];
+  return failure === null ? why : [wait ?? reason('failedHere', { reason: failure })];
 }

@@ -10,6 +10,8 @@ import type { Links, Message, StatusMessage } from './messages.ts';
 import type { Moment } from './status.ts';
 import type { MirrorTiming } from './timing.ts';
 import type { HealthAction, ScriptAction } from '../module/types.ts';
+import type { Report } from '../../messages/events.ts';
+import type { Why } from '../../messages/reason.ts';
 
 export type { HealthAction, Message, ScriptAction, StatusMessage };
 
@@ -154,7 +156,7 @@ interface At {
 /** How an order to a script or the engine has ended. */
 export interface Outcome {
   readonly ok: boolean;
-  readonly why: string;
+  readonly why: Why;
   /** Only an operator can remove the cause. */
   readonly isRefusal?: boolean;
   /** The engine has certainly not served the directories, not even for a moment. */
@@ -170,13 +172,13 @@ export type MirrorEvent =
    */
   | (At & { readonly kind: 'adopt'; readonly state: MirrorState; readonly lapsed: boolean })
   /** auto: the checker or rule that gave the order, which then counts towards maxloop; null if a person did. */
-  | (At & LadderOrder & { readonly verb: MirrorVerb | 'reboot'; readonly auto: string | null })
+  | (At & LadderOrder & { readonly verb: MirrorVerb | 'reboot'; readonly auto: Why | null })
   /** A checker or rule asks to `wait`. This server is not primary until the hold is lifted, with null as `why`. */
-  | (At & { readonly kind: 'hold'; readonly why: string | null })
+  | (At & { readonly kind: 'hold'; readonly why: Why | null })
   /** The directories are not those of this server's copy, so it takes no role. null: they are again. */
-  | (At & { readonly kind: 'data'; readonly why: string | null })
+  | (At & { readonly kind: 'data'; readonly why: Why | null })
   /** This server must not claim, for example because a ping target is unreachable. null lifts the veto. */
-  | (At & { readonly kind: 'veto'; readonly why: string | null })
+  | (At & { readonly kind: 'veto'; readonly why: Why | null })
   | (At & { readonly kind: 'links'; readonly links: Links })
   | (At & { readonly kind: 'arbiter'; readonly id: number; readonly answer: ArbiterAnswer })
   /** From native/beat. heardMs: when the newest heartbeat of the peer arrived, or -1 if none ever did. */
@@ -212,9 +214,9 @@ export type MirrorEvent =
   /** The state of this server's own copy, whatever its role. */
   | (At & { readonly kind: 'copy'; readonly copy: CopyState })
   /** The engine died, and its directories are gone. */
-  | (At & { readonly kind: 'engineGone'; readonly why: string })
+  | (At & { readonly kind: 'engineGone'; readonly why: Why })
   /** This server's disk has not responded for too long; null if it responds again. */
-  | (At & { readonly kind: 'stall'; readonly why: string | null })
+  | (At & { readonly kind: 'stall'; readonly why: Why | null })
   | (At & Outcome & { readonly kind: 'scriptDone' })
   | (At & {
       readonly kind: 'health';
@@ -291,13 +293,8 @@ export type MirrorEffect =
   /** Starts or stops checking whether the application answers. `health` events report the result. */
   | { readonly kind: 'watch'; readonly on: boolean }
   /** As for the other modules, see core/module/types.ts. */
-  | { readonly kind: 'repair' | 'reboot'; readonly by: string }
-  | {
-      readonly kind: 'record';
-      readonly record: 'transition' | 'refusal' | 'check' | 'arbiter' | 'peer';
-      readonly text: string;
-      readonly data: Readonly<Record<string, unknown>>;
-    };
+  | { readonly kind: 'repair' | 'reboot'; readonly by: Why }
+  | Report<'transition' | 'refusal' | 'check' | 'arbiter' | 'peer'>;
 
 /** The phase of the module. Its shown state and readiness follow from it (status.ts). */
 export type Phase =
@@ -408,7 +405,7 @@ export interface MirrorState extends Tries {
   /** Why the arbiter did not answer last time; null if it did. */
   readonly arbiterWhy: string | null;
   /** Why its answer cannot be used: the register was rolled back, is of an older incarnation, or is empty. */
-  readonly arbiterBad: string | null;
+  readonly arbiterBad: Why | null;
   /** The record that it last returned; null if there was none, or no answer yet. */
   readonly seen: ArbiterRecord | null;
   readonly asked: Asked | null;
@@ -452,23 +449,23 @@ export interface MirrorState extends Tries {
   readonly unused: { readonly record: ArbiterRecord; readonly peerBoot: string } | null;
   /** As in the `Down` that is being carried out. */
   readonly mayRest: boolean;
-  readonly hold: string | null;
+  readonly hold: Why | null;
   /** Why this server's data cannot be used; null if nothing is known against it. */
-  readonly data: string | null;
+  readonly data: Why | null;
   /** The module waits for an operator or, with `follow`, for a primary. */
-  readonly parked: { readonly why: string; readonly follow: boolean } | null;
-  readonly veto: string | null;
+  readonly parked: { readonly why: Why; readonly follow: boolean } | null;
+  readonly veto: Why | null;
   readonly links: Links;
   /** Why this server's disk does not respond; null if it does. */
-  readonly stalled: string | null;
+  readonly stalled: Why | null;
   readonly health: boolean | null;
   /** A stop that waits until something else has ended. */
   readonly pendingDown: Down | null;
   readonly timers: Readonly<Partial<Record<TimerName, number>>>;
   /** Why this server does not become primary, or what it waits for; null if nothing prevents it. */
-  readonly refusal: string | null;
+  readonly refusal: Why | null;
   /** Why the module is not in the requested state, newest reason first. */
-  readonly why: readonly string[];
+  readonly why: readonly Why[];
   /** What was last reported. It is reported again only after a change. */
   readonly told: { readonly status: string; readonly announce: string; readonly shown: string };
 }

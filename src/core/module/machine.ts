@@ -70,6 +70,8 @@ import {
   type Step,
 } from './phase.ts';
 import { type Setback, waitOf } from '../recovery/backoff.ts';
+import { reason, scriptFailure, type Why } from '../../messages/reason.ts';
+import { sentenceOf } from '../../messages/wording.ts';
 
 export { shownState } from './phase.ts';
 export type * from './types.ts';
@@ -106,17 +108,21 @@ export function moduleDeadline(state: ModuleState): number | null {
 }
 
 /** Returns why the module has not reached the state that it should have. */
-export function moduleWhy({ phase, health, healthWhy, hold, veto, pause, why }: ModuleState) {
+export function moduleReasons({ phase, health, healthWhy, hold, veto, pause, why }: ModuleState) {
   if (phase === 'waiting' && hold === null && pause !== null) return [pause];
   const obstacle = hold ?? veto;
-  if (phase === 'waiting' && obstacle !== null) return [`waiting: ${obstacle}`, ...why];
+  if (phase === 'waiting' && obstacle !== null)
+    return [reason('waiting', { reason: obstacle }), ...why];
   if (phase !== 'opening' || health === true) return why;
   const waiting =
     health === null
-      ? 'waiting for the first answer of the application'
-      : `waiting for the application to answer: ${healthWhy}`;
+      ? reason('awaitsFirstAnswer')
+      : reason('awaitsNextAnswer', { reason: healthWhy });
   return [waiting, ...why];
 }
+
+export const moduleWhy = (state: ModuleState): readonly string[] =>
+  moduleReasons(state).map(sentenceOf);
 
 /** Returns how many automatic actions count at this time. */
 export function loopCount(state: ModuleState, nowMs: number): number {
@@ -183,7 +189,7 @@ function onCommand(state: ModuleState, verb: ModuleVerb, nowMs: number): Step {
     case 'start':
       if (state.phase === 'stopped') return stoppedToPrestart(fresh, 'start');
       if (isUpward(state.phase)) return [{ ...fresh, pending: null }, []];
-      return refuse(state, 'start', 'it is being stopped');
+      return refuse(state, 'start', reason('stopping'));
     case 'stop':
       if (state.phase === 'stopped') return [fresh, []];
       return leave(fresh, 'stop', nowMs);
@@ -192,7 +198,7 @@ function onCommand(state: ModuleState, verb: ModuleVerb, nowMs: number): Step {
       return leave(fresh, 'stopstart', nowMs);
     case 'restart':
       if (state.phase !== 'serving' && state.phase !== 'opening') {
-        return refuse(state, 'restart', 'its application is not running');
+        return refuse(state, 'restart', reason('notRunning'));
       }
       return leave(fresh, 'restart', nowMs);
     case 'forcestop':
@@ -245,12 +251,16 @@ function onScriptDone(state: ModuleState, event: Answer): Step {
     case 'prestart':
       if (state.pending !== null) return runPending(state, state.pending);
       if (event.ok) return prestartToStarting(state);
-      return prestartToPoststop(blame(state, `prestart failed: ${event.why}`));
+      return prestartToPoststop(
+        blame(state, scriptFailure('prestart', event.why, event.isRefusal)),
+      );
     case 'starting':
       if (state.pending !== null) return runPending(state, state.pending);
       return onStarted(state, event);
     case 'stopping':
-      return stoppingToForcing(event.ok ? state : blame(state, `stop_both failed: ${event.why}`));
+      return stoppingToForcing(
+        event.ok ? state : blame(state, scriptFailure('stop_both', event.why)),
+      );
     case 'forcing':
       if (state.after === 'restart') return forcingToStarting(state);
       return forcingToPoststop(state);
@@ -270,7 +280,7 @@ function onScriptDone(state: ModuleState, event: Answer): Step {
 function onStarted(state: ModuleState, { ok, why, isRefusal = false, nowMs }: Answer): Step {
   const { hold } = state;
   if (ok && hold === null) return startingToOpening(state, nowMs);
-  const fault = { why: `start_both failed: ${why}`, isRefusal };
+  const fault = { why: scriptFailure('start_both', why, isRefusal), isRefusal };
   const known = ok ? state : blame(state, fault.why);
   if (hold !== null) return automatic(known, 'wait', hold, nowMs);
   return automatic(known, 'stopstart', 'start_both', nowMs, fault);
@@ -282,12 +292,12 @@ function onHealth(state: ModuleState, event: Extract<ModuleEvent, { kind: 'healt
   const limit = alive === undefined ? {} : { awaitedSinceMs: alive ? null : nowMs };
   const known: ModuleState = { ...state, ...limit, health: event.up, healthWhy: event.why };
   if (alive === true && state.phase === 'serving') {
-    return servingToOpening(blame(known, `the application is alive but not ready: ${event.why}`));
+    return servingToOpening(blame(known, reason('notReady', { reason: event.why })));
   }
   if (state.phase === 'opening' && event.up) return openingToServing(known);
   const isOverdue = state.phase === 'opening' && event.overdue === true;
   if (event.up || (state.phase !== 'serving' && !isOverdue)) return [known, []];
-  const silent = blame(known, `the application does not answer: ${event.why}`);
+  const silent = blame(known, reason('noAnswer', { reason: event.why }));
   const [closed, effects] = isOverdue ? [silent, []] : servingToOpening(silent);
   const [next, more] = onSilent(closed, event.why, event.nowMs);
   return [next, [...effects, ...more]];
@@ -295,23 +305,29 @@ function onHealth(state: ModuleState, event: Extract<ModuleEvent, { kind: 'healt
 
 /** Handles the time limit for the first answer, which begins again if no action follows, as during maintenance. */
 function onStartLimit(state: ModuleState, nowMs: number): Step {
-  const why = `no answer within ${Math.round(state.settings.startMs / 1000)} s of its start`;
-  const silent = blame(state, `the application does not answer: ${why}`);
+  const why = reason('startLimit', { seconds: Math.round(state.settings.startMs / 1000) });
+  const silent = blame(state, reason('noAnswer', { reason: why }));
   return onSilent({ ...silent, awaitedSinceMs: nowMs }, why, nowMs);
 }
 
-function onSilent(state: ModuleState, why: string, nowMs: number): Step {
+function onSilent(state: ModuleState, why: Why, nowMs: number): Step {
   const { healthAction } = state.settings;
   if (healthAction === 'noaction' || healthAction === 'wait') return [state, []];
-  const fault = { why: `the application does not answer: ${why}` };
-  return automatic(state, healthAction, `health: ${why}`, nowMs, fault);
+  const fault = { why: reason('noAnswer', { reason: why }) };
+  return automatic(
+    state,
+    healthAction,
+    reason('rule', { label: 'health', reason: why }),
+    nowMs,
+    fault,
+  );
 }
 
 /** Carries out an action that nobody ordered, and counts it. */
 function automatic(
   state: ModuleState,
   wanted: 'restart' | 'stopstart' | 'reboot' | 'stop' | 'wait',
-  by: string,
+  by: Why,
   nowMs: number,
   fault: Fault = {},
 ): Step {
@@ -327,10 +343,10 @@ function automatic(
   };
   const [next, effects] =
     state.phase === 'starting' ? startingToStopping(aimed) : upToClosing(aimed, nowMs);
-  const text = limit ?? cause;
-  const data = { action: climbed.action, by, loops: loops.length };
+  const message = limit ?? cause;
+  const data = { event: 'action', action: climbed.action, by, loops: loops.length } as const;
   const reboot: ModuleEffect[] = climbed.action === 'reboot' ? [{ kind: 'reboot', by }] : [];
-  return [next, [{ kind: 'record', record: 'check', text, data }, ...effects, ...reboot]];
+  return [next, [{ kind: 'record', record: 'check', message, data }, ...effects, ...reboot]];
 }
 
 /** wait: the module is stopped and started, and waits in between. reboot: it is started after the boot. */
@@ -436,7 +452,7 @@ function adopt(state: ModuleState, event: Extract<ModuleEvent, { kind: 'adopt' }
       return [was, [runScript('prestart', was, false)]];
     case 'waiting':
       // The checks report again first; until then, the module waits as before.
-      return [{ ...was, hold: event.hold, veto: 'the checks have not reported anything yet' }, []];
+      return [{ ...was, hold: event.hold, veto: reason('checksSilent') }, []];
     case 'starting':
       return [was, [{ kind: 'farm', on: true }, runScript('start_both', was, false)]];
     case 'opening':
@@ -470,10 +486,10 @@ function adopt(state: ModuleState, event: Extract<ModuleEvent, { kind: 'adopt' }
   }
 }
 
-function refuse(state: ModuleState, verb: ModuleVerb, why: string): Step {
-  const text = `not carrying out ${verb}: ${why}`;
-  const record: ModuleEffect = { kind: 'record', record: 'refusal', text, data: { verb, why } };
-  return [blame(state, text), [record]];
+function refuse(state: ModuleState, verb: ModuleVerb, why: Why): Step {
+  const message = reason('orderRefused', { verb, reason: why });
+  const record: ModuleEffect = { kind: 'record', record: 'refusal', message, data: { verb, why } };
+  return [blame(state, message), [record]];
 }
 
 function isUpward(phase: ModulePhase): boolean {

@@ -3,10 +3,11 @@
  * takes place.
  */
 import type { ModuleEffect, ModulePhase, ModuleState, ScriptAction } from './types.ts';
+import { isSameReason, reason, type Why } from '../../messages/reason.ts';
 
 export type Step = readonly [ModuleState, readonly ModuleEffect[]];
 
-/** Maximum number of sentences kept for `why`. */
+/** Maximum number of reasons kept for `why`. */
 const whyMax = 8;
 
 /** Returns the state and readiness that users see. */
@@ -43,12 +44,12 @@ export function stoppedToPrestart(state: ModuleState, action: ScriptAction): Ste
 /** The application starts, unless a check or its last failure does not allow it yet. */
 export function prestartToStarting(state: ModuleState): Step {
   const obstacle = state.hold ?? state.pause ?? state.veto;
-  if (obstacle === null) return toStarting(state, 'prestart is done');
+  if (obstacle === null) return toStarting(state, reason('scriptDone', { script: 'prestart' }));
   return transition(state, 'waiting', obstacle, []);
 }
 
 export function waitingToStarting(state: ModuleState): Step {
-  return toStarting(state, 'nothing forbids it any more');
+  return toStarting(state, reason('allowed'));
 }
 
 export function waitingToPoststop(state: ModuleState): Step {
@@ -56,7 +57,7 @@ export function waitingToPoststop(state: ModuleState): Step {
   return [next, [...effects, runScript('poststop', next, false)]];
 }
 
-function toStarting(state: ModuleState, cause: string): Step {
+function toStarting(state: ModuleState, cause: Why): Step {
   const [next, effects] = transition(state, 'starting', cause, [{ kind: 'farm', on: true }]);
   return [next, [...effects, runScript('start_both', next, false)]];
 }
@@ -74,9 +75,12 @@ export function prestartToPoststop(state: ModuleState): Step {
 
 export function startingToOpening(state: ModuleState, nowMs: number): Step {
   const started: ModuleState = { ...state, health: null, healthWhy: '', awaitedSinceMs: nowMs };
-  const [next, effects] = transition(started, 'opening', 'start_both is done', [
-    { kind: 'watch', on: true },
-  ]);
+  const [next, effects] = transition(
+    started,
+    'opening',
+    reason('scriptDone', { script: 'start_both' }),
+    [{ kind: 'watch', on: true }],
+  );
   if (state.settings.hasHealth) return [next, effects];
   const [open, more] = openingToServing({ ...next, health: true });
   return [open, [...effects, ...more]];
@@ -89,9 +93,7 @@ export function startingToStopping(state: ModuleState): Step {
 
 export function openingToServing(state: ModuleState): Step {
   const answering: ModuleState = { ...state, why: [], awaitedSinceMs: null };
-  return transition(answering, 'serving', 'the application answers', [
-    { kind: 'gate', open: true },
-  ]);
+  return transition(answering, 'serving', reason('answers'), [{ kind: 'gate', open: true }]);
 }
 
 /** Closes the gate because the application does not answer. The health check reports when it answers again. */
@@ -142,22 +144,19 @@ export function poststopToStopped(state: ModuleState): Step {
 export function transition(
   state: ModuleState,
   to: ModulePhase,
-  cause: string,
+  cause: Why,
   effects: readonly ModuleEffect[],
 ): Step {
   const from = state.phase;
+  const [before, shown] = [shownState(from), shownState(to)];
+  const values = { was: before.state, wasReady: before.readiness, from, ...shown, to };
   const record: ModuleEffect = {
     kind: 'record',
     record: 'transition',
-    text: `${shownText(from)} -> ${shownText(to)}: ${cause}`,
-    data: { from, to, cause },
+    message: reason('modulePhase', { ...values, reason: cause }),
+    data: { event: 'phase', from, to, before, shown, why: cause, cause },
   };
   return [{ ...state, phase: to }, [record, ...effects]];
-}
-
-function shownText(phase: ModulePhase): string {
-  const { state, readiness } = shownState(phase);
-  return `${state}(${readiness}) ${phase}`;
 }
 
 export function runScript(
@@ -178,6 +177,7 @@ export function runScript(
   };
 }
 
-export function blame(state: ModuleState, text: string): ModuleState {
-  return { ...state, why: [text, ...state.why.filter((old) => old !== text)].slice(0, whyMax) };
+export function blame(state: ModuleState, why: Why): ModuleState {
+  const others = state.why.filter((old) => !isSameReason(old, why));
+  return { ...state, why: [why, ...others].slice(0, whyMax) };
 }

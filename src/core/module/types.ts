@@ -1,5 +1,7 @@
 /** The types of a module's life cycle: its states, its input (events) and its output (effects). */
 import type { Ladder, LadderLimit, LadderOrder, Tries } from '../recovery/ladder.ts';
+import type { Report } from '../../messages/events.ts';
+import type { Why } from '../../messages/reason.ts';
 
 export type ModulePhase =
   | 'stopped'
@@ -42,15 +44,15 @@ export interface ModuleState extends Tries {
   /** When `closing` ends even without a `closed` event. */
   readonly closeByMs: number | null;
   /** Why the module is not in the requested state, newest reason first. */
-  readonly why: readonly string[];
+  readonly why: readonly Why[];
   /** A stop requested while a start script is running; carried out when the script ends. */
   readonly pending: 'stop' | 'stopstart' | 'restart' | 'forcestop' | null;
   /** Why the application must not run: a check with the action `wait` is down. */
-  readonly hold: string | null;
+  readonly hold: Why | null;
   /** Why the application must not be started yet: a check has no result. */
-  readonly veto: string | null;
+  readonly veto: Why | null;
   /** Why the next attempt waits after a failure (core/recovery/backoff.ts). */
-  readonly pause: string | null;
+  readonly pause: Why | null;
 }
 
 export type ModuleEvent =
@@ -58,10 +60,10 @@ export type ModuleEvent =
   | (LadderOrder & {
       readonly nowMs: number;
       readonly verb: 'stop' | 'stopstart' | 'restart' | 'reboot';
-      readonly by: string;
+      readonly by: Why;
     })
-  | { readonly kind: 'hold'; readonly nowMs: number; readonly why: string | null }
-  | { readonly kind: 'veto'; readonly nowMs: number; readonly why: string | null }
+  | { readonly kind: 'hold'; readonly nowMs: number; readonly why: Why | null }
+  | { readonly kind: 'veto'; readonly nowMs: number; readonly why: Why | null }
   | { readonly kind: 'command'; readonly nowMs: number; readonly verb: ModuleVerb }
   | {
       readonly kind: 'scriptDone';
@@ -93,7 +95,7 @@ export type ModuleEvent =
       readonly loops: readonly number[];
       readonly ladder: Ladder;
       /** Why the application was not allowed to run; null if it was. */
-      readonly hold: string | null;
+      readonly hold: Why | null;
     }
   | { readonly kind: 'settings'; readonly nowMs: number; readonly settings: ModuleSettings }
   | { readonly kind: 'tick'; readonly nowMs: number };
@@ -115,12 +117,7 @@ export type ModuleEffect =
   | { readonly kind: 'gate'; readonly open: boolean }
   | { readonly kind: 'watch'; readonly on: boolean }
   /** Runs the repair script of the check that `by` names. */
-  | { readonly kind: 'repair'; readonly by: string }
+  | { readonly kind: 'repair'; readonly by: Why }
   /** Asks for a reboot of the server. The module stops, whether the server reboots or not. */
-  | { readonly kind: 'reboot'; readonly by: string }
-  | {
-      readonly kind: 'record';
-      readonly record: 'transition' | 'refusal' | 'check';
-      readonly text: string;
-      readonly data: Readonly<Record<string, unknown>>;
-    };
+  | { readonly kind: 'reboot'; readonly by: Why }
+  | Report<'transition' | 'refusal' | 'check'>;

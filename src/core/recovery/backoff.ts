@@ -1,11 +1,12 @@
 /** The last failure of an application on this server: how long the next attempt waits, and what operators are told. */
+import { reason, type Why } from '../../messages/reason.ts';
 
 export interface Setback {
   /** start: the application never became ready. crash: it failed later. refusal: only an operator can help. */
   readonly kind: 'start' | 'crash' | 'refusal';
   /** The role of a mirror that has failed. Farm and light modules have only `prim`. */
   readonly role: 'prim' | 'second' | 'both';
-  readonly why: string;
+  readonly why: Why;
   /** How often the same check or script has failed since the module last recovered. */
   readonly count: number;
   /** No attempt begins before this time. */
@@ -29,13 +30,13 @@ export const isLasting = (setback: Setback | null): boolean =>
   setback !== null && (setback.kind === 'refusal' || setback.count > luckMax);
 
 /** Returns the cause if operators must know of it, or null. A crash that a restart has mended is only an event. */
-export function failureOf(setback: Setback | null): string | null {
+export function failureOf(setback: Setback | null): Why | null {
   return setback !== null && (setback.kind === 'start' || isLasting(setback)) ? setback.why : null;
 }
 
 /** Returns why no attempt may begin at this time, or null if one may. */
-export function waitOf(setback: Setback | null, nowMs: number): string | null {
+export function waitOf(setback: Setback | null, nowMs: number): Why | null {
   if (setback === null) return null;
-  if (setback.kind === 'refusal') return `waiting for an operator: ${setback.why}`;
-  return nowMs < setback.untilMs ? `pausing before the next attempt: ${setback.why}` : null;
+  if (setback.kind === 'refusal') return reason('awaitsOperator', { reason: setback.why });
+  return nowMs < setback.untilMs ? reason('pausing', { reason: setback.why }) : null;
 }

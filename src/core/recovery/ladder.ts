@@ -8,10 +8,11 @@
  * stopstart is repeated at growing intervals (backoff.ts). If the configuration has a maxloop, the first action above it
  * stops the module. core/recovery/reboot.ts limits the reboots, and the module stays stopped when there are too many.
  *
- * `by` is the name of the check, script or rule that asks, which a colon and its reason may follow.
+ * `by` is the name of the check, script or rule that asks, or a reason with that name as its `label`.
  */
 import { countingLoops, type LoopLimit, loopsMax } from './loops.ts';
 import { pauseMs, type Setback } from './backoff.ts';
+import { labelOf, reason, type Why } from '../../messages/reason.ts';
 
 /** The steps that are actions on the module, in their order. */
 const actions = ['restart', 'stopstart', 'reboot'] as const;
@@ -77,16 +78,16 @@ export function overcome(ladder: Ladder, nowMs: number): Ladder {
  * Returns the ladder with the repair script of a check as its last step, or null if the script has already run without
  * lasting success. A repair does not count towards maxloop, because the application keeps running.
  */
-export function tryRepair(ladder: Ladder, by: string, nowMs: number): Ladder | null {
+export function tryRepair(ladder: Ladder, by: Why, nowMs: number): Ladder | null {
   const known = followLadder(ladder, true, nowMs);
-  const name = nameOf(by);
+  const name = labelOf(by);
   return known.tried[name] === undefined ? noted(known, name, 'repair') : null;
 }
 
 /** What is known about a failure, apart from who has noticed it. */
 export interface Fault {
-  /** The sentence for operators, if `by` does not say enough. */
-  readonly why?: string;
+  /** The reason for operators, if `by` does not say enough. */
+  readonly why?: Why;
   /** Another attempt is of no use until an operator has acted. */
   readonly isRefusal?: boolean;
   readonly role?: Setback['role'];
@@ -96,9 +97,9 @@ export interface Climbed<A> extends Tries {
   /** The action that follows. */
   readonly action: A | LadderAction | 'stop';
   /** The action and who called it. */
-  readonly cause: string;
+  readonly cause: Why;
   /** Why maxloop replaced the action; null if it did not. */
-  readonly limit: string | null;
+  readonly limit: Why | null;
 }
 
 /**
@@ -108,11 +109,11 @@ export interface Climbed<A> extends Tries {
  */
 export function climb<A extends string>(
   { ladder, loops }: Tries,
-  wanted: Fault & { readonly action: A; readonly by: string },
+  wanted: Fault & { readonly action: A; readonly by: Why },
   limit: LadderLimit,
   nowMs: number,
 ): Climbed<A> {
-  const name = nameOf(wanted.by);
+  const name = labelOf(wanted.by);
   const known = followLadder(ladder, true, nowMs);
   const count = (known.counts[name] ?? 0) + 1;
   const setback: Setback = {
@@ -123,7 +124,7 @@ export function climb<A extends string>(
     untilMs: nowMs + pauseMs(count, nowMs - (ladder.readyMs ?? nowMs)),
   };
   if (wanted.action === 'wait' || setback.kind === 'refusal') {
-    const cause = `Action ${wanted.action} called by ${wanted.by}`;
+    const cause = reason('action', { action: wanted.action, by: wanted.by });
     const kept = wanted.action === 'wait' ? ladder : { ...ladder, setback };
     return { ladder: kept, loops, action: wanted.action, cause, limit: null };
   }
@@ -134,15 +135,17 @@ export function climb<A extends string>(
   const isOver = !keepsTrying && loopIntervalMs > 0 && counted.length > maxloop;
   const last = mayReboot && next !== null ? 'reboot' : 'stop';
   const action = isOver ? last : (next ?? wanted.action);
-  const seconds = Math.round(loopIntervalMs / 1000);
+  const often = { count: maxloop, seconds: Math.round(loopIntervalMs / 1000) };
+  const tooOften =
+    last === 'stop'
+      ? reason('gaveUp', often)
+      : reason('action', { action: last, by: reason('maxloop', often) });
   return {
     loops: counted.slice(-loopsMax),
     ladder: next === null ? failed : noted(failed, name, next),
     action,
-    cause: `Action ${next ?? wanted.action} called by ${wanted.by}`,
-    limit: isOver
-      ? `Action ${last} called by maxloop: ${maxloop} automatic actions within ${seconds} s`
-      : null,
+    cause: reason('action', { action: next ?? wanted.action, by: wanted.by }),
+    limit: isOver ? tooOften : null,
   };
 }
 
@@ -162,5 +165,3 @@ function nextStep(
 function noted(ladder: Ladder, name: string, step: LadderStep): Ladder {
   return { ...ladder, readyMs: null, tried: { ...ladder.tried, [name]: step } };
 }
-
-const nameOf = (by: string): string => by.split(': ', 1)[0] ?? by;

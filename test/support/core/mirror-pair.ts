@@ -22,6 +22,7 @@ import {
   type ScriptName,
   shownOf,
 } from '../../../src/core/mirror/machine.ts';
+import { sentenceOf } from '../../../src/messages/wording.ts';
 
 type Untimed<E> = E extends MirrorEvent ? Omit<E, 'nowMs'> : never;
 export type Timeless = Untimed<MirrorEvent>;
@@ -363,7 +364,7 @@ export class Pair {
 
   refusals(id: number): readonly string[] {
     return this.at(id).log.flatMap((effect) =>
-      effect.kind === 'record' && effect.record === 'refusal' ? [effect.text] : [],
+      effect.kind === 'record' && effect.record === 'refusal' ? [sentenceOf(effect.message)] : [],
     );
   }
 }

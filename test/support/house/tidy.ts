@@ -43,12 +43,6 @@ export function ownChances(tests: readonly Source[]): Finding[] {
   );
 }
 
-/**
- * These sentences are compared with those of src/core. test/unit/errors/refusals.test.ts checks that
- * they are used.
- */
-const matched = 'src/errors/refusal.ts:';
-
 const codeForm = /^HF-[A-Z]+-\d{3}$/;
 
 /**
@@ -72,8 +66,7 @@ export function wrongErrorCodes(registry: readonly Source[], users: readonly Sou
   }
   const used = new Set(users.flatMap(({ text }) => text.match(/HF-[A-Z]+-\d{3}/g) ?? []));
   for (const [code, place] of seen) {
-    if (!used.has(code) && !place.startsWith(matched))
-      findings.push(`${place}: nothing uses ${code}`);
+    if (!used.has(code)) findings.push(`${place}: nothing uses ${code}`);
   }
   return findings;
 }

@@ -12,6 +12,8 @@ import { Starts, type StartsPorts } from '../../../src/agent/pending-starts.ts';
 import type { LinkAddress } from '../../../src/native/link.ts';
 import { config } from '../../support/config/fixtures.ts';
 import { temporaryPaths } from '../../support/module/helpers.ts';
+import { reason, scriptFailure } from '../../../src/messages/reason.ts';
+import { sentenceOf } from '../../../src/messages/wording.ts';
 
 const cluster = config(
   parseClusterConfig(`<cluster><lans>
@@ -40,7 +42,7 @@ function server(t: TestContext, ...addrs: readonly string[]) {
     loops: 0,
     startFails: false,
     status: () => ({ loopCount: module.loops }),
-    why: () => ['Action stop called by maxloop'],
+    why: () => [reason('gaveUp', { count: 3, seconds: 60 })],
     command: async (verb: string) => {
       made.commands.push(verb);
       module.stopped = module.startFails;
@@ -80,7 +82,10 @@ test('without any of its addresses it speaks to nobody and starts nothing, until
   assert.equal(made.spoke, 0);
   assert.deepEqual(made.commands, []);
   assert.match(alerts.get('node.absent') ?? '', /HF-AGENT-014/);
-  assert.match(starts.why(hosted).join(), /none of the addresses .* \(10\.0\.0\.1, 10\.1\.0\.1\)/);
+  assert.match(
+    starts.why(hosted).map(sentenceOf).join(),
+    /none of the addresses .* \(10\.0\.0\.1, 10\.1\.0\.1\)/,
+  );
   assert.throws(() => starts.check(null), { code: 'HF-AGENT-014' });
   // The address of one network is enough.
   made.addresses = [addressOf('10.1.0.1')];
@@ -139,7 +144,7 @@ test('a start that fails is repeated for ten minutes, with an alert, and then gi
     for (let second = 0; second < count * 60; second += 1) await pass(1000);
   };
   module.startFails = true;
-  module.why = () => ['prestart failed: /srv is not mounted'];
+  module.why = () => [scriptFailure('prestart', '/srv is not mounted')];
   starts.open();
   starts.atBoot('web', 0);
   await minutes(1);
@@ -165,11 +170,11 @@ test('a module that keeps trying is not given up if prestart fails during its re
   module.config.service.keepsTrying = true;
   module.loops = 2;
   module.startFails = true;
-  module.why = () => ['prestart failed: exit status 1: No space left on device'];
+  module.why = () => [scriptFailure('prestart', 'exit status 1: No space left on device')];
   starts.open();
   for (let step = 0; step < 100; step += 1) await pass(30_000);
   assert.deepEqual([...alerts.keys()], ['module.web.start']);
-  module.why = () => ['prestart failed: exit status 78: Install the package.'];
+  module.why = () => [scriptFailure('prestart', 'exit status 78: Install the package.', true)];
   for (let step = 0; step < 3; step += 1) await pass(30_000);
   assert.deepEqual([...alerts.keys()], ['module.web.stopped']);
 });

@@ -10,6 +10,7 @@ import { shownOf } from '../../../src/core/mirror/machine.ts';
 import { slowDisk } from '../../../sim/mirror-faults.ts';
 import { wholeMirror } from '../../../sim/mirror-run.ts';
 import { arbiter, type MirrorWorld, planes } from '../../../sim/mirror-world.ts';
+import { sentenceOf } from '../../../src/messages/wording.ts';
 
 const seeds = 20;
 
@@ -148,7 +149,7 @@ describe('a primary that is lost', () => {
       cutPair(world, false, bothWays);
       sleep(world, 20_000);
       assert.equal(world.node(1).answers, false);
-      assert.match(world.node(1).state.refusal ?? '', /waiting for n0/);
+      assert.match(sentenceOf(world.node(1).state.refusal ?? ''), /waiting for n0/);
       world.node(0).powerOn();
       untilWhole(world, 0);
     });
@@ -310,7 +311,7 @@ describe('starts and stops', () => {
       world.node(1).powerOn();
       sleep(world, 20_000);
       assert.equal(world.node(1).answers, false);
-      assert.match(world.node(1).state.refusal ?? '', /waiting for n0.*up-to-date/);
+      assert.match(sentenceOf(world.node(1).state.refusal ?? ''), /waiting for n0.*up-to-date/);
       world.node(0).powerOn();
       untilWhole(world, 0);
     });

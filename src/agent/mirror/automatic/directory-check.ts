@@ -7,9 +7,10 @@
 import type { MirrorState, MirrorVerb } from '../../../core/mirror/machine.ts';
 import { within } from '../../../system/time-limit.ts';
 import { messageOf } from '../../../errors.ts';
+import { isSameReason, type Why } from '../../../messages/reason.ts';
 
 /** Returns why the directories cannot be used, or null if no reason is known. */
-export type LookAtData = (force: boolean, probe: boolean) => Promise<string | null>;
+export type LookAtData = (force: boolean, probe: boolean) => Promise<Why | null>;
 
 /**
  * How often the directories are checked while the mirror waits, so that it continues by itself once
@@ -23,10 +24,10 @@ export class AutomaticData {
   readonly #prepare: () => void;
   readonly #look: LookAtData;
   readonly #state: () => MirrorState;
-  readonly #told: (why: string | null) => void;
+  readonly #told: (why: Why | null) => void;
   readonly #timer: NodeJS.Timeout;
   /** Checks under way; the key is whether the check is for a primary by force. */
-  readonly #looks = new Map<boolean, Promise<string | null>>();
+  readonly #looks = new Map<boolean, Promise<Why | null>>();
   #ended = false;
 
   /** `prepare` throws while something else is missing, such as the device of the virtual IP. */
@@ -34,7 +35,7 @@ export class AutomaticData {
     prepare: () => void,
     look: LookAtData,
     state: () => MirrorState,
-    told: (why: string | null) => void,
+    told: (why: Why | null) => void,
   ) {
     this.#prepare = prepare;
     this.#look = look;
@@ -47,7 +48,7 @@ export class AutomaticData {
    * Returns why the directories cannot be used for an order, or null if no reason is known. Returns
    * undefined if a replication engine has them open.
    */
-  async found(verb: MirrorVerb): Promise<string | null | undefined> {
+  async found(verb: MirrorVerb): Promise<Why | null | undefined> {
     if (hasEngine(this.#state())) return undefined;
     try {
       this.#prepare();
@@ -62,9 +63,9 @@ export class AutomaticData {
    * Reports the result to the core. A reason that forbids an order must be reported before the
    * order; that nothing forbids it, after the order.
    */
-  tell(why: string | null | undefined): void {
+  tell(why: Why | null | undefined): void {
     const now = this.#state();
-    if (why === undefined || this.#ended || hasEngine(now) || now.data === why) return;
+    if (why === undefined || this.#ended || hasEngine(now) || isSameReason(now.data, why)) return;
     this.#told(why);
   }
 
@@ -80,7 +81,7 @@ export class AutomaticData {
     clearInterval(this.#timer);
   }
 
-  async #looked(force: boolean): Promise<string | null> {
+  async #looked(force: boolean): Promise<Why | null> {
     // The probe of a file system creates files, so it runs only while the core cannot open the copy.
     const { phase, data } = this.#state();
     const probe = phase === 'stopped' || data !== null;

@@ -11,13 +11,16 @@ import type {
   Outcome,
   PeerCopy,
 } from '../../../core/mirror/machine.ts';
-import { HoldfastError, messageOf } from '../../../errors.ts';
+import { HoldfastError } from '../../../errors.ts';
 import { DirectoryGuard } from './read-only-guard.ts';
 import { MirrorEngine } from '../engine/engine.ts';
 import { hasFiles } from '../reserved-names.ts';
 import type { MirrorPorts, OpenWay } from '../ports.ts';
 import type { MirrorRecord, MirrorRole } from '../state.ts';
 import { MirrorUnits } from '../../app/secondary-units.ts';
+import { reason, type Why } from '../../../messages/reason.ts';
+import { sentenceOf } from '../../../messages/wording.ts';
+import { reasonOfError } from '../../../messages/explain.ts';
 
 type Of<K extends MirrorEvent['kind']> = Omit<Extract<MirrorEvent, { kind: K }>, 'nowMs'>;
 /** What the core learns about an engine. The time of an event is when the core receives it. */
@@ -121,7 +124,7 @@ export class AutomaticEngine {
    * reason is known. This includes a distant copy that was made primary, because the register does
    * not distinguish it from this copy.
    */
-  async look(force: boolean, probe = false): Promise<string | null> {
+  async look(force: boolean, probe = false): Promise<Why | null> {
     const why = await this.mirror.look(force, probe);
     const config = this.#config();
     const distant = config.rfs?.distant ?? [];
@@ -145,7 +148,7 @@ export class AutomaticEngine {
       () => this.#done(id, { ok: true, why: '' }),
       (error: unknown) => {
         const isRefusal = error instanceof HoldfastError && lasting.has(error.code);
-        const why = messageOf(error);
+        const why = reasonOfError(error);
         this.#done(id, { ok: false, why, isRefusal, isUnopened: !this.mirror.mayHaveServed });
       },
     );
@@ -309,9 +312,9 @@ export class AutomaticEngine {
     if (isStalled === this.#isStalled) return;
     this.#isStalled = isStalled;
     const { name, rfs } = this.#config();
-    const text = `its disk has not completed any request for ${Math.round((rfs?.diskTimeoutMs ?? 0) / 1000)} s`;
-    this.#ports.alert(`module.${name}.disk`, isStalled, 'critical', `${name}: ${text}`);
-    this.#hooks.news({ kind: 'stall', why: isStalled ? text : null });
+    const why = reason('diskStalled', { seconds: Math.round((rfs?.diskTimeoutMs ?? 0) / 1000) });
+    this.#ports.alert(`module.${name}.disk`, isStalled, 'critical', `${name}: ${sentenceOf(why)}`);
+    this.#hooks.news({ kind: 'stall', why: isStalled ? why : null });
   }
 
   #tellPeer(peer: 'connected' | 'lost' | 'left'): void {

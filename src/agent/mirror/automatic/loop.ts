@@ -2,6 +2,7 @@
 import { type DriverActs, MirrorDriver } from '../../../core/mirror/driver.ts';
 import type { Durable, MirrorEffect, MirrorState } from '../../../core/mirror/machine.ts';
 import type { DirectoryGuard } from './read-only-guard.ts';
+import { forWire } from './wire.ts';
 
 type Of<K extends MirrorEffect['kind']> = Extract<MirrorEffect, { kind: K }>;
 
@@ -84,7 +85,7 @@ function perform(
       acts.arbiter(effect);
       break;
     case 'send':
-      acts.send(effect);
+      acts.send({ ...effect, message: forWire(effect.message) });
       break;
     case 'engine':
       acts.engine(effect);

@@ -29,7 +29,7 @@ export class DirectoryGuard {
   follow({ phase, after, data }: MirrorState): void {
     const isOver = phase === 'stopped' || (phase === 'poststop' && after !== 'start');
     // When `data` changes, a disk may have been mounted.
-    const aim = isOver ? 'plain' : phase === 'waiting' ? `guarded ${data}` : '';
+    const aim = isOver ? 'plain' : phase === 'waiting' ? `guarded ${JSON.stringify(data)}` : '';
     if (aim === this.#aim) return;
     this.#aim = aim;
     const config = this.#config();

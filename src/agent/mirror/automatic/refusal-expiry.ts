@@ -1,5 +1,7 @@
 /** Takes orders that were refused a while ago out of the reasons for a module's state. */
 import type { Journal } from '../../history/journal.ts';
+import { isRefusedOrder, type Why } from '../../../messages/reason.ts';
+import { sentenceOf } from '../../../messages/wording.ts';
 
 interface Sources {
   readonly journal: Pick<Journal, 'query'>;
@@ -9,7 +11,6 @@ interface Sources {
 
 /** Every further refusal of the same order begins this time again. */
 const shownMs = 60_000;
-const refusedOrder = 'not carrying out ';
 /** More records than a module writes within that time. */
 const recentRecords = 1000;
 
@@ -18,15 +19,15 @@ const recentRecords = 1000;
  * a takeover, stay for as long as they apply. The times are those of the journal, so they outlive the agent.
  */
 export function withoutOldRefusals(
-  reasons: readonly string[],
+  reasons: readonly Why[],
   module: string,
   { journal, beat }: Sources,
-): readonly string[] {
-  if (!reasons.some((text) => text.startsWith(refusedOrder))) return reasons;
+): readonly Why[] {
+  if (!reasons.some(isRefusedOrder)) return reasons;
   const recent = journal
     .query({ after: 0, limit: recentRecords, module })
     .filter(({ kind, bootMs }) => kind === 'refusal' && Math.abs(beat.nowMs() - bootMs) < shownMs);
   return reasons.filter(
-    (text) => !text.startsWith(refusedOrder) || recent.some((record) => record.text === text),
+    (why) => !isRefusedOrder(why) || recent.some((record) => record.text === sentenceOf(why)),
   );
 }

@@ -13,7 +13,7 @@ import {
   mirrorInit,
   type MirrorState,
   type MirrorVerb,
-  mirrorWhy,
+  mirrorReasons,
   shownOf,
 } from '../../../core/mirror/machine.ts';
 import { momentOf } from '../../../core/mirror/status.ts';
@@ -36,7 +36,6 @@ import {
   announced,
   followRole,
   followsPrimary,
-  refusalOf,
   rests,
   say,
   statusOf,
@@ -47,11 +46,12 @@ import { type AutomaticMemory, type AutomaticRecord, MemoryFile } from './state.
 import { arbiterFault, untilArbiterIsAsked, untilSwapped } from './swap.ts';
 import { hasGoneSilent } from '../../app/health-gate.ts';
 import { keepForNext } from '../../state/runtime.ts';
+import { isRefusedOrder, type Why } from '../../../messages/reason.ts';
+import { sentenceOf } from '../../../messages/wording.ts';
+import { errorOf } from '../../../messages/explain.ts';
 
 /** A start command returns after this time at the latest, as it does for a farm. */
 const answerMs = 60_000;
-/** The core's message begins like this if it refuses an order. */
-const refused = 'not carrying out';
 
 /** What an automatic mirror consists of, apart from what its node provides. */
 export interface AutomaticParts {
@@ -119,8 +119,9 @@ export class AutomaticMirror implements Hosted {
       poll: ports.poll,
       hasEnded: () => ports.peer(peer)?.ended === true,
       suspect: (times) => {
-        const text = `${ports.names()[peer] ?? 'the other server'} is suspect: silent for too long`;
-        mirror.record('peer', text, times);
+        const node = ports.names()[peer] ?? 'the other server';
+        const event = { event: 'suspect', node, ...times };
+        mirror.record('peer', `${node} is suspect: silent for too long`, event);
       },
       news: (news) => this.#loop.take({ kind: 'peer', ...news }),
       resumed: () => (mayNamePeer(this.#loop.state) ? undefined : this.#vip?.reannounce()),
@@ -147,7 +148,7 @@ export class AutomaticMirror implements Hosted {
       transition: (now) => this.#followers.pass(now),
       watch: (on) => this.supervisor.perform({ kind: 'watch', on }),
       recover: (effect) => this.supervisor.perform(effect),
-      record: (effect) => say(effect, this.name, mirror),
+      record: (effect) => say(effect, mirror),
       poll: ports.poll,
       keep: (state) => this.#keep(state),
       changed: () => this.#changed(),
@@ -281,8 +282,8 @@ export class AutomaticMirror implements Hosted {
     const { phase, refusal, ladder, why } = this.#loop.state;
     if (phase.startsWith('prim') && phase !== 'primResting') return;
     const reason = refusal ?? ladder.setback?.why ?? why[0] ?? 'it was stopped';
-    const values = { module: this.name, role: 'primary (prim)', reason };
-    throw refusalOf(reason, this.name) ?? new HoldfastError('HF-MIRROR-015', values);
+    const values = { module: this.name, role: 'primary (prim)', reason: sentenceOf(reason) };
+    throw errorOf(reason, this.name) ?? new HoldfastError('HF-MIRROR-015', values);
   }
 
   /** @see Agent.second */
@@ -351,10 +352,10 @@ export class AutomaticMirror implements Hosted {
     if (failover !== former.service.failover) this.#order(failover ? 'failoverOn' : 'failoverOff');
   }
 
-  why(): readonly string[] {
+  why(): readonly Why[] {
     if (this.#former !== null) return [];
     const { obstacles } = this.#engine.mirror;
-    return [...obstacles, ...mirrorWhy(this.#loop.state), ...this.supervisor.why()];
+    return [...obstacles, ...mirrorReasons(this.#loop.state), ...this.supervisor.why()];
   }
 
   status(): ModuleStatus {
@@ -403,9 +404,9 @@ export class AutomaticMirror implements Hosted {
   #order(verb: MirrorVerb): void {
     this.#loop.take({ kind: 'order', verb, auto: null });
     const [reason] = this.#loop.state.why;
-    if (reason?.startsWith(refused) !== true) return;
-    const values = { module: this.name, verb, reason };
-    throw refusalOf(reason, this.name) ?? new HoldfastError('HF-MIRROR-040', values);
+    if (reason === undefined || !isRefusedOrder(reason)) return;
+    const values = { module: this.name, verb, reason: sentenceOf(reason) };
+    throw errorOf(reason, this.name) ?? new HoldfastError('HF-MIRROR-040', values);
   }
 
   #impossible(verb: string): HoldfastError {

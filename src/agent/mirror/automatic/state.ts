@@ -9,8 +9,11 @@ import { blankDurable, type Durable, type MirrorState } from '../../../core/mirr
 import type { TimerName } from '../../../core/mirror/types.ts';
 import type { HoldfastError } from '../../../errors.ts';
 import { copySchema, linksSchema, recordSchema, statusSchema } from './wire.ts';
-import { Kept, ladderSchema } from '../../state/runtime.ts';
+import { Kept, ladderSchema, mapRecovery } from '../../state/runtime.ts';
 import { DurableFile, type StoreKind } from '../../../system/store.ts';
+import type { Why } from '../../../messages/reason.ts';
+import { sentenceOf, wording } from '../../../messages/wording.ts';
+import { readHold, readSentence } from '../../../messages/legacy.ts';
 
 const count = z.int().min(0);
 const time = z.number();
@@ -232,13 +235,39 @@ interface AutomaticRuntime {
    */
   readonly boot: string;
   readonly leaseSlot: number;
+  /** It has sentences in the place of reasons, because an older agent accepts nothing else. */
   readonly state: AutomaticMemory;
+  /** The reason for each of these sentences. An older agent neither reads nor writes them. */
+  readonly reasons?: readonly (readonly [string, Why])[];
+}
+
+const whySchema: z.ZodType<Why> = z.lazy(() =>
+  text.or(
+    z.object({
+      code: text.refine((code) => wording.has(code)),
+      values: z.record(text, z.union([whySchema, time, z.boolean()])),
+    }),
+  ),
+);
+
+function mapReasons(state: AutomaticMemory, convert: (why: Why) => Why): AutomaticMemory {
+  const { why, parked } = state;
+  const mapped = {
+    ...mapRecovery(state, convert),
+    why: why.map(convert),
+    parked: parked && { ...parked, why: convert(parked.why) },
+  };
+  for (const name of ['arbiterBad', 'data', 'veto', 'stalled', 'refusal'] as const)
+    mapped[name] &&= convert(mapped[name]);
+  return mapped;
 }
 
 const runtimeSchema = z.object({
   boot: text,
   leaseSlot: z.int().min(0).max(63),
   state: stateSchema,
+  // The codes of a later version must not make the state unreadable.
+  reasons: z.array(z.tuple([text, whySchema])).catch([]),
 }) as unknown as z.ZodType<AutomaticRuntime>;
 
 /** Stores the state of the mirror for the next agent during the same boot. */
@@ -255,12 +284,23 @@ export class MemoryFile {
   /** Returns null if there is no state from this boot, or it cannot be read. */
   read(): Omit<AutomaticRuntime, 'boot'> | null {
     const found = this.#kept.read();
-    return found?.boot === this.#boot ? found : null;
+    if (found?.boot !== this.#boot) return null;
+    const reasons = new Map<Why, Why>(found.reasons);
+    const read = (why: Why) =>
+      (why === found.state.hold ? readHold : readSentence)(sentenceOf(why));
+    const state = mapReasons(found.state, (why) => reasons.get(why) ?? read(why));
+    return { leaseSlot: found.leaseSlot, state };
   }
 
   /** @throws if /run cannot be written. */
-  write(leaseSlot: number, state: AutomaticMemory): void {
-    this.#kept.write({ boot: this.#boot, leaseSlot, state });
+  write(leaseSlot: number, memory: AutomaticMemory): void {
+    const reasons: [string, Why][] = [];
+    const state = mapReasons(memory, (why) => {
+      const sentence = sentenceOf(why);
+      reasons.push([sentence, why]);
+      return sentence;
+    });
+    this.#kept.write({ boot: this.#boot, leaseSlot, state, reasons });
   }
 
   remove(): void {

@@ -10,14 +10,14 @@ import { loopCount } from '../../../core/mirror/loops.ts';
 import { holdWhy, linkWhy, shownOf } from '../../../core/mirror/status.ts';
 import { isPrimary, isPrimaryYet, isSecondaryYet } from '../../../core/mirror/state.ts';
 import { isLasting, waitOf } from '../../../core/recovery/backoff.ts';
-import { HoldfastError } from '../../../errors.ts';
-import { explainRefusal } from '../../../errors/explain.ts';
 import type { Alert, AutomaticStatus, ModuleStatus } from '../../../contract/agent.ts';
 import { dependencyLabel } from '../../app/check-rules.ts';
 import type { MirrorAddress } from './ports.ts';
 import type { FollowRole } from '../hooks/hooks.ts';
 import { triesStatus } from '../../hosted-module.ts';
 import type { MirrorPorts } from '../ports.ts';
+import { labelOf, type Why } from '../../../messages/reason.ts';
+import { journalFields, sentenceOf, whyFields } from '../../../messages/wording.ts';
 
 type Announce = Extract<MirrorEffect, { kind: 'announce' }>;
 
@@ -73,35 +73,26 @@ export function followRole(state: MirrorState): FollowRole {
   return state.lapsed ? 'unsure' : 'primary';
 }
 
-/** Returns the registered error for a sentence of the core, or null if there is none. */
-export function refusalOf(text: string, module: string): HoldfastError | null {
-  const told = explainRefusal(text, module);
-  return told === null ? null : new HoldfastError(told.code, told.values);
-}
-
 /** Writes what the core says into the event journal, with its error code if it has one. */
 export function say(
-  { record, text, data }: Extract<MirrorEffect, { kind: 'record' }>,
-  module: string,
+  report: Extract<MirrorEffect, { kind: 'record' }>,
   ports: Pick<MirrorPorts, 'record'>,
 ): void {
-  const code = explainRefusal(text, module)?.code;
-  const all = code === undefined ? data : { code, ...data };
-  ports.record(record === 'arbiter' ? 'view' : record, text, all);
+  ports.record(report.record === 'arbiter' ? 'view' : report.record, ...journalFields(report));
 }
 
 /** Returns the part of the status that modules of all modes have. */
 export function summaryOf(
   { name, service, signature }: ModuleConfig,
   state: MirrorState,
-  why: readonly string[],
+  why: readonly Why[],
   resources: ModuleStatus['resources'],
 ): Omit<ModuleStatus, 'replica' | 'pair'> {
   return {
     name,
     mode: service.mode,
     ...shownOf(state),
-    why,
+    ...whyFields(why),
     ...triesStatus(
       service,
       loopCount(state),
@@ -154,7 +145,7 @@ export function statusOf(
 
 function arbiterState(state: MirrorState): Pick<AutomaticStatus['arbiter'], 'state' | 'why'> {
   const { arbiterBad, arbiterWhy, arbiterId, asked } = state;
-  if (arbiterBad !== null) return { state: 'bad', why: arbiterBad };
+  if (arbiterBad !== null) return { state: 'bad', why: sentenceOf(arbiterBad) };
   if (arbiterWhy !== null) return { state: 'silent', why: arbiterWhy };
   const isAsked = arbiterId > 1 || (arbiterId === 1 && asked === null);
   return { state: isAsked ? 'ok' : 'unknown', why: '' };
@@ -172,13 +163,18 @@ export function tellAlerts(
 ): void {
   const { arbiterBad, arbiterWhy } = state;
   const why = isStopped ? null : (arbiterBad ?? arbiterWhy);
-  const text = `${name}: the arbiter cannot be used, so a failure would not be survived: ${why ?? ''}`;
+  const text = `${name}: the arbiter cannot be used, so a failure would not be survived: ${sentenceOf(why ?? '')}`;
   alert(`module.${name}.arbiter`, why !== null, 'critical', text);
   const link = linkWhy(state);
-  alert(`module.${name}.link`, link !== null, 'critical', `${name}: ${link ?? ''}`);
+  alert(`module.${name}.link`, link !== null, 'critical', `${name}: ${sentenceOf(link ?? '')}`);
   // It is normal that a mirror on which this one depends runs on the other server.
-  const hold = state.hold?.startsWith(dependencyLabel) === true ? null : holdWhy(state);
-  alert(`module.${name}.unfit`, hold !== null, 'warning', `${name}: ${hold ?? ''}`);
+  const hold = labelOf(state.hold ?? '') === dependencyLabel ? null : holdWhy(state);
+  alert(`module.${name}.unfit`, hold !== null, 'warning', `${name}: ${sentenceOf(hold ?? '')}`);
   const namesake = isStopped ? null : namesakeOf(state);
-  alert(`module.${name}.namesake`, namesake !== null, 'critical', `${name}: ${namesake ?? ''}`);
+  alert(
+    `module.${name}.namesake`,
+    namesake !== null,
+    'critical',
+    `${name}: ${sentenceOf(namesake ?? '')}`,
+  );
 }

@@ -8,6 +8,7 @@ import { HoldfastError } from '../../../errors.ts';
 import { scriptTimeoutMs } from '../../../module/scripts.ts';
 import { rests, serves, works } from './status.ts';
 import type { StateWaiter } from '../../state-waiter.ts';
+import { sentenceOf } from '../../../messages/wording.ts';
 
 /** A primary that accepts a request to swap begins within this time. */
 const refusalMs = 5000;
@@ -108,7 +109,7 @@ export async function untilSwapped(
     module,
     node: nameOf(loop.state, to),
     outcome,
-    reason,
+    reason: sentenceOf(reason),
   });
 }
 
@@ -148,7 +149,7 @@ async function untilMoved(
   if (!left) return 'it had no effect';
   const fault = loop.state.arbiterBad ?? loop.state.arbiterWhy;
   if (fault === null) return 'the other server did not take over';
-  return `the arbiter could not name the next primary: ${fault}`;
+  return `the arbiter could not name the next primary: ${sentenceOf(fault)}`;
 }
 
 /** Returns true if the other server has won its claim, and is still ending its role as the secondary. */

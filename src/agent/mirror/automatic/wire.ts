@@ -7,6 +7,8 @@ import type {
   StatusMessage,
 } from '../../../core/mirror/machine.ts';
 import { allLinked } from '../../../core/mirror/messages.ts';
+import type { Why } from '../../../messages/reason.ts';
+import { sentenceOf } from '../../../messages/wording.ts';
 
 /** Maximum length of sentences and other texts; a longer one is not valid. */
 const textMax = 4096;
@@ -73,4 +75,17 @@ const messageSchema: z.ZodType<Message> = z.union([
 export function parsePairMessage(value: unknown): Message | null {
   const parsed = messageSchema.safeParse(value);
   return parsed.success ? parsed.data : null;
+}
+
+/** Returns a message as it is sent. The peer only quotes its reasons, so they travel as sentences, which every version accepts. */
+export function forWire(message: Message): Message {
+  if (message.kind !== 'status') return message;
+  const worded = (why: Why | null) => why && sentenceOf(why).slice(0, textMax);
+  const { refuses, stalled, failure } = message;
+  return {
+    ...message,
+    refuses: worded(refuses),
+    stalled: worded(stalled),
+    failure: worded(failure),
+  };
 }

@@ -26,6 +26,9 @@ import type { MirrorRecord, MirrorRole } from '../state.ts';
 import { readSuperblock, type Superblock } from './superblock.ts';
 import { type EngineAnswer, type EngineValues, Replica } from './process.ts';
 import { Verification } from './verification.ts';
+import { reason, type Why } from '../../../messages/reason.ts';
+import { reasonOfError } from '../../../messages/explain.ts';
+import { readDirectoryFault } from '../../../messages/legacy.ts';
 
 /** Writes that wait for this long without any confirmation are stuck. The status is read every second. */
 const stuckMs = 900;
@@ -120,9 +123,9 @@ export class MirrorEngine {
   }
 
   /** The most important reasons: no rule can bring the two copies together, or this one waits. */
-  get obstacles(): readonly string[] {
-    const waits = this.#early === null ? [] : [`waiting: ${this.#early.message}`];
-    return this.#apart === null ? waits : [this.#apart.message, ...waits];
+  get obstacles(): readonly Why[] {
+    const waits = this.#early === null ? [] : [reason('waiting', { reason: this.#early.message })];
+    return this.#apart === null ? waits : [reasonOfError(this.#apart), ...waits];
   }
 
   /** True if an order to open the copy waits for something that may still appear. */
@@ -235,7 +238,7 @@ export class MirrorEngine {
    * Returns why the directories could not be opened while no engine has them open, or null if no reason is known.
    * `force` is for a primary by force, which accepts whatever is there.
    */
-  async look(force: boolean, probe = false): Promise<string | null> {
+  async look(force: boolean, probe = false): Promise<Why | null> {
     const config = this.#config();
     const rfs = rfsOf(config);
     try {
@@ -246,7 +249,7 @@ export class MirrorEngine {
     const dirs = rfs.directories.map(({ dir }) => dir);
     const state = engineFolder(this.#ports.paths, config.name);
     const found = await this.#ports.engine.look(state, dirs, force, probe);
-    return found?.text ?? null;
+    return found && readDirectoryFault(found.text);
   }
 
   /**

@@ -34,6 +34,9 @@ import { type MirrorRecord, MirrorRuntimeFile } from '../state.ts';
 import { type AppEvent, type MonitorPorts, Supervisor } from '../../app/supervisor.ts';
 import { keepForNext } from '../../state/runtime.ts';
 import { MirrorUnits } from '../../app/secondary-units.ts';
+import { scriptFailure, type Why } from '../../../messages/reason.ts';
+import { journalFields, sentenceOf, whyFields } from '../../../messages/wording.ts';
+import { reasonOfError } from '../../../messages/explain.ts';
 
 export class ManualMirror implements Hosted {
   readonly name: string;
@@ -157,7 +160,7 @@ export class ManualMirror implements Hosted {
     this.#supervise();
   }
 
-  why(): readonly string[] {
+  why(): readonly Why[] {
     const { obstacles, peer, peerReason } = this.#engine;
     const names = { module: this.name, peer, peerReason };
     const waits = manualWaitsFor(this.#state, this.#facts(), names);
@@ -173,7 +176,7 @@ export class ManualMirror implements Hosted {
       name: this.name,
       mode: service.mode,
       ...manualShown(this.#state, facts),
-      why: this.why(),
+      ...whyFields(this.why()),
       ...triesStatus(service, countingLoops(loops, service, facts.nowMs).length, ladder.setback),
       signature: this.#config.signature,
       resources: facts.isDistant ? {} : this.supervisor.resources(health),
@@ -266,7 +269,7 @@ export class ManualMirror implements Hosted {
     this.#units.watch(phase === 'serving' && isUnmonitored ? role : null);
     if (facts.isDistant) return;
     const isHeld = phase === 'waiting' && role === 'prim' && recovery.hold !== null;
-    const text = `the application of ${this.name} is stopped, and waits: ${recovery.hold}`;
+    const text = `the application of ${this.name} is stopped, and waits: ${sentenceOf(recovery.hold ?? '')}`;
     this.#ports.alert(`module.${this.name}.ended`, isHeld, 'critical', text);
     const on = phase === 'serving' && role === 'prim';
     if (on !== this.#isWatched) this.supervisor.perform({ kind: 'watch', on });
@@ -279,10 +282,8 @@ export class ManualMirror implements Hosted {
     switch (effect.kind) {
       case 'save':
         return this.#save(effect.saved);
-      case 'log':
-        return this.#ports.record('transition', effect.text, effect.data);
-      case 'acted':
-        return this.#ports.record('check', effect.text, effect.data);
+      case 'record':
+        return this.#ports.record(effect.record, ...journalFields(effect));
       case 'warn': {
         const error = this.#error(effect.refusal);
         if (error instanceof HoldfastError) this.#ports.record('refusal', error.line(), {});
@@ -353,7 +354,7 @@ export class ManualMirror implements Hosted {
           await this.#engine.open(effect.role, effect.way);
           return { kind: 'opened', why: null };
         } catch (error) {
-          return { kind: 'opened', why: error instanceof Error ? error.message : String(error) };
+          return { kind: 'opened', why: reasonOfError(error) };
         }
       case 'close':
         return { kind: 'closed', why: await this.#engine.close() };
@@ -387,7 +388,11 @@ export class ManualMirror implements Hosted {
       case 'otherPort':
         return new HoldfastError('HF-MIRROR-014', { module, ...refusal });
       case 'notStarted':
-        return new HoldfastError('HF-MIRROR-015', { module, ...refusal, reason: refusal.why });
+        return new HoldfastError('HF-MIRROR-015', {
+          module,
+          role: refusal.role,
+          reason: sentenceOf(refusal.why),
+        });
       case 'needsForce':
         return this.#engine.lag.refusal();
       case 'failed':
@@ -399,7 +404,11 @@ export class ManualMirror implements Hosted {
 function eventOf(event: AppEvent): ManualEvent {
   if (event.kind === 'order') return { ...event, kind: 'fault' };
   if (event.kind !== 'scriptDone') return event;
-  return { ...event, kind: 'ran', why: event.ok ? null : `${event.script} failed: ${event.why}` };
+  return {
+    ...event,
+    kind: 'ran',
+    why: event.ok ? null : scriptFailure(event.script, event.why, event.isRefusal),
+  };
 }
 
 type Effect<Kind extends ManualEffect['kind']> = ManualEffect & { readonly kind: Kind };

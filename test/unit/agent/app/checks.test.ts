@@ -21,6 +21,7 @@ import { checkedMirror } from '../../../../src/core/mirror/check-state.ts';
 import { type CheckActs, ModuleChecks } from '../../../../src/agent/app/checks.ts';
 import { ManualTimers } from '../../../support/checkers/manual-timers.ts';
 import { eventually as until, handMade, temporaryPaths } from '../../../support/module/helpers.ts';
+import { sentenceOf } from '../../../../src/messages/wording.ts';
 
 const timing = { intervalMs: 20, timeoutMs: 5000 };
 const patience = { failures: 1, delayMs: 0, onTimeout: 'fail', repair: null } as const;
@@ -122,7 +123,7 @@ function setup(t: TestContext, wanted: Wanted) {
   const checks: ModuleChecks = new ModuleChecks(config, ports, {
     node: 'a',
     order: (verb, by, canRepair) => {
-      orders.push(`${canRepair ? 'repair or ' : ''}${verb}: ${by}`);
+      orders.push(`${canRepair ? 'repair or ' : ''}${verb}: ${sentenceOf(by)}`);
       // The ladder has decided to repair first.
       if (canRepair && orders.length === 1) return checks.recover({ kind: 'repair', by });
       become({ phase: 'primStopping' });
@@ -253,10 +254,13 @@ test('a check that hangs delays only its successor, and that is said', async (t)
 
   w.checks.reconfigure({ ...w.config, checks: [ping('x'), ping('y')] });
   await timers.advance(9000);
-  assert.deepEqual([states(), w.checks.why()], [{ 'ping.x': 'init', 'ping.y': 'up' }, []]);
+  assert.deepEqual(
+    [states(), w.checks.why().map(sentenceOf)],
+    [{ 'ping.x': 'init', 'ping.y': 'up' }, []],
+  );
   await timers.advance(1000);
   const why = 'ping.x has no result: its last run hangs and cannot be ended';
-  assert.deepEqual(w.checks.why(), [why]);
+  assert.deepEqual(w.checks.why().map(sentenceOf), [why]);
 });
 
 test('a module does not wait for its own virtual IP', async (t) => {
@@ -300,7 +304,7 @@ test('a name that cannot be resolved is said, and leads to nothing', async (t) =
   });
   enter('prim');
   const why = 'ping.x has no result: the name nowhere is not resolved yet';
-  await eventually(() => checks.why().includes(why));
+  await eventually(() => checks.why().map(sentenceOf).includes(why));
   assert.deepEqual(checks.resources(), { 'ping.x': 'init' });
   assert.deepEqual(orders, []);
 });
@@ -328,13 +332,13 @@ test('checkers run as their `when` says', async (t) => {
 test('wait: no claim before the first word; held while it is down, and no longer', async (t) => {
   const w = setup(t, { checks: [ping('gw', { when: 'pre', action: 'wait' })] });
   w.enter('prestart');
-  assert.match(String(w.now().veto), /ping.gw has not reported anything yet/);
+  assert.match(sentenceOf(w.now().veto ?? ''), /ping.gw has not reported anything yet/);
   await w.is('ping.gw', 'up');
   assert.equal(w.now().veto, null);
   w.enter('prim');
   w.down.add('gw');
   await eventually(() => w.now().hold);
-  assert.equal(w.now().hold, 'p_gw: ping.gw is down, silence');
+  assert.equal(sentenceOf(w.now().hold ?? ''), 'p_gw: ping.gw is down, silence');
   w.enter('waiting');
   assert.notEqual(w.now().hold, null);
   w.down.clear();
@@ -381,13 +385,13 @@ test('splitbrain is a veto, and nothing but a veto', async (t) => {
   } as const;
   const w = setup(t, { checks: [{ ...check, action: 'noaction' }] });
   w.enter('prestart');
-  assert.match(String(w.now().veto), /splitbrain.w has not reported anything yet/);
+  assert.match(sentenceOf(w.now().veto ?? ''), /splitbrain.w has not reported anything yet/);
   await eventually(() => (w.now().veto === null ? true : null));
   w.enter('second');
   w.down.add('10.0.0.1');
   w.down.add('10.0.0.2');
   await eventually(() => w.now().veto);
-  assert.match(String(w.now().veto), /splitbrain.w is down: no witness answers/);
+  assert.match(sentenceOf(w.now().veto ?? ''), /splitbrain.w is down: no witness answers/);
   assert.equal(w.now().hold, null);
   w.down.delete('10.0.0.2');
   await eventually(() => (w.now().veto === null ? true : null));
@@ -441,7 +445,7 @@ test('rules: a swap waits until the other server can take over', async (t) => {
   w.become({ phase: 'prim', durable: { ...durable, record } });
   w.down.add('x');
   await w.is('ping.x', 'down');
-  assert.match(w.checks.why().join(), /r would swap, but b cannot be reached/);
+  assert.match(w.checks.why().map(sentenceOf).join(), /r would swap, but b cannot be reached/);
   const status = { state: 'SECOND', refuses: null } as NonNullable<MirrorState['peer']['status']>;
   w.become({ peer: { ...peer, reach: 'both', status } });
   assert.deepEqual(w.orders, ['swap: r: ping.x is down, silence']);

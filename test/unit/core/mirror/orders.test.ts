@@ -10,6 +10,7 @@ import {
   runningPair,
   timing,
 } from '../../../support/core/mirror-pair.ts';
+import { sentenceOf } from '../../../../src/messages/wording.ts';
 
 describe('mirror: orders', () => {
   it('an announced stop of the primary is not waited for', () => {
@@ -310,14 +311,17 @@ describe('mirror: the application', () => {
     assert.equal(starts(), 1);
     pair.pass(1);
     assert.equal(starts(), 2);
-    assert.match(pair.at(0).state.why.join(), /does not answer: no answer within 5 s of its start/);
+    assert.match(
+      pair.at(0).state.why.map(sentenceOf).join(),
+      /does not answer: no answer within 5 s of its start/,
+    );
     // A pause of one second precedes the third start.
     pair.pass(startMs + 1000);
     assert.equal(starts(), 3);
     assert.equal(pair.shown(0), 'ALONE Transient');
     pair.pass(startMs);
     assert.equal(pair.shown(0), 'STOP NotReady');
-    assert.match(pair.at(0).state.why.join(), /Action stop called by maxloop/);
+    assert.match(pair.at(0).state.why.map(sentenceOf).join(), /Action stop called by maxloop/);
   });
 
   it('an application that recovers has no time limit, and keeps a virtual IP that is open', () => {
@@ -347,7 +351,9 @@ describe('mirror: the application', () => {
     assert.equal(pair.shown(0), 'ALONE Ready');
     pair.event(0, { kind: 'health', up: false, why: 'refused' });
     pair.pass(60_000);
-    assert.deepEqual(pair.at(0).state.why, ['the application does not answer: refused']);
+    assert.deepEqual(pair.at(0).state.why.map(sentenceOf), [
+      'the application does not answer: refused',
+    ]);
   });
 
   it('the time to start begins again while no action follows', () => {
@@ -398,7 +404,7 @@ describe('mirror: the application', () => {
     assert.equal(pair.shown(0), 'STOP NotReady');
     const starts = pair.effects(0).filter((effect) => effect === 'start_prim');
     assert.equal(starts.length, 4);
-    assert.match(pair.at(0).state.why.join(), /Action stop called by maxloop/);
+    assert.match(pair.at(0).state.why.map(sentenceOf).join(), /Action stop called by maxloop/);
   });
 
   it('loop_interval: older actions do not count, and 0 counts none', () => {
@@ -410,7 +416,7 @@ describe('mirror: the application', () => {
     pair.order(0, 'restart', 'tcp.api');
     assert.equal(pair.shown(0), 'STOP NotReady');
     assert.match(
-      pair.at(0).state.why.join(),
+      pair.at(0).state.why.map(sentenceOf).join(),
       /called by maxloop.*,Action restart called by tcp.api/,
     );
     const free = runningPair({ maxloop: 1, loopIntervalMs: 0 });
@@ -452,7 +458,7 @@ describe('mirror: the application', () => {
     pair.order(0, 'start');
     pair.pass(60_000);
     assert.equal(pair.both, 'WAIT NotReady, ALONE Ready');
-    assert.equal(pair.at(0).state.refusal, 'waiting: /srv/data is not mounted');
+    assert.equal(sentenceOf(pair.at(0).state.refusal ?? ''), 'waiting: /srv/data is not mounted');
     pair.event(0, { kind: 'hold', why: 'intf is down' });
     pair.event(0, { kind: 'hold', why: null });
     assert.equal(pair.both, 'WAIT NotReady, ALONE Ready');
@@ -555,7 +561,7 @@ describe('mirror: the application', () => {
     pair.event(0, { kind: 'stall', why });
     pair.pass(timing.headStartMs + timing.graceMs);
     assert.equal(pair.both, 'SECOND Ready, PRIM Ready');
-    assert.match(pair.at(0).state.why.join(), /node2 holds epoch/);
+    assert.match(pair.at(0).state.why.map(sentenceOf).join(), /node2 holds epoch/);
     // A server that responds again in time continues.
     const short = runningPair();
     short.event(0, { kind: 'stall', why });

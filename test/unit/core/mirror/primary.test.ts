@@ -18,6 +18,7 @@ import {
   runningPair,
   timing,
 } from '../../../support/core/mirror-pair.ts';
+import { sentenceOf } from '../../../../src/messages/wording.ts';
 
 /** Reports to node1 that the secondary is the primary, according to this record. */
 function told(pair: Pair, record: ArbiterRecord): void {
@@ -75,7 +76,7 @@ describe('mirror: the primary loses its peer', () => {
     assert.match(
       pair
         .at(0)
-        .log.map((effect) => (effect.kind === 'record' ? effect.text : ''))
+        .log.map((effect) => (effect.kind === 'record' ? sentenceOf(effect.message) : ''))
         .join(),
       /the arbiter does not answer/,
     );
@@ -330,7 +331,7 @@ describe('mirror: what does not fit', () => {
     assert.deepEqual(pair.register, former);
     assert.equal(pair.shown(1), 'SECOND NotReady');
     assert.match(
-      pair.at(1).state.arbiterBad ?? '',
+      sentenceOf(pair.at(1).state.arbiterBad ?? ''),
       /an abandoned one \(number 1, the newest is 2\)/,
     );
     pair.register = { ...former, incarnation: 2, epoch: former.epoch + 1 };

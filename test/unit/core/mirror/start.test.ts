@@ -12,6 +12,7 @@ import {
   runningPair,
   timing,
 } from '../../../support/core/mirror-pair.ts';
+import { sentenceOf } from '../../../../src/messages/wording.ts';
 
 describe('mirror: start', () => {
   it('nobody was ever primary: both wait and say what to order', () => {
@@ -129,7 +130,7 @@ describe('mirror: start', () => {
     pair.register = null;
     for (const node of [1, 0] as const) pair.order(node, 'start');
     pair.pass(60_000);
-    assert.match(pair.at(1).state.arbiterBad ?? '', /register is empty/);
+    assert.match(sentenceOf(pair.at(1).state.arbiterBad ?? ''), /register is empty/);
     pair.order(0, 'primforce');
     pair.pass(60_000);
     assert.equal(pair.both, 'PRIM Ready, SECOND Ready');

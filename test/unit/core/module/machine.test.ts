@@ -14,6 +14,7 @@ import {
   shownState,
   stepModule,
 } from '../../../../src/core/module/machine.ts';
+import { sentenceOf } from '../../../../src/messages/wording.ts';
 
 const settings: ModuleSettings = {
   maxloop: 3,
@@ -169,7 +170,7 @@ describe('core/module', () => {
     }
     module.give({ kind: 'health', up: false, why: 'connection refused' }).recover();
     assert.equal(module.state.phase, 'stopped');
-    assert.ok(module.state.why[0]?.includes('called by maxloop'));
+    assert.ok(module.state.why.map(sentenceOf)[0]?.includes('called by maxloop'));
   });
 
   it('forgets automatic actions after loop_interval, and all of them at a command', () => {
@@ -194,7 +195,7 @@ describe('core/module', () => {
     assert.match(module.done(false).take(), /^poststop/);
     module.done();
     assert.equal(module.state.phase, 'stopped');
-    assert.ok(module.state.why[0]?.includes('prestart failed'));
+    assert.ok(module.state.why.map(sentenceOf)[0]?.includes('prestart failed'));
   });
 
   it('tries again when start_both fails, until maxloop', () => {
@@ -233,7 +234,7 @@ describe('core/module', () => {
     const module = new Driver().up();
     module.give({ kind: 'command', verb: 'stop' }).take();
     assert.equal(module.give({ kind: 'command', verb: 'start' }).take(), 'refused');
-    assert.ok(module.state.why[0]?.includes('not carrying out start'));
+    assert.ok(module.state.why.map(sentenceOf)[0]?.includes('not carrying out start'));
   });
 
   it('takes over each phase that a former agent left', () => {
@@ -311,7 +312,10 @@ describe('core/module', () => {
     for (const phase of ['opening', 'stopped']) {
       module.nowMs += 5000;
       module.give({ kind: 'tick' }).give({ kind: 'closed' });
-      assert.match(module.state.why.join(), /does not answer: no answer within 5 s of its start/);
+      assert.match(
+        module.state.why.map(sentenceOf).join(),
+        /does not answer: no answer within 5 s of its start/,
+      );
       for (let script = 0; script < 4; script += 1) module.done();
       assert.equal(module.state.phase, phase);
     }
@@ -353,11 +357,14 @@ describe('core/module', () => {
   it('carries out the action of a check while the application runs, and counts it', () => {
     const order = { kind: 'order', verb: 'restart', by: 't_web' } as const;
     const module = new Driver({ maxloop: 1 }).up().give(order).give(order);
-    assert.match(module.state.why[0] ?? '', /^Action restart called by t_web$/);
+    assert.match(module.state.why.map(sentenceOf)[0] ?? '', /^Action restart called by t_web$/);
     module.give({ kind: 'closed' }).done().done().done();
     assert.equal(loopCount(module.state, module.nowMs), 1, 'the second one came on the way down');
     module.give({ kind: 'health', up: true, why: '' }).give(order);
-    assert.match(module.state.why.join('\n'), /maxloop: 1 .*\nAction stopstart called by t_web/);
+    assert.match(
+      module.state.why.map(sentenceOf).join('\n'),
+      /maxloop: 1 .*\nAction stopstart called by t_web/,
+    );
     module.give({ kind: 'closed' }).done().done().done();
     assert.equal(module.state.phase, 'stopped');
   });

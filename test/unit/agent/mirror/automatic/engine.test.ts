@@ -9,6 +9,7 @@ import {
 } from '../../../../../src/agent/mirror/automatic/engine.ts';
 import { moduleDirs } from '../../../../../src/module/name.ts';
 import { eventually, type World, world } from '../../../../support/agent/mirror-world.ts';
+import { sentenceOf } from '../../../../../src/messages/wording.ts';
 
 interface Engine {
   readonly engine: AutomaticEngine;
@@ -54,7 +55,8 @@ test('a peer that is connected, and acknowledges nothing that is waited for, is 
 
 test('a disk that does nothing for disktimeout is told of, until it does something', async (t) => {
   const { engine, heard, says, world: w } = await primary(t, { diskTimeoutMs: 8000 });
-  const stalls = () => heard.flatMap((event) => (event.kind === 'stall' ? [event.why] : []));
+  const stalls = () =>
+    heard.flatMap((event) => (event.kind === 'stall' ? [event.why && sentenceOf(event.why)] : []));
   const why = 'its disk has not completed any request for 8 s';
   says({ disk_wait_ms: '7999', durable: '5' });
   await eventually(() => assert.ok(heard.some(({ kind }) => kind === 'enginePeer')));

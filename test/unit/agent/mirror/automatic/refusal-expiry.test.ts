@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { Journal } from '../../../../../src/agent/history/journal.ts';
 import { withoutOldRefusals } from '../../../../../src/agent/mirror/automatic/refusal-expiry.ts';
+import { reason, type Why } from '../../../../../src/messages/reason.ts';
+import { sentenceOf } from '../../../../../src/messages/wording.ts';
 
 test('a refused order is a reason for a minute after its last refusal, and a lasting refusal stays', async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'holdfast-refused-'));
@@ -12,10 +14,14 @@ test('a refused order is a reason for a minute after its last refusal, and a las
   const clocks = { wallMs: () => nowMs, bootMs: () => nowMs };
   const journal = await Journal.open({ folder, node: 'n1', ...clocks, onTrouble: () => {} });
   t.after(() => journal.close().then(() => rm(folder, { recursive: true })));
-  const order = 'not carrying out swap: n2 cannot be reached';
-  const lasting = 'not taking over from n2: this copy is not up to date';
-  const refuse = (text: string, module = 'db') => journal.append({ kind: 'refusal', module, text });
-  const shownAt = (ms: number): readonly string[] => {
+  const order = reason('orderRefused', {
+    verb: 'swap',
+    reason: reason('peerUnreachable', { node: 'n2' }),
+  });
+  const lasting = reason('noFailover');
+  const refuse = (why: Why, module = 'db') =>
+    journal.append({ kind: 'refusal', module, text: sentenceOf(why) });
+  const shownAt = (ms: number): readonly Why[] => {
     nowMs = ms;
     return withoutOldRefusals([order, lasting], 'db', { journal, beat: { nowMs: () => nowMs } });
   };

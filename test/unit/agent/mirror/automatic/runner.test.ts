@@ -36,7 +36,7 @@ test('without a word of anybody, it waits; `prim` makes the first record', async
   const pair = await w.agent();
   await pair.command('start');
   assert.equal(shown(pair), 'WAIT NotReady');
-  assert.match(pair.why()[0] ?? '', /no server has been primary yet/);
+  assert.match(pair.status().why[0] ?? '', /no server has been primary yet/);
   assert.ok(w.did.includes('vip guard'));
   w.world.engine.onRequest = (verb) => {
     w.did.push(verb);
@@ -85,7 +85,7 @@ test('what cannot be kept is not acted upon', async (t) => {
   await assert.rejects(pair.prim(false), { code: 'HF-MIRROR-127' });
   assert.equal(shown(pair), 'WAIT NotReady');
   assert.deepEqual(w.world.engine.verbs, []);
-  assert.match(pair.why().join(), /its state cannot be saved: the disk is full/);
+  assert.match(pair.status().why.join(), /its state cannot be saved: the disk is full/);
   assert.ok(!w.did.includes('vip on'));
 });
 
@@ -120,10 +120,16 @@ test('a device or an address that comes later than the agent is waited for, and 
   pair.onMessage(1, primaryStatus(record));
   await pair.command('start');
   assert.equal(shown(pair), 'WAIT NotReady');
-  assert.match(pair.why()[0] ?? '', /^waiting: the network device br0 of module db does not exist/);
+  assert.match(
+    pair.status().why[0] ?? '',
+    /^waiting: the network device br0 of module db does not exist/,
+  );
   w.hasDevice = true;
   await eventually(() =>
-    assert.match(pair.why()[0] ?? '', /^waiting: no network device has the address 10\.0\.0\.1 /),
+    assert.match(
+      pair.status().why[0] ?? '',
+      /^waiting: no network device has the address 10\.0\.0\.1 /,
+    ),
   );
   assert.deepEqual(w.world.engine.verbs, []);
   w.world.isEarly = false;
@@ -278,7 +284,7 @@ test('while its file system is not mounted it claims nothing; then it goes on by
   const { length } = w.world.engine.verbs;
   await pair.command('start');
   assert.equal(shown(pair), 'WAIT NotReady');
-  assert.match(pair.why()[0] ?? '', /waiting: \/srv\/data is not the directory/);
+  assert.match(pair.status().why[0] ?? '', /waiting: \/srv\/data is not the directory/);
   await assert.rejects(pair.prim(false), { code: 'HF-MIRROR-129' });
   assert.equal(w.register.record?.epoch, 1);
   assert.deepEqual(w.world.engine.verbs.slice(length), []);
@@ -296,7 +302,7 @@ test('by order, another directory becomes the copy: compared, or as it is', asyn
   pair.onPeer(1, { ...heard, heardMs: w.world.ports().nowMs() });
   pair.onMessage(1, primaryStatus(record));
   await pair.command('start');
-  assert.match(pair.why()[0] ?? '', /is not the directory/);
+  assert.match(pair.status().why[0] ?? '', /is not the directory/);
   assert.equal(shown(pair), 'WAIT NotReady');
   await pair.second('fullsync');
   w.world.engine.values['state'] = 'in_sync';

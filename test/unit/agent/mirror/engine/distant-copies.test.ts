@@ -170,7 +170,7 @@ test('a distant copy waits on its own network for whichever server is primary', 
   assert.equal(w.engine.opened().get('role'), 'second');
   assert.equal(w.engine.opened().get('listen'), '10.1.0.3:5608');
   assert.ok(!w.engine.opened().has('distant'));
-  assert.deepEqual(mirror.why(), ['db1 or db2 is not connected: this copy may be outdated']);
+  assert.deepEqual(mirror.status().why, ['db1 or db2 is not connected: this copy may be outdated']);
   w.engine.values['peer_node'] = '2';
   w.engine.peer('connected');
   await becomes(mirror, 'SECOND Ready');
@@ -214,7 +214,7 @@ test('a distant copy becomes primary by force only, and says what it lacks', asy
     ['prim', '1', '10.1.0.1:5608', '10.1.0.3:5608', '10.1.0.2:5608'],
   );
   assert.equal(w.engine.verbs.at(-1), 'alone');
-  assert.match(next.why().join('\n'), /forced to be primary; when db1 last reported/);
+  assert.match(next.status().why.join('\n'), /forced to be primary; when db1 last reported/);
   assert.deepEqual(
     next.status().replica?.distant.map(({ node }) => node),
     ['db2'],
@@ -312,7 +312,7 @@ test('a copy whose source is silent may be old, long before its engine notices',
   await becomes(mirror, 'SECOND Ready');
   w.silent.add(0);
   assert.equal(shown(mirror), 'SECOND Transient');
-  assert.deepEqual(mirror.why(), ['db1 is not connected: this copy may be outdated']);
+  assert.deepEqual(mirror.status().why, ['db1 is not connected: this copy may be outdated']);
   assert.equal(mirror.status().replica?.peerState, 'lost');
   w.engine.event('any');
   await eventually(() =>

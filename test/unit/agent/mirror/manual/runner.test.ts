@@ -25,7 +25,7 @@ test('a primary opens the directories, waits for its peer, then starts the appli
   };
   await mirror.prim(false);
   assert.equal(shown(mirror), 'PRIM Transient');
-  assert.match(mirror.why()[0] ?? '', /^waiting for db2: run `holdfast second -m db` there/);
+  assert.match(mirror.status().why[0] ?? '', /^waiting for db2: run `holdfast second -m db` there/);
   assert.deepEqual(w.calls(), ['prestart STOP PRIM start']);
   const open = w.engine.opened();
   assert.match(open.get('set') ?? '', /^[0-9a-f]{32}$/);
@@ -119,7 +119,7 @@ test('a secondary without its primary is not ready, and says so', async (t) => {
   await mirror.second();
   assert.equal(shown(mirror), 'SECOND Transient');
   assert.deepEqual(w.calls(), ['prestart STOP SECOND start', 'start_second WAIT SECOND start']);
-  assert.deepEqual(mirror.why(), ['db2 is not connected: this copy may be outdated']);
+  assert.deepEqual(mirror.status().why, ['db2 is not connected: this copy may be outdated']);
   w.engine.peer('connected');
   await becomes(mirror, 'SECOND Ready');
   assert.equal(w.alerts.size, 0);
@@ -134,7 +134,9 @@ test('going on alone needs the order, and its epoch is durable first', async (t)
   w.engine.peer('lost');
   await becomes(mirror, 'PRIM Transient');
   assert.match(w.alerts.get('module.db.peer') ?? '', /synchronous writes are waiting/);
-  assert.deepEqual(mirror.why(), ['db2 is not connected (lost): synchronous writes are waiting']);
+  assert.deepEqual(mirror.status().why, [
+    'db2 is not connected (lost): synchronous writes are waiting',
+  ]);
   await assert.rejects(mirror.prim(false), { code: 'HF-MIRROR-008' });
   w.there = { state: 'PRIM', replica: { role: 'prim', epoch: 0 } as ModuleStatus['replica'] };
   await assert.rejects(mirror.prim(true), { code: 'HF-MIRROR-007' });
@@ -199,7 +201,7 @@ test('a copy that is being brought up to date is not ready', async (t) => {
   w.engine.peer('connected');
   await becomes(mirror, 'SECOND Transient');
   await eventually(() =>
-    assert.deepEqual(mirror.why(), ['this copy is being brought up to date by db2']),
+    assert.deepEqual(mirror.status().why, ['this copy is being brought up to date by db2']),
   );
   assert.ok(!w.alerts.has('module.db.peer'));
   w.engine.values['state'] = 'in_sync';
@@ -369,7 +371,7 @@ test('an engine of which nothing is left stops the module at once', async (t) =>
     'stop_second force SECOND STOP stop',
     'poststop WAIT STOP stop',
   ]);
-  assert.match(mirror.why()[0] ?? '', /the replication engine has ended/);
+  assert.match(mirror.status().why[0] ?? '', /the replication engine has ended/);
   assert.ok(w.alerts.has('module.db.engine'));
 });
 
@@ -503,7 +505,7 @@ test('a secondary that could not write is red', async (t) => {
   w.engine.values['failed'] = '1';
   w.engine.peer('lost');
   await becomes(mirror, 'SECOND NotReady');
-  assert.match(mirror.why()[0] ?? '', /this copy has failed/);
+  assert.match(mirror.status().why[0] ?? '', /this copy has failed/);
   assert.ok(w.alerts.has('module.db.local'));
 });
 
@@ -550,7 +552,7 @@ test('a secondary waits for its own address, which may come later than the agent
   const mirror = await w.agent();
   await mirror.second();
   assert.match(
-    mirror.why()[0] ?? '',
+    mirror.status().why[0] ?? '',
     /^waiting: no network device has the address 10\.0\.0\.1 of this server/,
   );
   assert.deepEqual(w.engine.verbs, []);
@@ -558,8 +560,8 @@ test('a secondary waits for its own address, which may come later than the agent
   await eventually(() => assert.equal(w.engine.opened().get('role'), 'second'));
   assert.deepEqual(
     mirror
-      .why()
-      .join()
+      .status()
+      .why.join()
       .match(/no network device/),
     null,
   );

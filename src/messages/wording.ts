@@ -1,0 +1,170 @@
+/** Turns reasons into English. Those with a hint have their sentence in the registry of errors, and all others here. */
+import { agentErrors } from '../errors/agent.ts';
+import { mirrorErrors } from '../errors/mirror.ts';
+import { refusalErrors } from '../errors/refusal.ts';
+import type { EventData, Report } from './events.ts';
+import { asReason, type Reason, type Why } from './reason.ts';
+
+const phrases = {
+  text: '{text}',
+  detail: '{reason}: {detail}',
+  // Phases, and why they change.
+  mirrorPhase: '{was} ({wasReady}) {from} -> {state} ({readiness}) {to}: {reason}',
+  modulePhase: '{was}({wasReady}) {from} -> {state}({readiness}) {to}: {reason}',
+  scriptDone: '{script} is done',
+  interrupted: 'it was interrupted',
+  engineOpen: 'the engine is open',
+  engineEnded: 'the engine has ended',
+  answers: 'the application answers',
+  answersEarly: 'the application answers; the virtual IP opens when the lease of {node} has ended',
+  allowed: 'nothing forbids it any more',
+  granted: 'epoch {epoch} granted, after {after}',
+  grantedFirst: 'epoch {epoch} granted, after none',
+  follows: '{node} is {state} in epoch {epoch}',
+  mayLeave: '{action}: {node} continues without it',
+  leaseExpired: 'the lease expired',
+  failoverIsOff: 'Failover-off configured',
+  handsOver: 'handing over to {node}: {reason}',
+  swapsHome: 'Transition SWAP from defaultprim',
+  // Checks and rules.
+  rule: '{label}: {reason}',
+  ruleResource: '{resource} is down, {reason}',
+  cannotSwap: '{label} would swap, but {reason}',
+  checkDown: '{resource} is down: {reason}',
+  checkOpen: '{resource} has no result: {reason}',
+  checkSilent: '{resource} has not reported anything yet',
+  checksSilent: 'the checks have not reported anything yet',
+  awaitsFirstAnswer: 'waiting for the first answer of the application',
+  awaitsNextAnswer: 'waiting for the application to answer: {reason}',
+  notReady: 'the application is alive but not ready: {reason}',
+  startLimit: 'no answer within {seconds} s of its start',
+  maxloop: 'maxloop: {count} automatic actions within {seconds} s',
+  // This server.
+  ownState: 'it is {state} ({readiness})',
+  stopped: 'it is stopped',
+  stopping: 'it is being stopped',
+  notRunning: 'its application is not running',
+  notServing: 'this server is not serving as primary',
+  onlyForRules: 'only a check or a rule can order it',
+  notForRules: 'rules cannot order it',
+  takesNoPart: 'this server takes no part: {reason}',
+  serverWaits: 'this server is {reason}',
+  noLink: 'no link on {devices}',
+  lacksLink: 'it has {reason}',
+  copyBroken: 'its copy has failed',
+  copyOld: 'has a copy of epoch {epoch}',
+  copyMissing: 'has no copy',
+  copyState: 'has a copy that is {copy}',
+  forceDiscards: '{reason}; `primforce` would discard changes that only the other server has',
+  otherDirectory: '{dir} is not the directory that this copy was in',
+  unsuitableDirectory: 'the file system of {dir} does not support {reason}',
+  // The other server of a mirror.
+  peerState: '{node} is {state}',
+  peerSilent: '{node} is silent on all networks',
+  peerDeaf: '{node} does not hear this server',
+  peerUnreachable: '{node} cannot be reached',
+  peerHangs: 'the agent of {node} hangs',
+  peerEnded: 'the agent of {node} has ended, so it gets no head start',
+  peerLeaving: '{node} is leaving',
+  peerReleased: '{node} ended its service cleanly',
+  peerStalled: '{node} cannot write: {reason}',
+  peerLacksLink: '{node} has {reason}',
+  peerRefuses: '{node} would not become primary: {reason}',
+  peerOutdated: 'the copy of {node} is not up to date',
+  peerResyncs: '{node} is being brought up to date',
+  streamLost: 'the connection to the engine of {node} is lost',
+  streamLostEarly: 'the connection to the engine of {node} was lost before the register named it',
+  streamLeft: 'the engine of {node} has left',
+  primaryOpen: '{node} is ready as primary',
+  primaryClosed: '{node} is not ready as primary',
+  primaryEnded: '{node} has ended its service',
+  primaryLinkless: '{node} had {reason}',
+  // Manual mirrors.
+  manualPhase: '{from} -> {to}: {state} ({readiness}), {reason}',
+  awaitsPeer:
+    'waiting for {node}{detail}: run `holdfast second -m {module}` there, or `holdfast prim -m {module} --alone` here',
+  gateFails: 'its health gate fails',
+  copyUnwritable: 'this copy has failed: its journal or its directory could not be written',
+  engineRestarts: 'the replication engine is being restarted',
+  mountsGone: 'the replication engine has ended, and its mounts with it',
+  closedUncleanly: 'the directories were not closed cleanly: {reason}',
+  resyncing: 'this copy is being brought up to date by {node}',
+  secondaryAway: '{node} is not connected{detail}: synchronous writes are waiting',
+  primaryAway: '{node} is not connected{detail}: this copy may be outdated',
+  distantForced: 'it was a distant copy, and was forced to be primary; {reason}',
+  aloneByOrder: 'continues alone from epoch {epoch} on, by order',
+  rolesAreManual: 'only an operator changes the roles of a manual mirror',
+  wasStopped: 'it was stopped',
+  // The arbiter and its register.
+  arbiterBack: 'the arbiter answers again',
+  arbiterUnusable: 'the arbiter cannot be used: {reason}',
+  registerEmpty: 'is empty, but this server knows epoch {epoch}',
+  registerAbandoned: 'is an abandoned one (number {own}, the newest is {newest})',
+  registerOutdated: 'is outdated: it has epoch {epoch}, but this server knows epoch {known}',
+  registerChanged: 'was changed by a third party in epoch {epoch}',
+  registerSaysSo: 'the register says so',
+  registerNamesMe: 'the register names this server',
+  newRecord: 'epoch {epoch}: {node}; in sync: {members}',
+  alone: 'continues alone from epoch {epoch} on: {reason}',
+  joined: '{node} is in sync from epoch {epoch} on',
+  handedBack: '{node} may take over again, because nothing was written here',
+} as const;
+
+const errors = () => ({
+  ...refusalErrors,
+  'HF-AGENT-014': agentErrors['HF-AGENT-014'],
+  'HF-AGENT-015': agentErrors['HF-AGENT-015'],
+  'HF-AGENT-028': agentErrors['HF-AGENT-028'],
+  'HF-AGENT-030': agentErrors['HF-AGENT-030'],
+  'HF-AGENT-031': agentErrors['HF-AGENT-031'],
+  'HF-MIRROR-016': mirrorErrors['HF-MIRROR-016'],
+  'HF-MIRROR-017': mirrorErrors['HF-MIRROR-017'],
+  'HF-MIRROR-018': mirrorErrors['HF-MIRROR-018'],
+  'HF-MIRROR-031': mirrorErrors['HF-MIRROR-031'],
+  'HF-MIRROR-044': mirrorErrors['HF-MIRROR-044'],
+});
+
+type Errors = ReturnType<typeof errors>;
+export type Wording = typeof phrases & { [Code in keyof Errors]: Errors[Code]['sentence'] };
+
+function allWording(): Map<string, string> {
+  const sentences = Object.entries(errors()).map(
+    ([code, { sentence }]) => [code, sentence] as const,
+  );
+  return new Map<string, string>([...sentences, ...Object.entries(phrases)]);
+}
+
+/** The sentence of each code. The annotation keeps it out of the console's bundle. */
+export const wording = /* @__PURE__ */ allWording();
+
+/** Each sentence that has been used, divided at its placeholders. */
+const divided = new Map<string, readonly string[]>();
+
+export function sentenceOf(why: Reason['values'][string]): string {
+  if (typeof why !== 'object') return String(why);
+  const sentence = wording.get(why.code) ?? why.code;
+  let parts = divided.get(sentence);
+  if (parts === undefined) divided.set(sentence, (parts = sentence.split(/\{(\w+)\}/)));
+  return parts.reduce(
+    (text, part, at) => text + (at % 2 === 0 ? part : sentenceOf(why.values[part] ?? '')),
+  );
+}
+
+/** Returns the fields `why` and `reasons` of a status. */
+export const whyFields = (all: readonly Why[]): { why: string[]; reasons: Reason[] } => ({
+  why: all.map(sentenceOf),
+  reasons: all.map(asReason),
+});
+
+/** Returns the text and the data with which the report of a state machine stands in the journal. */
+export function journalFields({ record, message, data }: Report<string>): [string, EventData] {
+  const because = asReason(message);
+  const fields: Record<string, unknown> =
+    because.code in phrases ? { ...data } : { code: because.code, ...data };
+  for (const name of ['why', 'cause', 'by'])
+    if (name in data) fields[name] = sentenceOf(data[name] as Why);
+  return [
+    sentenceOf(message),
+    record === 'refusal' ? { ...fields, event: 'refusal', because } : fields,
+  ];
+}
