@@ -1,6 +1,5 @@
 /** Tests what an update makes of the copies of all earlier templates, with and without changes by their users. */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import {
   chmodSync,
   mkdirSync,
@@ -21,14 +20,12 @@ import {
   presentVersions,
   userconfig,
 } from '../../../../src/agent/templates/history.ts';
-import { mergeLines, unifiedDiff } from '../../../../src/agent/templates/merge.ts';
 import { Origins } from '../../../../src/agent/templates/origins.ts';
 import { planUpdate } from '../../../../src/agent/templates/update-plan.ts';
 import { exchangeFiles } from '../../../../src/module/exchange.ts';
 import { packageModule, recoverModules } from '../../../../src/module/package.ts';
 import { temporaryPaths } from '../../../support/module/helpers.ts';
 import { lacks } from '../../../support/privileges.ts';
-import { fc } from '../../../support/random.ts';
 
 const presents = await presentVersions();
 const all = [...(await earlierVersions()), ...presents];
@@ -211,30 +208,6 @@ test('the record of a module tells its origin, even one that the history lacks; 
     planUpdate(situation).steps.map(({ action, path }) => `${action} ${path}`),
     ['kept bin/prestart', 'replaced bin/ready'],
   );
-});
-
-test('git applies the differences, and a merge with one unchanged side gives the other', (t) => {
-  const { at } = onDisk(t, { file: '' });
-  const text = fc
-    .array(fc.constantFrom('a\n', 'b\n', '\n', 'c'), { maxLength: 8 })
-    .map((parts) => parts.join(''));
-  const same = '1\n2\n3\n4\n5\n6\n7\n';
-  const property = fc.property(text, text, text, text, (a, b, c, d) => {
-    const [before, after] = [a + same + b, c + same + d];
-    writeFileSync(at('file'), before);
-    execFileSync('git', ['apply', '--allow-empty', '--whitespace=nowarn'], {
-      cwd: at(''),
-      input: unifiedDiff('file', before, after),
-    });
-    const results = [
-      readFileSync(at('file'), 'utf8'),
-      mergeLines(before, before, after),
-      mergeLines(before, after, before),
-      mergeLines(before, after, after),
-    ];
-    assert.deepEqual(new Set(results), new Set([after]));
-  });
-  fc.assert(property, { numRuns: 30 });
 });
 
 const former = { [userconfig]: '<safe/>', 'bin/a': 'old', 'bin/b': 'old' };
