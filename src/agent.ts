@@ -50,6 +50,7 @@ import { openLink } from './native/link.ts';
 import { loadProcessAddon } from './native/process.ts';
 import { type Paths, paths as ownPaths } from './system/paths.ts';
 import { within } from './system/time-limit.ts';
+import { idOf } from './agent/configuration/active-cluster.ts';
 
 /** With this exit code, holdfastd does not start the agent again. */
 const exitFinal = 64;
@@ -61,13 +62,6 @@ const exitReplace = 75;
  * has been silent for its whole length, which is 150 ms in the profile `fast`.
  */
 const lifeSignMs = 35;
-
-/** Returns the number of this server. Throws HF-AGENT-012 if cluster.xml does not contain it. */
-function idOf(cluster: ClusterConfig, name: string): number {
-  const me = cluster.nodes.find((node) => node.name === name)?.id;
-  if (me === undefined) throw new HoldfastError('HF-AGENT-012', { name });
-  return me;
-}
 
 type JournalName = 'journal' | 'audit' | 'deliveries';
 

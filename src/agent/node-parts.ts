@@ -1,11 +1,11 @@
-/** The parts from which src/agent.ts builds a node. */
+/** The parts from which src/agent.ts builds a node, and the context that its classes share. */
 import type { ClusterConfig } from '../config/model.ts';
 import type { Beat } from '../native/beat.ts';
 import type { Paths } from '../system/paths.ts';
 import type { Alerts } from './alerts/active-alerts.ts';
 import type { LoadedCluster } from './configuration/cluster-file.ts';
 import type { Fabric } from './network/fabric.ts';
-import type { NodeStatus, PeerChannel, RemoteAgent } from '../contract/agent.ts';
+import type { NodeStatus, PeerChannel, RemoteAgent, EventRecord } from '../contract/agent.ts';
 import type { Journal } from './history/journal.ts';
 import type { OpenAddresses } from './light/addresses.ts';
 import type { Logger } from '../system/logger.ts';
@@ -13,6 +13,7 @@ import type { MetricsPage } from './metrics/prometheus-format.ts';
 import type { AddressChange } from './peers/address-change.ts';
 import type { PeerTable } from './peers/peers.ts';
 import type { EngineAccess } from './mirror/engine/process.ts';
+import type { ModuleTable } from './module-table.ts';
 
 export interface NodeParts {
   readonly paths: Paths;
@@ -51,4 +52,32 @@ export interface NodeParts {
   readonly moreMetrics: (page: MetricsPage, status: NodeStatus) => void;
   /** Starts replication engines and connects to them. */
   readonly engine: EngineAccess;
+}
+
+/** Each class of a node declares the few members of this that it needs as its ports. */
+export type NodeContext = ReturnType<typeof nodeContext>;
+
+export function nodeContext(parts: NodeParts, table: ModuleTable, cluster: () => ClusterConfig) {
+  const { beat, alerts, journal, logger } = parts;
+  return {
+    ...parts,
+    table,
+    cluster,
+    node: parts.name,
+    nowMs: () => beat.nowMs(),
+    modules: () => table.allHosted(),
+    module: (name: string) => table.get(name)?.hosted ?? null,
+    hosted: (name: string) => table.hosted(name),
+    alert: alerts.set.bind(alerts),
+    /** Writes an event to the journal and to the log. */
+    record: (
+      module: string | null,
+      kind: EventRecord['kind'],
+      text: string,
+      data: EventRecord['data'] = {},
+    ): void => {
+      const { seq } = journal.append({ module, kind, text, data });
+      logger.info(text, { seq, kind, ...(module === null ? {} : { module }) });
+    },
+  };
 }

@@ -6,7 +6,7 @@ export class Turns {
   readonly #last = new Map<string, Promise<unknown>>();
   readonly #patienceMs: number;
 
-  /** An order that takes longer than `patienceMs` waits for a server or a disk that may never answer. */
+  /** After `patienceMs`, which may be Infinity, an order no longer waits for one whose server or disk does not answer. */
   constructor(patienceMs = 5 * 60_000) {
     this.#patienceMs = patienceMs;
   }
@@ -15,8 +15,8 @@ export class Turns {
   take<T>(key: string, work: () => Promise<T>): Promise<T> {
     const before = this.#last.get(key);
     const turn =
-      before === undefined
-        ? Promise.resolve()
+      before === undefined || this.#patienceMs === Infinity
+        ? Promise.resolve(before)
         : Promise.race([before, delay(this.#patienceMs, null, { ref: false })]);
     const result = turn.then(work);
     const ended = result

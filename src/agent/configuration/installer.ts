@@ -17,9 +17,9 @@ import {
 } from '../../module/package.ts';
 import type { Configured, Entry } from './active-config.ts';
 import type { Draft, Prepared, StoredConfig } from '../../contract/configuration.ts';
-import type { ConfigReview, EventRecord, ModuleStatus } from '../../contract/agent.ts';
+import type { ConfigReview, ModuleStatus } from '../../contract/agent.ts';
 import { chooseNumber, numbersOf } from './module-numbers.ts';
-import type { NodeParts } from '../node-parts.ts';
+import type { NodeContext } from '../node-parts.ts';
 import { orderer } from '../history/order-context.ts';
 import { findPrerequisites } from './prerequisites.ts';
 import { RecordFile } from '../state/module-record.ts';
@@ -29,25 +29,16 @@ import { Origins } from '../templates/origins.ts';
 import { planUpdate } from '../templates/update-plan.ts';
 import { formerVersions, noteVersion } from './config-history.ts';
 import { tryReady } from '../app/health-gate.ts';
+import { Turns } from '../../system/keyed-queue.ts';
+import type { ModuleTable } from '../module-table.ts';
+import type { Exchange } from '../peers/exchange.ts';
+import type { Lifecycle } from '../lifecycle.ts';
 
-export interface InstallerPorts
-  extends Pick<NodeParts, 'paths' | 'name' | 'fabric' | 'alerts' | 'me' | 'peerTable' | 'logger'> {
-  readonly modules: Map<string, Entry>;
+export interface InstallerPorts extends Omit<NodeContext, 'modules'> {
+  readonly modules: ModuleTable;
   readonly configured: Configured;
-  /** Throws HF-AGENT-003 if the module is not installed. */
-  readonly entry: (name: string) => Entry;
-  readonly status: (name: string) => ModuleStatus;
-  /** Ends the announcements of a module in the heartbeats. */
-  readonly silence: (name: string) => void;
-  /** Forgets why a module does not start. */
-  readonly forget: (name: string) => void;
-  readonly greetAll: () => void;
-  readonly record: (
-    module: string,
-    kind: EventRecord['kind'],
-    text: string,
-    data: Readonly<Record<string, unknown>>,
-  ) => void;
+  readonly exchange: Pick<Exchange, 'silence' | 'greetAll'>;
+  readonly lifecycle: Pick<Lifecycle, 'status' | 'starts'>;
 }
 
 /** Maximum number of modules on a node, because heartbeats have room for 32. */
@@ -56,8 +47,8 @@ const modulesMax = 32;
 export class Installer {
   readonly #ports: InstallerPorts;
   readonly #origins: Origins;
-  /** The last work on the files of each module. */
-  readonly #turns = new Map<string, Promise<unknown>>();
+  /** Work on the files of a module never overlaps, however long it takes. */
+  readonly #turns = new Turns(Infinity);
 
   constructor(ports: InstallerPorts) {
     this.#ports = ports;
@@ -85,40 +76,32 @@ export class Installer {
   /** Finds out in the background which modules are older than their templates. */
   findUpdates(): void {
     for (const name of this.#ports.modules.keys())
-      void this.#inTurn(name, () => this.#compare(name));
+      void this.#turns.take(name, () => this.#compare(name));
   }
 
   install(name: string, archive: Uint8Array, replace: boolean): Promise<ModuleStatus> {
-    return this.#inTurn(name, async () => {
+    return this.#turns.take(name, async () => {
       const isRunning = this.#ports.modules.get(name)?.hosted?.stopped === false;
       if (isRunning && replace) await this.#replaceRunning(name, archive);
       else await this.#install(name, archive, replace);
       await this.#compare(name, true);
-      return this.#ports.status(name);
+      return this.#ports.lifecycle.status(name);
     });
   }
 
   update(name: string, isDryRun: boolean): Promise<ModuleUpdate> {
-    return this.#inTurn(name, () => this.#update(name, isDryRun));
+    return this.#turns.take(name, () => this.#update(name, isDryRun));
   }
 
   uninstall(name: string): Promise<void> {
-    return this.#inTurn(name, () => this.#uninstall(name));
+    return this.#turns.take(name, () => this.#uninstall(name));
   }
 
   apply(name: string, xml: string | null): Promise<ModuleStatus> {
-    return this.#inTurn(name, async () => {
+    return this.#turns.take(name, async () => {
       await this.#apply(name, xml);
-      return this.#ports.status(name);
+      return this.#ports.lifecycle.status(name);
     });
-  }
-
-  #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {
-    const result = (this.#turns.get(name) ?? Promise.resolve()).then(work, work).finally(() => {
-      if (this.#turns.get(name) === result) this.#turns.delete(name);
-    });
-    this.#turns.set(name, result);
-    return result;
   }
 
   async #install(name: string, archive: Uint8Array, replace: boolean): Promise<void> {
@@ -135,7 +118,7 @@ export class Installer {
     if ((await this.review(name, null)).errors.length === 0) return this.#apply(name, null);
     entry.hosted = null;
     entry.installed = xml;
-    this.#ports.greetAll();
+    this.#ports.exchange.greetAll();
   }
 
   async #replaceRunning(name: string, archive: Uint8Array): Promise<void> {
@@ -147,7 +130,7 @@ export class Installer {
   /** Sets `updateAvailable`, and remembers the origin of files that are new. Never rejects. */
   async #compare(name: string, isNew = false): Promise<void> {
     try {
-      const entry = this.#ports.entry(name);
+      const entry = this.#ports.modules.entry(name);
       const situation = await this.#origins.situation(name, entry.record.value.xml, isNew);
       entry.updateAvailable = situation !== null && planUpdate(situation).available;
       if (isNew && situation !== null) await this.#origins.remember(name, situation.origin);
@@ -160,7 +143,7 @@ export class Installer {
   }
 
   async #update(name: string, isDryRun: boolean): Promise<ModuleUpdate> {
-    const entry = this.#ports.entry(name);
+    const entry = this.#ports.modules.entry(name);
     const situation = await this.#origins.situation(name, entry.record.value.xml);
     if (situation === null) throw new HoldfastError('HF-MODULE-050', { name });
     const { installed, origin, present } = situation;
@@ -209,12 +192,12 @@ export class Installer {
   /** Changes files of a module and, unless `xml` is null, its configuration in force. Changes nothing if it rejects. */
   async #exchange(name: string, changes: readonly FileChange[], xml: string | null): Promise<void> {
     const { paths, configured, name: node } = this.#ports;
-    const entry = this.#ports.entry(name);
+    const entry = this.#ports.modules.entry(name);
     const next = xml === null ? null : this.#reviewed(name, xml).config;
     const config = next ?? entry.hosted?.config;
     const formerFile = await readUserconfig(paths, name);
     const answers = (): boolean =>
-      this.#ports.status(name).resources[`${config?.service.mode}.ready`] === 'up';
+      this.#ports.lifecycle.status(name).resources[`${config?.service.mode}.ready`] === 'up';
     const isServing = entry.hosted?.stopped === false && answers();
     await exchangeFiles(paths, name, changes, async () => {
       // A gate that does not fit the running application would have it restarted.
@@ -233,12 +216,12 @@ export class Installer {
   }
 
   async package(name: string): Promise<Uint8Array> {
-    this.#ports.entry(name);
+    this.#ports.modules.entry(name);
     return packageModule(this.#ports.paths, name);
   }
 
   async #uninstall(name: string): Promise<void> {
-    const { hosted, record } = this.#ports.entry(name);
+    const { hosted, record } = this.#ports.modules.entry(name);
     if (hosted !== null && !hosted.stopped) {
       throw new HoldfastError('HF-AGENT-029', { module: name });
     }
@@ -246,11 +229,11 @@ export class Installer {
     record.close();
     this.#ports.modules.delete(name);
     hosted?.abandon();
-    this.#ports.silence(name);
-    this.#ports.forget(name);
+    this.#ports.exchange.silence(name);
+    this.#ports.lifecycle.starts.forget(name);
     this.#ports.fabric.releaseSlot(name);
     this.#ports.alerts.clearModule(name, this.#ports.modules.keys());
-    this.#ports.greetAll();
+    this.#ports.exchange.greetAll();
     this.#ports.record(name, 'config', `module ${name} uninstalled`, {});
   }
 
@@ -259,14 +242,14 @@ export class Installer {
   }
 
   async stored(name: string): Promise<StoredConfig> {
-    const { paths, entry } = this.#ports;
-    const { xml: inForce } = entry(name).record.value;
+    const { paths, modules } = this.#ports;
+    const { xml: inForce } = modules.entry(name).record.value;
     const xml = await readUserconfig(paths, name);
     return { xml, inForce, versions: await formerVersions(paths, name, inForce) };
   }
 
   async review(name: string, xml: string | null, isDraft = false): Promise<ConfigReview> {
-    if (xml === null || !isDraft) this.#ports.entry(name);
+    if (xml === null || !isDraft) this.#ports.modules.entry(name);
     const text = xml ?? (await readUserconfig(this.#ports.paths, name));
     const { errors, warnings } = this.#ports.configured.review(name, text);
     const records = (list: readonly HoldfastError[]) => list.map((one) => one.toRecord());
@@ -274,7 +257,7 @@ export class Installer {
   }
 
   async #apply(name: string, xml: string | null): Promise<void> {
-    const entry = this.#ports.entry(name);
+    const entry = this.#ports.modules.entry(name);
     const installed = await readUserconfig(this.#ports.paths, name);
     const text = xml ?? installed;
     const { config, warnings } = this.#reviewed(name, text);
@@ -309,7 +292,7 @@ export class Installer {
   ): Promise<void> {
     const version = { xml, wallMs: Date.now(), by: orderer()?.person ?? '' };
     await noteVersion(this.#ports.paths, name, version, former);
-    this.#ports.greetAll();
+    this.#ports.exchange.greetAll();
     this.#ports.record(name, 'config', 'configuration applied', { signature: config.signature });
   }
 }

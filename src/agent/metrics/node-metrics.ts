@@ -12,7 +12,7 @@ import type {
   ReplicaStatus,
 } from '../../contract/agent.ts';
 import { MetricsPage } from './prometheus-format.ts';
-import type { NodeParts } from '../node-parts.ts';
+import type { NodeContext } from '../node-parts.ts';
 import { writeRelease } from '../upgrade/running-release.ts';
 import { countsOf } from '../history/sampling.ts';
 
@@ -28,7 +28,10 @@ export interface NodeMetrics {
 const channelGauges = new Set(['connected', 'incoming', 'queued_bytes']);
 
 /** Returns all metrics of a running agent. */
-export function agentMetrics(agent: Pick<Agent, 'status' | 'detection'>, parts: NodeParts): string {
+export function agentMetrics(
+  agent: Pick<Agent, 'status' | 'detection'>,
+  parts: NodeContext,
+): string {
   const status = agent.status();
   const page = new MetricsPage();
   parts.moreMetrics(page, status);

@@ -1,0 +1,95 @@
+/** Which modules should run, and what holds them back: a removal from the cluster, a reboot or maintenance. */
+import { HoldfastError } from '../errors.ts';
+import { Admission } from './peers/admission.ts';
+import type { Exchange } from './peers/exchange.ts';
+import type { ModuleStatus } from '../contract/agent.ts';
+import { withoutConfig } from './hosted-module.ts';
+import { MaintenanceOrders } from './app/maintenance.ts';
+import type { NodeContext } from './node-parts.ts';
+import { Reboots } from './reboot/reboots.ts';
+import { withoutOldRefusals } from './mirror/automatic/refusal-expiry.ts';
+import { Starts } from './pending-starts.ts';
+import { sentenceOf, whyFields } from '../messages/wording.ts';
+
+export class Lifecycle {
+  readonly starts: Starts;
+  readonly admission: Admission;
+  readonly maintenance: MaintenanceOrders;
+  readonly #context: NodeContext;
+  #reboots: Reboots | null = null;
+
+  constructor(context: NodeContext, exchange: Pick<Exchange, 'nodeName'>) {
+    this.#context = context;
+    this.starts = new Starts({
+      ...context,
+      link: context.fabric.link,
+      hosted: context.module,
+      refusal: () => this.admission.refusal,
+      isRebooting: () => this.#reboots?.isUnderWay === true,
+    });
+    this.admission = new Admission({
+      ...context,
+      nodeName: (node) => exchange.nodeName(node),
+      start: (module) => this.starts.atBoot(module, 0),
+      record: (...event) => context.record(null, ...event),
+    });
+    this.maintenance = new MaintenanceOrders({ ...context, modules: context.table });
+  }
+
+  /** Null until `openReboots` has read their record. */
+  get reboots(): Reboots | null {
+    return this.#reboots;
+  }
+
+  async openReboots(): Promise<Reboots> {
+    const { journal, logger, record } = this.#context;
+    this.#reboots = await Reboots.open({
+      ...this.#context,
+      cancelStarts: () => this.starts.forgetAll(),
+      record: (module, text) => record(module, 'transition', text),
+      told: () => Promise.all([journal.flush(), logger.flush()]),
+    });
+    return this.#reboots;
+  }
+
+  /** Records whether an operator wants a module to run, including after a restart of the server. */
+  async want(name: string, wanted: boolean): Promise<void> {
+    this.starts.order(name, wanted);
+    this.#reboots?.order(name);
+    const { record } = this.#context.table.entry(name);
+    if (record.value.wanted !== wanted) await record.change({ wanted });
+  }
+
+  /** Stops every module, after it has given up its buckets. Modules that should run are still recorded as such. */
+  async stopAll(): Promise<void> {
+    this.starts.forgetAll();
+    const all = [...this.#context.table.values()];
+    await Promise.allSettled(all.map(async ({ hosted }) => hosted?.command('stop')));
+    await this.#reboots?.end();
+  }
+
+  status(name: string): ModuleStatus {
+    const entry = this.#context.table.entry(name);
+    const { hosted, installed, updateAvailable = false } = entry;
+    if (hosted === null)
+      return { ...withoutConfig(name, this.why(name), installed), updateAvailable };
+    const status = hosted.status();
+    const own = withoutOldRefusals(hosted.why(), name, this.#context);
+    const why = [...this.maintenance.why(entry), ...this.starts.why(hosted), ...own];
+    const maintenance = this.maintenance.status(entry);
+    return { ...status, ...whyFields(why), maintenance, updateAvailable };
+  }
+
+  why(module: string): readonly string[] {
+    const entry = this.#context.table.entry(module);
+    const { hosted } = entry;
+    if (hosted === null) return [new HoldfastError('HF-AGENT-004', { module }).message];
+    const restarted = this.#reboots?.why() ?? [];
+    return [
+      ...this.maintenance.why(entry),
+      ...this.starts.why(hosted),
+      ...withoutOldRefusals(hosted.why(), module, this.#context),
+      ...restarted,
+    ].map(sentenceOf);
+  }
+}

@@ -1,0 +1,73 @@
+/** Creates the runner that fits the configuration of a module, and owns what all runners share. */
+import type { ModuleConfig } from '../config/model.ts';
+import { openCheckPorts } from './app/check-ports.ts';
+import type { CheckPorts } from './app/checks.ts';
+import type { Configured } from './configuration/active-config.ts';
+import type { Exchange } from './peers/exchange.ts';
+import type { Hosted } from './hosted-module.ts';
+import type { NodeContext } from './node-parts.ts';
+import { Mirrors } from './mirror/mirrors.ts';
+import { HostedModule } from './module/runner.ts';
+import type { ModulePorts } from './module/ports.ts';
+import type { RecordFile } from './state/module-record.ts';
+import { RuntimeFile } from './state/runtime.ts';
+import type { Lifecycle } from './lifecycle.ts';
+
+interface RunnerPorts extends NodeContext, Pick<Configured, 'clusterOf'> {
+  readonly exchange: Exchange;
+}
+
+export class Runners {
+  readonly mirrors: Mirrors;
+  readonly #ports: RunnerPorts;
+  readonly #checks: CheckPorts;
+
+  constructor(ports: RunnerPorts, lifecycle: Lifecycle) {
+    this.#ports = ports;
+    this.#checks = openCheckPorts(ports, (module, by) => lifecycle.reboots?.want(module, by));
+    this.mirrors = new Mirrors({
+      ...ports,
+      checks: this.#checks,
+      want: (module) => lifecycle.want(module, true),
+      mustTakePart: () => lifecycle.starts.check(null),
+    });
+  }
+
+  async host(config: ModuleConfig, record: RecordFile): Promise<Hosted> {
+    const hosted: Hosted =
+      config.service.mode === 'mirror'
+        ? await this.mirrors.host(config, record)
+        : new HostedModule(config, this.#modulePorts(config.name), record);
+    if (record.value.maintenance !== null) hosted.maintain(true);
+    return hosted;
+  }
+
+  /** Returns whether the configuration requires a different kind of module than the current one. */
+  isOther(hosted: Hosted, config: ModuleConfig): boolean {
+    const isMirror = config.service.mode === 'mirror';
+    if ((hosted.config.service.mode === 'mirror') !== isMirror) return true;
+    return isMirror && this.mirrors.isOther(hosted, config);
+  }
+
+  #modulePorts(name: string): ModulePorts {
+    const { paths, node, beat, fabric, alerts, exchange, record } = this.#ports;
+    const runtime = new RuntimeFile(paths.run, name).read();
+    const leaseSlot = fabric.takeSlot(name, runtime?.leaseSlot ?? null);
+    return {
+      paths,
+      node,
+      nowMs: () => beat.nowMs(),
+      leaseSlot,
+      beatBoot: () => String(beat.stats().boot),
+      checks: this.#checks,
+      openAddresses: this.#ports.openAddresses,
+      record: (...event) => record(name, ...event),
+      openFarm: (config, hooks) => exchange.openFarm(config, leaseSlot, hooks),
+      closeFarm: (farm) => exchange.closeFarm(farm),
+      replayPeers: (farm) => exchange.replayPeers(name, farm),
+      silence: () => exchange.silence(name),
+      alert: (id, on, message) => alerts.set(id, on, 'warning', message),
+      changed: () => {},
+    };
+  }
+}
