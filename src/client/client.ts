@@ -29,6 +29,7 @@ import type {
   TimingRow,
   VerifyStatus,
 } from '../contract/agent.ts';
+import { paths } from '../system/paths.ts';
 import type { ModuleUpdate } from '../contract/module-update.ts';
 import { ordererHeaders, type Orderer } from '../contract/caller-headers.ts';
 import { readEventStream, type StreamEvent } from './event-stream.ts';
@@ -205,7 +206,9 @@ const prefix = '/api/v1';
  * answers. Each request has its own connection, because a command sends only one, and an idle
  * connection would keep the process alive.
  */
-export function connectAgent(target: AgentTarget): AgentClient {
+export function connectAgent(
+  target: AgentTarget = { socketPath: paths().agentSocket },
+): AgentClient {
   return makeClient(target, prefix);
 }
 

@@ -3,7 +3,7 @@
  * through the API.
  */
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { isAbsolute, join } from 'node:path';
 import { type AgentClient, connectAgent } from '../client/client.ts';
 import type { ClusterConfig } from '../config/model.ts';
 import { HoldfastError } from '../errors.ts';
@@ -110,8 +110,8 @@ export class LabCluster {
   }
 
   /**
-   * Installs a module folder of the package on hosts under a given name, after setting macros in
-   * its userconfig.xml or editing it as a whole.
+   * Installs a module folder on hosts under a given name, after setting macros in its
+   * userconfig.xml or editing it as a whole. A relative path starts at Holdfast's own folder.
    */
   async install(
     name: string,
@@ -119,7 +119,7 @@ export class LabCluster {
     edit: Readonly<Record<string, string>> | ((xml: string) => string),
     hosts: readonly Host[] = this.hosts,
   ): Promise<void> {
-    const path = join(packageRoot, folder);
+    const path = isAbsolute(folder) ? folder : join(packageRoot, folder);
     const archive = await packageFolder(name, path);
     const shipped = readFileSync(join(path, 'conf/userconfig.xml'), 'utf8');
     const xml = typeof edit === 'function' ? edit(shipped) : setMacros(shipped, edit);

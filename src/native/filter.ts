@@ -1,4 +1,5 @@
 /** The typed interface to native/filter: the packet filter that decides which server answers a client. */
+import { uptime } from 'node:os';
 import { HoldfastError, messageOf } from '../errors.ts';
 import { addressBytes, maxRules, packConfig, reasonNames, usedRules } from './filter-abi.ts';
 import { builtFile, loadAddon } from './load.ts';
@@ -144,6 +145,8 @@ export interface Filter {
   choose(hook: Hook | 'auto', mayReset: boolean): void;
   /** Replaces the whole configuration with a single store, so that no packet sees half of it. */
   commit(config: FilterConfig): void;
+  /** Lets the VIPs of a lease slot answer for `forMs` from now. For the agent, holdfastd does this. */
+  renewLease(slot: number, forMs: number): void;
   counters(): FilterCounters;
   /** Returns the other host that has used the VIP with this index since the last commit, or null. */
   claim(vip: number): FilterClaim | null;
@@ -283,6 +286,11 @@ class FilterImpl implements Filter {
       throw new HoldfastError('HF-NATIVE-012', values, null, error);
     }
     this.#rules = usedRules(packed);
+  }
+
+  renewLease(slot: number, forMs: number): void {
+    // The uptime is the filter's clock, CLOCK_BOOTTIME, rounded down. So a lease never ends late.
+    this.#native.setLease(slot, forMs > 0 ? BigInt(Math.floor(uptime() * 1e9 + forMs * 1e6)) : 0n);
   }
 
   counters(): FilterCounters {

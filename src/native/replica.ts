@@ -21,6 +21,25 @@ export type ReplicaValues =
 /** The values of an answer or an event. */
 export type ReplicaAnswer = Readonly<Record<string, string>>;
 
+/** A role for an engine. Paths are absolute, and `peer` and `listen` are the secondary's ADDR:PORT. */
+export type ReplicaRole = Readonly<
+  ({ role: 'prim'; peer: string } | { role: 'second'; listen: string }) & {
+    /** 32 hexadecimal digits that identify the mirror on both servers. */
+    set: string;
+    /** A number that differs between the servers. */
+    node: number;
+    /** It begins at 1, and must rise when the primary changes or has crashed. */
+    epoch: number;
+    dir: string | readonly string[];
+    /** The folder for the journal, outside of `dir`. */
+    state: string;
+    /** PEM files. Any peer whose certificate `ca` has signed is accepted. */
+    key: string;
+    cert: string;
+    ca: string;
+  }
+>;
+
 /** The answer to `status`, with its figures as numbers. Values that a role does not have are 0 or ''. */
 export interface ReplicaStatus {
   readonly role: 'none' | 'prim' | 'second' | 'mount';
@@ -166,6 +185,11 @@ export class ReplicaClient {
       this.#pending.push({ verb, resolve, reject });
       this.#socket.write(`${[verb, ...words].join(' ')}\n`);
     });
+  }
+
+  /** Takes a role, and resolves when the directories are usable. `more` has further keys of `open`. */
+  async open(role: ReplicaRole, more: ReplicaValues = {}): Promise<void> {
+    await this.request('open', [...pairs(role), ...pairs(more)]);
   }
 
   async status(): Promise<ReplicaStatus> {

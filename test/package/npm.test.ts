@@ -1,26 +1,15 @@
 /** Installs the archive of `npm pack` outside the checkout, without a compiler and without a registry, and uses it. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { promisify } from 'node:util';
 import { setMacros } from '../../src/lab/cluster.ts';
 import { Lab } from '../../src/lab/lab.ts';
-import { packageRoot } from '../../src/system/version.ts';
 import { eventually } from '../support/lab/support.ts';
+import { pack, run } from './npm-support.ts';
 import { DebianLab, type DebianServer, skip, thisVersion } from './servers.ts';
 
-/** The settings of the npm that runs the tests must not apply to those that the tests run. */
-const env = Object.fromEntries(
-  Object.entries(process.env).filter(([name]) => !name.startsWith('npm_')),
-);
 const offline = ['--offline', '--no-audit', '--no-fund'];
-
-async function run(cwd: string, program: string, ...words: readonly string[]): Promise<string> {
-  const options = { cwd, env, timeout: 400_000, maxBuffer: 16 << 20 };
-  return (await promisify(execFile)(program, words, options)).stdout.trim();
-}
 
 describe('the archive of npm', { skip, timeout: 600_000 }, () => {
   let folder = '';
@@ -28,9 +17,7 @@ describe('the archive of npm', { skip, timeout: 600_000 }, () => {
   before(async () => {
     folder = mkdtempSync('/tmp/holdfast-npm-');
     chmodSync(folder, 0o755);
-    // Without --ignore-scripts, npm would build the checkout while other tests run from it.
-    const words = ['pack', '--ignore-scripts', '--silent', `--pack-destination=${folder}`];
-    archive = await run(packageRoot, 'npm', ...words);
+    archive = await pack(folder);
   });
   after(() => rmSync(folder, { recursive: true, force: true }));
 

@@ -165,7 +165,7 @@ export function makeNative(what, ...targets) {
 /** Returns the TypeScript source from which a file of dist/ was compiled. */
 function sourceOf(output) {
   const path = relative(join(root, 'dist'), output);
-  return join(root, path.replace(/\.js(\.map)?$/, '.ts'));
+  return join(root, path.replace(/\.(js|js\.map|d\.ts)$/, '.ts'));
 }
 
 /**
@@ -176,7 +176,7 @@ function sourceOf(output) {
 function tidyDist() {
   const dist = join(root, 'dist');
   const record = join(dist, '.tsbuildinfo');
-  const folders = ['src', 'sim', 'demo', 'test', 'bench'];
+  const folders = ['src', 'sim', 'demo', 'examples', 'test', 'bench'];
   const former = forwarders();
   for (const output of folders.flatMap((folder) => filesBelow(join(dist, folder)))) {
     if (!existsSync(sourceOf(output)) && !former.has(output)) rmSync(output);

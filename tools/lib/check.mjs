@@ -13,7 +13,7 @@ function bin(name) {
 
 /** Throws a StepError at the first finding, after printing the report of the tool. */
 export function lintAndFormat() {
-  const folders = ['src', 'sim', 'demo', 'test', 'bench', 'tools'].filter((name) =>
+  const folders = ['src', 'sim', 'demo', 'examples', 'test', 'bench', 'tools'].filter((name) =>
     existsSync(join(root, name)),
   );
   quietly('lint', bin('oxlint'), ['--type-aware', '--deny-warnings', ...folders]);

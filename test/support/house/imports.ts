@@ -33,6 +33,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   api: belowApi,
   console: ['api', 'cluster', 'client', 'contract', ...leafs],
   lab: ['api', ...belowApi],
+  library: ['lab', 'client', ...engines],
   cli: ['lab', 'api', ...belowApi],
   demo: ['sim', 'lab', 'api', ...belowApi],
 };

@@ -92,6 +92,7 @@ describe('files', () => {
       'src',
       'sim',
       'demo',
+      'examples',
       'native',
       'test',
       'bench',
