@@ -7,6 +7,7 @@ import {
   type Takeover,
   takeoversOf,
 } from '../../../../src/core/history/takeover-timing.ts';
+import { lastChangeOf, type RoleChange } from '../../../../src/core/history/role-change.ts';
 
 const wallMs = 1_800_000_000_000;
 
@@ -221,7 +222,22 @@ describe('recorded journals of real servers', () => {
     assert.deepEqual(told(other), [['handover', 's2', 1778]]);
   });
 
-  test('the same without the moments that older versions did not record', () => {
+  test('a journal of 7e58bb78 tells the handover, the restart and the takeover that its agent told', () => {
+    const answers = readFileSync('test/fixtures/journals/7e58bb78-s2-answers.json', 'utf8');
+    const { takeovers, lastChange } = JSON.parse(answers) as {
+      takeovers: Takeover[];
+      lastChange: RoleChange;
+    };
+    const context = { module: 'db', mode: 'mirror', node: 's2', clock } as const;
+    const journal = recorded('7e58bb78-s2');
+    const facts = (one: Takeover) => ({ ...one, text: '', parts: parts(one) });
+    assert.deepEqual(takeoversOf(journal, context).map(facts), takeovers.map(facts).toReversed());
+    const text =
+      's2 took over from s1 at 14:03:07: s1 stopped answering, which was noticed after 0.5 s; clients waited 0.9 s';
+    assert.deepEqual(lastChangeOf(journal, context), { ...lastChange, text, isRelayed: false });
+  });
+
+  test('a takeover without the moments that older versions did not record', () => {
     const isNew = ({ data }: PastEvent) => data['opened'] ?? data['answered'] ?? data['service'];
     const read = (node: string) => {
       const events = recorded(`mirror-${node}`).filter((one) => isNew(one) === undefined);
