@@ -7,4 +7,5 @@ export type { Alert, EventRecord, NodeStatus, PeerStatus } from '../contract/age
 export type { ModuleState, ModuleStatus, ModuleVerb, Readiness } from '../contract/agent.ts';
 export { type ErrorCode, type ErrorRecord, HoldfastError } from '../errors.ts';
 export type { HoldfastEvent } from '../messages/events.ts';
-export { eventOf } from '../messages/legacy.ts';
+export { eventOf, reasonsOf } from '../messages/legacy.ts';
+export type { Reason } from '../messages/reason.ts';

@@ -8,9 +8,9 @@ import { read, root } from '../../support/house/source.ts';
 
 const surface = {
   holdfast: {
-    values: 'HoldfastError connectAgent eventOf parseClusterConfig parseModuleConfig',
+    values: 'HoldfastError connectAgent eventOf parseClusterConfig parseModuleConfig reasonsOf',
     types: `AgentClient Alert ClusterConfig ClusterStatus ErrorCode ErrorRecord EventRecord HoldfastEvent
-      ModuleConfig ModuleState ModuleStatus ModuleVerb NodeStatus Parsed PeerStatus Readiness`,
+      ModuleConfig ModuleState ModuleStatus ModuleVerb NodeStatus Parsed PeerStatus Readiness Reason`,
   },
   'holdfast/lab': {
     values: 'Lab LabCluster addWitness missingPrivileges toolPath',
