@@ -85,7 +85,7 @@ const char* name_of(Verdict verdict) {
 }
 
 bool has_cluster() {
-  // The same path as in src/paths.ts.
+  // The same path as in src/system/paths.ts.
   const char* const root = std::getenv("HOLDFAST_ROOT");
   char path[1024];
   snprintf(path, sizeof path, "%s/etc/holdfast/cluster.xml", root == nullptr ? "" : root);

@@ -58,7 +58,7 @@ struct Backing {
   int64_t until = 0;  // 0 = it does not vote
 };
 
-/** Returns the tag by which the filter knows a view, like tagOf in src/core/farm-rules.ts. */
+/** Returns the tag by which the filter knows a view, like tagOf in src/core/farm/rules.ts. */
 inline uint64_t view_tag(uint64_t epoch, uint64_t members) {
   return epoch % 1024 * 64 + static_cast<uint64_t>(std::countr_zero(members)) % 64;
 }

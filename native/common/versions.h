@@ -3,8 +3,8 @@
 #include <cstdint>
 
 /**
- * How two programs choose the version of a protocol (docs/internals/formats.md). src/speaks.ts is
- * the same in TypeScript.
+ * How two programs choose the version of a protocol (docs/internals/formats.md).
+ * src/system/protocol-versions.ts is the same in TypeScript.
  */
 namespace holdfast {
 
