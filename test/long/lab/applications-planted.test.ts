@@ -51,6 +51,18 @@ const bugs: readonly PlantedBug[] = [
     seen: /expected: 'swap'\s+actual: ''/,
   },
   {
+    name: 'the monitors of the pair run on a distant copy',
+    edit: ['dist/src/agent/mirror/manual/runner.js', 'if (facts.isDistant)', 'if (false)'],
+    test: ['unit/agent/mirror/manual/monitors', 'on a distant copy'],
+    seen: /actual: 'ALONE Transient'/,
+  },
+  {
+    name: 'a manual mirror does not notice that its writes are stuck',
+    edit: [agent, 'this.#progress.isStuck', 'false'],
+    test: ['long/lab/listed-services', 'the replication is cut'],
+    seen: /it was restarted/,
+  },
+  {
     name: 'only the first unit in SERVICES is watched',
     edit: [
       'dist/src/agent/app/listed-units.js',

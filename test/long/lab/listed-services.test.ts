@@ -6,6 +6,7 @@ import { LabCluster } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';
 import { packageRoot } from '../../../src/system/version.ts';
+import { agentCommand } from '../../support/lab/support.ts';
 import { lacksForSystemd, SystemdHost } from '../../support/lab/systemd-host.ts';
 
 /** Each module has a Redis, and a second service that no port check covers. `manual` is a mirror without an arbiter. */
@@ -13,7 +14,7 @@ const apps = {
   mirror: { addr: '10.50.1.1', port: 7001 },
   farm: { addr: '10.50.1.2', port: 7002 },
   light: { addr: '10.50.0.1', port: 7003 },
-  manual: { addr: '10.50.1.4', port: 7004 },
+  manual: { addr: '10.50.0.1', port: 7004 },
 };
 type Name = keyof typeof apps;
 
@@ -74,7 +75,7 @@ describe('the units in SERVICES', {
       unit(`${name}-side`, 'ExecStart=sleep infinity');
     }
     const macros: Record<string, string> = {
-      VIP: addr,
+      VIP: name === 'manual' ? '10.50.1.4' : addr,
       DIR: `/srv/${name}`,
       LAN: 'net2',
       PORT: String(port),
@@ -105,17 +106,82 @@ describe('the units in SERVICES', {
     await lab?.down();
   });
 
-  test('a mirror without an arbiter reports a service that has ended, and one on the secondary', async () => {
-    await install('manual');
-    await sh(s2, 'holdfast second manual');
-    await sh(s1, 'holdfast prim manual');
-    await isWell(s1, 'manual');
-    await sh(s1, 'systemctl kill manual-side');
-    await sh(s2, 'systemctl start manual-side');
-    await alerts(s1, 'manual.ended');
-    await alerts(s2, 'manual.running');
-    for (const host of [s1, s2]) await sh(host, 'holdfast stop manual');
-    await alerts(s1, 'manual.ended', false);
+  describe('without an arbiter', () => {
+    let epoch: number | undefined;
+    const pid = (unit = 'manual') => s1.property(unit, 'MainPID');
+    const serves = async (): Promise<void> => {
+      await until('the data', async () => (await redis('manual', 'get last')) === 'kept');
+      for (const host of [s1, s2]) await isWell(host, 'manual');
+      const [one, other] = [await status(s1, 'manual'), await status(s2, 'manual')];
+      assert.deepEqual([one.state, other.state, one.replica?.epoch], ['PRIM', 'SECOND', epoch]);
+    };
+    const isDown = (resource: string) =>
+      until(resource, async () => (await status(s1, 'manual')).resources[resource] === 'down');
+
+    before(async () => {
+      await install('manual');
+      await sh(s2, 'holdfast second manual');
+      await sh(s1, 'holdfast prim manual');
+      await isWell(s1, 'manual');
+      epoch = (await status(s1, 'manual')).replica?.epoch;
+      await redis('manual', 'set last kept');
+      assert.equal(await redis('manual', 'save'), 'OK');
+    });
+    after(async () => {
+      for (const host of [s1, s2]) await sh(host, 'holdfast stop manual');
+    });
+
+    test('a killed service is restarted, and one on the secondary is reported', async () => {
+      const former = await pid('manual-side');
+      await sh(s1, `kill -9 ${former}`);
+      await sh(s2, 'systemctl start manual-side');
+      await until('the restart', async () => !['0', former].includes(await pid('manual-side')));
+      await serves();
+      await alerts(s2, 'manual.running');
+    });
+
+    test('nothing is restarted until maintenance ends', async () => {
+      await sh(s1, `holdfast checker off -m manual; kill -9 ${await pid()}`);
+      await isDown('mirror.ready');
+      assert.equal(await pid(), '0');
+      await sh(s1, 'holdfast checker on -m manual');
+      await serves();
+    });
+
+    test('a start that fails is repeated, also by the next agent, and the roles stay', async () => {
+      const script = '/etc/holdfast/modules/manual/bin/start_prim';
+      await sh(s1, `sed -i '1a exit 1' ${script}; kill -9 ${await pid()}`);
+      await alerts(s1, 'manual.failing');
+      assert.equal(s1.kill(agentCommand), 1);
+      await until('the next agent', () => status(s1, 'manual').then(Boolean, () => false));
+      await sh(s1, `sed -i 2d ${script}`);
+      await serves();
+      await alerts(s1, 'manual.failing', false);
+    });
+
+    test('an application that hangs because the replication is cut is left alone', async () => {
+      const check = `<check><script ident="ping" exec="ping" when="prim" interval="1s" timeout="3s" failures="2" action="restart"/></check>`;
+      await sh(
+        s1,
+        `cd /etc/holdfast/modules/manual
+        printf '#!/bin/sh\\ntimeout 2 redis-cli -p ${apps.manual.port} ping\\n' >bin/ping; chmod +x bin/ping
+        sed -i 's|</service>|${check}&|' conf/userconfig.xml; holdfast config manual`,
+      );
+      await serves();
+      const { replica, loopCount } = await status(s1, 'manual');
+      const former = await pid();
+      const rule = `type filter hook input priority 0; tcp dport ${replica?.port} drop;`;
+      await sh(lab.host('s2'), `nft 'table inet cut { chain in { ${rule} }; }'`);
+      assert.equal(await redis('manual', 'save'), '');
+      const hasActed = async () => (await status(s1, 'manual')).loopCount > loopCount;
+      await until(
+        'the failure',
+        async () => (await status(s1, 'manual')).resources['script.ping'] === 'down' || hasActed(),
+      );
+      await sh(lab.host('s2'), 'nft delete table inet cut');
+      await serves();
+      assert.equal(await pid(), former, 'it was restarted');
+    });
   });
 
   describe('with an arbiter', () => {
