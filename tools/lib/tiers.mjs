@@ -61,7 +61,10 @@ export const sanitizerOf = (file) => /\/sanitized-(\w+)\.test\.ts$/.exec(file)?.
  * together. Each share is a program of tools/ with its arguments.
  */
 export function shares() {
-  const [long, packaged] = [testFiles(['long']), testFiles(['package'])];
+  const long = testFiles(['long']);
+  // Its installation from git compiles the engines once more.
+  const library = testFiles(['package'], ['library']);
+  const packaged = testFiles(['package']).filter((file) => !library.includes(file));
   const plain = long.filter((file) => !sanitizerOf(file));
   const sixths = [0, 1, 2, 3, 4, 5].map((part) => plain.filter((_, at) => at % 6 === part));
   return [
@@ -70,5 +73,6 @@ export function shares() {
     ['test-package.mjs', ...packaged.filter(needsFirstVersion)],
     ['test-package.mjs', ...packaged.filter((file) => !needsFirstVersion(file))],
     ['test-package.mjs', 'lintian', 'reproducible'],
+    ['test-package.mjs', ...library],
   ];
 }
