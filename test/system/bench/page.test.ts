@@ -174,7 +174,10 @@ describe('the top of the page', () => {
     const busy = { ...result.facts, load: '3.2 at the start, 9.3 at the end' };
     const text = textOf(renderPage([{ ...result, facts: busy }], ['filter']));
     assert.match(text, /These benchmarks failed and are not on this page: filter\./);
-    assert.match(text, /busy when these benchmarks began, .*: mirror-failover \(load 3\.2 on 2 processors\)/);
+    assert.match(
+      text,
+      /busy when these benchmarks began, .*: mirror-failover \(load 3\.2 on 2 processors\)/,
+    );
     assert.match(text, /Quick runs have few rounds/);
     const calm = { ...result.facts, load: '0.4 at the start, 9.3 at the end' };
     assert.doesNotMatch(textOf(renderPage([{ ...result, facts: calm }])), /was busy/);
