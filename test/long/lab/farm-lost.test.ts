@@ -55,6 +55,8 @@ describe('servers that are not heard or not known', { skip, timeout: 300_000 }, 
    */
   const served = async (traffic: Traffic): Promise<readonly string[]> => {
     await traffic.healthy();
+    // A try that was lost before this is only counted when its 900 ms are over.
+    await delay(1000);
     await traffic.settle();
     await delay(2000);
     const phase: Phase = await traffic.mark();
