@@ -280,7 +280,7 @@ const moduleRows: readonly Row[] = [
   [225, 'duplicate.{address}', 'Another machine uses a virtual IP.', 'Take {address} away from that machine.', { hold: 'short' }],
   [226, 'gateway.{address}', 'The gateway has not confirmed the move of a virtual IP.', 'Check whether the router accepts gratuitous ARP.'],
   [227, 'delivery.{address}', 'The packets for a virtual IP do not reach this server.', 'Check whether the switch passes the address of the farm to all servers.'],
-  [228, 'reach', 'The servers of a farm receive different clients.', '`holdfast status` has the details.'],
+  [228, 'reach', 'A virtual IP is in none of the networks of this server.', '`holdfast status` has the details.'],
   [229, 'firewall', 'The firewall lacks a rule that a module needs.', 'Add the rules that the message names.'],
   [230, 'idle', 'No client has reached a virtual IP for an unusually long time.', 'Try the address from a client. Check routers, firewalls and names.'],
   [231, 'card{number}.{what}', 'A network card of a light module has failed, or its address has moved.', '`holdfast status -m {module}` shows all cards.'],
