@@ -266,7 +266,7 @@ test('farm: an application without systemd ends in order, and a stranger with it
   const app = join(dirs.bin, 'app');
   writeFileSync(
     app,
-    `#!/bin/bash\ntrap 'sleep 0.5; echo yes >${note}; exit' TERM\nwhile :; do sleep 0.1; done\n`,
+    `#!/bin/bash\ntrap 'sleep 0.5; echo yes >${note}; exit' TERM\n: >${note}\nwhile :; do sleep 0.1; done\n`,
     { mode: 0o755 },
   );
   // The template's lines for this case, with the comment marks removed as it says.
@@ -286,6 +286,8 @@ test('farm: an application without systemd ends in order, and a stranger with it
   await run('start_both');
   const pid = Number(readFileSync(pidFile, 'utf8'));
   assert.notEqual(startTicks(pid), null);
+  // The application creates the empty file once it handles the signal.
+  await eventually(() => existsSync(note), 'the handler is set');
   await run('stop_both');
   assert.equal(readFileSync(note, 'utf8'), 'yes\n');
   assert.equal(startTicks(pid), null);
