@@ -3,7 +3,8 @@ import { HoldfastError } from '../errors.ts';
 import { Admission } from './peers/admission.ts';
 import type { Exchange } from './peers/exchange.ts';
 import type { ModuleStatus } from '../contract/agent.ts';
-import { withoutConfig } from './hosted-module.ts';
+import type { Why } from '../messages/reason.ts';
+import { type Hosted, withoutConfig } from './hosted-module.ts';
 import { MaintenanceOrders } from './app/maintenance.ts';
 import type { NodeContext } from './node-parts.ts';
 import { Reboots } from './reboot/reboots.ts';
@@ -74,22 +75,23 @@ export class Lifecycle {
     if (hosted === null)
       return { ...withoutConfig(name, this.why(name), installed), updateAvailable };
     const status = hosted.status();
-    const own = withoutOldRefusals(hosted.why(), name, this.#context);
-    const why = [...this.maintenance.why(entry), ...this.starts.why(hosted), ...own];
+    const why = this.#reasons(hosted);
     const maintenance = this.maintenance.status(entry);
     return { ...status, ...whyFields(why), maintenance, updateAvailable };
   }
 
   why(module: string): readonly string[] {
-    const entry = this.#context.table.entry(module);
-    const { hosted } = entry;
+    const { hosted } = this.#context.table.entry(module);
     if (hosted === null) return [new HoldfastError('HF-AGENT-004', { module }).message];
     const restarted = this.#reboots?.why() ?? [];
+    return [...this.#reasons(hosted), ...restarted].map(sentenceOf);
+  }
+
+  #reasons(hosted: Hosted): readonly Why[] {
     return [
-      ...this.maintenance.why(entry),
+      ...this.maintenance.why(this.#context.table.entry(hosted.name)),
       ...this.starts.why(hosted),
-      ...withoutOldRefusals(hosted.why(), module, this.#context),
-      ...restarted,
-    ].map(sentenceOf);
+      ...withoutOldRefusals(hosted.why(), hosted.name, this.#context),
+    ];
   }
 }
