@@ -176,10 +176,6 @@ export class ReadyWatch {
     this.#hear = hear;
   }
 
-  get isOn(): boolean {
-    return this.#config !== null;
-  }
-
   /** Returns the configuration as it is in force: without the action of `<ready>` during maintenance. */
   inForce(config: ModuleConfig): ModuleConfig {
     if (!this.#maintenance || config.ready === null) return config;
@@ -192,6 +188,11 @@ export class ReadyWatch {
     this.#isSilent = false;
     if (config === null) this.#isAlive = false;
     this.#run(config);
+  }
+
+  /** Applies another configuration. The application is the same, so a silence that has led to nothing still counts. */
+  reconfigure(config: ModuleConfig): void {
+    if (this.#config !== null) this.#run(config);
   }
 
   /** Takes over an application that did not answer when the previous agent ended. */

@@ -93,7 +93,7 @@ export class Supervisor {
   /** Call this when the configuration has changed. */
   reconfigure(): void {
     this.#checks.reconfigure(this.#config());
-    if (this.#gate.isOn) this.#gate.watch(this.#config());
+    this.#gate.reconfigure(this.#config());
   }
 
   /** During maintenance, nothing leads to an action. What was found in that time does not count afterwards. */

@@ -76,3 +76,18 @@ test('an application that dies during a recovery is restarted at once only if it
     assert.deepEqual(heard.splice(0), ['down alive=true', failure, 'up']);
   }
 });
+
+test('a change of the configuration during maintenance does not make a silent application a starting one', () => {
+  for (const before of [[true], [true, false], [false]]) {
+    const { ready, heard, gates, say } = gate();
+    ready.reconfigure(config);
+    assert.equal(gates.length, 0, 'a stopped application has no gate');
+    ready.maintain(true);
+    ready.watch(config);
+    for (const up of before) say(up);
+    ready.reconfigure(config);
+    ready.maintain(false);
+    say(false);
+    assert.equal(heard.at(-1), before.includes(true) ? 'down overdue' : 'down');
+  }
+});
