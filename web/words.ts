@@ -29,7 +29,7 @@ export const readinessWords: Readonly<Record<Readiness, string>> = {
 export const gaveUp = ({ state, readiness, codes = [] }: ModuleSummary): boolean =>
   state === 'STOP' &&
   readiness === 'NotReady' &&
-  codes.some((code) => hasCode(code, ['action', 'gaveUp']));
+  codes.some((code) => hasCode(code, ['action', 'gaveUp', 'leftStopped']));
 
 /** Returns what a module does on one server, in a few words. */
 export function meaning(module: ModuleSummary): string {

@@ -70,6 +70,12 @@ export function triesStatus(
   };
 }
 
+/** Returns the alert about an application that a check with the action `wait` keeps stopped. Without a hold, it ends. */
+export function heldAlert(module: string, hold: Why | null) {
+  const text = `the application of ${module} is stopped, and waits: ${sentenceOf(hold ?? '')}`;
+  return [`module.${module}.ended`, hold !== null, 'critical', text] as const;
+}
+
 /** Returns true if a module that was ordered to start has stopped, or waits after a failure. */
 export const hasNotStarted = ({ state, readiness, failure }: ModuleStatus): boolean =>
   readiness === 'NotReady' && (state === 'STOP' || failure !== undefined);

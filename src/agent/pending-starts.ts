@@ -161,7 +161,7 @@ export class Starts {
   why(hosted: Hosted): readonly Why[] {
     const doubt = this.#waiting.has(hosted.name) ? this.#doubt(hosted) : null;
     const absence = hosted.stopped ? (this.#absence() ?? doubt) : null;
-    return absence === null ? [] : [reasonOfError(absence)];
+    return absence === null ? this.#givenUp.why(hosted) : [reasonOfError(absence)];
   }
 
   /**

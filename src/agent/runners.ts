@@ -66,7 +66,7 @@ export class Runners {
       closeFarm: (farm) => exchange.closeFarm(farm),
       replayPeers: (farm) => exchange.replayPeers(name, farm),
       silence: () => exchange.silence(name),
-      alert: (id, on, message) => alerts.set(id, on, 'warning', message),
+      alert: (...alert) => alerts.set(...alert),
       changed: () => {},
     };
   }

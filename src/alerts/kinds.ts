@@ -268,7 +268,7 @@ const moduleRows: readonly Row[] = [
   [215, 'namesake', 'Another server uses the name of this one in a mirror.', 'Switch off the server that is a copy.'],
   [216, 'held', 'Processes use a replicated directory past the replication.', 'End or restart the processes that the message names.'],
   [270, 'running', 'A service of a mirror runs on the secondary.', 'Run `systemctl disable --now` for it there, and find out what has started it. Holdfast stops it before a takeover.'],
-  [271, 'ended', 'A service does not run on a distant copy that is primary, or a check with the action `wait` has stopped the application of a manual mirror.', 'Remove the cause. On a distant copy, then run `holdfast restart -m {module}`.'],
+  [271, 'ended', 'A service does not run on a distant copy that is primary, or a check with the action `wait` keeps the application of a farm, a light module or a manual mirror stopped.', 'Remove the cause. On a distant copy, then run `holdfast restart -m {module}`.'],
   [217, 'epoch', 'The state of a manual mirror cannot be stored.', disk],
   [218, 'pair', 'The decisions of a mirror cannot be stored.', disk],
   [275, 'bypassed', 'Files were changed past the replication, and have not been compared yet.', 'End the process or container that had the directory before the module started.'],

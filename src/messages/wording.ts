@@ -39,6 +39,7 @@ const phrases = {
   notReady: 'the application is alive but not ready: {reason}',
   startLimit: 'no answer within {seconds} s of its start',
   maxloop: 'maxloop: {count} automatic actions within {seconds} s',
+  leftStopped: 'it was stopped after a failure: {reason}',
   // This server.
   ownState: 'it is {state} ({readiness})',
   stopped: 'it is stopped',

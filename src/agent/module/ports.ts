@@ -1,5 +1,6 @@
 /** The connections of a farm or light module (runner.ts) to its node and to its farm. */
 import type { ModuleConfig } from '../../config/model.ts';
+import type { Alert } from '../../contract/agent.ts';
 import type { Snapshot } from '../../core/farm/types.ts';
 import type { CheckPorts } from '../app/checks.ts';
 import type { ScriptPorts } from '../app/scripts.ts';
@@ -23,7 +24,7 @@ export interface ModulePorts extends ScriptPorts {
   readonly checks: CheckPorts;
   /** Ends the announcements of this module in the heartbeats. */
   readonly silence: () => void;
-  readonly alert: (id: string, on: boolean, message: string) => void;
+  readonly alert: (id: string, on: boolean, severity: Alert['severity'], message: string) => void;
   /** Called when something that the status shows may have changed. */
   readonly changed: () => void;
 }

@@ -26,7 +26,7 @@ import { atMost } from '../connections/reset.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
 import { type Farm, type Orders, ordersOf } from '../farm/runner.ts';
 import { Handshakes } from '../farm/handshakes.ts';
-import { checkStopped, type Hosted, triesStatus } from '../hosted-module.ts';
+import { checkStopped, heldAlert, type Hosted, triesStatus } from '../hosted-module.ts';
 import type { LightAddresses } from '../light/addresses.ts';
 import type { ModulePorts } from './ports.ts';
 import { movesClients, settingsOf, stopNeededFor } from './settings.ts';
@@ -284,6 +284,8 @@ export class HostedModule implements Hosted {
     }
     this.#arm();
     if (this.#former === null) this.supervisor.follow(checkedModule(this.#state));
+    const { phase, hold } = this.#state;
+    this.#ports.alert(...heldAlert(this.name, phase === 'waiting' ? hold : null));
     this.#waiter.changed();
     this.#ports.changed();
   }
@@ -342,10 +344,10 @@ export class HostedModule implements Hosted {
     const id = `module.${this.name}.network`;
     try {
       const farm = this.#newFarm();
-      this.#ports.alert(id, false, '');
+      this.#ports.alert(id, false, 'warning', '');
       return farm;
     } catch (error) {
-      this.#ports.alert(id, true, messageOf(error));
+      this.#ports.alert(id, true, 'warning', messageOf(error));
       // The heartbeats do not announce this farm while it waits.
       this.#snapshot = unsettled(this.#snapshot);
       clearTimeout(this.#joining);
@@ -391,7 +393,7 @@ export class HostedModule implements Hosted {
     clearTimeout(this.#joining);
     if (this.#snapshot !== null) this.#orders = ordersOf(this.#snapshot);
     this.#snapshot = null;
-    this.#ports.alert(`module.${this.name}.network`, false, '');
+    this.#ports.alert(`module.${this.name}.network`, false, 'warning', '');
     const farm = this.#farm;
     if (farm === null) return;
     farm.dispatch({ kind: 'stop' });
@@ -413,9 +415,7 @@ export class HostedModule implements Hosted {
   #save(): void {
     const { phase, after, loops, ladder, hold } = this.#state;
     if (phase === 'stopped') this.#orders = null;
-    const alert = (id: string, on: boolean, _severity: string, message: string): void =>
-      this.#ports.alert(id, on, message);
-    keepForNext(this.name, alert, () => {
+    keepForNext(this.name, this.#ports.alert, () => {
       if (phase === 'stopped') this.#runtime.remove();
       else {
         const { leaseSlot } = this.#ports;

@@ -9,7 +9,7 @@ import type { Paths } from '../../system/paths.ts';
 import type { Alert } from '../../contract/agent.ts';
 import type { Hosted } from '../hosted-module.ts';
 import { Kept } from './runtime.ts';
-import { isReason, type Why, withCauses } from '../../messages/reason.ts';
+import { isReason, reason, type Why, withCauses } from '../../messages/reason.ts';
 import { sentenceOf } from '../../messages/wording.ts';
 
 export interface GivenUpPorts {
@@ -63,6 +63,13 @@ export class GivenUp {
 
   has(module: string): boolean {
     return this.#why.has(module);
+  }
+
+  /** Returns why a previous agent has given up a module, which the module itself does not remember. */
+  why(hosted: Hosted): readonly Why[] {
+    const why = this.#why.get(hosted.name);
+    const isForgotten = why !== undefined && hosted.stopped && hosted.why().length === 0;
+    return isForgotten ? [reason('leftStopped', { reason: why })] : [];
   }
 
   /** Call this regularly. `triesAgain` is asked about each module that has stopped by itself. */

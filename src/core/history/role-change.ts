@@ -88,6 +88,8 @@ class Story {
   #isRelayed = false;
   /** The last order that has not been carried out completely. */
   #order: { readonly verb: string; readonly by: string } | null = null;
+  /** The automatic action that is stopping a farm or light module, whose transitions look like those of an order. */
+  #action: string | null = null;
   /** Whether the module was running when its server failed, until it runs again. */
   #wasCutOff = false;
   #members: readonly string[] | null = null;
@@ -108,6 +110,7 @@ class Story {
 
   onModuleEvent(event: PastEvent, fact: HoldfastEvent): void {
     if (fact.event === 'order') this.#onOrder(event, fact);
+    if (fact.event === 'action' && this.#context.mode !== 'mirror') this.#action = event.text;
     if (fact.event === 'view' && fact.members !== undefined) this.#onMembers(event, fact.members);
     if (fact.event === 'phase') this.#onPhase(event, fact);
     if (fact.event === 'role') this.#onRole(event, fact);
@@ -124,7 +127,10 @@ class Story {
   }
 
   #onOrder(event: PastEvent, { order: verb, by = '' }: HoldfastEvent<'order'>): void {
-    if (orders.test(verb)) this.#order = { verb, by };
+    if (orders.test(verb)) {
+      this.#order = { verb, by };
+      this.#action = null;
+    }
     const cause = ordered(verb, by);
     if (verb === 'farm drain') this.#tell('drain', event, 'began to drain', cause);
     if (verb === 'farm undrain') this.#tell('undrain', event, 'took clients again', cause);
@@ -134,6 +140,7 @@ class Story {
     // A server that fails leaves no record, so its next start is the only sign.
     if (from === 'stopped' && this.#phase !== 'stopped') this.#onCutOff();
     this.#phase = to;
+    if (to === 'prestart' || to === 'starting') this.#action = null;
     this.#epoch = epoch ?? this.#epoch;
     const isSecondary = to === 'secondOpening' || (to === 'serving' && shown?.state === 'SECOND');
     if (isSecondary) this.#onSecondary(event);
@@ -234,6 +241,7 @@ class Story {
   #cause(why: string): string {
     const { verb = '', by = '' } = this.#order ?? {};
     if (!stops.includes(why)) return why;
+    if (this.#action !== null) return this.#action;
     const isSame = verb === why || (verb === 'forcestop' && (why === 'force' || why === 'stop'));
     return isSame ? ordered(verb, by) : ordered(why, '');
   }

@@ -38,6 +38,8 @@ interface Reading {
   ready: PastEvent | null;
   /** The last view of a farm, which takes effect when the filter enforces it. */
   view: PastEvent | null;
+  /** What has asked for an automatic action, until the transition that follows from it. */
+  actionBy: string | null;
 }
 
 /**
@@ -76,7 +78,7 @@ export class TakeoverReader {
 }
 
 function read(context: TakeoverContext, found: Takeover[]): Reading {
-  return { context, found, seen: new Map(), course: null, ready: null, view: null };
+  return { context, found, seen: new Map(), course: null, ready: null, view: null, actionBy: null };
 }
 
 /** Ends a course whose address did not report that it is open, as in the journals of older versions. */
@@ -124,6 +126,9 @@ function onEvent(reading: Reading, event: PastEvent, fact: HoldfastEvent): void 
       return onPrimaryNews(reading, event, fact);
     case 'phase':
       return onTransition(reading, event, fact);
+    case 'action':
+      reading.actionBy = fact.by;
+      return;
     case 'role':
       // A server that has left its farm does not return, but starts anew.
       if (fact.to === 'stopped') reading.course = null;
@@ -152,6 +157,7 @@ function onTransition(reading: Reading, event: PastEvent, phase: HoldfastEvent<'
   if (to.startsWith('prim') || /^(?:second|waiting$)/.test(to))
     onMirrorPhase(reading, event, phase);
   else onPhase(reading, event, phase);
+  reading.actionBy = null;
 }
 
 /** What the primary of a mirror said about itself: that it closes its address, serves again, or has ended. */
@@ -234,9 +240,11 @@ function takenFrom({ seen }: Reading, { bootMs }: PastEvent, from: string): Cour
 /** Farms, light modules and mirrors without an arbiter. */
 function onPhase(reading: Reading, event: PastEvent, phase: HoldfastEvent<'phase'>): void {
   const { bootMs } = event;
-  const { from, to, cause: why = '' } = phase;
+  const { from, to, shown, cause = '' } = phase;
   const { node } = reading.context;
-  if (from === 'serving') {
+  // A secondary has no clients that could wait.
+  if (from === 'serving' && shown?.state !== 'SECOND') {
+    const why = reading.actionBy ?? cause;
     reading.course = begin('restart', node, why, bootMs, 'application', 'the application was down');
   }
   if (reading.course === null) return;

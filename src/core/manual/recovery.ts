@@ -14,7 +14,7 @@ import {
   tryRepair,
 } from '../recovery/ladder.ts';
 import type { ManualEvent, ManualFacts, ManualState, ManualWork, Recovery } from './types.ts';
-import { reason, type Why } from '../../messages/reason.ts';
+import { isReason, reason, type Why } from '../../messages/reason.ts';
 
 export const noRecovery: Recovery = {
   ladder: noLadder,
@@ -102,6 +102,7 @@ export function supervise(work: ManualWork): void {
     onSilent(work, reason('startLimit', { seconds: Math.round(settings.startMs / 1000) }));
   }
   const isWell = state.phase === 'serving' && state.goal === 'up' && !isSilent(state.recovery);
+  if (isWell && state.why.some((why) => isReason(why, 'action'))) state.why = [];
   const followed = followLadder(state.recovery.ladder, isWell, nowMs);
   const ladder = isWell ? overcome(followed, nowMs) : followed;
   if (ladder !== state.recovery.ladder) amend(work, { ladder });

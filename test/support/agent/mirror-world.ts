@@ -9,7 +9,7 @@ import { ProcessTable } from '../../../src/checkers/processes.ts';
 import { parseClusterConfig, parseModuleConfig } from '../../../src/config/index.ts';
 import type { ClusterConfig, ModuleConfig } from '../../../src/config/model.ts';
 import { HoldfastError } from '../../../src/errors.ts';
-import type { ModuleStatus } from '../../../src/contract/agent.ts';
+import type { ModuleStatus, NewEvent } from '../../../src/contract/agent.ts';
 import { ManualMirror } from '../../../src/agent/mirror/manual/runner.ts';
 import { MirrorPorts } from '../../../src/agent/mirror/ports.ts';
 import { MirrorRecord } from '../../../src/agent/mirror/state.ts';
@@ -24,7 +24,7 @@ import type { Paths } from '../../../src/system/paths.ts';
 import { config, lines } from '../config/fixtures.ts';
 import { eventually as until, temporaryPaths } from '../module/helpers.ts';
 
-const twoServers = config(
+export const twoServers = config(
   parseClusterConfig(`<cluster><lans>
  <lan name="net"><node name="db1" addr="10.0.0.1"/><node name="db2" addr="10.0.0.2"/></lan>
 </lans></cluster>`),
@@ -125,6 +125,8 @@ export interface World {
   readonly engine: FakeEngine;
   readonly config: ModuleConfig;
   readonly records: string[];
+  /** The same records, with their kind and data. */
+  readonly events: NewEvent[];
   readonly alerts: Map<string, string>;
   /** The answer of all other servers that are not in `others`. */
   there: There;
@@ -202,6 +204,7 @@ export function world(t: TestContext, rfs = '', part: Part = first, more = ''): 
     engine,
     config: moduleConfig,
     records,
+    events: [],
     alerts,
     there: null,
     others: new Map(),
@@ -231,7 +234,10 @@ export function world(t: TestContext, rfs = '', part: Part = first, more = ''): 
             return there as ModuleStatus;
           },
         }),
-        record: (_kind, text) => records.push(text),
+        record: (kind, text, data) => {
+          records.push(text);
+          made.events.push([kind, text, data]);
+        },
         alert: (id, on, _severity, message) => {
           if (on) alerts.set(id, message);
           else alerts.delete(id);
