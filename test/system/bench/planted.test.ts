@@ -136,7 +136,9 @@ describe('failover: a takeover that takes 1 s longer', { skip }, () => {
   });
 });
 
-describe('writes: a network that takes 10 ms longer', { skip }, () => {
+describe('writes: a network that takes 100 ms longer', { skip }, () => {
+  // The lab delays frames in a process, and waking that can add several milliseconds on a virtual machine.
+  const plantedMs = 100;
   let lab: Lab;
   let rig: ResyncRig;
   before(async () => {
@@ -150,7 +152,7 @@ describe('writes: a network that takes 10 ms longer', { skip }, () => {
 
   async function added(timesUs: () => Promise<readonly number[]>): Promise<number> {
     const fast = median(await timesUs());
-    await lab.delay('s2', 10, { direction: 'in' });
+    await lab.delay('s2', plantedMs, { direction: 'in' });
     const slow = median(await timesUs());
     await lab.heal();
     return (slow - fast) / 1000;
@@ -160,14 +162,14 @@ describe('writes: a network that takes 10 ms longer', { skip }, () => {
     const job = jobsOf(0).find(({ name }) => name === 'fdatasync');
     assert.ok(job !== undefined);
     const times = async () => (await measure(job, lab.host('s1'), rig.pair.dir)).timesUs;
-    isPlanted(await added(times), 10);
+    isPlanted(await added(times), plantedMs);
   });
 
   test("resync: the application's waits", async () => {
     // The application must run for a while, because the median of its first few writes is a matter of chance.
     const times = async () =>
-      (await rig.underLoad(750, () => Promise.resolve())).operations.map(({ us }) => us);
-    isPlanted(await added(times), 10);
+      (await rig.underLoad(1500, () => Promise.resolve())).operations.map(({ us }) => us);
+    isPlanted(await added(times), plantedMs);
   });
 });
 
