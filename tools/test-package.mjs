@@ -15,6 +15,7 @@ import {
   matches,
   mentions,
   needsFirstVersion,
+  needsSecondVersion,
   testFiles,
 } from './lib/tiers.mjs';
 
@@ -51,22 +52,27 @@ await runMain(async () => {
   await build(['build', 'lab', 'package', 'package-test', 'test']);
   say(`${files.length} test files`);
 
-  // The tests that do without the first version and Debian 13 begin while those are still being made.
+  // The tests that do without the released versions and Debian 13 begin while those are still being made.
   const withFirst = files.filter(needsFirstVersion);
+  const withSecond = files.filter(needsSecondVersion);
   const withTrixie = files.filter((file) => mentions(file, /trixie: true/));
-  const late = [...new Set([...withFirst, ...withTrixie])];
+  const late = [...new Set([...withFirst, ...withSecond, ...withTrixie])];
   const early = files.filter((file) => !late.includes(file));
   const needsServers = files.some((file) => mentions(file, /\/servers\.ts'/));
-  const firstVersion = withFirst.length === 0 || job(10, 'first-version.mjs', 'firstVersion');
+  const release = async (name, tests) =>
+    tests.length === 0 || job(10, 'released-versions.mjs', name);
+  const released = release('firstVersion', withFirst).then(
+    (isBuilt) => isBuilt && release('secondVersion', withSecond),
+  );
   const roots = !needsServers || job(0, 'debian-roots.mjs', 'debianRoots');
   const packages =
     (!needsServers && checks.length === 0) || job(0, 'test-packages.mjs', 'testPackages');
   if (!(await packages) || !(await roots)) process.exit(1);
   const trixie = withTrixie.length === 0 || job(10, 'debian-roots.mjs', 'trixieRoot');
 
-  // One check after the other, and only when the first version is built: the tests need processor time, too.
+  // One check after the other, and only when the released versions are built: the tests need processor time, too.
   const checked = (async () => {
-    await firstVersion;
+    await released;
     const results = [];
     for (const name of checks) results.push(await job(19, 'test-packages.mjs', name));
     return results;
@@ -74,7 +80,7 @@ await runMain(async () => {
   const results = [
     await runTests(early),
     await trixie,
-    (await firstVersion) && (await runTests(late)),
+    (await released) && (await runTests(late)),
     ...(await checked),
   ];
   if (results.includes(false)) throw new StepError('the tests of the packages failed: see above');

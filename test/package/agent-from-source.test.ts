@@ -19,7 +19,7 @@ import {
 import { deb, DebianLab, type DebianServer, nextVersion, skip as needsRoot } from './servers.ts';
 
 const builder = (await import(
-  pathToFileURL(join(packageRoot, 'tools/lib/first-version.mjs')).href
+  pathToFileURL(join(packageRoot, 'tools/lib/released-versions.mjs')).href
 )) as {
   firstVersion(): string;
   whyNoFirstVersion(): string | undefined;

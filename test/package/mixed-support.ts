@@ -12,7 +12,7 @@ import { packageRoot } from '../../src/system/version.ts';
 import { agentCommand, eventually, skip as needsRoot } from '../support/lab/support.ts';
 
 const builder = (await import(
-  pathToFileURL(join(packageRoot, 'tools/lib/first-version.mjs')).href
+  pathToFileURL(join(packageRoot, 'tools/lib/released-versions.mjs')).href
 )) as {
   firstVersion(): string | undefined;
   whyNoFirstVersion(): string | undefined;

@@ -1,4 +1,4 @@
-/** Two servers and a witness that were installed from the first version, with a farm, a database and their clients. */
+/** Two servers and a witness that were installed from a released version, with a farm, a database and their clients. */
 import assert from 'node:assert/strict';
 import { basename, join as joinPath } from 'node:path';
 import { Committer } from '../../demo/client.ts';
@@ -12,6 +12,7 @@ import {
   type DebianServer,
   deb,
   installModule,
+  type PackageName,
   packagesFolder,
   token,
 } from './servers.ts';
@@ -27,8 +28,19 @@ const installFromSource = `
   cp -a build/Release/*.node build/Release/*.bpf.o build/Release/holdfast* /opt/holdfast/build/Release
   ln -s /checkout/node_modules /opt/holdfast
   ln -s /opt/holdfast/bin/holdfast /usr/local/bin/holdfast`;
-const enable = (unit: string): string =>
+const enableFromSource = (unit: string): string =>
   `cp /opt/holdfast/packaging/${unit}.service /etc/systemd/system/; systemctl enable --now ${unit} 2>&1`;
+
+/** How a released version gets onto a server. A unit has the name of its package. */
+const installers = {
+  source: { install: () => installFromSource, enable: enableFromSource },
+  packages: {
+    install: (name: PackageName) =>
+      `apt-get install -y /checkout/build/packages/${name}_*.deb 2>&1`,
+    enable: (name: PackageName) => `systemctl enable --now ${name} 2>&1`,
+  },
+};
+type Origin = keyof typeof installers;
 
 export const statusOf = async (server: DebianServer): Promise<NodeStatus> =>
   JSON.parse(await server.holdfast('status', '--json')) as NodeStatus;
@@ -56,9 +68,14 @@ export async function changeCluster(first: DebianServer, from: string | RegExp, 
   await first.holdfast('cluster', 'config', '/root/new.xml');
 }
 
-async function formCluster(world: DebianLab): Promise<void> {
+async function formCluster(world: DebianLab, origin: Origin): Promise<void> {
+  const { install, enable } = installers[origin];
   const [s1, s2, witness] = [world.server(0), world.server(1), world.server(2)];
-  await Promise.all(world.servers.map((server) => server.sh(installFromSource)));
+  await Promise.all(
+    world.servers.map((server) =>
+      server.sh(install(server === witness ? 'holdfast-witness' : 'holdfast')),
+    ),
+  );
   const lans = `--lan net1=${s1.address(0)} --lan net2=${s1.address(1)}`;
   await s1.sh(`holdfast cluster init --node s1 ${lans}; ${enable('holdfast')}`);
   const join = async (name: string) => `join ${s1.address()} --token ${await token(s1)} ${name}`;
@@ -113,11 +130,14 @@ export class UpdateWorld {
     return [this.s1, this.s2];
   }
 
-  /** Afterwards, s1 is the primary, and all clients are at work. */
-  async setUp(): Promise<void> {
-    const { lab } = this.#world;
-    await formCluster(this.#world);
+  /** Afterwards, s1 is the primary. */
+  async setUp(origin: Origin): Promise<void> {
+    await formCluster(this.#world, origin);
     await startModules(this.#world);
+  }
+
+  async startClients(): Promise<void> {
+    const { lab } = this.#world;
     const database = await makeTable(this.s1, lab.vip(2), dir);
     this.#database = new Committer(lab.clients[0] as Host, database);
     const clients = { server: lab.vip(1), count: 1000, intervalMs: 1000, timeoutMs: 0 };

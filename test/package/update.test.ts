@@ -24,7 +24,7 @@ import {
 } from './update-world.ts';
 
 const builder = (await import(
-  pathToFileURL(join(packageRoot, 'tools/lib/first-version.mjs')).href
+  pathToFileURL(join(packageRoot, 'tools/lib/released-versions.mjs')).href
 )) as { firstVersion(): string; whyNoFirstVersion(): string | undefined };
 const skip = needsRoot || (builder.whyNoFirstVersion() ?? false);
 
@@ -59,7 +59,8 @@ describe('an update under load', { skip, timeout: 900_000 }, () => {
   before(async () => {
     world = await UpdateWorld.boot(builder.firstVersion());
     ({ s1, s2 } = world);
-    await world.setUp();
+    await world.setUp('source');
+    await world.startClients();
   });
   after(() => world?.down());
 

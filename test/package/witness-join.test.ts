@@ -9,7 +9,7 @@ import { packageRoot } from '../../src/system/version.ts';
 import type * as Fixture from '../support/api/fixture.ts';
 
 const load = (path: string): Promise<unknown> => import(pathToFileURL(path).href);
-const builder = (await load(join(packageRoot, 'tools/lib/first-version.mjs'))) as {
+const builder = (await load(join(packageRoot, 'tools/lib/released-versions.mjs'))) as {
   firstVersion(): string;
   whyNoFirstVersion(): string | undefined;
 };

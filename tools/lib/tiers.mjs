@@ -52,7 +52,8 @@ export function mentions(file, pattern, seen = new Set()) {
   return pattern.test(text) || imports.some((next) => mentions(next, pattern, seen));
 }
 
-export const needsFirstVersion = (file) => mentions(file, /first-version\.mjs/);
+export const needsFirstVersion = (file) => mentions(file, /\.firstVersion\(/);
+export const needsSecondVersion = (file) => mentions(file, /\.secondVersion\(/);
 /** Returns the variant of the native build that a test file needs, if it needs one with a sanitizer. */
 export const sanitizerOf = (file) => /\/sanitized-(\w+)\.test\.ts$/.exec(file)?.[1];
 
@@ -64,7 +65,8 @@ export function shares() {
   const long = testFiles(['long']);
   // Its installation from git compiles the engines once more.
   const library = testFiles(['package'], ['library']);
-  const packaged = testFiles(['package']).filter((file) => !library.includes(file));
+  const second = testFiles(['package']).filter(needsSecondVersion);
+  const packaged = testFiles(['package']).filter((file) => ![...library, ...second].includes(file));
   const plain = long.filter((file) => !sanitizerOf(file));
   const sixths = [0, 1, 2, 3, 4, 5].map((part) => plain.filter((_, at) => at % 6 === part));
   return [
@@ -74,5 +76,6 @@ export function shares() {
     ['test-package.mjs', ...packaged.filter((file) => !needsFirstVersion(file))],
     ['test-package.mjs', 'lintian', 'reproducible'],
     ['test-package.mjs', ...library],
+    ['test-package.mjs', ...second],
   ];
 }

@@ -1,4 +1,4 @@
-/** Builds the first version of Holdfast from the history, for the tests that run it beside this one. */
+/** Builds the released versions of Holdfast from the history, for the tests that run them beside this one. */
 import { spawnSync } from 'node:child_process';
 import {
   existsSync,
@@ -16,6 +16,9 @@ import { quietly, root, say, StepError } from './step.mjs';
 /** The commit that is version 1 of every format (docs/internals/formats.md). */
 export const firstCommit = '7f0991c';
 
+/** The second released set of formats, and the first with packages. */
+const secondCommit = '7e58bb78';
+
 /** The environment variable that names the folder of the build. The tests find it there, too. */
 export const firstVersionVariable = 'HOLDFAST_FIRST_VERSION';
 
@@ -32,19 +35,17 @@ export function whyNoFirstVersion() {
 }
 
 /**
- * Unpacks the commit into `folder` and runs `npm run build` there, as its README says. The native
- * programs that only its own tests use are left out.
- * @param {string} folder
+ * Unpacks the commit into `folder` and runs one of its own tools there. The native programs that only its tests use
+ * are left out.
  */
-function buildInto(folder) {
+function buildInto(folder, { commit, tool, forTests }) {
   const archive = join(folder, 'sources.tar');
-  quietly('first version: sources', 'git', ['archive', `--output=${archive}`, firstCommit]);
-  quietly('first version: unpack', 'tar', ['-xf', archive, '-C', folder]);
+  quietly(`${commit}: sources`, 'git', ['archive', `--output=${archive}`, commit]);
+  quietly(`${commit}: unpack`, 'tar', ['-xf', archive, '-C', folder]);
   rmSync(archive);
   const targets = join(folder, 'binding.gyp');
-  const forTests = /^.*(replica_tool|test\/tools\/tools)\.gypi.*\n/gm;
   writeFileSync(targets, readFileSync(targets, 'utf8').replace(forTests, ''));
-  quietly('first version: build', process.execPath, [join(folder, 'tools/build.mjs')]);
+  quietly(`${commit}: build`, process.execPath, [join(folder, tool)]);
 }
 
 /**
@@ -54,24 +55,34 @@ function buildInto(folder) {
  */
 export function firstVersion() {
   const folder = resolve(process.env[firstVersionVariable] || join(root, 'build/first-version'));
+  const forTests = /^.*(replica_tool|test\/tools\/tools)\.gypi.*\n/gm;
+  return builtOnce(folder, { commit: firstCommit, tool: 'tools/build.mjs', forTests });
+}
+
+/** Like `firstVersion`, for the second one. Its packages are in `build/packages` of the folder. */
+export function secondVersion() {
+  const forTests = /^.*test\/tools\/tools\.gypi.*\n/gm;
+  const recipe = { commit: secondCommit, tool: 'tools/package.mjs', forTests };
+  return builtOnce(join(root, 'build/second-version'), recipe);
+}
+
+function builtOnce(folder, recipe) {
   const stamp = join(folder, stampName);
   // Some of its packages fit only the version of Node.js for which they were compiled.
-  const wanted = `${firstCommit} ${process.version}\n`;
+  const wanted = `${recipe.commit} ${process.version}\n`;
   if (existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted) return folder;
   if (whyNoFirstVersion() !== undefined) return undefined;
   if (existsSync(folder) && !existsSync(stamp) && readdirSync(folder).length > 0) {
-    throw new StepError(
-      `${folder} contains something else. Let ${firstVersionVariable} name a new folder.`,
-    );
+    throw new StepError(`${folder} contains something else. Move it out of the way.`);
   }
-  say(`first version: building ${firstCommit} into ${folder}, which takes a few minutes`);
+  say(`building ${recipe.commit} into ${folder}, which takes a few minutes`);
   mkdirSync(dirname(folder), { recursive: true });
   // The folder appears only when it is complete, so an interrupted build is never taken for one.
   const scratch = mkdtempSync(`${folder}.`);
   try {
     const tree = join(scratch, 'tree');
     mkdirSync(tree);
-    buildInto(tree);
+    buildInto(tree, recipe);
     writeFileSync(join(tree, stampName), wanted);
     rmSync(folder, { recursive: true, force: true });
     renameSync(tree, folder);
