@@ -67,8 +67,8 @@ export function collect(
     };
     child.once('close', end);
     // A process that the command left behind may keep its output open forever. When the command
-    // exits, everything that it wrote is already in the pipe.
-    child.once('exit', (code) => setTimeout(() => end(code), drainMs).unref());
+    // exits, everything that it wrote is already in the pipe. After a stall, timers run before pipes are read.
+    child.once('exit', (code) => setTimeout(() => setImmediate(end, code), drainMs).unref());
   });
 }
 
