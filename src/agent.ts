@@ -248,7 +248,7 @@ async function main(): Promise<void> {
   const starting = node.load().then(async () => {
     // Only the API, the console and the alerts need these files, and the modules must not wait for them.
     const [audit, deliveries] = await Promise.all([open('audit'), open('deliveries')]);
-    const alertCommands = await sender.open({ agent: node, deliveries });
+    const alertDesk = await sender.open({ agent: node, deliveries });
     const people = await PeopleService.open({ paths, keys, cluster: clusterNow, channel, alerts });
     // The HTTP server takes as long to load as everything else together, and the farm must not wait
     // for it.
@@ -261,8 +261,8 @@ async function main(): Promise<void> {
       past,
       audit,
       alerts,
-      alertCommands,
-      upgrade: openRestart({ paths, node, beat, service, alertCommands, journal }),
+      alertDesk,
+      upgrade: openRestart({ paths, node, beat, service, alertDesk, journal }),
       replacement,
       socketPath: paths.agentSocket,
       console: consoleSocket(paths, clusterNow, alerts),

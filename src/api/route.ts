@@ -101,7 +101,7 @@ export interface RouteContext {
   /** The orders that this server received through the API. */
   readonly audit: Journal;
   readonly alerts: Alerts;
-  readonly alertCommands: AlertCommands;
+  readonly alertDesk: AlertCommands;
   readonly upgrade: UpgradeCommands;
   /** Missing where no holdfastd would start another agent. */
   readonly replacement?: Replacement;

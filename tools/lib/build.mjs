@@ -176,7 +176,7 @@ function sourceOf(output) {
 function tidyDist() {
   const dist = join(root, 'dist');
   const record = join(dist, '.tsbuildinfo');
-  const folders = ['src', 'sim', 'demo', 'examples', 'test', 'bench'];
+  const folders = ['src', 'sim', 'demo', 'compat', 'examples', 'test', 'bench'];
   const former = forwarders();
   for (const output of folders.flatMap((folder) => filesBelow(join(dist, folder)))) {
     if (!existsSync(sourceOf(output)) && !former.has(output)) rmSync(output);

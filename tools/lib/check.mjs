@@ -13,8 +13,8 @@ function bin(name) {
 
 /** Throws a StepError at the first finding, after printing the report of the tool. */
 export function lintAndFormat() {
-  const folders = ['src', 'sim', 'demo', 'examples', 'test', 'bench', 'tools'].filter((name) =>
-    existsSync(join(root, name)),
+  const folders = ['src', 'sim', 'demo', 'compat', 'examples', 'test', 'bench', 'tools'].filter(
+    (name) => existsSync(join(root, name)),
   );
   quietly('lint', bin('oxlint'), ['--type-aware', '--deny-warnings', ...folders]);
   quietly('format', bin('biome'), ['format', '.']);

@@ -1,6 +1,10 @@
 /**
  * Keeps programs working that import a file of dist/src/ by a path that it once had. tools/former-paths.json maps each
- * such path to the files that now have its exports, as "FILE" or as "FILE: NAME as FORMER_NAME, …".
+ * such path to the files that now have its exports:
+ *
+ * - "FILE" forwards all its exports, and "FILE: NAME as FORMER_NAME, …" also gives some of them their former names.
+ * - "FILE in sentences" also wraps its declared functions, so that they take and return sentences instead of reasons.
+ * - "../compat/FILE: NAME, …" replaces these exports with adapters.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
@@ -8,10 +12,24 @@ import { root } from './step.mjs';
 
 const compiled = (name) => join(root, 'dist/src', `${name}.js`);
 
-function exportsOf(file, target) {
-  const [name, aliases] = target.split(': ');
-  const from = `from './${relative(dirname(file), compiled(name))}';\n`;
-  return `export * ${from}${aliases === undefined ? '' : `export { ${aliases} } ${from}`}`;
+function functionsOf(name) {
+  const source = readFileSync(join(root, 'src', `${name}.ts`), 'utf8');
+  return Array.from(source.matchAll(/^export function (\w+)/gm), ([, found]) => found);
+}
+
+function* linesOf(file, targets) {
+  const from = (name) => `from './${relative(dirname(file), compiled(name))}';\n`;
+  const listed = targets.flatMap((target) => target.split(/[:,] /).slice(1));
+  for (const target of targets) {
+    const [, name, names, wraps] = /^([^: ]+)(?:: (.+)|( in sentences))?$/.exec(target);
+    if (!name.startsWith('../compat/')) yield `export * ${from(name)}`;
+    if (names !== undefined) yield `export { ${names} } ${from(name)}`;
+    if (wraps === undefined) continue;
+    yield `import * as present ${from(name)}`;
+    yield `import { inSentences } ${from('../compat/sentences')}`;
+    for (const one of functionsOf(name))
+      if (!listed.includes(one)) yield `export const ${one} = inSentences(present.${one});\n`;
+  }
 }
 
 /** Returns the text of each forwarding file by its path. */
@@ -20,7 +38,7 @@ export function forwarders() {
   return new Map(
     Object.entries(table).map(([name, targets]) => [
       compiled(name),
-      targets.map((target) => exportsOf(compiled(name), target)).join(''),
+      [...linesOf(compiled(name), targets)].join(''),
     ]),
   );
 }

@@ -13,13 +13,13 @@ export interface RestartParts {
   readonly node: RestartPorts['agent'] & { readonly release: ReleaseWatch };
   readonly beat: { nowMs(): number };
   readonly service: { readonly client: RestartPorts['other'] };
-  readonly alertCommands: AlertCommands;
+  readonly alertDesk: AlertCommands;
   readonly journal: Journal;
 }
 
 /** Call this once the modules are loaded. It continues a restart that a previous agent began. */
 export function openRestart(parts: RestartParts): UpgradeCommands {
-  const { paths, node, beat, service, alertCommands, journal } = parts;
+  const { paths, node, beat, service, alertDesk, journal } = parts;
   const restart = new PlannedRestart({
     run: paths.run,
     agent: node,
@@ -27,7 +27,7 @@ export function openRestart(parts: RestartParts): UpgradeCommands {
     nowMs: () => beat.nowMs(),
     other: (name) => service.client(name),
     look: () => node.release.look(),
-    silence: (forMs, by) => silenceRestart(alertCommands, node.node, forMs, by),
+    silence: (forMs, by) => silenceRestart(alertDesk, node.node, forMs, by),
     record: (text) => void journal.append({ kind: 'command', text, data: {} }),
   });
   node.release.start();

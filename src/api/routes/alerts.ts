@@ -24,7 +24,7 @@ const SecretBody = z.strictObject({
   value: z.string().min(1).max(secretChars).nullable().describe('Null removes the secret'),
 });
 
-export function alertRoutes({ alertCommands: commands }: RouteContext): Route[] {
+export function alertRoutes({ alertDesk: commands }: RouteContext): Route[] {
   return [
     {
       method: 'GET',

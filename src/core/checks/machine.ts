@@ -16,7 +16,6 @@ import {
   type RuleAction,
 } from './failover-rules.ts';
 import { isSameReason, labelOf, reason, type Why } from '../../messages/reason.ts';
-import { sentenceOf } from '../../messages/wording.ts';
 
 /**
  * script: a file in bin/ that may repair the fault. If it fails, the module is stopped and started; if the fault is
@@ -237,9 +236,6 @@ export function checksReasons({ why, checks }: ChecksState): readonly Why[] {
     ...open.map((one) => reason('checkOpen', { resource: one.resource, reason: one.reason })),
   ];
 }
-
-export const checksWhy = (state: ChecksState): readonly string[] =>
-  checksReasons(state).map(sentenceOf);
 
 /**
  * What a check found before the application started says nothing about the application that runs: a `pre` check that

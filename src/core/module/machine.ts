@@ -71,7 +71,6 @@ import {
 } from './phase.ts';
 import { type Setback, waitOf } from '../recovery/backoff.ts';
 import { reason, scriptFailure, type Why } from '../../messages/reason.ts';
-import { sentenceOf } from '../../messages/wording.ts';
 
 export { shownState } from './phase.ts';
 export type * from './types.ts';
@@ -120,9 +119,6 @@ export function moduleReasons({ phase, health, healthWhy, hold, veto, pause, why
       : reason('awaitsNextAnswer', { reason: healthWhy });
   return [waiting, ...why];
 }
-
-export const moduleWhy = (state: ModuleState): readonly string[] =>
-  moduleReasons(state).map(sentenceOf);
 
 /** Returns how many automatic actions count at this time. */
 export function loopCount(state: ModuleState, nowMs: number): number {

@@ -334,7 +334,7 @@ export interface TestNode {
   readonly alerts: ReadonlyMap<string, string>;
   readonly api: Api;
   readonly audit: Journal;
-  readonly alertCommands: AlertCommands;
+  readonly alertDesk: AlertCommands;
   readonly local: AgentClient;
   /** The reported conflicts with a cluster.xml that could not be applied. */
   readonly conflicts: readonly HoldfastError[];
@@ -353,10 +353,10 @@ export const noUpgrade: RouteContext['upgrade'] = {
 
 /** Returns what the table of routes needs, for tests that only read the table. */
 export function contextOf(node: TestNode): RouteContext {
-  const { agent, alertCommands, audit, cluster, keys, people, paths } = node;
+  const { agent, alertDesk, audit, cluster, keys, people, paths } = node;
   return {
     agent,
-    alertCommands,
+    alertDesk,
     upgrade: noUpgrade,
     cluster,
     servers: node.servers,
@@ -461,7 +461,7 @@ export class TestCluster {
     const told = await openNotifier(agent, paths.state);
     this.#removals.push(told.close);
     const api = await startApi(agent, {
-      alertCommands: told.commands,
+      alertDesk: told.commands,
       upgrade: noUpgrade,
       keys,
       cluster,
@@ -501,7 +501,7 @@ export class TestCluster {
       alerts,
       api,
       audit,
-      alertCommands: told.commands,
+      alertDesk: told.commands,
       local,
       conflicts,
     };

@@ -527,13 +527,13 @@ describe('another node', () => {
 describe('starting', () => {
   test('says which port is taken, and leaves no socket open', async () => {
     const { paths, remove } = makeRoot();
-    const { keys, addr, agent, alertCommands, audit, people } = cluster.node(0);
+    const { keys, addr, agent, alertDesk, audit, people } = cluster.node(0);
     const tokens = new TokenStore(keyFiles(paths).tokens, 'a');
     const service = new ClusterService({ agent, keys, ca: null, tokens });
     const other = new FakeAgent('a', agent.xml);
     const start = startApi(other, {
       past: pastOf(other, paths),
-      alertCommands,
+      alertDesk,
       upgrade: noUpgrade,
       keys,
       cluster: service,

@@ -92,6 +92,7 @@ describe('files', () => {
       'src',
       'sim',
       'demo',
+      'compat',
       'examples',
       'native',
       'test',

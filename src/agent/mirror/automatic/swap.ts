@@ -113,21 +113,8 @@ export async function untilSwapped(
   });
 }
 
-/** @deprecated Use `untilSwapped`, which also notices an application that does not start. */
-export function swapFailure(
-  ports: SwapPorts,
-  phase: MirrorState['phase'],
-  limitMs: number,
-): Promise<string | null> {
-  const { loop } = ports;
-  const primary = loop.state.durable.record?.primary;
-  const hasMoved = () =>
-    loop.state.durable.record?.primary !== primary && loop.idle && rests(loop.state);
-  return untilMoved(ports, phase, hasMoved, limitMs);
-}
-
 /** Resolves with null as soon as the primary role has moved, or with the reason why it has not. */
-async function untilMoved(
+export async function untilMoved(
   { loop, waiter, nowMs }: SwapPorts,
   phase: MirrorState['phase'],
   hasMoved: () => boolean,

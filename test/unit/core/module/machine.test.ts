@@ -10,7 +10,7 @@ import {
   type ModulePhase,
   type ModuleSettings,
   type ModuleState,
-  moduleWhy,
+  moduleReasons,
   shownState,
   stepModule,
 } from '../../../../src/core/module/machine.ts';
@@ -268,7 +268,9 @@ describe('core/module', () => {
     const module = new Driver().give({ kind: 'command', verb: 'start' });
     module.give({ kind: 'veto', why: 'ping.gw has not reported anything yet' }).done().take();
     assert.equal(module.state.phase, 'waiting');
-    assert.deepEqual(moduleWhy(module.state), ['waiting: ping.gw has not reported anything yet']);
+    assert.deepEqual(moduleReasons(module.state).map(sentenceOf), [
+      'waiting: ping.gw has not reported anything yet',
+    ]);
     module.give({ kind: 'hold', why: 'ping.gw is down' }).give({ kind: 'veto', why: null });
     assert.equal(module.take(), '', 'the check has reported, and is down');
     module.give({ kind: 'hold', why: null });
