@@ -91,6 +91,8 @@ const phrases = {
   closedUncleanly: 'the directories were not closed cleanly: {reason}',
   resyncing: 'this copy is being brought up to date by {node}',
   secondaryAway: '{node} is not connected{detail}: synchronous writes are waiting',
+  secondaryStalled:
+    '{node} does not answer; if writes hang, bring it back, or run `holdfast prim -m {module} --alone` here',
   primaryAway: '{node} is not connected{detail}: this copy may be outdated',
   distantForced: 'it was a distant copy, and was forced to be primary; {reason}',
   aloneByOrder: 'continues alone from epoch {epoch} on, by order',

@@ -87,7 +87,8 @@ function considerAlone(work: ManualWork, id: number, { alone, force }: PrimOrder
   const { state, facts, rules } = work;
   const isOpen = state.phase !== 'prestart' && state.phase !== 'opening';
   if (!isOpen || !hasRole(work, 'prim')) return answer(work, id, impossible(work, 'prim'));
-  if (facts.ready) return answer(work, id, null);
+  // A secondary that has lost its power counts as connected until `sendtimeout`, but writes wait for it already.
+  if (facts.ready && !facts.stalled) return answer(work, id, null);
   // After a disaster, no other server has a copy to wait for.
   const isOrdered = alone || (facts.isDistant && force);
   if (!isOrdered && rules.aloneNeedsOrder) return answer(work, id, { reason: 'needsAlone' });

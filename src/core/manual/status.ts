@@ -61,6 +61,7 @@ export function manualWaitsFor(
     return [obstacleOf(state, facts.nowMs) ?? reason('awaitsPeer', { node, detail, module })];
   }
   if (phase !== 'serving') return [];
+  if (facts.ready && facts.stalled) return [reason('secondaryStalled', { node, module })];
   if (facts.ready)
     return isSilent(recovery) ? [reason('awaitsNextAnswer', { reason: reason('gateFails') })] : [];
   if (facts.failed) return [reason('copyUnwritable')];

@@ -48,6 +48,22 @@ test('an order to continue alone lapses if a stop overtakes it', async (t) => {
   assert.equal(storedEpoch(w.paths), 1);
 });
 
+test('a primary continues alone by order while its dead secondary still counts as connected', async (t) => {
+  const w = world(t);
+  const mirror = await w.agent();
+  await mirror.prim(false);
+  w.engine.values['peer_node'] = '2';
+  w.engine.peer('connected');
+  await becomes(mirror, 'PRIM Ready');
+  await mirror.prim(true);
+  assert.equal(shown(mirror), 'PRIM Ready');
+  w.silent.add(1);
+  assert.match(mirror.status().why.join(), /^db2 does not answer; .* --alone/);
+  await assert.rejects(mirror.prim(false), { code: 'HF-MIRROR-008' });
+  await mirror.prim(true);
+  assert.equal(shown(mirror), 'ALONE Ready');
+});
+
 test('an order to continue alone fails if the application does not start', async (t) => {
   const w = world(t);
   w.script('start_prim', 'exit 3');
