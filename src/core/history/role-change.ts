@@ -49,6 +49,8 @@ const stops = ['force', 'stop', 'stopstart', 'forcestop', 'restart', 'swap', 'sw
 const swaps = /^swap\b/;
 /** The phases in which a module is at rest while it runs. */
 const serving = new Set(['prim', 'serving']);
+/** The phases of a primary that does not serve yet. */
+const starting = new Set(['primOpening', 'primStarting', 'primGate']);
 
 const because = (cause: string): string => (cause === '' ? '' : `: ${cause}`);
 
@@ -152,6 +154,10 @@ class Story {
       const isNamed = this.#order?.verb === why && this.#order.by !== '';
       this.#isRelayed = (why === 'swap' || why === 'swap nosync') && !isNamed;
       this.#tell('leave', event, 'stopped serving', this.#handoverCause);
+    } else if (starting.has(from) && !starting.has(to)) {
+      // A start that is given up hands the service over too, but not for the cause of the handover before.
+      this.#handoverCause = this.#cause(why);
+      this.#isRelayed = false;
     }
   }
 

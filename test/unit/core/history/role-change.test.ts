@@ -140,6 +140,16 @@ describe('the last change of a mirror', () => {
     assertBothTell(s1, s2, 's2 became primary at 90: anna ordered `start`');
   });
 
+  test('a handover after a failed start is not blamed on an earlier order', () => {
+    const [s1, s2] = pair();
+    s1.order(4, 'stop').move(4, 'primStopping poststop stopped', 'stop', 2);
+    s1.order(8, 'start').move(8, 'prestart waiting primOpening primStarting', '', 2);
+    const why = 'Action stopstart called by start_prim';
+    handOver(s1, s2, why);
+    s1.move(10, 'poststop prestart waiting secondOpening second', why, 3);
+    assertBothTell(s1, s2, `s1 handed the service over to s2 at 12: ${why}; clients waited 2.0 s`);
+  });
+
   test('a stop of the secondary is told while it lasts', () => {
     const [s1, s2] = pair();
     s2.order(9, 'stop').move(9, 'secondStopping poststop stopped', 'stop', 2);
