@@ -44,7 +44,7 @@ export function broughtBy(
 /**
  * Returns warnings for modules whose health is checked at the same address and port. Whichever
  * program answers there answers for both modules, and possibly for the clients of both. This is not
- * an error, because one of the modules may always be stopped.
+ * an error, because one of the modules may always be stopped. The warnings of `sharedPorts` follow.
  */
 export function sharedHealth(
   modules: readonly ModuleConfig[],
@@ -63,7 +63,37 @@ export function sharedHealth(
       warnings.push(new HoldfastError('HF-CONFIG-143', { name, other, where }, place));
     }
   }
-  return warnings;
+  return [...warnings, ...sharedPorts(modules, files)];
+}
+
+/**
+ * Finds mirrors that compete with another module for a port, which may go unnoticed until a takeover
+ * brings both to one server. An application that serves a virtual IP, but is checked at the loopback
+ * address, most likely listens on all addresses.
+ */
+function sharedPorts(
+  modules: readonly ModuleConfig[],
+  files: ReadonlyMap<string, string>,
+): HoldfastError[] {
+  const listeners = modules.flatMap((module) => {
+    const { name, ready, service } = module;
+    const vips = virtualAddrsOf(module);
+    if (ready === null || ready.kind === 'script' || vips.length === 0) return [];
+    return [
+      { name, vips, addr: ready.addr, port: ready.port, isMirror: service.mode === 'mirror' },
+    ];
+  });
+  const onAll = listeners.filter(({ addr }) => addr === '127.0.0.1' || addr === '::1');
+  const onVip = listeners.filter(({ addr, vips }) => vips.includes(addr));
+  return onAll.flatMap(({ name, port, isMirror }) =>
+    onVip
+      .filter((other) => other.port === port && (isMirror || other.isMirror))
+      .map(({ name: other }) => {
+        const file = files.get(other) ?? files.get(name);
+        const place = file === undefined ? null : { file, line: 1 };
+        return new HoldfastError('HF-CONFIG-146', { name, other, port }, place);
+      }),
+  );
 }
 
 /** Returns all virtual IPs of a module. */

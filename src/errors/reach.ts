@@ -28,6 +28,11 @@ export const reachErrors = {
     sentence: 'this server cannot resolve the host name "{name}"',
     hint: 'The check reports nothing until it can. Correct the name, add it to DNS or /etc/hosts, or write the address.',
   },
+  'HF-CONFIG-146': {
+    sentence:
+      'the application of "{name}" seems to listen on port {port} of all addresses, and "{other}" needs that port too, so a start or a takeover may fail',
+    hint: 'Give one of them another port. Alternatively, let each application listen only on the virtual IP of its module, and write that address into <ready addr="…">.',
+  },
   'HF-CONFIG-160': {
     sentence: '{what} reboots the server, but automatic_reboot is not on',
     hint: 'Write automatic_reboot="on" in <service> to allow it, or choose another action. Without this attribute, Holdfast never reboots a server.',

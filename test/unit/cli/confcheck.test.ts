@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, beforeEach, describe, test } from 'node:test';
@@ -179,6 +179,23 @@ describe('confcheck', () => {
     }
     await install('wiki', asked('10.0.0.101', '10.0.0.101'));
     assert.equal((await cli(agent, ['confcheck'], { root })).err, '');
+  });
+
+  test('a farm that takes the port which a mirror needs for a takeover', async () => {
+    const template = async (name: string, vip: string): Promise<string> => {
+      const file = new URL(`../../../../modules/${name}/conf/userconfig.xml`, import.meta.url);
+      return (await readFile(file, 'utf8')).replace('192.168.1.100', vip).replace('net1', 'blue');
+    };
+    const web = await template('nginx_farm', '10.0.0.101');
+    await install('notes', await template('nginx_sqlite', '10.0.0.100'));
+    await install('web', web);
+    for (const words of [[], ['web'], ['notes']]) {
+      const { code, err } = await cli(agent, ['confcheck', ...words], { root });
+      assert.match(err, /warning\[HF-CONFIG-146\] .*"notes" .* port 80 .*"web"/);
+      assert.equal(code, 0);
+    }
+    await install('web', web.replace('value="80"', 'value="8080"'));
+    assert.doesNotMatch((await cli(agent, ['confcheck'], { root })).err, /HF-CONFIG-146/);
   });
 
   test('every error of a file, with code, file, line and hint; exit code 2', async () => {

@@ -139,6 +139,7 @@ describe('the registry of configuration errors', () => {
       '142',
       '143',
       '144',
+      '146', // needs two modules: test/unit/cli/confcheck.test.ts
     ]);
     const warnings = new Set([
       '037',
