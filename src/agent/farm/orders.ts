@@ -78,7 +78,8 @@ export class FarmOrders implements Pick<Agent, 'drain' | 'power'> {
 function farmOf(module: string, hosted: Hosted): Farm {
   if (hosted.config.service.mode !== 'farm') throw new HoldfastError('HF-AGENT-007', { module });
   if (hosted.farm === null) {
-    throw new HoldfastError('HF-AGENT-005', { module, state: 'STOP', verb: 'drain or power' });
+    const { state } = hosted.status();
+    throw new HoldfastError('HF-AGENT-005', { module, state, verb: 'drain or power' });
   }
   return hosted.farm;
 }

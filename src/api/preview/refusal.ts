@@ -43,10 +43,10 @@ function impossible(verb: string, { module }: Situation): HoldfastError {
   return new HoldfastError('HF-AGENT-005', values);
 }
 
-function farmRefusal({ module: { name, mode, farm } }: Situation): HoldfastError | null {
+function farmRefusal({ module: { name, mode, state, farm } }: Situation): HoldfastError | null {
   if (mode !== 'farm') return new HoldfastError('HF-AGENT-007', { module: name });
   if (farm !== null) return null;
-  const values = { module: name, state: 'STOP', verb: 'drain or power' };
+  const values = { module: name, state, verb: 'drain or power' };
   return new HoldfastError('HF-AGENT-005', values);
 }
 

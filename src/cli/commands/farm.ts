@@ -67,7 +67,8 @@ function drainCommand(farm: Command, run: Run, on: boolean): void {
         const took = duration(run.io.nowMs() - started);
         const modules = 'name' in answer ? [answer] : answer;
         const lines = modules.map((module) => {
-          const what = on ? drainText(module.drain) : 'serves again';
+          const back = module.readiness === 'Ready' ? 'serves again' : 'is no longer drained';
+          const what = on ? drainText(module.drain) : back;
           return `${node} ${what} (${took})\n${moduleLine(module, run.io.color)}`;
         });
         return lines.join('');

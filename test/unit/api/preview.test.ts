@@ -348,6 +348,11 @@ describe('the preview of an order', () => {
     });
   }
 
+  test('a refused drain names the state that the module is in', () => {
+    const { refusal } = preview('drain', situation(shop({ ...stopped, state: 'WAIT' }), []));
+    assert.match(refusal?.message ?? '', / is WAIT: /);
+  });
+
   test('promises nothing about a server that does not answer', () => {
     const modules = [
       remembered,

@@ -424,6 +424,13 @@ describe('farm', () => {
     ]);
   });
 
+  test('undrain says that a server serves only if its application is ready', async () => {
+    const node = new FakeNode('n1');
+    assert.match((await cli(node, ['farm', 'undrain', 'n1'])).out, /^n1 serves again /);
+    node.modulesHere = [moduleStatus({ readiness: 'Transient' })];
+    assert.match((await cli(node, ['farm', 'undrain', 'n1'])).out, /^n1 is no longer drained /);
+  });
+
   test('a drain that left connections says so, and has an exit code of its own', async () => {
     const node = new FakeNode('n1');
     node.drained = { outcome: 'timeout', left: 3 };
