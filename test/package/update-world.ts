@@ -33,11 +33,16 @@ const enableFromSource = (unit: string): string =>
 
 /** How a released version gets onto a server. A unit has the name of its package. */
 const installers = {
-  source: { install: () => installFromSource, enable: enableFromSource },
+  source: {
+    install: () => installFromSource,
+    enable: enableFromSource,
+    witnessCli: 'holdfast witness',
+  },
   packages: {
     install: (name: PackageName) =>
       `apt-get install -y /checkout/build/packages/${name}_*.deb 2>&1`,
     enable: (name: PackageName) => `systemctl enable --now ${name} 2>&1`,
+    witnessCli: 'holdfast-witness',
   },
 };
 type Origin = keyof typeof installers;
@@ -69,7 +74,7 @@ export async function changeCluster(first: DebianServer, from: string | RegExp, 
 }
 
 async function formCluster(world: DebianLab, origin: Origin): Promise<void> {
-  const { install, enable } = installers[origin];
+  const { install, enable, witnessCli } = installers[origin];
   const [s1, s2, witness] = [world.server(0), world.server(1), world.server(2)];
   await Promise.all(
     world.servers.map((server) =>
@@ -80,7 +85,7 @@ async function formCluster(world: DebianLab, origin: Origin): Promise<void> {
   await s1.sh(`holdfast cluster init --node s1 ${lans}; ${enable('holdfast')}`);
   const join = async (name: string) => `join ${s1.address()} --token ${await token(s1)} ${name}`;
   await s2.sh(`holdfast cluster ${await join('--node s2')}; ${enable('holdfast')}`);
-  await witness.sh(`holdfast witness ${await join('--name w1')}; ${enable('holdfast-witness')}`);
+  await witness.sh(`${witnessCli} ${await join('--name w1')}; ${enable('holdfast-witness')}`);
   const arbiter = `<arbiter type="witness" name="w1" addr="${witness.address()}"/>`;
   await changeCluster(s1, '</lans>', `</lans>${arbiter}`);
 }
