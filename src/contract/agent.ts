@@ -1,6 +1,7 @@
 /** The interface of the agent. The API, the command line and the lab share these types. */
 import type { ClusterConfig } from '../config/model.ts';
 import type { ErrorRecord } from '../errors.ts';
+import type { Protection } from './protection.ts';
 import type { ReleaseStatus } from './upgrade.ts';
 
 import type { Service } from '../core/checks/services.ts';
@@ -245,6 +246,8 @@ export interface ModuleStatus {
   readonly cards?: readonly CardsStatus[];
   /** True if the template of the module has changed, so that `module update` is due. Servers with older versions do not report it. */
   readonly updateAvailable?: boolean;
+  /** Whether a failure would be survived. The answers to orders lack it, and servers with older versions do not report it. */
+  readonly protection?: Protection;
 }
 
 /** What runs on a server, by systemd unit or by program. */

@@ -18,6 +18,7 @@ import { reasonsOf } from '../../messages/legacy.ts';
 /** Maximum number of reasons for the state of a module, and maximum length of each. */
 const whyMax = 3;
 const whyChars = 300;
+const risksMax = 8;
 
 /** Returns the summary of a server. `since` returns since when a module has had its state. */
 export function summarise(
@@ -55,7 +56,7 @@ export function summaryKey(summary: ServerSummary): string {
 }
 
 function moduleSummary(module: ModuleStatus, sinceWallMs: number | null): ModuleSummary {
-  const { name, mode, state, readiness, why, maintenance = null } = module;
+  const { name, mode, state, readiness, why, maintenance = null, protection } = module;
   return {
     name,
     mode,
@@ -67,6 +68,9 @@ function moduleSummary(module: ModuleStatus, sinceWallMs: number | null): Module
     maintenance,
     farm: farmSummary(module),
     mirror: mirrorSummary(module),
+    ...(protection && {
+      protection: { ...protection, risks: protection.risks.slice(0, risksMax) },
+    }),
   };
 }
 

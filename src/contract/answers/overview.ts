@@ -4,6 +4,7 @@
  */
 import type { ErrorRecord } from '../../errors.ts';
 import type { Alert, MaintenanceStatus, ModuleState, PeerStatus, Readiness } from '../agent.ts';
+import type { Protection } from '../protection.ts';
 import type { Operation } from './operation.ts';
 
 /** All servers of the cluster. */
@@ -55,6 +56,8 @@ export interface ModuleSummary {
   readonly maintenance: MaintenanceStatus | null;
   readonly farm: FarmSummary | null;
   readonly mirror: MirrorSummary | null;
+  /** The verdict with its most important risks. Servers with older versions do not report it. */
+  readonly protection?: Protection;
 }
 
 /** What a farm does on this server. */
