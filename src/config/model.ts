@@ -12,6 +12,16 @@ import type { ServerCheckConfig } from './server-checks.ts';
 
 export type { DefaultPrim } from '../core/mirror/types.ts';
 
+export interface DrillConfig {
+  /** A script in bin/, or null if the health gate alone decides. */
+  readonly probe: string | null;
+  /** The time between scheduled rehearsals, or null if there is no schedule. */
+  readonly everyMs: number | null;
+  readonly timeoutMs: number;
+  /** How much may wait in the secondary's journal before a rehearsal gives way. */
+  readonly backlogBytes: number;
+}
+
 export interface ClusterNode {
   /**
    * 0 to 63: the `id` in cluster.xml, or by default the lowest free number in the order of first
@@ -484,6 +494,8 @@ export interface ModuleConfig {
   readonly rfs: RfsConfig | null;
   /** Null unless names in DNS follow the primary of a mirror. */
   readonly dns: DnsConfig | null;
+  /** Absent unless the module declares itself fit for rehearsals. */
+  readonly drill?: DrillConfig;
   readonly user: UserConfig | null;
   readonly checks: readonly CheckConfig[];
   readonly errd: ErrdConfig | null;

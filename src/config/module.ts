@@ -2,6 +2,7 @@ import { checkForm } from './check-form.ts';
 import { readChecks } from './checks.ts';
 import type { Parsed } from './cluster.ts';
 import { readDns } from './dns.ts';
+import { readDrill } from './drill.ts';
 import { readErrd, readFailover } from './errd.ts';
 import { actions, belowBin, childOf, childrenOf, Fields, signatureOf } from './fields.ts';
 import { hasArbiter, readDefaultPrim, readHeart } from './heart.ts';
@@ -136,6 +137,7 @@ function readService(
     servers,
     rfs,
     dns: mode === 'mirror' ? readDns(element, copies, fields, cluster) : null,
+    ...(mode === 'mirror' && readDrill(element, fields)),
     user: user === undefined ? null : readUser(user, fields),
     checks: readChecks(childOf(element, 'check'), fields),
     errd: errd === undefined ? null : readErrd(errd, fields),
@@ -157,6 +159,7 @@ function belongsElsewhere(service: Element, mode: Mode, byHand: boolean, fields:
     wrong(childOf(service, 'heart'), 'mirror');
     wrong(childOf(service, 'dns'), 'mirror');
     if (mode !== 'light') wrong(childOf(service, 'rfs'), 'mirror');
+    if (mode !== 'light') wrong(childOf(service, 'drill'), 'mirror');
     wrong(childOf(childOf(service, 'check'), 'splitbrain'), 'mirror');
   }
   if (mode === 'light') wrong(childOf(service, 'farm'), 'farm');

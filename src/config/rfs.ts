@@ -99,7 +99,7 @@ export function readRfs(
 }
 
 /** Reads a number of bytes. Reports an error if it is out of bounds. */
-function sizeWithin(
+export function sizeWithin(
   element: Element,
   attribute: string,
   bounds: { readonly low: number; readonly high: number },
