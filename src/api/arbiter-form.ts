@@ -102,7 +102,7 @@ function textFor(type: string, text: string): string {
  * `holdfast cluster config` would say.
  */
 export async function setArbiter(
-  { agent, cluster }: { readonly agent: Servers['agent']; readonly cluster: ClusterService },
+  { cluster }: { readonly agent: Servers['agent']; readonly cluster: ClusterService },
   type: string,
   values: Readonly<Record<string, string>>,
 ): Promise<ClusterStatus> {
@@ -112,14 +112,9 @@ export async function setArbiter(
     return await cluster.apply(change, 'cluster');
   } catch (error) {
     if (!(error instanceof HoldfastError && error.code === 'HF-CLUSTER-010')) throw error;
-    for (const { name } of agent.cluster().config.nodes) {
-      if (name === agent.node) continue;
-      const client = cluster.client(name);
-      const status = await client.clusterStatus().catch(() => null);
-      const admits = status?.nodes.some((node) => node.node === name && node.admits) === true;
-      if (admits) return await setThere(client, { type, values }, change);
-    }
-    throw error;
+    const holder = await cluster.otherHolder();
+    if (holder === null) throw error;
+    return await setThere(holder, { type, values }, change);
   }
 }
 

@@ -173,8 +173,8 @@ export interface AgentClient {
    */
   checkClusterXml(xml: string, scope?: 'node' | 'cluster'): Promise<ClusterCheck>;
   /**
-   * Checks a cluster.xml and applies it. With the scope 'cluster', which only the node with the
-   * CA's key accepts, it is also sent to all other nodes. `force` applies it even if modules lose
+   * Checks a cluster.xml and applies it. With the scope 'cluster', the node with the
+   * CA's key sends it to all nodes. `force` applies it even if modules lose
    * their valid configuration. `setMs` tells a receiving node when the file was set.
    */
   applyClusterXml(

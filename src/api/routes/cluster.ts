@@ -64,7 +64,10 @@ export function clusterRoutes({ agent, cluster, limitJoin }: RouteContext): Rout
         // A caller on the unix socket is an operator of this server.
         const atMs = setMs ?? (from === '' ? cluster.nextMs : null);
         const before = cluster.status();
-        const after = await cluster.apply(xml, scope, force, atMs);
+        const after =
+          scope === 'cluster'
+            ? await cluster.applyFromAnywhere(xml, force)
+            : await cluster.apply(xml, scope, force, atMs);
         const isSame =
           before.signature === after.signature &&
           before.nodes.every(({ sameConfig }) => sameConfig !== false);

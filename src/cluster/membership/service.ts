@@ -248,6 +248,35 @@ export class ClusterService {
     return { ...status, nodes, unchecked };
   }
 
+  /**
+   * Applies a cluster.xml to all nodes, through the one that has the key of the cluster CA. That one learns who gave
+   * the order, whose role must have been checked here. Rejects like `apply`, or with HF-CLUSTER-056.
+   */
+  async applyFromAnywhere(xml: string, force: boolean): Promise<ClusterStatus> {
+    if (this.#options.ca !== null) return this.apply(xml, 'cluster', force);
+    const holder = await this.otherHolder();
+    if (holder === null) throw new HoldfastError('HF-CLUSTER-056');
+    // This must not take a turn, because the holder sends the file back before it answers.
+    const there = await holder.applyClusterXml(xml, 'cluster', force);
+    const status = this.status();
+    const nodes = status.nodes.map((one) => ({
+      ...one,
+      sameConfig: there.nodes.find(({ node }) => node === one.node)?.sameConfig ?? null,
+    }));
+    return { ...there, node: status.node, nodes };
+  }
+
+  /** Returns a client for the other server that has the key of the cluster CA, or null if it does not answer. */
+  otherHolder(): Promise<AgentClient | null> {
+    const { agent } = this.#options;
+    const asked = otherNodes(agent.cluster().config, agent.node).map(async ({ name }) => {
+      const client = this.client(name);
+      if ((await client.clusterStatus()).nodes.some(({ admits }) => admits)) return client;
+      throw new HoldfastError('HF-CLUSTER-010', { node: name });
+    });
+    return Promise.any(asked).catch(() => null);
+  }
+
   #textOf(xml: string | ((present: string) => string)): string {
     return typeof xml === 'string' ? xml : xml(this.#options.agent.cluster().xml);
   }
