@@ -286,6 +286,39 @@ stop_rivals() {
     done
 }
 
+# For bin/prerequisites: reports the user of the database.
+report_user() {
+    if number=$(id -u "$user" 2>/dev/null); then
+        echo "alike the number of the user $user: $number"
+    else
+        echo "missing The user $user does not exist."
+        echo "run useradd --system --user-group $user"
+    fi
+}
+
+# report_rivals SERVICE...: for bin/prerequisites, reports what has taken the port, or would take it after a reboot.
+report_rivals() {
+    for service in "$@"; do
+        if systemctl is-active --quiet "$service" 2>/dev/null; then
+            # Once the module is in service, an instance that runs on another port is not in its way.
+            [ "$HOLDFAST_ACTION" != inspect ] || [ -n "$(rivals)" ] || break
+        elif [ ! -d /run/systemd/system ] || [ "$(systemctl is-enabled "$service" 2>/dev/null)" != enabled ]; then
+            continue
+        fi
+        echo "risk The distribution starts $service, but the module must do that."
+        echo "run systemctl disable --now $service"
+        break
+    done
+    # The module's own server may have hundreds of processes, which are not worth listing.
+    case $HOLDFAST_STATE in PRIM | ALONE) return 0 ;; esac
+    if [ -n "$(ss -Hltn "sport = :$PORT" 2>/dev/null)" ] && [ -z "$(members)" ]; then
+        # A takeover stops the distribution's service, but no other program.
+        if [ -n "$(rivals)" ]; then word=risk; else word=missing; fi
+        echo "$word Another program listens on port $PORT."
+        echo "run ss -ltnp \"sport = :$PORT\""
+    fi
+}
+
 # Runs a command as the user of the database, without any other right.
 as_user() {
     (cd / && HOME=/ exec setpriv --reuid="$user" --regid="$(id -g "$user")" --init-groups -- "$@")

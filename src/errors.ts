@@ -5,6 +5,7 @@ import { cliErrors } from './errors/cli.ts';
 import { clusterErrors } from './errors/cluster.ts';
 import { configErrors } from './errors/config.ts';
 import { dnsErrors } from './errors/dns.ts';
+import { inspectionErrors } from './errors/inspection.ts';
 import { labErrors } from './errors/lab.ts';
 import { loginErrors } from './errors/login.ts';
 import { mirrorErrors } from './errors/mirror.ts';
@@ -41,6 +42,7 @@ export const errorRegistry = {
   ...clusterErrors,
   ...configErrors,
   ...dnsErrors,
+  ...inspectionErrors,
   ...labErrors,
   ...loginErrors,
   ...mirrorErrors,

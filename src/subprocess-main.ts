@@ -1,19 +1,25 @@
 /** The process in which the agent does what would stop its other work. system/subprocess.ts starts it for one task. */
 import { writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
-import { signCertificate } from './cluster/users/self-signed.ts';
-import { signReader, signRenamed } from './cluster/certificates/pki.ts';
 import type { Answer, Task, TaskName } from './system/subprocess.ts';
 import { HoldfastError, messageOf } from './errors.ts';
 import { lookAtDirectories } from './agent/configuration/directories.ts';
+import { inspectFiles } from './agent/inspection/files.ts';
+import { searchLinks } from './agent/inspection/links.ts';
 import { restoreFiles, viewQuarantine } from './agent/mirror/quarantine/listing.ts';
 
+// Loading the library for certificates takes longer than a whole inspection.
+const pki = () => import('./cluster/certificates/pki.ts');
+const selfSigned = () => import('./cluster/users/self-signed.ts');
+
 const tasks: Readonly<Record<TaskName, Task>> = {
-  certificate: signCertificate,
+  certificate: async (input) => (await selfSigned()).signCertificate(input),
   directories: lookAtDirectories,
+  inspection: inspectFiles,
+  links: searchLinks,
   quarantine: viewQuarantine,
-  reader: signReader,
-  rename: signRenamed,
+  reader: async (input) => (await pki()).signReader(input),
+  rename: async (input) => (await pki()).signRenamed(input),
   restore: restoreFiles,
 };
 

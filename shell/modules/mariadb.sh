@@ -15,7 +15,7 @@ pattern=$(printf %s "$DATA" | sed 's/[][*?\\]/\\&/g')
 # The names that distributions give the service of this database.
 services='mariadb|mysql|mysqld'
 
-#: use listeners rivals stop_rivals as_user
+#: use listeners rivals stop_rivals report_user report_rivals as_user
 
 user=mysql
 socket=$SOCKETS/mysqld.sock

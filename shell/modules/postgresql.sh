@@ -72,7 +72,7 @@ note() {
 # The names that distributions give the service of this database.
 services='postgresql|postgresql-[0-9]+'
 
-#: use listeners rivals stop_rivals
+#: use listeners rivals stop_rivals report_user report_rivals
 
 # Runs a command as the user of the database, without any other right.
 as_user() {

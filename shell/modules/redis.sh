@@ -23,7 +23,7 @@ is_noted() {
 # The names that distributions give the service of this database.
 services='redis|redis-server|valkey|valkey-server'
 
-#: use listeners rivals stop_rivals as_user
+#: use listeners rivals stop_rivals report_user report_rivals as_user
 
 # Redis, or Valkey, which took its place in some distributions: sets server, client and user.
 programs() {

@@ -32,6 +32,7 @@ import { runningServices, withModules } from './watch/discovery.ts';
 import { startUpkeep } from './network/upkeep.ts';
 import type { TimingQuery, TimingRow, DetectionStatus } from '../contract/timing.ts';
 import { ActiveCluster } from './configuration/active-cluster.ts';
+import { inspectModule } from './inspection/inspect.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { ModuleTable } from './module-table.ts';
 import { Runners } from './runners.ts';
@@ -198,6 +199,9 @@ export class HostNode implements Agent {
   }
 
   readonly why: Agent['why'] = (module) => this.#lifecycle.why(module);
+
+  /** Finds out what on this server would endanger a module after a failure. */
+  readonly inspect = (module: string) => inspectModule(this.#context, module);
 
   timing(query: TimingQuery): readonly TimingRow[] {
     return timingChains(this.cluster().config, this.#table.values(), query);

@@ -94,7 +94,7 @@ async function show(units: readonly string[], systemd: Systemd): Promise<readonl
 }
 
 /** Reads lines of the form `NAME=VALUE`. */
-function fieldsIn(lines: string): (name: string) => string {
+export function fieldsIn(lines: string): (name: string) => string {
   const values = new Map(
     lines.split('\n').map((line) => {
       const at = line.indexOf('=');

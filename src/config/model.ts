@@ -384,6 +384,14 @@ export interface FailoverConfig {
   readonly rules: readonly Rule[];
 }
 
+/** The `<inspect>` of a module. Its paths are absolute, without a trailing slash. */
+export interface InspectConfig {
+  /** Files and directories that must be the same on all servers. */
+  readonly compared: readonly string[];
+  /** Files and directories that may differ, and need no replication. */
+  readonly ignored: readonly string[];
+}
+
 export interface VirtualHostname {
   readonly name: string;
   readonly envFile: string;
@@ -500,6 +508,7 @@ export interface ModuleConfig {
   readonly checks: readonly CheckConfig[];
   readonly errd: ErrdConfig | null;
   readonly failover: FailoverConfig | null;
+  readonly inspect?: InspectConfig;
   readonly virtualHostnames: readonly VirtualHostname[];
   /** SHA-256 of the file with expanded macros, as hex. */
   readonly signature: string;

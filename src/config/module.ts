@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import { checkForm } from './check-form.ts';
 import { readChecks } from './checks.ts';
 import type { Parsed } from './cluster.ts';
@@ -142,6 +143,7 @@ function readService(
     checks: readChecks(childOf(element, 'check'), fields),
     errd: errd === undefined ? null : readErrd(errd, fields),
     failover,
+    ...readInspect(childOf(element, 'inspect'), fields),
     virtualHostnames: readHostnames(childOf(element, 'vhost'), fields),
     ...signatures,
   };
@@ -323,6 +325,13 @@ function readUser(element: Element, fields: Fields): UserConfig {
     userlogKib: fields.int(element, 'userlogsize'),
     vars,
   };
+}
+
+function readInspect(element: Element | undefined, fields: Fields): Pick<ModuleConfig, 'inspect'> {
+  if (element === undefined) return {};
+  const pathsOf = (name: string): string[] =>
+    childrenOf(element, name).map((child) => resolve('/', fields.text(child, 'path')));
+  return { inspect: { compared: pathsOf('compare'), ignored: pathsOf('ignore') } };
 }
 
 function readHostnames(element: Element | undefined, fields: Fields): VirtualHostname[] {

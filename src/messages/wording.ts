@@ -1,5 +1,6 @@
 /** Turns reasons into English. Those with a hint have their sentence in the registry of errors, and all others here. */
 import { agentErrors } from '../errors/agent.ts';
+import { inspectionErrors } from '../errors/inspection.ts';
 import { mirrorErrors } from '../errors/mirror.ts';
 import { refusalErrors } from '../errors/refusal.ts';
 import type { EventData, Report } from './events.ts';
@@ -125,6 +126,7 @@ const errors = () => ({
   'HF-MIRROR-018': mirrorErrors['HF-MIRROR-018'],
   'HF-MIRROR-031': mirrorErrors['HF-MIRROR-031'],
   'HF-MIRROR-044': mirrorErrors['HF-MIRROR-044'],
+  ...inspectionErrors,
 });
 
 type Errors = ReturnType<typeof errors>;

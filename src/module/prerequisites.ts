@@ -5,43 +5,57 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { endGroup, spawnGroup } from './process.ts';
+import { finished } from 'node:stream/promises';
+import { within } from '../system/time-limit.ts';
+import { endGroup, signalGroup, spawnGroup } from './process.ts';
 import type { Prerequisite, SharedFact } from '../contract/configuration.ts';
 
 export interface Finding {
   readonly found: readonly Prerequisite[];
   readonly shared: readonly SharedFact[];
+  /** The texts of what counts as missing, but need not make a start fail. */
+  readonly risks?: readonly string[];
+  /** The script has failed, so its output may be incomplete. */
+  readonly hasFailed?: true;
 }
 
 const limitMs = 20_000;
+/** A process that the script has left behind may keep its output open. */
+const drainMs = 1000;
 const outputMax = 64 * 1024;
 const linesMax = 100;
 
-/** Runs the script if the folder has one. Never rejects: a script that fails is reported as missing. */
+/** Runs the script if the folder has one. Never rejects: a script that fails is reported as missing. The signal kills it. */
 export async function runPrerequisites(
   bin: string,
   env: Readonly<Record<string, string>>,
+  signal?: AbortSignal,
 ): Promise<Finding> {
   const file = join(bin, 'prerequisites');
   if (!existsSync(file)) return { found: [], shared: [] };
   const group = spawnGroup(file, { args: [], cwd: bin, env, output: 'pipe' });
   const texts = group.output.map(collect);
-  let isLate = false;
-  const timer = setTimeout(() => {
-    isLate = true;
+  const drained = Promise.allSettled(group.output.map((stream) => finished(stream)));
+  const kill = (): void => {
+    if (group.pid !== null) signalGroup(group.pid, 'SIGKILL');
+  };
+  signal?.addEventListener('abort', kill);
+  // A script that waits for a disk may not end even when it is killed.
+  const { exit, error } = await within(limitMs, group.ended, () => {
     if (group.pid !== null) void endGroup(group.pid, 1000);
-  }, limitMs);
-  const { exit, error } = await group.ended;
-  clearTimeout(timer);
+    return { exit: null, error: `it did not end within ${limitMs / 1000} s` };
+  });
+  await within(drainMs, drained, () => null);
+  signal?.removeEventListener('abort', kill);
+  for (const stream of group.output) stream.destroy();
   const [out = '', err = ''] = texts.map((text) => text());
   const finding = readFindings(out);
   if (exit === 0) return finding;
   const last = err.trim().split('\n').at(-1) ?? '';
-  const why = isLate
-    ? `it did not end within ${limitMs / 1000} s`
-    : (error ?? (last || 'it failed'));
+  const why = error ?? (last || 'it failed');
   const text = `The module could not check its prerequisites: ${why}`;
-  return { ...finding, found: [...finding.found, { state: 'missing', text, command: '' }] };
+  const found = [...finding.found, { state: 'missing', text, command: '' } as const];
+  return { ...finding, found, risks: [...(finding.risks ?? []), text], hasFailed: true };
 }
 
 /** Keeps the beginning of what a program writes. */
@@ -60,6 +74,7 @@ function collect(stream: Readable): () => string {
 export function readFindings(output: string): Finding {
   const found: Prerequisite[] = [];
   const shared: SharedFact[] = [];
+  const risks: string[] = [];
   for (const line of output.split('\n').slice(0, linesMax)) {
     const [, word = '', text = ''] = /^(\w+)\s+(.*?)\s*$/.exec(line) ?? [];
     const [, name = '', value = ''] = /^(.+?): *(.*)$/.exec(text) ?? [];
@@ -67,10 +82,13 @@ export function readFindings(output: string): Finding {
     if (word === 'ok') found.push({ state: 'met', text, command: '' });
     else if (word === 'missing' || word === 'advice')
       found.push({ state: word, text, command: '' });
-    else if (word === 'run' && before !== undefined)
+    else if (word === 'risk') {
+      found.push({ state: 'missing', text, command: '' });
+      risks.push(text);
+    } else if (word === 'run' && before !== undefined)
       found[found.length - 1] = { ...before, command: text };
     else if (word === 'same' && name !== '') shared.push({ name, value, state: 'missing' });
     else if (word === 'alike' && name !== '') shared.push({ name, value, state: 'advice' });
   }
-  return { found, shared };
+  return { found, shared, ...(risks.length > 0 ? { risks } : {}) };
 }

@@ -12,6 +12,8 @@ import { packageRoot } from './version.ts';
 export type TaskName =
   | 'certificate'
   | 'directories'
+  | 'inspection'
+  | 'links'
   | 'quarantine'
   | 'reader'
   | 'rename'
@@ -34,16 +36,20 @@ const stuckMax = 4;
 
 /**
  * Carries out a task, whose type is `Of`. Rejects with its error, or with an Error that tells why there is no answer.
+ * The signal kills the process.
  */
 export async function inSubprocess<Of extends Task>(
   name: TaskName,
   input: Parameters<Of>[0],
   limitMs: number,
+  signal?: AbortSignal,
 ): Promise<Awaited<ReturnType<Of>>> {
   if (stuck.size >= stuckMax) throw new Error('a disk does not respond to earlier questions');
   const program = join(packageRoot, 'dist/programs/aside-child.js');
   const child = start(process.execPath, [program], {
     stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+    killSignal: 'SIGKILL',
+    signal,
   });
   let timer: NodeJS.Timeout | undefined;
   const answer = new Promise<Answer>((resolve, reject) => {

@@ -47,32 +47,41 @@ export function servicesOf({ vip }: Pick<ModuleConfig, 'vip'>): readonly Service
 
 /**
  * Returns the commands that let in the strays of these services, or an empty list if they already
- * get in.
+ * get in. With `isSyn`, does the same for new connections.
  */
-export function missingRules(services: readonly Service[], rulesets: Rulesets): readonly string[] {
-  return [...new Set(services.flatMap((service) => missingFor(service, rulesets)))];
+export function missingRules(
+  services: readonly Service[],
+  rulesets: Rulesets,
+  isSyn = false,
+): readonly string[] {
+  return [...new Set(services.flatMap((service) => missingFor(service, rulesets, isSyn)))];
 }
 
-function missingFor({ addr, ports }: Service, rulesets: Rulesets): readonly string[] {
+function missingFor(
+  { addr, ports }: Service,
+  rulesets: Rulesets,
+  isSyn: boolean,
+): readonly string[] {
   const family = isIPv4(addr) ? 4 : 6;
-  const state = rulesets.isLoose ? 'new' : 'invalid';
+  const state = isSyn || rulesets.isLoose ? 'new' : 'invalid';
   const tries = ports.length === 0 ? [null] : ports.map(([low]) => low);
   return tries.flatMap((port, at) => {
-    const stray: Stray = { addr, family, port, state };
+    const stray: Stray = { addr, family, port, state, isSyn };
     const range = ports[at]?.[0] === ports[at]?.[1] ? [ports[at]?.[0]] : (ports[at] ?? []);
     const found: string[] = [];
     for (const { table, chains, bases } of readNft(rulesets.nft || '{}', stray)) {
       for (const base of bases.filter((name) => isDropped(chains, name))) {
         const to = port === null ? '' : ` tcp dport ${range.join('-')}`;
         const ip = family === 4 ? 'ip' : 'ip6';
-        const only = 'tcp flags & (syn | ack) == ack accept';
+        const only = isSyn ? 'accept' : 'tcp flags & (syn | ack) == ack accept';
         found.push(`nft 'insert rule ${table} ${base} ${ip} daddr ${addr}${to} ${only}'`);
       }
     }
     const tool = family === 4 ? 'iptables' : 'ip6tables';
     if (isDropped(readIptables(rulesets[tool], stray), 'INPUT')) {
       const to = port === null ? '' : ` --dport ${range.join(':')}`;
-      found.push(`${tool} -I INPUT -d ${addr} -p tcp${to} --tcp-flags SYN,ACK ACK -j ACCEPT`);
+      const only = isSyn ? '' : ' --tcp-flags SYN,ACK ACK';
+      found.push(`${tool} -I INPUT -d ${addr} -p tcp${to}${only} -j ACCEPT`);
     }
     return found;
   });

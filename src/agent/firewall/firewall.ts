@@ -15,6 +15,8 @@ export interface Stray {
    * off.
    */
   readonly state: 'new' | 'invalid';
+  /** Asks about the first packet of a new connection instead. */
+  readonly isSyn?: boolean;
 }
 
 /** Whether a condition holds for the packet; null if that is unknown. */
@@ -51,15 +53,18 @@ function walk(
   depth: number,
 ): 'accept' | 'drop' | null {
   if (depth > depthMax) return 'accept';
+  let mayHaveLeft = false;
   for (const { answers, verdict } of chains.get(name)?.rules ?? []) {
     if (verdict === null || answers.includes(false)) continue;
     const isSure = !answers.includes(null);
     if (verdict === 'return') {
       if (isSure) return null;
+      mayHaveLeft = true;
       continue;
     }
     const end = typeof verdict === 'object' ? walk(chains, verdict.jump, depth + 1) : verdict;
-    if (end === 'accept' || (end === 'drop' && isSure)) return end;
+    if (end === 'accept') return end;
+    if (end === 'drop' && isSure) return mayHaveLeft ? null : end;
   }
   return null;
 }
@@ -76,6 +81,9 @@ const flagBits: Readonly<Record<string, number>> = {
 };
 /** The flags of the stray packet, which carries or acknowledges data. */
 export const strayFlags = flagBits['ack'] ?? 0;
+
+export const flagsOf = ({ isSyn }: Stray): number =>
+  isSyn === true ? (flagBits['syn'] ?? 0) : strayFlags;
 
 /** Returns the bits for names such as `syn`, or null if a name is unknown. */
 export function bitsOf(names: readonly string[]): number | null {

@@ -6,9 +6,9 @@ import {
   type Answer,
   bitsOf,
   type Chain,
+  flagsOf,
   type Rule,
   type Stray,
-  strayFlags,
   type Verdict,
 } from './firewall.ts';
 
@@ -51,7 +51,7 @@ function readRule(text: string, stray: Stray): Rule {
 }
 
 function verdictOf(target: string): Verdict | null {
-  if (target === 'ACCEPT') return 'accept';
+  if (target === 'ACCEPT' || target === 'NFQUEUE') return 'accept';
   if (target === 'DROP' || target === 'REJECT') return 'drop';
   if (target === 'RETURN') return 'return';
   // Targets that are not chains, such as LOG, are treated as chains without rules.
@@ -77,7 +77,7 @@ function answerOf(option: string, values: readonly string[], stray: Stray): Answ
     case '--tcp-flags': {
       const mask = bitsOf(list);
       const wanted = bitsOf(second.split(','));
-      return mask === null || wanted === null ? null : (strayFlags & mask) === wanted;
+      return mask === null || wanted === null ? null : (flagsOf(stray) & mask) === wanted;
     }
     default:
       return null;

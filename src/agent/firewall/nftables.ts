@@ -6,9 +6,9 @@ import {
   type Answer,
   bitsOf,
   type Chain,
+  flagsOf,
   type Rule,
   type Stray,
-  strayFlags,
   type Verdict,
 } from './firewall.ts';
 
@@ -68,7 +68,7 @@ function readRule(rule: Json, stray: Stray): Rule {
 }
 
 function verdictOf(statement: Json): Verdict | null {
-  if ('accept' in statement) return 'accept';
+  if ('accept' in statement || 'queue' in statement) return 'accept';
   if ('drop' in statement || 'reject' in statement) return 'drop';
   if ('return' in statement) return 'return';
   const target = objectOf(statement['jump'] ?? statement['goto'])['target'];
@@ -99,7 +99,8 @@ function equals(left: Json, right: unknown, isAnyBit: boolean, stray: Stray): An
   if (meta === 'iif' || meta === 'iifname') return right === 'lo' ? false : null;
   const [masked, mask] = listOf(left['&']);
   const { protocol, field } = objectOf(objectOf(masked ?? left)['payload']);
-  if (field === 'flags' && protocol === 'tcp') return hasFlags(right, mask, isAnyBit);
+  if (field === 'flags' && protocol === 'tcp')
+    return hasFlags(flagsOf(stray), right, mask, isAnyBit);
   if (field === 'dport' && (protocol === 'tcp' || protocol === 'th')) {
     return stray.port === null ? null : isAmong(right, stray.port);
   }
@@ -110,11 +111,11 @@ function equals(left: Json, right: unknown, isAnyBit: boolean, stray: Stray): An
   return typeof protocol === 'string' && protocol !== 'tcp' && protocol !== 'th' ? false : null;
 }
 
-function hasFlags(right: unknown, mask: unknown, isAnyBit: boolean): Answer {
+function hasFlags(flags: number, right: unknown, mask: unknown, isAnyBit: boolean): Answer {
   const within = mask === undefined ? 63 : numberOf(mask);
   const wanted = numberOf(right);
   if (within === null || wanted === null) return null;
-  return isAnyBit ? (strayFlags & wanted) !== 0 : (strayFlags & within) === wanted;
+  return isAnyBit ? (flags & wanted) !== 0 : (flags & within) === wanted;
 }
 
 function numberOf(value: unknown): number | null {

@@ -1,0 +1,178 @@
+/**
+ * Finds out what on this server would endanger a module after a failure. Whatever touches the replicated directories
+ * runs in other processes, which are killed as soon as the module changes its phase, so that they keep no mount busy.
+ */
+import { createHmac } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Inspection } from '../../contract/protection.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
+import { reason } from '../../messages/reason.ts';
+import { scriptEnvironment } from '../../module/environment.ts';
+import { moduleDirs } from '../../module/name.ts';
+import { runPrerequisites } from '../../module/prerequisites.ts';
+import { inSubprocess } from '../../system/subprocess.ts';
+import { listedUnits } from '../app/listed-units.ts';
+import type { Hosted } from '../hosted-module.ts';
+import type { NodeContext } from '../node-parts.ts';
+import type { inspectFiles, Known, Role } from './files.ts';
+import type { Scope, searchLinks } from './links.ts';
+import { inspectDevices, inspectFirewall, inspectPort } from './network.ts';
+import { judgePrerequisites } from './script.ts';
+
+export type InspectionPorts = Pick<
+  NodeContext,
+  'paths' | 'node' | 'fabric' | 'journal' | 'secret' | 'hosted' | 'modules'
+>;
+
+type Part = Omit<Inspection, 'wallMs'>;
+
+/** What the inspections of a module pass on to the next one. */
+interface Memory {
+  known: Known;
+  /** The traits stay in force while they cannot be read, because their absence would look like a difference. */
+  fileTraits: Part['traits'];
+  scriptTraits: Part['traits'];
+  /** What the last search of the whole directories has found, and when the next one may begin. */
+  deepLinks: readonly string[];
+  searchAtMs: number;
+}
+
+interface Look {
+  readonly ports: InspectionPorts;
+  readonly hosted: Hosted;
+  readonly memory: Memory;
+  readonly role: Role;
+  readonly key: string;
+  readonly signal: AbortSignal;
+}
+
+const memories = new WeakMap<Hosted, Memory>();
+const nothing: Part = { findings: [], traits: [] };
+const filesMs = 20_000;
+const searchMs = 3_600_000;
+/** After a search, the next one waits so long that searches take 0.1 % of a core, and use the disk for 2 % of the time. */
+const restFactor = { cpu: 1000, wall: 50 };
+
+/** How often, and at what interval, an inspection is tried while the module changes its role. */
+const patience = { tries: 20, everyMs: 250 };
+
+/** Inspects a module. Throws HF-RISK-057 if it does not finish changing its role: an inspection must not delay that. */
+export async function inspectModule(ports: InspectionPorts, module: string): Promise<Inspection> {
+  for (let tries = 0; tries < patience.tries; tries++) {
+    const inspection = await inspectIfSteady(ports, module);
+    if (inspection !== null) return inspection;
+    await delay(patience.everyMs);
+  }
+  throw new HoldfastError('HF-RISK-057', { module });
+}
+
+async function inspectIfSteady(ports: InspectionPorts, module: string): Promise<Inspection | null> {
+  const hosted = ports.hosted(module);
+  const role = roleOf(hosted);
+  if (role === null) return null;
+  const known = { links: [], writes: [], shortages: [] };
+  const blank = { known, fileTraits: [], scriptTraits: [], deepLinks: [], searchAtMs: 0 };
+  const memory = memories.get(hosted) ?? blank;
+  memories.set(hosted, memory);
+  const key = createHmac('sha256', ports.secret).update('inspection').digest('hex');
+  const wallMs = Date.now();
+  return untilTransition(ports, module, async (signal) => {
+    const look = { ports, hosted, memory, role, key, signal };
+    const parts = await Promise.all([askScript(look), lookAtFiles(look), lookAtNetwork(look)]);
+    if (signal.aborted) return null;
+    const traits = new Map(parts.flatMap((part) => part.traits).map((one) => [one.name, one]));
+    return { wallMs, findings: parts.flatMap((one) => one.findings), traits: [...traits.values()] };
+  });
+}
+
+function roleOf(hosted: Hosted): Role | null {
+  const { state, readiness } = hosted.status();
+  if (readiness === 'Transient') return null;
+  if (state === 'STOP' || state === 'WAIT') return 'idle';
+  return state === 'SECOND' ? 'standby' : 'serving';
+}
+
+/** Runs work with a signal that is aborted when the module changes its phase. */
+function untilTransition<T>(
+  { journal }: InspectionPorts,
+  module: string,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const abort = new AbortController();
+  const unsubscribe = journal.onEvent((event) => {
+    if (event.module === module && event.kind === 'transition') abort.abort();
+  });
+  return work(abort.signal).finally(unsubscribe);
+}
+
+async function askScript({ ports, hosted, memory, role, key, signal }: Look): Promise<Part> {
+  const { paths, node } = ports;
+  const { name, user } = hosted.config;
+  const vars = user?.vars ?? {};
+  const env = scriptEnvironment(paths, { name, node, vars }, hosted.status().state);
+  const { bin } = moduleDirs(paths, name);
+  const said = await runPrerequisites(bin, { ...env, HOLDFAST_ACTION: 'inspect' }, signal);
+  const { findings, traits } = judgePrerequisites(said, role, vars, key);
+  if (said.hasFailed !== true) memory.scriptTraits = traits;
+  return { findings, traits: [...memory.scriptTraits, ...traits] };
+}
+
+async function lookAtFiles(look: Look): Promise<Part> {
+  const { ports, hosted, memory, role, key, signal } = look;
+  const { config, name: module } = hosted;
+  const { state, log: logs } = ports.paths;
+  const { root, log } = moduleDirs(ports.paths, module);
+  const dirsOf = (one: Hosted) => one.config.rfs?.directories.map(({ dir }) => dir) ?? [];
+  const others = [...ports.modules()].flatMap(([, one]) => (one === hosted ? [] : dirsOf(one)));
+  const order = {
+    ...{ module, role, key, root, log, state },
+    dirs: dirsOf(hosted),
+    skip: config.rfs?.directories[0]?.skip ?? [],
+    foreign: [state, logs, ...others],
+    ignored: config.inspect?.ignored ?? [],
+    compared: config.inspect?.compared ?? [],
+    units: listedUnits(config),
+    known: { ...memory.known, links: [...memory.known.links, ...memory.deepLinks] },
+  };
+  try {
+    const answer = await inSubprocess<typeof inspectFiles>('inspection', order, filesMs, signal);
+    memory.known = answer.known;
+    memory.fileTraits = answer.traits;
+    if (answer.unsearched !== null) void searchAll(look, answer.unsearched);
+    return answer;
+  } catch (error) {
+    const why = reason('HF-RISK-050', { reason: messageOf(error) });
+    return { findings: [{ reason: why, blocksSwap: false }], traits: memory.fileTraits };
+  }
+}
+
+/** Searches large directories for links in the background, if that is due. The next inspection reports them. */
+async function searchAll({ ports, hosted, memory }: Look, scope: Scope): Promise<void> {
+  const beganMs = performance.now();
+  if (beganMs < memory.searchAtMs) return;
+  memory.searchAtMs = Infinity;
+  const { links, cpuMs } = await untilTransition(ports, hosted.name, (signal) =>
+    inSubprocess<typeof searchLinks>('links', scope, searchMs, signal),
+  ).catch(() => ({ links: memory.deepLinks, cpuMs: 0 }));
+  const wallMs = performance.now() - beganMs;
+  memory.deepLinks = links;
+  memory.searchAtMs = beganMs + Math.max(cpuMs * restFactor.cpu, wallMs * restFactor.wall);
+}
+
+async function lookAtNetwork({ ports, hosted, role }: Look): Promise<Part> {
+  const { config, name, pair } = hosted;
+  // The operator manages the address of a manual mirror or of a distant copy.
+  if (config.service.mode === 'mirror' && pair === null) return nothing;
+  const { findings, traits } = await inspectFirewall(config, role);
+  // With one of these scripts, or without data, the application may well run on the secondary too.
+  const { bin } = moduleDirs(ports.paths, name);
+  const mayRun = ['start_second', 'start_sec', 'start_both'].some((one) =>
+    existsSync(join(bin, one)),
+  );
+  const port =
+    role === 'standby' && config.rfs !== null && !mayRun ? await inspectPort(config) : [];
+  const devices = inspectDevices(config, ports.fabric.link, role);
+  return { findings: [...devices, ...port, ...findings], traits };
+}

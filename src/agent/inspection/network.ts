@@ -1,0 +1,75 @@
+/** Inspects whether clients could reach a module on this server: its devices, its port and the firewall. */
+import { virtualAddrsOf } from '../../config/conflicts.ts';
+import type { ModuleConfig } from '../../config/model.ts';
+import { nearest } from '../../config/reach.ts';
+import type { RiskFinding, Trait } from '../../contract/protection.ts';
+import { reason } from '../../messages/reason.ts';
+import type { Link } from '../../native/link.ts';
+import { execute } from '../../system/spawn.ts';
+import { missingRules, readRulesets, servicesOf } from '../firewall/check.ts';
+import type { Role } from './files.ts';
+
+export function inspectDevices(
+  config: ModuleConfig,
+  link: Pick<Link, 'devices' | 'addresses'>,
+  role: Role,
+): readonly RiskFinding[] {
+  const vips = virtualAddrsOf(config);
+  const own = link.addresses().filter(({ addr }) => !vips.includes(addr));
+  const up = link.devices().flatMap((device) => (device.up ? [device.name] : []));
+  return (config.vip?.interfaces ?? []).flatMap(({ cards, virtualInterface }) => {
+    const addrs = virtualInterface?.addrs.map((one) => one.addr) ?? [];
+    const [addr] = addrs;
+    const near = addrs.flatMap((one) => nearest(own, one)?.device ?? []);
+    const names = cards.length > 0 ? cards : near;
+    const [device] = names;
+    if (addr === undefined || names.some((name) => up.includes(name))) return [];
+    // A router may lead to the address all the same.
+    if (device === undefined)
+      return [{ reason: reason('HF-RISK-053', { addr }), blocksSwap: false }];
+    return [{ reason: reason('HF-RISK-054', { device, addr }), blocksSwap: role === 'standby' }];
+  });
+}
+
+/**
+ * A closed port is a finding only if it is meant for clients: that of `<ready>` may serve only the check. A swap is
+ * blocked by the trait, so that it stays possible between servers whose firewalls agree.
+ */
+export async function inspectFirewall(config: ModuleConfig, role: Role, read = readRulesets) {
+  const findings: RiskFinding[] = [];
+  const traits: Trait[] = [];
+  const declared = Number(config.user?.vars['PORT']);
+  const checked = config.ready?.kind === 'script' ? 0 : (config.ready?.port ?? 0);
+  const wanted = servicesOf(config).flatMap(({ addr, ports }) => {
+    if (ports.length > 0) return ports.map(([port]) => ({ addr, port, isPublic: true }));
+    const guessed = [...new Set([declared, checked])].filter((port) => port > 0);
+    return guessed.map((port) => ({ addr, port, isPublic: port === declared }));
+  });
+  if (wanted.length === 0) return { findings, traits };
+  const rulesets = await read();
+  for (const { addr, port, isPublic } of wanted) {
+    const command = missingRules([{ addr, ports: [[port, port]] }], rulesets, true).join('; ');
+    const isClosed = command !== '';
+    if (isClosed && isPublic) {
+      findings.push({ reason: reason('HF-RISK-055', { addr, port, command }), blocksSwap: false });
+    }
+    if (config.service.mode !== 'mirror') continue;
+    traits.push({
+      name: `the firewall for port ${port} of ${addr}`,
+      value: isClosed ? 'closed' : 'open',
+      blocksSwap: isClosed && role === 'standby',
+    });
+  }
+  return { findings, traits };
+}
+
+/** Finds a program on a secondary that would answer the readiness check in the place of the application. */
+export async function inspectPort({ ready }: ModuleConfig): Promise<readonly RiskFinding[]> {
+  if (ready === null || ready.kind === 'script') return [];
+  const { addr, port } = ready;
+  const { stdout } = await execute('ss', ['-Hltn', `sport = :${port}`], { timeout: 10_000 });
+  const hosts = ['*', '0.0.0.0', '[::]', addr, `[${addr}]`];
+  const isTaken = hosts.some((host) => stdout.includes(` ${host}:${port} `));
+  // It may be the application's own service, which a takeover stops first.
+  return isTaken ? [{ reason: reason('HF-RISK-056', { port }), blocksSwap: false }] : [];
+}

@@ -1,0 +1,59 @@
+/** Inspects the systemd units that a module starts. */
+import { existsSync } from 'node:fs';
+import { fieldsIn, hostSystemd, showUnit, whyNoSystemd } from '../../checkers/systemctl.ts';
+import type { Trait } from '../../contract/protection.ts';
+import { type Reason, reason } from '../../messages/reason.ts';
+import { execute } from '../../system/spawn.ts';
+import { checksumOf } from './checksums.ts';
+import { isWithin } from './places.ts';
+
+const properties = 'User,DynamicUser,ExecStart,RootDirectory,RootImage';
+const options = { timeout: 10_000 };
+
+/** Returns the full names of the units and of their workers, what would keep them from starting, and their traits. */
+export async function inspectUnits(
+  listed: readonly string[],
+  dirs: readonly string[],
+  key: string,
+) {
+  const names: string[] = [];
+  const lacks: Reason[] = [];
+  const traits: Trait[] = [];
+  for (const name of whyNoSystemd(hostSystemd) === null ? listed : []) {
+    const {
+      id: unit,
+      load,
+      workers,
+    } = await showUnit(name, hostSystemd, new AbortController().signal);
+    names.push(unit, ...workers);
+    if (load !== 'loaded') {
+      lacks.push(reason('HF-RISK-062', { unit, state: load }));
+      continue;
+    }
+    const files = await execute('systemctl', ['cat', '--', unit], options);
+    const settings = files.stdout.split('\n').filter((line) => !/^\s*(?:[#;]|$)/.test(line));
+    const value = checksumOf(key, settings.join('\n'));
+    traits.push({ name: `the unit ${unit}`, value, blocksSwap: false });
+    const shown = await execute('systemctl', ['show', '-p', properties, '--', unit], options);
+    const field = fieldsIn(shown.stdout);
+    if (field('RootDirectory') !== '' || field('RootImage') !== '') continue;
+    const path = /^\{ path=(\/.*?) ; .*ignore_errors=no/.exec(field('ExecStart'))?.[1];
+    if (path !== undefined && !isWithin(path, dirs) && !existsSync(path)) {
+      lacks.push(reason('HF-RISK-063', { unit, path }));
+    }
+    const user = field('User');
+    if (/^\d*$/.test(user) || field('DynamicUser') === 'yes') continue;
+    const { error, stdout } = await execute('getent', ['passwd', user], options);
+    // With this status, getent says that there is no such entry.
+    if (error?.code === 2) lacks.push(reason('HF-RISK-064', { unit, user }));
+    // The numbers matter only as the owners of replicated files.
+    if (error !== null || dirs.length === 0) continue;
+    const numbers = stdout.split(':').slice(2, 4).join(':');
+    traits.push({
+      name: `the user and group number of ${user}`,
+      value: numbers,
+      blocksSwap: false,
+    });
+  }
+  return { names, lacks, traits };
+}

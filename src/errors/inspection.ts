@@ -1,0 +1,74 @@
+/** What a server can find out about a module by inspecting itself. */
+const orIgnore = 'If a takeover does not need it, add <ignore path="{path}"/> to <inspect>.';
+
+export const inspectionErrors = {
+  'HF-RISK-050': {
+    sentence: 'the files of this server could not be inspected: {reason}',
+    hint: 'Look for a disk or a network file system that does not respond; `dmesg` may name it. `holdfast doctor` inspects again.',
+  },
+  'HF-RISK-051': {
+    sentence: 'the file system of {dir} is running out of space',
+    hint: 'Enlarge it, or remove files. `df -h {dir}` shows what is left.',
+  },
+  'HF-RISK-052': {
+    sentence: 'the file system of {dir} is running out of inodes',
+    hint: 'Enlarge it, or remove files. `df -i {dir}` shows what is left.',
+  },
+  'HF-RISK-053': {
+    sentence: 'no network device is in the network of virtual IP {addr}',
+    hint: 'Give this server its address in that network again, or name the device in <interface name="…">.',
+  },
+  'HF-RISK-054': {
+    sentence: 'device {device}, which virtual IP {addr} needs, is missing or has no link',
+    hint: 'Check its cable and its switch port. `ip link show {device}` shows its state.',
+  },
+  'HF-RISK-055': {
+    sentence: 'the firewall admits no connections to port {port} of {addr}',
+    hint: 'Run `{command}`, and add that rule to the permanent configuration of the firewall.',
+  },
+  'HF-RISK-056': {
+    sentence: 'a program already listens on port {port}, which the application needs',
+    hint: 'Stop it, and disable its service. `ss -ltnp "sport = :{port}"` names it.',
+  },
+  'HF-RISK-057': {
+    sentence: '{module} cannot be inspected while it is changing its state',
+    hint: 'Try again when `holdfast status` no longer shows it as Transient.',
+    http: 409,
+  },
+  'HF-RISK-060': {
+    sentence: 'a prerequisite is not met: {text}',
+    hint: 'Correct this on that server. `holdfast doctor` then checks it again.',
+  },
+  'HF-RISK-061': {
+    sentence: 'a prerequisite is missing: {text}',
+    hint: 'Run `{command}` on that server.',
+  },
+  'HF-RISK-062': {
+    sentence: 'systemd cannot start {unit}, whose state is "{state}"',
+    hint: 'Install, unmask or correct the unit. `systemctl status {unit}` shows the details.',
+  },
+  'HF-RISK-063': {
+    sentence: '{unit} needs the program {path}, which is missing',
+    hint: 'Install the same packages as on the other servers.',
+  },
+  'HF-RISK-064': {
+    sentence: '{unit} needs the user {user}, who does not exist',
+    hint: 'Create the user with the same numbers as on the other servers, where `id {user}` shows them.',
+  },
+  'HF-RISK-065': {
+    sentence: '{path} has too many files to be compared between the servers',
+    hint: 'List smaller directories in <compare>, or leave parts out with <ignore>.',
+  },
+  'HF-RISK-070': {
+    sentence: 'the link {link} leads to {path}, which is not replicated',
+    hint: `On the primary, move the data into a replicated directory, and correct the link. ${orIgnore}`,
+  },
+  'HF-RISK-071': {
+    sentence: 'another file system is mounted at {path}, and its files are not replicated',
+    hint: `Move its files into the replicated directory itself, and unmount it. ${orIgnore}`,
+  },
+  'HF-RISK-072': {
+    sentence: 'the application writes {file}, which is not replicated',
+    hint: `Move the file into a replicated directory, and let the application use it there. ${orIgnore}`,
+  },
+} as const;
