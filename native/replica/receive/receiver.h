@@ -102,6 +102,9 @@ class Receiver {
   int listen_at(const std::string& address);
   /** Drops the connection and accepts none for `ms`. */
   void cut(int64_t ms);
+  /** See Feed::pause. It ends at once if this copy is not in sync. */
+  bool pause(Pause pause);
+  PauseState pause_state() const { return feed_.pause_state(); }
   /**
    * Returns true if nothing is accepted any more because there was no room for a change. It is
    * worth trying again later.

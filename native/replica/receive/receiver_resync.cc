@@ -159,6 +159,7 @@ bool Receiver::begin_catching_up() {
     if (super_.save(next) != 0) return false;
     note(next);
   }
+  feed_.resume(PauseState::resync);
   begun_ = catching_up_ = true;
   told_applied_ = 0;
   channel_->post(Frame::ready, ReadyBody{asked_.run, asked_.lsn});

@@ -2,14 +2,17 @@
 #include <string_view>
 
 #include "replica/wire/faults.h"
+#include "replica/wire/pause.h"
 
 /**
  * Linked into holdfast-replica-faulty only. HOLDFAST_FAULTS lists members of Faults, separated by
- * commas.
+ * commas. Or it is `pause_outlasts_` and the name of a PauseState.
  */
 namespace holdfast::replica {
 
 namespace {
+
+constexpr std::string_view outlasts = "pause_outlasts_";
 
 Faults read_environment() {
   const struct {
@@ -39,7 +42,7 @@ Faults read_environment() {
     const size_t comma = left.find(',');
     const std::string_view name = left.substr(0, comma);
     left.remove_prefix(comma == std::string_view::npos ? left.size() : comma + 1);
-    bool found = false;
+    bool found = name.starts_with(outlasts);
     for (const auto& one : known) {
       if (one.name != name) continue;
       faults.*one.fault = true;
@@ -52,6 +55,12 @@ Faults read_environment() {
 }
 
 }  // namespace
+
+bool pause_outlasts(PauseState reason) {
+  const char* text = getenv("HOLDFAST_FAULTS");
+  const std::string_view name = text == nullptr ? "" : text;
+  return name.starts_with(outlasts) && name.substr(outlasts.size()) == name_of(reason);
+}
 
 const Faults* faults_of_environment() {
   static const Faults faults = read_environment();

@@ -10,6 +10,7 @@
 #include "replica/worker/guard.h"
 #include "replica/worker/holder.h"
 #include "replica/worker/holders.h"
+#include "replica/worker/sandbox.h"
 #include "replica/worker/worker.h"
 
 /**
@@ -36,6 +37,10 @@
  *
  * Prints a line `holder pid= name= how= dir= path=` for each process that reaches one of the
  * directories without going through the engine (holders.h), encoded as on the control socket.
+ *
+ * holdfast-replica --sandbox LINE PROGRAM ARGUMENT...
+ *
+ * Runs a program on a disposable view of this server (sandbox.h).
  */
 namespace {
 
@@ -125,6 +130,8 @@ int main(int count, char** arguments) {
   if (count > 1 && strcmp(arguments[1], "--look") == 0) return look(count, arguments);
   if (count > 1 && strcmp(arguments[1], "--holders") == 0) return print_holders(count, arguments);
   if (count > 1 && strcmp(arguments[1], "--guard") == 0) return guard(count, arguments);
+  if (count > 3 && strcmp(arguments[1], "--sandbox") == 0)
+    return run_sandbox(arguments[2], arguments + 3);
   Options options;
   const std::string wrong = parse_options(count, arguments, options);
   if (!wrong.empty()) {

@@ -13,6 +13,7 @@
 #include "replica/worker/applying.h"
 #include "replica/worker/copy_mark.h"
 #include "replica/worker/mirror.h"
+#include "replica/worker/pausing.h"
 #include "replica/worker/returning.h"
 #include "replica/worker/volumes.h"
 
@@ -51,6 +52,11 @@ class SecondRole final : public Role {
     const std::lock_guard lock(mutex_);
     if (receiver_ && !beginning_) receiver_->cut(ms);
     return {};
+  }
+  Failure pause(Pause pause) {
+    const std::lock_guard lock(mutex_);
+    if (beginning_ || !receiving_) return Failure::of(EBUSY, "the copy is being opened again");
+    return receiver_->pause(std::move(pause)) ? Failure{} : Failure::of(EBUSY, "it pauses already");
   }
 
  private:
@@ -466,7 +472,7 @@ void SecondRole::show(Line& line) const {
   }
   line.add("quarantined", files_->quarantined());
   line.add("last", now.received).add("received", now.received).add("durable", now.durable);
-  line.add("applied", now.applied);
+  line.add("applied", now.applied).add("pause", name_of(receiver_->pause_state()));
   line.add("journal_used", now.journal_used).add("journal_size", now.journal_size);
   line.add("journal_full", now.journal_full).add("writes", now.writes);
   line.add("written_bytes", now.written_bytes).add("barriers", now.barriers);
@@ -482,6 +488,10 @@ void SecondRole::show(Line& line) const {
 }
 
 }  // namespace
+
+Failure pause_second(Role& role, Pause pause) {
+  return static_cast<SecondRole&>(role).pause(std::move(pause));
+}
 
 std::unique_ptr<Role> make_second_role(RoleContext context, const OpenLine& line) {
   return std::make_unique<SecondRole>(context, line);

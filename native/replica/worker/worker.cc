@@ -19,6 +19,7 @@
 #include "common/clock.h"
 #include "common/versions.h"
 #include "replica/worker/control.h"
+#include "replica/worker/pausing.h"
 #include "replica/worker/role.h"
 
 namespace holdfast::replica {
@@ -84,10 +85,10 @@ bool lock_shared() {
 /**
  * The versions of the control socket that this engine serves, which `status` names. The agent
  * chooses among them. `status`, `watch`, `close` and `quit` work in all versions. Version 2 adds
- * `close follows=1`, version 3 `readdress` and `open from=`, and version 4 `close guard=1` and
- * `open watch=1`.
+ * `close follows=1`, version 3 `readdress` and `open from=`, version 4 `close guard=1` and
+ * `open watch=1`, and version 5 `pause`.
  */
-constexpr Versions control_versions{1, 4};
+constexpr Versions control_versions{1, 5};
 
 Leaving leaving_of(const Request& close) {
   if (close.get("follows") == "1") return Leaving::to_next_role;
@@ -356,6 +357,12 @@ Failure Worker::close_role(Leaving how) {
 Failure Worker::for_role(const Request& request) {
   if (!role_) return Failure::of("ROLE", "no role is open");
   if (request.verb == "readdress") return readdress(request);
+  if (request.verb == "pause") {
+    if (line_.role != RoleKind::second) return Failure::of("ROLE", "only a secondary pauses");
+    Pause pause;
+    const Failure wrong = parse_pause(request, pause);
+    return wrong.failed() ? wrong : pause_second(*role_, std::move(pause));
+  }
   char* end = nullptr;
   const bool is_time = request.verb == "cut" || request.verb == "giveup";
   const std::string text(request.get(is_time ? "ms" : "epoch", "0"));
