@@ -15,6 +15,7 @@ import { notifyErrors } from './errors/notify.ts';
 import { peopleErrors } from './errors/people.ts';
 import { reachErrors } from './errors/reach.ts';
 import { refusalErrors } from './errors/refusal.ts';
+import { rehearsalErrors } from './errors/rehearsal.ts';
 import { rollingErrors } from './errors/rolling.ts';
 import { packageErrors } from './errors/package.ts';
 import { setupErrors } from './errors/setup.ts';
@@ -52,6 +53,7 @@ export const errorRegistry = {
   ...peopleErrors,
   ...reachErrors,
   ...refusalErrors,
+  ...rehearsalErrors,
   ...rollingErrors,
   ...setupErrors,
   ...packageErrors,

@@ -19,6 +19,7 @@ import type {
   MaintenanceOrder,
   RunningService,
 } from '../contract/agent.ts';
+import { Rehearsals } from './drill/rehearsal.ts';
 import { FarmOrders } from './farm/orders.ts';
 import type { Hosted } from './hosted-module.ts';
 import { Installer } from './configuration/installer.ts';
@@ -49,6 +50,7 @@ export class HostNode implements Agent {
   readonly #lifecycle: Lifecycle;
   readonly #mirrors: Mirrors;
   readonly #farms: FarmOrders;
+  readonly #rehearsals: Rehearsals;
   readonly #configured: Configured;
   readonly #installer: Installer;
   readonly #startedWallMs = Date.now();
@@ -69,6 +71,7 @@ export class HostNode implements Agent {
     const runners = new Runners({ ...context, clusterOf, exchange }, lifecycle);
     this.#mirrors = runners.mirrors;
     this.#farms = new FarmOrders(context);
+    this.#rehearsals = new Rehearsals(context);
     const configured = (this.#configured = new Configured({
       ...context,
       modules,
@@ -164,6 +167,7 @@ export class HostNode implements Agent {
   readonly swap: Agent['swap'] = (...order) => this.#mirrors.swap(...order);
   readonly failover: Agent['failover'] = (...order) => this.#mirrors.failover(...order);
   readonly verify: Agent['verify'] = (...order) => this.#mirrors.verify(...order);
+  readonly rehearse: Rehearsals['run'] = (module) => this.#rehearsals.run(module);
 
   readonly installModule: Agent['installModule'] = (...what) => this.#installer.install(...what);
   readonly updateModule: Agent['updateModule'] = (...what) => this.#installer.update(...what);

@@ -1,5 +1,5 @@
 /** Finds processes through /proc, and notices their end at once. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { setImmediate as turn } from 'node:timers/promises';
 import { posixRegex } from '../config/posix.ts';
 import { CommandLines } from './commands.ts';
@@ -44,6 +44,8 @@ const freshMs = 500;
 const nameMax = 15;
 /** A process that has been stuck for this long does not count as running. */
 const stuckLimitMs = 60_000;
+/** The root directory of a rehearsal's processes, as others see it (native/replica/worker/sandbox.cc). */
+const rehearsalRoot = '/holdfast-rehearsal';
 
 /**
  * Returns null if the number of running processes is as configured, otherwise the reason, or undefined if that depends
@@ -88,13 +90,13 @@ export class ProcessTable {
     const named = (await this.list(maxAgeMs)).filter((one) =>
       name === null ? one.name === query.name.slice(0, nameMax) : name.test(one.name),
     );
-    if (query.argRegex === null) return { processes: named, unread: 0 };
+    if (query.argRegex === null) return { processes: this.#real(named), unread: 0 };
     const args = posixRegex(query.argRegex);
     const commands = await Promise.all(named.map(({ id }) => this.#commands.of(id)));
     const isMeant = (command: string | null | undefined): boolean =>
       typeof command === 'string' && args.test(command);
     return {
-      processes: named.filter((_, at) => isMeant(commands[at])),
+      processes: this.#real(named.filter((_, at) => isMeant(commands[at]))),
       unread: commands.filter((command) => command === undefined).length,
     };
   }
@@ -111,6 +113,18 @@ export class ProcessTable {
   /** Calls back when a process of a list has ended, unless the returned function is called before. */
   onEnd(id: string, call: () => void): () => void {
     return this.#ends.watch(id, call);
+  }
+
+  /** Leaves out the processes of rehearsals. */
+  #real(processes: readonly Process[]): readonly Process[] {
+    return processes.filter(({ id }) => {
+      try {
+        const root = readlinkSync(`${this.#folder}/${Number.parseInt(id, 10)}/root`);
+        return !root.startsWith(rehearsalRoot);
+      } catch {
+        return true;
+      }
+    });
   }
 
   async #read(): Promise<readonly Process[]> {

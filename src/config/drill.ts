@@ -19,6 +19,7 @@ export function readDrill(service: Element, fields: Fields): Pick<ModuleConfig, 
         : null,
       timeoutMs: fields.msWithin(element, 'timeout', [1000, '1s'], [86_400_000, '1d']),
       backlogBytes: sizeWithin(element, 'backlog', { low: 2 ** 20, high: 2 ** 35 }, fields),
+      ...(fields.given(element, 'scratch') && { scratch: fields.text(element, 'scratch') }),
     },
   };
 }

@@ -20,6 +20,8 @@ export interface DrillConfig {
   readonly timeoutMs: number;
   /** How much may wait in the secondary's journal before a rehearsal gives way. */
   readonly backlogBytes: number;
+  /** A folder for the changes of a rehearsal. Without one, they are kept in memory. */
+  readonly scratch?: string;
 }
 
 export interface ClusterNode {

@@ -3,6 +3,7 @@ import { agentErrors } from '../errors/agent.ts';
 import { inspectionErrors } from '../errors/inspection.ts';
 import { mirrorErrors } from '../errors/mirror.ts';
 import { refusalErrors } from '../errors/refusal.ts';
+import { rehearsalErrors } from '../errors/rehearsal.ts';
 import type { EventData, Report } from './events.ts';
 import { asReason, type Reason, type Why } from './reason.ts';
 
@@ -116,6 +117,7 @@ const phrases = {
 
 const errors = () => ({
   ...refusalErrors,
+  ...rehearsalErrors,
   'HF-AGENT-014': agentErrors['HF-AGENT-014'],
   'HF-AGENT-015': agentErrors['HF-AGENT-015'],
   'HF-AGENT-028': agentErrors['HF-AGENT-028'],

@@ -218,6 +218,7 @@ const programs = {
   'holdfast-main': 'cli/main.js',
   'may-remove': 'cli/may-remove-main.js',
   'old-node': 'native/old-node.js',
+  rehearsal: 'agent/drill/rehearsal-main.js',
   safekit: 'cli/safekit-main.js',
 };
 

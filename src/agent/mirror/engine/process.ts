@@ -91,9 +91,12 @@ const settleMs = 60_000;
 const underWay: readonly string[] = ['opening', 'closing', 'resuming'];
 
 /** The versions of the control socket that this agent speaks (native/replica/worker/worker.cc). */
-const controlVersions: Versions = [1, 4];
+const controlVersions: Versions = [1, 5];
 /** Verbs that mean the same in all versions, so that any engine can be watched and ended. */
 const lastingVerbs: readonly string[] = ['status', 'close', 'quit'];
+
+export const controlSocket = (paths: Paths, module: string): string =>
+  join(paths.run, 'replica', `${module}.sock`);
 
 export class Replica {
   readonly #options: ReplicaOptions;
@@ -110,7 +113,7 @@ export class Replica {
 
   constructor(options: ReplicaOptions) {
     this.#options = options;
-    this.#socket = join(options.paths.run, 'replica', `${options.module}.sock`);
+    this.#socket = controlSocket(options.paths, options.module);
   }
 
   /** The last status. Empty before the first one, and while the engine does not answer. */

@@ -1,0 +1,134 @@
+/** What a rehearsal does inside its sandbox: it starts the application as a takeover would, waits for it, and probes it. */
+import { statfsSync } from 'node:fs';
+import { startReadyGate } from '../../checkers/checker.ts';
+import { systemTimers } from '../../checkers/poll.ts';
+import { probeScript } from '../../checkers/probes.ts';
+import type { DrillConfig, ReadyConfig } from '../../config/model.ts';
+import { formatDuration } from '../../config/values.ts';
+import type { DrillReport } from '../../contract/protection.ts';
+import { messageOf } from '../../errors.ts';
+import type { CodedReason } from '../../messages/reason.ts';
+import type { ScriptModule } from '../../module/environment.ts';
+import { failure, runScript, succeeded } from '../../module/scripts.ts';
+import { readOutput } from '../../module/userlog.ts';
+import type { Paths } from '../../system/paths.ts';
+import { within } from '../../system/time-limit.ts';
+
+export interface RehearsalOrder {
+  readonly paths: Paths;
+  readonly module: ScriptModule;
+  readonly drill: DrillConfig;
+  readonly ready: ReadyConfig | null;
+  readonly scriptTimeoutMs: number;
+  readonly dirs: readonly string[];
+}
+
+export type RehearsalResult = Pick<DrillReport, 'outcome' | 'recoveryMs' | 'reason' | 'log'>;
+
+const outputBytes = 4096;
+const spaceEveryMs = 20;
+
+/** Resolves with null when the health gate opens, or with its last reason after the limit. */
+function whyNotReady(
+  order: RehearsalOrder,
+  ready: ReadyConfig,
+  limitMs: number,
+): Promise<string | null> {
+  let last = 'it gives no answer';
+  const opened = new Promise<null>((resolve) => {
+    const gate = startReadyGate(ready, {
+      ...order,
+      state: () => 'PRIM',
+      timers: systemTimers,
+      load: null,
+      report({ state, reason }) {
+        last = reason;
+        if (state !== 'up') return;
+        void gate.stop();
+        resolve(null);
+      },
+    });
+  });
+  return within(limitMs, opened, () => last);
+}
+
+function whyProbeFails(
+  order: RehearsalOrder,
+  file: string,
+  limitMs: number,
+): Promise<string | null> {
+  // Nothing needs to be aborted, because all processes end with the sandbox.
+  const probing = probeScript({ ...order, file, state: 'PRIM' }, new AbortController().signal);
+  return within(limitMs, probing.catch(messageOf), () => `bin/${file} exceeded the time limit`);
+}
+
+async function takeSteps(order: RehearsalOrder): Promise<RehearsalResult> {
+  const { paths, module, drill, ready } = order;
+  const begunMs = performance.now();
+  const spentMs = (): number => Math.round(performance.now() - begunMs);
+  const leftMs = (): number => Math.max(1, drill.timeoutMs - spentMs());
+  const log: string[] = [];
+  let recoveryMs: number | null = null;
+  const started = await runScript({
+    paths,
+    module,
+    script: 'start_prim',
+    current: 'SECOND',
+    next: 'ALONE',
+    action: 'failover',
+    force: false,
+    timeoutMs: Math.min(order.scriptTimeoutMs, drill.timeoutMs),
+    log: { logging: 'userlog', userlogKib: 2048 },
+  });
+  const output = async (): Promise<string[]> => {
+    const text = started.log === null ? '' : await readOutput(started.log, outputBytes);
+    return text.split('\n').filter((line) => line.trim() !== '');
+  };
+  const failed = async (code: string, values: CodedReason['values']): Promise<RehearsalResult> => ({
+    outcome: 'failed',
+    recoveryMs,
+    reason: { code, values },
+    log: [...log, ...(await output())],
+  });
+
+  if (started.missing) return failed('HF-DRILL-006', { reason: 'the module has no start script' });
+  if (!succeeded(started)) {
+    const reason = [failure(started), ...(await output()).slice(-3)].join(' | ');
+    return failed('HF-DRILL-006', { reason });
+  }
+  log.push(`bin/${started.script} ended after ${spentMs()} ms`);
+  if (ready !== null) {
+    const limitMs = Math.min(drill.timeoutMs, ready.startTimeoutMs || Infinity);
+    const reason = await whyNotReady(order, ready, Math.min(limitMs, leftMs()));
+    if (reason !== null) return failed('HF-DRILL-007', { reason, limit: formatDuration(limitMs) });
+  }
+  recoveryMs = spentMs();
+  log.push(
+    ready === null
+      ? 'the module has no <ready> to wait for'
+      : `the application was ready after ${recoveryMs} ms`,
+  );
+  if (drill.probe !== null) {
+    const reason = await whyProbeFails(order, drill.probe, leftMs());
+    if (reason !== null) return failed('HF-DRILL-008', { reason });
+    log.push(`bin/${drill.probe} passed in ${spentMs() - recoveryMs} ms`);
+  }
+  return { outcome: 'passed', recoveryMs, reason: null, log };
+}
+
+function isNearlyFull(dir: string): boolean {
+  const { bavail, blocks, bsize } = statfsSync(dir);
+  return bavail < blocks / 10 && bavail * bsize < 64 * 2 ** 20;
+}
+
+/** Takes the steps. If they fail for lack of space in the view, the application is not to blame. */
+export async function rehearseInside(order: RehearsalOrder): Promise<RehearsalResult> {
+  // An overlay frees the space again as soon as a file has not fitted.
+  let wasFull = false;
+  const look = (): boolean => (wasFull ||= ['/', ...order.dirs].some(isNearlyFull));
+  const timer = setInterval(look, spaceEveryMs);
+  const result = await takeSteps(order).finally(() => clearInterval(timer));
+  const lackedSpace = look() || JSON.stringify(result).includes('No space left on device');
+  if (result.outcome === 'passed' || !lackedSpace) return result;
+  return { ...result, outcome: 'interrupted', reason: { code: 'HF-DRILL-012', values: {} } };
+}
