@@ -75,7 +75,8 @@ export const bench: Bench = {
       targets: rows.map(({ trigger, found }) => ({
         id: `waiting-clients-${trigger}`,
         what: `${trigger}: last error after the address opened, max, ms`,
-        figure: plain(Math.max(...found)),
+        // In a swap, clients learn it even before the address opens.
+        figure: plain(Math.max(0, ...found)),
         digits: 0,
         relation: '<=',
         limit: 1000,
