@@ -236,7 +236,7 @@ export const configErrors = {
   },
   'HF-CONFIG-062': {
     sentence: '"{name}" is not a valid module name',
-    hint: 'Use 1 to 32 letters, digits, "_" or "-", beginning with a letter.',
+    hint: 'Use 1 to 32 letters, digits, "_", "-" or ".", beginning with a letter or digit.',
   },
   'HF-CONFIG-063': {
     sentence:
