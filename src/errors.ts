@@ -16,6 +16,7 @@ import { peopleErrors } from './errors/people.ts';
 import { reachErrors } from './errors/reach.ts';
 import { refusalErrors } from './errors/refusal.ts';
 import { rehearsalErrors } from './errors/rehearsal.ts';
+import { riskErrors } from './errors/risk.ts';
 import { rollingErrors } from './errors/rolling.ts';
 import { packageErrors } from './errors/package.ts';
 import { setupErrors } from './errors/setup.ts';
@@ -54,6 +55,7 @@ export const errorRegistry = {
   ...reachErrors,
   ...refusalErrors,
   ...rehearsalErrors,
+  ...riskErrors,
   ...rollingErrors,
   ...setupErrors,
   ...packageErrors,

@@ -36,6 +36,8 @@ import { ActiveCluster } from './configuration/active-cluster.ts';
 import { inspectModule } from './inspection/inspect.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { ModuleTable } from './module-table.ts';
+import { protectionPorts } from './protection/ports.ts';
+import { ProtectionService } from './protection/service.ts';
 import { Runners } from './runners.ts';
 
 type CheckWord = readonly [resource: string, state: 'up' | 'down', reason: string];
@@ -43,6 +45,7 @@ type CheckWord = readonly [resource: string, state: 'up' | 'down', reason: strin
 export class HostNode implements Agent {
   readonly node: string;
   readonly release: ReleaseWatch = new ReleaseWatch(() => this.status().modules);
+  readonly protection: ProtectionService;
   readonly #context: NodeContext;
   readonly #table: ModuleTable;
   readonly #cluster: ActiveCluster;
@@ -83,6 +86,11 @@ export class HostNode implements Agent {
       isOther: (hosted, config) => runners.isOther(hosted, config),
     }));
     this.#installer = new Installer({ ...context, modules, configured, exchange, lifecycle });
+    this.protection = new ProtectionService({
+      ...protectionPorts(context),
+      status: (module) => lifecycle.status(module),
+      inspect: (module) => this.inspect(module),
+    });
   }
 
   /**
@@ -129,10 +137,13 @@ export class HostNode implements Agent {
     reboots.start();
     for (const { name, config } of booting) starts.atBoot(name, config.service.bootDelayMs);
     this.#installer.findUpdates();
+    this.protection.start();
   }
 
   status(): NodeStatus {
-    const modules = [...this.#table.keys()].sort().map((name) => this.#lifecycle.status(name));
+    const modules = [...this.#table.keys()]
+      .sort()
+      .map((name) => this.protection.added(this.#lifecycle.status(name)));
     return {
       node: this.node,
       id: this.#context.me,
@@ -164,7 +175,10 @@ export class HostNode implements Agent {
   readonly drain: Agent['drain'] = (...order) => this.#farms.drain(...order);
   readonly power: Agent['power'] = (...order) => this.#farms.power(...order);
   readonly second: Agent['second'] = (...order) => this.#mirrors.second(...order);
-  readonly swap: Agent['swap'] = (...order) => this.#mirrors.swap(...order);
+  readonly swap: Agent['swap'] = async (module, sync, force = false) => {
+    if (!force) await this.protection.checkSwap(module);
+    return this.#mirrors.swap(module, sync);
+  };
   readonly failover: Agent['failover'] = (...order) => this.#mirrors.failover(...order);
   readonly verify: Agent['verify'] = (...order) => this.#mirrors.verify(...order);
   readonly rehearse: Rehearsals['run'] = (module) => this.#rehearsals.run(module);

@@ -220,7 +220,8 @@ const servers: readonly AlertKind[] = [
   {
     number: 132,
     id: 'alerts.{file}',
-    meaning: 'What has been sent, or the secrets and silences, cannot be stored.',
+    meaning:
+      'What has been sent, the secrets and silences, or the accepted risks cannot be stored.',
     hint: disk,
   },
   {
@@ -300,6 +301,7 @@ const moduleRows: readonly Row[] = [
   [243, 'hook', 'The script that redirects the clients of a mirror keeps failing.', '`holdfast log -m {module}` shows what it printed. Holdfast keeps trying.'],
   [244, 'failed', 'A check has failed, and the primary of a mirror gives up the service. The other server takes over if it can.', '`holdfast log -m {module}` on this server shows what the application printed.', { isNotice: true }],
   [245, 'rules', 'A server of a farm answers no clients, because another one has different load-balancing rules.', "Run `holdfast config {module} -H '*'` on the server that has the right ones."],
+  [280, 'risk', 'A module would not survive a failure, or is down, for a reason that no other alert reports and nobody has accepted.', '`holdfast risk list {module}` shows the remedies. `holdfast risk accept` accepts a risk that is intended.', { shared: 'cluster/module.{module}.risk' }],
   [250, 'filesystem:{name}', 'A file system is nearly full, or read-only.', 'Free up space, or repair it.'],
   [251, 'disk:{name}', 'A disk is slow, or does not store data.', 'Look at `dmesg`, and repair the disk.'],
   [253, 'busy:{name}', 'An application is alive but not ready: it is at a limit, cannot save, or is loading its data.', 'Remove the cause that the message names, or wait. A restart does not help, and may lose data.'],

@@ -22,6 +22,7 @@ import type {
   ChannelTest,
   SettingChanged,
 } from '../contract/alert-delivery.ts';
+import type { Protection, RiskList } from '../contract/protection.ts';
 import type { UpgradeStatus } from '../contract/upgrade.ts';
 import type { ModuleUpdate } from '../contract/module-update.ts';
 import type { Changed } from './changed.ts';
@@ -203,6 +204,8 @@ export interface JsonAnswers {
   readonly 'TimingRow[]': readonly TimingRow[];
   readonly TogetherAnswer: TogetherAnswer;
   readonly UpgradeStatus: UpgradeStatus;
+  readonly Protection: Protection;
+  readonly RiskList: RiskList;
   readonly VerifyStatus: VerifyStatus;
   readonly WatchedService: WatchedService;
   readonly WitnessAnswer: WitnessAnswer;

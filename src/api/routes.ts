@@ -12,6 +12,7 @@ import { nodeRoutes } from './routes/node.ts';
 import { overviewRoutes } from './routes/overview.ts';
 import { templateRoutes } from './routes/templates.ts';
 import { peopleRoutes } from './routes/users.ts';
+import { protectionRoutes } from './routes/protection.ts';
 import { readerRoutes } from './routes/readers.ts';
 import { successionRoutes } from './routes/agent-replacement.ts';
 import { serverRoutes } from './routes/servers.ts';
@@ -25,6 +26,7 @@ export function routes(context: RouteContext): Route[] {
     ...nodeRoutes(context),
     ...successionRoutes(context),
     ...moduleRoutes(context),
+    ...protectionRoutes(context),
     ...watchRoutes(context),
     ...clusterRoutes(context),
     ...serverRoutes(context),

@@ -17,6 +17,7 @@ import { namesCommand } from './commands/names.ts';
 import { observeCommands } from './commands/observe.ts';
 import { pairCommands } from './commands/pair.ts';
 import { quarantineCommands } from './commands/quarantine.ts';
+import { riskCommands } from './commands/risk.ts';
 import { statusCommand } from './commands/status.ts';
 import { upgradeCommands } from './commands/upgrade.ts';
 import { watchCommands } from './commands/watch.ts';
@@ -52,6 +53,7 @@ export async function buildProgram(run: Run, withLab: boolean, asJson = false): 
     .exitOverride();
   controlCommands(program, run);
   statusCommand(program, run);
+  riskCommands(program, run);
   watchCommands(program, run);
   observeCommands(program, run);
   detectionCommand(program, run);

@@ -14,6 +14,7 @@ import type {
 import { bucketCount } from '../core/farm/types.ts';
 import { bytesText } from '../config/values.ts';
 import { pairRows } from './pair-text.ts';
+import { risksText, verdictText } from './protection-text.ts';
 import { releaseText } from './release-text.ts';
 import { type Cell, duration, microseconds, plural, stateCell, table } from './format.ts';
 
@@ -175,6 +176,7 @@ export function nodeText(status: NodeStatus, nowMs: number, color: boolean): str
   return parts(
     head + releaseText(status.node, status.release),
     modules === '' ? 'no module is installed\n' : modules,
+    status.modules.map(({ name, protection }) => verdictText(name, protection, color)).join(''),
     titled('why:', whyText(status.modules)),
     status.modules.map(updateText).join(''),
     peers,
@@ -315,6 +317,7 @@ export function moduleText(module: ModuleStatus, color: boolean, detail = false)
   return (
     table([module.name, module.mode], [['', stateCell(module)]], color) +
     lines.join('') +
+    risksText(module.name, module.protection, color) +
     updateText(module)
   );
 }

@@ -122,7 +122,7 @@ export interface AgentClient {
   command(module: string, verb: ModuleVerb): Promise<ModuleStatus>;
   prim(module: string, alone: boolean, force?: boolean): Promise<ModuleStatus>;
   second(module: string, way?: SecondWay): Promise<ModuleStatus>;
-  swap(module: string, sync: boolean): Promise<ModuleStatus>;
+  swap(module: string, sync: boolean, force?: boolean): Promise<ModuleStatus>;
   failover(module: string, on: boolean): Promise<ModuleStatus>;
   setResource(
     module: string,
@@ -240,7 +240,8 @@ function makeClient(target: AgentTarget, base: string): AgentClient {
     command: (module, verb) => act(`${at(module)}/${verb}`, {}),
     prim: (module, alone, force = false) => act(`${at(module)}/prim`, { alone, force }),
     second: (module, way = 'plain') => act(`${at(module)}/second`, { way }),
-    swap: (module, sync) => act(`${at(module)}/swap`, { sync }),
+    // An older server refuses the field `force`.
+    swap: (module, sync, force) => act(`${at(module)}/swap`, force ? { sync, force } : { sync }),
     setResource: (module, resource, state, reason) =>
       act(`${at(module)}/resource`, { resource, state, reason }),
     failover: (module, on) => act(`${at(module)}/failover`, { on }),

@@ -1,7 +1,7 @@
 /** The interface of the agent. The API, the command line and the lab share these types. */
 import type { ClusterConfig } from '../config/model.ts';
 import type { ErrorRecord } from '../errors.ts';
-import type { Protection } from './protection.ts';
+import type { Protection, ProtectionCommands } from './protection.ts';
 import type { ReleaseStatus } from './upgrade.ts';
 
 import type { Service } from '../core/checks/services.ts';
@@ -346,6 +346,7 @@ export type ModuleVerb = 'start' | 'stop' | 'restart' | 'stopstart' | 'forcestop
 /** What the API can ask of the agent. Rejections are HoldfastErrors. */
 export interface Agent extends ConfigurationCommands {
   readonly node: string;
+  readonly protection?: ProtectionCommands;
   status(): NodeStatus;
   /** Resolves when the command has been carried out, not just accepted. */
   command(module: string, verb: ModuleVerb): Promise<ModuleStatus>;
@@ -388,9 +389,9 @@ export interface Agent extends ConfigurationCommands {
   /**
    * For automatic mirrors, on either server: moves the application to the other server. Without
    * `sync`, the server that it leaves keeps its copy as it is until `start`. Resolves when the
-   * application has moved, or cannot move.
+   * application has moved, or cannot move. Without `force`, it is refused if an inspection shows that it would fail.
    */
-  swap(module: string, sync: boolean): Promise<ModuleStatus>;
+  swap(module: string, sync: boolean, force?: boolean): Promise<ModuleStatus>;
   /** For automatic mirrors: sets whether this server may take over if the primary is lost. */
   failover(module: string, on: boolean): Promise<ModuleStatus>;
   /** Sets the state of a resource that one of the module's own checkers monitors. */

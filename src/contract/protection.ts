@@ -1,18 +1,13 @@
 /** Whether a module would survive the failure of a server, and the evidence for that. */
+import type { RiskFinding, Trait, Verdict } from '../core/protection/types.ts';
 import type { CodedReason } from '../messages/reason.ts';
 
-/** `protected`: clients are served, and would be again after a failure. `atRisk`: they are served. `down`: they are not. */
-export type Verdict = 'protected' | 'atRisk' | 'down';
-
-/** Something that endangers a module. The code of its reason is in the registry of errors, whose hint is the remedy. */
-export interface RiskFinding {
-  readonly reason: CodedReason;
-  /** True if the service would fail or lack data after a move, so that a swap needs force. */
-  readonly blocksSwap: boolean;
-}
+export type { RiskFinding, Trait, Verdict };
 
 /** A finding as people see it. */
 export interface Risk extends RiskFinding {
+  /** The name under which it can be accepted. It is the same whichever server it concerns. */
+  readonly id: string;
   /** The server that it concerns, or null if it concerns all. */
   readonly node: string | null;
   readonly text: string;
@@ -30,12 +25,34 @@ export interface Protection {
   readonly lastDrill: DrillReport | null;
 }
 
-/** Something that should be the same on all servers of a module, such as a version or the checksum of a file. */
-export interface Trait {
-  readonly name: string;
-  readonly value: string;
-  /** True if a difference would make the service fail after a move. */
-  readonly blocksSwap: boolean;
+/** A risk that an administrator has accepted. It need not exist at present. */
+export interface Acceptance {
+  readonly id: string;
+  /** The sentence of the risk at that time. */
+  readonly text: string;
+  readonly comment: string;
+  readonly by: string;
+  readonly wallMs: number;
+}
+
+/** The verdict on a module, with everything that has been accepted for it. */
+export interface RiskList extends Protection {
+  readonly acceptances: readonly Acceptance[];
+}
+
+export interface RiskDecision extends Pick<Acceptance, 'comment' | 'by'> {
+  /** The id of a risk, or a code for all risks that have it now. */
+  readonly risk: string;
+  readonly accepted: boolean;
+}
+
+/** Each of these throws HF-AGENT-003 if the module is not installed. */
+export interface ProtectionCommands {
+  /** Inspects a module on all of its servers now. */
+  inspect(module: string, limitMs?: number): Promise<Protection>;
+  risks(module: string): RiskList;
+  /** Resolves when the decision is on the disk of this server. The others get it as soon as they are connected. */
+  decide(module: string, decision: RiskDecision): Promise<RiskList>;
 }
 
 /** What one server has found out about one module by looking at itself. */

@@ -28,6 +28,10 @@ const phrases = {
   failoverIsOff: 'Failover-off configured',
   handsOver: 'handing over to {node}: {reason}',
   swapsHome: 'Transition SWAP from defaultprim',
+  // Risks.
+  absent: 'absent',
+  stoppedEverywhere: 'the module is stopped',
+  nobodyReady: 'the application is not ready anywhere',
   // Checks and rules.
   rule: '{label}: {reason}',
   ruleResource: '{resource} is down, {reason}',

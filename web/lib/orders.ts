@@ -54,6 +54,7 @@ function mirrorOrders(module: ModuleSummary): Order[] {
   const isPrimary = state === 'PRIM' || state === 'ALONE';
   const failover = mirror?.failover ?? null;
   const isManual = failover === null;
+  const needsForce = module.protection?.risks.some(({ blocksSwap }) => blocksSwap) === true;
   return [
     ...(state === 'STOP' && !isManual ? [start] : []),
     ...(isManual && !isPrimary ? [order('prim', 'Make this server the primary', true, {})] : []),
@@ -63,6 +64,9 @@ function mirrorOrders(module: ModuleSummary): Order[] {
       ? [order('swap', 'Move to the other server', true, { sync: true }), restart]
       : []),
     ...(!isManual && state === 'SECOND' ? [order('swap', 'Move here', true, { sync: true })] : []),
+    ...(!isManual && needsForce && (state === 'PRIM' || state === 'SECOND')
+      ? [order('swap force', 'Move despite the risks', false, { sync: true, force: true })]
+      : []),
     ...(state === 'STOP' ? [] : [stop]),
     ...(isManual || !isPrimary
       ? []

@@ -11,6 +11,7 @@ import type {
   AutomaticStatus,
   ReplicaStatus,
 } from '../../contract/agent.ts';
+import type { Protection } from '../../contract/protection.ts';
 import { MetricsPage } from './prometheus-format.ts';
 import type { NodeContext } from '../node-parts.ts';
 import { writeRelease } from '../upgrade/running-release.ts';
@@ -116,7 +117,8 @@ function writeModule(page: MetricsPage, module: ModuleStatus): void {
     module.loopCount,
     labels,
   );
-  const { farm, pair, replica } = module;
+  const { farm, pair, replica, protection } = module;
+  if (protection !== undefined) writeProtection(page, module.name, protection);
   if (replica !== null) writeReplica(page, module.name, replica);
   if (pair !== null) writePair(page, module.name, pair);
   if (farm === null) return;
@@ -132,6 +134,21 @@ function writeModule(page: MetricsPage, module: ModuleStatus): void {
       byGroup,
     );
     page.gauge('holdfast_farm_power', 'Power of this node.', group.power, byGroup);
+  }
+}
+
+function writeProtection(page: MetricsPage, module: string, protection: Protection): void {
+  for (const verdict of ['protected', 'atRisk', 'down']) {
+    const help = '1 for the present verdict on the module, and 0 for the others.';
+    page.gauge('holdfast_module_verdict', help, Number(verdict === protection.verdict), {
+      module,
+      verdict,
+    });
+  }
+  for (const accepted of [false, true]) {
+    const { length } = protection.risks.filter((risk) => risk.accepted === accepted);
+    const labels = { module, accepted: String(accepted) };
+    page.gauge('holdfast_module_risks', 'Reasons why the module is not protected.', length, labels);
   }
 }
 

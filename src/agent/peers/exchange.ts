@@ -443,8 +443,8 @@ export class Exchange {
     }
     // An alert says that the versions are too far apart. Such messages could be misread.
     if (this.#ports.peerTable.callVersion(from) === null) return;
-    // The notifier and the lists of connections listen for these themselves.
-    if (kind === 'alerts' || kind === 'connections') return;
+    // The notifier, the lists of connections and the verdict listen for these themselves.
+    if (kind === 'alerts' || kind === 'connections' || kind === 'protection') return;
     if (kind === 'register' && this.registers.onMessage(from, inner)) return;
     const inquiry = kind === 'inquiry' ? parseInquiry(inner) : null;
     if (inquiry !== null) {

@@ -74,9 +74,14 @@ export function standsIn(beat: Pick<Beat, 'version'>): boolean {
 export function ownHello(
   beat: Pick<Beat, 'version' | 'heartbeats'>,
   about: Pick<Hello, 'signature' | 'macs' | 'modules' | 'numbers' | 'rules' | 'linkless'>,
-): Hello & { readonly alerts: true; readonly connections: true } {
+): Hello & { readonly alerts: true; readonly connections: true; readonly protection: true } {
   const speaks = { calls: callVersions, heartbeats: beat.heartbeats };
-  const abilities = { answers: standsIn(beat), alerts: true, connections: true } as const;
+  const abilities = {
+    answers: standsIn(beat),
+    alerts: true,
+    connections: true,
+    protection: true,
+  } as const;
   return { kind: 'hello', version, ...about, ...abilities, ...speaks };
 }
 

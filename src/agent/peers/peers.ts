@@ -351,6 +351,10 @@ export class PeerTable {
     return this.#peers.get(node)?.modules ?? new Map();
   }
 
+  get(node: number): Readonly<Pick<Peer, 'reach' | 'hung' | 'modules'>> | undefined {
+    return this.#peers.get(node);
+  }
+
   /** Returns every peer with its state, for a module that is starting. */
   *entries(): IterableIterator<
     readonly [number, Readonly<Omit<Peer, 'lansDown' | 'badLans' | 'badReach'>>]

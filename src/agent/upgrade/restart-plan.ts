@@ -1,4 +1,5 @@
 /** Decides what the restart of a server takes and what it would cost, and in which order servers restart. It is pure. */
+import { swapBlocker } from '../protection/swap.ts';
 import type { ModuleStatus, NodeStatus } from '../../contract/agent.ts';
 import { isReason, type Why } from '../../messages/reason.ts';
 import { reasonsOf } from '../../messages/legacy.ts';
@@ -50,6 +51,8 @@ function automaticRisk(node: string, own: ModuleStatus, other?: ModuleStatus): s
     const unfit = other?.why[reasonsOf(other).findIndex(isUnfit)];
     if (unfit !== undefined)
       return `${name} cannot be moved, because ${peer} reports that ${unfit}`;
+    const blocker = swapBlocker(own);
+    if (blocker !== undefined) return `${name} cannot be moved safely: ${blocker.text}`;
     if (isWhole && own.readiness === 'Ready') return null;
     return `${name} would be down until ${node} is back, because ${peer} has no copy that is connected and up to date`;
   }

@@ -1,4 +1,5 @@
 /** What an order would do. The decision depends only on the states of the servers, and a table of tests covers it. */
+import { swapBlocker } from '../../agent/protection/swap.ts';
 import type { Preview } from '../../contract/answers/operation.ts';
 import { mirrorEffect } from './mirror.ts';
 import { refusalOf } from './refusal.ts';
@@ -21,6 +22,13 @@ function effectOf(verb: PreviewVerb, situation: Situation): Effect {
     return nothing(`${node} forgets the last failure of ${name}, and may start it again at once.`);
   }
   switch (verb) {
+    case 'swap force': {
+      const blocker = swapBlocker(module);
+      if (blocker === undefined) return mirrorEffect('swap', situation);
+      return byName(
+        `The application moves to the other server, where it may fail or lack data: ${blocker.text}.`,
+      );
+    }
     case 'uninstall':
       return byName(
         `${name}, its configuration and its history are removed from ${node}.${mode === 'mirror' ? ' The replicated directories remain.' : ''}`,

@@ -1,10 +1,14 @@
 /** Collects what is known about a module on all servers, and judges an order with it. */
+import { swapBlocker } from '../../agent/protection/swap.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { Agent } from '../../contract/agent.ts';
 import type { Preview } from '../../contract/answers/operation.ts';
 import type { ClusterOverview } from '../overview/overview.ts';
 import { preview } from './effect.ts';
 import { lastTimes, othersWith, type PreviewVerb } from './situation.ts';
+
+/** How long a preview waits for an inspection. */
+const inspectionMs = 3000;
 
 /** Returns what an order would do on this server. Throws HF-MODULE-002. */
 export async function readPreview(
@@ -13,8 +17,12 @@ export async function readPreview(
   name: string,
   verb: PreviewVerb,
 ): Promise<Preview> {
+  const read = () => agent.status().modules.find((status) => status.name === name);
+  const known = verb.startsWith('swap') ? read() : undefined;
+  // The cause of a refusal may have been removed since the last inspection.
+  if (known && swapBlocker(known)) await agent.protection?.inspect(name, inspectionMs);
   const { servers } = await overview.read();
-  const module = agent.status().modules.find((status) => status.name === name);
+  const module = read();
   if (module === undefined) throw new HoldfastError('HF-MODULE-002', { name });
   return preview(verb, {
     node: agent.node,

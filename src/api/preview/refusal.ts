@@ -1,4 +1,5 @@
 /** Predicts with which error a server would refuse an order, as far as the known states allow it. */
+import { swapRefusal } from '../../agent/protection/swap.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { AutomaticStatus } from '../../contract/agent.ts';
 import { mirrorVerbs, type PreviewVerb, type Situation } from './situation.ts';
@@ -17,6 +18,12 @@ const forAutomatic: readonly PreviewVerb[] = [
 
 /** Returns the error that the order would receive now, or null if nothing speaks against it. */
 export function refusalOf(verb: PreviewVerb, situation: Situation): HoldfastError | null {
+  if (verb === 'swap force') return stateRefusal('swap', situation);
+  const isSwap = verb === 'swap' || verb === 'swap nosync';
+  return stateRefusal(verb, situation) ?? (isSwap ? swapRefusal(situation.module) : null);
+}
+
+function stateRefusal(verb: PreviewVerb, situation: Situation): HoldfastError | null {
   const { module } = situation;
   const { name, mode, state, readiness, signature, pair } = module;
   const values = { module: name, verb };

@@ -7,6 +7,7 @@ import { eventOf } from '../../messages/legacy.ts';
 export const mirrorVerbs = [
   'swap',
   'swap nosync',
+  'swap force',
   'prim',
   'prim force',
   'second',

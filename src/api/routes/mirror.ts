@@ -14,7 +14,7 @@ const PrimBody = z.strictObject({
   force: z.boolean().default(false),
 });
 const SecondBody = z.strictObject({ way: z.enum(secondWays).default('plain') });
-const SwapBody = z.strictObject({ sync: z.boolean().default(true) });
+const SwapBody = z.strictObject({ sync: z.boolean().default(true), force: z.boolean().optional() });
 const FailoverBody = z.strictObject({ on: z.boolean() });
 
 export function mirrorRoutes(agent: Agent): Route[] {
@@ -58,13 +58,13 @@ export function mirrorRoutes(agent: Agent): Route[] {
       path: '/modules/:module/swap',
       role: 'control',
       summary:
-        'Moves the application of a mirror to the other server; without sync, the copy on the server that it leaves stays as it is',
+        'Moves the application of a mirror to the other server; without sync, the copy on the server that it leaves stays as it is; force: even if an inspection shows that it would fail there',
       answer: 'ChangedModule',
       body: SwapBody,
-      shown: ['sync'],
+      shown: ['sync', 'force'],
       handle: async ({ params, body }) => {
-        const { sync } = body as z.infer<typeof SwapBody>;
-        const order = () => agent.swap(of(params), sync);
+        const { sync, force } = body as z.infer<typeof SwapBody>;
+        const order = () => agent.swap(of(params), sync, force);
         return json(await withChanged(agent, of(params), order, always));
       },
     },

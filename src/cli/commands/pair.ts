@@ -62,6 +62,10 @@ function setCommand(program: Command, run: Run): void {
   });
 }
 
+interface SwapOptions extends CommonOptions {
+  readonly force?: boolean;
+}
+
 function swapCommand(program: Command, run: Run): void {
   const swap = withNodes(
     program
@@ -75,8 +79,9 @@ function swapCommand(program: Command, run: Run): void {
       'nosync: leave the copy on the former primary as it is until `start`, for example before an upgrade',
     )
     .argument('[module]', 'the module; optional if the server has only one')
-    .option('-m, --module <module>', 'the same as the argument');
-  act(run, swap, async (options: CommonOptions, first, second) => {
+    .option('-m, --module <module>', 'the same as the argument')
+    .option('--force', 'move it even if an inspection shows that it would fail there');
+  act(run, swap, async (options: SwapOptions, first, second) => {
     const sync = first !== 'nosync';
     if (sync && second !== undefined) {
       const values = { value: first ?? '', expected: 'nosync', command: 'swap' };
@@ -84,7 +89,7 @@ function swapCommand(program: Command, run: Run): void {
     }
     const client = oneAgent(run, options, 'swap');
     const name = await chosenModule(client, 'swap', options.module ?? (sync ? first : second));
-    const module = await client.swap(name, sync);
+    const module = await client.swap(name, sync, options.force);
     if (options.json === true) printJson(run.io, module);
     else run.io.out(moduleLine(module, run.io.color) + newPrimaryText(module));
   });

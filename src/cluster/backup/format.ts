@@ -18,7 +18,12 @@ const manifestName = 'backup.json';
 export const backupLimits = { entries: 10_000, bytes: 1024 * 1024 * 1024 } as const;
 
 /** The files of the state folder that a backup contains. None of them says anything about replicated data. */
-export const stateFiles = ['cluster.json', 'console.json', 'alert-settings.json'] as const;
+export const stateFiles = [
+  'cluster.json',
+  'console.json',
+  'alert-settings.json',
+  'accepted-risks.json',
+] as const;
 
 const Manifest = z.object({
   /** The version of Holdfast that wrote it. */

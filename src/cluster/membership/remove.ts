@@ -24,7 +24,13 @@ export interface RemoveOrder {
 }
 
 /** The files in the state folder that belong to a cluster rather than to this server. Some contain its secrets. */
-const clusterState = ['cluster.xml', 'cluster.json', 'console.json', 'alert-settings.json'];
+const clusterState = [
+  'cluster.xml',
+  'cluster.json',
+  'console.json',
+  'alert-settings.json',
+  'accepted-risks.json',
+];
 
 /** Rejects with HF-CLUSTER-010, -050 to -054, or HF-API-007. A trial does not need the key of the cluster CA. */
 export async function removeServer(ports: ServerPorts, order: RemoveOrder): Promise<Removal> {

@@ -18,7 +18,7 @@ import {
   type Work,
 } from './state.ts';
 import { graceOf } from './timing.ts';
-import type { ArbiterRecord } from './types.ts';
+import type { ArbiterRecord, MirrorState } from './types.ts';
 import { reason, type Why } from '../../messages/reason.ts';
 
 /** How long news from the heartbeat thread may take to arrive here. */
@@ -152,7 +152,7 @@ export function outlastLease(work: Work, leaseMs: number): void {
 }
 
 /** Returns why this server would refuse to become primary, or null if it would not. */
-export function refusesClaim(work: Work): Why | null {
+export function refusesClaim(work: MirrorState): Why | null {
   if (work.hold !== null) return work.hold;
   if (work.data !== null) return work.data;
   if (work.veto !== null) return work.veto;

@@ -126,7 +126,9 @@ describe('client and routes', () => {
     await local.second('web');
     assert.deepEqual(agent.calls.pop(), ['second', 'web', 'plain']);
     await local.swap('web', false);
-    assert.deepEqual(agent.calls.pop(), ['swap', 'web', false]);
+    assert.deepEqual(agent.calls.pop(), ['swap', 'web', false, undefined]);
+    await local.swap('web', true, true);
+    assert.deepEqual(agent.calls.pop(), ['swap', 'web', true, true]);
     await local.failover('web', false);
     assert.deepEqual(agent.calls.pop(), ['failover', 'web', false]);
     await local.maintain('web', { forMs: 60_000, reason: 'new disk' });

@@ -43,6 +43,7 @@ import {
   tellAlerts,
 } from './status.ts';
 import { type AutomaticMemory, type AutomaticRecord, MemoryFile } from './state.ts';
+import { refusesClaim } from '../../../core/mirror/claim.ts';
 import { arbiterFault, untilArbiterIsAsked, untilSwapped } from './swap.ts';
 import { hasGoneSilent } from '../../app/health-gate.ts';
 import { keepForNext } from '../../state/runtime.ts';
@@ -313,6 +314,17 @@ export class AutomaticMirror implements Hosted {
       throw this.#impossible(verb);
     this.#order(sync ? 'swap' : 'swapNosync');
     await untilSwapped(ports, this.#config, phase, verb);
+  }
+
+  /** Returns why this server would refuse the primary role, or null. */
+  refusal(): Why | null {
+    return refusesClaim(this.#loop.state);
+  }
+
+  /** Returns why the arbiter does not answer, or null if it does. The state machine learns nothing of this. */
+  async probeArbiter(): Promise<string | null> {
+    const answer = await this.#ports.register().read(this.name);
+    return 'why' in answer ? answer.why : null;
   }
 
   /** @see Agent.failover */

@@ -1,0 +1,53 @@
+/** Routes for the verdict on a module, and for accepting its risks. */
+import * as z from 'zod';
+import type { ProtectionCommands } from '../../contract/protection.ts';
+import { HoldfastError } from '../../errors.ts';
+import { Empty, json, of, type Route, type RouteContext } from '../route.ts';
+
+const DecisionBody = z.strictObject({
+  risk: z.string().min(1).max(64),
+  accepted: z.boolean(),
+  reason: z.string().max(256).default(''),
+});
+
+export function protectionRoutes({ agent }: RouteContext): Route[] {
+  const commands = (): ProtectionCommands => {
+    if (agent.protection === undefined) throw new HoldfastError('HF-RISK-045');
+    return agent.protection;
+  };
+  return [
+    {
+      method: 'POST',
+      path: '/modules/:module/inspect',
+      role: 'control',
+      summary: 'Inspects the module on all of its servers now, and returns the verdict',
+      answer: 'Protection',
+      body: Empty,
+      audit: 'console',
+      handle: async ({ params }) => json(await commands().inspect(of(params))),
+    },
+    {
+      method: 'GET',
+      path: '/modules/:module/risks',
+      role: 'monitor',
+      summary: 'The verdict on the module, its risks, and who has accepted which',
+      answer: 'RiskList',
+      handle: ({ params }) => json(commands().risks(of(params))),
+    },
+    {
+      method: 'POST',
+      path: '/modules/:module/risks',
+      summary:
+        'Accepts a risk for the whole cluster, so that it raises no alert, or takes that back; risk: its id, or a code for all that have it',
+      answer: 'RiskList',
+      body: DecisionBody,
+      shown: ['risk', 'accepted', 'reason'],
+      handle: async ({ params, body, caller }) => {
+        const { risk, accepted, reason: comment } = body as z.infer<typeof DecisionBody>;
+        return json(
+          await commands().decide(of(params), { risk, accepted, comment, by: caller.person }),
+        );
+      },
+    },
+  ];
+}

@@ -1,0 +1,51 @@
+/** Formats the verdict on a module. */
+import { styleText } from 'node:util';
+import type { Protection, Risk, RiskList } from '../contract/protection.ts';
+import { duration } from './format.ts';
+
+const words = { protected: 'protected', atRisk: 'at risk', down: 'down' } as const;
+const colors = { protected: 'green', atRisk: 'yellow', down: 'red' } as const;
+const briefMax = 3;
+
+function headline(module: string, { verdict }: Protection, color: boolean): string {
+  const word = words[verdict];
+  return `${module} is ${color ? styleText(colors[verdict], word, { validateStream: false }) : word}\n`;
+}
+
+const riskLine = ({ text, accepted }: Risk): string =>
+  `  ${text}${accepted ? ' (accepted)' : ''}\n`;
+
+/** Returns the verdict with its most important risks. An older server has none. */
+export function verdictText(
+  module: string,
+  protection: Protection | undefined,
+  color: boolean,
+): string {
+  if (protection === undefined) return '';
+  const lines = protection.risks.slice(0, briefMax).map(riskLine);
+  const more = protection.risks.length - briefMax;
+  if (more > 0) lines.push(`  \`holdfast risk list ${module}\` shows ${more} more\n`);
+  return headline(module, protection, color) + lines.join('');
+}
+
+/** Returns the verdict with all risks, their ids and their remedies. */
+export function risksText(
+  module: string,
+  protection: Protection | undefined,
+  color: boolean,
+): string {
+  if (protection === undefined) return '';
+  const lines = protection.risks.map((risk) => {
+    const swap = risk.blocksSwap ? ' Until then, a swap needs --force.' : '';
+    return `${riskLine(risk)}    ${risk.id}: ${risk.remedy}${swap}\n`;
+  });
+  return headline(module, protection, color) + lines.join('');
+}
+
+export function acceptancesText({ acceptances }: RiskList, nowMs: number): string {
+  const lines = acceptances.map(({ id, text, by, comment, wallMs }) => {
+    const when = `${duration(Math.max(0, nowMs - wallMs))} ago${by === '' ? '' : ` by ${by}`}`;
+    return `  ${id}, ${when}: ${text}${comment === '' ? '' : ` (${comment})`}\n`;
+  });
+  return lines.length === 0 ? '' : `accepted:\n${lines.join('')}`;
+}

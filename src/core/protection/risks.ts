@@ -1,0 +1,63 @@
+/** The identity of risks, and how they relate to the other alerts of a module. */
+import type { CodedReason } from '../../messages/reason.ts';
+import type { JudgedRisk } from './types.ts';
+
+export const downCode = 'HF-RISK-001';
+
+/** The topics of the alerts under which a failure might not be survived, whatever the states say. */
+export const endangering: readonly string[] = [
+  ...['local', 'disk', 'engine', 'differs', 'apart', 'namesake', 'held', 'bypassed', 'pair'],
+  ...['vip', 'link', 'duplicate', 'delivery', 'dns', 'hook', 'cluster', 'fence', 'different'],
+];
+
+const failures = [
+  ...['stopped', 'failing', 'operator', 'start', 'config', 'ended', 'unfit', 'link', 'network'],
+  ...['rules', 'lease', 'vip', 'local', 'engine', 'apart', 'peer', 'refused'],
+];
+
+/** The topics of the alerts that already tell people about a risk, by its code. */
+export const reportedBy: Readonly<Record<string, readonly string[]>> = {
+  [downCode]: failures,
+  'HF-RISK-004': ['alone'],
+  'HF-RISK-006': failures,
+  'HF-RISK-007': failures,
+  'HF-RISK-008': ['alone', ...failures],
+  'HF-RISK-009': ['alone', ...failures],
+  'HF-RISK-010': ['alone', ...failures],
+  'HF-RISK-011': ['alone', ...failures],
+  'HF-RISK-014': ['arbiter'],
+  'HF-RISK-022': ['different'],
+  'HF-RISK-051': ['filesystem:'],
+  'HF-RISK-052': ['filesystem:'],
+  'HF-RISK-053': ['reach', 'vip'],
+  'HF-RISK-054': ['link', 'vip'],
+  'HF-RISK-056': ['running'],
+};
+
+/** The values that may change while a risk stays the same. The server is one, because the roles of a mirror change. */
+const incidental = new Set([
+  ...['node', 'module', 'reason', 'state', 'readiness', 'command'],
+  ...['one', 'other', 'value', 'otherValue'],
+]);
+
+/** Returns the code, followed by a hash (FNV-1a) of what the risk is about. Acceptances are stored under it. */
+function idOf({ code, values }: CodedReason): string {
+  const names = Object.keys(values).filter((name) => !incidental.has(name));
+  if (names.length === 0) return code;
+  let hash = 0x811c9dc5;
+  for (const letter of JSON.stringify(names.sort().map((name) => values[name]))) {
+    hash = Math.imul(hash ^ (letter.codePointAt(0) ?? 0), 0x01000193);
+  }
+  return `${code}.${(hash >>> 0).toString(16).padStart(8, '0')}`;
+}
+
+export function risk(
+  code: string,
+  node: string | null,
+  values: CodedReason['values'] = {},
+  more: Partial<Pick<JudgedRisk, 'alerts' | 'blocksSwap' | 'isInspected'>> = {},
+): JudgedRisk {
+  const reason = { code, values: node === null ? values : { node, ...values } };
+  const usual = { accepted: false, blocksSwap: false, isInspected: false, alerts: 'soon' } as const;
+  return { id: idOf(reason), reason, node, ...usual, ...more };
+}

@@ -1,0 +1,96 @@
+/** The evidence from which the verdict on a module follows. */
+import type { CodedReason } from '../../messages/reason.ts';
+
+/** `protected`: clients are served, and would be again after a failure. `atRisk`: they are served. `down`: they are not. */
+export type Verdict = 'protected' | 'atRisk' | 'down';
+
+/** Something that endangers a module. The code of its reason is in the registry of errors, whose hint is the remedy. */
+export interface RiskFinding {
+  readonly reason: CodedReason;
+  /** True if the service would fail or lack data after a move, so that a swap needs force. */
+  readonly blocksSwap: boolean;
+}
+
+/** Something that should be the same on all servers of a module, such as a version or the checksum of a file. */
+export interface Trait {
+  readonly name: string;
+  readonly value: string;
+  /** True if a difference would make the service fail after a move. */
+  readonly blocksSwap: boolean;
+}
+
+/** What a server knows about one of its modules without inspecting anything. */
+export interface Condition {
+  readonly state: string;
+  readonly readiness: string;
+  /** True if it answers clients. */
+  readonly serves: boolean;
+  readonly draining: boolean;
+  /** The groups of a farm in which it has power. */
+  readonly groups: readonly string[];
+  readonly failover: boolean;
+  readonly maintenance: boolean;
+  /** Why it would refuse the primary role, or has failed in it. */
+  readonly obstacle: CodedReason | null;
+  readonly arbiterFault: string | null;
+  /** Its open alerts about the module. A topic is the word of the alert's id that follows the module's name. */
+  readonly alerts: readonly { readonly topic: string; readonly message: string }[];
+}
+
+export interface InspectionResult {
+  readonly wallMs: number;
+  readonly findings: readonly RiskFinding[];
+  readonly traits: readonly Trait[];
+  /** Why the inspection has failed. The findings and traits are then those of the previous one. */
+  readonly failure: string | null;
+}
+
+export interface ReportingServer {
+  readonly node: string;
+  readonly condition: Condition;
+  /** Null if there has been none since the server got its present role and configuration. */
+  readonly inspection: InspectionResult | null;
+  readonly isOutdated: boolean;
+  /** Why its last drill has failed, or null. */
+  readonly drillFailure: CodedReason | null;
+}
+
+export interface UnknownServer {
+  readonly node: string;
+  /** `lost`: its heartbeats or its agent fail. `older`: its version makes no reports. `missing`: there is no report. */
+  readonly cause: 'lost' | 'older' | 'missing';
+  /** True if its heartbeats or its replication show that it answers clients. */
+  readonly serves: boolean;
+}
+
+export interface Evidence {
+  readonly mode: 'mirror' | 'farm' | 'light';
+  /** The two servers of a mirror. Any others have distant copies. */
+  readonly pair: readonly string[];
+  /** Null without an arbiter. `node` is the server on whose disk it is, if any. */
+  readonly arbiter: { readonly node: string | null } | null;
+  /** Both lists are in the order of cluster.xml, so that all servers arrive at the same sentences. */
+  readonly reporting: readonly ReportingServer[];
+  readonly unknown: readonly UnknownServer[];
+  /** The ids of the accepted risks. */
+  readonly accepted: ReadonlySet<string>;
+}
+
+export interface JudgedRisk extends RiskFinding {
+  readonly id: string;
+  readonly node: string | null;
+  readonly accepted: boolean;
+  /** `never`: it is intended, or another alert reports it. `late`: it usually passes by itself. */
+  readonly alerts: 'never' | 'late' | 'soon';
+  /** True if only an inspection can show that it has ended. */
+  readonly isInspected: boolean;
+}
+
+export interface Judgement {
+  readonly verdict: Verdict;
+  /** The most important one comes first. */
+  readonly risks: readonly JudgedRisk[];
+  /** The servers whose inspection is needed, but lacking. */
+  readonly uninspected: readonly string[];
+  readonly inspectedWallMs: number | null;
+}

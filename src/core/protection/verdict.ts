@@ -1,0 +1,174 @@
+/** Decides whether a module would survive the failure of a server. */
+import { reason } from '../../messages/reason.ts';
+import { downCode, endangering, reportedBy, risk } from './risks.ts';
+import type { Evidence, JudgedRisk, Judgement, ReportingServer, UnknownServer } from './types.ts';
+
+export function judge(evidence: Evidence): Judgement {
+  const { mode, pair, reporting, unknown, accepted } = evidence;
+  const isServed =
+    reporting.some(({ condition }) => condition.serves) || unknown.some(({ serves }) => serves);
+  // A farm that serves does not depend on its other servers.
+  const counts = (node: string, serves: boolean): boolean =>
+    serves || (mode === 'mirror' ? pair.includes(node) : !isServed);
+  const servers = reporting.filter(({ node, condition }) => counts(node, condition.serves));
+  const absent = unknown.filter(({ node, serves }) => counts(node, serves));
+  const lacking = mode === 'light' ? [] : servers.flatMap(inspectionRisks);
+  const found = [
+    ...(isServed ? redundancyRisks(evidence, servers) : [downRisk(servers, absent)]),
+    ...absent.map(absenceRisk),
+    ...servers.flatMap(findingRisks),
+    ...traitRisks(servers),
+    ...servers.flatMap((server) => conditionRisks(server, servers)),
+    ...arbiterRisks(evidence),
+    ...lacking,
+  ];
+  const topics = reporting.flatMap(({ condition }) => condition.alerts.map(({ topic }) => topic));
+  const isIntended = mode === 'light' || (!isServed && servers.every(isStopped));
+  const risks = found.map((one): JudgedRisk => {
+    const isReported = reportedBy[one.reason.code]?.some((topic) => topics.includes(topic));
+    return {
+      ...one,
+      accepted: accepted.has(one.id),
+      blocksSwap: one.blocksSwap && mode === 'mirror',
+      alerts: isIntended || isReported === true ? 'never' : one.alerts,
+    };
+  });
+  const times = servers.flatMap(({ inspection }) => inspection?.wallMs ?? []);
+  return {
+    verdict: isServed ? (risks.length === 0 ? 'protected' : 'atRisk') : 'down',
+    risks: risks.toSorted((a, b) => rankOf(a) - rankOf(b)),
+    uninspected: [...absent, ...lacking].flatMap(({ node }) => node ?? []),
+    inspectedWallMs: times.length === 0 ? null : Math.min(...times),
+  };
+}
+
+function rankOf({ id, accepted, blocksSwap }: JudgedRisk): number {
+  return id === downCode ? 0 : (accepted ? 4 : 2) - Number(blocksSwap);
+}
+
+const isStopped = ({ condition }: ReportingServer): boolean => condition.state === 'STOP';
+const isChanging = ({ condition }: ReportingServer): boolean =>
+  condition.readiness === 'Transient' || condition.draining;
+
+function downRisk(
+  servers: readonly ReportingServer[],
+  absent: readonly UnknownServer[],
+): JudgedRisk {
+  if (absent.length === 0 && servers.every(isStopped)) {
+    return risk(downCode, null, { reason: reason('stoppedEverywhere') });
+  }
+  const alerts = servers.some(isChanging) ? 'late' : 'soon';
+  return risk(downCode, null, { reason: reason('nobodyReady') }, { alerts });
+}
+
+function absenceRisk({ node, cause }: UnknownServer): JudgedRisk {
+  if (cause === 'lost') return risk('HF-RISK-002', node, {}, { alerts: 'never' });
+  if (cause === 'older') return risk('HF-RISK-003', node, {}, { alerts: 'late' });
+  return risk('HF-RISK-004', node);
+}
+
+/** Returns why no other server would answer the clients of a module that serves. */
+function redundancyRisks(evidence: Evidence, servers: readonly ReportingServer[]): JudgedRisk[] {
+  const { mode, reporting, unknown } = evidence;
+  if (mode === 'light') return servers.map(({ node }) => risk('HF-RISK-005', node));
+  if (mode === 'mirror') return mirrorRisks(evidence, servers);
+  if (unknown.some(({ serves }) => serves)) return [];
+  const isLost = unknown.some(({ cause }) => cause === 'lost');
+  const alerts = isLost ? 'never' : reporting.some(isChanging) ? 'late' : 'soon';
+  const willing = servers.filter(({ condition }) => !condition.draining);
+  if (willing.length < 2) return [risk('HF-RISK-006', null, {}, { alerts })];
+  const groups = willing.flatMap(({ condition }) => condition.groups);
+  return groups
+    .filter((name) => groups.indexOf(name) === groups.lastIndexOf(name))
+    .map((name) => risk('HF-RISK-007', null, { name }, { alerts }));
+}
+
+function mirrorRisks(
+  { pair, unknown }: Evidence,
+  servers: readonly ReportingServer[],
+): JudgedRisk[] {
+  const standbys = servers.filter(({ condition }) => !condition.serves);
+  const risks = standbys.flatMap((server) => {
+    const { node, condition } = server;
+    const { state, readiness, obstacle } = condition;
+    if (isStopped(server)) return risk('HF-RISK-008', node);
+    const alerts = isChanging(server) ? 'late' : 'soon';
+    if (obstacle !== null) return risk('HF-RISK-009', node, { reason: obstacle });
+    if (state === 'SECOND' && readiness === 'Ready') return [];
+    return risk('HF-RISK-010', node, { state, readiness }, { alerts });
+  });
+  if (risks.length > 0 || unknown.some(({ node }) => pair.includes(node))) return risks;
+  // The primary is the first to know that the other copy has fallen behind.
+  return servers
+    .filter(({ condition: { serves, state, readiness } }) => {
+      return serves && (state !== 'PRIM' || readiness !== 'Ready' || standbys.length !== 1);
+    })
+    .map(({ node }) => risk('HF-RISK-011', node));
+}
+
+function arbiterRisks({ mode, pair, arbiter }: Evidence): JudgedRisk[] {
+  if (mode !== 'mirror') return [];
+  if (arbiter === null) return [risk('HF-RISK-012', null)];
+  const { node } = arbiter;
+  return node !== null && pair.includes(node) ? [risk('HF-RISK-013', node)] : [];
+}
+
+function conditionRisks(server: ReportingServer, all: readonly ReportingServer[]): JudgedRisk[] {
+  if (isStopped(server)) return [];
+  const { node, condition, drillFailure } = server;
+  const { serves, arbiterFault, failover, maintenance, alerts } = condition;
+  const risks: JudgedRisk[] = [];
+  if (arbiterFault !== null) {
+    // If neither server reaches the arbiter, the mirror itself refuses a swap, and force does not help.
+    const blocksSwap = !serves && all.some((other) => other.condition.arbiterFault === null);
+    risks.push(risk('HF-RISK-014', node, { reason: arbiterFault }, { blocksSwap }));
+  }
+  if (drillFailure !== null) risks.push(risk('HF-RISK-015', node, { reason: drillFailure }));
+  if (!failover && !serves) risks.push(risk('HF-RISK-016', node));
+  if (maintenance) risks.push(risk('HF-RISK-017', node, {}, { alerts: 'never' }));
+  for (const { topic, message } of alerts.filter((one) => endangering.includes(one.topic))) {
+    risks.push(risk('HF-RISK-018', node, { name: topic, reason: message }, { alerts: 'never' }));
+  }
+  return risks;
+}
+
+function inspectionRisks(server: ReportingServer): JudgedRisk[] {
+  const { node, inspection, isOutdated } = server;
+  if (isStopped(server)) return [];
+  if (inspection === null) return [risk('HF-RISK-019', node, {}, { alerts: 'late' })];
+  const alerts = isChanging(server) ? 'late' : 'soon';
+  if (isOutdated) return [risk('HF-RISK-020', node, {}, { alerts })];
+  if (inspection.failure !== null)
+    return [risk('HF-RISK-021', node, { reason: inspection.failure }, { alerts })];
+  return [];
+}
+
+function findingRisks({ node, inspection, isOutdated }: ReportingServer): JudgedRisk[] {
+  if (inspection === null || isOutdated) return [];
+  return inspection.findings.map(({ reason: { code, values }, blocksSwap }) =>
+    risk(code, node, values, { blocksSwap, isInspected: true }),
+  );
+}
+
+/** Returns one risk for each trait in which the servers differ, or that only some of them have. */
+function traitRisks(servers: readonly ReportingServer[]): JudgedRisk[] {
+  const known = servers.flatMap(({ node, inspection, isOutdated }) => {
+    if (inspection === null || isOutdated) return [];
+    if (inspection.failure !== null && inspection.traits.length === 0) return [];
+    return { node, traits: new Map(inspection.traits.map((trait) => [trait.name, trait])) };
+  });
+  const names = new Set(known.flatMap(({ traits }) => [...traits.keys()]));
+  return [...names].flatMap((name) => {
+    const [first, ...rest] = known.map(({ node, traits }) => ({ node, ...traits.get(name) }));
+    const other = rest.find(({ value }) => value !== first?.value);
+    if (first === undefined || other === undefined) return [];
+    const values = {
+      ...{ name, one: first.node, value: first.value ?? reason('absent') },
+      ...{ other: other.node, otherValue: other.value ?? reason('absent') },
+    };
+    // A server that lacks something essential says so in a finding. It must remain possible to leave that server.
+    const isComparable = first.value !== undefined && other.value !== undefined;
+    const blocksSwap = isComparable && (first.blocksSwap === true || other.blocksSwap === true);
+    return risk('HF-RISK-022', null, values, { blocksSwap, isInspected: true });
+  });
+}

@@ -1,0 +1,128 @@
+/** Errors of the area HF-RISK: why a module is not protected, and what is refused because of that. */
+export const riskErrors = {
+  'HF-RISK-001': {
+    sentence: 'no server is known to answer its clients, because {reason}',
+    hint: "`holdfast why {module} -H '*'` shows the reason. `holdfast start {module} -H '*'` starts a stopped module.",
+  },
+  'HF-RISK-002': {
+    sentence: '{node} does not answer',
+    hint: 'Check the power, the networks and `systemctl status holdfast` of {node}.',
+  },
+  'HF-RISK-003': {
+    sentence: '{node} runs an older version of Holdfast, which cannot inspect it',
+    hint: 'Update Holdfast on {node}.',
+  },
+  'HF-RISK-004': {
+    sentence: '{node} has not reported on this module',
+    hint: 'Install the module on {node}. If it is there, check in `holdfast status` that the channel to {node} is open.',
+  },
+  'HF-RISK-005': {
+    sentence: 'no other server takes over a light module if {node} fails',
+    hint: 'Use a mirror or a farm if the service must survive the loss of its server.',
+  },
+  'HF-RISK-006': {
+    sentence: 'fewer than two servers of the farm accept new clients',
+    hint: 'Start the module on another server, or end its drain there.',
+  },
+  'HF-RISK-007': {
+    sentence: 'only one running server has power in the group {name}',
+    hint: 'Give another server power in that group, or start the module on one that has.',
+  },
+  'HF-RISK-008': {
+    sentence: 'the module is stopped on {node}, which therefore cannot take over',
+    hint: 'Run `holdfast start {module} -H {node}`, or `holdfast second {module}` there if the cluster has no arbiter.',
+  },
+  'HF-RISK-009': {
+    sentence: '{node} may be unable to take over: {reason}',
+    hint: '`holdfast why {module} -H {node}` shows the reason and the next step.',
+  },
+  'HF-RISK-010': {
+    sentence: '{node} is {state} ({readiness}), and not a secondary with an up-to-date copy',
+    hint: 'A resynchronisation ends by itself. Otherwise, `holdfast why {module} -H {node}` shows the reason and the next step.',
+  },
+  'HF-RISK-011': {
+    sentence: '{node} serves without a secondary that is known to be up to date',
+    hint: '`holdfast why {module} -H {node}` shows the reason and the next step.',
+  },
+  'HF-RISK-012': {
+    sentence: 'the cluster has no arbiter, so a takeover needs an operator',
+    hint: 'Add a witness (docs/operate/arbiter.md), or accept this risk.',
+  },
+  'HF-RISK-013': {
+    sentence:
+      'the arbiter is on the disk of {node}, so the service would stop if that server failed',
+    hint: 'Add a witness (docs/operate/arbiter.md), or accept this risk.',
+  },
+  'HF-RISK-014': {
+    sentence: '{node} cannot use the arbiter: {reason}',
+    hint: 'Repair the arbiter, or the network and the firewalls between it and {node}.',
+  },
+  'HF-RISK-015': {
+    sentence: 'the last drill on {node} has failed: {reason}',
+    hint: 'Remove the cause, and repeat the drill.',
+  },
+  'HF-RISK-016': {
+    sentence: 'automatic takeovers are switched off on {node}',
+    hint: 'Run `holdfast failover on {module}`.',
+  },
+  'HF-RISK-017': {
+    sentence: 'the module is in maintenance on {node}, so its checks lead to no action',
+    hint: '`holdfast checker on {module} -H {node}` ends the maintenance.',
+  },
+  'HF-RISK-018': {
+    sentence: '{node} has an alert: {reason}',
+    hint: '`holdfast alert list -H {node}` shows the next step.',
+  },
+  'HF-RISK-019': {
+    sentence: '{node} has not been inspected in its present role yet',
+    hint: 'This happens a few seconds after the module has settled. `holdfast risk list {module}` inspects it now.',
+  },
+  'HF-RISK-020': {
+    sentence: 'the last inspection of {node} is too old',
+    hint: 'Look at the load of {node}. `holdfast risk list {module}` inspects it now.',
+  },
+  'HF-RISK-021': {
+    sentence: 'the inspection of {node} has failed: {reason}',
+    hint: 'Look for a disk or a program that hangs on {node}. `holdfast risk list {module}` tries again.',
+  },
+  'HF-RISK-022': {
+    sentence: 'the servers differ in {name}: {value} on {one}, but {otherValue} on {other}',
+    hint: 'Make it the same on all servers, or accept this risk if the difference is intended.',
+  },
+  'HF-RISK-023': {
+    sentence: 'a newer version of Holdfast reports the risk {code}',
+    hint: '`holdfast status` on the server with the newer version explains it.',
+  },
+  'HF-RISK-040': {
+    sentence:
+      '{module} is not moved, because it would fail or lack data on the other server: {reason}',
+    hint: '{remedy} `holdfast risk list {module}` shows all risks, and `holdfast swap --force {module}` moves it nevertheless.',
+    http: 409,
+  },
+  'HF-RISK-041': {
+    sentence:
+      '{module} is not moved, because the roles of its servers changed while they were being inspected',
+    hint: 'Look at `holdfast status`, and repeat the command if you still want the swap.',
+    http: 409,
+  },
+  'HF-RISK-042': {
+    sentence: '{module} has no risk {risk} that could be accepted',
+    hint: '`holdfast risk list {module}` shows the ids of its risks. That a module is down cannot be accepted.',
+    http: 404,
+  },
+  'HF-RISK-043': {
+    sentence: 'no risk {risk} of {module} has been accepted',
+    hint: '`holdfast risk list {module}` shows the accepted risks.',
+    http: 404,
+  },
+  'HF-RISK-044': {
+    sentence: 'a cluster can have at most {max} accepted risks',
+    hint: 'Take some back with `holdfast risk revoke`.',
+    http: 409,
+  },
+  'HF-RISK-045': {
+    sentence: 'this agent does not judge whether its modules are protected',
+    hint: 'Ask the agent of a server.',
+    http: 501,
+  },
+} as const;
