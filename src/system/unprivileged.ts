@@ -1,4 +1,4 @@
-/** Starts the programs of Holdfast that talk to strangers: without root, and behind everything else on the server. */
+/** Starts the programs of Holdfast that talk to strangers: without root, and without the agent's priority. */
 import type { ChildProcess, StdioOptions } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
@@ -8,8 +8,11 @@ import type { Account } from './accounts.ts';
 
 /** Without these limits, Node.js collects garbage so rarely that the process takes twice the memory. */
 export const memoryFlags = ['--max-old-space-size=48', '--max-semi-space-size=1'] as const;
-/** Lower than anything else that Holdfast starts, because a hash of a password takes half a second. */
-const niceness = 10;
+/**
+ * Logins and alerts are needed most on an overloaded server, where a lower priority than that of the applications
+ * would starve them. A higher one would let strangers slow the applications down.
+ */
+const niceness = 0;
 /** When memory is short, the kernel ends this process before applications. */
 const oomScore = '800';
 
@@ -38,8 +41,8 @@ function systemAuthorities(): Readonly<Record<string, string>> {
 
 function yieldToOthers(pid: number): void {
   try {
-    setPriority(pid, niceness);
     writeFileSync(`/proc/${pid}/oom_score_adj`, oomScore);
+    setPriority(pid, niceness);
   } catch {
     // The process has ended already, or this system does not allow it. Neither must stop the agent.
   }

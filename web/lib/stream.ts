@@ -7,6 +7,14 @@ import { Refusal, send } from './api.ts';
 /** The server sends an event at least twice a second, even if nothing happens. */
 const silenceMs = 1600;
 const retryMs = 300;
+/** The longest wait for the first event of a connection. */
+const connectMaxMs = 20_000;
+
+/** What the attempts so far have shown about the speed of the line and the server. */
+interface Pace {
+  /** How long the next attempt waits for its first event. */
+  connectMs: number;
+}
 
 export interface Listener {
   readonly onEvent: (kind: string, data: string) => void;
@@ -16,8 +24,9 @@ export interface Listener {
 
 /** Follows a stream, reconnecting for as long as needed, until `signal` aborts or the session ends. */
 export async function follow(path: string, listener: Listener, signal: AbortSignal): Promise<void> {
+  const pace: Pace = { connectMs: connectMaxMs };
   while (!signal.aborted) {
-    const isOver = await readOnce(path, listener, signal);
+    const isOver = await readOnce(path, listener, signal, pace);
     if (isOver || signal.aborted) return;
     listener.onLive(false);
     await new Promise((resolve) => setTimeout(resolve, retryMs));
@@ -25,10 +34,23 @@ export async function follow(path: string, listener: Listener, signal: AbortSign
 }
 
 /** Returns true if the server refuses for good. */
-async function readOnce(path: string, listener: Listener, signal: AbortSignal): Promise<boolean> {
+async function readOnce(
+  path: string,
+  listener: Listener,
+  signal: AbortSignal,
+  pace: Pace,
+): Promise<boolean> {
   const silence = new AbortController();
   const stop = (): void => silence.abort();
-  let timer = setTimeout(stop, silenceMs);
+  const beganMs = performance.now();
+  let latencyMs: number | null = null;
+  // An old picture is marked at once, but a slow connection gets more time, because a new one would be no faster.
+  const markLater = () => setTimeout(() => listener.onLive(false), silenceMs);
+  let stale = markLater();
+  let timer = setTimeout(() => {
+    pace.connectMs = Math.min(2 * pace.connectMs, connectMaxMs);
+    stop();
+  }, pace.connectMs);
   signal.addEventListener('abort', stop, { once: true });
   try {
     const headers = { accept: 'text/event-stream' };
@@ -41,8 +63,13 @@ async function readOnce(path: string, listener: Listener, signal: AbortSignal): 
       // oxlint-disable-next-line no-await-in-loop
       const { done, value } = await reader.read();
       if (done) return false;
+      latencyMs ??= performance.now() - beganMs;
+      // A new connection also needs the round trips of TCP and TLS.
+      pace.connectMs = Math.min(silenceMs + 3 * latencyMs, connectMaxMs);
+      clearTimeout(stale);
       clearTimeout(timer);
-      timer = setTimeout(stop, silenceMs);
+      stale = markLater();
+      timer = setTimeout(stop, silenceMs + latencyMs);
       listener.onLive(true);
       parse(value);
     }
@@ -50,6 +77,7 @@ async function readOnce(path: string, listener: Listener, signal: AbortSignal): 
     // Everything else, such as a server that is starting, may be over soon.
     return error instanceof Refusal && error.status === 401;
   } finally {
+    clearTimeout(stale);
     clearTimeout(timer);
     signal.removeEventListener('abort', stop);
     // Ends the request if the loop was left for another reason than its end.

@@ -1,6 +1,7 @@
 /** Tests with real agents when the console runs, as whom, and what happens if it cannot. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
+import { getPriority } from 'node:os';
 import { after, before, describe, test } from 'node:test';
 import type { ConsoleCertificate, Invitation } from '../../../src/contract/answers/users.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
@@ -66,6 +67,8 @@ describe('the console', { skip, timeout: 120_000 }, () => {
       assert.match(status, /^Gid:(\t61100){4}$/m);
       assert.match(status, /^Groups:\s*$/m);
       assert.match(status, /^CapEff:\t0+$/m);
+      // With less priority than the applications, a login takes minutes on an overloaded server.
+      assert.equal(getPriority(Number(pidOf(process.id))), 0);
     }
   });
 
