@@ -19,6 +19,7 @@ import type {
 import type {
   AlertList,
   Attempt,
+  ChannelSettings,
   ChannelTest,
   SettingChanged,
 } from '../contract/alert-delivery.ts';
@@ -42,6 +43,7 @@ import type {
   SchemaElement,
   Template,
   TogetherAnswer,
+  WitnessTest,
 } from '../contract/answers/configuration.ts';
 import type {
   AddressTraffic,
@@ -146,7 +148,9 @@ export interface JsonAnswers {
   readonly AlertList: AlertList;
   readonly 'Attempt[]': readonly Attempt[];
   readonly 'ChannelTest[]': readonly ChannelTest[];
+  readonly ChannelSettings: ChannelSettings;
   readonly SettingChanged: SettingChanged;
+  readonly WitnessTest: WitnessTest;
   readonly ArbiterAnswer: ArbiterAnswer;
   readonly 'AuditRecord[]': readonly AuditRecord[];
   readonly AuthorityStatus: AuthorityStatus;

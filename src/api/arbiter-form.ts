@@ -1,10 +1,13 @@
 /** Lets a person choose the arbiter of the cluster in the console. */
 import { arbiterIn, withArbiter } from '../config/arbiter-text.ts';
 import { schemaOf } from '../config/schema.ts';
-import { HoldfastError } from '../errors.ts';
-import type { ArbiterAnswer, ArbiterKind } from '../contract/answers/configuration.ts';
-import type { AgentClient, ClusterStatus } from '../client/client.ts';
-import type { ClusterService } from '../cluster/membership/service.ts';
+import type { ArbiterAnswer, ArbiterKind, WitnessTest } from '../contract/answers/configuration.ts';
+import { witnessLimitMs } from '../arbiter/register.ts';
+import { WitnessRegister } from '../arbiter/witness.ts';
+import type { ClusterStatus } from '../client/client.ts';
+import { keyFiles } from '../cluster/certificates/pki.ts';
+import { paths } from '../system/paths.ts';
+import { type ClusterEditor, editCluster, validCluster } from './cluster-edit.ts';
 import type { Servers } from '../cluster/modules/cluster-modules.ts';
 
 interface Kind {
@@ -15,16 +18,12 @@ interface Kind {
   readonly optional: readonly string[];
 }
 
-/** Each server is asked before the change, and may have to read a register. */
-const timeoutMs = 10 * 60_000;
-
 /** In the order in which they should be considered. */
 const kinds: readonly Kind[] = [
   {
     type: 'witness',
     effect: 'If either server fails, the other one takes over.',
-    needs:
-      'A third machine, which can be very small. Install the package holdfast-witness there, and take the address and the token from the command that "Add a server" on the page "Cluster" shows. Run `holdfast-witness join ADDRESS --token TOKEN --name NAME`, which also starts the witness.',
+    needs: 'A third machine, which can be very small, with the package `holdfast-witness`.',
     required: ['name', 'addr'],
     optional: ['port'],
   },
@@ -102,33 +101,35 @@ function textFor(type: string, text: string): string {
  * `holdfast cluster config` would say.
  */
 export async function setArbiter(
-  { cluster }: { readonly agent: Servers['agent']; readonly cluster: ClusterService },
+  editor: ClusterEditor,
   type: string,
   values: Readonly<Record<string, string>>,
 ): Promise<ClusterStatus> {
   const change = (xml: string): string =>
     withArbiter(xml, type === 'operator' ? null : { type, ...values });
-  try {
-    return await cluster.apply(change, 'cluster');
-  } catch (error) {
-    if (!(error instanceof HoldfastError && error.code === 'HF-CLUSTER-010')) throw error;
-    const holder = await cluster.otherHolder();
-    if (holder === null) throw error;
-    return await setThere(holder, { type, values }, change);
-  }
+  return await editCluster(editor, change, {
+    method: 'PUT',
+    path: '/cluster/arbiter',
+    json: { type, values },
+  });
 }
 
-/** The server with the key has the newest file, and changes it without a gap in which others could. */
-async function setThere(
-  client: AgentClient,
-  json: { readonly type: string; readonly values: Readonly<Record<string, string>> },
-  change: (xml: string) => string,
-): Promise<ClusterStatus> {
-  try {
-    return await client.ask({ method: 'PUT', path: '/cluster/arbiter', json, timeoutMs });
-  } catch (error) {
-    // It has an older version.
-    if (!(error instanceof HoldfastError && error.code === 'HF-API-003')) throw error;
-    return await client.applyClusterXml(change(await client.clusterXml()), 'cluster');
-  }
+/** Reads a record of a witness, which need not be the arbiter yet, and changes nothing. Rejects with HF-CONFIG-…. */
+export async function testWitness(
+  { agent, cluster }: ClusterEditor,
+  values: Readonly<Record<string, string>>,
+): Promise<WitnessTest> {
+  const { arbiter } = validCluster(
+    withArbiter(agent.cluster().xml, { ...values, type: 'witness' }),
+  );
+  if (arbiter?.type !== 'witness') throw new Error('the witness is missing in cluster.xml');
+  const witness = new WitnessRegister({
+    ...arbiter,
+    clusterId: cluster.clusterId,
+    keyFiles: keyFiles(paths()),
+    timeLimitMs: witnessLimitMs,
+  });
+  const answer = await witness.read('test');
+  await witness.close();
+  return { node: agent.node, error: 'why' in answer ? answer.why : null };
 }

@@ -74,6 +74,7 @@ const media: Readonly<Partial<Record<AnswerName, string>>> = {
 
 /** What the parameters in paths are, by the segment before them. */
 const pathParameters: Readonly<Record<string, string>> = {
+  channels: 'Name of the channel',
   modules: 'Name of the module',
   operations: '`id` of the operation',
   people: 'Name of the person',

@@ -112,6 +112,10 @@ export interface RouteContext {
 /** The name of a module or server in a body or query. */
 export const name = z.string().min(1).max(64);
 export const xml = z.string().max(512 * 1024);
+/** The attributes of an element in a configuration file. */
+export const attributes = z
+  .record(z.string().regex(/^\w{1,64}$/), z.string().trim().max(1024))
+  .default({});
 export const Empty = z.strictObject({});
 export const count = (least: number, most: number, preset: number) =>
   z.coerce.number().int().min(least).max(most).default(preset);

@@ -72,7 +72,7 @@ export interface RegisterPorts {
  * A witness may be far away, and there is no other one to ask. If an answer takes 2 s, it takes 6 s with a new
  * connection.
  */
-const witnessLimitMs = 7000;
+export const witnessLimitMs = 7000;
 
 /** Opens the register of a configuration, without any I/O. Returns null if an operator decides. */
 export function openRegister(config: ArbiterConfig, ports: RegisterPorts): Register | null {

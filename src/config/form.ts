@@ -220,12 +220,18 @@ const valuesOf = (rule: AttributeRule | undefined): readonly string[] => rule?.v
 
 /**
  * Returns the networks for a module, those that contain exactly two servers first, because one of them should carry
- * the replication of a mirror.
+ * the replication of a mirror. Among those, networks without clients come first. Unless `withClients` names the
+ * others, clients are assumed on the command network.
  */
-export function networkChoices({ lans }: ClusterConfig): readonly string[] {
+export function networkChoices(
+  { lans }: ClusterConfig,
+  withClients: readonly string[] = [],
+): readonly string[] {
+  const rank = ({ name, command, nodes }: ClusterConfig['lans'][number]): number =>
+    (nodes.length === 2 ? 0 : 4) + (withClients.includes(name) ? 2 : 0) + (command ? 1 : 0);
   return lans
     .filter(({ nodes }) => nodes.length >= 2)
-    .toSorted((a, b) => Number(b.nodes.length === 2) - Number(a.nodes.length === 2))
+    .toSorted((a, b) => rank(a) - rank(b))
     .map(({ name }) => name);
 }
 

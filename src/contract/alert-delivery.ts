@@ -1,5 +1,5 @@
 /** What the API and the command line see of the delivery of alerts. */
-import type { ChannelConfig } from '../config/alerts-model.ts';
+import type { AlertRoute, ChannelConfig } from '../config/alerts-model.ts';
 import type { Alert } from './agent.ts';
 
 /** An alert with what is needed to act on it. */
@@ -22,6 +22,23 @@ export interface ChannelStatus {
   readonly error: string | null;
 }
 
+/** A channel, as cluster.xml describes it. */
+export interface ChannelSetting {
+  readonly name: string;
+  readonly kind: ChannelConfig['kind'];
+  /** The name of its secret, or null if it needs none. */
+  readonly secret: string | null;
+  /** Its attributes, except the name. */
+  readonly values: Readonly<Record<string, string>>;
+}
+
+/** What an administrator needs to edit the channels and their secrets. */
+export interface ChannelSettings {
+  readonly channels: readonly ChannelSetting[];
+  /** The name of the secret of `<beat>`, or null if there is no such element. */
+  readonly beatSecret: string | null;
+}
+
 /** While it lasts, the alerts that fit its pattern are not sent. */
 export interface Silence {
   readonly pattern: string;
@@ -37,6 +54,8 @@ export interface AlertList {
   readonly silences: readonly Silence[];
   /** The names of the secrets. Their values are never shown. */
   readonly secrets: readonly string[];
+  /** Without routes, every channel gets everything. Older versions do not report them. */
+  readonly routes?: readonly AlertRoute[];
 }
 
 /** One attempt to deliver one message. */

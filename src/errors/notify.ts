@@ -33,4 +33,14 @@ export const notifyErrors = {
     sentence: 'the secret must be text of 1 to {max} characters, but the input {problem}',
     hint: 'Type it when the command asks for it, or pass it on standard input: `holdfast alert secret NAME < FILE`.',
   },
+  'HF-NOTIFY-008': {
+    sentence: 'there is already a channel called {name}',
+    hint: 'Choose another name, or edit that channel. Nothing was changed.',
+    http: 409,
+  },
+  'HF-NOTIFY-009': {
+    sentence: 'the new channel would replace the secret {name}, which is in use',
+    hint: 'Give the channel another name. Nothing was changed.',
+    http: 409,
+  },
 } as const;

@@ -21,6 +21,8 @@ export interface FillOrder {
   readonly module: string;
   readonly xml: string;
   readonly values: Readonly<Record<string, string>>;
+  /** If true, a network that nobody has chosen becomes the one that the server suggests first. */
+  readonly picksNetwork?: boolean;
 }
 
 /** Asks again once if the connection is lost, because the question changes nothing. */
@@ -38,6 +40,15 @@ export async function fill({ node, module, xml, values }: FillOrder): Promise<Fi
   }
 }
 
+/** The best network depends on the virtual IP, so it is known only after a first answer. */
+async function fillWithNetwork(order: FillOrder): Promise<FilledForm> {
+  const filled = await fill(order);
+  const field = filled.form.find(({ kind, name }) => kind === 'network' && !(name in order.values));
+  const best = field?.suggestions[0];
+  if (field === undefined || best === undefined || best === field.value) return filled;
+  return await fill({ ...order, values: { ...order.values, [field.name]: best } });
+}
+
 /** Answers that arrive after a newer question are ignored. */
 export function useFilling(order: FillOrder): Filling {
   const [state, setState] = useState<Pick<Filling, 'filled' | 'error' | 'reviewed'>>({
@@ -49,7 +60,7 @@ export function useFilling(order: FillOrder): Filling {
   const review = async (): Promise<FilledForm | null> => {
     const own = (round.current += 1);
     try {
-      const filled = await fill(order);
+      const filled = await (order.picksNetwork ? fillWithNetwork(order) : fill(order));
       if (own === round.current) setState({ filled, reviewed: order.values, error: null });
       return filled;
     } catch (error) {

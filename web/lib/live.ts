@@ -33,6 +33,10 @@ export function allServers(): readonly Server[] {
   return names.value.flatMap((name) => server(name) ?? []);
 }
 
+/** Returns the names of the servers that answer. */
+export const answering = (): readonly string[] =>
+  names.value.filter((node) => !isSilent(node).value);
+
 const cells = new Map<string, ReadonlySignal<ModuleSummary | null>>();
 
 /** Returns a signal for one module on one server; null if the server does not have it. */

@@ -36,6 +36,14 @@ export function list(items: readonly string[], most = 4): string {
   return items.length < 2 ? last : `${items.slice(0, -1).join(', ')} and ${last}`;
 }
 
+/** Returns the name, with a number if it is taken. */
+export function freeName(name: string, taken: readonly string[]): string {
+  for (let number = 1; ; number++) {
+    const next = number === 1 ? name : `${name}-${number}`;
+    if (!taken.includes(next)) return next;
+  }
+}
+
 const clock = new Intl.DateTimeFormat(undefined, { timeStyle: 'medium' });
 const dated = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
 

@@ -6,12 +6,13 @@ import type {
   ClusterStatus,
   IssuedToken,
 } from '../../src/client/client.ts';
-import { call, on, Refusal, send } from '../lib/api.ts';
+import { call, Refusal, send } from '../lib/api.ts';
 import { server } from '../lib/live.ts';
 import { useDraft } from '../lib/drafts.ts';
 import { link } from '../lib/route.ts';
 import { may } from '../lib/session.ts';
 import { duration, list } from '../lib/text.ts';
+import { issueToken } from '../lib/token.ts';
 import { ArbiterSection } from '../parts/arbiter.tsx';
 import { Copy } from '../parts/copy.tsx';
 import { ErrorNotice, Notice, RecordText, upper } from '../parts/notice.tsx';
@@ -40,7 +41,7 @@ export function Cluster() {
       {cluster !== null && (
         <>
           <Servers cluster={cluster} />
-          {may('admin') && <Join cluster={cluster} />}
+          {may('admin') && <Join />}
           {may('admin') && <ArbiterSection />}
           {may('admin') && <File onApplied={() => void load()} />}
         </>
@@ -94,16 +95,13 @@ function Servers({ cluster: { nodes } }: { readonly cluster: ClusterStatus }) {
 }
 
 /** Another server joins with a command that contains a secret. */
-function Join({ cluster: { nodes } }: { readonly cluster: ClusterStatus }) {
+function Join() {
   const [token, setToken] = useState<IssuedToken | null>(null);
   const [error, setError] = useState<unknown>(null);
-  const writer = nodes.find(({ admits }) => admits)?.node ?? nodes[0]?.node ?? '';
   const issue = async (): Promise<void> => {
     setError(null);
     try {
-      setToken(
-        await call<IssuedToken>(on(writer, '/cluster/tokens'), { method: 'POST', json: {} }),
-      );
+      setToken(await issueToken());
     } catch (cause) {
       setError(cause);
     }

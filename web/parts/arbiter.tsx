@@ -1,14 +1,16 @@
 /** What decides whether a server of a mirror may take over: shows it, and lets administrators choose. */
 import { useEffect, useId, useState } from 'preact/hooks';
 import type { ArbiterAnswer, ArbiterKind } from '../../src/contract/answers/configuration.ts';
-import { call } from '../lib/api.ts';
+import { call, Refusal } from '../lib/api.ts';
+import { useDraft } from '../lib/drafts.ts';
 import { ErrorNotice, marked, Notice, upper } from './notice.tsx';
+import { useWitnessTrial, WitnessJoin, WitnessResults, type WitnessTrial } from './witness.tsx';
 import '../styles/form.css';
 
 const path = 'api/v1/cluster/arbiter';
 
 export interface Arbiter {
-  /** Null until it is known, and on servers of older versions. */
+  /** Null until it is known. */
   readonly answer: ArbiterAnswer | null;
   readonly error: unknown;
   readonly isBusy: boolean;
@@ -16,45 +18,58 @@ export interface Arbiter {
   readonly values: Readonly<Record<string, string>>;
   readonly pick: (type: string) => void;
   readonly set: (name: string, value: string) => void;
-  /** Puts the choice in force on all servers. Resolves with false if that fails. */
+  /** True if the choice differs from the arbiter in force. */
+  readonly isChanged: boolean;
+  readonly trial: WitnessTrial;
+  readonly load: () => Promise<void>;
+  readonly test: () => Promise<boolean>;
+  /** Puts the choice in force on all servers. Resolves with false if that, or the test of a witness, fails. */
   readonly apply: () => Promise<boolean>;
   /** Goes back to the arbiter in force. */
   readonly reset: () => void;
 }
 
-/** The choice of somebody who has not chosen yet: what needs nothing but the two servers. */
-const firstChoice = 'static';
+/** What is offered to somebody who has not chosen yet. It survives the failure of either server. */
+const firstChoice = 'witness';
+
+interface Draft {
+  readonly type: string;
+  /** By type and attribute, as in `witness addr`. */
+  readonly typed: Readonly<Record<string, string>>;
+}
 
 export function useArbiter(isWanted: boolean, first: string): Arbiter {
   const [answer, setAnswer] = useState<ArbiterAnswer | null>(null);
-  const [type, setType] = useState<string | null>(null);
-  const [typed, setTyped] = useState<Readonly<Record<string, string>>>({});
+  const [draft, setDraft] = useDraft<Draft>('arbiter', { storable: (all) => all });
   const [error, setError] = useState<unknown>(null);
   const [isBusy, setBusy] = useState(false);
-  const load = (): Promise<void> =>
-    call<ArbiterAnswer>(path).then(setAnswer, () => setAnswer(null));
+  const load = (): Promise<void> => {
+    setError(null);
+    return call<ArbiterAnswer>(path).then(setAnswer, setError);
+  };
   useEffect(() => {
     if (isWanted) void load();
   }, [isWanted]);
   const preset = answer?.type === 'operator' ? firstChoice : (answer?.type ?? '');
-  const picked = answer?.kinds.find((kind) => kind.type === (type ?? preset)) ?? null;
-  const known = answer !== null && picked?.type === answer.type ? answer.values : {};
+  const { type, typed }: Draft = draft ?? { type: preset, typed: {} };
+  const picked = answer?.kinds.find((kind) => kind.type === type) ?? null;
+  const fields = picked?.fields ?? [];
+  const known: Draft['typed'] = type === answer?.type ? answer.values : { name: 'w1' };
   const values = Object.fromEntries(
-    (picked?.fields ?? []).map((field) => {
-      const proposed = field.suggestions.includes(first) ? first : (field.suggestions[0] ?? '');
-      return [field.name, typed[field.name] ?? known[field.name] ?? proposed];
+    fields.map(({ name, suggestions }) => {
+      const proposed = suggestions.includes(first) ? first : (suggestions[0] ?? '');
+      return [name, typed[`${type} ${name}`] ?? known[name] ?? proposed];
     }),
   );
-  const apply = async (): Promise<boolean> => {
-    if (picked === null) return true;
+  const trial = useWitnessTrial(values);
+  const attempt = async (work: () => Promise<boolean>): Promise<boolean> => {
     setBusy(true);
     setError(null);
     try {
-      const filled = Object.fromEntries(Object.entries(values).filter(([, value]) => value !== ''));
-      await call(path, { method: 'PUT', json: { type: picked.type, values: filled } });
-      setType(picked.type === 'operator' ? 'operator' : null);
-      await load();
-      return true;
+      const empty = fields.find(({ name, required }) => required && values[name]?.trim() === '');
+      if (empty !== undefined)
+        throw new Refusal(400, { message: `Fill in "${labelOf(empty.name)}".` });
+      return await work();
     } catch (failure) {
       setError(failure);
       return false;
@@ -62,19 +77,31 @@ export function useArbiter(isWanted: boolean, first: string): Arbiter {
       setBusy(false);
     }
   };
+  const apply = async (): Promise<boolean> => {
+    if (type === 'witness' && !trial.isForced && !(await trial.test())) return false;
+    await call(path, { method: 'PUT', json: { type, values } });
+    await load();
+    setDraft(type === 'operator' ? { type, typed: {} } : undefined);
+    return true;
+  };
   return {
     answer,
     error,
     isBusy,
     picked,
     values,
-    pick: setType,
-    set: (name, value) => setTyped({ ...typed, [name]: value }),
-    apply,
-    reset: () => {
-      setType(null);
-      setTyped({});
+    isChanged:
+      type !== answer?.type || fields.some(({ name }) => values[name] !== (known[name] ?? '')),
+    trial,
+    load,
+    pick: (next) => {
+      setError(null);
+      setDraft({ type: next, typed });
     },
+    set: (name, value) => setDraft({ type, typed: { ...typed, [`${type} ${name}`]: value } }),
+    test: () => attempt(trial.test),
+    apply: () => attempt(apply),
+    reset: () => setDraft(undefined),
   };
 }
 
@@ -95,9 +122,22 @@ const labels: Readonly<Record<string, string>> = {
   path: 'Directory',
 };
 
+const labelOf = (name: string): string => labels[name] ?? upper(name).slice(0, -1);
+
 /** The choice, without a button. */
-export function ArbiterChoice({ answer, error, picked, values, pick, set }: Arbiter) {
+export function ArbiterChoice(arbiter: Arbiter) {
+  const { answer, error, isBusy, picked, values, pick, set, trial, load, test } = arbiter;
   const id = useId();
+  if (answer === null && error !== null) {
+    return (
+      <>
+        <ErrorNotice error={error} />
+        <button type="button" onClick={() => void load()}>
+          Try again
+        </button>
+      </>
+    );
+  }
   if (answer === null) return <p class="muted">Asking for the arbiter of the cluster …</p>;
   return (
     <fieldset class="arbiter">
@@ -119,11 +159,11 @@ export function ArbiterChoice({ answer, error, picked, values, pick, set }: Arbi
           {type === picked?.type && (
             <div class="arbiter-more">
               <p class="muted">Needed: {marked(needs)}</p>
+              {type === 'witness' && <WitnessJoin name={values['name']?.trim() ?? ''} />}
               {fields.map(({ name, text, preset, required, suggestions }) => (
                 <div class="macro" key={name}>
                   <label for={`${id}-${name}`}>
-                    {labels[name] ?? upper(name).slice(0, -1)}{' '}
-                    {!required && <span class="muted">(optional)</span>}
+                    {labelOf(name)} {!required && <span class="muted">(optional)</span>}
                   </label>
                   {suggestions.length > 0 ? (
                     <select
@@ -148,11 +188,19 @@ export function ArbiterChoice({ answer, error, picked, values, pick, set }: Arbi
                   {name !== 'node' && text !== '' && <p class="muted">{marked(upper(text))}</p>}
                 </div>
               ))}
+              {type === 'witness' && (
+                <div>
+                  <button type="button" disabled={isBusy} onClick={() => void test()}>
+                    {isBusy ? 'Testing …' : 'Test the witness'}
+                  </button>
+                  <WitnessResults {...trial} />
+                </div>
+              )}
+              {error !== null && <ErrorNotice error={error} />}
             </div>
           )}
         </div>
       ))}
-      {error !== null && <ErrorNotice error={error} />}
     </fieldset>
   );
 }

@@ -7,9 +7,11 @@ export interface DialogProps {
   readonly onClose: () => void;
   readonly children: ComponentChildren;
   readonly wide?: boolean;
+  /** If true, a click beside the dialog does not close it, because what was typed would be lost. */
+  readonly hasInput?: boolean;
 }
 
-export function Dialog({ title, onClose, children, wide = false }: DialogProps) {
+export function Dialog({ title, onClose, children, wide = false, hasInput = false }: DialogProps) {
   const box = useRef<HTMLDialogElement>(null);
   const id = useId();
   // The dialog opens before the browser handles the next key, which would otherwise be taken for a shortcut.
@@ -33,7 +35,7 @@ export function Dialog({ title, onClose, children, wide = false }: DialogProps) 
       }}
       onClick={(event) => {
         // The dialog itself is only hit outside its content.
-        if (event.target === box.current) onClose();
+        if (event.target === box.current && !hasInput) onClose();
       }}
     >
       <div class="dialog">

@@ -49,6 +49,7 @@ export class NotifierCommands implements AlertCommands {
         ...{ pattern: name, untilWallMs, reason: value ?? '', by },
       })),
       secrets: settings.inForce('secret').map(({ name }) => name),
+      routes: config.routes,
     };
   }
 

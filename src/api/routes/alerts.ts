@@ -1,7 +1,8 @@
 /** Routes for the delivery of alerts. */
 import * as z from 'zod';
 import { secretChars, silenceMaxMs } from '../../alerts/limits.ts';
-import { count, json, name, type Route, type RouteContext } from '../route.ts';
+import { channelSettings, removeChannel, setChannel } from '../channel-form.ts';
+import { attributes, count, json, name, type Route, type RouteContext } from '../route.ts';
 
 const line = (most: number) =>
   z
@@ -23,8 +24,67 @@ const SecretBody = z.strictObject({
   name: name.regex(/^[\w.-]+$/, 'letters, digits, "_", "-" and "."'),
   value: z.string().min(1).max(secretChars).nullable().describe('Null removes the secret'),
 });
+const ChannelBody = z.strictObject({
+  kind: z.enum(['mail', 'snmp', 'webhook', 'exec', 'journald']),
+  values: attributes
+    .refine((values) => !('name' in values), 'the name belongs in the path')
+    .describe('Its attributes in cluster.xml, except the name'),
+  severity: z
+    .enum(['info', 'warning', 'critical'])
+    .nullable()
+    .default(null)
+    .describe(
+      'The least severity that it gets; with null, a channel keeps its routes, and a new one gets everything',
+    ),
+  secret: z
+    .string()
+    .min(1)
+    .max(secretChars)
+    .nullable()
+    .default(null)
+    .describe('The value of its secret; null keeps the stored one'),
+  isNew: z.boolean().default(false).describe('Refuse to replace a channel with this name'),
+});
 
-export function alertRoutes({ alertDesk: commands }: RouteContext): Route[] {
+export function alertRoutes(context: RouteContext): Route[] {
+  return [...deliveryRoutes(context), ...channelRoutes(context)];
+}
+
+function channelRoutes(context: RouteContext): Route[] {
+  const nameIn = (params: Readonly<Record<string, string>>): string =>
+    params['channel']?.trim() ?? '';
+  return [
+    {
+      method: 'GET',
+      path: '/alerts/channels',
+      summary: 'The settings of the channels, without the values of their secrets',
+      answer: 'ChannelSettings',
+      handle: () => json(channelSettings(context)),
+    },
+    {
+      method: 'PUT',
+      path: '/alerts/channels/:channel',
+      summary:
+        'Adds or replaces a channel in the cluster.xml of all servers, and stores its secret',
+      answer: 'ClusterStatus',
+      body: ChannelBody,
+      shown: ['kind', 'severity'],
+      handle: async ({ params, body, caller }) => {
+        const order = body as z.infer<typeof ChannelBody>;
+        return json(await setChannel(context, nameIn(params), order, caller.person ?? ''));
+      },
+    },
+    {
+      method: 'DELETE',
+      path: '/alerts/channels/:channel',
+      summary: 'Removes a channel and its routes from the cluster.xml of all servers',
+      answer: 'ClusterStatus',
+      handle: async ({ params }) => json(await removeChannel(context, nameIn(params))),
+    },
+  ];
+}
+
+function deliveryRoutes({ alertDesk: commands }: RouteContext): Route[] {
   return [
     {
       method: 'GET',

@@ -1,14 +1,14 @@
 /** Routes that configure modules and their arbiter on all servers at once. */
 import * as z from 'zod';
 import type { TogetherAnswer } from '../../contract/answers/configuration.ts';
-import { arbiterForm, setArbiter } from '../arbiter-form.ts';
+import { arbiterForm, setArbiter, testWitness } from '../arbiter-form.ts';
 import {
   checkTogether,
   configureTogether,
   installTogether,
 } from '../../cluster/modules/cluster-modules.ts';
 import { nextStep } from '../overview/next-step.ts';
-import { json, name, of, type Route, type RouteContext, xml } from '../route.ts';
+import { attributes, json, name, of, type Route, type RouteContext, xml } from '../route.ts';
 
 const nodes = z.array(name).min(1).max(64).nullable().default(null);
 const InstallBody = z.strictObject({ template: name, xml: xml.nullable().default(null), nodes });
@@ -18,10 +18,8 @@ const CheckBody = z.strictObject({
   nodes,
 });
 const ConfigBody = z.strictObject({ xml, nodes, force: z.boolean().default(false) });
-const ArbiterBody = z.strictObject({
-  type: name,
-  values: z.record(z.string().max(64), z.string().max(1024)).default({}),
-});
+const WitnessBody = z.strictObject({ values: attributes });
+const ArbiterBody = z.strictObject({ type: name, values: attributes });
 
 export function togetherRoutes({ agent, cluster, views: { turns } }: RouteContext): Route[] {
   const servers = { agent, cluster };
@@ -92,6 +90,17 @@ export function togetherRoutes({ agent, cluster, views: { turns } }: RouteContex
         const { type, values } = body as z.infer<typeof ArbiterBody>;
         return json(await setArbiter(servers, type, values));
       },
+    },
+    {
+      method: 'POST',
+      path: '/cluster/witness/test',
+      summary:
+        'Whether this server reaches a witness with these attributes, which need not be the arbiter yet',
+      answer: 'WitnessTest',
+      body: WitnessBody,
+      audit: 'never',
+      handle: async ({ body }) =>
+        json(await testWitness(servers, (body as z.infer<typeof WitnessBody>).values)),
     },
   ];
 }

@@ -89,6 +89,10 @@ export class ClusterService {
     return connectNode(node, keys, this.#port);
   }
 
+  get clusterId(): string {
+    return clusterKeys(this.#options.keys.secret).clusterId;
+  }
+
   /** The time to record for a change that an operator makes here now. */
   get nextMs(): number {
     return this.#age.next();
@@ -186,7 +190,7 @@ export class ClusterService {
     }
     tokens.use(secret);
     const cert = await signRequest(ca, request.request, name, request.addrs, 'witness');
-    return { cert, clusterId: clusterKeys(keys.secret).clusterId };
+    return { cert, clusterId: this.clusterId };
   }
 
   /**

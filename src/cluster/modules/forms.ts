@@ -1,4 +1,6 @@
 /** Builds the answers with which a person fills in the configuration of a module. */
+import { BlockList, isIPv6 } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import {
   fillMacros,
   type MacroField,
@@ -94,14 +96,14 @@ export function templateFor(cluster: ClusterConfig, files: TemplateFiles): Templ
 
 /**
  * Removes the examples of addresses, because one of them could be valid here and belong to somebody, and chooses a
- * network that exists.
+ * network that exists: for a mirror, the best one for its replication.
  */
 export function preparedTemplate(cluster: ClusterConfig, xml: string): string {
   const networks = networkChoices(cluster);
   const values = macroFields(xml).flatMap(({ name, kind, value }) => {
     if (kind === 'address') return [[name, '']];
-    const isMissing = kind === 'network' && !networks.includes(value);
-    return isMissing && networks[0] !== undefined ? [[name, networks[0]]] : [];
+    const isOpen = kind === 'network' && (modeOf(xml) === 'mirror' || !networks.includes(value));
+    return isOpen && networks[0] !== undefined ? [[name, networks[0]]] : [];
   });
   return fillMacros(xml, Object.fromEntries(values) as Record<string, string>).xml;
 }
@@ -120,16 +122,38 @@ function withReview(
     list.filter(({ names }) => names.includes(name)).map(({ record }) => record);
   const rest = (list: typeof wrong): readonly ErrorRecord[] =>
     list.filter(({ names }) => names.length === 0).map(({ record }) => record);
-  const form = macroFields(xml).map(
+  const fields = macroFields(xml);
+  const form = fields.map(
     ({ allowed, ...field }): FormField => ({
       ...field,
-      suggestions: field.kind === 'network' ? networkChoices(cluster) : allowed,
+      suggestions:
+        field.kind === 'network'
+          ? networkChoices(cluster, clientNetworks(cluster, fields))
+          : allowed,
       need: needOf(cluster, field),
       errors: of(wrong, field.name),
       warnings: [...of(doubtful, field.name), ...doubtsOf(field)],
     }),
   );
   return { xml, form, errors: rest(wrong), warnings: rest(doubtful) };
+}
+
+/** Returns the networks whose subnet, as this server knows it, contains one of the module's addresses. */
+function clientNetworks({ lans }: ClusterConfig, fields: readonly MacroField[]): readonly string[] {
+  const familyOf = (addr: string) => (isIPv6(addr) ? 'ipv6' : 'ipv4');
+  const neighbours = Object.values(networkInterfaces())
+    .flatMap((own) => own ?? [])
+    .filter(({ address, cidr }) => {
+      const subnet = new BlockList();
+      if (cidr !== null) subnet.addSubnet(address, Number(cidr.split('/')[1]), familyOf(address));
+      return fields.some(
+        ({ kind, value }) => kind === 'address' && subnet.check(value, familyOf(value)),
+      );
+    })
+    .map(({ address }) => address);
+  return lans
+    .filter(({ nodes }) => nodes.some(({ laddr }) => neighbours.includes(laddr)))
+    .map(({ name }) => name);
 }
 
 /**

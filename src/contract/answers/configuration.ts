@@ -167,3 +167,10 @@ export interface ArbiterKind {
     readonly suggestions: readonly string[];
   })[];
 }
+
+/** Whether a server reaches a witness. */
+export interface WitnessTest {
+  readonly node: string;
+  /** Why it got no answer, or null if it got one. */
+  readonly error: string | null;
+}

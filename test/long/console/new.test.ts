@@ -105,9 +105,14 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () 
     assert.equal(await page.evaluate('document.activeElement.name'), 'VIP');
     await assertLooksWell(page, 'new-settings');
 
-    // What was typed is still there after a look at another page.
+    await tabTo('radio', /^A witness/);
+    await page.keyboard.press('ArrowDown');
+
+    // What was typed and chosen is still there after a look at another page.
     await page.goto(new URL('#/alerts', page.url()).href);
+    await shows('Nobody would be told');
     await page.goBack();
+    assert.ok(await page.getByRole('radio', { name: /^One of the two servers/ }).isChecked());
     assert.equal(await page.getByLabel('Virtual IP').inputValue(), 'nowhere');
     await type('Virtual IP', lab.vip());
     await type('Directory of the data', dir);

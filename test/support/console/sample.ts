@@ -117,6 +117,16 @@ function silences(factor: number) {
 
 /** Answers of the API for the pages that read more than the overview. */
 export const sampleAnswers: Readonly<Record<string, unknown>> = {
+  'api/v1/alerts': {
+    alerts: [],
+    channels: [{ name: 'chat', kind: 'webhook', waiting: 2, error: 'it answered with 503' }],
+    silences: [{ pattern: 'db2/*', untilWallMs: 0, reason: 'new memory', by: 'anna' }],
+    secrets: ['chat'],
+  },
+  'api/v1/alerts/channels': {
+    channels: [{ name: 'chat', kind: 'webhook', secret: 'chat', values: { format: 'slack' } }],
+    beatSecret: 'beat',
+  },
   'api/v1/cluster': {
     node: 'db1',
     signature: 'a',

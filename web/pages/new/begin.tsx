@@ -11,12 +11,15 @@ import type {
   Template,
 } from '../../../src/contract/answers/configuration.ts';
 import type { ModuleSummary } from '../../../src/contract/answers/overview.ts';
+import type { AlertList } from '../../../src/contract/alert-delivery.ts';
+import { usePolled } from '../../lib/delivery.ts';
 import { call, ofModule, send } from '../../lib/api.ts';
 import { cell, names, server } from '../../lib/live.ts';
 import { followed } from '../../lib/operations.ts';
 import { link } from '../../lib/route.ts';
 import { ErrorNotice, Notice, upper } from '../../parts/notice.tsx';
 import { Mark, toneOf } from '../../parts/state.tsx';
+import { Untold } from '../../parts/untold.tsx';
 import { meaning } from '../../words.ts';
 import { Clients } from './clients.tsx';
 
@@ -86,6 +89,7 @@ export function Begin({
           />
           {isManual && <NoArbiter />}
           {isMirror && !isManual && <OneSided name={name} />}
+          <NoChannel />
         </>
       ) : (
         <Step name={name} {...next} />
@@ -217,6 +221,14 @@ function Step({ name, answer, error, ask }: Next & { readonly name: string }) {
         {step !== 'choose' ? 'Start' : chosen === undefined ? 'Begin' : `Begin on ${chosen.node}`}
       </button>
     </form>
+  );
+}
+
+function NoChannel() {
+  return (
+    <Untold lists={usePolled<AlertList>('/alerts').answers}>
+      <a href={link('alerts')}>Set up alerts</a>
+    </Untold>
   );
 }
 

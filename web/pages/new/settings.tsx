@@ -10,7 +10,7 @@ import { useDraft, withoutSecrets } from '../../lib/drafts.ts';
 import { mistakesOf, useFilling } from '../../lib/fill.ts';
 import { allServers, moduleNames, names } from '../../lib/live.ts';
 import { go, link } from '../../lib/route.ts';
-import { list, plural } from '../../lib/text.ts';
+import { freeName, list, plural } from '../../lib/text.ts';
 import { ArbiterChoice, useArbiter } from '../../parts/arbiter.tsx';
 import { MacroForm } from '../../parts/form.tsx';
 import { Markdown } from '../../parts/markdown.tsx';
@@ -25,14 +25,6 @@ interface Draft {
 }
 
 const storable = (draft: Draft): Draft => ({ ...draft, values: withoutSecrets(draft.values) });
-
-/** Returns the name of the template, with a number if a module has it already. */
-function freeName(name: string, taken: readonly string[]): string {
-  for (let number = 1; ; number++) {
-    const next = number === 1 ? name : `${name}-${number}`;
-    if (!taken.includes(next)) return next;
-  }
-}
 
 type Outcome =
   | { readonly kind: 'error'; readonly error: unknown }
@@ -56,6 +48,7 @@ export function Settings({ template }: { readonly template: Template }) {
     module: name,
     xml,
     values,
+    picksNetwork: mode === 'mirror',
   });
   const fields = filled?.form ?? template.form;
   const order = { module: name, template: template.name, xml: filled?.xml ?? xml, nodes };
@@ -71,7 +64,7 @@ export function Settings({ template }: { readonly template: Template }) {
   const arbiter = useArbiter(mode === 'mirror', nodes[0] ?? '');
   // The section stays once it is there, so that nothing jumps after the choice.
   const lackedArbiter = useRef(false);
-  lackedArbiter.current ||= arbiter.answer?.type === 'operator';
+  lackedArbiter.current ||= arbiter.answer?.type === 'operator' || arbiter.error !== null;
 
   const install = async (): Promise<Outcome | null> => {
     const result = await review();
@@ -86,7 +79,8 @@ export function Settings({ template }: { readonly template: Template }) {
         return { kind: 'unprepared' };
       }
     }
-    if (arbiter.answer?.type === 'operator' && arbiter.picked?.type !== 'operator') {
+    if (mode === 'mirror' && arbiter.answer === null) return { kind: 'arbiter' };
+    if (lackedArbiter.current && arbiter.isChanged) {
       if (!(await arbiter.apply())) return { kind: 'arbiter' };
     }
     const json = { template: template.name, xml: complete, nodes };

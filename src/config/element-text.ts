@@ -1,0 +1,50 @@
+/** Edits single elements in the text of a cluster.xml, and leaves everything else as its author wrote it. */
+import { Problems } from './problems.ts';
+import { escapeXml } from './text.ts';
+import { type Element, type Span, withXml } from './xml.ts';
+
+export type Values = Readonly<Record<string, string>>;
+
+/** Returns null if the text is not well-formed. */
+export const rootOf = (xml: string): Element | null =>
+  withXml(xml, 'cluster', new Problems('cluster.xml'), ({ root }) => root);
+
+export const valuesOf = ({ attributes }: Element): Values =>
+  Object.fromEntries(Array.from(attributes, ([name, { value }]) => [name, value]));
+
+/** Returns an element without children. Empty values are left out. */
+export function elementText(name: string, values: Values): string {
+  const attributes = Object.entries(values)
+    .filter(([, value]) => value !== '')
+    .map(([key, value]) => ` ${key}="${escapeXml(value)}"`);
+  return `<${name}${attributes.join('')}/>`;
+}
+
+/** Returns where an element is, including its end tag. It must contain no element of its own name. */
+export function spanOf(xml: string, { name, at = 0 }: Element): Span {
+  const from = at + (xml.startsWith('\ufeff') ? 1 : 0);
+  // Comments may contain anything, so they become blanks of the same length.
+  const text = xml.slice(from).replace(/<!--[^]*?-->/g, (comment) => ' '.repeat(comment.length));
+  const [tag = ''] = /^(?:"[^"]*"|'[^']*'|[^"'>])*>/.exec(text) ?? [];
+  const length = tag.endsWith('/>') ? tag.length : text.indexOf('>', text.indexOf(`</${name}`)) + 1;
+  return { from, to: from + length };
+}
+
+/** Replaces an element. If it is replaced by nothing and had a line of its own, that line is removed. */
+export function replaceElement(xml: string, element: Element, text: string): string {
+  const { from, to } = spanOf(xml, element);
+  const before = xml.slice(0, from);
+  return (text === '' ? before.replace(/\r?\n[^\S\n]*$/, '') : before + text) + xml.slice(to);
+}
+
+/** Adds a last child to the root, or to one of its children. */
+export function appendChild(xml: string, parent: Element, text: string): string {
+  const { from, to } = spanOf(xml, parent);
+  const start = xml
+    .slice(from, to)
+    .replace(/<\/[^<>]*>$/, '')
+    .trimEnd();
+  const opened = xml.endsWith('/>', to) ? `${start.slice(0, -2)}>` : start;
+  const line = parent.parent === null ? '\n' : '\n  ';
+  return replaceElement(xml, parent, `${opened}${line}  ${text}${line}</${parent.name}>`);
+}
