@@ -40,7 +40,7 @@ import { AlertService } from './agent/alerts/service.ts';
 import { NodeHistory } from './agent/history/history.ts';
 import { PeerTable } from './agent/peers/peers.ts';
 import { engineAccess } from './agent/mirror/engine/process.ts';
-import { openRestart } from './agent/upgrade/service.ts';
+import { openPlannedWork } from './agent/planned/service.ts';
 import { MacFile } from './agent/state/runtime.ts';
 import { Replacement } from './agent/upgrade/agent-replacement.ts';
 import { linkSafekit } from './module/environment.ts';
@@ -262,7 +262,7 @@ async function main(): Promise<void> {
       audit,
       alerts,
       alertDesk,
-      upgrade: openRestart({ paths, node, beat, service, alertDesk, journal }),
+      ...openPlannedWork({ paths, node, beat, service, alertDesk, journal }),
       replacement,
       socketPath: paths.agentSocket,
       console: consoleSocket(paths, clusterNow, alerts),

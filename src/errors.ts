@@ -6,6 +6,8 @@ import { clusterErrors } from './errors/cluster.ts';
 import { configErrors } from './errors/config.ts';
 import { dnsErrors } from './errors/dns.ts';
 import { inspectionErrors } from './errors/inspection.ts';
+import { drillErrors } from './errors/drill.ts';
+import { evacuationErrors } from './errors/evacuation.ts';
 import { labErrors } from './errors/lab.ts';
 import { loginErrors } from './errors/login.ts';
 import { mirrorErrors } from './errors/mirror.ts';
@@ -45,6 +47,8 @@ export const errorRegistry = {
   ...configErrors,
   ...dnsErrors,
   ...inspectionErrors,
+  ...drillErrors,
+  ...evacuationErrors,
   ...labErrors,
   ...loginErrors,
   ...mirrorErrors,

@@ -4,6 +4,7 @@
  */
 import type { ModuleSummary, ServerView } from '../src/contract/answers/overview.ts';
 import type { Readiness } from '../src/contract/agent.ts';
+import type { DrillReport, Protection } from '../src/contract/protection.ts';
 import { bytes, duration, list, plural } from './lib/text.ts';
 import { hasCode } from '../src/messages/reason.ts';
 
@@ -17,7 +18,12 @@ export interface Verdict {
   readonly text: string;
   /** A server that is only unreachable from here may well serve its clients. */
   readonly mayServe?: true;
+  /** Present if its states are fine, and only risks make it weak. */
+  readonly risks?: 'open' | 'accepted';
 }
+
+/** The risk that a server cannot use the arbiter. */
+export const arbiterRisk = 'HF-RISK-014';
 
 export const readinessWords: Readonly<Record<Readiness, string>> = {
   Ready: 'ready',
@@ -35,6 +41,7 @@ export const gaveUp = ({ state, readiness, codes = [] }: ModuleSummary): boolean
 export function meaning(module: ModuleSummary): string {
   const { mode, state, readiness } = module;
   if (gaveUp(module)) return 'Stopped after failures';
+  if (state === 'STOP' && module.evacuated) return 'Evacuated';
   if (state === 'STOP') return readiness === 'Transient' ? 'Stopping' : 'Stopped';
   if (state === 'WAIT') return readiness === 'Transient' ? 'Starting or stopping' : 'Waiting';
   if (mode === 'farm') return farmMeaning(module);
@@ -53,7 +60,7 @@ function farmMeaning({ farm, readiness }: ModuleSummary): string {
     : `Answers ${Math.round(share * 100)} % of the clients`;
 }
 
-function mirrorMeaning({ state, readiness, mirror }: ModuleSummary): string {
+function mirrorMeaning({ state, readiness, mirror, protection }: ModuleSummary): string {
   if (state === 'PRIM' || state === 'ALONE') {
     if (readiness === 'Transient') return 'Taking over';
     if (readiness === 'NotReady') return 'Does not serve';
@@ -66,6 +73,9 @@ function mirrorMeaning({ state, readiness, mirror }: ModuleSummary): string {
   }
   if (readiness === 'Ready') {
     if (mirror?.failover === false) return 'Up to date; takeover is off';
+    const risks = protection?.risks ?? [];
+    if (risks.some(({ blocksSwap, reason }) => blocksSwap || reason.code === arbiterRisk))
+      return 'Up to date, but a takeover may fail';
     const arbiter = mirror?.arbiterNode;
     return arbiter === undefined
       ? 'Up to date, can take over'
@@ -83,6 +93,39 @@ interface At {
 const doNot = ({ length }: readonly string[]): string => (length === 1 ? 'does not' : 'do not');
 
 const serving = ['UP', 'PRIM', 'ALONE'];
+
+export const verdictWords = { protected: 'Protected', atRisk: 'At risk', down: 'Down' } as const;
+
+/** Returns a module on each server that has it and answers. */
+export function copiesOf(
+  module: string,
+  servers: readonly ServerView[],
+): readonly (ModuleSummary & { readonly node: string })[] {
+  return servers.flatMap(({ node, error, summary }) => {
+    const found = error === null ? summary?.modules.find(({ name }) => name === module) : undefined;
+    return found === undefined ? [] : [{ ...found, node }];
+  });
+}
+
+/**
+ * Returns the verdict of the agents, or null if they are too old to have one. While they disagree, those that serve
+ * are believed, and among them the one that sees a risk.
+ */
+export function protectionOf(module: string, servers: readonly ServerView[]): Protection | null {
+  const all = copiesOf(module, servers).filter(({ protection }) => protection !== undefined);
+  const active = all.filter(
+    ({ state, readiness }) => serving.includes(state) && readiness === 'Ready',
+  );
+  const worried = active.find(({ protection }) => protection?.verdict !== 'protected');
+  return (worried ?? active[0] ?? all[0])?.protection ?? null;
+}
+
+/** Returns a text such as "Rehearsal passed, recovery in 1.2 s". */
+export function drillWords({ kind, outcome, recoveryMs }: DrillReport): string {
+  const took =
+    outcome === 'passed' && recoveryMs !== null ? `, recovery in ${duration(recoveryMs)}` : '';
+  return `${kind === 'live' ? 'Live drill' : 'Rehearsal'} ${outcome}${took}`;
+}
 
 /** Judges a module by what all servers report. Reports of silent servers are not believed. */
 export function verdictOf(module: string, servers: readonly ServerView[]): Verdict {
@@ -116,7 +159,17 @@ export function verdictOf(module: string, servers: readonly ServerView[]): Verdi
   }
   const where = `runs on ${list(good.map(({ node }) => node))}`;
   const lacking = lackOf(heard, silent);
-  return lacking === '' ? verdict('good', where) : verdict('weak', `${where}, ${lacking}`);
+  const protection = protectionOf(module, servers);
+  const isProtected = protection?.verdict === 'protected';
+  // The agents may not have noticed yet that a server is silent.
+  if (lacking !== '' && (!isProtected || silent.length > 0))
+    return verdict('weak', `${where}, ${lacking}`);
+  if (protection === null || isProtected)
+    return verdict('good', lacking === '' ? where : `${where}, ${lacking}`);
+  const risk = protection.risks.find(({ accepted }) => !accepted);
+  if (risk === undefined)
+    return { ...verdict('weak', `${where}, with accepted risks`), risks: 'accepted' };
+  return { ...verdict('weak', `${where}, but ${risk.text}`), risks: 'open' };
 }
 
 /** Returns what a serving module lacks, or an empty string. */
@@ -134,6 +187,8 @@ function lackOf(heard: readonly At[], silent: readonly string[]): string {
 }
 
 const severity: readonly Health[] = ['down', 'weak', 'moving', 'stopped', 'good'];
+const rankOf = ({ health, risks }: Verdict): number =>
+  2 * severity.indexOf(health) + Number(risks === 'accepted');
 
 /** The answer to "is everything all right?", with the most urgent fact first. */
 export function headline(
@@ -144,16 +199,17 @@ export function headline(
   const worst = severity.find((health) => verdicts.some((one) => one.health === health)) ?? 'good';
   const more = verdicts
     .filter(({ health }) => health !== 'good')
-    .sort((a, b) => severity.indexOf(a.health) - severity.indexOf(b.health));
+    .sort((a, b) => rankOf(a) - rankOf(b));
   const count = (health: Health): number => verdicts.filter((one) => one.health === health).length;
   const silent = servers.filter(({ error }) => error !== null).map(({ node }) => node);
   const all = `${plural(modules.length, 'module')} on ${plural(servers.length, 'server')}`;
   if (modules.length === 0) return { health: 'stopped', title: 'No module is installed yet', more };
   // Silent servers are named once, and not again for each of their modules.
   const heard = servers.filter(({ error }) => error === null);
-  const others = more.filter(
-    ({ module, health }) => health === 'down' || verdictOf(module, heard).health !== 'good',
-  );
+  const others = more.filter(({ module, health }) => {
+    const own = verdictOf(module, heard);
+    return health === 'down' || (own.health !== 'good' && (silent.length === 0 || !own.risks));
+  });
   if (worst === 'down') {
     const [only] = verdicts.filter(({ health }) => health === worst);
     const isOne = count(worst) === 1;
@@ -165,11 +221,13 @@ export function headline(
   }
   if (worst === 'weak') {
     const services = count('stopped') > 0 ? 'services' : 'all services';
-    const lack = plural(count(worst), 'module lacks', 'modules lack');
+    const open = more.filter(({ health, risks }) => health === worst && risks !== 'accepted');
+    const which = open.length === 1 ? `${open[0]?.module} is` : `${open.length} modules are`;
+    const caveat = open.length === 0 ? 'with accepted risks' : `but ${which} at risk`;
     const title =
       silent.length > 0
         ? `${list(silent)} ${doNot(silent)} answer; ${services} run on the others`
-        : `${services === 'services' ? 'Services' : 'All services'} run, but ${lack} redundancy`;
+        : `${services === 'services' ? 'Services' : 'All services'} run, ${caveat}`;
     return { health: worst, title, more: others };
   }
   if (worst === 'moving') {
@@ -193,9 +251,10 @@ export function headline(
       more,
     };
   }
+  const isJudged = modules.every((name) => protectionOf(name, servers) !== null);
   return {
     health: 'good',
-    title: 'Everything is running',
+    title: isJudged ? 'Everything is protected' : 'Everything is running',
     more: [{ module: '', health: 'good', text: all }],
   };
 }

@@ -44,6 +44,8 @@ export interface Hosted {
   stopNeeded(config: ModuleConfig): string | null;
   /** Applies another configuration. Throws HF-AGENT-006 if the module must be stopped for that. */
   setConfig(config: ModuleConfig): void;
+  /** Cancels a drain that a farm would resume when it runs again, for example after `stopstart`. */
+  forgetDrain?(): void;
   /** While maintenance is on, checks and the health gate lead to no action. */
   maintain(on: boolean): void;
   why(): readonly Why[];

@@ -3,7 +3,7 @@ import { HoldfastError } from '../errors.ts';
 import { Admission } from './peers/admission.ts';
 import type { Exchange } from './peers/exchange.ts';
 import type { ModuleStatus } from '../contract/agent.ts';
-import type { Why } from '../messages/reason.ts';
+import { reason, type Why } from '../messages/reason.ts';
 import { type Hosted, withoutConfig } from './hosted-module.ts';
 import { MaintenanceOrders } from './app/maintenance.ts';
 import type { NodeContext } from './node-parts.ts';
@@ -77,7 +77,12 @@ export class Lifecycle {
     const status = hosted.status();
     const why = this.#reasons(hosted);
     const maintenance = this.maintenance.status(entry);
-    return { ...status, ...whyFields(why), maintenance, updateAvailable };
+    const { activity, record } = entry;
+    const planned = {
+      ...(activity && { activity }),
+      ...(record.value.evacuated && { evacuated: true as const }),
+    };
+    return { ...status, ...whyFields(why), ...planned, maintenance, updateAvailable };
   }
 
   why(module: string): readonly string[] {
@@ -88,8 +93,12 @@ export class Lifecycle {
   }
 
   #reasons(hosted: Hosted): readonly Why[] {
+    const { table, node } = this.#context;
+    const entry = table.entry(hosted.name);
+    const isEvacuated = entry.record.value.evacuated !== undefined && entry.activity === undefined;
     return [
-      ...this.maintenance.why(this.#context.table.entry(hosted.name)),
+      ...(isEvacuated ? [reason(hosted.stopped ? 'evacuated' : 'halfEvacuated', { node })] : []),
+      ...this.maintenance.why(entry),
       ...this.starts.why(hosted),
       ...withoutOldRefusals(hosted.why(), hosted.name, this.#context),
     ];

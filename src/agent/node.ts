@@ -231,6 +231,10 @@ export class HostNode implements Agent {
 
   readonly metrics: Agent['metrics'] = () => agentMetrics(this, this.#context);
 
+  get table(): ModuleTable {
+    return this.#table;
+  }
+
   /** Returns the configurations that are in force. */
   configs(): readonly ModuleConfig[] {
     return [...this.#table.allHosted()].map(([, { config }]) => config);

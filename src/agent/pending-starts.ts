@@ -111,7 +111,7 @@ export class Starts {
     const { mode, boot } = hosted.config.service;
     // Without an arbiter, the operator must decide which copy is newer.
     if (mode === 'mirror' && hosted.pair === null) return false;
-    if (this.#stopped.has(hosted.name)) return false;
+    if (this.#stopped.has(hosted.name) || record.value.evacuated !== undefined) return false;
     return boot === 'on' || ((boot !== 'off' || hasRebooted) && record.value.wanted);
   }
 

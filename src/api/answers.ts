@@ -24,6 +24,7 @@ import type {
   SettingChanged,
 } from '../contract/alert-delivery.ts';
 import type { Protection, RiskList } from '../contract/protection.ts';
+import type { EvacuationPlan, ExplainedDrill } from '../contract/planned-work.ts';
 import type { UpgradeStatus } from '../contract/upgrade.ts';
 import type { ModuleUpdate } from '../contract/module-update.ts';
 import type { Changed } from './changed.ts';
@@ -151,6 +152,9 @@ export interface JsonAnswers {
   readonly ChannelSettings: ChannelSettings;
   readonly SettingChanged: SettingChanged;
   readonly WitnessTest: WitnessTest;
+  readonly EvacuationPlan: EvacuationPlan;
+  readonly ExplainedDrill: ExplainedDrill;
+  readonly 'ExplainedDrill[]': readonly ExplainedDrill[];
   readonly ArbiterAnswer: ArbiterAnswer;
   readonly 'AuditRecord[]': readonly AuditRecord[];
   readonly AuthorityStatus: AuthorityStatus;

@@ -5,6 +5,7 @@ import type { Agent } from '../contract/agent.ts';
 import type { NodeHistory } from '../agent/history/history.ts';
 import type { Journal } from '../agent/history/journal.ts';
 import type { AlertCommands } from '../contract/alert-delivery.ts';
+import type { DrillCommands, EvacuationCommands } from '../contract/planned-work.ts';
 import type { UpgradeCommands } from '../contract/upgrade.ts';
 import type { Replacement } from '../agent/upgrade/agent-replacement.ts';
 import type { FileAnswers, JsonAnswers, PrivateAnswers, StreamAnswers } from './answers.ts';
@@ -103,6 +104,8 @@ export interface RouteContext {
   readonly alerts: Alerts;
   readonly alertDesk: AlertCommands;
   readonly upgrade: UpgradeCommands;
+  readonly drills?: DrillCommands;
+  readonly evacuation?: EvacuationCommands;
   /** Missing where no holdfastd would start another agent. */
   readonly replacement?: Replacement;
   /** Throws HF-CLUSTER-013 if an address sends too many requests. */

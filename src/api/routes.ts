@@ -10,6 +10,7 @@ import { historyRoutes } from './routes/history.ts';
 import { moduleRoutes } from './routes/module.ts';
 import { nodeRoutes } from './routes/node.ts';
 import { overviewRoutes } from './routes/overview.ts';
+import { drillRoutes, evacuationRoutes } from './routes/planned-work.ts';
 import { templateRoutes } from './routes/templates.ts';
 import { peopleRoutes } from './routes/users.ts';
 import { protectionRoutes } from './routes/protection.ts';
@@ -38,6 +39,8 @@ export function routes(context: RouteContext): Route[] {
     ...togetherRoutes(context),
     ...historyRoutes(context),
     ...alertRoutes(context),
+    ...drillRoutes(context),
+    ...evacuationRoutes(context),
     ...upgradeRoutes(context),
   ];
 }

@@ -8,7 +8,7 @@ const groups: readonly (readonly [string, readonly string[]])[] = [
   ['Start and stop modules', ['start', 'stop', 'restart', 'stopstart', 'forcestop']],
   ['Farms', ['farm']],
   ['Mirrors', ['swap', 'failover', 'verify', 'prim', 'second', 'primforce', 'quarantine']],
-  ['Maintain and tune', ['upgrade', 'checker', 'set', 'timing', 'detection']],
+  ['Maintain and tune', ['drill', 'evacuate', 'upgrade', 'checker', 'set', 'timing', 'detection']],
   ['Try and measure', ['lab', 'bench']],
 ];
 /** The heading of the commands that no group names. */

@@ -10,6 +10,8 @@ import { configCommands } from './commands/config.ts';
 import { consoleCommands } from './commands/console.ts';
 import { controlCommands } from './commands/control.ts';
 import { detectionCommand } from './commands/detection.ts';
+import { drillCommand } from './commands/drill.ts';
+import { evacuateCommand } from './commands/evacuate.ts';
 import { farmCommands } from './commands/farm.ts';
 import { mirrorCommands } from './commands/mirror.ts';
 import { moduleCommands } from './commands/module.ts';
@@ -65,6 +67,8 @@ export async function buildProgram(run: Run, withLab: boolean, asJson = false): 
   quarantineCommands(program, run);
   checkerCommand(program, run);
   clusterCommands(program, run);
+  drillCommand(program, run);
+  evacuateCommand(program, run);
   upgradeCommands(program, run);
   witnessCommands(program, run);
   consoleCommands(program, run);

@@ -2,6 +2,7 @@
 import type { ClusterConfig } from '../config/model.ts';
 import type { ErrorRecord } from '../errors.ts';
 import type { Protection, ProtectionCommands } from './protection.ts';
+import type { Activity } from './planned-work.ts';
 import type { ReleaseStatus } from './upgrade.ts';
 
 import type { Service } from '../core/checks/services.ts';
@@ -242,6 +243,10 @@ export interface ModuleStatus {
   readonly pair: AutomaticStatus | null;
   /** Null unless the module is in maintenance. Servers with older versions do not report it. */
   readonly maintenance?: MaintenanceStatus | null;
+  /** Present while a drill or an evacuation is under way on this server. */
+  readonly activity?: Activity;
+  /** Present from the beginning of an evacuation until the module is started again. */
+  readonly evacuated?: true;
   /** Missing unless the module is a light one with virtual IPs, and on servers with older versions. */
   readonly cards?: readonly CardsStatus[];
   /** True if the template of the module has changed, so that `module update` is due. Servers with older versions do not report it. */

@@ -1,6 +1,7 @@
 /** Turns reasons into English. Those with a hint have their sentence in the registry of errors, and all others here. */
 import { agentErrors } from '../errors/agent.ts';
 import { inspectionErrors } from '../errors/inspection.ts';
+import { liveDrillReasons } from '../errors/drill.ts';
 import { mirrorErrors } from '../errors/mirror.ts';
 import { refusalErrors } from '../errors/refusal.ts';
 import { rehearsalErrors } from '../errors/rehearsal.ts';
@@ -45,6 +46,8 @@ const phrases = {
   notReady: 'the application is alive but not ready: {reason}',
   startLimit: 'no answer within {seconds} s of its start',
   maxloop: 'maxloop: {count} automatic actions within {seconds} s',
+  evacuated: 'this server is evacuated until you run `holdfast evacuate --undo {node}`',
+  halfEvacuated: 'the evacuation was interrupted: repeat `holdfast evacuate {node}`, or add --undo',
   leftStopped: 'it was stopped after a failure: {reason}',
   // This server.
   ownState: 'it is {state} ({readiness})',
@@ -122,6 +125,7 @@ const phrases = {
 const errors = () => ({
   ...refusalErrors,
   ...rehearsalErrors,
+  ...liveDrillReasons,
   'HF-AGENT-014': agentErrors['HF-AGENT-014'],
   'HF-AGENT-015': agentErrors['HF-AGENT-015'],
   'HF-AGENT-028': agentErrors['HF-AGENT-028'],

@@ -2,6 +2,7 @@
 import { signal } from '@preact/signals';
 import type { Operation } from '../../src/contract/answers/operation.ts';
 import type { ModuleSummary } from '../../src/contract/answers/overview.ts';
+import type { ExplainedDrill } from '../../src/contract/planned-work.ts';
 import { gaveUp } from '../words.ts';
 import { call, on, ofModule, Refusal, send } from './api.ts';
 import type { Order } from './orders.ts';
@@ -45,6 +46,12 @@ export async function carryOut(node: string, module: string, order: Order): Prom
   );
 }
 
+/** Does the same for a POST to a path of the API on that server. */
+export function post(title: string, node: string, path: string, json: object): Promise<unknown> {
+  const headers = { prefer: 'respond-async' };
+  return followed(title, node, () => send(on(node, path), { method: 'POST', headers, json }));
+}
+
 /** Does the same for any request that a server answers with an operation. */
 export async function followed(
   title: string,
@@ -85,7 +92,17 @@ async function resultOf(node: string, answer: Response): Promise<unknown> {
   if (operation.error !== null) throw new Refusal(409, operation.error);
   const { verb, result } = operation;
   if (verb === 'start' || verb === 'restart') refuseStopped(result as ModuleSummary | null);
+  if (verb === 'drill') refuseUnpassed(result as ExplainedDrill | null);
   return result;
+}
+
+function refuseUnpassed(report: ExplainedDrill | null): void {
+  if (report === null || report.outcome === 'passed') return;
+  throw new Refusal(409, {
+    code: report.reason?.code ?? '',
+    message: report.text,
+    hint: report.remedy,
+  });
 }
 
 /** The order to start was carried out, but nobody would call it done if the application has failed at once. */

@@ -7,11 +7,13 @@ import { call, ofModule } from '../lib/api.ts';
 import { allServers, cell, names, server } from '../lib/live.ts';
 import { link } from '../lib/route.ts';
 import { may } from '../lib/session.ts';
+import { Drills } from '../parts/drills.tsx';
 import { marked, upper } from '../parts/notice.tsx';
 import { Orders } from '../parts/order.tsx';
+import { Risks } from '../parts/risks.tsx';
 import { Mark, toneOf, toneOfHealth } from '../parts/state.tsx';
 import { Since, Time } from '../parts/time.tsx';
-import { meaning, readinessWords, verdictOf } from '../words.ts';
+import { meaning, protectionOf, readinessWords, verdictOf, verdictWords } from '../words.ts';
 
 const tabs: readonly (readonly [string, string])[] = [
   ['', 'State'],
@@ -45,6 +47,7 @@ export function ModulePage({
     );
   }
   const { health, text } = verdictOf(name, servers);
+  const verdict = protectionOf(name, servers)?.verdict;
   const mode = having.map((node) => cell(name, node).value?.mode).find((one) => one !== undefined);
   return (
     <>
@@ -53,7 +56,8 @@ export function ModulePage({
         <div>
           <h1 tabIndex={-1}>{name}</h1>
           <p>
-            {upper(text)}{' '}
+            {verdict !== undefined && <b>{verdictWords[verdict]}. </b>}
+            {marked(upper(text))}{' '}
             <span class="muted">{upper(mode === 'light' ? 'watched' : (mode ?? ''))}</span>
           </p>
         </div>
@@ -72,11 +76,15 @@ export function ModulePage({
           ))}
       </nav>
       {children ?? (
-        <div class="sides">
-          {having.map((node) => (
-            <Side key={node} name={name} node={node} />
-          ))}
-        </div>
+        <>
+          <div class="sides">
+            {having.map((node) => (
+              <Side key={node} name={name} node={node} />
+            ))}
+          </div>
+          <Risks name={name} />
+          <Drills name={name} />
+        </>
       )}
     </>
   );

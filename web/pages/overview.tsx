@@ -14,6 +14,9 @@ import { link } from '../lib/route.ts';
 import { may } from '../lib/session.ts';
 import { plural } from '../lib/text.ts';
 import { AlertList, alertsOf } from '../parts/alerts.tsx';
+import { Evacuate } from '../parts/evacuate.tsx';
+import { marked } from '../parts/notice.tsx';
+import { ProtectionTable } from '../parts/protection-table.tsx';
 import { Mark, toneOf, toneOfHealth } from '../parts/state.tsx';
 import { Since } from '../parts/time.tsx';
 import { headline, meaning, readinessWords } from '../words.ts';
@@ -30,6 +33,7 @@ export function Overview() {
       <Headline />
       <Alerts />
       <Modules />
+      <ProtectionTable />
       <Servers />
     </>
   );
@@ -46,7 +50,7 @@ function Headline() {
         <ul>
           {more.slice(0, 5).map(({ module, text }) => (
             <li key={module}>
-              {module === '' ? null : <a href={link('modules', module)}>{module}</a>} {text}
+              {module === '' ? null : <a href={link('modules', module)}>{module}</a>} {marked(text)}
             </li>
           ))}
           {more.length > 5 && <li class="muted">and {plural(more.length - 5, 'more module')}</li>}
@@ -275,6 +279,7 @@ function ServerCard({ node }: { readonly node: string }) {
           ))}
         </p>
       )}
+      {error === null && names.value.length > 1 && <Evacuate node={node} />}
     </li>
   );
 }

@@ -7,6 +7,7 @@ import { server } from '../lib/live.ts';
 import { link } from '../lib/route.ts';
 import { bytes } from '../lib/text.ts';
 import { AlertList, alertsOf } from '../parts/alerts.tsx';
+import { Evacuate } from '../parts/evacuate.tsx';
 import { ErrorNotice, Notice, RecordText } from '../parts/notice.tsx';
 import { Mark, toneOf } from '../parts/state.tsx';
 import { Since, Time } from '../parts/time.tsx';
@@ -68,7 +69,10 @@ export function ServerPage({
         </section>
       )}
       <section aria-labelledby="modules">
-        <h2 id="modules">Modules</h2>
+        <div class="section-head">
+          <h2 id="modules">Modules</h2>
+          {error === null && <Evacuate key={node} node={node} />}
+        </div>
         {(summary?.modules ?? []).length === 0 && (
           <p class="muted">No module is installed on it.</p>
         )}

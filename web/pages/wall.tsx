@@ -36,7 +36,7 @@ export function Wall() {
             <li key={name} class={toneOfHealth(verdict.health)}>
               <Mark tone={toneOfHealth(verdict.health)} label={verdict.health} />
               <b>{name}</b>
-              <p>{upper(verdict.text)}</p>
+              <p>{marked(upper(verdict.text))}</p>
             </li>
           );
         })}

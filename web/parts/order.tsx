@@ -3,10 +3,11 @@
  * give it: nothing, a second click elsewhere, or the name of the module.
  */
 import { useSignal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import type { ModuleSummary } from '../../src/contract/answers/overview.ts';
 import type { Preview } from '../../src/contract/answers/operation.ts';
-import { call, ofModule, Refusal } from '../lib/api.ts';
+import { call, ofModule, Refusal, sentenceOf } from '../lib/api.ts';
 import { carryOut } from '../lib/operations.ts';
 import { type Order, ordersFor } from '../lib/orders.ts';
 import { may } from '../lib/session.ts';
@@ -40,6 +41,12 @@ const overtaken: Preview = {
   },
 };
 
+/** Stands for a preview that could not be read. */
+export function refusedBy(error: unknown): Preview {
+  const { code, hint } = error instanceof Refusal ? error : { code: '', hint: '' };
+  return { ...unknown, refusal: { code, message: sentenceOf(error), hint } };
+}
+
 async function previewOf(node: string, module: string, order: Order): Promise<Preview> {
   const { verb } = order;
   try {
@@ -50,10 +57,7 @@ async function previewOf(node: string, module: string, order: Order): Promise<Pr
       // Orders that discard something are reserved for administrators.
       return { ...unknown, danger: order.needs === 'admin' ? 'name' : 'confirm' };
     }
-    if (error instanceof Refusal) {
-      const { code, message, hint } = error;
-      return { ...unknown, refusal: { code, message, hint } };
-    }
+    if (error instanceof Refusal) return refusedBy(error);
     throw error;
   }
 }
@@ -86,6 +90,7 @@ export function Orders({
     orders.some(({ verb, label }) => verb === order.verb && label === order.label);
   const frequent = orders.filter(({ isFrequent }) => isFrequent);
   const rare = orders.filter(({ isFrequent }) => !isFrequent);
+  const question = asked.value;
   if (orders.length === 0) return null;
   return (
     <div class="orders">
@@ -107,12 +112,13 @@ export function Orders({
           </ul>
         </Menu>
       )}
-      {asked.value !== null && (
+      {question !== null && (
         <Confirm
-          {...asked.value}
-          preview={isOffered(asked.value) ? asked.value.preview : overtaken}
-          module={module.name}
-          node={node}
+          label={question.order.label}
+          subject={`${module.name} on ${node}`}
+          name={module.name}
+          preview={isOffered(question) ? question.preview : overtaken}
+          onConfirm={() => void carryOut(node, module.name, question.order)}
           onClose={() => {
             asked.value = null;
           }}
@@ -122,23 +128,36 @@ export function Orders({
   );
 }
 
-function Confirm({
-  order,
+interface ConfirmProps {
+  readonly label: string;
+  readonly subject: string;
+  /** What must be typed if the danger is `name`. */
+  readonly name: string;
+  readonly preview: Preview;
+  readonly onConfirm: () => void;
+  readonly onClose: () => void;
+  readonly children?: ComponentChildren;
+}
+
+export function Confirm({
+  label,
+  subject,
+  name,
   preview: { consequence, danger, refusal },
-  module,
-  node,
+  onConfirm,
   onClose,
-}: Asked & { readonly module: string; readonly node: string; readonly onClose: () => void }) {
+  children,
+}: ConfirmProps) {
   const [typed, setTyped] = useState('');
   const openedMs = useRef(performance.now());
-  const isReady = danger !== 'name' || typed.trim() === module;
+  const isReady = danger !== 'name' || typed.trim() === name;
   const confirm = (): void => {
     if (!isReady || performance.now() - openedMs.current < armedAfterMs) return;
-    void carryOut(node, module, order);
+    onConfirm();
     onClose();
   };
   return (
-    <Dialog title={`${order.label}: ${module} on ${node}`} onClose={onClose}>
+    <Dialog title={`${label}: ${subject}`} onClose={onClose}>
       {refusal === null ? (
         <p class="consequence">{consequence}</p>
       ) : (
@@ -146,10 +165,11 @@ function Confirm({
           <RecordText record={refusal} />
         </Notice>
       )}
+      {children}
       {refusal === null && danger === 'name' && (
         <label class="field">
           <span>
-            Type <b>{module}</b> to confirm
+            Type <b>{name}</b> to confirm
           </span>
           <input
             value={typed}
@@ -170,7 +190,7 @@ function Confirm({
             disabled={!isReady}
             onClick={confirm}
           >
-            {order.label}
+            {label}
           </button>
         )}
         <button type="button" autofocus onClick={onClose}>

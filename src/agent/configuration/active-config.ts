@@ -11,6 +11,8 @@ import { parseModuleConfig } from '../../config/module.ts';
 import { checkReach, type OwnAddress } from '../../config/reach.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
+import type { Activity } from '../../contract/planned-work.ts';
+import type { DrillReport } from '../../contract/protection.ts';
 import type { Hosted } from '../hosted-module.ts';
 import type { RecordFile } from '../state/module-record.ts';
 import type { ModuleLoss } from '../../contract/agent.ts';
@@ -26,6 +28,9 @@ export interface Entry {
   hosted: Hosted | null;
   /** True if `module update` would bring something new. */
   updateAvailable?: boolean;
+  activity?: Activity | undefined;
+  /** The newest drill of this server that was not interrupted. */
+  lastDrill?: DrillReport | null;
 }
 
 export interface ConfiguredPorts {

@@ -58,6 +58,7 @@ export class HostedModule implements Hosted {
   readonly name: string;
   readonly pair = null;
   readonly supervisor: Supervisor;
+  readonly #record: RecordFile;
   readonly #ports: ModulePorts;
   readonly #runtime: RuntimeFile;
   readonly #queue: ModuleEvent[] = [];
@@ -84,6 +85,7 @@ export class HostedModule implements Hosted {
   #abandoned = false;
 
   constructor(config: ModuleConfig, ports: ModulePorts, record: RecordFile) {
+    this.#record = record;
     this.name = config.name;
     this.#config = config;
     this.#ports = ports;
@@ -330,7 +332,11 @@ export class HostedModule implements Hosted {
     // nothing.
     const ready = this.#state.phase === 'serving';
     this.#farm.dispatch({ kind: 'start', ready, adopt, epochMax: adopt?.epochMax ?? 0 });
-    if (adopt === null) this.#orders ??= ordersBeforeRestart(this.#ports.paths.run, this.name);
+    if (adopt === null) {
+      this.#orders ??=
+        this.#record.value.evacuated?.orders ??
+        ordersBeforeRestart(this.#ports.paths.run, this.name);
+    }
     if (this.#orders !== null) this.#farm.obey(this.#orders);
     this.#orders = null;
     this.#ports.replayPeers(this.#farm);
@@ -387,6 +393,12 @@ export class HostedModule implements Hosted {
       epochMax: this.#snapshot?.epochMax ?? 0,
     });
     this.#ports.replayPeers(farm);
+  }
+
+  forgetDrain(): void {
+    if (this.#orders?.draining !== true) return;
+    this.#orders = { ...this.#orders, draining: false };
+    this.#save();
   }
 
   #leaveFarm(): void {

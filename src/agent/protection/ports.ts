@@ -15,6 +15,7 @@ export function protectionPorts(context: NodeContext): Omit<ProtectionPorts, 'st
     ...context,
     names: () => [...table.keys()],
     pairOf: (module) => context.module(module)?.config.servers ?? null,
+    lastDrill: (module) => table.get(module)?.lastDrill ?? null,
     refusalOf: (module) => mirror(module)?.refusal() ?? null,
     // With fencing, the register is the other server, and a mere probe must never lead to switching it off.
     probeArbiter: async (module) =>

@@ -3,6 +3,7 @@ import * as z from 'zod';
 import type { Maintenance } from '../../core/checks/maintenance.ts';
 import type { HoldfastError } from '../../errors.ts';
 import { DurableFile, type StoreKind } from '../../system/store.ts';
+import { type Ran, ranSchema } from './former-run.ts';
 
 export interface ModuleRecord {
   /** The text of the configuration in force, or null if none has ever been accepted. */
@@ -29,6 +30,8 @@ export interface ModuleRecord {
   readonly untried: readonly string[] | null;
   /** The same for a manual mirror, whose monitors took effect in a later version. */
   readonly untriedManual: readonly string[] | null;
+  /** How the module ran before this server was evacuated. While this is present, the module does not start by itself. */
+  readonly evacuated?: Ran | undefined;
 }
 
 const maintenanceSchema: z.ZodType<Maintenance> = z.object({
@@ -53,6 +56,7 @@ export const recordKind: StoreKind<ModuleRecord> = {
         maintenance: maintenanceSchema.nullable().default(null).catch(null),
         untried: z.array(z.string()).nullable().default(null),
         untriedManual: z.array(z.string()).nullable().default(null),
+        evacuated: ranSchema.optional(),
       })
       .parse(content),
 };

@@ -28,7 +28,7 @@ const copyOn = (servers: readonly Server[], node: string, name: string): ModuleS
   servers.find((one) => one.node === node)?.modules.find((module) => module.name === name);
 
 /** Returns whether a server accepts the clients of a farm, in all of its groups. */
-function serves({ readiness, farm }: ModuleStatus): boolean {
+export function serves({ readiness, farm }: ModuleStatus): boolean {
   if (readiness !== 'Ready' || farm === null) return false;
   return farm.serving && !farm.draining && farm.groups.every(({ power }) => power > 0);
 }

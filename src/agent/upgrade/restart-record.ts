@@ -3,23 +3,12 @@
  * /run: after a reboot, the usual rules apply.
  */
 import * as z from 'zod';
-import { snapshotSchema } from '../../system/codec.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
 import type { Orders } from '../farm/runner.ts';
+import { type Ran, ranSchema } from '../state/former-run.ts';
 import { Kept, RuntimeFile } from '../state/runtime.ts';
 import { noteFile } from './lock.ts';
 import { isPrimary } from './restart-plan.ts';
-
-const ranSchema = z.object({
-  name: z.string(),
-  /** The order that starts it again. Only a manual mirror has another one than `start`. */
-  order: z.enum(['start', 'second', 'prim', 'prim alone']),
-  wasReady: z.boolean(),
-  /** True for a primary to which `defaultprim` brings its mirror back. */
-  isHome: z.boolean(),
-  /** What operators had ordered for a farm. */
-  orders: snapshotSchema.pick({ draining: true, powers: true }).nullable(),
-});
 
 const noteSchema = z.object({
   /** The holdfastd that is to be replaced. */
@@ -29,7 +18,7 @@ const noteSchema = z.object({
   modules: z.array(ranSchema),
 });
 
-export type Ran = z.infer<typeof ranSchema>;
+export type { Ran };
 export type Note = z.infer<typeof noteSchema>;
 
 export class NoteFile extends Kept<Note> {

@@ -4,7 +4,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError, messageOf } from '../../errors.ts';
-import type { Agent, EventRecord, ModuleStatus, NodeStatus } from '../../contract/agent.ts';
+import type { EventRecord } from '../../contract/agent.ts';
 import { hasNotStarted } from '../hosted-module.ts';
 import { unordered } from '../history/order-context.ts';
 import {
@@ -14,45 +14,37 @@ import {
   type UpgradeStep,
 } from '../../contract/upgrade.ts';
 import { isLeadTaken } from './lock.ts';
+import {
+  askOthers,
+  checkIdle,
+  drainFarms,
+  handOver,
+  lookMs,
+  type MovePorts,
+  otherServers,
+  runAsBefore,
+} from './moves.ts';
 import { lackOf, type Note, NoteFile, type Ran, ranOf } from './restart-record.ts';
-import { isPrimary, type Restart, restartOf, type Server, unnoticed } from './restart-plan.ts';
+import { type Restart, restartOf, type Server, unnoticed } from './restart-plan.ts';
 import type { OwnUnit } from './systemd-unit.ts';
 
-interface Asked {
-  ask<T>(call: { readonly method: 'GET'; readonly path: string }): Promise<T>;
-}
-
-export interface RestartPorts {
-  /** The folder in /run. */
-  readonly run: string;
-  readonly agent: Pick<
-    Agent,
-    'node' | 'status' | 'onEvent' | 'command' | 'drain' | 'swap' | 'prim' | 'second'
-  >;
+export interface RestartPorts extends MovePorts {
   readonly unit: OwnUnit;
-  readonly nowMs: () => number;
-  /** Returns a client for the API of another server. */
-  other(node: string): Asked;
   look(): Promise<void>;
   silence(forMs: number, by: string): Promise<void>;
   readonly record: (text: string) => void;
 }
 
-const lookMs = 200;
 /** A server that is not back after this time is reported like any other. */
 const silenceMs = 10 * 60_000;
 /** The notices about the return of a server are written a little later. */
 const afterglowMs = 15_000;
-/** How long the application of a mirror may take to answer on the other server. */
-const takeOverMs = 5 * 60_000;
 /** How long the other servers may take to count on this one again. After that, the cause is not the restart. */
 const noticeMs = 10_000;
 /** After a longer absence, operators may have decided otherwise, and the note is not followed. */
 const validMs = 30 * 60_000;
 /** The same for the order to continue alone, which no other server can object to. */
 const aloneValidMs = 2 * 60_000;
-/** These refusals end by themselves when the server takes part in the cluster. */
-const early: ReadonlySet<string> = new Set(['HF-AGENT-008', 'HF-AGENT-014', 'HF-AGENT-015']);
 
 export class PlannedRestart implements UpgradeCommands {
   readonly #ports: RestartPorts;
@@ -99,11 +91,12 @@ export class PlannedRestart implements UpgradeCommands {
     // This comes before the question to the others, so that of two servers that begin at once, one sees the other.
     this.#step = { phase: 'draining', reasons: [] };
     try {
-      for (const [other, { step }] of await this.#ask<UpgradeStatus>('/upgrade')) {
+      for (const [other, { step }] of await askOthers<UpgradeStatus>(this.#ports, '/upgrade')) {
         if (isAway(step)) throw new HoldfastError('HF-UPGRADE-102', { node: other });
       }
-      const others = await this.#others();
+      const others = await otherServers(this.#ports);
       const before = agent.status();
+      checkIdle([before, ...others]);
       const { risks, drains } = restartOf(before, others);
       if (risks.length > 0 && !force) {
         throw new HoldfastError('HF-UPGRADE-104', { risks: risks.join('; ') });
@@ -123,40 +116,13 @@ export class PlannedRestart implements UpgradeCommands {
   }
 
   async #leave(before: Server, drains: Restart['drains'], accepted: Restart['risks']) {
-    const { agent, unit } = this.#ports;
-    const drained = await Promise.all(drains.map((name) => agent.drain(name, agent.node, true)));
-    const undone = drained.find(({ drain }) => drain?.outcome === 'undone');
-    if (undone !== undefined) throw new Error(`another command undid the drain of ${undone.name}`);
-    // A drain can take minutes. Its farms count as serving, because they would serve again if the others had failed.
-    const others = await this.#others();
-    const asBefore = (now: ModuleStatus): ModuleStatus =>
-      before.modules.find(({ name }) => name === now.name && drains.includes(name)) ?? now;
-    const modules = agent.status().modules.map(asBefore);
-    const { risks, swaps } = restartOf({ node: agent.node, modules }, others);
-    const risk = risks.find((one) => !accepted.includes(one));
-    if (risk !== undefined) throw new Error(risk);
+    const swaps = await drainFarms(this.#ports, before, drains, accepted);
     await this.#ports.silence(silenceMs, this.#by);
     this.#step = { phase: 'swapping', reasons: [] };
-    for (const { module, to } of swaps) await this.#handOver(module, to);
+    for (const { module, to } of swaps) await handOver(this.#ports, module, to);
     this.#step = { phase: 'restarting', reasons: [] };
     if (this.#note !== null) this.#keep(this.#note);
-    await unit.restart();
-  }
-
-  /** Moves a mirror, and waits until it serves there. This copy does not follow, or `defaultprim` would undo the move. */
-  async #handOver(module: string, to: string): Promise<void> {
-    const { agent, nowMs } = this.#ports;
-    await agent.swap(module, false);
-    const byMs = nowMs() + takeOverMs;
-    const call = { method: 'GET', path: `/modules/${encodeURIComponent(module)}` } as const;
-    for (;;) {
-      const there = await this.#ports.other(to).ask<ModuleStatus>(call);
-      if (isPrimary(there) && there.readiness === 'Ready') return;
-      if (there.state === 'STOP' || nowMs() > byMs) {
-        throw new Error(`${module} does not serve on ${to}: ${there.why[0] ?? there.state}`);
-      }
-      await delay(lookMs);
-    }
+    await this.#ports.unit.restart();
   }
 
   /**
@@ -199,7 +165,7 @@ export class PlannedRestart implements UpgradeCommands {
     const { agent, nowMs } = this.#ports;
     const byMs = nowMs() + noticeMs;
     for (;;) {
-      const others = await this.#others();
+      const others = await otherServers(this.#ports);
       const reasons = unnoticed(agent.status(), others);
       if (reasons.length === 0 || nowMs() > byMs) return;
       this.#step = { phase: 'starting', reasons };
@@ -208,31 +174,11 @@ export class PlannedRestart implements UpgradeCommands {
   }
 
   /** Starts a module as it ran before. Resolves with why that was refused, or with an empty text. */
-  async #order({ name, order, orders }: Ran): Promise<string> {
-    const { agent, nowMs } = this.#ports;
-    const now = (): ModuleStatus | undefined =>
-      agent.status().modules.find((module) => module.name === name);
-    // A mirror that is handing over refuses `start`, and would then wait for it.
-    while (/^prim(Stopping|Forcing|Closing)$/.test(now()?.pair?.phase ?? '')) await delay(lookMs);
-    while (this.#note?.modules.some((ran) => ran.name === name) === true) {
-      try {
-        const isRecent = nowMs() - this.#note.atMs < aloneValidMs;
-        const { state, pair, farm } = now() ?? {};
-        if (state !== 'STOP' && pair?.phase !== 'waiting') {
-          if (farm?.draining === true && orders?.draining !== true) {
-            await agent.drain(name, agent.node, false);
-          }
-        } else if (order === 'start') await agent.command(name, 'start');
-        else if (order === 'second') await agent.second(name, 'plain');
-        else await agent.prim(name, order === 'prim alone' && isRecent, false);
-        return '';
-      } catch (error) {
-        const isEarly = error instanceof HoldfastError && early.has(error.code);
-        if (!isEarly) return `${name} does not start: ${messageOf(error)}`;
-        await delay(5 * lookMs, null, { ref: false });
-      }
-    }
-    return '';
+  #order(ran: Ran): Promise<string> {
+    return runAsBefore(this.#ports, ran, {
+      isWanted: () => this.#note?.modules.some(({ name }) => name === ran.name) === true,
+      mayRunAlone: () => this.#ports.nowMs() - (this.#note?.atMs ?? -Infinity) < aloneValidMs,
+    });
   }
 
   /** A module that an operator stops is neither started again nor waited for. */
@@ -265,22 +211,5 @@ export class PlannedRestart implements UpgradeCommands {
 
   #noUnit(): HoldfastError {
     return new HoldfastError('HF-UPGRADE-101', { node: this.#ports.agent.node });
-  }
-
-  async #others(): Promise<readonly Server[]> {
-    return (await this.#ask<NodeStatus>('/status')).map(([, status]) => status);
-  }
-
-  /** Returns the answers of the other servers that give one. */
-  async #ask<T>(path: string): Promise<readonly (readonly [string, T])[]> {
-    const { peers } = this.#ports.agent.status();
-    const asked = peers
-      .filter(({ reach }) => reach !== 'self' && reach !== 'silent')
-      .map(async ({ node }) => {
-        const answer = await this.#ports.other(node).ask<T>({ method: 'GET', path });
-        return [node, answer] as const;
-      });
-    const answers = await Promise.allSettled(asked);
-    return answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
   }
 }

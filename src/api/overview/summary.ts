@@ -57,6 +57,8 @@ export function summaryKey(summary: ServerSummary): string {
 
 function moduleSummary(module: ModuleStatus, sinceWallMs: number | null): ModuleSummary {
   const { name, mode, state, readiness, why, maintenance = null, protection } = module;
+  const { activity, evacuated, farm, pair, cards = [] } = module;
+  const addrs = farm?.vips ?? pair?.vip?.addrs ?? cards.flatMap((card) => card.addrs);
   return {
     name,
     mode,
@@ -66,6 +68,9 @@ function moduleSummary(module: ModuleStatus, sinceWallMs: number | null): Module
     why: why.slice(0, whyMax).map((text) => text.slice(0, whyChars)),
     codes: codesOf(module),
     maintenance,
+    ...(activity && { activity }),
+    ...(evacuated && { evacuated }),
+    ...(addrs.length > 0 && { addrs }),
     farm: farmSummary(module),
     mirror: mirrorSummary(module),
     ...(protection && {
@@ -103,6 +108,7 @@ function mirrorSummary({ mode, state, pair, replica }: ModuleStatus): MirrorSumm
     alone: replica?.alone ?? state === 'ALONE',
     failover: pair?.failover ?? null,
     ...(isOnPeer ? { arbiterNode: pair.peer.node } : {}),
+    ...(pair && { arbiter: { text: pair.arbiter.text, state: pair.arbiter.state } }),
     resync: resyncOf(replica?.engine ?? {}),
   };
 }

@@ -3,8 +3,16 @@
  * a table, because a cluster can have 64 servers with 32 modules each.
  */
 import type { ErrorRecord } from '../../errors.ts';
-import type { Alert, MaintenanceStatus, ModuleState, PeerStatus, Readiness } from '../agent.ts';
+import type {
+  Alert,
+  AutomaticStatus,
+  MaintenanceStatus,
+  ModuleState,
+  PeerStatus,
+  Readiness,
+} from '../agent.ts';
 import type { Protection } from '../protection.ts';
+import type { Activity } from '../planned-work.ts';
 import type { Operation } from './operation.ts';
 
 /** All servers of the cluster. */
@@ -54,6 +62,12 @@ export interface ModuleSummary {
   /** The codes of those reasons and of their causes. Servers with older versions do not report them. */
   readonly codes?: readonly string[];
   readonly maintenance: MaintenanceStatus | null;
+  /** Present while a drill or an evacuation is under way on this server. */
+  readonly activity?: Activity;
+  /** Present from the beginning of an evacuation until the module is started again. */
+  readonly evacuated?: true;
+  /** The virtual IPs, if the module has any at present. */
+  readonly addrs?: readonly string[];
   readonly farm: FarmSummary | null;
   readonly mirror: MirrorSummary | null;
   /** The verdict with its most important risks. Servers with older versions do not report it. */
@@ -78,6 +92,8 @@ export interface MirrorSummary {
   readonly failover: boolean | null;
   /** The other server, if it is the arbiter: this one can take over only while that one runs. Otherwise missing. */
   readonly arbiterNode?: string;
+  /** The arbiter, as this server reaches it. Missing if there is none, and on servers with older versions. */
+  readonly arbiter?: Pick<AutomaticStatus['arbiter'], 'text' | 'state'>;
   /** The resynchronisation that is under way, with the time that it still needs, if known. */
   readonly resync: { readonly leftBytes: number; readonly leftMs: number | null } | null;
 }

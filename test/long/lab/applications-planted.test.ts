@@ -63,6 +63,24 @@ const bugs: readonly PlantedBug[] = [
     seen: /it was restarted/,
   },
   {
+    name: 'the next agent leaves the drain of a drill in force',
+    edit: [agent, 'await this.#restore(note.ran)', ''],
+    test: ['long/lab/planned-work', 'no server stays drained'],
+    seen: /s2 to serve/,
+  },
+  {
+    name: 'an evacuated server starts its modules at boot',
+    edit: [agent, '.value.evacuated !== void 0)', '.value.evacuated === 0)'],
+    test: ['long/lab/planned-work', 'stays evacuated through a reboot'],
+    seen: /it was started at boot/,
+  },
+  {
+    name: 'the last server is evacuated without force',
+    edit: [agent, 'throw new HoldfastError("HF-EVACUATE-001"', 'void ("HF-EVACUATE-001"'],
+    test: ['long/lab/planned-work', 'evacuated only by force'],
+    seen: /Missing expected rejection|both were evacuated/,
+  },
+  {
     name: 'only the first unit in SERVICES is watched',
     edit: [
       'dist/src/agent/app/listed-units.js',

@@ -57,8 +57,8 @@ describe('the console in a cluster', { skip, timeout: 240_000 }, () => {
       `fetch('console/session', { headers: ${proof} }).then((answer) => answer.json()).then(({ node }) => node)`,
     );
 
-  test('shows every server, and whether everything is running', async () => {
-    await page.getByRole('heading', { name: 'Everything is running' }).waitFor();
+  test('shows every server, and whether everything is protected', async () => {
+    await page.getByRole('heading', { name: 'Everything is protected' }).waitFor();
     const states = page.getByRole('row', { name: 'console' }).getByText('Answers');
     assert.equal(await states.count(), 3);
   });

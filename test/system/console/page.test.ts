@@ -71,7 +71,7 @@ describe('the page of the console', { timeout: 120_000 }, () => {
     const overview = largeOverview();
     stand.showAll(overview);
     await open(page, '');
-    assert.equal(await page.getByRole('row').count(), 33);
+    assert.equal(await page.locator('.matrix').getByRole('row').count(), 33);
     await page.evaluate(`
       window.changed = 0;
       new MutationObserver((records) => { window.changed += records.length; })

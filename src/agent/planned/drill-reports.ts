@@ -1,0 +1,93 @@
+/** The reports of a module's drills. Each of its servers keeps all of them, so that they outlive the one that ran them. */
+import { join } from 'node:path';
+import * as z from 'zod';
+import type { ExplainedDrill } from '../../contract/planned-work.ts';
+import type { DrillReport } from '../../contract/protection.ts';
+import type { HoldfastError } from '../../errors.ts';
+import { errorOf } from '../../messages/explain.ts';
+import type { CodedReason } from '../../messages/reason.ts';
+import { sentenceOf } from '../../messages/wording.ts';
+import { DurableFile, type StoreKind } from '../../system/store.ts';
+
+/** The limit applies to each kind and outcome, so that frequent rehearsals displace neither live drills nor failures. */
+const keptMax = 30;
+
+const reasonSchema: z.ZodType<CodedReason> = z.lazy(() =>
+  z.object({
+    code: z.string(),
+    values: z.record(z.string(), z.union([z.string(), z.number(), z.boolean(), reasonSchema])),
+  }),
+);
+
+const reportSchema: z.ZodType<DrillReport> = z.object({
+  module: z.string(),
+  kind: z.enum(['rehearsal', 'live']),
+  node: z.string(),
+  beganWallMs: z.number(),
+  endedWallMs: z.number(),
+  outcome: z.enum(['passed', 'failed', 'interrupted']),
+  recoveryMs: z.number().nullable(),
+  reason: reasonSchema.nullable(),
+  log: z.array(z.string()),
+});
+
+/** Leaves out the reports that only a later version understands. */
+const understood = (all: readonly unknown[]): DrillReport[] =>
+  all.flatMap((one) => reportSchema.safeParse(one).data ?? []);
+
+const storeKind: StoreKind<readonly DrillReport[]> = {
+  kind: 'drills',
+  version: 1,
+  parse: (content) => understood(z.array(z.unknown()).parse(content)),
+};
+
+const keyOf = ({ node, kind, beganWallMs }: DrillReport): string =>
+  `${node} ${kind} ${beganWallMs}`;
+
+export class DrillReports {
+  readonly #file: DurableFile<readonly DrillReport[]>;
+  #all: readonly DrillReport[];
+
+  private constructor(file: DurableFile<readonly DrillReport[]>, all: readonly DrillReport[]) {
+    this.#file = file;
+    this.#all = all;
+  }
+
+  static async open(folder: string): Promise<DrillReports> {
+    const { file, stored } = await DurableFile.open(join(folder, 'drills'), storeKind);
+    return new DrillReports(file, stored.value ?? []);
+  }
+
+  /** The newest report comes first. */
+  get all(): readonly DrillReport[] {
+    return this.#all;
+  }
+
+  /** Returns the report of a server that counts for the verdict. An interrupted drill proves nothing, so it does not hide a failure. */
+  lastOf(node: string): DrillReport | null {
+    return this.#all.find((one) => one.node === node && one.outcome !== 'interrupted') ?? null;
+  }
+
+  /** Adds reports at once. Resolves when they are stored, or with the reason why they are not. */
+  async add(reports: readonly unknown[]): Promise<HoldfastError | null> {
+    const before = this.#all;
+    const unique = new Map([...understood(reports), ...before].map((one) => [keyOf(one), one]));
+    const counts = new Map<string, number>();
+    this.#all = [...unique.values()]
+      .sort((one, other) => other.endedWallMs - one.endedWallMs)
+      .filter(({ kind, outcome }) => {
+        const count = counts.get(kind + outcome) ?? 0;
+        counts.set(kind + outcome, count + 1);
+        return count < keptMax;
+      });
+    if (this.#all.every((one) => before.includes(one))) return null;
+    const written = await this.#file.write(this.#all);
+    return written.ok ? null : written.error;
+  }
+}
+
+export function explained(report: DrillReport): ExplainedDrill {
+  const why = report.reason ?? '';
+  const error = errorOf(why, report.module);
+  return { ...report, text: error?.message ?? sentenceOf(why), remedy: error?.hint ?? '' };
+}

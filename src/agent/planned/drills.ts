@@ -1,0 +1,224 @@
+/** Takes each drill to the server that must run it, keeps the reports, and starts the rehearsals that are due. */
+import type { ModuleStatus } from '../../contract/agent.ts';
+import type { Preview } from '../../contract/answers/operation.ts';
+import type { DrillCommands, ExplainedDrill } from '../../contract/planned-work.ts';
+import type { DrillReport } from '../../contract/protection.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
+import { reason } from '../../messages/reason.ts';
+import { within } from '../../system/time-limit.ts';
+import type { Entry } from '../configuration/active-config.ts';
+import { askOthers, checkIdle, modulePath } from '../upgrade/moves.ts';
+import { asServers, type Copies, isDue, isStandby, livePlan, standbyOf } from './drill-plan.ts';
+import { DrillReports, explained } from './drill-reports.ts';
+import { LiveDrill } from './live-drill.ts';
+import { checkNoUpgrade, during, ownStatus, type PlannedPorts } from './ports.ts';
+
+export interface DrillPorts extends PlannedPorts {
+  readonly rehearse: (module: string) => Promise<DrillReport>;
+  /** Returns the folder with the state of a module. */
+  readonly folderOf: (module: string) => string;
+}
+
+const scheduleMs = 5000;
+/** A scheduled rehearsal waits until the standby has been at rest for this long, also after an attempt in vain. */
+const restMs = 10 * 60_000;
+/** How often a server asks for the reports that it may have missed. */
+const collectMs = 5 * 60_000;
+/** How long the answer waits for the disk, and for the other servers to fetch a report. */
+const spreadMs = 5000;
+/** Each drill has its own limits, which end long before this. */
+const drillMs = 24 * 3600_000;
+
+export class Drills implements DrillCommands {
+  readonly #ports: DrillPorts;
+  /** A module that is uninstalled loses its entry, and with it its reports. */
+  readonly #stores = new WeakMap<Entry, Promise<DrillReports>>();
+  readonly #restsSinceMs = new WeakMap<Entry, number>();
+  readonly #collectedMs = new WeakMap<Entry, number>();
+
+  constructor(ports: DrillPorts) {
+    this.#ports = ports;
+  }
+
+  /** Call this once the modules are loaded. */
+  start(): void {
+    for (const module of this.#ports.table.keys()) {
+      new LiveDrill(this.#ports, module)
+        .resume()
+        .then(
+          async (report) =>
+            void (await (report === null ? this.#add(module, []) : this.#keep(report))),
+        )
+        .catch((error: unknown) => this.#ports.record(module, messageOf(error)));
+    }
+    const timer = setTimeout(
+      () => void this.#look().then(() => timer.refresh()),
+      scheduleMs,
+    ).unref();
+  }
+
+  async preview(module: string): Promise<Preview> {
+    const copies = await this.#copies(module);
+    try {
+      checkIdle(asServers(copies));
+      return {
+        consequence: livePlan(module, copies).consequence,
+        danger: 'confirm',
+        refusal: null,
+      };
+    } catch (error) {
+      if (!(error instanceof HoldfastError)) throw error;
+      return { consequence: '', danger: 'confirm', refusal: error.toRecord() };
+    }
+  }
+
+  async run(module: string, live: boolean, here: boolean): Promise<ExplainedDrill> {
+    if (here) return live ? explained(await this.#turn(module)) : this.#rehearse(module);
+    const copies = await this.#copies(module);
+    checkIdle(asServers(copies));
+    const node = live ? livePlan(module, copies).nodes[0] : standbyOf(module, copies);
+    if (node !== this.#ports.agent.node) return this.#runOn(node, module, { live, here: !live });
+    if (!live) return this.#rehearse(module);
+    return during(this.#ports, 'liveDrill', [module], async () =>
+      this.#keep(await this.#lead(module)),
+    );
+  }
+
+  async reports(module: string, isOwn: boolean): Promise<readonly ExplainedDrill[]> {
+    const path = `${modulePath(module)}/drills?from=own`;
+    const theirs = isOwn ? [] : await askOthers<readonly ExplainedDrill[]>(this.#ports, path);
+    if (!this.#ports.table.has(module) && theirs[0] !== undefined) return theirs[0][1];
+    return (
+      await this.#add(
+        module,
+        theirs.flatMap(([, reports]) => reports),
+      )
+    ).map(explained);
+  }
+
+  #rehearse(module: string): Promise<ExplainedDrill> {
+    return during(this.#ports, 'rehearsal', [module], async () =>
+      this.#keep(await this.#ports.rehearse(module)),
+    );
+  }
+
+  /** Has one server after the other give its clients away, until one of them does not pass. */
+  async #lead(module: string): Promise<DrillReport> {
+    await checkNoUpgrade(this.#ports);
+    const others = await this.#checkTurn(module, true);
+    let all = await new LiveDrill(this.#ports, module).run();
+    for (const node of others) {
+      if (all.outcome !== 'passed') break;
+      const turn = await this.#runOn(node, module, { live: true, here: true }).catch(
+        (error: unknown) => {
+          const why = reason('HF-DRILL-065', { node, reason: messageOf(error) });
+          return { outcome: 'interrupted', reason: why, recoveryMs: null, log: [] } as const;
+        },
+      );
+      const recoveryMs = Math.max(all.recoveryMs ?? 0, turn.recoveryMs ?? 0);
+      all = {
+        ...all,
+        outcome: turn.outcome,
+        reason: turn.reason,
+        recoveryMs,
+        log: [...all.log, ...turn.log],
+      };
+    }
+    return { ...all, endedWallMs: Date.now() };
+  }
+
+  #turn(module: string): Promise<DrillReport> {
+    return during(this.#ports, 'liveDrill', [module], async () => {
+      await this.#checkTurn(module, false);
+      return new LiveDrill(this.#ports, module).run();
+    });
+  }
+
+  /** Rejects unless this server can give its clients away now. Returns the other servers that have a turn. */
+  async #checkTurn(module: string, isLeading: boolean): Promise<readonly string[]> {
+    const me = this.#ports.agent.node;
+    const copies = await this.#copies(module);
+    if (isLeading) checkIdle(asServers(copies.filter(([node]) => node !== me)));
+    const { nodes } = livePlan(module, copies);
+    if (nodes.includes(me)) return nodes.filter((node) => node !== me);
+    throw new HoldfastError('HF-DRILL-054', { module, reason: `${me} does not serve it` });
+  }
+
+  async #runOn(node: string, module: string, json: object): Promise<ExplainedDrill> {
+    const path = `${modulePath(module)}/drill`;
+    try {
+      return await this.#ports.other(node).ask({ method: 'POST', path, json, timeoutMs: drillMs });
+    } catch (error) {
+      const isOld = error instanceof HoldfastError && error.code === 'HF-API-003';
+      throw isOld ? new HoldfastError('HF-DRILL-056', { node }) : error;
+    }
+  }
+
+  /** Rejects with HF-AGENT-003 if no server has the module. */
+  async #copies(module: string): Promise<Copies> {
+    const { agent, table } = this.#ports;
+    const others = await askOthers<ModuleStatus>(this.#ports, modulePath(module));
+    if (others.length > 0 && !table.has(module)) return others;
+    return [[agent.node, ownStatus(this.#ports, module)], ...others];
+  }
+
+  /** Stores a new report, and has the other servers fetch it. */
+  async #keep(report: DrillReport): Promise<ExplainedDrill> {
+    const shown = explained(report);
+    const { module, kind, outcome, text } = shown;
+    await this.#add(module, [report]);
+    this.#ports.record(
+      module,
+      `${kind === 'live' ? 'live drill' : kind} ${outcome}${text && `: ${text}`}`,
+    );
+    await within(spreadMs, askOthers(this.#ports, `${modulePath(module)}/drills`), () => null);
+    return shown;
+  }
+
+  /** Returns all reports of the module, including the added ones. */
+  async #add(module: string, reports: readonly DrillReport[]): Promise<readonly DrillReport[]> {
+    const store = await this.#store(module);
+    const written = store.add(reports);
+    const { table, agent } = this.#ports;
+    table.entry(module).lastDrill = store.lastOf(agent.node);
+    const trouble = await within(spreadMs, written, () => null);
+    if (trouble !== null) this.#ports.record(module, trouble.line());
+    return store.all;
+  }
+
+  #store(module: string): Promise<DrillReports> {
+    const entry = this.#ports.table.entry(module);
+    const store = this.#stores.get(entry) ?? DrillReports.open(this.#ports.folderOf(module));
+    this.#stores.set(entry, store);
+    return store;
+  }
+
+  /** Goes through the modules in turn, so that a server runs one scheduled rehearsal at a time. Never rejects. */
+  async #look(): Promise<void> {
+    const { table, nowMs, record } = this.#ports;
+    for (const [module, entry] of table) {
+      if (entry.hosted === null || entry.hosted.config.service.mode === 'light') continue;
+      if (nowMs() - (this.#collectedMs.get(entry) ?? -Infinity) > collectMs) {
+        this.#collectedMs.set(entry, nowMs());
+        await this.reports(module, false).catch(() => null);
+      }
+      await this.#rehearseIfDue(module, entry).catch((error: unknown) =>
+        record(module, `the scheduled rehearsal did not begin: ${messageOf(error)}`),
+      );
+    }
+  }
+
+  async #rehearseIfDue(module: string, entry: Entry): Promise<void> {
+    const { agent, nowMs } = this.#ports;
+    const everyMs = entry.hosted?.config.drill?.everyMs ?? null;
+    if (everyMs === null) return;
+    const status = ownStatus(this.#ports, module);
+    const rests = isStandby(status) && !status.maintenance && entry.activity === undefined;
+    const sinceMs = (rests ? this.#restsSinceMs.get(entry) : null) ?? nowMs();
+    this.#restsSinceMs.set(entry, sinceMs);
+    if (nowMs() - sinceMs < Math.min(restMs, everyMs / 4)) return;
+    if (!isDue((await this.#store(module)).all, agent.node, everyMs, Date.now())) return;
+    this.#restsSinceMs.delete(entry);
+    await this.run(module, false, false);
+  }
+}

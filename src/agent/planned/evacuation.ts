@@ -1,0 +1,138 @@
+/**
+ * The evacuation that an operator orders: the work of this server moves to the others as for an upgrade, and its modules
+ * stop. Each module's record says how it ran, which keeps it stopped through reboots and is the way back.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import type { EventRecord } from '../../contract/agent.ts';
+import type { EvacuationCommands, EvacuationPlan } from '../../contract/planned-work.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
+import { hasNotStarted } from '../hosted-module.ts';
+import {
+  checkIdle,
+  drainFarms,
+  handOver,
+  lookMs,
+  otherServers,
+  runAsBefore,
+} from '../upgrade/moves.ts';
+import { type Restart, restartOf, type Server } from '../upgrade/restart-plan.ts';
+import { lackOf, type Ran, ranOf } from '../upgrade/restart-record.ts';
+import { checkNoUpgrade, during, ownStatus, type PlannedPorts } from './ports.ts';
+
+/** How long the way back waits for a module to be ready. A copy that needs longer catches up by itself. */
+const readyMs = 60_000;
+const starts = /^(?:start|stopstart|restart|prim|second|farm undrain)\b/;
+
+function planOf({ node, modules }: Server, { drains, swaps, risks }: Restart): EvacuationPlan {
+  const steps = modules
+    .filter(({ state }) => state !== 'STOP')
+    .map(({ name, state }) => {
+      const to = swaps.find(({ module }) => module === name)?.to;
+      if (to !== undefined) return `${name} moves to ${to}, and runs there without a second copy`;
+      if (drains.includes(name)) return `${name} is drained, and stops on ${node}`;
+      return `${name} stops on ${node}${state === 'SECOND' ? ', so that this copy falls behind' : ''}`;
+    });
+  return { node, steps, risks };
+}
+
+export class Evacuation implements EvacuationCommands {
+  readonly #ports: PlannedPorts;
+
+  constructor(ports: PlannedPorts) {
+    this.#ports = ports;
+    ports.agent.onEvent((event) => this.#onEvent(event));
+  }
+
+  async plan(): Promise<EvacuationPlan> {
+    const others = await otherServers(this.#ports);
+    const own = this.#ports.agent.status();
+    return planOf(own, restartOf(own, others));
+  }
+
+  leave(force: boolean): Promise<EvacuationPlan> {
+    const { table } = this.#ports;
+    return during(this.#ports, 'evacuation', [...table.keys()], () => this.#leave(force));
+  }
+
+  async #leave(force: boolean): Promise<EvacuationPlan> {
+    const ports = this.#ports;
+    const { agent, table, record } = ports;
+    const { node } = agent;
+    await checkNoUpgrade(ports);
+    const others = await otherServers(ports);
+    checkIdle(others);
+    const before = agent.status();
+    const restart = restartOf(before, others);
+    const { drains, risks } = restart;
+    if (risks.length > 0 && !force)
+      throw new HoldfastError('HF-EVACUATE-001', { node, risks: risks.join('; ') });
+    // A stopped module that is wanted may be waiting for its next start.
+    const leaving = before.modules.filter(({ name, state }) => {
+      const { hosted, record: stored } = table.entry(name);
+      return state !== 'STOP' || (hosted !== null && stored.value.wanted);
+    });
+    const names = leaving.map(({ name }) => name);
+    record(null, 'the evacuation of this server begins');
+    for (const module of leaving) {
+      const stored = table.entry(module.name).record;
+      // After an interrupted evacuation, the first record is the true one.
+      await stored.change({ evacuated: stored.value.evacuated ?? ranOf(module, node, ports.run) });
+    }
+    try {
+      const swaps = await drainFarms(ports, before, drains, risks);
+      for (const { module, to } of swaps) await handOver(ports, module, to);
+    } catch (error) {
+      const reason = [messageOf(error), ...(await this.#comeBack(names))].join('; ');
+      record(null, `the evacuation is given up: ${reason}`);
+      throw new HoldfastError('HF-EVACUATE-002', { node, reason });
+    }
+    await Promise.all(names.map((name) => agent.command(name, 'stop')));
+    record(null, 'this server is evacuated');
+    return planOf(before, restart);
+  }
+
+  undo(): Promise<readonly string[]> {
+    const { agent, table, record } = this.#ports;
+    const names = [...table].flatMap(([name, entry]) => (entry.record.value.evacuated ? name : []));
+    return during(this.#ports, 'return', names, async () => {
+      if (names.length > 0) record(null, 'the evacuation of this server ends');
+      const reason = (await this.#comeBack(names)).join('; ');
+      if (reason !== '') throw new HoldfastError('HF-EVACUATE-003', { node: agent.node, reason });
+      return names;
+    });
+  }
+
+  /** Starts modules as they ran before, and returns why some of them do not run. */
+  async #comeBack(names: readonly string[]): Promise<readonly string[]> {
+    const all = names.map(async (name) => {
+      const { hosted, record } = this.#ports.table.entry(name);
+      const ran = record.value.evacuated;
+      if (ran === undefined) return [];
+      if (ran.orders?.draining !== true) hosted?.forgetDrain?.();
+      const failure = await this.#start(ran);
+      await record.change({ evacuated: undefined });
+      return failure === null ? [] : [failure];
+    });
+    return (await Promise.all(all)).flat();
+  }
+
+  async #start(ran: Ran): Promise<string | null> {
+    const { nowMs } = this.#ports;
+    const byMs = nowMs() + readyMs;
+    const refusal = await runAsBefore(this.#ports, ran, { isWanted: () => nowMs() < byMs });
+    for (; ; await delay(lookMs)) {
+      const now = ownStatus(this.#ports, ran.name);
+      const lack = lackOf(ran, now);
+      if (lack === null) return null;
+      if (hasNotStarted(now)) return refusal || lack;
+      if (nowMs() > byMs) return now.readiness === 'NotReady' ? lack : null;
+    }
+  }
+
+  /** A module that an operator starts is no longer evacuated. */
+  #onEvent({ kind, module, data }: EventRecord): void {
+    const entry = kind === 'command' ? this.#ports.table.get(module ?? '') : undefined;
+    if (entry?.record.value.evacuated === undefined || entry.activity !== undefined) return;
+    if (starts.test(String(data['order']))) void entry.record.change({ evacuated: undefined });
+  }
+}

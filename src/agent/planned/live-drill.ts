@@ -1,0 +1,238 @@
+/**
+ * One server's part in a live drill: it gives its clients away, and takes them back. No server drains another one, and a
+ * note in /run tells the next agent what to undo, so neither a lost caller nor a crash leaves a server drained.
+ */
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import * as z from 'zod';
+import { duration } from '../../config/values.ts';
+import type { ModuleStatus } from '../../contract/agent.ts';
+import type { DrillReport } from '../../contract/protection.ts';
+import { bucketCount } from '../../core/farm/types.ts';
+import { messageOf } from '../../errors.ts';
+import { type Reason, reason } from '../../messages/reason.ts';
+import { within } from '../../system/time-limit.ts';
+import { orderer, unordered } from '../history/order-context.ts';
+import { hasNotStarted } from '../hosted-module.ts';
+import { type Ran, ranSchema } from '../state/former-run.ts';
+import { Kept } from '../state/runtime.ts';
+import { askOthers, lookMs, modulePath, otherServers, runAsBefore } from '../upgrade/moves.ts';
+import { isPrimary, serves, unnoticed } from '../upgrade/restart-plan.ts';
+import { ranOf } from '../upgrade/restart-record.ts';
+import { ownStatus, type PlannedPorts } from './ports.ts';
+
+/** How long the servers of a farm may take to share out its clients. */
+const shareMs = 20_000;
+/** How long the others must carry all clients of a farm. */
+const carryMs = 2000;
+/** How long the copy of a mirror may take to catch up, and its application to return. */
+const returnMs = 10 * 60_000;
+
+const noteSchema = z.object({ beganWallMs: z.number(), ran: ranSchema });
+
+export class LiveDrill {
+  readonly #ports: PlannedPorts;
+  readonly #module: string;
+  readonly #node: string;
+  readonly #note: Kept<z.infer<typeof noteSchema>>;
+  readonly #log: string[] = [];
+  #recoveryMs: number | null = null;
+  /** When the drill's own last order took effect. The inspection before a swap is not part of the recovery. */
+  #orderedMs = 0;
+  /** The orders that operators have given for the module since the drill began. */
+  readonly #orders = new Set<unknown>();
+
+  constructor(ports: PlannedPorts, module: string) {
+    this.#ports = ports;
+    this.#module = module;
+    this.#node = ports.agent.node;
+    this.#note = new Kept(join(ports.run, 'modules', `${module}.drill`), noteSchema);
+  }
+
+  /** Undoes what a previous agent has left of a drill, and returns its report. Returns null if there was none. */
+  async resume(): Promise<DrillReport | null> {
+    const note = this.#note.read();
+    if (note === null) return null;
+    await this.#restore(note.ran);
+    this.#note.remove();
+    return this.#report(
+      note.beganWallMs,
+      'interrupted',
+      reason('HF-DRILL-064', { node: this.#node }),
+    );
+  }
+
+  /** Rejects only if nothing has been moved. */
+  async run(): Promise<DrillReport> {
+    const { agent, run } = this.#ports;
+    const before = this.#status();
+    const [beganWallMs, ran] = [Date.now(), ranOf(before, this.#node, run)];
+    this.#note.write({ beganWallMs, ran });
+    const stopListening = agent.onEvent(({ module, data }) => {
+      if (module !== this.#module || data['event'] !== 'order') return;
+      if (orderer() === null) this.#orderedMs = this.#ports.nowMs();
+      else this.#orders.add(data['order']);
+    });
+    try {
+      const failure = await unordered(() =>
+        before.pair === null ? this.#drain(ran) : this.#swap(ran, before.pair.peer.node),
+      );
+      if (this.#orders.size > 0)
+        return this.#report(
+          beganWallMs,
+          'interrupted',
+          reason('HF-DRILL-063', { node: this.#node }),
+        );
+      return this.#report(beganWallMs, failure === null ? 'passed' : 'failed', failure);
+    } finally {
+      stopListening();
+      this.#note.remove();
+    }
+  }
+
+  async #swap(ran: Ran, peer: string): Promise<Reason | null> {
+    const { agent, nowMs } = this.#ports;
+    const node = this.#node;
+    const epoch = this.#status().pair?.record?.epoch;
+    this.#say(`the service moves from ${node} to ${peer}`);
+    try {
+      // If this copy followed at once, `defaultprim` could bring the service back before it has been seen to answer.
+      await agent.swap(this.#module, !ran.isHome);
+      this.#recoveryMs = Math.round(nowMs() - this.#orderedMs);
+      this.#say(`${peer} serves after ${duration(this.#recoveryMs)}`);
+    } catch (error) {
+      const { pair } = this.#status();
+      if (pair?.phase === 'prim' && pair.record?.epoch === epoch) throw error;
+      return reason('HF-DRILL-060', { node: peer, reason: messageOf(error) });
+    } finally {
+      await this.#restore(ran);
+    }
+    if (this.#status().pair?.defaultPrim === peer) {
+      this.#say(`the service stays on ${peer}, which is its default primary`);
+      return null;
+    }
+    try {
+      if (!ran.isHome) {
+        await this.#reach((now) => isPrimary(now) || now.pair?.peer.state === 'PRIM');
+        if (!isPrimary(this.#status())) await agent.swap(this.#module, true);
+      }
+      await this.#reach(isPrimary);
+    } catch (error) {
+      return reason('HF-DRILL-061', { node, reason: messageOf(error) });
+    }
+    this.#say(`${node} serves again`);
+    // The next drill or swap would be refused until the other copy has caught up.
+    await this.#until(shareMs, () => {
+      const { state, pair } = this.#status();
+      return state === 'PRIM' && pair?.peer.readiness === 'Ready';
+    });
+    return null;
+  }
+
+  /** Waits until the mirror is ready and `isSo`. Rejects with what keeps it from that. */
+  async #reach(isSo: (now: ModuleStatus) => boolean): Promise<void> {
+    let now = this.#status();
+    const isThere = (): boolean => now.readiness === 'Ready' && isSo(now);
+    const isOver = await this.#until(returnMs, () => {
+      now = this.#status();
+      return isThere() || hasNotStarted(now);
+    });
+    if (!isOver || !isThere())
+      throw new Error(now.why[0] ?? `it is ${now.state} (${now.readiness})`);
+  }
+
+  async #drain(ran: Ran): Promise<Reason | null> {
+    const { agent, table } = this.#ports;
+    const node = this.#node;
+    const { drainTimeoutMs } = table.hosted(this.#module).config;
+    this.#say(`${node} is drained`);
+    // The drill does not wait for connections to end, because those that outlast `drain_timeout` would be cut.
+    agent.drain(this.#module, node, true).catch(() => null);
+    try {
+      const isCarried = await this.#isCarried(Math.min(carryMs, drainTimeoutMs / 2));
+      if (!isCarried) return reason('HF-DRILL-062', { node });
+    } finally {
+      await this.#restore(ran);
+    }
+    this.#say(`the others have its clients after ${duration(this.#recoveryMs ?? 0)}`);
+    const isBack = await this.#until(shareMs, async () => {
+      const own = this.#status();
+      if (!serves(own) || own.farm?.groups.every(({ buckets }) => buckets === 0)) return false;
+      return unnoticed({ node, modules: [own] }, await otherServers(this.#ports)).length === 0;
+    });
+    if (!isBack)
+      return reason('HF-DRILL-061', {
+        node,
+        reason: this.#status().why[0] ?? 'it gets no clients',
+      });
+    this.#say(`${node} serves again`);
+    return null;
+  }
+
+  /** Returns whether the other servers take all buckets and keep them. It gives up at once if none of them serves. */
+  async #isCarried(forMs: number): Promise<boolean> {
+    const { nowMs } = this.#ports;
+    const beganMs = nowMs();
+    let isCarried = false;
+    await this.#until(shareMs, async () => {
+      const asked = askOthers<ModuleStatus>(this.#ports, modulePath(this.#module));
+      let answers = null;
+      // A server that has just died does not answer, but the farm notices its loss.
+      while (answers === null && (this.#status().farm?.members.length ?? 0) > 1)
+        answers = await within(lookMs, asked, () => null);
+      const groups = (answers ?? []).flatMap(([, { farm }]) =>
+        farm?.serving && !farm.draining ? farm.groups : [],
+      );
+      const taken = groups.reduce((sum, { buckets }) => sum + buckets, 0);
+      if (groups.length === 0) return true;
+      if (taken < (this.#status().farm?.groups.length ?? 1) * bucketCount) return false;
+      this.#recoveryMs ??= Math.round(nowMs() - beganMs);
+      isCarried = nowMs() - beganMs >= forMs;
+      return isCarried;
+    });
+    return isCarried;
+  }
+
+  /** Ends the drain, or lets the copy follow again. What an operator has stopped or drained stays so. */
+  async #restore(ran: Ran): Promise<void> {
+    const isOverruled = (): boolean =>
+      ['stop', 'forcestop', 'farm drain'].some((order) => this.#orders.has(order));
+    const isWanted = (): boolean => !isOverruled() && this.#status().state !== 'STOP';
+    if (isWanted()) this.#ports.table.hosted(this.#module).forgetDrain?.();
+    const refusal = await runAsBefore(this.#ports, ran, { isWanted });
+    if (refusal !== '') this.#say(refusal);
+  }
+
+  /** Returns false if the time is over first, or if an operator gives an order. */
+  async #until(limitMs: number, isSo: () => boolean | Promise<boolean>): Promise<boolean> {
+    const { nowMs } = this.#ports;
+    for (const byMs = nowMs() + limitMs; this.#orders.size === 0; await delay(lookMs)) {
+      if (await isSo()) return true;
+      if (nowMs() > byMs) break;
+    }
+    return false;
+  }
+
+  #status(): ModuleStatus {
+    return ownStatus(this.#ports, this.#module);
+  }
+
+  #say(step: string): void {
+    this.#log.push(step);
+    this.#ports.record(this.#module, `live drill: ${step}`);
+  }
+
+  #report(beganWallMs: number, outcome: DrillReport['outcome'], why: Reason | null): DrillReport {
+    return {
+      module: this.#module,
+      kind: 'live',
+      node: this.#node,
+      beganWallMs,
+      endedWallMs: Date.now(),
+      outcome,
+      recoveryMs: this.#recoveryMs,
+      reason: why,
+      log: this.#log,
+    };
+  }
+}

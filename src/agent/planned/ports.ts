@@ -1,0 +1,57 @@
+/** What drills and evacuations need of the agent, and how they keep out of each other's way. */
+import type { ModuleStatus } from '../../contract/agent.ts';
+import { type Activity, activityNames } from '../../contract/planned-work.ts';
+import { isAway, type UpgradeStatus } from '../../contract/upgrade.ts';
+import { HoldfastError } from '../../errors.ts';
+import type { ModuleTable } from '../module-table.ts';
+import { askOthers, type MovePorts } from '../upgrade/moves.ts';
+
+export interface PlannedPorts extends MovePorts {
+  readonly table: ModuleTable;
+  readonly upgrade: { status(): Promise<UpgradeStatus> };
+  readonly record: (module: string | null, text: string) => void;
+}
+
+/** Throws HF-AGENT-003 if the module is not installed. */
+export function ownStatus({ agent }: MovePorts, module: string): ModuleStatus {
+  const found = agent.status().modules.find(({ name }) => name === module);
+  if (found === undefined) throw new HoldfastError('HF-AGENT-003', { module, node: agent.node });
+  return found;
+}
+
+/**
+ * Shows an activity in the status of modules while it lasts. `work` asks the other servers only after that, so that of
+ * two servers that begin at once, one sees the other. Rejects with HF-DRILL-050.
+ */
+export async function during<T>(
+  { agent, table }: PlannedPorts,
+  activity: Activity,
+  modules: readonly string[],
+  work: () => Promise<T>,
+): Promise<T> {
+  const entries = modules.map((module) => {
+    const entry = table.entry(module);
+    const givesWay = entry.activity === 'rehearsal' && activity === 'evacuation';
+    if (entry.activity === undefined || givesWay) return entry;
+    throw new HoldfastError('HF-DRILL-050', {
+      module,
+      node: agent.node,
+      what: activityNames[entry.activity],
+    });
+  });
+  for (const entry of entries) entry.activity = activity;
+  try {
+    return await work();
+  } finally {
+    for (const entry of entries) if (entry.activity === activity) entry.activity = undefined;
+  }
+}
+
+/** Rejects with HF-UPGRADE-102 while a server is away for its restart. */
+export async function checkNoUpgrade(ports: PlannedPorts): Promise<void> {
+  const own = [ports.agent.node, await ports.upgrade.status()] as const;
+  for (const [node, { step }] of [own, ...(await askOthers<UpgradeStatus>(ports, '/upgrade'))]) {
+    if (isAway(step) && step.phase !== 'failed')
+      throw new HoldfastError('HF-UPGRADE-102', { node });
+  }
+}

@@ -1,0 +1,32 @@
+/** Connects restarts, evacuations and drills with the other parts of the agent. */
+import { moduleDirs } from '../../module/name.ts';
+import type { Paths } from '../../system/paths.ts';
+import type { HostNode } from '../node.ts';
+import { openRestart, type RestartParts } from '../upgrade/service.ts';
+import { Drills } from './drills.ts';
+import { Evacuation } from './evacuation.ts';
+import type { PlannedPorts } from './ports.ts';
+
+/** Call this once the modules are loaded. It takes care of what a previous agent began. */
+export function openPlannedWork(
+  parts: RestartParts & { readonly paths: Paths; readonly node: HostNode },
+) {
+  const { paths, node, beat, service, journal } = parts;
+  const upgrade = openRestart(parts);
+  const ports: PlannedPorts = {
+    run: paths.run,
+    agent: node,
+    table: node.table,
+    upgrade,
+    nowMs: () => beat.nowMs(),
+    other: (name) => service.client(name),
+    record: (module, text) => void journal.append({ module, kind: 'command', text, data: {} }),
+  };
+  const drills = new Drills({
+    ...ports,
+    rehearse: (module) => node.rehearse(module),
+    folderOf: (module) => moduleDirs(paths, module).state,
+  });
+  drills.start();
+  return { upgrade, drills, evacuation: new Evacuation(ports) };
+}

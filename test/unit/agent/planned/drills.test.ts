@@ -1,0 +1,63 @@
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { isDue, livePlan } from '../../../../src/agent/planned/drill-plan.ts';
+import { DrillReports } from '../../../../src/agent/planned/drill-reports.ts';
+import type { DrillReport } from '../../../../src/contract/protection.ts';
+import { farmStatus, moduleStatus } from '../../../support/cli/fake.ts';
+
+const report = (wallMs: number, outcome: DrillReport['outcome']): DrillReport => ({
+  module: 'db',
+  kind: 'rehearsal',
+  node: 'n2',
+  beganWallMs: wallMs,
+  endedWallMs: wallMs,
+  outcome,
+  recoveryMs: null,
+  reason: null,
+  log: [],
+});
+
+test('reports are stored once, and interrupted drills neither hide nor displace a failure', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'holdfast-drills-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const first = await DrillReports.open(folder);
+  const failed = report(1, 'failed');
+  await first.add([failed, { ...failed, kind: 'of a later version' }]);
+  await first.add([
+    failed,
+    ...Array.from({ length: 40 }, (_, at) => report(2 + at, 'interrupted')),
+  ]);
+  const second = await DrillReports.open(folder);
+  assert.equal(second.all.length, 31);
+  assert.deepEqual(second.lastOf('n2'), failed);
+  assert.equal(second.lastOf('n1'), null);
+});
+
+test('a rehearsal is due unless this standby has a recent result', () => {
+  assert.ok(!isDue([report(950, 'failed')], 'n2', 100, 1000));
+  assert.ok(isDue([report(950, 'passed')], 'n1', 100, 1000));
+  assert.ok(
+    isDue(
+      [report(5000, 'passed'), report(950, 'interrupted'), report(900, 'passed')],
+      'n2',
+      100,
+      1000,
+    ),
+  );
+});
+
+test('a live drill leaves out drained servers, and needs two others', () => {
+  const on = (node: string, draining: boolean) =>
+    [node, moduleStatus({ farm: farmStatus({ draining, members: ['n1', 'n2', 'n3'] }) })] as const;
+  assert.deepEqual(livePlan('web', [on('n3', false), on('n2', true), on('n1', false)]).nodes, [
+    'n1',
+    'n3',
+  ]);
+  assert.throws(() => livePlan('web', [on('n1', false), on('n2', true)]), { code: 'HF-DRILL-057' });
+  assert.throws(() => livePlan('web', [['n1', moduleStatus({ mode: 'light', farm: null })]]), {
+    code: 'HF-DRILL-052',
+  });
+});
