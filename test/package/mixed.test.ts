@@ -170,6 +170,7 @@ describe('a cluster of the first version, joined by this one', { skip, timeout: 
     await assertWhole(s1);
     assert.match(await holdfast('old', s1, 'status', '-H', '*'), /PRIM/);
     assert.match(await holdfast('new', s2, 'status', '-H', '*'), /SECOND/);
+    assert.match(await holdfast('new', s2, 'status'), /db is at risk\n.*s1 runs an older version/);
   });
 
   test('the old server takes over by the old witness, and brings the new one up to date', () =>

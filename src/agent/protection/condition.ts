@@ -27,6 +27,7 @@ export function conditionOf(status: ModuleStatus, around: Surroundings): Conditi
     maintenance: (status.maintenance ?? null) !== null,
     obstacle: obstacle === null ? null : asReason(obstacle),
     arbiterFault: hasFault ? pair.arbiter.why : around.probeFault,
+    probeFailed: around.probeFault !== null,
     alerts: around.alerts.flatMap(({ id, message }) => {
       const topic = topicOf(id, status, around.modules);
       return topic === null || topic === 'risk' ? [] : { topic, message };

@@ -2,7 +2,7 @@
 import type { ModuleStatus } from '../../contract/agent.ts';
 import type { Inspection } from '../../contract/protection.ts';
 import type { InspectionResult } from '../../core/protection/types.ts';
-import { messageOf } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import { within } from '../../system/time-limit.ts';
 
 export const inspectEveryMs = 120_000;
@@ -43,6 +43,10 @@ export class Inspector {
 
   get isRunning(): boolean {
     return this.#running !== null;
+  }
+
+  get hasFindings(): boolean {
+    return (this.#last?.result.findings.length ?? 0) > 0;
   }
 
   /** When the next inspection should begin. */
@@ -92,6 +96,8 @@ export class Inspector {
       const [found] = await within(inspectionLimitMs, both, late);
       result = { ...found, failure: null };
     } catch (error) {
+      // It has given way to a change of roles, and is repeated after that.
+      if (error instanceof HoldfastError && error.code === 'HF-RISK-057') return this.makeDue();
       const { findings = [], traits = [] } = this.#last?.basis === basis ? this.#last.result : {};
       result = { wallMs: Date.now(), findings, traits, failure: messageOf(error) };
     }

@@ -29,6 +29,7 @@ const condition = z.object({
   maintenance: flag,
   obstacle: reason.nullable(),
   arbiterFault: text.nullable(),
+  probeFailed: flag.default(false),
   alerts: z.array(z.object({ topic: text, message: text })),
 });
 const inspection = z.object({

@@ -114,11 +114,14 @@ export class ProtectionService implements ProtectionCommands {
       }
       this.step();
     }, tickMs).unref();
-    journal.onEvent(({ kind, module }) => {
+    journal.onEvent(({ kind, module, data }) => {
       if (['transition', 'view', 'peer', 'config'].includes(kind)) this.#movedMs = nowMs();
       for (const [name, { inspector }] of this.#watched) {
         const concerns = kind === 'config' ? (module ?? name) : kind === 'transition' && module;
-        if (concerns === name) inspector.makeDue();
+        // The end of an alert may be the end of a finding too.
+        const hasEnded =
+          data['raised'] === false && String(data['id']).startsWith(`module.${name}.`);
+        if (concerns === name || (hasEnded && inspector.hasFindings)) inspector.makeDue();
       }
       for (const timer of this.#timers) timer.refresh();
     });

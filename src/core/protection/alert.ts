@@ -2,7 +2,12 @@
 import type { JudgedRisk, Judgement } from './types.ts';
 
 /** `soon` is longer than the interval of inspections, so that a second one has confirmed a finding. */
-export const holdMs = { soon: 150_000, late: 3600_000, never: Number.POSITIVE_INFINITY } as const;
+export const holdMs = {
+  now: 0,
+  soon: 150_000,
+  late: 3600_000,
+  never: Number.POSITIVE_INFINITY,
+} as const;
 
 export interface LastingRisk {
   readonly risk: JudgedRisk;

@@ -33,6 +33,8 @@ export interface Condition {
   /** Why it would refuse the primary role, or has failed in it. */
   readonly obstacle: CodedReason | null;
   readonly arbiterFault: string | null;
+  /** True if the last probe of the arbiter has failed. Otherwise, that fault may just have ended. */
+  readonly probeFailed: boolean;
   /** Its open alerts about the module. A topic is the word of the alert's id that follows the module's name. */
   readonly alerts: readonly { readonly topic: string; readonly message: string }[];
 }
@@ -81,7 +83,7 @@ export interface JudgedRisk extends RiskFinding {
   readonly node: string | null;
   readonly accepted: boolean;
   /** `never`: it is intended, or another alert reports it. `late`: it usually passes by itself. */
-  readonly alerts: 'never' | 'late' | 'soon';
+  readonly alerts: 'never' | 'late' | 'soon' | 'now';
   /** True if only an inspection can show that it has ended. */
   readonly isInspected: boolean;
 }

@@ -120,7 +120,8 @@ function conditionRisks(server: ReportingServer, all: readonly ReportingServer[]
   const risks: JudgedRisk[] = [];
   if (arbiterFault !== null) {
     // If neither server reaches the arbiter, the mirror itself refuses a swap, and force does not help.
-    const blocksSwap = !serves && all.some((other) => other.condition.arbiterFault === null);
+    const blocksSwap =
+      !serves && condition.probeFailed && all.some((other) => !other.condition.probeFailed);
     risks.push(risk('HF-RISK-014', node, { reason: arbiterFault }, { blocksSwap }));
   }
   if (drillFailure !== null) risks.push(risk('HF-RISK-015', node, { reason: drillFailure }));
@@ -145,9 +146,11 @@ function inspectionRisks(server: ReportingServer): JudgedRisk[] {
 
 function findingRisks({ node, inspection, isOutdated }: ReportingServer): JudgedRisk[] {
   if (inspection === null || isOutdated) return [];
-  return inspection.findings.map(({ reason: { code, values }, blocksSwap }) =>
-    risk(code, node, values, { blocksSwap, isInspected: true }),
-  );
+  return inspection.findings.map(({ reason: { code, values }, blocksSwap }) => {
+    // A finding outlasts the alert that has reported its cause, and must not take its place then.
+    const alerts = blocksSwap && !(code in reportedBy) ? 'now' : 'soon';
+    return risk(code, node, values, { blocksSwap, alerts, isInspected: true });
+  });
 }
 
 /** Returns one risk for each trait in which the servers differ, or that only some of them have. */

@@ -10,7 +10,7 @@ import { paths } from '../../../src/system/paths.ts';
 import { packageRoot } from '../../../src/system/version.ts';
 import { receiveAlerts } from '../../support/lab/alerts-support.ts';
 import { module, Pair, type PairOptions } from '../../support/lab/pair-support.ts';
-import { eventually, skip } from '../../support/lab/support.ts';
+import { eventually, Farm, skip } from '../../support/lab/support.ts';
 
 async function holdfast(host: Host, ...words: string[]): Promise<string> {
   const program = [process.execPath, join(packageRoot, 'dist/programs/holdfast.js')];
@@ -18,9 +18,10 @@ async function holdfast(host: Host, ...words: string[]): Promise<string> {
   return stdout + stderr;
 }
 
-async function shows(pair: Pair, verdict: string): Promise<void> {
-  for (const host of [pair.a, pair.b]) {
-    const look = async () => (await pair.status(host)).protection?.verdict === verdict || null;
+async function shows({ cluster }: Pair | Farm, verdict: string): Promise<void> {
+  for (const host of cluster.hosts) {
+    const look = async () =>
+      (await cluster.client(host).status()).modules[0]?.protection?.verdict === verdict || null;
     await eventually(`${host.name} to show ${verdict}`, look, 60_000).catch(async () =>
       assert.fail(await holdfast(host, 'status')),
     );
@@ -97,4 +98,15 @@ describe('the verdict on a mirror', { skip, timeout: 1_200_000 }, () => {
     assert.deepEqual(told(), ['begin', 'end']);
     assert.doesNotMatch(await holdfast(pair.a, 'risk', 'revoke', 'HF-RISK-060'), /accepted/);
   });
+});
+
+test('a farm is protected while two servers serve', { skip, timeout: 600_000 }, async (t) => {
+  const farm = await Farm.up({ modes: ['invisible'] });
+  t.after(() => farm.down());
+  const { cluster } = farm;
+  for (const [index, host] of cluster.hosts.entries()) {
+    await shows(farm, index < 2 ? 'protected' : 'atRisk');
+    await cluster.client(host).command('invisible', 'stop');
+  }
+  await shows(farm, 'down');
 });

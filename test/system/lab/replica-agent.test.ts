@@ -65,6 +65,7 @@ describe('a mirror run by hand', { skip, timeout: 300_000 }, () => {
       'prestart STOP SECOND start tmpfs',
       'start_second WAIT SECOND start tmpfs',
     ]);
+    assert.match(await cli(b, 'risk', 'list'), /^db is at risk\n.*has no arbiter.*\n.*\n$/);
   });
 
   test('a second primary, and a start, are refused', async () => {

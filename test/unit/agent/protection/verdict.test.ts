@@ -125,9 +125,16 @@ test('a report that cannot be read replaces the previous one', async (t) => {
   assert.equal(a.shown, 'atRisk 004');
 });
 
-test('what only one inspection finds raises no alert', async (t) => {
+test('a finding that would spoil a takeover alerts at once', async (t) => {
+  const { b } = await World.open(t);
+  b.found = { findings: [lack('psql')] };
+  await b.service.inspect('db');
+  assert.equal(b.alerts.get('module.db.risk')?.severity, 'critical');
+});
+
+test('a minor finding of only one inspection raises no alert', async (t) => {
   const world = await World.open(t);
-  world.b.found = { findings: [lack('psql')] };
+  world.b.found = { findings: [lack('psql', false)] };
   assert.equal((await world.a.service.inspect('db')).verdict, 'atRisk');
   world.b.found = {};
   await world.pass(300);
@@ -137,7 +144,7 @@ test('what only one inspection finds raises no alert', async (t) => {
 test('the alert outlasts the absence of a server, and a new agent raises it without a wait', async (t) => {
   const world = await World.open(t);
   const { a, b } = world;
-  b.found = { findings: [lack('psql')] };
+  b.found = { findings: [lack('psql', false)] };
   await world.pass(300);
   b.isLost = true;
   await world.pass(300);
@@ -200,6 +207,7 @@ const swaps: readonly (readonly [string, (world: World) => unknown, string | nul
   ['the roles change meanwhile', ({ a }) => (a.during = () => a.set(mirrorStatus('SECOND'))), 'HF-RISK-041'],
   ['the risk is a minor one', ({ b }) => (b.found = { findings: [lack('space', false)] }), null],
   ['only the primary lacks the program', ({ b }) => (b.found = version('15')), null],
+  ['the arbiter has just returned', ({ b }) => b.set({ pair: b.status.pair && { ...b.status.pair, arbiter: { text: '', state: 'silent', why: '' } } }), null],
   ['the inspection fails', ({ b }) => (b.during = fail), null],
   ['the other server is older', ({ b }) => (b.isOlder = true), null],
   ['the primary has failed', ({ a, b }) => [a.set({ readiness: 'NotReady' }), (b.found = { findings: [lack('psql')] })], null],
