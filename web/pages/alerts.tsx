@@ -31,7 +31,7 @@ export function Alerts() {
   const { answers: lists, errors } = usePolled<Listed>('/alerts', round);
   // One lost answer must not close a dialog in which somebody is typing.
   const known = useRef<Listed | undefined>(undefined);
-  known.current = lists.get(answeredBy.value ?? '') ?? known.current;
+  known.current = lists.get(answeredBy.value ?? '') ?? [...lists.values()][0] ?? known.current;
   const own = known.current;
   return (
     <>
