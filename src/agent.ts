@@ -264,7 +264,7 @@ async function main(): Promise<void> {
       alertDesk,
       ...openPlannedWork({ paths, node, beat, service, alertDesk, journal }),
       replacement,
-      socketPath: paths.agentSocket,
+      ...{ serverPaths: paths, socketPath: paths.agentSocket },
       console: consoleSocket(paths, clusterNow, alerts),
     });
     return { api, audit, people };

@@ -8,6 +8,7 @@ import { dnsErrors } from './errors/dns.ts';
 import { inspectionErrors } from './errors/inspection.ts';
 import { drillErrors } from './errors/drill.ts';
 import { evacuationErrors } from './errors/evacuation.ts';
+import { doctorErrors } from './errors/doctor.ts';
 import { labErrors } from './errors/lab.ts';
 import { loginErrors } from './errors/login.ts';
 import { mirrorErrors } from './errors/mirror.ts';
@@ -49,6 +50,7 @@ export const errorRegistry = {
   ...inspectionErrors,
   ...drillErrors,
   ...evacuationErrors,
+  ...doctorErrors,
   ...labErrors,
   ...loginErrors,
   ...mirrorErrors,

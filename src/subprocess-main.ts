@@ -14,6 +14,9 @@ const selfSigned = () => import('./cluster/users/self-signed.ts');
 
 const tasks: Readonly<Record<TaskName, Task>> = {
   certificate: async (input) => (await selfSigned()).signCertificate(input),
+  // The doctor's tasks need the XML library, for which the others should not wait.
+  bundle: async (order) => (await import('./doctor/collect.ts')).collectFiles(order),
+  doctor: async (order) => (await import('./doctor/server.ts')).checkServer(order),
   directories: lookAtDirectories,
   inspection: inspectFiles,
   links: searchLinks,

@@ -27,6 +27,7 @@ import type { Protection, RiskList } from '../contract/protection.ts';
 import type { EvacuationPlan, ExplainedDrill } from '../contract/planned-work.ts';
 import type { UpgradeStatus } from '../contract/upgrade.ts';
 import type { ModuleUpdate } from '../contract/module-update.ts';
+import type { BundlePart, TimedCheckup } from '../contract/doctor.ts';
 import type { Changed } from './changed.ts';
 import type { ClusterCheck, ClusterStatus, IssuedToken } from '../client/client.ts';
 import type { JoinAnswer } from '../cluster/membership/node-allocation.ts';
@@ -158,6 +159,8 @@ export interface JsonAnswers {
   readonly ArbiterAnswer: ArbiterAnswer;
   readonly 'AuditRecord[]': readonly AuditRecord[];
   readonly AuthorityStatus: AuthorityStatus;
+  readonly BundlePart: BundlePart;
+  readonly TimedCheckup: TimedCheckup;
   readonly Removal: Removal;
   readonly RenameView: RenameView;
   readonly Renaming: Renaming;

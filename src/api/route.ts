@@ -10,6 +10,7 @@ import type { UpgradeCommands } from '../contract/upgrade.ts';
 import type { Replacement } from '../agent/upgrade/agent-replacement.ts';
 import type { FileAnswers, JsonAnswers, PrivateAnswers, StreamAnswers } from './answers.ts';
 import type { ClusterService } from '../cluster/membership/service.ts';
+import type { Paths } from '../system/paths.ts';
 import type { Views } from './views.ts';
 import type { PeopleService } from '../cluster/users/service.ts';
 import type { Role } from '../contract/role.ts';
@@ -94,6 +95,8 @@ export type Route = { readonly [Name in AnswerName]: RouteOf<Name> }[AnswerName]
 
 export interface RouteContext {
   readonly agent: Agent;
+  /** Missing where there is no real server for the doctor to check. */
+  readonly serverPaths?: Paths;
   readonly cluster: ClusterService;
   readonly servers: ServerService;
   readonly views: Views;

@@ -6,6 +6,7 @@ import type { Route, RouteContext } from './route.ts';
 import { alertRoutes } from './routes/alerts.ts';
 import { clusterRoutes } from './routes/cluster.ts';
 import { consoleRoutes } from './routes/console.ts';
+import { doctorRoutes } from './routes/doctor.ts';
 import { historyRoutes } from './routes/history.ts';
 import { moduleRoutes } from './routes/module.ts';
 import { nodeRoutes } from './routes/node.ts';
@@ -41,6 +42,7 @@ export function routes(context: RouteContext): Route[] {
     ...alertRoutes(context),
     ...drillRoutes(context),
     ...evacuationRoutes(context),
+    ...doctorRoutes(context),
     ...upgradeRoutes(context),
   ];
 }

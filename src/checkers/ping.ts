@@ -75,9 +75,9 @@ export class Pinger {
 
   /**
    * Returns null if the address answers before the signal aborts, otherwise the reason. Never
-   * rejects.
+   * rejects. The IP packet is padded to `packetBytes`.
    */
-  ping(addr: string, signal: AbortSignal): Promise<string | null> {
+  ping(addr: string, signal: AbortSignal, packetBytes = 0): Promise<string | null> {
     const family: Family = isIPv6(addr) ? 6 : 4;
     const waiting = this.#waiting[family];
     return new Promise((resolve) => {
@@ -95,7 +95,7 @@ export class Pinger {
       waiting.set(sequence, { nonce, resolve: finish });
       signal.addEventListener('abort', onAbort, { once: true });
       try {
-        const frame = this.#request(family, sequence, nonce);
+        const frame = this.#request(family, sequence, nonce, packetBytes);
         this.#open(family).send(frame, 0, frame.length, addr, (error) => {
           if (error !== null) finish(`cannot send to ${addr}: ${error.message}`);
         });
@@ -135,8 +135,9 @@ export class Pinger {
     this.#sockets[family] = null;
   }
 
-  #request(family: Family, sequence: number, nonce: Buffer): Buffer {
-    const frame = Buffer.alloc(headerBytes + nonceBytes);
+  #request(family: Family, sequence: number, nonce: Buffer, packetBytes: number): Buffer {
+    const ipHeaderBytes = family === 4 ? 20 : 40;
+    const frame = Buffer.alloc(Math.max(headerBytes + nonceBytes, packetBytes - ipHeaderBytes));
     frame.writeUInt8(wires[family].request, 0);
     frame.writeUInt16BE(this.#id, 4);
     frame.writeUInt16BE(sequence, 6);

@@ -12,6 +12,7 @@ import { controlCommands } from './commands/control.ts';
 import { detectionCommand } from './commands/detection.ts';
 import { drillCommand } from './commands/drill.ts';
 import { evacuateCommand } from './commands/evacuate.ts';
+import { doctorCommand, doctorFailure } from './commands/doctor.ts';
 import { farmCommands } from './commands/farm.ts';
 import { mirrorCommands } from './commands/mirror.ts';
 import { moduleCommands } from './commands/module.ts';
@@ -56,6 +57,7 @@ export async function buildProgram(run: Run, withLab: boolean, asJson = false): 
   controlCommands(program, run);
   statusCommand(program, run);
   riskCommands(program, run);
+  doctorCommand(program, run);
   watchCommands(program, run);
   observeCommands(program, run);
   detectionCommand(program, run);
@@ -114,7 +116,10 @@ async function runCommand(args: readonly string[], io: Io): Promise<number> {
     await program.parseAsync([...args], { from: 'user' });
   } catch (error) {
     reportError(io, error, asJson);
-    return exitCodeOf(error);
+    const code = exitCodeOf(error);
+    return args[0] === 'doctor' && code !== exitCodes.done
+      ? doctorFailure(io, error, asJson)
+      : code;
   }
   return run.exitCode;
 }

@@ -4,6 +4,7 @@
  */
 import { spawnSync } from 'node:child_process';
 import { builtFile } from '../native/load.ts';
+import { fuseProbe } from '../system/fuse-probe.ts';
 
 export const privileges = ['namespaces', 'BPF', 'FUSE'] as const;
 export type Privilege = (typeof privileges)[number];
@@ -26,11 +27,7 @@ const probes: Record<Privilege, () => boolean> = {
     const files = [builtFile('filter.node'), builtFile('filter_bench.bpf.o')];
     return succeeds(process.execPath, '-e', script, ...files);
   },
-  FUSE() {
-    const options = 'fd=3,rootmode=40000,user_id=0,group_id=0';
-    const script = `[ -c /dev/fuse ] && mount -cin -t fuse -o ${options} probe /tmp 3<>/dev/fuse`;
-    return succeeds('unshare', '--mount', 'sh', '-c', script);
-  },
+  FUSE: () => succeeds('unshare', ...fuseProbe),
 };
 
 /** Returns what this process may not use. The native code must have been built. */

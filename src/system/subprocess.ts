@@ -10,7 +10,9 @@ import { packageRoot } from './version.ts';
 
 /** The tasks in subprocess-main.ts. */
 export type TaskName =
+  | 'bundle'
   | 'certificate'
+  | 'doctor'
   | 'directories'
   | 'inspection'
   | 'links'

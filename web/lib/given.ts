@@ -84,6 +84,7 @@ const others: Readonly<Record<string, string>> = {
   'POST /cluster/witness': 'Add a witness',
   'PUT /cluster/console/oidc': 'Change the login by a provider',
   'POST /cluster/console/certificate': 'Change the certificate of the console',
+  'POST /doctor/bundle': 'Collect files for a bug report',
   'PUT /cluster/config': 'Change the configuration of the cluster',
   'POST /cluster/tokens': 'Allow a server to join',
   'POST /cluster/join': 'Join the cluster',

@@ -1,12 +1,12 @@
 /** `agent.js --check MODULE…`: whether this agent could take over on this server. It changes nothing. */
 import { existsSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { parseClusterConfig } from '../../config/cluster.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { parseModuleConfig } from '../../config/module.ts';
 import { HoldfastError } from '../../errors.ts';
 import { moduleDirs } from '../../module/name.ts';
+import { loadBound } from '../../native/bound.ts';
 import { builtFile, loadAddon } from '../../native/load.ts';
 import type { Paths } from '../../system/paths.ts';
 import { MemoryFile, pairKind } from '../mirror/automatic/state.ts';
@@ -25,12 +25,7 @@ export async function checkSelf(
   node: string,
   modules: readonly string[],
 ): Promise<void> {
-  for (const addon of ['beat', 'filter', 'link', 'process']) loadAddon(addon);
-  for (const bound of ['fs-ext', 'raw-socket']) createRequire(import.meta.url)(bound);
-  for (const engine of ['farm.bpf.o', 'holdfast-replica', 'holdfast-probe']) {
-    if (existsSync(builtFile(engine))) continue;
-    throw new HoldfastError('HF-NATIVE-001', { engine, reason: 'the file is missing' });
-  }
+  checkNativeParts();
   const cluster = clusterInForce(paths);
   if (!cluster.nodes.some(({ name }) => name === node)) {
     throw new HoldfastError('HF-AGENT-012', { name: node });
@@ -38,6 +33,16 @@ export async function checkSelf(
   for (const name of modules) {
     await checkStored(paths, node, name, cluster);
     checkRunning(paths, name);
+  }
+}
+
+/** Throws HF-NATIVE-001 or HF-SETUP-004 if a compiled part is missing or cannot be loaded. */
+export function checkNativeParts(): void {
+  for (const addon of ['beat', 'filter', 'link', 'process']) loadAddon(addon);
+  for (const bound of ['fs-ext', 'raw-socket'] as const) loadBound(bound);
+  for (const engine of ['farm.bpf.o', 'holdfast-replica', 'holdfast-probe']) {
+    if (existsSync(builtFile(engine))) continue;
+    throw new HoldfastError('HF-NATIVE-001', { engine, reason: 'the file is missing' });
   }
 }
 

@@ -97,7 +97,7 @@ function exitStatus(): readonly string[] {
     section('EXIT STATUS'),
     ...exitMeanings.map(([code, meaning]) => entry(bold(String(code)), meaning)),
     paragraph(
-      `\`holdfast status -q\` returns the state of the module instead: ${states.join(', ')}. Every error has the code 64 or higher there.`,
+      `\`holdfast status -q\` returns the state of the module instead: ${states.join(', ')}. Every error has the code 64 or higher there. \`holdfast doctor\` exits like a Nagios plug-in: OK 0, WARNING 1, CRITICAL 2, UNKNOWN 3.`,
     ),
   ];
 }

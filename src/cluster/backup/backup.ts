@@ -11,6 +11,7 @@ import { ClusterAge } from '../membership/config-age.ts';
 import { writeDurable } from '../../system/durable.ts';
 import { loadKeys } from '../certificates/pki.ts';
 import { type BackupEntry, openBackup, packBackup, stateFiles } from './format.ts';
+import { noteBackup } from './last-backup.ts';
 import { recordOf } from '../membership/rename-files.ts';
 
 export interface BackupResult {
@@ -76,6 +77,7 @@ export async function writeBackup(
   // A backup that could not be restored must not replace a good one.
   const { caKey } = openBackup(file, archive);
   writeDurable(file, archive);
+  if (caKey !== null) await noteBackup(paths);
   return {
     ...{ file, bytes: archive.length, node, hasCaKey: caKey !== null, skipped },
     modules: modules.map(({ name }) => name),

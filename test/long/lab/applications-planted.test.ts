@@ -39,6 +39,18 @@ const bugs: readonly PlantedBug[] = [
     }),
   ),
   {
+    name: 'the archive for a bug report keeps the secrets that logs quote',
+    edit: ['dist/src/doctor/collect.js', 'await findSecrets(paths, modules)', '[]'],
+    test: ['unit/doctor/collect', 'no planted secret'],
+    seen: /fence password in /,
+  },
+  {
+    name: 'the doctor writes to a replicated directory',
+    edit: ['dist/src/doctor/platform.js', 'taken.some(', '[].some('],
+    test: ['unit/doctor/checks', 'a replicated directory'],
+    seen: /HF-DOCTOR-014/,
+  },
+  {
     name: 'Redis starts empty beside a snapshot',
     edit: ['modules/redis/bin/common.sh', 'cp "$snapshot"', 'cp /dev/null'],
     test: ['long/module/mirror-modules', 'redis loads a snapshot'],

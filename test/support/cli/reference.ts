@@ -31,7 +31,7 @@ function exits(): string {
   return (
     `## Exit codes\n\n| code | meaning |\n|---|---|\n${rows}\n` +
     `\`holdfast status -q\` returns the state of the module, with the codes of SafeKit: ${states.join(', ')}. ` +
-    'Every error has the code 64 or higher there.\n'
+    'Every error has the code 64 or higher there. `holdfast doctor` exits like a Nagios plug-in: OK 0, WARNING 1, CRITICAL 2, UNKNOWN 3.\n'
   );
 }
 

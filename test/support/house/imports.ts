@@ -30,11 +30,12 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   client: ['config', 'contract', ...leafs],
   agent: belowAgent,
   cluster: belowApi,
-  api: belowApi,
+  doctor: belowApi,
+  api: ['doctor', ...belowApi],
   console: ['api', 'cluster', 'client', 'contract', ...leafs],
   lab: ['api', ...belowApi],
   library: ['lab', 'client', ...engines],
-  cli: ['lab', 'api', ...belowApi],
+  cli: ['doctor', 'lab', 'api', ...belowApi],
   demo: ['sim', 'lab', 'api', ...belowApi],
 };
 
