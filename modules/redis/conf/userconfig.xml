@@ -32,6 +32,8 @@
     <rfs async="none">
       <replicated dir="%DIR%" mode="read_only"/>
     </rfs>
+    <!-- `holdfast drill` may rehearse a takeover on the secondary. With every="1d", that happens daily. -->
+    <drill probe="probe"/>
     <vip>
       <interface_list>
         <interface>
