@@ -40,7 +40,8 @@ function plant({ edit, engine, preload }: PlantedBug, layer: string): NodeJS.Pro
     return { LD_PRELOAD: library };
   }
   if (engine === undefined) return {};
-  return { HOLDFAST_REPLICA: builtFile('holdfast-replica-faulty'), HOLDFAST_FAULTS: engine };
+  const faulty = builtFile('holdfast-replica-faulty');
+  return { HOLDFAST_REPLICA: faulty, HOLDFAST_REPLICA_PROGRAM: faulty, HOLDFAST_FAULTS: engine };
 }
 
 /** Asserts that the test of a bug fails. Only that test sees the edit, as an overlay in its own mount namespace. */

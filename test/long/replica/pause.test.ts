@@ -22,7 +22,7 @@ describe('a pause', { skip: cannotRun }, () => {
     });
     const { second } = duo;
     const state = async () => (await second.status()).all['pause'];
-    const request = { pid: user.pid ?? 0, owner: owner.pid ?? 0, backlog: 2 ** 35, ms: 600_000 };
+    const request = { pid: user.pid ?? 0, owner: owner.pid ?? 0, backlog: 2 ** 35, ms: 120_000 };
     await duo.sh(duo.prim, 'echo before >file; sync file');
     await second.request('pause', { ...request, ...values });
     await until('it pauses', async () => (await state()) === 'held');
