@@ -196,6 +196,12 @@ describe('a new user of the console', { skip: lacks, timeout: 900_000 }, () => {
     }
   });
 
+  test('sees that the mirror is protected', async () => {
+    await visit('');
+    await shows('Everything is protected');
+    await assertLooksWell(page, 'overview-protected');
+  });
+
   test('an operator silences alerts, but only an administrator changes channels', async () => {
     const [otto, mona] = [await enter('otto', 'control'), await enter('mona', 'monitor')];
     for (const one of [otto, mona]) await visit('alerts', one);
@@ -273,5 +279,12 @@ describe('a new user of the console', { skip: lacks, timeout: 900_000 }, () => {
       .getByText('This is a test by anna')
       .waitFor();
     await page.locator('.silence').waitFor({ state: 'detached' });
+  });
+
+  test('the database answers again after its server has lost its power', async () => {
+    await lab.host('s1').power();
+    await shows(/s1 (does not answer|is silent)/);
+    const probe = () => lab.host('clients').exec(['pg_isready', '--host', lab.vip()]);
+    await eventually('the database', () => probe().catch(() => null), patienceMs);
   });
 });
