@@ -50,6 +50,8 @@ export async function inSubprocess<Of extends Task>(
   const program = join(packageRoot, 'dist/programs/aside-child.js');
   const child = start(process.execPath, [program], {
     stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+    // No task makes a TLS connection, and reading these certificates would multiply the time that Node.js needs to start.
+    env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined },
     killSignal: 'SIGKILL',
     signal,
   });

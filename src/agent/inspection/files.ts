@@ -42,7 +42,7 @@ export interface FilesAnswer {
 }
 
 /** So many directory entries are read at each inspection. */
-const entriesMax = 20_000;
+const entriesMax = 5000;
 
 export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
   const { role, root, key, known } = order;
