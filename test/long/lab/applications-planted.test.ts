@@ -51,6 +51,18 @@ const bugs: readonly PlantedBug[] = [
     seen: /HF-DOCTOR-014/,
   },
   {
+    name: 'an inspection passes on a password',
+    edit: ['dist/src/agent/inspection/script.js', 'secretName.test(name)', 'false'],
+    test: ['unit/agent/inspection/inspection', 'a password that a script prints'],
+    seen: /hunter2/,
+  },
+  {
+    name: 'an inspection blocks a swap because a script was killed',
+    edit: ['dist/src/agent/inspection/script.js', 'risks.includes(line.text)', 'false'],
+    test: ['unit/agent/inspection/inspection', 'a script that is killed'],
+    seen: /"blocksSwap":true/,
+  },
+  {
     name: 'Redis starts empty beside a snapshot',
     edit: ['modules/redis/bin/common.sh', 'cp "$snapshot"', 'cp /dev/null'],
     test: ['long/module/mirror-modules', 'redis loads a snapshot'],
