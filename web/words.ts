@@ -24,6 +24,8 @@ export interface Verdict {
 
 /** The risk that a server cannot use the arbiter. */
 export const arbiterRisk = 'HF-RISK-014';
+/** The risk that the last drill has failed. */
+const drillRisk = 'HF-RISK-015';
 
 export const readinessWords: Readonly<Record<Readiness, string>> = {
   Ready: 'ready',
@@ -74,7 +76,11 @@ function mirrorMeaning({ state, readiness, mirror, protection }: ModuleSummary):
   if (readiness === 'Ready') {
     if (mirror?.failover === false) return 'Up to date; takeover is off';
     const risks = protection?.risks ?? [];
-    if (risks.some(({ blocksSwap, reason }) => blocksSwap || reason.code === arbiterRisk))
+    if (
+      risks.some(
+        ({ blocksSwap, reason }) => blocksSwap || [arbiterRisk, drillRisk].includes(reason.code),
+      )
+    )
       return 'Up to date, but a takeover may fail';
     const arbiter = mirror?.arbiterNode;
     return arbiter === undefined
@@ -160,6 +166,7 @@ export function verdictOf(module: string, servers: readonly ServerView[]): Verdi
   const where = `runs on ${list(good.map(({ node }) => node))}`;
   const lacking = lackOf(heard, silent);
   const protection = protectionOf(module, servers);
+  if (protection?.verdict === 'down') return verdict('down', `${where}, but serves nobody`);
   const isProtected = protection?.verdict === 'protected';
   // The agents may not have noticed yet that a server is silent.
   if (lacking !== '' && (!isProtected || silent.length > 0))

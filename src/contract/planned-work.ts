@@ -24,8 +24,8 @@ export interface DrillCommands {
   preview(module: string): Promise<Preview>;
   /** Runs a drill, which continues without the caller. With `here`, only this server's part is run. */
   run(module: string, live: boolean, here: boolean): Promise<ExplainedDrill>;
-  /** Returns the reports, newest first. Unless `isOwn` is true, the other servers are asked for theirs. */
-  reports(module: string, isOwn: boolean): Promise<readonly ExplainedDrill[]>;
+  /** Returns the reports, newest first. It first fetches those of the server `source`, or of all if that is null. */
+  reports(module: string, source: string | null): Promise<readonly ExplainedDrill[]>;
 }
 
 /** What the evacuation of a server does. */

@@ -22,8 +22,6 @@ export interface DrillPorts extends PlannedPorts {
 const scheduleMs = 5000;
 /** A scheduled rehearsal waits until the standby has been at rest for this long, also after an attempt in vain. */
 const restMs = 10 * 60_000;
-/** How often a server asks for the reports that it may have missed. */
-const collectMs = 5 * 60_000;
 /** How long the answer waits for the disk, and for the other servers to fetch a report. */
 const spreadMs = 5000;
 /** Each drill has its own limits, which end long before this. */
@@ -34,7 +32,6 @@ export class Drills implements DrillCommands {
   /** A module that is uninstalled loses its entry, and with it its reports. */
   readonly #stores = new WeakMap<Entry, Promise<DrillReports>>();
   readonly #restsSinceMs = new WeakMap<Entry, number>();
-  readonly #collectedMs = new WeakMap<Entry, number>();
 
   constructor(ports: DrillPorts) {
     this.#ports = ports;
@@ -84,16 +81,14 @@ export class Drills implements DrillCommands {
     );
   }
 
-  async reports(module: string, isOwn: boolean): Promise<readonly ExplainedDrill[]> {
+  async reports(module: string, source: string | null): Promise<readonly ExplainedDrill[]> {
     const path = `${modulePath(module)}/drills?from=own`;
-    const theirs = isOwn ? [] : await askOthers<readonly ExplainedDrill[]>(this.#ports, path);
-    if (!this.#ports.table.has(module) && theirs[0] !== undefined) return theirs[0][1];
-    return (
-      await this.#add(
-        module,
-        theirs.flatMap(([, reports]) => reports),
-      )
-    ).map(explained);
+    const isInstalled = this.#ports.table.has(module);
+    const isAsked = (node: string): boolean => source === null || (node === source && isInstalled);
+    const answers = await askOthers<readonly ExplainedDrill[]>(this.#ports, path, isAsked);
+    if (!isInstalled && answers[0] !== undefined) return answers[0][1];
+    const theirs = answers.flatMap(([, reports]) => reports);
+    return (await this.#add(module, theirs)).map(explained);
   }
 
   #rehearse(module: string): Promise<ExplainedDrill> {
@@ -171,7 +166,8 @@ export class Drills implements DrillCommands {
       module,
       `${kind === 'live' ? 'live drill' : kind} ${outcome}${text && `: ${text}`}`,
     );
-    await within(spreadMs, askOthers(this.#ports, `${modulePath(module)}/drills`), () => null);
+    const path = `${modulePath(module)}/drills?node=${encodeURIComponent(report.node)}`;
+    await within(spreadMs, askOthers(this.#ports, path), () => null);
     return shown;
   }
 
@@ -195,13 +191,8 @@ export class Drills implements DrillCommands {
 
   /** Goes through the modules in turn, so that a server runs one scheduled rehearsal at a time. Never rejects. */
   async #look(): Promise<void> {
-    const { table, nowMs, record } = this.#ports;
+    const { table, record } = this.#ports;
     for (const [module, entry] of table) {
-      if (entry.hosted === null || entry.hosted.config.service.mode === 'light') continue;
-      if (nowMs() - (this.#collectedMs.get(entry) ?? -Infinity) > collectMs) {
-        this.#collectedMs.set(entry, nowMs());
-        await this.reports(module, false).catch(() => null);
-      }
       await this.#rehearseIfDue(module, entry).catch((error: unknown) =>
         record(module, `the scheduled rehearsal did not begin: ${messageOf(error)}`),
       );

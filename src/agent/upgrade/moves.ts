@@ -37,10 +37,11 @@ export const modulePath = (module: string): string => `/modules/${encodeURICompo
 export async function askOthers<T>(
   ports: MovePorts,
   path: string,
+  isAsked: (node: string) => boolean = () => true,
 ): Promise<readonly (readonly [string, T])[]> {
   const asked = ports.agent
     .status()
-    .peers.filter(({ reach }) => reach !== 'self' && reach !== 'silent')
+    .peers.filter(({ node, reach }) => reach !== 'self' && reach !== 'silent' && isAsked(node))
     .map(
       async ({ node }) => [node, await ports.other(node).ask<T>({ method: 'GET', path })] as const,
     );

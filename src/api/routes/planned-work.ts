@@ -1,7 +1,7 @@
 /** Routes for drills, and for the evacuation of this server. */
 import * as z from 'zod';
 import { HoldfastError } from '../../errors.ts';
-import { Empty, json, of, type Route, type RouteContext } from '../route.ts';
+import { Empty, json, name, of, type Route, type RouteContext } from '../route.ts';
 
 const DrillBody = z.strictObject({
   live: z.boolean().default(false),
@@ -12,6 +12,7 @@ const DrillBody = z.strictObject({
 });
 const ReportsQuery = z.strictObject({
   from: z.enum(['all', 'own']).default('all').describe('Whether the other servers are asked, too'),
+  node: name.optional().describe('The only other server that is asked'),
 });
 const EvacuateBody = z.strictObject({ force: z.boolean().default(false) });
 
@@ -52,8 +53,8 @@ export function drillRoutes(context: RouteContext): Route[] {
       answer: 'ExplainedDrill[]',
       query: ReportsQuery,
       handle: async ({ params, query }) => {
-        const { from } = query as z.infer<typeof ReportsQuery>;
-        return json(await drills().reports(of(params), from === 'own'));
+        const { from, node = null } = query as z.infer<typeof ReportsQuery>;
+        return json(await drills().reports(of(params), from === 'own' ? context.agent.node : node));
       },
     },
   ];

@@ -139,11 +139,18 @@ describe('planned work on a farm', { skip, timeout: 600_000 }, () => {
   const all = ['s1', 's2', 's3'];
   let farm: Farm;
   const cli = (host: string, line: string) => farm.cluster.cli(farm.host(host), line.split(' '));
-  const drains = (host: string, on: boolean) =>
-    until(
-      `${host} to ${on ? 'drain' : 'serve'}`,
-      async () => (await farm.status(mode, host)).farm?.draining === on,
-    );
+  const serves = (host: string) =>
+    until(`${host} to serve`, async () => (await farm.status(mode, host)).farm?.draining === false);
+
+  /** Runs live drills until it sees this server drained, because a busy machine may miss a turn. */
+  const turnOf = async (host: string): Promise<{ readonly command: Promise<unknown> }> => {
+    let command: Promise<unknown> | null = null;
+    await until(`the turn of ${host}`, async () => {
+      command ??= Promise.allSettled([cli('s3', 'drill --live -y')]).then(() => (command = null));
+      return (await farm.status(mode, host)).farm?.draining === true;
+    });
+    return { command: Promise.resolve(command) };
+  };
 
   before(async () => {
     farm = await Farm.up({ modes: [mode] });
@@ -167,26 +174,23 @@ describe('planned work on a farm', { skip, timeout: 600_000 }, () => {
   });
 
   test('no server stays drained when its agent and the leading one are killed', async () => {
-    const command = cli('s3', 'drill --live -y').catch(() => null);
-    await drains('s2', true);
+    const { command } = await turnOf('s2');
     for (const name of ['s2', 's1']) farm.host(name).kill(agentCommand);
     await command;
-    for (const name of all) await drains(name, false);
+    for (const name of all) await serves(name);
     await farm.settled(all);
   });
 
   test('a server that restarts the module during its turn does not stay drained', async () => {
-    const command = cli('s3', 'drill --live -y').catch(() => null);
-    await drains('s1', true);
+    const { command } = await turnOf('s1');
     await farm.cluster.client(farm.host('s1')).command(mode, 'stopstart');
     await command;
-    await drains('s1', false);
+    await serves('s1');
     await farm.settled(all);
   });
 
   test('a drain that an operator orders during a drill stays', async () => {
-    const command = cli('s3', 'drill --live -y').catch(() => null);
-    await drains('s1', true);
+    const { command } = await turnOf('s1');
     await farm.cluster.client(farm.host('s1')).drain(mode, 's1', true);
     await command;
     assert.equal((await farm.status(mode, 's1')).farm?.draining, true);
