@@ -130,7 +130,7 @@ export async function checkMtu({ addr, peer }: Peer): Promise<DoctorFinding> {
   let [passes, fails] = [smallBytes, mtu];
   while (fails - passes > 1) {
     const bytes = (passes + fails) >> 1;
-    if ((await echo(addr, bytes, stepMs, 1)) === null) passes = bytes;
+    if ((await echo(addr, bytes, stepMs, 2)) === null) passes = bytes;
     else fails = bytes;
   }
   return found('mtu', 'warning', 'HF-DOCTOR-023', { device: device.name, mtu, passes, peer });

@@ -60,7 +60,7 @@ export class Redactor {
         : literal(one),
     );
     const begun = longestFirst
-      .filter((one) => one.length > prefixChars && !/^(\/|-----|https?:)/.test(one))
+      .filter((one) => one.length > prefixChars && !/^(-----|https?:)/.test(one))
       .map((one) => `${literal(one.slice(0, prefixChars))}[^\\s"<]*`);
     this.#known = new RegExp([...whole, ...begun].join('|'), 'g');
   }
@@ -129,7 +129,7 @@ export function secretNames(settings: readonly Setting[]): ReadonlySet<string> {
 export function isHarmless([name, value]: Setting, secret: ReadonlySet<string>): boolean {
   if (/^(%\w+%)?$/.test(value)) return true;
   if (secret.has(name)) return false;
-  const plain = /^(\d{1,5}[a-z]{0,2}|on|off|yes|no|true|false|(\/[a-z0-9._-]+)+\/?)$/;
+  const plain = /^(\d{1,5}[a-z]{0,2}|on|off|auto|default|yes|no|true|false|(\/[a-z0-9._-]+)+\/?)$/;
   return name === 'LAN' || name === 'SERVICES' || isIP(value) !== 0 || plain.test(value);
 }
 

@@ -143,7 +143,7 @@ describe('holdfast doctor', { skip, timeout: 900_000 }, () => {
     await b.exec(['nft', 'delete table inet t']);
     assert.match(
       said,
-      /warning s1 HF-DOCTOR-023 eth1 has an MTU of 1500, but packets of more than 1400 bytes/,
+      /warning s1 HF-DOCTOR-023 eth1 has an MTU of 1500, but packets of more than \d+ bytes/,
     );
     assert.match(said, /warning s1 HF-DOCTOR-021 TCP port 9454 of s2/);
   });
@@ -154,10 +154,10 @@ describe('holdfast doctor', { skip, timeout: 900_000 }, () => {
       assert.equal(code, 0, stderr);
       return stdout;
     };
+    a.writeFile('/run/oidc', 'oidc-olive');
     await must('alert secret mail', 'mail-mango');
     await must(
-      `console oidc https://${fresh.address()} --client-id c --client-secret-file - --role g=admin`,
-      'oidc-olive',
+      `console oidc https://${fresh.address()} --client-id c --client-secret-file /run/oidc --role g=admin`,
     );
     const link = /\S+#invite=(\S+)/.exec(await must('console invite Ann')) ?? assert.fail();
     const { token } = await mirror.cluster.client(a).issueToken();

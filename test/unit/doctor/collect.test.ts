@@ -11,6 +11,7 @@ import { cleanXml, Redactor } from '../../../src/doctor/redact.ts';
 import { moduleDirs } from '../../../src/module/name.ts';
 import { readZip } from '../../../src/module/zip.ts';
 import { coded, TestCluster } from '../../support/api/fixture.ts';
+import { cli } from '../../support/cli/fake.ts';
 import { temporaryPaths } from '../../support/module/helpers.ts';
 
 function put(file: string, text: string): void {
@@ -36,6 +37,8 @@ const stored = {
   'SNMP privacy passphrase': 'snmp-cherry',
   'fence password': 'ipmi#grape',
   'fence community': 'pdu-lime',
+  'client secret of OIDC': 'oidc-olive',
+  'password of a former configuration': 'first-plum',
   'DNS key': 'c2VjcmV0L2Rucw==',
 };
 
@@ -71,8 +74,15 @@ const userconfig = `<safe>
 test('no planted secret is in the files of a server', async (t) => {
   const cluster = await TestCluster.make(['a', 'b']);
   t.after(() => cluster.close());
-  const { paths, agent, cluster: service } = cluster.node(0);
+  const { paths, agent, local, cluster: service } = cluster.node(0);
   const dirs = moduleDirs(paths, 'db');
+  const oidcFile = join(paths.run, 'oidc');
+  put(oidcFile, stored['client secret of OIDC']);
+  const words = `console oidc https://idp.example --client-id c --client-secret-file ${oidcFile} --role g=admin`;
+  const { code, err } = await cli(local, words.split(' '));
+  assert.equal(code, 0, err);
+  const former = `<macro name="PASSWORD" value="${stored['password of a former configuration']}"/>`;
+  put(join(dirs.state, 'versions.json'), JSON.stringify([{ xml: former }]));
   const [fence, etcdKey] = [join(paths.run, 'fence'), join(paths.run, 'etcd.pem')];
   const withArbiter = (attributes: string) =>
     agent.xml.replace('</lans>', `</lans><arbiter ${attributes}/>`);
@@ -188,4 +198,9 @@ test('a configuration that is not well-formed is left out', () => {
 
 test('a secret that is also a label does not hide that label', () => {
   assert.equal(new Redactor(['password']).file('log', 'password=plum'), '[removed]=[removed]');
+});
+
+test('a secret that was cut off is removed, even if it begins like a path', () => {
+  const secret = '/k3Jd+9sLq0/ZxT4mWb7yHc2';
+  assert.equal(new Redactor([secret]).file('log', `key ${secret.slice(0, 20)}`), 'key [removed]');
 });
