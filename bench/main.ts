@@ -36,6 +36,10 @@ const benches: Readonly<Record<string, Entry>> = {
     question: 'does a takeover take longer while verify compares many files?',
     load: () => import('./verify-takeover.ts'),
   },
+  'drill-takeover': {
+    question: 'does a takeover take longer in the middle of a rehearsal?',
+    load: () => import('./drill-takeover.ts'),
+  },
   'waiting-clients': {
     question: 'when does a client that only waits learn that its connection is gone?',
     load: () => import('./waiting-clients.ts'),

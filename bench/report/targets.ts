@@ -57,6 +57,11 @@ const goals: readonly Goal[] = [
     toReach: '<= 1.1 x that without it',
     ids: ['verify-takeover'],
   },
+  {
+    what: 'mirror: takeover of PostgreSQL during a rehearsal',
+    toReach: '<= 1 s longer than without one',
+    ids: ['drill-takeover'],
+  },
   { what: 'mirror: swap', toReach: '<= 60 ms', ids: ['mirror-swap'] },
   {
     what: 'mirror: a client that waits for an answer',

@@ -109,20 +109,21 @@ export class HoldfastPair implements Contestant {
     await this.settled();
   }
 
-  /**
-   * Resolves when one server is primary, the other one is secondary, and the register lists both as
-   * in sync.
-   */
   settled(): Promise<void> {
-    const isSettled = (statuses: readonly NodeStatus[]): boolean => {
-      const found = statuses.flatMap(({ modules }) => modules);
-      const shown = found.map(({ state, readiness }) => `${state} ${readiness}`);
-      return (
-        shown.toSorted().join() === 'PRIM Ready,SECOND Ready' &&
-        found.every(({ pair }) => pair?.record?.inSync.length === 2)
-      );
-    };
-    const what = 'one to be PRIM, the other SECOND, both in sync';
-    return this.cluster.until(what, isSettled, this.cluster.hosts, this.#settleMs);
+    return settled(this.cluster, this.#settleMs);
   }
+}
+
+/** Resolves when one server is primary, the other one is secondary, and the register lists both as in sync. */
+export function settled(cluster: LabCluster, limitMs?: number): Promise<void> {
+  const isSettled = (statuses: readonly NodeStatus[]): boolean => {
+    const found = statuses.flatMap(({ modules }) => modules);
+    const shown = found.map(({ state, readiness }) => `${state} ${readiness}`);
+    return (
+      shown.toSorted().join() === 'PRIM Ready,SECOND Ready' &&
+      found.every(({ pair }) => pair?.record?.inSync.length === 2)
+    );
+  };
+  const what = 'one to be PRIM, the other SECOND, both in sync';
+  return cluster.until(what, isSettled, cluster.hosts, limitMs);
 }
