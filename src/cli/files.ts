@@ -1,12 +1,12 @@
 /** Reads and writes the files that are named on the command line. */
-import { readFile } from 'node:fs/promises';
 import { decodeText } from '../config/text.ts';
 import { HoldfastError, messageOf } from '../errors.ts';
+import { readInputFile } from '../system/input-file.ts';
 
 /** Throws HF-CLI-003. */
 export async function readBytes(file: string): Promise<Uint8Array> {
   try {
-    return await readFile(file);
+    return readInputFile(file);
   } catch (cause) {
     throw new HoldfastError('HF-CLI-003', { file, reason: messageOf(cause) }, null, cause);
   }

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { readInputFile } from '../system/input-file.ts';
 import { HoldfastError, messageOf } from '../errors.ts';
 import { readAlerts, tidyAlerts } from './alerts.ts';
 import { alertsAttributes, alertsChildren } from './alerts-text.ts';
@@ -76,7 +76,7 @@ function withSignature(config: Omit<ClusterConfig, 'signature'>): ClusterConfig 
 export function readConfigText(path: string): string {
   let bytes: Buffer;
   try {
-    bytes = readFileSync(path);
+    bytes = readInputFile(path);
   } catch (error) {
     throw new HoldfastError('HF-CONFIG-001', { file: path, reason: messageOf(error) }, null, error);
   }
