@@ -5,8 +5,9 @@ import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import type { Takeover } from '../../src/core/history/takeover-parts.ts';
 import { packageRoot } from '../../src/system/version.ts';
+import { eventually } from '../support/lab/support.ts';
 import { type DebianServer, skip as needsRoot } from './servers.ts';
-import { becomes, statusOf, UpdateWorld } from './update-world.ts';
+import { becomes, moduleOf, patienceMs, statusOf, UpdateWorld } from './update-world.ts';
 
 const builder = (await import(
   pathToFileURL(join(packageRoot, 'tools/lib/released-versions.mjs')).href
@@ -90,5 +91,12 @@ test('a cluster of 7e58bb78 is updated under load', { skip, timeout: 900_000 }, 
     });
     const shipped = '/usr/lib/holdfast/installed/modules/postgresql/bin';
     for (const server of servers) await server.sh(`diff -r ${shipped} ${bin} >&2`);
+  });
+
+  await t.test('the updated module is protected, and passes a rehearsal', async () => {
+    const isProtected = async () =>
+      (await moduleOf(s1, 'db')).protection?.verdict === 'protected' || null;
+    await eventually('the verdict', isProtected, patienceMs);
+    await world.underLoad(async () => t.diagnostic(await s1.holdfast('drill', 'db')));
   });
 });

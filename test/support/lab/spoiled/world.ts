@@ -22,7 +22,7 @@ const applications = {
     prepare: 'cp -r /usr/lib/locale/C.utf8 /usr/lib/locale/de_DE.utf8',
     fill: `echo 'host all all 10.0.0.0/8 trust' >>${dir}/data/pg_hba.conf
       runuser -u postgres -- psql -c 'CREATE TABLE t AS SELECT 0 v' -c 'SELECT pg_reload_conf()'`,
-    write: `runuser -u postgres -- psql -c "UPDATE t SET v = $N"`,
+    write: `runuser -u postgres -- psql -p 5432 -c "UPDATE t SET v = $N"`,
     read: `${psql} 'SELECT v FROM t'`,
   },
   mirror: {
