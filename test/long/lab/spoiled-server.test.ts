@@ -18,8 +18,8 @@ const ways: readonly Way[] = [
   },
   {
     name: "the unit's program is missing",
-    spoil: 'mv /usr/local/bin/shop /root',
-    repair: 'mv /root/shop /usr/local/bin',
+    spoil: 'mv /usr/local/bin/shop /var/backups',
+    repair: 'mv /var/backups/shop /usr/local/bin',
     cause: /s2.*needs the program \/usr\/local\/bin\/shop/,
     blocks: true,
   },

@@ -7,15 +7,15 @@ const library = '/usr/lib/postgresql/15/lib/auto_explain.so';
 spoil('a secondary that could not run PostgreSQL', 'postgresql', [
   {
     name: 'the user has another number',
-    spoil: `cp /etc/passwd /root; sed -i -E 's/^(postgres:x):[0-9]+/\\1:4001/' /etc/passwd`,
-    repair: 'cp /root/passwd /etc',
+    spoil: `cp /etc/passwd /var/backups; sed -i -E 's/^(postgres:x):[0-9]+/\\1:4001/' /etc/passwd`,
+    repair: 'cp /var/backups/passwd /etc',
     cause: /the number of the user postgres.*4001 on s2/,
   },
   {
     name: 'the locale of a setting is missing',
     given: `[ $(hostname) = s2 ] || ${psql} "ALTER SYSTEM SET lc_time = 'de_DE.UTF-8'"`,
-    spoil: 'mv /usr/lib/locale/de_DE.utf8 /root',
-    repair: 'mv /root/de_DE.utf8 /usr/lib/locale',
+    spoil: 'mv /usr/lib/locale/de_DE.utf8 /var/backups',
+    repair: 'mv /var/backups/de_DE.utf8 /usr/lib/locale',
     cause: /s2.*the locale de_DE.UTF-8/,
     blocks: true,
   },
@@ -23,15 +23,15 @@ spoil('a secondary that could not run PostgreSQL', 'postgresql', [
     name: 'the locale of a database is missing',
     given: `cp -r /usr/lib/locale/C.utf8 /usr/lib/locale/fr_FR.utf8
       [ $(hostname) = s2 ] || ${psql} "CREATE DATABASE french TEMPLATE template0 LOCALE 'fr_FR.UTF-8'" -c CHECKPOINT`,
-    spoil: 'mv /usr/lib/locale/fr_FR.utf8 /root',
-    repair: 'mv /root/fr_FR.utf8 /usr/lib/locale',
+    spoil: 'mv /usr/lib/locale/fr_FR.utf8 /var/backups',
+    repair: 'mv /var/backups/fr_FR.utf8 /usr/lib/locale',
     cause: /s2.*the locale fr_FR.UTF-8/,
   },
   {
     name: 'a preloaded library is missing',
     given: `[ $(hostname) = s2 ] || ${psql} 'ALTER SYSTEM SET shared_preload_libraries = pg_stat_statements, auto_explain'`,
-    spoil: `mv ${library} /root`,
-    repair: `mv /root/auto_explain.so ${library}`,
+    spoil: `mv ${library} /var/backups`,
+    repair: `mv /var/backups/auto_explain.so ${library}`,
     cause: /s2.*the library auto_explain/,
     blocks: true,
   },
@@ -59,8 +59,8 @@ spoil('a secondary that could not run PostgreSQL', 'postgresql', [
   },
   {
     name: 'the start script is missing',
-    spoil: `mv ${moduleFolder}/bin/start_prim /root`,
-    repair: `mv /root/start_prim ${moduleFolder}/bin`,
+    spoil: `mv ${moduleFolder}/bin/start_prim /var/backups`,
+    repair: `mv /var/backups/start_prim ${moduleFolder}/bin`,
     cause: /bin\/start_prim/,
   },
   {
