@@ -99,6 +99,12 @@ describe("the manual's installation on Debian 12", () => {
     t.diagnostic(await secondary.sh("holdfast verify db; holdfast status -H '*'"));
   });
 
+  test('the secondary rehearses a takeover of that database, and its copy stays equal', async (t) => {
+    const { primary } = await cluster.inSync('db');
+    t.diagnostic(await primary.sh('holdfast drill db'));
+    assert.deepEqual((await primary.agent.verify('db')).differences, []);
+  });
+
   test('AppArmor has denied nothing', async () => {
     for (const log of await cluster.onBoth((guest) =>
       guest.sh('journalctl _TRANSPORT=kernel _TRANSPORT=audit'),
