@@ -29,6 +29,8 @@ Answer answer_to(Store& store, const Question& question) {
                      : "this server is too old for the witness: update the server";
   } else if (is_whole && question.ask == static_cast<uint8_t>(Ask::read)) {
     reply = store.read(module);
+    // Nothing is written between takeovers, so the servers would otherwise learn this too late.
+    if (reply.outcome == Outcome::record) reply.text = store.why_unwritable();
   } else if (is_whole && question.ask == static_cast<uint8_t>(Ask::swap)) {
     std::optional<Record> from;
     if (question.has_from == 1) from = question.from;

@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -196,6 +197,19 @@ Reply Store::read(std::string_view module) const {
   }
   if (!found->second.record) return refused("the record is damaged");
   return {Outcome::record, found->second.record, ""};
+}
+
+std::string Store::why_unwritable() const {
+  if (faccessat(folder_.get(), ".", W_OK, 0) != 0) {
+    return std::string("the witness cannot store records: ") + strerror(errno);
+  }
+  struct statvfs disk {};
+  if (fstatvfs(folder_.get(), &disk) != 0) return "";
+  const auto blocks = geteuid() == 0 ? disk.f_bfree : disk.f_bavail;
+  // A total of 0 means that the file system has no such limit.
+  const bool is_full =
+      (disk.f_blocks > 0 && blocks == 0) || (disk.f_files > 0 && disk.f_ffree == 0);
+  return is_full ? "the witness cannot store records: its disk is full" : "";
 }
 
 Reply Store::swap(std::string_view module, const std::optional<Record>& from, const Record& to) {

@@ -51,6 +51,9 @@ class Store {
 
   Reply read(std::string_view module) const;
 
+  /** Returns why no record could be stored now, or an empty text. It writes nothing. */
+  std::string why_unwritable() const;
+
   /**
    * Replaces a record. `won` means that the new record is durable. After `unknown`, the store no
    * longer answers (see `is_broken`), because only the disk knows which record is valid.

@@ -62,7 +62,8 @@ export function decodeAnswer(bytes: Buffer): {
   if (outcome === null) throw new Error('the witness answered with an unknown outcome');
   if (outcome === 'won') return { id, answer: { outcome } };
   if (outcome === 'record' || outcome === 'lost') {
-    return { id, answer: parseAnswer({ outcome, record }) };
+    const answer = parseAnswer({ outcome, record });
+    return { id, answer: answer.outcome === 'record' && why !== '' ? { ...answer, why } : answer };
   }
   return { id, answer: { outcome, why } };
 }

@@ -139,8 +139,8 @@ export type ScriptName =
   | 'poststop';
 
 export type ArbiterAnswer =
-  /** The answer to a read; null if there is no record. */
-  | { readonly outcome: 'record'; readonly record: ArbiterRecord | null }
+  /** The answer to a read; null if there is no record. `why` warns that no swap could be stored, which the core ignores. */
+  | { readonly outcome: 'record'; readonly record: ArbiterRecord | null; readonly why?: string }
   | { readonly outcome: 'won' }
   /** The swap failed. The register holds this record instead, or none if null. */
   | { readonly outcome: 'lost'; readonly record: ArbiterRecord | null }

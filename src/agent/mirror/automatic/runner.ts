@@ -321,7 +321,7 @@ export class AutomaticMirror implements Hosted {
     return refusesClaim(this.#loop.state);
   }
 
-  /** Returns why the arbiter does not answer, or null if it does. The state machine learns nothing of this. */
+  /** Returns why the arbiter cannot be used, or null if it can. The state machine learns nothing of this. */
   async probeArbiter(): Promise<string | null> {
     const answer = await this.#ports.register().read(this.name);
     return 'why' in answer ? answer.why : null;
