@@ -59,7 +59,7 @@ export const riskErrors = {
   },
   'HF-RISK-015': {
     sentence: 'the last drill on {node} has failed: {reason}',
-    hint: 'Remove the cause, and repeat the drill.',
+    hint: 'Remove the cause, and repeat the same kind of drill. `holdfast drill --reports {module}` shows which one has failed.',
   },
   'HF-RISK-016': {
     sentence: 'automatic takeovers are switched off on {node}',

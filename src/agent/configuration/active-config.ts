@@ -29,8 +29,8 @@ export interface Entry {
   /** True if `module update` would bring something new. */
   updateAvailable?: boolean;
   activity?: Activity | undefined;
-  /** The newest drill of this server that was not interrupted. */
-  lastDrill?: DrillReport | null;
+  /** The drills that count for the verdict. */
+  lastDrills?: readonly DrillReport[];
 }
 
 export interface ConfiguredPorts {

@@ -9,7 +9,7 @@ import type { CodedReason } from '../../messages/reason.ts';
 import { sentenceOf } from '../../messages/wording.ts';
 import { DurableFile, type StoreKind } from '../../system/store.ts';
 
-/** The limit applies to each kind and outcome, so that frequent rehearsals displace neither live drills nor failures. */
+/** The limit applies to each server, kind and outcome, so that no report that counts for the verdict is displaced. */
 const keptMax = 30;
 
 const reasonSchema: z.ZodType<CodedReason> = z.lazy(() =>
@@ -63,9 +63,14 @@ export class DrillReports {
     return this.#all;
   }
 
-  /** Returns the report of a server that counts for the verdict. An interrupted drill proves nothing, so it does not hide a failure. */
-  lastOf(node: string): DrillReport | null {
-    return this.#all.find((one) => one.node === node && one.outcome !== 'interrupted') ?? null;
+  /**
+   * Returns what counts for the verdict, newest first: the last rehearsal of a server, and the last live drill of any.
+   * An interrupted drill proves nothing, so it does not hide a failure.
+   */
+  lastOf(node: string): readonly DrillReport[] {
+    return this.#all
+      .filter((one) => one.outcome !== 'interrupted' && (one.kind === 'live' || one.node === node))
+      .filter((one, _, all) => one === all.find(({ kind }) => kind === one.kind));
   }
 
   /** Adds reports at once. Resolves when they are stored, or with the reason why they are not. */
@@ -75,9 +80,10 @@ export class DrillReports {
     const counts = new Map<string, number>();
     this.#all = [...unique.values()]
       .sort((one, other) => other.endedWallMs - one.endedWallMs)
-      .filter(({ kind, outcome }) => {
-        const count = counts.get(kind + outcome) ?? 0;
-        counts.set(kind + outcome, count + 1);
+      .filter(({ node, kind, outcome }) => {
+        const group = `${node} ${kind} ${outcome}`;
+        const count = counts.get(group) ?? 0;
+        counts.set(group, count + 1);
         return count < keptMax;
       });
     if (this.#all.every((one) => before.includes(one))) return null;

@@ -7,11 +7,12 @@ import { HoldfastError, messageOf } from '../../errors.ts';
 import { reason } from '../../messages/reason.ts';
 import { within } from '../../system/time-limit.ts';
 import type { Entry } from '../configuration/active-config.ts';
+import { swapBlocker } from '../protection/swap.ts';
 import { askOthers, checkIdle, modulePath } from '../upgrade/moves.ts';
 import { asServers, type Copies, isDue, isStandby, livePlan, standbyOf } from './drill-plan.ts';
 import { DrillReports, explained } from './drill-reports.ts';
 import { LiveDrill } from './live-drill.ts';
-import { checkNoUpgrade, during, ownStatus, type PlannedPorts } from './ports.ts';
+import { checkNoUpgrade, during, inspectAgain, ownStatus, type PlannedPorts } from './ports.ts';
 
 export interface DrillPorts extends PlannedPorts {
   readonly rehearse: (module: string) => Promise<DrillReport>;
@@ -32,6 +33,7 @@ export class Drills implements DrillCommands {
   /** A module that is uninstalled loses its entry, and with it its reports. */
   readonly #stores = new WeakMap<Entry, Promise<DrillReports>>();
   readonly #restsSinceMs = new WeakMap<Entry, number>();
+  readonly #hasFetched = new WeakSet<Entry>();
 
   constructor(ports: DrillPorts) {
     this.#ports = ports;
@@ -55,6 +57,7 @@ export class Drills implements DrillCommands {
   }
 
   async preview(module: string): Promise<Preview> {
+    await this.#confirmBlocker(module);
     const copies = await this.#copies(module);
     try {
       checkIdle(asServers(copies));
@@ -71,6 +74,7 @@ export class Drills implements DrillCommands {
 
   async run(module: string, live: boolean, here: boolean): Promise<ExplainedDrill> {
     if (here) return live ? explained(await this.#turn(module)) : this.#rehearse(module);
+    if (live) await this.#confirmBlocker(module);
     const copies = await this.#copies(module);
     checkIdle(asServers(copies));
     const node = live ? livePlan(module, copies).nodes[0] : standbyOf(module, copies);
@@ -89,6 +93,11 @@ export class Drills implements DrillCommands {
     if (!isInstalled && answers[0] !== undefined) return answers[0][1];
     const theirs = answers.flatMap(([, reports]) => reports);
     return (await this.#add(module, theirs)).map(explained);
+  }
+
+  /** A risk that has been removed since the last inspection must not refuse a live drill. The swap looks for new ones. */
+  async #confirmBlocker(module: string): Promise<void> {
+    await inspectAgain(this.#ports, (one) => one.name === module && swapBlocker(one) !== undefined);
   }
 
   #rehearse(module: string): Promise<ExplainedDrill> {
@@ -176,7 +185,7 @@ export class Drills implements DrillCommands {
     const store = await this.#store(module);
     const written = store.add(reports);
     const { table, agent } = this.#ports;
-    table.entry(module).lastDrill = store.lastOf(agent.node);
+    table.entry(module).lastDrills = store.lastOf(agent.node);
     const trouble = await within(spreadMs, written, () => null);
     if (trouble !== null) this.#ports.record(module, trouble.line());
     return store.all;
@@ -193,10 +202,19 @@ export class Drills implements DrillCommands {
   async #look(): Promise<void> {
     const { table, record } = this.#ports;
     for (const [module, entry] of table) {
+      this.#fetchOnce(module, entry).catch((error: unknown) => record(module, messageOf(error)));
       await this.#rehearseIfDue(module, entry).catch((error: unknown) =>
         record(module, `the scheduled rehearsal did not begin: ${messageOf(error)}`),
       );
     }
+  }
+
+  /** Installing a module anew does not repair what its drills have found, so the other servers remind this one. */
+  async #fetchOnce(module: string, entry: Entry): Promise<void> {
+    if (this.#hasFetched.has(entry) || entry.hosted?.config.service.mode !== 'mirror') return;
+    if (entry.hosted.status().state !== 'SECOND') return;
+    this.#hasFetched.add(entry);
+    await this.reports(module, null);
   }
 
   async #rehearseIfDue(module: string, entry: Entry): Promise<void> {

@@ -7,6 +7,7 @@ import type { EventRecord } from '../../contract/agent.ts';
 import type { EvacuationCommands, EvacuationPlan } from '../../contract/planned-work.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { hasNotStarted } from '../hosted-module.ts';
+import { isPlannedSwap } from '../protection/swap.ts';
 import {
   checkIdle,
   drainFarms,
@@ -17,11 +18,26 @@ import {
 } from '../upgrade/moves.ts';
 import { type Restart, restartOf, type Server } from '../upgrade/restart-plan.ts';
 import { lackOf, type Ran, ranOf } from '../upgrade/restart-record.ts';
-import { checkNoUpgrade, during, ownStatus, type PlannedPorts } from './ports.ts';
+import { checkNoUpgrade, during, inspectAgain, ownStatus, type PlannedPorts } from './ports.ts';
 
 /** How long the way back waits for a module to be ready. A copy that needs longer catches up by itself. */
 const readyMs = 60_000;
 const starts = /^(?:start|stopstart|restart|prim|second|farm undrain)\b/;
+
+/** Plans as for a restart. A mirror only reads its arbiter, so just the verdict knows whether that could store a record. */
+function leavingOf(own: Server, others: readonly Server[]): Restart {
+  const restart = restartOf(own, others);
+  const unusable = own.modules.filter(isPlannedSwap).flatMap((module) => {
+    const risk = module.protection?.risks.find(
+      ({ node, reason }) => node !== own.node && reason.code === 'HF-RISK-014',
+    );
+    const isNamed = restartOf({ ...own, modules: [module] }, others).risks.length > 0;
+    return risk === undefined || isNamed
+      ? []
+      : `${module.name} would stop serving, because ${risk.text}`;
+  });
+  return { ...restart, risks: [...restart.risks, ...unusable] };
+}
 
 function planOf({ node, modules }: Server, { drains, swaps, risks }: Restart): EvacuationPlan {
   const steps = modules
@@ -37,6 +53,8 @@ function planOf({ node, modules }: Server, { drains, swaps, risks }: Restart): E
 
 export class Evacuation implements EvacuationCommands {
   readonly #ports: PlannedPorts;
+  /** The evacuated modules that an operator has ordered to start. */
+  readonly #ordered = new WeakSet<Ran>();
 
   constructor(ports: PlannedPorts) {
     this.#ports = ports;
@@ -44,9 +62,10 @@ export class Evacuation implements EvacuationCommands {
   }
 
   async plan(): Promise<EvacuationPlan> {
+    await inspectAgain(this.#ports, isPlannedSwap);
     const others = await otherServers(this.#ports);
     const own = this.#ports.agent.status();
-    return planOf(own, restartOf(own, others));
+    return planOf(own, leavingOf(own, others));
   }
 
   leave(force: boolean): Promise<EvacuationPlan> {
@@ -59,10 +78,11 @@ export class Evacuation implements EvacuationCommands {
     const { agent, table, record } = ports;
     const { node } = agent;
     await checkNoUpgrade(ports);
+    await inspectAgain(ports, isPlannedSwap);
     const others = await otherServers(ports);
     checkIdle(others);
     const before = agent.status();
-    const restart = restartOf(before, others);
+    const restart = leavingOf(before, others);
     const { drains, risks } = restart;
     if (risks.length > 0 && !force)
       throw new HoldfastError('HF-EVACUATE-001', { node, risks: risks.join('; ') });
@@ -76,7 +96,9 @@ export class Evacuation implements EvacuationCommands {
     for (const module of leaving) {
       const stored = table.entry(module.name).record;
       // After an interrupted evacuation, the first record is the true one.
-      await stored.change({ evacuated: stored.value.evacuated ?? ranOf(module, node, ports.run) });
+      const evacuated = stored.value.evacuated ?? ranOf(module, node, ports.run);
+      this.#ordered.delete(evacuated);
+      await stored.change({ evacuated });
     }
     try {
       const swaps = await drainFarms(ports, before, drains, risks);
@@ -129,10 +151,13 @@ export class Evacuation implements EvacuationCommands {
     }
   }
 
-  /** A module that an operator starts is no longer evacuated. */
+  /** A module that an operator starts is no longer evacuated. The order alone is not enough, because it may be refused. */
   #onEvent({ kind, module, data }: EventRecord): void {
-    const entry = kind === 'command' ? this.#ports.table.get(module ?? '') : undefined;
-    if (entry?.record.value.evacuated === undefined || entry.activity !== undefined) return;
-    if (starts.test(String(data['order']))) void entry.record.change({ evacuated: undefined });
+    const entry = this.#ports.table.get(module ?? '');
+    const ran = entry?.record.value.evacuated;
+    if (entry === undefined || ran === undefined || entry.activity !== undefined) return;
+    if (kind === 'command' && starts.test(String(data['order']))) this.#ordered.add(ran);
+    if (entry.hosted?.stopped === false && this.#ordered.delete(ran))
+      void entry.record.change({ evacuated: undefined });
   }
 }

@@ -10,6 +10,23 @@ export interface PlannedPorts extends MovePorts {
   readonly table: ModuleTable;
   readonly upgrade: { status(): Promise<UpgradeStatus> };
   readonly record: (module: string | null, text: string) => void;
+  /** Inspects a module on all of its servers, and waits no longer than this. */
+  readonly inspect: (module: string, limitMs: number) => Promise<unknown>;
+}
+
+/** A preview has to be answered before its client gives up. */
+const inspectMs = 8000;
+
+/** Renews the verdicts on which a plan relies, one at a time. When the time is over, the previous ones apply. */
+export async function inspectAgain(
+  { agent, inspect, nowMs }: PlannedPorts,
+  isConcerned: (module: ModuleStatus) => boolean,
+): Promise<void> {
+  const byMs = nowMs() + inspectMs;
+  for (const { name } of agent.status().modules.filter(isConcerned)) {
+    const leftMs = byMs - nowMs();
+    if (leftMs > 0) await inspect(name, leftMs);
+  }
 }
 
 /** Throws HF-AGENT-003 if the module is not installed. */

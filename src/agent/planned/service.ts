@@ -18,6 +18,7 @@ export function openPlannedWork(
     agent: node,
     table: node.table,
     upgrade,
+    inspect: (module, limitMs) => node.protection.inspect(module, limitMs),
     nowMs: () => beat.nowMs(),
     other: (name) => service.client(name),
     record: (module, text) => void journal.append({ module, kind: 'command', text, data: {} }),

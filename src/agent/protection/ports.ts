@@ -15,7 +15,11 @@ export function protectionPorts(context: NodeContext): Omit<ProtectionPorts, 'st
     ...context,
     names: () => [...table.keys()],
     pairOf: (module) => context.module(module)?.config.servers ?? null,
-    lastDrill: (module) => table.get(module)?.lastDrill ?? null,
+    // Without <drill>, a failed rehearsal could never be repeated, and would count for ever.
+    lastDrills: (module) =>
+      (table.get(module)?.lastDrills ?? []).filter(
+        ({ kind }) => kind === 'live' || context.module(module)?.config.drill !== undefined,
+      ),
     refusalOf: (module) => mirror(module)?.refusal() ?? null,
     // With fencing, the register is the other server, and a mere probe must never lead to switching it off.
     probeArbiter: async (module) =>

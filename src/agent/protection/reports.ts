@@ -13,6 +13,8 @@ export interface Report {
   readonly inspection: InspectionResult | null;
   readonly isOutdated: boolean;
   readonly lastDrill: DrillReport | null;
+  /** Its last rehearsal, and the last live drill that it knows. An older server sends only `lastDrill`. */
+  readonly lastDrills?: readonly DrillReport[] | undefined;
 }
 
 const [text, flag, number] = [z.string(), z.boolean(), z.number()];
@@ -54,6 +56,7 @@ const report: z.ZodType<Report> = z.object({
   inspection: inspection.nullable(),
   isOutdated: flag,
   lastDrill: drill.nullable(),
+  lastDrills: z.array(drill).optional(),
 });
 const Message = z.discriminatedUnion('what', [
   // A report that cannot be read must not leave the previous one in force.

@@ -13,7 +13,7 @@ import type {
   RiskList,
 } from '../../contract/protection.ts';
 import { downCode } from '../../core/protection/risks.ts';
-import type { Judgement, UnknownServer } from '../../core/protection/types.ts';
+import type { Judgement, RiskFinding, UnknownServer } from '../../core/protection/types.ts';
 import { judge } from '../../core/protection/verdict.ts';
 import { HoldfastError, stackOf } from '../../errors.ts';
 import { asReason, type Why } from '../../messages/reason.ts';
@@ -53,8 +53,8 @@ export interface ProtectionPorts extends InspectorPorts, RiskAlertPorts {
     node: number,
     module: string,
   ) => { isLost: boolean; runs: boolean; serves: boolean };
-  /** Returns the newest drill of this server that was not interrupted. */
-  readonly lastDrill?: (module: string) => DrillReport | null;
+  /** Returns the last rehearsal of this server and the last live drill, newest first, without interrupted ones. */
+  readonly lastDrills: (module: string) => readonly DrillReport[];
 }
 
 interface Watched {
@@ -253,7 +253,7 @@ export class ProtectionService implements ProtectionCommands {
   }
 
   #report(status: ModuleStatus): Report {
-    const { alerts, names, refusalOf, lastDrill } = this.#ports;
+    const { alerts, names, refusalOf, cluster, me } = this.#ports;
     const { inspector } = this.#watch(status.name);
     const condition = conditionOf(status, {
       alerts: alerts.list(),
@@ -261,8 +261,10 @@ export class ProtectionService implements ProtectionCommands {
       refusal: refusalOf(status.name),
       probeFault: inspector.arbiterFault,
     });
-    const drill = lastDrill?.(status.name) ?? null;
-    return { condition, ...inspector.last(status), lastDrill: drill && { ...drill, log: [] } };
+    const lastDrills = this.#ports.lastDrills(status.name).map((one) => ({ ...one, log: [] }));
+    const own = cluster().nodes.find(({ id }) => id === me);
+    const lastDrill = lastDrills.find(({ node }) => node === own?.name) ?? null;
+    return { condition, ...inspector.last(status), lastDrill, lastDrills };
   }
 
   /** Sorts the servers that have a module, or should have it, by whether their report can be relied on. */
@@ -305,11 +307,11 @@ export class ProtectionService implements ProtectionCommands {
     ]);
     if (watched.cached?.key === key) return watched.cached;
 
-    const drills = reports.flatMap((one) => one.lastDrill ?? []);
+    const drills = reports.flatMap(drillsOf);
     const [lastDrill = null] = drills.sort((a, b) => b.endedWallMs - a.endedWallMs);
     const reporting = reports.map((one) => ({
       ...one,
-      drillFailure: drillFailure(one, lastDrill),
+      drillFailure: drillFailure(one, drills),
     }));
     const arbiter = arbiterOf(cluster);
     const judgement = judge({
@@ -336,8 +338,25 @@ function arbiterOf(cluster: ClusterConfig): { readonly node: string | null } | n
   return hasArbiter(cluster) ? { node: holder?.name ?? null } : null;
 }
 
-/** A failed drill counts until a later one has ended. On a standby, only its own next drill replaces a rehearsal. */
-function drillFailure({ lastDrill: own, condition }: Report, newest: DrillReport | null) {
-  const counts = own === newest || (own?.kind === 'rehearsal' && !condition.serves);
-  return counts && own?.outcome === 'failed' ? asReason(own.reason ?? '') : null;
+function drillsOf({ lastDrills, lastDrill }: Report): readonly DrillReport[] {
+  return lastDrills ?? (lastDrill === null ? [] : [lastDrill]);
+}
+
+/**
+ * Only a drill of the same kind replaces a failed one: a live drill runs no probe, and a rehearsal moves no address.
+ * While a server serves, any later drill sets its rehearsal aside, because that cannot be repeated there.
+ */
+function drillFailure(
+  server: Report & { readonly node: string },
+  newestFirst: readonly DrillReport[],
+): RiskFinding | null {
+  const { serves } = server.condition;
+  const rehearsal = drillsOf(server).find(({ kind }) => kind === 'rehearsal');
+  if (rehearsal?.outcome === 'failed' && (!serves || rehearsal === newestFirst[0])) {
+    return { reason: asReason(rehearsal.reason ?? ''), blocksSwap: !serves };
+  }
+  const live = newestFirst.find(({ kind }) => kind === 'live');
+  if (live?.outcome !== 'failed' || live.node !== server.node) return null;
+  // Repeating a live drill takes a swap.
+  return { reason: asReason(live.reason ?? ''), blocksSwap: false };
 }

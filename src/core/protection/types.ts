@@ -54,7 +54,7 @@ export interface ReportingServer {
   readonly inspection: InspectionResult | null;
   readonly isOutdated: boolean;
   /** Why its last drill has failed, or null. */
-  readonly drillFailure: CodedReason | null;
+  readonly drillFailure: RiskFinding | null;
 }
 
 export interface UnknownServer {

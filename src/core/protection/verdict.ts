@@ -124,7 +124,10 @@ function conditionRisks(server: ReportingServer, all: readonly ReportingServer[]
       !serves && condition.probeFailed && all.some((other) => !other.condition.probeFailed);
     risks.push(risk('HF-RISK-014', node, { reason: arbiterFault }, { blocksSwap }));
   }
-  if (drillFailure !== null) risks.push(risk('HF-RISK-015', node, { reason: drillFailure }));
+  if (drillFailure !== null) {
+    const { blocksSwap } = drillFailure;
+    risks.push(risk('HF-RISK-015', node, { reason: drillFailure.reason }, { blocksSwap }));
+  }
   if (!failover && !serves) risks.push(risk('HF-RISK-016', node));
   if (maintenance) risks.push(risk('HF-RISK-017', node, {}, { alerts: 'never' }));
   for (const { topic, message } of alerts.filter((one) => endangering.includes(one.topic))) {

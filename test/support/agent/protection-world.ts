@@ -41,7 +41,7 @@ export class Server {
   inspections = 0;
   arbiterFault: string | null = null;
   refusal: string | null = null;
-  drill: DrillReport | null = null;
+  drills: readonly DrillReport[] = [];
   isLost = false;
   isOlder = false;
   isInstalled = true;
@@ -115,7 +115,7 @@ export class World {
       status: () => server.status,
       pairOf: () => (server.status.mode === 'mirror' ? [0, 1] : []),
       refusalOf: () => server.refusal,
-      lastDrill: () => server.drill,
+      lastDrills: () => server.drills,
       probeArbiter: async () => server.arbiterFault,
       inspect: async () => {
         server.inspections += 1;

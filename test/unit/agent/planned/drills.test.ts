@@ -32,8 +32,21 @@ test('reports are stored once, and interrupted drills neither hide nor displace 
   ]);
   const second = await DrillReports.open(folder);
   assert.equal(second.all.length, 31);
-  assert.deepEqual(second.lastOf('n2'), failed);
-  assert.equal(second.lastOf('n1'), null);
+  assert.deepEqual(second.lastOf('n2'), [failed]);
+  assert.deepEqual(second.lastOf('n1'), []);
+});
+
+test('neither live drills nor the rehearsals of another server displace the last rehearsal', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'holdfast-drills-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const reports = await DrillReports.open(folder);
+  const [repaired, live] = [report(2, 'passed'), { ...report(3, 'passed'), kind: 'live' }];
+  const theirs = Array.from({ length: 40 }, (_, at) => ({
+    ...report(4 + at, 'passed'),
+    node: 'n1',
+  }));
+  await reports.add([report(1, 'failed'), repaired, live, ...theirs]);
+  assert.deepEqual(reports.lastOf('n2'), [live, repaired]);
 });
 
 test('a rehearsal is due unless this standby has a recent result', () => {

@@ -21,6 +21,8 @@ const drill = {
   ...({ module: 'db', kind: 'rehearsal', node: 's2', outcome: 'failed', log: [] } as const),
   ...{ beganWallMs: 1, endedWallMs: 2, recoveryMs: null, reason: lack('x').reason },
 };
+const live = { ...drill, kind: 'live', node: 's1' } as const;
+const passed = { outcome: 'passed', endedWallMs: 3, reason: null } as const;
 
 async function until(world: World, isSo: () => boolean): Promise<void> {
   while (!isSo()) await Promise.all([world.pass(5), delay(2)]);
@@ -52,7 +54,10 @@ const rows: Readonly<Record<'mirror' | 'farm', readonly Row[]>> = {
     ['there is no arbiter', (w) => (w.arbiter = { type: 'operator' }), 'atRisk 012', true],
     ['the arbiter is one of the two', (w) => (w.arbiter = { type: 'static', node: 1 }), 'atRisk 013', true],
     ['the standby does not reach the arbiter', ({ b }) => (b.arbiterFault = 'no route'), 'atRisk 014', true],
-    ['a drill has failed', ({ b }) => (b.drill = drill), 'atRisk 015', true],
+    ['a drill has failed', ({ b }) => (b.drills = [drill]), 'atRisk 015', true],
+    ['a live drill passes after a failed rehearsal', ({ b }) => (b.drills = [{ ...live, ...passed, node: 's2' }, drill]), 'atRisk 015', true],
+    ['a rehearsal passes after a failed live drill', ({ a, b }) => ([a.drills, b.drills] = [[live], [{ ...drill, ...passed }]]), 'atRisk 015', true],
+    ['the other server repeats a failed live drill', ({ a, b }) => ([a.drills, b.drills] = [[live], [{ ...live, ...passed, node: 's2' }]]), 'protected', false],
     ['failover is off', ({ b }) => b.set(mirrorStatus('SECOND', false)), 'atRisk 016', true],
     ['it is in maintenance', ({ a }) => a.set({ maintenance: { untilWallMs: 0, leftMs: 0, reason: '' } }), 'atRisk 017', false],
     ['the copies differ', ({ a }) => raise(a, 'differs'), 'atRisk 018', false],
@@ -204,6 +209,9 @@ const swaps: readonly (readonly [string, (world: World) => unknown, string | nul
   ['a program has just been removed', ({ b }) => (b.found = { findings: [lack('psql')] }), 'HF-RISK-040'],
   ['the major versions differ', ({ a, b }) => ([a.found, b.found] = [version('15'), version('16')]), 'HF-RISK-040'],
   ['only the standby lacks the arbiter', ({ b }) => (b.arbiterFault = 'no route'), 'HF-RISK-040'],
+  ['the standby has failed its rehearsal', ({ b }) => (b.drills = [drill]), 'HF-RISK-040'],
+  ['the primary has failed its rehearsal', ({ a }) => (a.drills = [{ ...drill, node: 's1' }]), null],
+  ['a live drill has failed', ({ a }) => (a.drills = [live]), null],
   ['the roles change meanwhile', ({ a }) => (a.during = () => a.set(mirrorStatus('SECOND'))), 'HF-RISK-041'],
   ['the risk is a minor one', ({ b }) => (b.found = { findings: [lack('space', false)] }), null],
   ['only the primary lacks the program', ({ b }) => (b.found = version('15')), null],
