@@ -35,6 +35,10 @@ export const inspectionErrors = {
     hint: 'Try again when `holdfast status` no longer shows it as Transient.',
     http: 409,
   },
+  'HF-RISK-058': {
+    sentence: 'the file system of {dir} is read-only, so no change of roles can be stored',
+    hint: 'Look for disk errors in `journalctl -k` on that server, repair the file system, and mount it for writing.',
+  },
   'HF-RISK-060': {
     sentence: 'a prerequisite is not met: {text}',
     hint: 'Correct this on that server. `holdfast doctor` then checks it again.',

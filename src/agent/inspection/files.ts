@@ -1,5 +1,5 @@
 /** The part of an inspection that touches disks, and therefore runs in a process of its own (system/subprocess.ts). */
-import { realpathSync, statfsSync } from 'node:fs';
+import { accessSync, constants, realpathSync, statfsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { RiskFinding, Trait } from '../../contract/protection.ts';
 import { isSameReason, type Reason, reason } from '../../messages/reason.ts';
@@ -58,6 +58,7 @@ export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
   const findings = [
     ...units.lacks.map((lack) => ({ reason: lack, blocksSwap: role === 'standby' })),
     ...shortages,
+    ...unwritableState(order),
     ...mountsInside(scope, mounts),
     ...escapes.map(({ link, path, isData }) => ({
       reason: reason('HF-RISK-070', { link, path }),
@@ -87,6 +88,17 @@ export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
     },
     unsearched: links?.isComplete === false ? scope : null,
   };
+}
+
+/** Linux makes a file system read-only after errors. A secondary at rest would notice that only when it takes over. */
+function unwritableState({ state, role }: FilesOrder): RiskFinding[] {
+  try {
+    accessSync(state, constants.W_OK);
+    return [];
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EROFS') return [];
+    return [{ reason: reason('HF-RISK-058', { dir: state }), blocksSwap: role === 'standby' }];
+  }
 }
 
 /** A file system runs short when less than 5 % of it is free, unless that is still plenty. */

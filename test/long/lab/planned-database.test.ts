@@ -61,6 +61,20 @@ describe('planned work on a database', {
     assert.match(await said('drill db --live --yes'), /passed/);
   });
 
+  test('a swap is refused while the standby could not store its new role', async () => {
+    await onStandby('mount --bind -o ro /var/lib/holdfast /var/lib/holdfast');
+    assert.match(await said('swap db'), /HF-RISK-040.*is read-only/);
+    await onStandby('mount -o remount,bind,rw /var/lib/holdfast');
+  });
+
+  test('a swap is refused while postgresql.conf has a typing error', async () => {
+    const file = `${dir}/data/postgresql.conf`;
+    await sh(world.primary, `echo 'work_mme = 1' >>${file}`);
+    await world.untilApplied();
+    assert.match(await said('swap db'), /HF-RISK-040.*rejects its configuration/);
+    await sh(world.primary, `sed -i /work_mme/d ${file}`);
+  });
+
   test('a witness with a full disk is a risk, and nothing is moved until it has room', async () => {
     const records = '/var/lib/holdfast-witness/*/records';
     await sh(
