@@ -1,9 +1,17 @@
 /** start, stop, restart, stopstart, forcestop. */
 import type { Command } from 'commander';
 import type { AgentClient } from '../../client/client.ts';
-import type { ModuleVerb } from '../../contract/agent.ts';
+import type { ModuleStatus, ModuleVerb } from '../../contract/agent.ts';
 import { moduleLine } from '../format.ts';
-import { act, chosenModule, type CommonOptions, onNodes, type Run, withModule } from '../run.ts';
+import {
+  act,
+  chosenModule,
+  type CommonOptions,
+  isSeveral,
+  onNodes,
+  type Run,
+  withModule,
+} from '../run.ts';
 import { startOnNodes } from '../started.ts';
 
 const verbs: readonly (readonly [ModuleVerb, string])[] = [
@@ -25,8 +33,32 @@ export function controlCommands(program: Command, run: Run): void {
       const order = async (client: AgentClient) =>
         client.command(await chosenModule(client, verb, options.module ?? argument), verb);
       if (verb === 'stop' || verb === 'forcestop') {
-        await onNodes(run, options, order, (module) => moduleLine(module, run.io.color));
+        const isOrdered = verb === 'stop' && isSeveral(options);
+        const stop = isOrdered ? secondaryLast(options.module ?? argument) : order;
+        await onNodes(run, options, stop, (module) => moduleLine(module, run.io.color));
       } else await startOnNodes(run, options, order);
     });
   }
+}
+
+/**
+ * Returns a stop for several servers at once, in which the secondary of a manual mirror waits for the others. Without
+ * that secondary, the last writes of the application would hang until it is killed.
+ */
+function secondaryLast(given: string | undefined): (client: AgentClient) => Promise<ModuleStatus> {
+  const firstRound: Promise<unknown>[] = [];
+  const stopUnlessNeeded = async (client: AgentClient) => {
+    const name = await chosenModule(client, 'stop', given);
+    const { state, pair } = await client.module(name);
+    const isNeeded = state === 'SECOND' && pair === null;
+    return { name, stopped: isNeeded ? null : await client.command(name, 'stop') };
+  };
+  return async (client) => {
+    const own = stopUnlessNeeded(client);
+    firstRound.push(own);
+    const { name, stopped } = await own;
+    if (stopped !== null) return stopped;
+    await Promise.allSettled(firstRound);
+    return client.command(name, 'stop');
+  };
 }
