@@ -15,6 +15,10 @@ function headline(module: string, { verdict }: Protection, color: boolean): stri
 const riskLine = ({ text, accepted }: Risk): string =>
   `  ${text}${accepted ? ' (accepted)' : ''}\n`;
 
+/** A light module is at risk by its nature. */
+const needsRemedy = ({ accepted, reason }: Risk): boolean =>
+  !accepted && reason.code !== 'HF-RISK-005';
+
 /** Returns the verdict with its most important risks. An older server has none. */
 export function verdictText(
   module: string,
@@ -25,6 +29,8 @@ export function verdictText(
   const lines = protection.risks.slice(0, briefMax).map(riskLine);
   const more = protection.risks.length - briefMax;
   if (more > 0) lines.push(`  \`holdfast risk list ${module}\` shows ${more} more\n`);
+  else if (protection.verdict === 'atRisk' && protection.risks.some(needsRemedy))
+    lines.push(`  \`holdfast risk list ${module}\` checks again, and shows what to do\n`);
   return headline(module, protection, color) + lines.join('');
 }
 

@@ -1,4 +1,5 @@
 /** Turns the answers of the servers into findings, and those into a report. */
+import { failingAlert } from '../alerts/routes.ts';
 import type { ClusterConfig } from '../config/model.ts';
 import type { NodeStatus } from '../contract/agent.ts';
 import type { AlertList } from '../contract/alert-delivery.ts';
@@ -9,6 +10,7 @@ import type {
   TimedCheckup,
 } from '../contract/doctor.ts';
 import type { Protection } from '../contract/protection.ts';
+import { whyUntold } from '../contract/untold.ts';
 import { type Findings, found, passed } from './finding.ts';
 
 const clockToleranceMs = 1000;
@@ -19,6 +21,7 @@ interface Examined {
   readonly node: string;
   readonly status: NodeStatus | null;
   readonly checkup: ServerCheckup | null;
+  readonly findings: Findings;
 }
 
 export function judgeModule(module: string, { verdict, risks }: Protection): Findings {
@@ -33,6 +36,18 @@ export function judgeModule(module: string, { verdict, risks }: Protection): Fin
   });
   if (verdict !== 'protected') return findings;
   return [{ ...passed(check, 'the module is protected'), module }, ...findings];
+}
+
+/** A verdict says that a module does not run on a server, but only that server knows why. */
+export function judgeIdleness(module: string, status: NodeStatus | null): Findings {
+  const own = status?.modules.find(({ name }) => name === module);
+  if (status === null || (own?.state !== 'STOP' && own?.state !== 'WAIT')) return [];
+  const { node } = status;
+  return own.why.map((reason) => ({
+    ...found('protection', 'note', 'HF-DOCTOR-007', { module, node, reason }),
+    node,
+    module,
+  }));
 }
 
 /** Counts only the difference that no delay of the request or of its answer can explain. */
@@ -71,16 +86,31 @@ export function judgePeers(
   ]);
 }
 
-export function judgeAlerts({ alerts, channels }: AlertList): Findings {
+function judgeChannels(list: AlertList): Findings {
+  const { alerts, channels } = list;
+  const hasAlert = (channel: string): boolean =>
+    alerts.some(({ id, delivery }) => id === failingAlert(channel) && delivery !== 'silenced');
+  const failing = channels.flatMap(({ name: channel, error: reason }) =>
+    reason === null || hasAlert(channel)
+      ? []
+      : [found('channels', 'warning', 'HF-DOCTOR-041', { channel, reason })],
+  );
+  if (channels.length === 0 || channels.some(({ error }) => error !== null)) return failing;
+  // This is only a note, because the administrator may have meant it.
+  const reason = whyUntold(list)
+    ?.replace(/^./, (first) => first.toLowerCase())
+    .replace(/\.$/, '');
+  return reason === undefined ? [] : [found('channels', 'note', 'HF-DOCTOR-045', { reason })];
+}
+
+export function judgeAlerts(list: AlertList): Findings {
   // The fresh verdicts replace the alerts about former ones.
-  const open = alerts.filter(({ id }) => !/^module\..*\.risk$/.test(id));
+  const open = list.alerts.filter(({ id }) => !/^module\..*\.risk$/.test(id));
   return [
-    ...channels.flatMap(({ name: channel, error: reason }) =>
-      reason === null ? [] : [found('channels', 'warning', 'HF-DOCTOR-041', { channel, reason })],
-    ),
+    ...judgeChannels(list),
     ...open.map(
       ({ id, code, severity, message, hint, delivery }): DoctorFinding => ({
-        ...passed('alerts', message),
+        ...passed(id.startsWith('channel.') ? 'channels' : 'alerts', message),
         level: delivery === 'silenced' ? 'note' : severity,
         reason: { code, values: { id } },
         remedy: hint,
@@ -96,10 +126,12 @@ export function judgeCluster({ alerts }: ClusterConfig, servers: readonly Examin
   );
   const releases = running.map(({ node, release }) => `${release} on ${node}`).join(', ');
   const isMixed = new Set(running.map(({ release }) => release)).size > 1;
+  const isDoubted = servers.some(({ findings }) =>
+    findings.some(({ check }) => check === 'channels'),
+  );
+  const told = isDoubted ? [] : [passed('channels', `alerts go to ${channels.join(', ')}`)];
   return [
-    channels.length === 0
-      ? found('channels', 'warning', 'HF-DOCTOR-040')
-      : passed('channels', `alerts go to ${channels.join(', ')}`),
+    ...(channels.length === 0 ? [found('channels', 'warning', 'HF-DOCTOR-040')] : told),
     ...judgeKey(servers),
     ...(isMixed ? [found('releases', 'note', 'HF-DOCTOR-044', { releases })] : []),
   ];

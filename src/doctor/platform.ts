@@ -1,5 +1,15 @@
 /** Checks the kernel, the installation and the disks of this server. */
-import { access, constants, mkdir, mkdtemp, open, realpath, rm, statfs } from 'node:fs/promises';
+import {
+  access,
+  constants,
+  mkdir,
+  mkdtemp,
+  open,
+  realpath,
+  rm,
+  stat,
+  statfs,
+} from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { checkNativeParts } from '../agent/upgrade/self-check.ts';
 import type { DoctorFinding } from '../contract/doctor.ts';
@@ -94,6 +104,7 @@ export async function checkFileSystem(
     if (taken.some((one) => `${real}/`.startsWith(`${one}/`))) {
       return found('filesystem', 'note', 'HF-DOCTOR-014', { dir });
     }
+    if (!(await stat(real)).isDirectory()) throw new Error('it is not a directory');
     if (inMemory.includes((await statfs(real)).type))
       throw new Error('it is in memory, so a reboot empties it');
     trial = await mkdtemp(join(real, '.holdfast-doctor-'));

@@ -13,6 +13,7 @@ import {
   judgeAlerts,
   judgeClock,
   judgeCluster,
+  judgeIdleness,
   judgeModule,
   judgePeers,
   reportOf,
@@ -119,7 +120,8 @@ async function inspect({ servers, leftMs }: Context, name: string) {
         json: {},
         timeoutMs: leftMs(),
       });
-      return { name, protection, findings: judgeModule(name, protection) };
+      const idle = servers.flatMap(({ status }) => judgeIdleness(name, status));
+      return { name, protection, findings: [...judgeModule(name, protection), ...idle] };
     } catch (cause) {
       if (!isOlder(cause)) failure = unchecked('protection', cause);
     }

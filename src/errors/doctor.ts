@@ -22,7 +22,11 @@ export const doctorErrors = {
   },
   'HF-DOCTOR-006': {
     sentence: 'no server that answers has a module named {module}',
-    hint: '`holdfast module list -H "*"` shows the modules of all servers.',
+    hint: '`holdfast module list -H "*"` shows the modules of all servers. Without a name, `holdfast doctor` checks all servers and modules.',
+  },
+  'HF-DOCTOR-007': {
+    sentence: 'it does not run on {node}: {reason}',
+    hint: '`holdfast why {module} -H {node}` shows more.',
   },
   'HF-DOCTOR-010': {
     sentence: 'Linux {release} is older than 6.1, the oldest supported version',
@@ -126,6 +130,10 @@ export const doctorErrors = {
   'HF-DOCTOR-044': {
     sentence: 'the servers run different releases: {releases}',
     hint: 'Finish the update with `holdfast upgrade`.',
+  },
+  'HF-DOCTOR-045': {
+    sentence: 'a failure might be reported to nobody: {reason}',
+    hint: 'Unless you intend this, change the channels, routes or silences, as docs/operate/alerts.md describes.',
   },
   'HF-DOCTOR-050': {
     sentence: 'the archive lacks the files of this server: {reason}',

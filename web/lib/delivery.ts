@@ -43,12 +43,3 @@ export function usePolled<T>(path: string, round = 0): Polled<T> {
 }
 
 export type Lists = ReadonlyMap<string, AlertList>;
-
-/** Returns the routes that lead to a channel. Without any routes, every channel gets everything. */
-export function routesTo(
-  { routes = [] }: AlertList,
-  channel: string,
-): NonNullable<AlertList['routes']> {
-  if (routes.length === 0) return [{ severity: 'info', module: null, to: [channel] }];
-  return routes.filter(({ to }) => to.includes(channel));
-}

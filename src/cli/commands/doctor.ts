@@ -1,4 +1,5 @@
 /** doctor: checks all servers and modules now. */
+import { stat } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
@@ -59,6 +60,14 @@ export function doctorFailure(io: Io, error: unknown, asJson: boolean): number {
   return nagiosCodes.unknown;
 }
 
+/** In a directory, the archive is named after the time. */
+async function bundlePath(given: string, nowMs: number): Promise<string> {
+  const existing = await stat(given).catch(() => null);
+  if (!existing?.isDirectory()) return resolve(given);
+  const time = new Date(nowMs).toISOString().replace(/[-:]|\.\d+/g, '');
+  return resolve(given, `holdfast-doctor-${time}.zip`);
+}
+
 async function doctor(run: Run, options: DoctorOptions, module: string | undefined): Promise<void> {
   const { io } = run;
   const { paths } = io;
@@ -88,8 +97,7 @@ async function doctor(run: Run, options: DoctorOptions, module: string | undefin
   let bundle: string | undefined;
   if (options.bundle !== undefined) {
     const { writeBundle } = await import('../../doctor/bundle.ts');
-    const time = new Date(io.nowMs()).toISOString().replace(/[-:]|\.\d+/g, '');
-    bundle = resolve(options.bundle === true ? `holdfast-doctor-${time}.zip` : options.bundle);
+    bundle = await bundlePath(options.bundle === true ? '.' : options.bundle, io.nowMs());
     report = {
       ...report,
       findings: [...report.findings, ...(await writeBundle(paths, result, bundle))],

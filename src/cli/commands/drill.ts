@@ -71,11 +71,17 @@ async function confirm(
   if (answer.trim().toLowerCase() !== 'yes') throw new HoldfastError('HF-CLI-012');
 }
 
+/** Whole seconds would turn 1.9 s into 1 s. */
+const recoveryText = (ms: number): string =>
+  ms >= 1000 && ms < 60_000 ? `${(ms / 1000).toFixed(1)} s` : duration(ms);
+
 function reportText(report: ExplainedDrill): string {
   const { module, kind, node, outcome, recoveryMs, reason, text, remedy } = report;
   const what = kind === 'live' ? `live drill of ${module}` : `rehearsal of ${module} on ${node}`;
   const took =
-    outcome === 'passed' && recoveryMs !== null ? `, recovery took ${duration(recoveryMs)}` : '';
+    outcome === 'passed' && recoveryMs !== null
+      ? `, recovery took ${recoveryText(recoveryMs)}`
+      : '';
   return [
     `${timestamp(report.beganWallMs).slice(0, -4)}  ${what}: ${outcome}${took}\n`,
     ...report.log.map((line) => `  ${line}\n`),

@@ -17,6 +17,8 @@ interface RiskOptions extends CommonOptions {
   readonly reason?: string;
 }
 
+const isCode = (word = ''): boolean => /^HF-[A-Z]+-\d{3}/i.test(word);
+
 /** Adds `risk list`, `risk accept` and `risk revoke`. */
 export function riskCommands(program: Command, run: Run): void {
   const risk = program
@@ -42,7 +44,9 @@ export function riskCommands(program: Command, run: Run): void {
       .description(description)
       .argument('<risk>', 'its id as `risk list` shows it, or a code for all risks that have it')
       .option('--reason <text>', 'why, for `risk list` and the journal');
-    act(run, withModule(command), (options: RiskOptions, id, module) => {
+    act(run, withModule(command), (options: RiskOptions, first, second) => {
+      // Most commands take the module first, so people do that here, too.
+      const [id, module] = isCode(second) && !isCode(first) ? [second, first] : [first, second];
       const json = { risk: id, accepted: verb === 'accept', reason: options.reason };
       return show(run, `risk ${verb}`, options, module, (client, at) =>
         client.ask({ method: 'POST', path: `${at}/risks`, json }),

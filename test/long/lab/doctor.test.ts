@@ -211,9 +211,10 @@ describe('holdfast doctor', { skip, timeout: 900_000 }, () => {
 
   test('a server without power is critical, and the archive says that it is missing', async () => {
     await a.power();
-    const { said } = await doctor(b, '--bundle', '/run/alone.zip');
+    const { said } = await doctor(b, '--bundle', '/run');
+    const archive = readdirSync(b.path('/run')).find((name) => name.startsWith('holdfast-doctor-'));
     assert.match(said, /critical s1 HF-DOCTOR-003[^]*note s1 HF-DOCTOR-050/);
     assert.doesNotMatch(said, /HF-DOCTOR-04[23]/);
-    assert.match(unpack(b.path('/run/alone.zip')), /== s1\/missing.txt/);
+    assert.match(unpack(b.path(`/run/${archive}`)), /== s1\/missing.txt/);
   });
 });

@@ -3,8 +3,10 @@ import { mkdirSync, statSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { type AgentClient, type Call, connectAgent } from '../../../src/client/client.ts';
+import type { ClusterConfig } from '../../../src/config/model.ts';
+import type { AlertList, ListedAlert } from '../../../src/contract/alert-delivery.ts';
 import { found, type Level } from '../../../src/doctor/finding.ts';
-import { judgeClock, reportOf } from '../../../src/doctor/judge.ts';
+import { judgeAlerts, judgeClock, judgeCluster, reportOf } from '../../../src/doctor/judge.ts';
 import { checkFileSystem, checkKernel } from '../../../src/doctor/platform.ts';
 import { survey } from '../../../src/doctor/survey.ts';
 import { firstLine } from '../../../src/doctor/text.ts';
@@ -88,4 +90,56 @@ test('a module whose agents are all too old for a verdict does not pass', async 
     limitMs: 60_000,
   });
   assert.deepEqual([report.status, report.findings[0]?.reason?.code], ['unknown', 'HF-DOCTOR-005']);
+});
+
+test('a file in place of a directory is named as such', async () => {
+  const { text } = await checkFileSystem(import.meta.filename, 'critical', []);
+  assert.match(text, /: it is not a directory$/);
+});
+
+test('a module that waits or stays stopped comes with the reason of each server', async (t) => {
+  const agent = (node: string): Partial<AgentClient> => ({
+    onNode: (other) => agent(other) as AgentClient,
+    async ask<T>({ path }: Call) {
+      if (path !== '/status') return { verdict: 'down', risks: [] } as T;
+      const own = moduleStatus(
+        node === 'n1'
+          ? { state: 'WAIT', why: ['run prim'] }
+          : { state: 'STOP', why: ['evacuated'] },
+      );
+      return nodeStatus(node, [own]) as T;
+    },
+  });
+  const options = { paths: temporaryPaths(t), module: 'web', dirs: [], peers: [], limitMs: 60_000 };
+  const { report } = await survey({ ...options, local: agent('n1') as AgentClient });
+  assert.deepEqual(
+    report.findings.map(({ text }) => text),
+    ['it does not run on n1: run prim', 'it does not run on n2: evacuated'],
+  );
+});
+
+test('the channels pass only if somebody would be told, and a fault is named once', () => {
+  const mail = { name: 'mail', kind: 'mail', waiting: 0, error: null } as const;
+  const cluster = { alerts: { channels: [mail] } } as unknown as ClusterConfig;
+  const levels = (change: Partial<AlertList>): string => {
+    const findings = judgeAlerts({
+      alerts: [],
+      channels: [mail],
+      silences: [],
+      secrets: [],
+      ...change,
+    });
+    const overall = judgeCluster(cluster, [{ node: 's1', status: null, checkup: null, findings }]);
+    return [...findings, ...overall].map(({ level }) => level).join();
+  };
+  const channels = [{ ...mail, error: 'refused' }];
+  const alert = { id: 'channel.mail.failing', severity: 'critical' } as ListedAlert;
+  assert.equal(levels({}), 'ok');
+  assert.equal(levels({ channels }), 'warning');
+  assert.equal(levels({ channels, alerts: [alert] }), 'critical');
+  assert.equal(levels({ routes: [{ severity: 'info', module: 'db', to: ['mail'] }] }), 'note');
+  assert.equal(
+    levels({ silences: [{ pattern: '*', untilWallMs: 1, reason: '', by: '' }] }),
+    'note',
+  );
 });

@@ -9,7 +9,8 @@ import type {
 } from '../../../src/contract/alert-delivery.ts';
 import { useAction } from '../../lib/action.ts';
 import { call, on, sentenceOf } from '../../lib/api.ts';
-import { type Lists, routesTo } from '../../lib/delivery.ts';
+import { routesTo } from '../../../src/contract/untold.ts';
+import type { Lists } from '../../lib/delivery.ts';
 import { answering } from '../../lib/live.ts';
 import { may } from '../../lib/session.ts';
 import { freeName, plural } from '../../lib/text.ts';
