@@ -22,7 +22,7 @@ export const riskErrors = {
   },
   'HF-RISK-006': {
     sentence: 'fewer than two servers of the farm accept new clients',
-    hint: 'Start the module on another server, or end its drain there.',
+    hint: 'Start the module on another server, or end its drain or evacuation there.',
   },
   'HF-RISK-007': {
     sentence: 'only one running server has power in the group {name}',
@@ -30,7 +30,7 @@ export const riskErrors = {
   },
   'HF-RISK-008': {
     sentence: 'the module is stopped on {node}, which therefore cannot take over',
-    hint: 'Run `holdfast start {module} -H {node}`, or `holdfast second {module}` there if the cluster has no arbiter.',
+    hint: 'Run `holdfast start {module} -H {node}`, or `holdfast second {module}` there if the cluster has no arbiter. After an evacuation, run `holdfast evacuate {node} --undo` instead.',
   },
   'HF-RISK-009': {
     sentence: '{node} may be unable to take over: {reason}',
@@ -46,12 +46,12 @@ export const riskErrors = {
   },
   'HF-RISK-012': {
     sentence: 'the cluster has no arbiter, so a takeover needs an operator',
-    hint: 'Add a witness (docs/operate/arbiter.md), or accept this risk.',
+    hint: 'Add a witness (docs/operate/arbiter.md), or accept this risk with `holdfast risk accept`.',
   },
   'HF-RISK-013': {
     sentence:
       'the arbiter is on the disk of {node}, so the service would stop if that server failed',
-    hint: 'Add a witness (docs/operate/arbiter.md), or accept this risk.',
+    hint: 'Add a witness (docs/operate/arbiter.md), or accept this risk with `holdfast risk accept`.',
   },
   'HF-RISK-014': {
     sentence: '{node} cannot use the arbiter: {reason}',

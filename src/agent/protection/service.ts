@@ -13,7 +13,7 @@ import type {
   RiskList,
 } from '../../contract/protection.ts';
 import { downCode } from '../../core/protection/risks.ts';
-import type { Judgement, RiskFinding, UnknownServer } from '../../core/protection/types.ts';
+import type { Judgement, ReportingServer, UnknownServer } from '../../core/protection/types.ts';
 import { judge } from '../../core/protection/verdict.ts';
 import { HoldfastError, stackOf } from '../../errors.ts';
 import { asReason, type Why } from '../../messages/reason.ts';
@@ -311,7 +311,7 @@ export class ProtectionService implements ProtectionCommands {
     const [lastDrill = null] = drills.sort((a, b) => b.endedWallMs - a.endedWallMs);
     const reporting = reports.map((one) => ({
       ...one,
-      drillFailure: drillFailure(one, drills),
+      ...drillFailure(one, drills),
     }));
     const arbiter = arbiterOf(cluster);
     const judgement = judge({
@@ -349,14 +349,14 @@ function drillsOf({ lastDrills, lastDrill }: Report): readonly DrillReport[] {
 function drillFailure(
   server: Report & { readonly node: string },
   newestFirst: readonly DrillReport[],
-): RiskFinding | null {
+): Pick<ReportingServer, 'drillFailure' | 'drillBlocksSwap'> {
   const { serves } = server.condition;
   const rehearsal = drillsOf(server).find(({ kind }) => kind === 'rehearsal');
   if (rehearsal?.outcome === 'failed' && (!serves || rehearsal === newestFirst[0])) {
-    return { reason: asReason(rehearsal.reason ?? ''), blocksSwap: !serves };
+    return { drillFailure: asReason(rehearsal.reason ?? ''), drillBlocksSwap: !serves };
   }
   const live = newestFirst.find(({ kind }) => kind === 'live');
-  if (live?.outcome !== 'failed' || live.node !== server.node) return null;
+  if (live?.outcome !== 'failed' || live.node !== server.node) return { drillFailure: null };
   // Repeating a live drill takes a swap.
-  return { reason: asReason(live.reason ?? ''), blocksSwap: false };
+  return { drillFailure: asReason(live.reason ?? '') };
 }

@@ -54,7 +54,9 @@ export interface ReportingServer {
   readonly inspection: InspectionResult | null;
   readonly isOutdated: boolean;
   /** Why its last drill has failed, or null. */
-  readonly drillFailure: RiskFinding | null;
+  readonly drillFailure: CodedReason | null;
+  /** Whether that failure shows that a swap to this server would fail. */
+  readonly drillBlocksSwap?: boolean;
 }
 
 export interface UnknownServer {

@@ -125,8 +125,8 @@ function conditionRisks(server: ReportingServer, all: readonly ReportingServer[]
     risks.push(risk('HF-RISK-014', node, { reason: arbiterFault }, { blocksSwap }));
   }
   if (drillFailure !== null) {
-    const { blocksSwap } = drillFailure;
-    risks.push(risk('HF-RISK-015', node, { reason: drillFailure.reason }, { blocksSwap }));
+    const blocksSwap = server.drillBlocksSwap ?? false;
+    risks.push(risk('HF-RISK-015', node, { reason: drillFailure }, { blocksSwap }));
   }
   if (!failover && !serves) risks.push(risk('HF-RISK-016', node));
   if (maintenance) risks.push(risk('HF-RISK-017', node, {}, { alerts: 'never' }));
