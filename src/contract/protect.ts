@@ -1,0 +1,102 @@
+/**
+ * Turns services that run into a mirror or a farm, and back. The server that is asked has the data that counts.
+ *
+ *   POST /protect/plan     ProtectOrder -> ProtectPlan       changes nothing
+ *   POST /protect          ProtectOrder -> Protected         returns when all servers are ready
+ *   GET  /protect          -> ProtectProgress[]              the orders that are under way
+ *   POST /unprotect        UnprotectOrder -> Unprotected
+ */
+import type { ServicePort } from '../core/checks/services.ts';
+import type { ErrorRecord } from '../errors.ts';
+import type { Protection } from './protection.ts';
+
+export interface ProtectOrder {
+  /** The systemd units, in the order in which they start. */
+  readonly units: readonly string[];
+  readonly vips: readonly string[];
+  /** Directories to replicate in addition to those that are found. */
+  readonly dirs?: readonly string[] | undefined;
+  /** Directories that are found, but are to stay on each server. */
+  readonly ignore?: readonly string[] | undefined;
+  /** By default, the preset decides, and an unknown application becomes a mirror. */
+  readonly farm?: boolean | undefined;
+  /** All servers of the cluster by default. The one that is asked is always among them. */
+  readonly servers?: readonly string[] | undefined;
+  /** The port that shows whether the application is ready. */
+  readonly port?: number | undefined;
+  /** The name of a preset, or `none`. By default, it is recognised from the units. */
+  readonly preset?: string | undefined;
+  readonly module?: string | undefined;
+  /** How quickly a silent server of a mirror counts as failed. */
+  readonly timing?: 'default' | 'fast' | 'vm' | 'wan' | undefined;
+}
+
+/** A directory that is to be replicated. */
+export interface PlannedDirectory {
+  /** Its path without links. */
+  readonly path: string;
+  /** How it was found, such as `StateDirectory=`. */
+  readonly source: string;
+}
+
+/** What `protect` has found, and what it would do. */
+export interface ProtectPlan {
+  readonly module: string;
+  /** True if the module exists already, so that nothing is to be done. */
+  readonly exists: boolean;
+  readonly mode: 'mirror' | 'farm';
+  readonly preset: string | null;
+  /** The first one is the server whose data counts. */
+  readonly servers: readonly string[];
+  readonly vips: readonly string[];
+  readonly units: readonly string[];
+  readonly users: readonly string[];
+  readonly ports: readonly ServicePort[];
+  readonly directories: readonly PlannedDirectory[];
+  /** Null if nothing is replicated. */
+  readonly ack: 'fsync' | 'strict' | null;
+  /** One sentence for each change. */
+  readonly steps: readonly string[];
+  /** What the operator should know. */
+  readonly notes: readonly string[];
+  /** The order is refused unless this is empty. */
+  readonly obstacles: readonly ErrorRecord[];
+  /** The userconfig.xml of the module. */
+  readonly xml: string;
+}
+
+/** How far an order to protect has come. */
+export interface ProtectProgress {
+  readonly module: string;
+  readonly step: 'prepare' | 'start' | 'copy' | 'inspect' | 'undo';
+  /** The step and its figures in words. */
+  readonly text: string;
+  /** Null except during the first copy. */
+  readonly copy: { readonly sentBytes: number; readonly leftBytes: number } | null;
+}
+
+/** The result of `protect`. */
+export interface Protected {
+  readonly changed: boolean;
+  readonly module: string;
+  readonly plan: ProtectPlan;
+  /** The verdict; null after a dry run, or if the inspection has failed. */
+  readonly protection: Protection | null;
+}
+
+export interface UnprotectOrder {
+  /** A module, or one of its units. */
+  readonly name: string;
+  /** Continues without the servers that do not answer. */
+  readonly force?: boolean | undefined;
+}
+
+/** The result of `unprotect`. */
+export interface Unprotected {
+  readonly changed: boolean;
+  readonly module: string;
+  /** The server with the newest data of a mirror, on which its services now run. Null for a farm. */
+  readonly server: string | null;
+  /** What has been done, and what is left to the operator. */
+  readonly notes: readonly string[];
+}
