@@ -1,0 +1,76 @@
+/** Presets for databases and message brokers. */
+import type { Preset } from './preset.ts';
+
+export const mosquitto: Preset = {
+  name: 'mosquitto',
+  units: ['mosquitto'],
+  mode: 'mirror',
+  directories: [
+    {
+      printedBy: `cat /etc/mosquitto/mosquitto.conf /etc/mosquitto/conf.d/*.conf | sed -n 's/^persistence_location\\s*//p' | tail -n 1`,
+    },
+  ],
+  compare: ['/etc/mosquitto'],
+  // Mosquitto syncs its new store, but not the renaming that puts it in place.
+  ack: 'strict',
+  ready: { port: 1883 },
+  files: [
+    {
+      path: '/etc/mosquitto/conf.d/zz-holdfast.conf',
+      text: 'persistence true\nautosave_on_changes true\nautosave_interval 1\n',
+    },
+  ],
+  notes: [
+    'Mosquitto will save its whole store at each change instead of every 30 minutes, which slows a large broker down.',
+  ],
+};
+
+export const postgresql: Preset = {
+  name: 'postgresql',
+  units: ['postgresql'],
+  mode: 'mirror',
+  directories: [
+    {
+      // The log and tablespaces may be links to other places.
+      printedBy: `pg_lsclusters -h | while read -r version name _ state _; do case "$state $SERVICES " in online*" postgresql"[.\\ ]* | online*"@$version-$name"[.\\ ]*) data=$(pg_conftool -s "$version" "$name" show data_directory) && readlink -e "$data" "$data/pg_wal" "$data"/pg_tblspc/*;; esac; done`,
+    },
+  ],
+  compare: ['/etc/postgresql'],
+  ack: 'fsync',
+};
+
+export const mariadb: Preset = {
+  name: 'mariadb',
+  units: ['mariadb', 'mysql', 'mysqld'],
+  mode: 'mirror',
+  directories: [
+    {
+      printedBy: `mariadbd --verbose --help 2>/dev/null | sed -nE 's,^(datadir|innodb-(data-home-dir|log-group-home-dir|undo-directory)) +/,/,p'`,
+    },
+  ],
+  compare: ['/etc/mysql'],
+  ack: 'fsync',
+  notes: [
+    'Only InnoDB tables keep every commit, and only with innodb_flush_log_at_trx_commit=1, which is the default.',
+  ],
+};
+
+export const redis: Preset = {
+  name: 'redis',
+  units: ['redis-server', 'redis'],
+  mode: 'mirror',
+  directories: [
+    { printedBy: `sed -n 's/^dir\\s\\+//p' /etc/redis/redis.conf | tail -n 1 | tr -d '"'` },
+  ],
+  compare: ['/etc/redis'],
+  ack: 'fsync',
+  prerequisites: [
+    {
+      // A drop-in file cannot do this: Redis starts empty if it is told to read a log that it has not yet written.
+      check: `grep -qiE '^appendonly\\s+yes' /etc/redis/redis.conf && grep -qiE '^appendfsync\\s+always' /etc/redis/redis.conf`,
+      problem: 'Redis confirms writes before it stores them, so a takeover would lose them.',
+      remedy:
+        'Run `redis-cli config set appendonly yes appendfsync always` and `redis-cli config rewrite` on both servers.',
+    },
+  ],
+};
