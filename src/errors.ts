@@ -8,6 +8,7 @@ import { dnsErrors } from './errors/dns.ts';
 import { inspectionErrors } from './errors/inspection.ts';
 import { drillErrors } from './errors/drill.ts';
 import { evacuationErrors } from './errors/evacuation.ts';
+import { floatingErrors } from './errors/floating.ts';
 import { doctorErrors } from './errors/doctor.ts';
 import { labErrors } from './errors/lab.ts';
 import { loginErrors } from './errors/login.ts';
@@ -50,6 +51,7 @@ export const errorRegistry = {
   ...inspectionErrors,
   ...drillErrors,
   ...evacuationErrors,
+  ...floatingErrors,
   ...doctorErrors,
   ...labErrors,
   ...loginErrors,

@@ -159,7 +159,7 @@ function crowdedDevices(all: readonly ModuleConfig[]): HoldfastError[] {
   for (const device of devices) {
     const on = modules.filter((module) => devicesOf(module).includes(device));
     const groups = on.flatMap((module) => module.vip?.groups ?? []);
-    const mirrors = on.filter((module) => module.service.mode === 'mirror').length;
+    const mirrors = on.filter(({ service, float }) => service.mode === 'mirror' || float).length;
     const counts = [
       ['virtual IPs', vipsMax, on.flatMap((module) => vipsOf(module, device)).length],
       ['groups', groupsMax, groups.length + mirrors * mirrorGroups],

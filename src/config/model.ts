@@ -8,6 +8,7 @@ import type { DefaultPrim } from '../core/mirror/types.ts';
 import type { RebootLimits } from '../core/recovery/reboot.ts';
 import type { Rule } from '../core/checks/failover-rules.ts';
 import type { DnsConfig } from './dns-model.ts';
+import type { FloatConfig } from './float-model.ts';
 import type { ServerCheckConfig } from './server-checks.ts';
 
 export type { DefaultPrim } from '../core/mirror/types.ts';
@@ -496,6 +497,8 @@ export interface ModuleConfig {
   /** Whether the UDP sessions of a farm stay with their server while buckets move. */
   readonly udpSessions: boolean;
   readonly vip: VipConfig | null;
+  /** Present if the module is a farm whose virtual IPs are on one server at a time. */
+  readonly float?: FloatConfig;
   /** Null unless the module is a mirror. */
   readonly heart: HeartConfig | null;
   /** Ids of a mirror's two servers; empty in other modes. */

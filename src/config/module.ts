@@ -6,6 +6,7 @@ import { readDns } from './dns.ts';
 import { readDrill } from './drill.ts';
 import { readErrd, readFailover } from './errd.ts';
 import { actions, belowBin, childOf, childrenOf, Fields, signatureOf } from './fields.ts';
+import { readFloat } from './float.ts';
 import { hasArbiter, readDefaultPrim, readHeart } from './heart.ts';
 import { expandMacros } from './macros.ts';
 import type {
@@ -97,7 +98,8 @@ function readService(
   notActedOn(element, mode, byHand, fields);
   const user = childOf(element, 'user');
   const errd = childOf(element, 'errd');
-  if (user === undefined) problems.warning('HF-CONFIG-065', element.line);
+  const floats = mode === 'farm' && childOf(element, 'float') !== undefined;
+  if (user === undefined && !floats) problems.warning('HF-CONFIG-065', element.line);
   if (errd !== undefined && user === undefined) problems.error('HF-CONFIG-066', errd.line);
   const { cluster } = options;
   const heart = mode === 'mirror' ? readHeart(element, fields, cluster) : null;
@@ -133,7 +135,9 @@ function readService(
     service,
     ...readFarm(fields.child(element, 'farm'), mode, fields, cluster),
     ready: readGate(element, mode, fields),
-    vip: readVip(childOf(element, 'vip'), mode, fields, cluster),
+    ...(floats
+      ? readFloat(element, fields, cluster)
+      : { vip: readVip(childOf(element, 'vip'), mode, fields, cluster) }),
     heart,
     servers,
     rfs,
@@ -165,6 +169,7 @@ function belongsElsewhere(service: Element, mode: Mode, byHand: boolean, fields:
     wrong(childOf(childOf(service, 'check'), 'splitbrain'), 'mirror');
   }
   if (mode === 'light') wrong(childOf(service, 'farm'), 'farm');
+  if (mode !== 'farm') wrong(childOf(service, 'float'), 'farm');
   for (const attribute of ['failover', 'defaultprim']) {
     if (!fields.given(service, attribute)) continue;
     const line = fields.line(service, attribute);

@@ -1,6 +1,7 @@
 /** The interface of the agent. The API, the command line and the lab share these types. */
 import type { ClusterConfig } from '../config/model.ts';
 import type { ErrorRecord } from '../errors.ts';
+import type { FloatStatus } from './float.ts';
 import type { Protection, ProtectionCommands } from './protection.ts';
 import type { Activity } from './planned-work.ts';
 import type { ReleaseStatus } from './upgrade.ts';
@@ -237,6 +238,8 @@ export interface ModuleStatus {
   readonly signature: string;
   readonly resources: Readonly<Record<string, 'init' | 'up' | 'down' | 'unknown'>>;
   readonly farm: FarmStatus | null;
+  /** Present if the module has floating addresses. */
+  readonly float?: FloatStatus;
   /** Null if the module is not a mirror, or is stopped. */
   readonly replica: ReplicaStatus | null;
   /** Null unless the module is an automatic mirror. */
