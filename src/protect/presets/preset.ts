@@ -11,7 +11,7 @@ export interface PresetFile {
   readonly path: string;
   /**
    * `%LOCAL%` and `%PEER%` stand for the addresses of this server and the other one in the mirror's network, and
-   * `%DEVICE%` for this server's device in it.
+   * `%DEVICE%` for this server's device in it. `%VIP%` is the first virtual IP, without a prefix length.
    */
   readonly text: string;
   /** If this succeeds, the administrator has made the setting, and the file is not written. */
@@ -66,6 +66,8 @@ export interface Preset {
   readonly ignore?: readonly string[];
   /** The default is `strict`. `fsync` suits only an application that syncs whatever it confirms. */
   readonly ack?: 'fsync' | 'strict';
+  /** Whether the module gets `<rfs export="on">`. */
+  readonly exported?: boolean;
   /** Prints the ids of processes outside the units' control groups, whose ports count as those of the units. */
   readonly processes?: Command;
   /**
