@@ -10,6 +10,7 @@ import { drillErrors } from './errors/drill.ts';
 import { evacuationErrors } from './errors/evacuation.ts';
 import { floatingErrors } from './errors/floating.ts';
 import { doctorErrors } from './errors/doctor.ts';
+import { floatSetupErrors } from './errors/float-setup.ts';
 import { labErrors } from './errors/lab.ts';
 import { loginErrors } from './errors/login.ts';
 import { mirrorErrors } from './errors/mirror.ts';
@@ -53,6 +54,7 @@ export const errorRegistry = {
   ...evacuationErrors,
   ...floatingErrors,
   ...doctorErrors,
+  ...floatSetupErrors,
   ...labErrors,
   ...loginErrors,
   ...mirrorErrors,

@@ -7,6 +7,7 @@ const groups: readonly (readonly [string, readonly string[]])[] = [
   ['See what happens', ['status', 'doctor', 'why', 'risk', 'events', 'log', 'alert', 'console']],
   ['Start and stop modules', ['start', 'stop', 'restart', 'stopstart', 'forcestop']],
   ['Farms', ['farm']],
+  ['Floating addresses', ['float', 'unfloat', 'import']],
   ['Mirrors', ['swap', 'failover', 'verify', 'prim', 'second', 'primforce', 'quarantine']],
   ['Maintain and tune', ['drill', 'evacuate', 'upgrade', 'checker', 'set', 'timing', 'detection']],
   ['Try and measure', ['lab', 'bench']],

@@ -14,6 +14,8 @@ import { drillCommand } from './commands/drill.ts';
 import { evacuateCommand } from './commands/evacuate.ts';
 import { doctorCommand, doctorFailure } from './commands/doctor.ts';
 import { farmCommands } from './commands/farm.ts';
+import { floatCommands } from './commands/float.ts';
+import { importCommands } from './commands/import.ts';
 import { mirrorCommands } from './commands/mirror.ts';
 import { moduleCommands } from './commands/module.ts';
 import { namesCommand } from './commands/names.ts';
@@ -64,6 +66,8 @@ export async function buildProgram(run: Run, withLab: boolean, asJson = false): 
   configCommands(program, run);
   moduleCommands(program, run);
   farmCommands(program, run);
+  floatCommands(program, run);
+  importCommands(program, run);
   mirrorCommands(program, run);
   pairCommands(program, run);
   quarantineCommands(program, run);

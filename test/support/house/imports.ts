@@ -35,7 +35,8 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   console: ['api', 'cluster', 'client', 'contract', ...leafs],
   lab: ['api', ...belowApi],
   library: ['lab', 'client', ...engines],
-  cli: ['doctor', 'lab', 'api', ...belowApi],
+  float: belowApi,
+  cli: ['float', 'doctor', 'lab', 'api', ...belowApi],
   demo: ['sim', 'lab', 'api', ...belowApi],
 };
 

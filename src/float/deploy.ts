@@ -1,0 +1,276 @@
+/** Brings a module with floating addresses onto its servers, and removes it from them. */
+import { setTimeout as delay } from 'node:timers/promises';
+import { hasNotStarted } from '../agent/hosted-module.ts';
+import type { AgentClient } from '../client/client.ts';
+import { ManyErrors } from '../cluster/modules/all-or-none.ts';
+import type { ModuleStatus } from '../contract/agent.ts';
+import type { ModuleConfiguration } from '../contract/answers/configuration.ts';
+import type { FloatStatus } from '../contract/float.ts';
+import { type ErrorRecord, HoldfastError, messageOf } from '../errors.ts';
+import { readPackage } from '../module/package.ts';
+import { writeZip, type ZipEntry } from '../module/zip.ts';
+import { type ModuleFiles, userconfig } from './module.ts';
+
+/** The command replaces only modules whose first comment begins like this. */
+export const ownMark = 'Written by `holdfast float`';
+/** How long the servers may take to agree on a holder. */
+const settleMs = 15_000;
+
+export interface Server {
+  readonly node: string;
+  readonly client: AgentClient;
+  readonly modules: readonly ModuleStatus[];
+}
+
+/** What is to be done on one server. `restart` is an update that needs a stop. */
+export interface Step extends Server {
+  readonly action: 'none' | 'install' | 'update' | 'restart' | 'start' | 'remove';
+  /** The archives of the module before and afterwards; null where it is not installed. */
+  readonly former: Uint8Array | null;
+  readonly next: Uint8Array | null;
+  readonly warnings: readonly ErrorRecord[];
+}
+
+/** Returns the servers that answer. Rejects if one of the `needed` ones does not. */
+export async function survey(
+  agent: AgentClient,
+  nodes: readonly string[],
+  needed: readonly string[],
+): Promise<readonly Server[]> {
+  const answers = nodes.map(async (node) => {
+    const client = agent.onNode(node);
+    try {
+      return [{ node, client, modules: await client.modules() }];
+    } catch (error) {
+      if (needed.includes(node)) throw error;
+      return [];
+    }
+  });
+  return (await Promise.all(answers)).flat();
+}
+
+const statusOn = ({ modules }: Server, module: string) =>
+  modules.find(({ name }) => name === module);
+const ranOn = (server: Server, module: string): boolean =>
+  (statusOn(server, module)?.state ?? 'STOP') !== 'STOP';
+const configuration = ({ client }: Server, module: string) =>
+  client.ask<ModuleConfiguration>({ method: 'GET', path: `/modules/${module}/config` });
+
+/** Returns the module in which one of these addresses floats, or null. */
+export async function moduleWith(
+  servers: readonly Server[],
+  addrs: readonly string[],
+): Promise<string | null> {
+  for (const server of servers) {
+    for (const { name } of server.modules.filter(({ float }) => float !== undefined)) {
+      const { xml } = await configuration(server, name);
+      const forms = addrs.flatMap((addr) => [
+        `<virtual_addr addr="${addr}"`,
+        `"VIP" value="${addr}"`,
+      ]);
+      if (forms.some((form) => xml.includes(form))) return name;
+    }
+  }
+  return null;
+}
+
+/** Asks every server what the module would need, and changes nothing. Rejects if one would refuse it. */
+export function plan(
+  servers: readonly Server[],
+  wanted: readonly string[],
+  module: string,
+  files: ModuleFiles,
+): Promise<readonly Step[]> {
+  const xml = files[userconfig];
+  const steps = servers.map(async (server): Promise<Step> => {
+    const { node, client } = server;
+    const present =
+      statusOn(server, module) === undefined ? null : await configuration(server, module);
+    if (present?.xml.includes(ownMark) === false)
+      throw new HoldfastError('HF-FLOAT-002', { module, node });
+    const former = present === null ? null : await client.packageModule(module);
+    const step = { ...server, former, next: null, warnings: [] };
+    if (!wanted.includes(node)) return { ...step, action: former === null ? 'none' : 'remove' };
+    const entries = former === null ? [] : readPackage(module, former);
+    if (present?.isApplied === true && contains(entries, files)) {
+      return { ...step, next: former, action: ranOn(server, module) ? 'none' : 'start' };
+    }
+    const review = await client.reviewConfig(module, xml, true);
+    const errors = review.errors.filter(({ code }) => code !== 'HF-AGENT-006');
+    // Without a named device, an address outside all networks has no device to be put on.
+    const astray = review.warnings.filter(
+      ({ code, line = 0 }) =>
+        code === 'HF-CONFIG-141' && xml.split('\n')[line - 3]?.trim() === '<interface>',
+    );
+    // The lines of a file that the user has not seen would not help.
+    const placed = (records: readonly ErrorRecord[]) =>
+      records.map(({ code, message, hint }) => ({ code, message: `on ${node}: ${message}`, hint }));
+    if (errors.length + astray.length > 0) throw new ManyErrors(placed([...errors, ...astray]));
+    const isJoining = former === null && servers.some((one) => ranOn(one, module));
+    const advice = await prerequisites(server, module, xml, isJoining);
+    const change = review.errors.length > 0 ? 'restart' : 'update';
+    return {
+      ...step,
+      action: former === null ? 'install' : change,
+      next: archiveOf(entries, files),
+      warnings: [...placed(review.warnings), ...advice],
+    };
+  });
+  return Promise.all(steps);
+}
+
+/** Returns advice, and rejects if something is missing. */
+async function prerequisites(
+  { node, client }: Server,
+  module: string,
+  xml: string,
+  isJoining: boolean,
+): Promise<readonly ErrorRecord[]> {
+  // A server that joins would take the holder for a stranger, so it is not asked about the addresses.
+  const draft = isJoining ? xml.replace(/<float[^]*<\/vip>/, '').replace('"farm"', '"light"') : xml;
+  const found = await client.prerequisites(module, { template: 'float', xml: draft }, false);
+  const records = (wanted: string) =>
+    found.prerequisites
+      .filter(({ state }) => state === wanted)
+      .map(({ text, command }) => {
+        const remedy =
+          command === ''
+            ? 'If keepalived still holds the address, stop it first.'
+            : `Run \`${command}\` there.`;
+        return new HoldfastError('HF-FLOAT-003', { node, reason: text, remedy }).toRecord();
+      });
+  if (records('missing').length > 0) throw new ManyErrors(records('missing'));
+  return records('advice');
+}
+
+function contains(entries: readonly ZipEntry[], files: ModuleFiles): boolean {
+  return Object.entries(files).every(([path, text]) =>
+    entries.some(({ name, data }) => name === path && Buffer.from(text).equals(data)),
+  );
+}
+
+/** Scripts that somebody has added to the module are kept. */
+function archiveOf(present: readonly ZipEntry[], files: ModuleFiles): Uint8Array {
+  const own = Object.entries(files).map(([name, text]) => ({
+    name,
+    directory: false,
+    mode: 0o644,
+    data: Buffer.from(text),
+  }));
+  const bin = { name: 'bin', directory: true, mode: 0o755, data: Buffer.alloc(0) };
+  const kept = present.filter(({ name, directory }) => !directory && !Object.hasOwn(files, name));
+  return writeZip([bin, ...kept, ...own]);
+}
+
+/** Performs the steps, whose order is that of preference. After a failure, it restores what was there. */
+export async function apply(module: string, steps: readonly Step[]): Promise<void> {
+  const due = steps.filter(({ action }) => action !== 'none');
+  const staying = due.filter(({ next }) => next !== null);
+  // Servers with different addresses must not run at the same time.
+  const stopping = due.some(({ action }) => action === 'restart') ? holderLast(due, module) : [];
+  try {
+    for (const step of stopping)
+      if (step.former !== null) await step.client.command(module, 'stop');
+    for (const { client, former, next } of staying) {
+      if (next !== null && next !== former)
+        await client.installModule(module, next, former !== null);
+    }
+    for (const step of staying) await start(step, module);
+    for (const step of due) if (step.next === null) await remove(step, module);
+  } catch (error) {
+    const left = await takeBack(module, due, stopping.length > 0);
+    if (left.length === 0 || !(error instanceof HoldfastError)) throw error;
+    throw new ManyErrors([error.toRecord(), ...left]);
+  }
+}
+
+/** Returns an error for each server that could not be restored. */
+async function takeBack(
+  module: string,
+  steps: readonly Step[],
+  needsStop: boolean,
+): Promise<readonly ErrorRecord[]> {
+  const left = new Map<string, ErrorRecord>();
+  const onEach = async (work: (step: Step) => Promise<unknown>): Promise<void> => {
+    for (const step of steps.filter(({ node }) => !left.has(node))) {
+      await work(step).catch((cause: unknown) => {
+        const values = { module, node: step.node, reason: messageOf(cause) };
+        left.set(step.node, new HoldfastError('HF-FLOAT-007', values).toRecord());
+      });
+    }
+  };
+  await onEach(async (step) => {
+    const { client, former } = step;
+    const isThere = (await client.modules()).some(({ name }) => name === module);
+    if (isThere && (needsStop || !ranOn(step, module))) await client.command(module, 'stop');
+    if (former !== null) await client.installModule(module, former, true);
+    else if (isThere) await client.uninstallModule(module);
+  });
+  await onEach(async (step) => ranOn(step, module) && start(step, module));
+  return [...left.values()];
+}
+
+/** Waits for the first results of the checks, so that a slow check does not cost a preferred server its turn. */
+async function start({ node, client }: Server, module: string): Promise<void> {
+  if ((await client.module(module)).state !== 'STOP') return;
+  if (hasNotStarted(await client.command(module, 'start')))
+    throw new HoldfastError('HF-CLI-037', { module, node });
+  await poll(
+    () => client.module(module),
+    ({ float }) => isChecked(float),
+  );
+}
+
+async function remove({ client }: Server, module: string): Promise<void> {
+  await client.command(module, 'stop');
+  await client.uninstallModule(module);
+}
+
+/** In this order, stopping the servers does not pass the addresses from one to the next. */
+function holderLast<S extends Server>(servers: readonly S[], module: string): readonly S[] {
+  const rank = (server: S): number => Number(statusOn(server, module)?.float?.role === 'holder');
+  return servers.toSorted((a, b) => rank(a) - rank(b));
+}
+
+/** Returns the servers that had the module. Rejects with HF-FLOAT-006. */
+export async function removeEverywhere(
+  servers: readonly Server[],
+  module: string,
+): Promise<readonly string[]> {
+  const having = servers.filter((server) => statusOn(server, module) !== undefined);
+  if (having.some((server) => statusOn(server, module)?.float === undefined)) {
+    throw new HoldfastError('HF-FLOAT-006', { module });
+  }
+  for (const server of holderLast(having, module)) await remove(server, module);
+  return having.map(({ node }) => node);
+}
+
+const isChecked = (float: FloatStatus | undefined): boolean =>
+  float?.tracks.every(({ state }) => state !== 'init') ?? false;
+
+/** Returns the status of each server, once they agree on a holder or all have a failed check. */
+export function settled(
+  servers: readonly Server[],
+  module: string,
+): Promise<readonly (FloatStatus | undefined)[]> {
+  const hasFailed = (one: FloatStatus | undefined) =>
+    one?.role === 'unfit' && one.tracks.some(({ state }) => state === 'down');
+  return poll(
+    () => Promise.all(servers.map(async ({ client }) => (await client.module(module)).float)),
+    (all) =>
+      all.every(
+        (one) =>
+          isChecked(one) &&
+          one?.holder === all[0]?.holder &&
+          (one?.role !== 'unfit' || hasFailed(one)),
+      ) &&
+      (all.some((one) => one?.role === 'holder') || all.every(hasFailed)),
+  );
+}
+
+async function poll<T>(look: () => Promise<T>, isDone: (seen: T) => boolean): Promise<T> {
+  for (const end = performance.now() + settleMs; ; await delay(100)) {
+    const seen = await look();
+    if (isDone(seen) || performance.now() > end) return seen;
+  }
+}

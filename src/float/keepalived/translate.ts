@@ -1,0 +1,170 @@
+/** Translates the configuration of one server. Each sync group, and each instance outside one, is its share of a module. */
+import { type Float, type FloatAddress, floatAddress } from '../module.ts';
+import { type Finding, Ledger } from './ledger.ts';
+import { Checks, type Context, notifyOf } from './scripts.ts';
+import type { Directive, Syntax } from './syntax.ts';
+
+/** What one server's file says about a module. */
+export interface Share extends Omit<Float, 'priorities'> {
+  readonly at: Directive;
+  readonly priority: number;
+}
+
+export interface Translation {
+  readonly shares: readonly Share[];
+  readonly findings: readonly Finding[];
+}
+
+/** In VRRP, this priority belongs to the owner of the address. */
+const owner = 255;
+
+/** `user` runs the scripts if the file names nobody. */
+export function translate({ directives: root, skipped }: Syntax, user: string): Translation {
+  const ledger = new Ledger();
+  const globals = ledger.all(root, 'global_defs').flatMap(({ block }) => block ?? []);
+  const context = { ledger, root, account: ledger.one(globals, 'script_user', 2)?.args ?? [user] };
+  const checks = new Checks(context);
+  const single = new Set(ledger.all(root, 'vrrp_instance', 1));
+  const groups = ledger
+    .all(root, 'vrrp_sync_group', 1)
+    .map((at) => groupOf(at, single, checks, context));
+  const all = [...groups, ...[...single].map((at) => instanceOf(at, false, checks, context))];
+  checks.noteUnused();
+  for (const { at } of all.filter(({ addresses }) => addresses.length === 0)) {
+    ledger.note(
+      at,
+      'open',
+      'It has no usable address, so nothing in it was written. Add a virtual_ipaddress.',
+    );
+  }
+  for (const at of skipped) {
+    if (at.keyword !== 'include')
+      ledger.note(at, 'unneeded', 'This line is meant for another server.');
+    else
+      ledger.note(
+        at,
+        'open',
+        'No file matches. If this is a copy, copy all of /etc/keepalived with it.',
+      );
+  }
+  return {
+    shares: all.filter(({ addresses }) => addresses.length > 0),
+    findings: ledger.findings([...root, ...skipped]),
+  };
+}
+
+/** Removes the members of the group from `single`. */
+function groupOf(at: Directive, single: Set<Directive>, checks: Checks, context: Context): Share {
+  const { ledger } = context;
+  const weighing = ['sync_group_tracking_weight', 'global_tracking'].flatMap((keyword) =>
+    ledger.all(at.block, keyword),
+  );
+  const members = ledger.entries(at.block, 'group').flatMap((entry) =>
+    [entry.keyword, ...entry.args].flatMap((name) => {
+      const found = [...single].find(({ args }) => args[0] === name);
+      if (found !== undefined && single.delete(found))
+        return [instanceOf(found, weighing.length === 0, checks, context)];
+      ledger.note(
+        entry,
+        'open',
+        'No instance has this name, or it is already in a group. Correct the name.',
+      );
+      return [];
+    }),
+  );
+  const { priority = 100, preemptMs = null } = members[0] ?? {};
+  for (const one of members.filter(
+    (one) => one.priority !== priority || one.preemptMs !== preemptMs,
+  )) {
+    ledger.note(
+      one.at,
+      'open',
+      "Its priority or preemption differs from that of the group's first instance, which was used. Check <float>.",
+    );
+  }
+  const tracks = [...members.flatMap((one) => one.tracks), ...checks.tracksOf(at, null)];
+  return {
+    at,
+    priority,
+    preemptMs,
+    addresses: members.flatMap(({ addresses }) => addresses),
+    // A weight counts once, however many members have it.
+    tracks: [...new Map(tracks.map((track) => [JSON.stringify(track), track])).values()],
+    notify: [...members.flatMap(({ notify }) => notify), ...notifyOf(at, 0, context)],
+  };
+}
+
+function instanceOf(at: Directive, isSynced: boolean, checks: Checks, context: Context): Share {
+  const { ledger } = context;
+  const { block } = at;
+  const state = ledger.one(block, 'state');
+  const isMaster = state?.args[0]?.toUpperCase() === 'MASTER';
+  const priority =
+    ledger.whole(ledger.one(block, 'priority'), 1, owner) ?? (isMaster ? owner : 100);
+  const device = ledger.one(block, 'interface')?.args[0];
+  const addresses = ['virtual_ipaddress', 'virtual_ipaddress_excluded']
+    .flatMap((keyword) => ledger.entries(block, keyword))
+    .flatMap((entry) => addressOf(entry, device, ledger));
+  const inGroup = isSynced ? 'in a sync group' : null;
+  const tracks = [...checks.tracksOf(at, priority === owner ? 'at priority 255' : inGroup)];
+  // keepalived tracks the device of its adverts, while a module tracks only those of its addresses by itself.
+  const isApart = device !== undefined && addresses.every((one) => one.device !== device);
+  if (isApart && ledger.one(block, 'dont_track_primary', 0) === undefined) {
+    tracks.push({ name: device, kind: 'interface', target: device, weight: 0 });
+  }
+  const preemptMs = preemptionOf(at, isMaster, ledger);
+  return { at, priority, preemptMs, addresses, tracks, notify: notifyOf(at, priority, context) };
+}
+
+/** Unlike Holdfast, keepalived preempts by default. */
+function preemptionOf({ block }: Directive, isMaster: boolean, ledger: Ledger): number | null {
+  const switches = [ledger.one(block, 'preempt', 0), ledger.one(block, 'nopreempt', 0)];
+  const never =
+    block?.findLast((one) => switches.includes(one)) === switches[1] ? switches[1] : undefined;
+  const delay = ledger.one(block, 'preempt_delay');
+  if (isMaster) {
+    for (const at of [never, delay].filter((one) => one !== undefined)) {
+      ledger.note(
+        at,
+        'open',
+        'keepalived ignores this with "state MASTER", and so does the module. If you want it, write "state BACKUP".',
+      );
+    }
+    return 0;
+  }
+  if (never === undefined) return ledger.ms(delay) ?? 0;
+  if (delay !== undefined) ledger.note(delay, 'unneeded', 'It has no effect with nopreempt.');
+  return null;
+}
+
+function addressOf(
+  entry: Directive,
+  fallback: string | undefined,
+  ledger: Ledger,
+): readonly FloatAddress[] {
+  const words = [entry.keyword, ...entry.args];
+  const found: FloatAddress[] = [];
+  let device = fallback;
+  for (let word = words.shift(); word !== undefined; word = words.shift()) {
+    const address = floatAddress(word, undefined);
+    const option = found.length > 0 && words.length > 0 ? word.toLowerCase() : '';
+    if (address !== null && found.length === 0) found.push(address);
+    else if (option === 'dev') device = words.shift();
+    else if (['label', 'brd', 'broadcast', 'scope', 'peer', 'preferred_lft'].includes(option)) {
+      if (words.shift() === 'global') continue;
+      ledger.note(
+        entry,
+        'open',
+        `The address is added without its "${option}". Make sure that nothing depends on that.`,
+      );
+    } else {
+      const what =
+        found.length === 0
+          ? 'This is not an IP address'
+          : 'Some words after the address were left out';
+      ledger.note(entry, 'open', `${what}. Write one ADDRESS[/PREFIX] [dev DEVICE] per line.`);
+      if (found.length === 0) break;
+    }
+  }
+  return found.map((address) => ({ ...address, device }));
+}

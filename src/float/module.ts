@@ -1,0 +1,128 @@
+/** Writes the files of a module with floating addresses. */
+import type { TrackConfig } from '../config/float-model.ts';
+import { escapeXml } from '../config/text.ts';
+import { formatDuration, parseAddress, parseNetmask } from '../config/values.ts';
+
+export interface FloatAddress {
+  readonly addr: string;
+  readonly prefix: number | undefined;
+  /** By default, each server uses its device in the network of the address. */
+  readonly device: string | undefined;
+}
+
+/** What is left out has the default of `<track>`. */
+export type Track = Pick<TrackConfig, 'name' | 'kind' | 'target'> & {
+  readonly [Key in keyof TrackConfig]?: TrackConfig[Key] | undefined;
+};
+
+export interface Float {
+  readonly addresses: readonly FloatAddress[];
+  readonly priorities: readonly (readonly [server: string, priority: number])[];
+  /** The delay of preemption, or null if there is no preemption. */
+  readonly preemptMs: number | null;
+  readonly tracks: readonly Track[];
+  /** Lines of shell, which find the new state in `$1`. */
+  readonly notify: readonly string[];
+}
+
+export const userconfig = 'conf/userconfig.xml';
+/** The text of each file, by its path in the module. */
+export type ModuleFiles = Readonly<Record<string, string> & Record<typeof userconfig, string>>;
+
+export const partitionNote =
+  'There is no arbiter: if the servers cannot reach each other at all, there are two holders, one on each side.';
+
+/** Reads `ADDRESS[/PREFIX]`. Returns null for anything else. */
+export function floatAddress(text: string, device: string | undefined): FloatAddress | null {
+  const [addr = '', mask, ...rest] = text.split('/');
+  const address = parseAddress(addr);
+  if (address === null || rest.length > 0) return null;
+  const prefix = mask === undefined ? undefined : parseNetmask(mask, address.family);
+  return prefix === null ? null : { addr: address.text, prefix, device };
+}
+
+/** Makes the name of a module or a track from any text, and adds it to `taken`. */
+export function freeName(text: string, taken: Set<string>): string {
+  const stem = text.replace(/[^\w.-]+/g, '-').replace(/^[_.-]+/, '') || 'float';
+  let name = stem.slice(0, 32);
+  for (let number = taken.size + 1; taken.has(name); number++)
+    name = `${stem.slice(0, 26)}-${number}`;
+  taken.add(name);
+  return name;
+}
+
+/** `origin` becomes the first comment, so it must not contain a user's text. */
+export function floatFiles(float: Float, origin: string): ModuleFiles {
+  const units = float.tracks.filter(({ kind }) => kind === 'unit').map(({ target }) => target);
+  const variable = element('var', { name: 'TRACKED_UNITS', value: units.join(' ') });
+  const service = element('service', { mode: 'farm', boot: 'auto' }, [
+    ...floatElement(float),
+    ...element('vip', {}, element('interface_list', {}, interfaces(float.addresses))),
+    ...element('user', {}, units.length === 0 ? [] : variable),
+  ]);
+  const xml = [
+    '<?xml version="1.0" encoding="UTF-8"?>',
+    `<!-- ${origin} -->`,
+    ...element('safe', {}, service),
+    '',
+  ];
+  const script = [
+    '#!/bin/sh',
+    '# Runs with the argument MASTER, BACKUP, FAULT or STOP.',
+    ...float.notify,
+    '',
+  ];
+  return {
+    [userconfig]: xml.join('\n'),
+    ...(float.notify.length === 0 ? {} : { 'bin/notify': script.join('\n') }),
+  };
+}
+
+const time = (ms: number | undefined) => (ms === undefined ? undefined : formatDuration(ms));
+
+function floatElement({ preemptMs, priorities, tracks, notify }: Float): readonly string[] {
+  const names = new Set<string>();
+  const settings = {
+    preempt: preemptMs === null ? 'off' : 'on',
+    preempt_delay: time(preemptMs || undefined),
+    notify: notify.length === 0 ? undefined : 'notify',
+  };
+  return element('float', settings, [
+    ...priorities.flatMap(([name, priority]) => element('host', { name, priority })),
+    ...tracks.flatMap(({ name, kind, target, intervalMs, timeoutMs, ...rest }) =>
+      element('track', {
+        name: freeName(name, names),
+        [kind]: target,
+        interval: time(intervalMs),
+        timeout: time(timeoutMs),
+        ...rest,
+      }),
+    ),
+  ]);
+}
+
+/** Addresses without a device may be in different networks, so each gets its own `<interface>`. */
+function interfaces(addresses: readonly FloatAddress[]): readonly string[] {
+  const keyOf = ({ device, addr }: FloatAddress): string => device ?? addr;
+  return [...new Set(addresses.map(keyOf))].flatMap((key) => {
+    const own = addresses.filter((one) => keyOf(one) === key);
+    const lines = own.flatMap(({ addr, prefix }) =>
+      element('virtual_addr', { addr, netmask: prefix }),
+    );
+    return element('interface', { name: own[0]?.device }, element('real_interface', {}, lines));
+  });
+}
+
+/** Percent signs are doubled, because they would otherwise name macros. */
+function element(
+  name: string,
+  values: Readonly<Record<string, string | number | null | undefined>>,
+  children: readonly string[] = [],
+): readonly string[] {
+  const attributes = Object.entries(values)
+    .filter(([, value]) => value !== undefined && value !== null)
+    .map(([key, value]) => ` ${key}="${escapeXml(String(value)).replaceAll('%', '%%')}"`);
+  const tag = name + attributes.join('');
+  if (children.length === 0) return [`<${tag}/>`];
+  return [`<${tag}>`, ...children.map((line) => `  ${line}`), `</${name}>`];
+}
