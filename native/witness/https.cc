@@ -96,16 +96,7 @@ class Client {
 
   STACK_OF(X509) * chain() const { return SSL_get_peer_cert_chain(tls_.get()); }
 
-  std::string own_address() const {
-    sockaddr_storage own{};
-    socklen_t size = sizeof own;
-    auto* address = reinterpret_cast<sockaddr*>(&own);
-    char text[NI_MAXHOST] = {};
-    if (getsockname(socket_.get(), address, &size) == 0) {
-      getnameinfo(address, size, text, sizeof text, nullptr, 0, NI_NUMERICHOST);
-    }
-    return text;
-  }
+  std::string own_address() const { return local_address(socket_.get()); }
 
  private:
   bool prepare(X509* ca) {
@@ -149,6 +140,17 @@ class Client {
 };
 
 }  // namespace
+
+std::string local_address(int socket) {
+  sockaddr_storage own{};
+  socklen_t size = sizeof own;
+  auto* address = reinterpret_cast<sockaddr*>(&own);
+  char text[NI_MAXHOST] = {};
+  if (getsockname(socket, address, &size) == 0) {
+    getnameinfo(address, size, text, sizeof text, nullptr, 0, NI_NUMERICHOST);
+  }
+  return text;
+}
 
 Trouble fetch_ca(const Endpoint& server, const Fingerprint& expected, Certificate& ca) {
   Client client;

@@ -25,6 +25,9 @@ using Certificate = Owned<X509, X509_free>;
  */
 Trouble fetch_ca(const Endpoint& server, const Fingerprint& expected, Certificate& ca);
 
+/** Returns the address of this machine on a connected socket. */
+std::string local_address(int socket);
+
 struct Response {
   int status = 0;
   std::string body;

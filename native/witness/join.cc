@@ -11,6 +11,8 @@
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
+#include <sstream>
 
 #include "common/fd.h"
 #include "witness/commands.h"
@@ -99,6 +101,42 @@ const char* fault_of(const std::string& text, X509* ca, EVP_PKEY* key, const std
   return subject == name ? nullptr : "the certificate belongs to another machine";
 }
 
+/** Returns whether a folder has intact keys for this name, from the cluster of the token. */
+bool has_keys(const fs::path& folder, const Token& token, const std::string& name) {
+  const Memory ca_file(BIO_new_file((folder / "ca.crt").c_str(), "r"));
+  const Memory key_file(BIO_new_file((folder / "witness.key").c_str(), "r"));
+  if (!ca_file || !key_file) return false;
+  const Certificate ca(PEM_read_bio_X509(ca_file.get(), nullptr, nullptr, nullptr));
+  const Key key(PEM_read_bio_PrivateKey(key_file.get(), nullptr, nullptr, nullptr));
+  std::ostringstream own;
+  own << std::ifstream(folder / "witness.crt").rdbuf();
+  Fingerprint actual{};
+  return ca && key && X509_digest(ca.get(), EVP_sha256(), actual.data(), nullptr) == 1 &&
+         actual == token.ca &&
+         fault_of(own.str(), ca.get(), key.get(), "witness:" + name) == nullptr;
+}
+
+/** Returns the address from which this machine would reach a server, and sends nothing to it. */
+std::string address_towards(const Endpoint& server) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_DGRAM;
+  addrinfo* first = nullptr;
+  if (getaddrinfo(server.host.c_str(), server.port.c_str(), &hints, &first) != 0) return "";
+  const Owned<addrinfo, freeaddrinfo> all(first);
+  const Fd fd(socket(first->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  return connect(fd.get(), first->ai_addr, first->ai_addrlen) == 0 ? local_address(fd.get()) : "";
+}
+
+/** Returns the id of the token's cluster if this machine has joined it before, or an empty text. */
+std::string joined_cluster(const Token& token, const Arguments& arguments) {
+  std::error_code error;
+  for (fs::directory_iterator at(arguments.state, error), end; at != end; at.increment(error)) {
+    std::string id = at->path().filename();
+    if (is_cluster_id(id) && has_keys(at->path(), token, arguments.name)) return id;
+  }
+  return "";
+}
+
 Failure refusal_of(const Response& response) {
   const auto field = [&](const char* key) { return json_field(response.body, {"error", key}); };
   if (!field("code").empty()) return {field("code"), field("message"), field("hint")};
@@ -184,16 +222,19 @@ Trouble store_keys(const fs::path& folder, const Admission& admission) {
   return write_durable(folder / "witness.crt", admission.certificate);
 }
 
-void print_result(const Arguments& arguments, const Admission& admission, bool started) {
+void print_result(const Arguments& arguments, const Admission& admission, bool started,
+                  bool changed) {
   const char* id = admission.cluster_id.c_str();
   const char* name = arguments.name.c_str();
   if (arguments.json) {
-    printf("{\"name\":\"%s\",\"clusterId\":\"%s\",\"state\":%s,\"addr\":%s,\"started\":%s}\n", name,
-           id, json_string(arguments.state).c_str(), json_string(admission.own_address).c_str(),
-           started ? "true" : "false");
+    printf(
+        "{\"name\":\"%s\",\"clusterId\":\"%s\",\"state\":%s,\"addr\":%s,\"started\":%s,"
+        "\"changed\":%s}\n",
+        name, id, json_string(arguments.state).c_str(), json_string(admission.own_address).c_str(),
+        started ? "true" : "false", changed ? "true" : "false");
     return;
   }
-  printf("this machine is the witness %s of cluster %s\n", name, id);
+  printf("this machine is %sthe witness %s of cluster %s\n", changed ? "" : "already ", name, id);
   if (started) {
     printf("the witness is running, and starts with the machine\nnext: ");
   } else if (arguments.state == unit_state) {
@@ -219,14 +260,21 @@ Trouble join(const Arguments& arguments) {
   if (auto trouble = parse_token(arguments.token, token)) return trouble;
   if (auto trouble = parse_endpoint(arguments.address, server)) return trouble;
   if (auto trouble = check_writable(arguments.state)) return trouble;
-  if (auto trouble = ask_admission(server, token, arguments, admission)) return trouble;
-  const fs::path folder = fs::path(arguments.state) / admission.cluster_id;
-  const bool keys_replaced = access((folder / "witness.crt").c_str(), F_OK) == 0;
-  if (auto trouble = store_keys(folder, admission)) return trouble;
+  admission.cluster_id = joined_cluster(token, arguments);
+  bool changed = admission.cluster_id.empty();
+  bool keys_replaced = false;
+  if (changed) {
+    if (auto trouble = ask_admission(server, token, arguments, admission)) return trouble;
+    const fs::path folder = fs::path(arguments.state) / admission.cluster_id;
+    keys_replaced = access((folder / "witness.crt").c_str(), F_OK) == 0;
+    if (auto trouble = store_keys(folder, admission)) return trouble;
+  } else {
+    admission.own_address = address_towards(server);
+  }
   bool started = false;
   Trouble trouble;
-  if (arguments.start) trouble = start_unit(arguments.state, keys_replaced, started);
-  print_result(arguments, admission, started);
+  if (arguments.start) trouble = start_unit(arguments.state, keys_replaced, started, changed);
+  print_result(arguments, admission, started, changed);
   return trouble;
 }
 

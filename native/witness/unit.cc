@@ -30,12 +30,13 @@ bool systemctl(const std::string& words, std::string& said) {
 
 }  // namespace
 
-Trouble start_unit(const std::string& state, bool keys_replaced, bool& started) {
+Trouble start_unit(const std::string& state, bool keys_replaced, bool& started, bool& changed) {
   std::error_code missing;
   if (!std::filesystem::equivalent(state, unit_state, missing)) return {};
   if (access("/run/systemd/system", F_OK) != 0) return {};
   std::string said;
   if (!systemctl("show --value --property=LoadState", said) || said != "loaded") return {};
+  if (!systemctl("is-active", said) || !systemctl("is-enabled", said)) changed = true;
   started =
       systemctl("enable --quiet", said) && systemctl(keys_replaced ? "restart" : "start", said);
   if (started) return {};

@@ -1,4 +1,5 @@
 /** Lets a person choose the arbiter of the cluster in the console. */
+import { isDeepStrictEqual } from 'node:util';
 import { arbiterIn, withArbiter } from '../config/arbiter-text.ts';
 import { schemaOf } from '../config/schema.ts';
 import type { ArbiterAnswer, ArbiterKind, WitnessTest } from '../contract/answers/configuration.ts';
@@ -7,6 +8,7 @@ import { WitnessRegister } from '../arbiter/witness.ts';
 import type { ClusterStatus } from '../client/client.ts';
 import { keyFiles } from '../cluster/certificates/pki.ts';
 import { paths } from '../system/paths.ts';
+import type { Changed } from './changed.ts';
 import { type ClusterEditor, editCluster, validCluster } from './cluster-edit.ts';
 import type { Servers } from '../cluster/modules/cluster-modules.ts';
 
@@ -104,14 +106,19 @@ export async function setArbiter(
   editor: ClusterEditor,
   type: string,
   values: Readonly<Record<string, string>>,
-): Promise<ClusterStatus> {
-  const change = (xml: string): string =>
-    withArbiter(xml, type === 'operator' ? null : { type, ...values });
-  return await editCluster(editor, change, {
-    method: 'PUT',
-    path: '/cluster/arbiter',
-    json: { type, values },
-  });
+): Promise<ClusterStatus & Changed> {
+  const wanted = type === 'operator' ? null : { type, ...values };
+  let changed = true;
+  // The same text is applied too, because a server may have missed it.
+  const change = (xml: string): string => {
+    const next = withArbiter(xml, wanted);
+    changed = !isDeepStrictEqual(arbiterIn(xml), arbiterIn(next));
+    return changed ? next : xml;
+  };
+  const call = { method: 'PUT', path: '/cluster/arbiter', json: { type, values } } as const;
+  const status = await editCluster(editor, change, call);
+  // If another server has made the change, its answer counts.
+  return { changed, ...status };
 }
 
 /** Reads a record of a witness, which need not be the arbiter yet, and changes nothing. Rejects with HF-CONFIG-…. */

@@ -24,7 +24,7 @@ export async function withChanged<T extends ModuleStatus>(
   const before = agent.status().modules.find(({ name }) => name === module) ?? null;
   const lastSeq = agent.events({ after: 0, limit: 1, module: null }).at(-1)?.seq ?? 0;
   const after = await order();
-  // Another server that carried out the order knows this better.
+  // Whoever carried out the order knows this better.
   if ('changed' in after) return after as T & Changed;
   const events = agent.events({ after: lastSeq, limit: 1000, module });
   const hasMoved = events.some(({ kind }) => kind === 'transition');

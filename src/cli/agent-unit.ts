@@ -40,6 +40,17 @@ export async function startAgentUnit(io: Io): Promise<boolean> {
   }
 }
 
+/** An agent that is being replaced does not answer for a moment, so systemd is asked first. */
+export async function isAgentRunning(io: Io): Promise<boolean> {
+  const works = (attempt: Promise<unknown>) =>
+    attempt.then(
+      () => true,
+      () => false,
+    );
+  if (isManaged(io.paths) && (await works(systemctl('is-active', unit)))) return true;
+  return works(io.connect().status());
+}
+
 /**
  * Returns true if the server has a unit that is not enabled. Whoever has copied or disabled it starts it, too, and
  * may want to edit cluster.xml before.

@@ -359,7 +359,7 @@ export interface Agent extends ConfigurationCommands {
   /** Resolves when the command has been carried out, not just accepted. */
   command(module: string, verb: ModuleVerb): Promise<ModuleStatus>;
   /**
-   * Unpacks a .safe archive as module `name`. Refuses if the module exists and `replace` is false.
+   * Unpacks a .safe archive as module `name`. Refuses if a different one exists and `replace` is false.
    */
   installModule(name: string, archive: Uint8Array, replace: boolean): Promise<ModuleStatus>;
   packageModule(name: string): Promise<Uint8Array>;

@@ -25,4 +25,21 @@ export const setupErrors = {
     hint: 'Use the Node.js with which Holdfast was built, or take the .deb, which brings its own.',
     exit: 64,
   },
+  'HF-SETUP-006': {
+    sentence: 'module {module} needs a value for {macro}',
+    hint: 'Add `--set {macro}=VALUE`. {help}',
+    exit: 2,
+  },
+  'HF-SETUP-007': {
+    sentence: 'module {module} cannot start on {node}: {text}',
+    hint: '{remedy}, and repeat this command.',
+  },
+  'HF-SETUP-008': {
+    sentence: 'module {module} is installed, but both {nodes} have files in its directories',
+    hint: 'Run `holdfast prim {module}` on the server with the right files, and `holdfast second fullsync {module}` on the other one, whose files go to the quarantine.',
+  },
+  'HF-SETUP-009': {
+    sentence: 'module {module} is installed, but is not ready on {node}: {reason}',
+    hint: '`holdfast why {module}` there shows more. Remove the cause, and repeat this command.',
+  },
 } as const;

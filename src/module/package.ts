@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { chmod, mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
+import { chmod, lstat, mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { decodeText } from '../config/text.ts';
 import { HoldfastError } from '../errors.ts';
@@ -97,6 +97,24 @@ export async function packageChanges(
   return [...files, ...gone.map((path) => ({ path, data: null }))];
 }
 
+/** Returns whether an installed module has exactly the files that an archive would give it. */
+export async function hasPackage(
+  paths: Paths,
+  name: string,
+  archive: Uint8Array,
+): Promise<boolean> {
+  const { root } = moduleDirs(paths, name);
+  if (!(await exists(root))) return false;
+  for (const { path, data, mode } of await packageChanges(paths, name, archive)) {
+    const file = join(root, path);
+    const found = await lstat(file).catch(() => null);
+    if (data === null || !found?.isFile() || (found.mode & 0o7777) !== mode) return false;
+    const wanted = Buffer.from(data);
+    if (found.size !== wanted.length || !wanted.equals(await readFile(file))) return false;
+  }
+  return true;
+}
+
 /** Lists everything but folders, without following links. */
 async function filesBelow(root: string, below: string): Promise<readonly string[]> {
   const found: string[] = [];
@@ -132,12 +150,20 @@ export async function packageFolder(
   folder: string,
   xml: string | null = null,
 ): Promise<Uint8Array> {
-  const entries = (await folderEntries(folder))
-    .filter((entry) => entry.name !== `${name}.safe`)
-    .map((entry) =>
-      xml === null || entry.name !== userconfig ? entry : { ...entry, data: Buffer.from(xml) },
-    );
+  const entries = (await folderEntries(folder)).filter((entry) => entry.name !== `${name}.safe`);
   checkContent(name, entries);
+  return pack(entries, xml);
+}
+
+/** Returns an archive with another userconfig.xml. */
+export function withConfig(name: string, archive: Uint8Array, xml: string): Promise<Uint8Array> {
+  return pack(readPackage(name, archive), xml);
+}
+
+async function pack(files: readonly ZipEntry[], xml: string | null): Promise<Uint8Array> {
+  const entries = files.map((entry) =>
+    xml === null || entry.name !== userconfig ? entry : { ...entry, data: Buffer.from(xml) },
+  );
   return writeZip(await Promise.all(entries.map(deflatedEntry)));
 }
 

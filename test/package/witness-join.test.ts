@@ -24,5 +24,5 @@ test('holdfast-witness joins a server of the first version', { skip }, async (t)
   const state = cluster.root().witness;
   const order = { addr: `127.0.0.1:${cluster.port}`, token, name: 'w1', state };
   assert.equal(await witnessJoin(order), clusterKeys(keys.secret).clusterId);
-  await assert.rejects(witnessJoin(order), { code: 'HF-CLUSTER-004' });
+  await assert.rejects(witnessJoin({ ...order, name: 'w2' }), { code: 'HF-CLUSTER-004' });
 });

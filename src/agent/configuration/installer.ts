@@ -7,6 +7,7 @@ import { errnoOf } from '../../system/durable.ts';
 import { exchangeFiles, type FileChange } from '../../module/exchange.ts';
 import { moduleDirs } from '../../module/name.ts';
 import {
+  hasPackage,
   installPackage,
   packageChanges,
   packagedConfig,
@@ -81,6 +82,9 @@ export class Installer {
 
   install(name: string, archive: Uint8Array, replace: boolean): Promise<ModuleStatus> {
     return this.#turns.take(name, async () => {
+      if (await this.#has(name, archive)) {
+        return { ...this.#ports.lifecycle.status(name), changed: false };
+      }
       const isRunning = this.#ports.modules.get(name)?.hosted?.stopped === false;
       if (isRunning && replace) await this.#replaceRunning(name, archive);
       else await this.#install(name, archive, replace);
@@ -102,6 +106,14 @@ export class Installer {
       await this.#apply(name, xml);
       return this.#ports.lifecycle.status(name);
     });
+  }
+
+  /** Returns whether installing an archive would change neither the files nor the configuration in force. */
+  async #has(name: string, archive: Uint8Array): Promise<boolean> {
+    const entry = this.#ports.modules.get(name);
+    if (entry === undefined || !(await hasPackage(this.#ports.paths, name, archive))) return false;
+    if (entry.hosted === null) return (await this.review(name, null)).errors.length > 0;
+    return entry.record.value.xml === packagedConfig(name, archive);
   }
 
   async #install(name: string, archive: Uint8Array, replace: boolean): Promise<void> {

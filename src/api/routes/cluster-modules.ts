@@ -83,7 +83,7 @@ export function togetherRoutes({ agent, cluster, views: { turns } }: RouteContex
       method: 'PUT',
       path: '/cluster/arbiter',
       summary: 'Sets the arbiter in the cluster.xml of all servers; operator: none',
-      answer: 'ClusterStatus',
+      answer: 'ChangedCluster',
       body: ArbiterBody,
       shown: ['type'],
       handle: async ({ body }) => {

@@ -6,7 +6,7 @@ import type { LanAddress } from '../../cluster/membership/join.ts';
 import { parseDuration } from '../../config/values.ts';
 import { type ErrorRecord, HoldfastError } from '../../errors.ts';
 import { needFittingNode } from '../../native/bound.ts';
-import { agentRuns, isStartedByHand, startAgentUnit } from '../agent-unit.ts';
+import { agentRuns, isAgentRunning, isStartedByHand, startAgentUnit } from '../agent-unit.ts';
 import { warningLines } from '../exit.ts';
 import { readText } from '../files.ts';
 import { duration, plural, table } from '../format.ts';
@@ -22,6 +22,7 @@ import {
   withNodes,
 } from '../run.ts';
 import { spelled } from '../servers.ts';
+import { arbiterCommand } from './cluster-arbiter.ts';
 import { backupCommand, restoreCommand } from './cluster-backup.ts';
 import { readdressCommand } from './cluster-readdress.ts';
 import { removeCommand } from './cluster-remove.ts';
@@ -92,6 +93,7 @@ export function clusterCommands(program: Command, run: Run): void {
   });
   tokenCommand(cluster, run);
   configCommand(cluster, run);
+  arbiterCommand(cluster, run);
   removeCommand(cluster, run);
   renameCommand(cluster, run);
   readdressCommand(cluster, run);
@@ -101,34 +103,43 @@ export function clusterCommands(program: Command, run: Run): void {
 }
 
 /** Loaded only when needed, because it takes as long to load as all other commands together. */
-function certificates() {
-  return import('../../cluster/membership/join.ts');
+async function certificates() {
+  return {
+    ...(await import('../../cluster/membership/join.ts')),
+    ...(await import('../../cluster/membership/repeated.ts')),
+  };
 }
 
 const nextStep = 'next: start the agent here (`systemctl enable --now holdfast`)';
 
 /**
  * Starts the agent, and then prints the result, even if that has failed: the cluster exists by then. After a warning
- * about an address, which may be mistyped, the agent is not started.
+ * about an address, which may be mistyped, the agent is not started. A repeated command leaves a running agent alone.
  */
 async function startAndReport(
   run: Run,
   options: StartOptions,
-  result: { readonly warnings: readonly ErrorRecord[] },
+  result: { readonly changed: boolean; readonly warnings: readonly ErrorRecord[] },
   text: (started: boolean) => string,
 ): Promise<void> {
-  let started = false;
+  const wasRunning = !result.changed && (await isAgentRunning(run.io));
+  let started = wasRunning;
   try {
     const isWanted = options.start && result.warnings.length === 0;
-    started = isWanted && !(await isStartedByHand(run.io.paths)) && (await startAgentUnit(run.io));
+    started ||=
+      isWanted && !(await isStartedByHand(run.io.paths)) && (await startAgentUnit(run.io));
   } finally {
-    if (options.json === true) printJson(run.io, { ...result, started });
+    const changed = result.changed || started !== wasRunning;
+    if (options.json === true) printJson(run.io, { ...result, changed, started });
     else {
       run.io.out(text(started));
       run.io.err(result.warnings.map(warningLines).join(''));
     }
   }
 }
+
+const alreadyThere = (node: string) => (started: boolean) =>
+  `this server is already ${node} in this cluster\n${started ? 'the agent is running' : nextStep}\n`;
 
 function initCommand(cluster: Command, run: Run): void {
   const command = withJson(
@@ -144,18 +155,20 @@ function initCommand(cluster: Command, run: Run): void {
   );
   act(run, command, async (options: InitOptions) => {
     needFittingNode();
-    const { clusterInit, missingAddresses } = await certificates();
+    const { clusterInit, missingAddresses, repeatedInit } = await certificates();
     const { node, name, lan: lans } = options;
     const named = name === undefined ? {} : { name };
-    const result = await clusterInit({ node, lans, paths: run.io.paths, ...named });
+    const order = { node, lans, paths: run.io.paths, ...named };
+    const result = (await repeatedInit(order)) ?? (await clusterInit(order));
     const warnings = (await missingAddresses(lans)).map((one) => one.toRecord());
+    const joinLine = 'joinLine' in result ? String(result.joinLine) : null;
     const text = (started: boolean): string =>
       `this server is ${node}, the first of a new cluster; its configuration is ${run.io.paths.clusterXml}\n` +
-      `${started ? `${agentRuns}\nnext:` : `${nextStep}, then`} run this on the next server:\n\n  ${result.joinLine}\n\n` +
+      `${started ? `${agentRuns}\nnext:` : `${nextStep}, then`} run this on the next server:\n\n  ${joinLine}\n\n` +
       'the token admits only one server; `holdfast cluster token` prints more join commands\n' +
       `for the web console: \`holdfast console invite NAME\` here${started ? '' : ', once the agent is running'}\n`;
-    const report = { node, ...result, warnings };
-    await startAndReport(run, options, report, text);
+    const report = { node, ...result, changed: joinLine !== null, warnings };
+    await startAndReport(run, options, report, report.changed ? text : alreadyThere(node));
   });
 }
 
@@ -183,18 +196,13 @@ function joinCommand(cluster: Command, run: Run): void {
   );
   act(run, command, async (options: JoinOptions, addr = '') => {
     needFittingNode();
-    const { clusterJoin, missingAddresses } = await certificates();
+    const { clusterJoin, missingAddresses, repeatedJoin } = await certificates();
     const { node, token, lan: lans } = options;
     const on = options.on?.split(',').map((name) => name.trim());
     const wanted = on === undefined ? {} : { on };
-    const result = await clusterJoin({
-      addr,
-      token,
-      node,
-      lans,
-      paths: run.io.paths,
-      ...wanted,
-    });
+    const order = { addr, token, node, lans, paths: run.io.paths, ...wanted };
+    const present = await repeatedJoin(order);
+    const result = present ?? (await clusterJoin(order));
     const warnings = (await missingAddresses(lans)).map((one) => one.toRecord());
     const away =
       result.pending.length === 0
@@ -202,7 +210,8 @@ function joinCommand(cluster: Command, run: Run): void {
         : `${result.pending.join(', ')} did not answer, and will be informed later\n`;
     const text = (started: boolean): string =>
       `this server is ${node}, on ${result.lans.join(' and ')}; the cluster is ${result.nodes.join(', ')}\n${away}${started ? agentRuns : nextStep}\n`;
-    await startAndReport(run, options, { ...result, warnings }, text);
+    const report = { ...result, changed: present === null, warnings };
+    await startAndReport(run, options, report, report.changed ? text : alreadyThere(node));
   });
 }
 

@@ -24,12 +24,15 @@ import {
   withModule,
   withNodes,
 } from '../run.ts';
+import type { Source } from '../module-setup.ts';
 import { onAllOrNone } from '../together.ts';
 import { updateCommand } from './module-update.ts';
 
 interface InstallOptions extends CommonOptions {
   readonly replace?: boolean;
   readonly force?: boolean;
+  readonly set?: readonly string[];
+  readonly start?: boolean;
 }
 
 interface PackageOptions extends CommonOptions {
@@ -81,6 +84,15 @@ function installCommand(module: Command, run: Run): void {
   )
     .argument('<source>', 'the file, the directory, or the name of a ready-made module')
     .option('-m, --module <name>', 'the name for the module (default: the name of the file)')
+    .option(
+      '--set <macro=value>',
+      'a value for a macro of the module; repeat the option for each macro',
+      (word: string, before: readonly string[] = []) => [...before, word],
+    )
+    .option(
+      '--start',
+      'install it on all its servers, or those of -H, start it, and wait until it is ready',
+    )
     .option('--replace', 'replace the installed module with that name')
     .option(
       '--force',
@@ -88,7 +100,14 @@ function installCommand(module: Command, run: Run): void {
     );
   act(run, command, async (options: InstallOptions, source = '') => {
     const name = options.module ?? basename(source).replace(/\.safe$/, '');
-    await install(run, options, name, await archiveOf(name, source));
+    const found = await sourceOf(name, source);
+    const { set = [], start = false } = options;
+    if (set.length === 0 && !start) return install(run, options, name, found.archive);
+    const { filledIn, setUp } = await import('../module-setup.ts');
+    const [first = '*'] = options.host?.split(',') ?? [];
+    const client = first === '*' ? run.io.connect() : run.io.connect().onNode(first.trim());
+    const filled = await filledIn(client, found, set);
+    return start ? setUp(run, options, filled) : install(run, options, name, filled.archive);
   });
 }
 
@@ -170,14 +189,16 @@ async function checkReplace(
 }
 
 /** Returns the archive of a file, a folder or a ready-made module. Throws HF-CLI-003, -007. */
-async function archiveOf(name: string, source: string): Promise<Uint8Array> {
+async function sourceOf(name: string, source: string): Promise<Source> {
   const readyMade = templateFolder(basename(source));
   // Debian has a folder "postgresql" in /var/lib. There, the bare name means the ready-made module,
   // unless the folder is a module itself.
   const isNamed = !source.includes('/') && existsSync(readyMade) && !isModule(source);
   for (const place of isNamed ? [readyMade] : [source, readyMade]) {
     if (!existsSync(place)) continue;
-    return statSync(place).isDirectory() ? packageFolder(name, place) : readBytes(place);
+    const isFolder = statSync(place).isDirectory();
+    const archive = await (isFolder ? packageFolder(name, place) : readBytes(place));
+    return { name, archive, template: place === readyMade ? basename(source) : null };
   }
   const known = (await templateNames()).join(', ');
   throw new HoldfastError('HF-CLI-007', { name: source, templates: known === '' ? 'none' : known });

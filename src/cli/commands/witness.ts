@@ -63,16 +63,16 @@ function joinCommand(witness: Command, run: Run): void {
   act(run, command, async ({ token, name, state, start, json }: JoinOptions, addr = '') => {
     const { witnessJoin } = await import('../../cluster/membership/witness-join.ts');
     if (start && state === run.io.paths.witness) await provideWitnessUnit(run.io.paths);
-    await witnessJoin({ addr, token, name, state, start }, ({ clusterId, started }) => {
+    await witnessJoin({ addr, token, name, state, start }, ({ clusterId, started, changed }) => {
       if (json === true) {
-        printJson(run.io, { name, clusterId, state, started });
+        printJson(run.io, { name, clusterId, state, started, changed });
         return;
       }
       const next = started
         ? 'the witness is running, and starts with the machine\nnext:'
         : 'next: start it here (`systemctl enable --now holdfast-witness`), then';
       run.io.out(
-        `this machine is the witness ${name} of cluster ${clusterId}\n${next} add to cluster.xml,\n` +
+        `this machine is ${changed ? '' : 'already '}the witness ${name} of cluster ${clusterId}\n${next} add to cluster.xml,\n` +
           'after </lans>, with the address at which the servers reach this machine:\n\n' +
           `  <arbiter type="witness" name="${name}" addr="ADDRESS"/>\n`,
       );

@@ -91,13 +91,15 @@ export function pemOfCertificate(der: Buffer): string {
   return pem('CERTIFICATE', der);
 }
 
+export const caSubject = (cluster: string): string => `Holdfast cluster ${cluster}`;
+
 /** Creates a new cluster CA. */
 export async function makeCa(cluster: string): Promise<KeyPair> {
   const x509 = await loadX509();
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
   const cert = await x509.X509CertificateGenerator.createSelfSigned({
     serialNumber: serial(),
-    name: [{ CN: [`Holdfast cluster ${cluster}`] }],
+    name: [{ CN: [caSubject(cluster)] }],
     keys,
     notBefore,
     notAfter,

@@ -37,7 +37,11 @@ export interface WitnessJoinOptions {
   readonly start?: boolean;
 }
 
-const Joined = z.object({ clusterId: z.string(), started: z.boolean() });
+const Joined = z.object({
+  clusterId: z.string(),
+  started: z.boolean(),
+  changed: z.boolean().optional(),
+});
 export type Joined = z.infer<typeof Joined>;
 
 /**

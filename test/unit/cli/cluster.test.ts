@@ -35,12 +35,19 @@ describe('cluster init', () => {
     assert.equal(check.code, 0, check.err);
   });
 
-  test('a second time it is refused and changes nothing', async () => {
+  test('a second time it changes nothing, and is refused if it asks for something else', async () => {
     const file = join(root, 'etc/holdfast/cluster.xml');
     const former = await readFile(file, 'utf8');
-    const { code, err } = await cli(new FakeNode('n1'), init, { root });
-    assert.match(err, /^error\[HF-CLUSTER-001\]/);
-    assert.equal(code, 1);
+    const again = (...more: string[]) => cli(new FakeNode('n1'), [...init, ...more], { root });
+    assert.match((await again('--name', 'n1')).out, /^this server is already n1/);
+    const same = await again('--json');
+    assert.match(same.out, /"changed": false/);
+    assert.equal(same.code, 0);
+    for (const other of ['--node=n2', '--name=shop', '--lan=blue=10.0.0.2', '--lan=x=10.0.0.1']) {
+      const { code, err } = await again(other);
+      assert.match(err, /^error\[HF-CLUSTER-001\]/, other);
+      assert.equal(code, 1);
+    }
     assert.equal(await readFile(file, 'utf8'), former);
   });
 

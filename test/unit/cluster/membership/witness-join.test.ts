@@ -71,7 +71,9 @@ describe('witness join', () => {
     await assert.rejects(join({ name: 'w:1' }), coded('HF-CLUSTER-008'));
     assert.ok(!existsSync(state), 'nothing was written');
     await join({});
-    await assert.rejects(join({}), coded('HF-CLUSTER-004'), 'a token admits once');
+    for (const other of [{ name: 'w2' }, { state: cluster.root().witness }]) {
+      await assert.rejects(join(other), coded('HF-CLUSTER-004'), 'a token admits once');
+    }
   });
 
   test('makes a certificate that opens nothing on a node', async () => {

@@ -1,7 +1,7 @@
 /** Tests the commands of the program holdfast-witness as a user calls them, against a real server. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { after, before, describe, test, type TestContext } from 'node:test';
@@ -55,6 +55,26 @@ describe('holdfast-witness join', () => {
     assert.equal(code, 0, stderr);
     assert.match(stdout, /next: start it here \(`holdfast-witness --state /);
     assert.ok(stdout.includes(`<arbiter type="witness" name="${name}" addr="127.0.0.1"/>`));
+  });
+
+  test('changes nothing the second time, but replaces damaged keys', async () => {
+    const [state, used, fresh] = [cluster.root().witness, newToken(), newToken()];
+    const joined = async (token: string) => {
+      const words = ['--token', token, '--name', 'w1', '--state', state, '--json'];
+      const { stdout } = await witness('join', addr(), ...words);
+      return JSON.parse(stdout) as { clusterId: string; changed: boolean };
+    };
+    const first = await joined(used);
+    assert.equal(first.changed, true);
+    const file = join(state, first.clusterId, 'witness.key');
+    const key = readFileSync(file, 'utf8');
+    assert.deepEqual(await joined(used), { ...first, changed: false });
+    assert.deepEqual(await joined(fresh), { ...first, changed: false });
+    assert.equal(readFileSync(file, 'utf8'), key);
+    const foreign = `hf1.${Buffer.alloc(64).toString('base64url')}`;
+    assert.match((await joinAt(addr(), foreign, state)).stderr, /HF-CLUSTER-006/);
+    writeFileSync(file, '');
+    assert.deepEqual(await joined(fresh), first);
   });
 
   test('sends nothing to a server that only shows the certificate of the CA', async (t) => {
