@@ -3,6 +3,7 @@ import { nodesOf } from '../src/core/farm/bits.ts';
 import type { View } from '../src/core/farm/machine.ts';
 import { isBetter, nameOf } from '../src/core/farm/state.ts';
 import { bucketCount, nobody } from '../src/core/farm/types.ts';
+import { checkHolder, wrongHolder } from './float.ts';
 import type { KeeperTiming } from './keeper.ts';
 import { Violation } from './kit.ts';
 import type { SimNode } from './node.ts';
@@ -225,7 +226,9 @@ export class Checks {
     if (known === undefined) {
       this.#views.set(name, view);
       const before = this.#views.get(`${view.epoch - 1}.${view.leader}`);
-      if (before !== undefined) checkMoves(before, view, this.#servedAlone(view));
+      const { float } = this.world.node(0).config;
+      if (float !== undefined) checkHolder(float, before, view, this.#servedAlone(view));
+      else if (before !== undefined) checkMoves(before, view, this.#servedAlone(view));
     } else if (known !== view) throw new Violation('one name, two views', name);
   }
 
@@ -361,6 +364,7 @@ export class Checks {
 
   #wrongShares(running: readonly SimNode[], group: number): string | null {
     const power = (node: SimNode): number => this.#power(node, group);
+    if (this.world.node(0).config.float !== undefined) return wrongHolder(running, power);
     let total = 0;
     for (const node of running) total += power(node);
     for (const node of running) {

@@ -34,6 +34,8 @@ export interface SimOptions {
   readonly faults?: readonly FaultKind[];
   /** The servers ask before they judge, with the shortest `ask`, and their views name heirs. */
   readonly asks?: boolean;
+  /** The farm has floating addresses. Whether and when they preempt depends on the seed. */
+  readonly floats?: boolean;
   /** Plans further faults at fixed times. */
   readonly scene?: (world: World) => void;
 }
@@ -44,6 +46,8 @@ export const variants = {
   ask: { asks: true },
   standby: { asks: true, faults: [], scene: planStandby },
   hearsay: { faults: [], scene: planHearsay },
+  float: { floats: true },
+  floatAsk: { floats: true, asks: true },
 } as const satisfies Record<string, SimOptions>;
 
 /** The farm must be whole within this time after the last fault. A peer without a channel expires in it. */
@@ -85,13 +89,18 @@ export interface JointStart {
 }
 
 /** Returns `count` equal servers, still switched off, on a network without faults. */
-export function calmFarm(count: number, seed: number, rules: FarmRules = farmRules): World {
+export function calmFarm(
+  count: number,
+  seed: number,
+  rules: FarmRules = farmRules,
+  more: Partial<FarmConfig> = {},
+): World {
   const nodes = Array.from({ length: count }, (_unused, node) => node);
   const groups = [{ name: 'g0', powers: Object.fromEntries(nodes.map((node) => [node, 1])) }];
   return new World(
     seed,
     count,
-    (me) => ({ me, nodes, groups, timing }),
+    (me) => ({ me, nodes, groups, timing, ...more }),
     rules,
     calmNetwork,
     allGuards,
@@ -142,7 +151,7 @@ function result(seed: number, world: World, rule: string | null, text: string): 
 function makeWorld(seed: number, options: SimOptions): World {
   const draw = new Chance(seed ^ 0x5bd1e995);
   const count = draw.pick([2, 2, 3, 3, 3, 4, 5]);
-  const groupCount = draw.is(0.2) ? 2 : 1;
+  const groupCount = draw.is(0.2) && options.floats !== true ? 2 : 1;
   const drainTimeoutMs = draw.is(0.1) ? 500 : timing.drainTimeoutMs;
   const groups = Array.from({ length: groupCount }, (_unused, g) => ({
     name: `g${g}`,
@@ -159,10 +168,12 @@ function makeWorld(seed: number, options: SimOptions): World {
     skew: draw.is(0.7) ? 1 : 0,
   };
   const nodes = Array.from({ length: count }, (_unused, node) => node);
+  const float = { preempt: draw.is(0.5), preemptDelayMs: draw.pick([0, 0, 700]) };
   const makeConfig = (me: number): FarmConfig => ({
     me,
     nodes,
     groups,
+    ...(options.floats === true && { float }),
     timing: { ...timing, ...(options.asks === true ? askTiming : {}), drainTimeoutMs },
   });
   const rules = options.rules ?? farmRules;
@@ -176,7 +187,7 @@ function makeWorld(seed: number, options: SimOptions): World {
     { ...inquiryRules, frees: true, vouches: true, ...options.inquiry },
     options.admission ?? admissionRules,
   );
-  world.clients.checkHolders = drainTimeoutMs > 1000;
+  world.clients.checkHolders = drainTimeoutMs > 1000 && options.floats !== true;
   return world;
 }
 

@@ -177,7 +177,7 @@ export class HostNode implements Agent {
   readonly second: Agent['second'] = (...order) => this.#mirrors.second(...order);
   readonly swap: Agent['swap'] = async (module, sync, force = false) => {
     if (!force) await this.protection.checkSwap(module);
-    return this.#mirrors.swap(module, sync);
+    return this.#farms.swap(module) ?? this.#mirrors.swap(module, sync);
   };
   readonly failover: Agent['failover'] = (...order) => this.#mirrors.failover(...order);
   readonly verify: Agent['verify'] = (...order) => this.#mirrors.verify(...order);

@@ -4,6 +4,8 @@ import { openCheckPorts } from './app/check-ports.ts';
 import type { CheckPorts } from './app/checks.ts';
 import type { Configured } from './configuration/active-config.ts';
 import type { Exchange } from './peers/exchange.ts';
+import { Notify } from './float/notify.ts';
+import { FloatFarm } from './float/runner.ts';
 import type { Hosted } from './hosted-module.ts';
 import type { NodeContext } from './node-parts.ts';
 import { Mirrors } from './mirror/mirrors.ts';
@@ -53,7 +55,8 @@ export class Runners {
     const { paths, node, beat, fabric, alerts, exchange, record } = this.#ports;
     const runtime = new RuntimeFile(paths.run, name).read();
     const leaseSlot = fabric.takeSlot(name, runtime?.leaseSlot ?? null);
-    return {
+    let notify: Notify | undefined;
+    const ports: ModulePorts = {
       paths,
       node,
       nowMs: () => beat.nowMs(),
@@ -62,12 +65,26 @@ export class Runners {
       checks: this.#checks,
       openAddresses: this.#ports.openAddresses,
       record: (...event) => record(name, ...event),
-      openFarm: (config, hooks) => exchange.openFarm(config, leaseSlot, hooks),
+      openFarm: (config, hooks) => {
+        if (config.float === undefined) return exchange.openFarm(config, leaseSlot, hooks);
+        notify ??= new Notify(name, ports);
+        const { link, links } = fabric;
+        const serverOf = (mac: string) => fabric.serverOf(mac);
+        const more = { link, links, serverOf, notify, clients: this.mirrors.clients(ports) };
+        return exchange.openFarm(
+          config,
+          leaseSlot,
+          hooks,
+          (_config, nodes, timing, farm) =>
+            new FloatFarm(config, nodes, timing, { ...ports, ...farm, ...more }),
+        );
+      },
       closeFarm: (farm) => exchange.closeFarm(farm),
       replayPeers: (farm) => exchange.replayPeers(name, farm),
       silence: () => exchange.silence(name),
       alert: (...alert) => alerts.set(...alert),
       changed: () => {},
     };
+    return ports;
   }
 }

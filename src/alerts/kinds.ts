@@ -278,6 +278,8 @@ const moduleRows: readonly Row[] = [
   [223, 'network', 'The network of a farm cannot be used yet.', 'Check the network card that leads to the clients.'],
   [224, 'link', 'The network card of a virtual IP has no link.', 'Check its cable and its switch.'],
   [260, 'unfit', 'The secondary of a mirror would not take over, because a check with the action `wait` fails.', why],
+  [292, 'track:{name}', 'A track of floating addresses is down, so that this server is unfit or has a lower priority.', why],
+  [293, 'notify', 'The notify script of floating addresses has failed.', '`holdfast log -m {module}` shows what it printed. It runs again at the next change of the role.'],
   [225, 'duplicate.{address}', 'Another machine uses a virtual IP.', 'Take {address} away from that machine.', { hold: 'short' }],
   [226, 'gateway.{address}', 'The gateway has not confirmed the move of a virtual IP.', 'Check whether the router accepts gratuitous ARP.'],
   [227, 'delivery.{address}', 'The packets for a virtual IP do not reach this server.', 'Check whether the switch passes the address of the farm to all servers.'],

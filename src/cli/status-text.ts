@@ -11,6 +11,7 @@ import type {
   PeerStatus,
   ReplicaStatus,
 } from '../contract/agent.ts';
+import type { FloatStatus } from '../contract/float.ts';
 import { bucketCount } from '../core/farm/types.ts';
 import { bytesText } from '../config/values.ts';
 import { pairRows } from './pair-text.ts';
@@ -37,12 +38,25 @@ function servingText(farm: FarmStatus): string {
   return farm.serving ? 'yes' : 'no';
 }
 
+function roleText({ draining }: FarmStatus, { role }: FloatStatus): string {
+  return draining && role === 'unfit' ? 'drained' : role;
+}
+
 function moduleRow(module: ModuleStatus): readonly Cell[] {
   const { farm } = module;
   const own = [module.name, module.mode, stateCell(module)];
   if (module.replica !== null || module.pair !== null)
     return [...own, openText(module), '', mirrorCell(module)];
   if (farm === null) return own;
+  if (module.float !== undefined) {
+    const { float } = module;
+    return [
+      ...own,
+      roleText(farm, float),
+      `on ${float.holder ?? 'no server'}`,
+      farm.members.join(' '),
+    ];
+  }
   return [...own, servingText(farm), sharesText(farm.groups), farm.members.join(' ')];
 }
 
@@ -184,16 +198,19 @@ export function nodeText(status: NodeStatus, nowMs: number, color: boolean): str
   );
 }
 
-function farmRows(farm: FarmStatus): readonly (readonly [string, string])[] {
+function farmRows(farm: FarmStatus, float?: FloatStatus): readonly (readonly [string, string])[] {
   const leader = farm.leader === null ? '' : `, led by ${farm.leader}`;
   const hook = farm.hook === null ? 'no filter is loaded' : `${farm.hook} on ${farm.device ?? '?'}`;
   return [
-    ['serving', servingText(farm)],
+    float
+      ? ['role', `${roleText(farm, float)}, priority ${float.priority}`]
+      : ['serving', servingText(farm)],
     ['view', `${farm.viewEpoch}${leader}: ${farm.members.join(' ')}`],
-    ['addresses', farm.vips.join(' ')],
+    ['addresses', farm.vips.join(' ') + (float ? ` on ${float.holder ?? 'no server'}` : '')],
     ['filter', hook],
     ...farm.hookReasons.map((reason) => ['', reason] as const),
-    ...farm.groups.map(
+    ...(float?.tracks ?? []).map(({ name, state }) => [`track ${name}`, state] as const),
+    ...(float ? [] : farm.groups).map(
       (group) => [`group ${group.name}`, `${shareText(group)}, power ${group.power}`] as const,
     ),
   ];
@@ -297,7 +314,7 @@ function replicaRows(
 export function moduleText(module: ModuleStatus, color: boolean, detail = false): string {
   const resources = Object.entries(module.resources).map(([name, value]) => `${name} ${value}`);
   const rows: readonly (readonly [string, string])[] = [
-    ...(module.farm === null ? [] : farmRows(module.farm)),
+    ...(module.farm === null ? [] : farmRows(module.farm, module.float)),
     ...(module.pair === null ? [] : pairRows(module.pair)),
     ...(module.cards ?? []).map((group) => ['address', cardsText(group)] as const),
     ...(module.replica === null ? [] : replicaRows(module.replica, detail)),

@@ -109,11 +109,11 @@ function hasOwnNetwork({ service }: ModuleConfig, iface: VipInterface, addr: str
  * any device of the server is possible.
  */
 function farmDevices(
-  { service, farmLans }: ModuleConfig,
+  { service, farmLans, float }: ModuleConfig,
   { lans }: ClusterConfig,
   all: readonly OwnAddress[],
 ): ReadonlySet<string> | null {
-  if (service.mode !== 'farm') return null;
+  if (service.mode !== 'farm' || float !== undefined) return null;
   const nodes = lans.filter(({ name }) => farmLans.includes(name)).flatMap((lan) => lan.nodes);
   const devices = all.filter(({ addr }) => nodes.some(({ laddr }) => laddr === addr));
   return devices.length === 0 ? null : new Set(devices.map(({ device }) => device));

@@ -11,6 +11,7 @@ import type { PartRule, PartVip } from '../network/device.ts';
 
 /** Returns the groups of a module. A farm without a load-balancing list has none. */
 export function groupsOf(config: ModuleConfig): readonly LoadGroup[] {
+  if (config.float) return [{ name: 'float', powers: config.float.priorities, rules: [] }];
   return config.vip?.groups ?? [];
 }
 

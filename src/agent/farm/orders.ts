@@ -8,6 +8,7 @@ import type {
   NewEvent,
 } from '../../contract/agent.ts';
 import type { Farm } from './runner.ts';
+import { FloatFarm } from '../float/runner.ts';
 import type { Hosted } from '../hosted-module.ts';
 
 export interface FarmOrderPorts {
@@ -49,6 +50,14 @@ export class FarmOrders implements Pick<Agent, 'drain' | 'power'> {
     return { ...hosted.status(), drain };
   }
 
+  /** Moves floating addresses. Returns null if the module has none. */
+  swap(module: string): Promise<ModuleStatus> | null {
+    const hosted = this.#ports.hosted(module);
+    if (hosted.config.float === undefined) return null;
+    if (hosted.farm instanceof FloatFarm) return hosted.farm.swap().then(() => hosted.status());
+    throw new HoldfastError('HF-FLOATING-011', { module });
+  }
+
   async power(
     module: string,
     node: string,
@@ -59,6 +68,7 @@ export class FarmOrders implements Pick<Agent, 'drain' | 'power'> {
     if (node !== this.#ports.node) return remote(node).power(module, node, group, power);
     const hosted = find(module);
     const farm = farmOf(module, hosted);
+    if (farm instanceof FloatFarm) throw new HoldfastError('HF-FLOATING-014', { module });
     const groups = hosted.config.vip?.groups ?? [];
     const index = group === null ? null : groups.findIndex((entry) => entry.name === group);
     if (index === -1) {

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { ModuleConfig } from '../../config/model.ts';
-import { isEmpty } from '../../core/farm/bits.ts';
+import { isEmpty, nodesOf } from '../../core/farm/bits.ts';
 import { type BalancingRule, canStandIn } from '../../core/farm/balancing.ts';
 import type {
   CompiledTable,
@@ -21,7 +21,7 @@ import { snapshotOf, speakerOf } from '../../core/farm/member.ts';
 import { farmDeadline, farmInit, farmStep, type FarmState } from '../../core/farm/machine.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { resetAddrsOf, resetClients, type ResetPorts } from '../connections/reset.ts';
-import type { DevicePart, FarmDevice, PartRule, PartVip } from '../network/device.ts';
+import type { FarmDevice, PartRule, PartVip } from '../network/device.ts';
 import type { DrainResult, FarmStatus, NewEvent } from '../../contract/agent.ts';
 import { FarmAnnouncing } from './announcements.ts';
 import { type BalancingPorts, FarmBalancing } from './balancing.ts';
@@ -69,9 +69,9 @@ export const ordersOf = ({ draining, powers }: Orders): Orders => ({ draining, p
 
 /**
  * Why a farm must not accept clients here: the other servers take this one for dead, no client can
- * reach it, or another server has different rules.
+ * reach it, another server has different rules, or it is unfit for floating addresses.
  */
-export type FarmBar = 'stranded' | 'link' | 'rules';
+export type FarmBar = 'stranded' | 'link' | 'rules' | 'unfit';
 
 export class Farm {
   readonly rules: readonly BalancingRule[];
@@ -116,7 +116,7 @@ export class Farm {
       const vips = partVips(config, index);
       return { device, vips, rules: partRules(config, vips) };
     });
-    this.#announcing = new FarmAnnouncing(config.vip?.interfaces ?? [], {
+    this.#announcing = new FarmAnnouncing(config.float ? [] : (config.vip?.interfaces ?? []), {
       isUp: (place) => ports.devices[place]?.isUp() ?? false,
       announce: (place) => ports.devices[place]?.announce(config.name),
       isSpeaker: () => this.#view !== null && speakerOf(this.#view) === ports.me,
@@ -129,6 +129,7 @@ export class Farm {
       timing,
       groups: groupsOf(config).map((group) => ({ name: group.name, powers: group.powers })),
       sessions: config.udpSessions,
+      float: config.float,
     });
     // Otherwise, clients would wait for this calculation when this node replaces a leader.
     homesOf(this.#state.config);
@@ -319,7 +320,7 @@ export class Farm {
   status(): FarmStatus {
     const info = this.#ports.devices[0]?.info() ?? null;
     const view = this.#view;
-    const members = view === null ? [] : maskNodes(view.members);
+    const members = view === null ? [] : nodesOf(view.members);
     return {
       viewEpoch: view?.epoch ?? 0,
       leader: view === null || view.leader === nobody ? null : this.#ports.nodeName(view.leader),
@@ -377,7 +378,7 @@ export class Farm {
   #install(tables: readonly CompiledTable[]): void {
     const before = this.owned();
     this.#tables = tables;
-    for (const place of this.#places) place.device.setPart(this.#config.name, this.#part(place));
+    this.enforce();
     const isComplete = tables.every(({ owner }) => !owner.includes(nobody));
     const tookOver = this.#news.tookOver(this.owned() - before, isComplete);
     if (tookOver.length === 0) return;
@@ -385,14 +386,20 @@ export class Farm {
     this.#ports.record('view', text, { event: 'tookOver', tookOver });
   }
 
-  #part(place: Place): DevicePart {
-    return {
-      vips: place.vips,
-      rules: place.rules,
-      tables: this.#tables,
-      leaseSlot: this.#ports.leaseSlot,
-    };
+  /** Puts the tables in force. */
+  protected enforce(): void {
+    const { leaseSlot } = this.#ports;
+    for (const { device, vips, rules } of this.#places) {
+      device.setPart(this.#config.name, { vips, rules, tables: this.#tables, leaseSlot });
+    }
   }
+
+  protected get state(): FarmState {
+    return this.#state;
+  }
+
+  /** Called when the lease is renewed again, or has expired. */
+  onLease(_isHeld: boolean): void {}
 
   #arm(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
@@ -405,7 +412,7 @@ export class Farm {
 
   /** Returns true if this node may still have connections in buckets that it no longer owns. */
   isHolding(): boolean {
-    return this.#tables.some((table) => countFlag(table.flags, tableFlag.hold) > 0);
+    return this.holding() > 0;
   }
 
   /** Returns true if this node has answered a client's SYN and is still waiting for its ACK. */
@@ -433,7 +440,7 @@ export class Farm {
    * affected.
    */
   prepare(): void {
-    for (const place of this.#places) place.device.setPart(this.#config.name, this.#part(place));
+    this.enforce();
   }
 
   /** Reports to the core in which buckets this node has connections. */
@@ -475,14 +482,6 @@ function countFlag(flags: Uint8Array, bit: number): number {
   let count = 0;
   for (const flag of flags) if ((flag & bit) !== 0) count++;
   return count;
-}
-
-function maskNodes(mask: bigint): readonly number[] {
-  const nodes: number[] = [];
-  for (let node = 0; mask >> BigInt(node) !== 0n; node++) {
-    if (((mask >> BigInt(node)) & 1n) === 1n) nodes.push(node);
-  }
-  return nodes;
 }
 
 /** Returns the bits that are set in any of the maps. */

@@ -1,5 +1,6 @@
 /** The metrics of a node for Prometheus. */
 import type { BeatStats } from '../../native/beat.ts';
+import type { FloatStatus } from '../../contract/float.ts';
 import type { FarmDevice } from '../network/device.ts';
 import { silencesBeyond } from '../../core/peers/false-suspicions.ts';
 import type {
@@ -121,6 +122,7 @@ function writeModule(page: MetricsPage, module: ModuleStatus): void {
   if (protection !== undefined) writeProtection(page, module.name, protection);
   if (replica !== null) writeReplica(page, module.name, replica);
   if (pair !== null) writePair(page, module.name, pair);
+  if (module.float !== undefined) writeFloat(page, module.name, module.float);
   if (farm === null) return;
   page.gauge('holdfast_farm_view_epoch', 'Number of the view in force.', farm.viewEpoch, labels);
   page.gauge('holdfast_farm_members', 'Members of the view.', farm.members.length, labels);
@@ -134,6 +136,18 @@ function writeModule(page: MetricsPage, module: ModuleStatus): void {
       byGroup,
     );
     page.gauge('holdfast_farm_power', 'Power of this node.', group.power, byGroup);
+  }
+}
+
+function writeFloat(page: MetricsPage, module: string, float: FloatStatus): void {
+  for (const role of ['holder', 'standby', 'unfit']) {
+    const help = '1 for the role of this node for floating addresses, and 0 for the others.';
+    page.gauge('holdfast_float_role', help, Number(role === float.role), { module, role });
+  }
+  page.gauge('holdfast_float_priority', 'Priority of this node.', float.priority, { module });
+  for (const { name: track, state } of float.tracks) {
+    const labels = { module, track };
+    page.gauge('holdfast_float_track_up', '1 if the track is up.', Number(state === 'up'), labels);
   }
 }
 

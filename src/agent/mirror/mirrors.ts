@@ -125,6 +125,9 @@ export class Mirrors {
     return mirror.status();
   }
 
+  /** Floating addresses share the lists of connections with the mirrors. */
+  readonly clients: AutomaticMirrors['clients'] = (ports) => this.#automatic.clients(ports);
+
   async swap(module: string, sync: boolean): Promise<ModuleStatus> {
     const verb = sync ? 'swap' : 'swap nosync';
     const mirror = this.#automaticOne(module, verb);

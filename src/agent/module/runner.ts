@@ -23,8 +23,9 @@ import { isLasting } from '../../core/recovery/backoff.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { type AppEvent, Supervisor } from '../app/supervisor.ts';
 import { atMost } from '../connections/reset.ts';
-import type { ModuleStatus } from '../../contract/agent.ts';
+import type { ModuleStatus, Readiness } from '../../contract/agent.ts';
 import { type Farm, type Orders, ordersOf } from '../farm/runner.ts';
+import { FloatFarm } from '../float/runner.ts';
 import { Handshakes } from '../farm/handshakes.ts';
 import { checkStopped, heldAlert, type Hosted, triesStatus } from '../hosted-module.ts';
 import type { LightAddresses } from '../light/addresses.ts';
@@ -203,8 +204,18 @@ export class HostedModule implements Hosted {
       resources: this.supervisor.resources(this.#state.health),
       farm: this.#farm?.status() ?? null,
       ...(this.#addresses === null ? {} : { cards: this.#addresses.status() }),
+      ...this.#floatStatus(readiness),
       replica: null,
       pair: null,
+    };
+  }
+
+  #floatStatus(readiness: Readiness): Partial<Pick<ModuleStatus, 'readiness' | 'float'>> {
+    if (this.#config.float === undefined) return {};
+    const farm = this.#farm instanceof FloatFarm ? this.#farm : null;
+    return {
+      readiness: readiness === 'Ready' ? (farm?.readiness ?? 'NotReady') : readiness,
+      float: farm?.floatStatus() ?? { holder: null, role: 'unfit', priority: 0, tracks: [] },
     };
   }
 
@@ -240,6 +251,7 @@ export class HostedModule implements Hosted {
     if (pending !== null) return false;
     if (!up) return phase === 'stopped';
     const isLate = this.#waiter.isLate(byMs);
+    if (phase === 'serving' && this.#floatStatus('Ready').readiness === 'Transient') return isLate;
     const isHeld = phase === 'waiting' && (hold !== null || isLasting(ladder.setback));
     const isDone = phase === 'serving' || phase === 'stopped' || isHeld;
     return isDone || (isLate && (phase === 'opening' || phase === 'waiting'));
@@ -370,6 +382,7 @@ export class HostedModule implements Hosted {
       },
       changed: () => {
         this.#checkClosed();
+        if (this.#config.float && !this.#busy) this.#waiter.changed();
         this.#ports.changed();
       },
     });

@@ -138,8 +138,8 @@ export class Fabric {
       throw new HoldfastError('HF-AGENT-020', { device: missing, module });
     }
     const devices = names.map((name) => this.#open(name));
-    const isMirror = config.service.mode === 'mirror';
-    const wishes = interfaces.map(({ hook }) => (hook === 'auto' && isMirror ? 'any' : hook));
+    const isSingle = config.service.mode === 'mirror' || config.float !== undefined;
+    const wishes = interfaces.map(({ hook }) => (hook === 'auto' && isSingle ? 'any' : hook));
     for (const device of devices) {
       const own = wishes.filter((_wish, at) => devices[at] === device);
       this.#settling.watch(device.name, () => device.hook.ask(module, own));
@@ -344,16 +344,17 @@ export class Fabric {
    * Chooses the device for an interface that names none. A farm uses the device on which it is
    * already running, or else the one on the farm network that contains its address, or else the one
    * on its first network. A mirror uses the device whose network contains its address, or else the
-   * one on its first network.
+   * one on its first network, and so do floating addresses.
    */
   #deviceOf(config: ModuleConfig, iface: VipInterface, lans: readonly Lan[]): string | null {
     const vip = iface.virtualInterface?.addrs[0]?.addr;
-    if (config.service.mode !== 'mirror') return this.#deviceOfFarm(config, vip, lans);
+    if (config.service.mode !== 'mirror' && !config.float)
+      return this.#deviceOfFarm(config, vip, lans);
     const own = this.#options.link.addresses();
     const near = vip === undefined ? null : nearestDevice(own, vip);
     // After a boot, the network of the virtual IP may appear later than that of the heartbeats.
     if (near !== null || (!this.#gathering && this.#mayCome(own, vip))) return near;
-    return this.#deviceOfLan(config.heart?.heartbeats[0]?.lan, lans);
+    return this.#deviceOfLan(config.heart?.heartbeats[0]?.lan ?? config.farmLans[0], lans);
   }
 
   #deviceOfFarm(

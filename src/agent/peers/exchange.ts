@@ -131,14 +131,19 @@ export class Exchange {
   /**
    * Returns the farm of a module with its device open, but not yet started. Throws HF-AGENT-008.
    */
-  openFarm(config: ModuleConfig, leaseSlot: number, hooks: FarmHooks): Farm {
+  openFarm(
+    config: ModuleConfig,
+    leaseSlot: number,
+    hooks: FarmHooks,
+    create = (...parts: ConstructorParameters<typeof Farm>) => new Farm(...parts),
+  ): Farm {
     const { beat, fabric, channel, me } = this.#ports;
     const cluster = this.#ports.cluster();
     const { lans } = this.#ports.clusterOf(config.name);
     const devices = fabric.devicesFor(config, this.#ports.node, lans);
     // The device's MAC address may not have been known when this server last introduced itself.
     this.greetAll();
-    const farm = new Farm(
+    const farm = create(
       config,
       cluster.nodes.map((node) => node.id),
       { ...clusterTimes(this.#ports), drainTimeoutMs: config.drainTimeoutMs },
@@ -380,7 +385,7 @@ export class Exchange {
         'critical',
         silentText(name, event.why),
       );
-      pair?.onLease(event.renewing);
+      (pair ?? farm)?.onLease(event.renewing);
       if (!event.renewing && event.why === 'agent_hung') {
         if (farm !== null) addNews(news, farm, { kind: 'lapsed' });
       }

@@ -41,6 +41,11 @@ export function livePlan(module: string, copies: Copies): LivePlan {
   if (first === undefined) throw new HoldfastError('HF-DRILL-053', { module });
   const [reason] = leaving.flatMap((server) => restartOf(server, servers).risks);
   if (reason !== undefined) throw new HoldfastError('HF-DRILL-054', { module, reason });
+  const [holder] = copies.find(([, { float }]) => float?.role === 'holder') ?? [];
+  if (holder !== undefined) {
+    const consequence = `The addresses of ${module} move from ${holder} to a standby for a few seconds, and back. Both times, clients lose their connections.`;
+    return { nodes: [holder], consequence };
+  }
   const nodes = [first, ...rest] as const;
   const consequence =
     standby === null

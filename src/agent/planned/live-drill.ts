@@ -157,6 +157,8 @@ export class LiveDrill {
     this.#say(`the others have its clients after ${duration(this.#recoveryMs ?? 0)}`);
     const isBack = await this.#until(shareMs, async () => {
       const own = this.#status();
+      // Without preemption, floating addresses do not return by themselves.
+      if (own.float?.role === 'standby') await agent.swap(this.#module, true).catch(() => null);
       if (!serves(own) || own.farm?.groups.every(({ buckets }) => buckets === 0)) return false;
       return unnoticed({ node, modules: [own] }, await otherServers(this.#ports)).length === 0;
     });

@@ -20,7 +20,7 @@ export function conditionOf(status: ModuleStatus, around: Surroundings): Conditi
   return {
     state,
     readiness,
-    serves: serves(status),
+    serves: serves(status) && status.float?.priority !== 0,
     draining: farm?.draining ?? false,
     groups: farm?.groups.filter(({ power }) => power > 0).map(({ name }) => name) ?? [],
     failover: pair?.failover ?? true,

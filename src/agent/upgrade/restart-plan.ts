@@ -97,7 +97,7 @@ export function restartOf({ node, modules }: Server, servers: readonly Server[])
       });
       // A drain that is under way is waited for, too.
       if (isShared) drains.push(name);
-      else if (!farm.draining) {
+      else if (!farm.draining && own.float?.role !== 'unfit') {
         risks.push(
           `${name} would be down until ${node} is back, because no other server serves it`,
         );

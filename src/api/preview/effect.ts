@@ -23,6 +23,7 @@ function effectOf(verb: PreviewVerb, situation: Situation): Effect {
   }
   switch (verb) {
     case 'swap force': {
+      if (module.float) return floatEffect('swap', situation);
       const blocker = swapBlocker(module);
       if (blocker === undefined) return mirrorEffect('swap', situation);
       return byName(
@@ -41,6 +42,7 @@ function effectOf(verb: PreviewVerb, situation: Situation): Effect {
       );
     default:
       if (mode === 'mirror') return mirrorEffect(verb, situation);
+      if (module.float) return floatEffect(verb, situation);
       return mode === 'farm' ? farmEffect(verb, situation) : lightEffect(verb, situation);
   }
 }
@@ -72,6 +74,23 @@ function lightEffect(verb: PreviewVerb, situation: Situation): Effect {
 function takes({ isAnswering, module }: OtherServer): boolean {
   const isServing = module?.state === 'UP' && module.readiness === 'Ready';
   return isAnswering && isServing && module.farm?.draining !== true;
+}
+
+function floatEffect(verb: PreviewVerb, situation: Situation): Effect {
+  const { node, module, others } = situation;
+  const { name, state, float } = module;
+  if (state === 'STOP' || verb === 'start') return lightEffect(verb, situation);
+  if (verb === 'undrain') return nothing(`${node} can hold the addresses of ${name} again.`);
+  const moves = (to: string): Effect =>
+    confirm(`The addresses of ${name} move to ${to}. Open connections end.`);
+  if (float?.role !== 'holder') {
+    if (verb.startsWith('swap')) return moves(node);
+    return confirm(`No address moves, but ${node} cannot take over ${name} in the meantime.`);
+  }
+  const standbys = others.filter(takes);
+  if (standbys.length > 0) return moves(standbys.map((one) => one.node).join(' or '));
+  const silent = others.filter(({ isAnswering }) => !isAnswering);
+  return lastServer(situation, silent, 'its users lose the service');
 }
 
 function farmEffect(verb: PreviewVerb, situation: Situation): Effect {

@@ -32,6 +32,14 @@ function stateRefusal(verb: PreviewVerb, situation: Situation): HoldfastError | 
     return isStopped ? null : new HoldfastError('HF-AGENT-029', values);
   }
   if (signature === '') return new HoldfastError('HF-AGENT-004', values);
+  if (module.float !== undefined && verb.startsWith('swap')) {
+    const hasOther = situation.others.some(
+      (other) => other.isAnswering && other.module?.readiness === 'Ready',
+    );
+    return module.float.role !== 'unfit' && hasOther
+      ? null
+      : new HoldfastError('HF-FLOATING-011', values);
+  }
   if (forMirrors.includes(verb) && mode !== 'mirror') {
     const [word = verb] = verb.startsWith('swap') ? [verb] : verb.split(' ');
     return new HoldfastError('HF-MIRROR-004', { module: name, verb: word });

@@ -71,7 +71,7 @@ function swapCommand(program: Command, run: Run): void {
     program
       .command('swap')
       .description(
-        'move the application of a mirror to the other server; run it on either of the two',
+        'move the application of a mirror to the other server; run it on either of the two. Floating addresses leave the holder, or come to the standby, on which it is run',
       ),
   )
     .argument(
@@ -96,7 +96,8 @@ function swapCommand(program: Command, run: Run): void {
 }
 
 /** The state of a former primary does not show by itself that the swap has succeeded. */
-function newPrimaryText({ name, pair }: ModuleStatus): string {
+function newPrimaryText({ name, pair, float }: ModuleStatus): string {
+  if (float?.holder) return `${float.holder} now holds the addresses of ${name}\n`;
   const peer = pair?.peer.node;
   const hasMoved = peer !== undefined && pair?.record?.primary === peer;
   return hasMoved ? `${peer} is now the primary of ${name}\n` : '';

@@ -16,9 +16,10 @@ import {
   unionMaps,
 } from './bits.ts';
 import { letsGo } from './deaf.ts';
+import { refreshChallenger } from './float.ts';
 import { farmRules } from './rules.ts';
 import { channelMs, openWitnessed, speakerOf, takeView } from './member.ts';
-import { inputsOf, membersNow, nextView, sameContent, withHeirs } from './next-view.ts';
+import { inputsOf, membersNow, nextView, sameContent, weightsOf, withHeirs } from './next-view.ts';
 import {
   announcedName,
   type FarmState,
@@ -283,6 +284,7 @@ export function leadViews(work: Work): void {
   const base = baseOf(work);
   const { members, cutMs } = membersNow(work, base);
   setLead(work, { cutMs });
+  if (work.config.float !== undefined) refreshChallenger(work, weightsOf(work, members, 0), base);
   if (gathers(work, base, members)) return;
   const current =
     base !== null && base.leader === work.config.me && base === work.view ? base : null;

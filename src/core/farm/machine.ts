@@ -37,11 +37,12 @@
  * own nothing. deaf.ts: what to do when this node alone hears nobody. leader.ts: claims, and issuing views.
  * next-view.ts: the next view. filter-table.ts: from a view to the filter. reports.ts: what to report to whom.
  * standby.ts: what is prepared for the loss of a member. balancing.ts: servers with different rules.
- * warning.ts: news of a server that only others hear.
+ * warning.ts: news of a server that only others hear. float.ts, tracks.ts: one holder of all buckets.
  * src/agent/farm/runner.ts performs the effects and reports the status.
  * docs/internals/farm-core.md explains the reasons.
  */
 import { hearingTimes, judgeHearing } from './deaf.ts';
+import { preemptionMs } from './float.ts';
 import {
   behind,
   gatherEndMs,
@@ -373,6 +374,7 @@ function takeStatus(work: Work, from: number, status: StatusMessage): boolean {
 
 function onSockets(work: Work, groups: readonly Uint8Array[], beganMs: number): void {
   if (groups.length !== groupsOf(work) || groups.some((map) => map.length !== bitmapBytes)) return;
+  if (work.config.float !== undefined) return;
   work.sockets = groups;
   if (strays(work)) {
     if (work.lead !== null) {
@@ -436,7 +438,7 @@ export function farmDeadline(state: FarmState): number | null {
   times.push(...hearingTimes(state), state.standby?.fromMs ?? 0);
   const { lead } = state;
   if (lead !== null) {
-    times.push(gatherEndMs(state));
+    times.push(gatherEndMs(state), preemptionMs(state) ?? 0);
     for (const node of nodeKeys(lead.cutMs)) times.push((lead.cutMs[node] ?? 0) + timing.suspectMs);
     for (const node of nodeKeys(lead.holding)) {
       times.push((lead.holding[node]?.sinceMs ?? 0) + timing.drainTimeoutMs);

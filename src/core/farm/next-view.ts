@@ -16,6 +16,7 @@ import {
   sameMaps,
   unionMaps,
 } from './bits.ts';
+import { floatTable, isPreempting } from './float.ts';
 import { openWitnessed } from './member.ts';
 import { heirsOf, needsHeirs } from './standby.ts';
 import {
@@ -87,7 +88,7 @@ function mayCome(work: Work, node: number): boolean {
   return status.follows === work.config.me || status.follows === nobody;
 }
 
-function weightsOf(work: Work, members: bigint, group: number): Weight[] {
+export function weightsOf(work: Work, members: bigint, group: number): Weight[] {
   const { me } = work.config;
   return nodesOf(members).map((node) => {
     const status = node === me ? null : freshStatus(work, node);
@@ -182,7 +183,7 @@ function unionOf(
 export function inputsOf(work: Work, members: bigint): string {
   const parts: unknown[] = [work.view?.epoch, members, openWitnessed(work), work.lead?.version];
   parts.push(staysOf(work, null, members) !== undefined, work.config.timing.standby);
-  parts.push(work.install, work.installDone, work.closeMark, work.epochMax);
+  parts.push(work.install, work.installDone, work.closeMark, work.epochMax, isPreempting(work));
   for (let g = 0; g < groupsOf(work); g++) {
     for (const { power } of weightsOf(work, members, g)) parts.push(power);
   }
@@ -211,7 +212,7 @@ export function nextView(work: Work, base: View | null, members: bigint): Draft 
   const groups = groupsOf(work);
   const open = openWitnessed(work);
   const claims = new Map(work.config.nodes.map((node) => [node, claimsOf(work, node, open)]));
-  const epoch = work.epochMax + 1;
+  const floats = work.config.float !== undefined;
   // A view that leaves a node out takes nothing from the others, so that each of them can announce it at once.
   const shrinks = base !== null && (base.members & ~members) !== 0n;
   const powers: Record<number, number>[] = [];
@@ -223,13 +224,15 @@ export function nextView(work: Work, base: View | null, members: bigint): Draft 
     const told = base?.owners[g] ?? new Uint8Array(bucketCount).fill(nobody);
     // When two leaders meet, the better view may be that of a node that has given up everything in the meantime.
     const previous = base === work.view ? told : servedNow(told, nodesOf(members), owned);
-    const target = work.out.rules.table(weights, previous, homesOf(work.config)[g]);
+    const target = floats
+      ? floatTable(work, weights, previous)
+      : work.out.rules.table(weights, previous, homesOf(work.config)[g]);
     const keeps = shrinks ? serving(weights) : 0n;
     owners.push(allowed(work, { previous, target, claims, owned, group: g, keeps }));
   }
   // A follower that is left out for a moment may return unchanged, and then still holds what it held.
   const followers = maskOf(nodeKeys(work.lead?.followers ?? {}));
-  const holding = holdingNow(work, base, members | followers, { owners, claims });
+  const holding = floats ? {} : holdingNow(work, base, members | followers, { owners, claims });
   const holders: Record<number, readonly Uint8Array[]> = {};
   for (const node of nodeKeys(holding)) {
     if (!maskHas(members, node)) continue;
@@ -240,6 +243,8 @@ export function nextView(work: Work, base: View | null, members: bigint): Draft 
   for (const node of nodesOf(members))
     marks[node] = node === me ? ownMark(work) : markOf(work, node);
   const stays = staysOf(work, base, members);
+  const skipped = floats && shrinks ? work.out.rules.skippedEpochs(base, owners) : 0;
+  const epoch = work.epochMax + 1 + skipped;
   const view = { epoch, leader: me, members, owners, holders, marks, powers };
   return { view: stays === undefined ? view : { ...view, stays }, holding };
 }

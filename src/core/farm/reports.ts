@@ -91,6 +91,9 @@ function isNewsForAll(work: Work, node: number, now: StatusMessage, told: Status
     now.warning?.members !== told.warning?.members ||
     // A node does not settle while one outside its view may be serving.
     (now.open !== told.open && ((now.open ^ told.open) & ~(work.view?.members ?? 0n)) !== 0n) ||
+    // Any server can be asked to swap floating addresses, and must know who could take them.
+    (work.config.float !== undefined &&
+      (now.ready !== told.ready || now.draining !== told.draining)) ||
     now.powers.some((power, g) => power !== told.powers[g])
   );
 }

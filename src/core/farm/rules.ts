@@ -15,6 +15,7 @@ import {
 } from './state.ts';
 import type { FarmTiming, View, ViewName } from './types.ts';
 import { buildTable } from './bucket-table.ts';
+import { skippedEpochs } from './float.ts';
 
 export interface FarmRules {
   readonly table: typeof buildTable;
@@ -55,6 +56,10 @@ export interface FarmRules {
   readonly mayYield: (theyCanServe: boolean) => boolean;
   /** How long it continues to serve after it has stopped announcing its view. */
   readonly handOverMs: (timing: FarmTiming) => number;
+  /** Whether the holder of floating addresses keeps them, whatever the priorities of the others are. */
+  readonly holderStays: (isFit: boolean, isPreempted: boolean) => boolean;
+  /** How many epochs a view with floating addresses skips when it has lost members. */
+  readonly skippedEpochs: typeof skippedEpochs;
 }
 
 export const farmRules: FarmRules = {
@@ -84,6 +89,8 @@ export const farmRules: FarmRules = {
   mayOwnUnready: () => false,
   isKept: (wasOwn) => wasOwn,
   mayYield: (theyCanServe) => theyCanServe,
+  holderStays: (isFit, isPreempted) => isFit && !isPreempted,
+  skippedEpochs,
   // The others need settleMs from the moment when they hear that this node no longer announces a view.
   handOverMs: (timing) => farmRules.settleMs(timing) + patienceBeats * timing.heartbeatMs,
 };

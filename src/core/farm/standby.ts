@@ -14,7 +14,8 @@ const none = new Uint8Array(bucketCount).fill(nobody);
 
 /** Returns true if the view should name heirs. A view that moves buckets is replaced too soon for that. */
 export function needsHeirs(work: Work, { members, owners }: View): boolean {
-  if (work.config.timing.standby !== true) return false;
+  // An heir would need floating addresses on its device in advance.
+  if (work.config.timing.standby !== true || work.config.float !== undefined) return false;
   const count = nodesOf(members).length;
   if (count < 2 || count * owners.length > heirTablesMax) return false;
   return owners.some((owner) => !owner.includes(nobody));

@@ -77,6 +77,8 @@ export interface Lead {
   readonly version: number;
   /** Everything with which the current view was last compared and found to be right. */
   readonly judged: string;
+  /** The member that has a higher priority than the holder of floating addresses. */
+  readonly challenger?: { readonly node: number; readonly sinceMs: number } | undefined;
 }
 
 export interface FarmState {

@@ -59,6 +59,8 @@ export interface FarmConfig {
   readonly timing: FarmTiming;
   /** The filter should remember UDP sessions. */
   readonly sessions?: boolean;
+  /** One member gets all buckets of the only group; see float.ts. */
+  readonly float?: { readonly preempt: boolean; readonly preemptDelayMs: number } | undefined;
 }
 
 export const groupCountMax = 16;

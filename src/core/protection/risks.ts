@@ -12,7 +12,7 @@ export const endangering: readonly string[] = [
 
 const failures = [
   ...['stopped', 'failing', 'operator', 'start', 'config', 'ended', 'unfit', 'link', 'network'],
-  ...['rules', 'lease', 'vip', 'local', 'engine', 'apart', 'peer', 'refused'],
+  ...['rules', 'lease', 'vip', 'local', 'engine', 'apart', 'peer', 'refused', 'track:'],
 ];
 
 /** The topics of the alerts that already tell people about a risk, by its code. */

@@ -159,7 +159,7 @@ export class AutomaticMirrors {
   }
 
   /** Returns what tells the clients of a mirror that their connections are gone. */
-  clients(mirror: MirrorPorts): MirrorClients {
+  clients(mirror: Pick<MirrorPorts, 'nowMs' | 'record'>): MirrorClients {
     return new MirrorClients({
       lists: this.#lists,
       link: this.#options.fabric.link,

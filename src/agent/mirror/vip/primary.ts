@@ -97,7 +97,7 @@ export class MirrorVip {
     this.#places = placesOf(config, ports.devices);
     this.#neighbours = new NeighbourWatch(config.name, this.#addresses(), {
       ...ports,
-      owner: `the primary of ${config.name}`,
+      owner: `the ${config.float ? 'holder' : 'primary'} of ${config.name}`,
       announce: () => this.#announceAll(),
       isShared: true,
       claim: (addr) =>
@@ -172,6 +172,15 @@ export class MirrorVip {
       device: info?.device ?? null,
       hook: info?.hook ?? null,
     };
+  }
+
+  get isOpen(): boolean {
+    return this.#is === 'open';
+  }
+
+  /** Removes the addresses from all devices at once, whatever their state is. Throws if the kernel refuses. */
+  withdraw(): void {
+    this.#setParts('off');
   }
 
   get devices(): readonly FarmDevice[] {
@@ -279,7 +288,8 @@ export class MirrorVip {
   #part({ vips }: Place, to: 'off' | 'shut' | 'open'): DevicePart {
     const { me, leaseSlot } = this.#ports;
     if (to === 'off') {
-      const guarded = vips.map((vip) => ({ ...vip, arpGroup: -1 }));
+      // The standby of floating addresses has a lease, so the filter would take them for its own.
+      const guarded = this.#config.float ? [] : vips.map((vip) => ({ ...vip, arpGroup: -1 }));
       return { vips: guarded, rules: [], tables: [], leaseSlot, isGuard: true };
     }
     return { vips, rules: rulesFor(vips), tables: [ownedBy(to === 'open' ? me : null)], leaseSlot };

@@ -1,0 +1,276 @@
+/**
+ * A farm with floating addresses. It tells the membership whether this server is fit and which priority it has, and holds
+ * the addresses while it owns all buckets. See docs/internals/float.md.
+ */
+import type { ModuleConfig } from '../../config/model.ts';
+import type { FarmStatus, Readiness } from '../../contract/agent.ts';
+import type { FloatStatus } from '../../contract/float.ts';
+import { maskOf } from '../../core/farm/bits.ts';
+import { powerOf } from '../../core/farm/deaf.ts';
+import { holderOf, swapPower } from '../../core/farm/float.ts';
+import { freshStatus, isMember, mayServe, peerOf } from '../../core/farm/state.ts';
+import { priorityOf } from '../../core/farm/tracks.ts';
+import { bucketCount, type FarmTiming, nobody } from '../../core/farm/types.ts';
+import { HoldfastError } from '../../errors.ts';
+import { reasonOfError } from '../../messages/explain.ts';
+import type { Why } from '../../messages/reason.ts';
+import { Farm, type FarmPorts, type Orders } from '../farm/runner.ts';
+import type { FarmDevice } from '../network/device.ts';
+import { StateWaiter } from '../state-waiter.ts';
+import { type AddressPorts, FloatingAddresses } from './addresses.ts';
+import type { Notify } from './notify.ts';
+import { trackError, type TrackPorts, Tracks } from './tracks.ts';
+
+export type FloatPorts = FarmPorts &
+  TrackPorts &
+  Pick<AddressPorts, 'link' | 'clients' | 'serverOf'> & { readonly notify: Notify };
+
+/** A server whose link has returned needs this long to hear the others. Until then, it may believe that it is alone. */
+const linkSettleMs = 2000;
+/** A server whose kernel has refused the addresses leaves them to the others for this long. */
+const refusedMs = 10_000;
+const swapMs = 10_000;
+
+export class FloatFarm extends Farm {
+  readonly #config: ModuleConfig;
+  readonly #ports: FloatPorts;
+  readonly #addresses: FloatingAddresses;
+  readonly #tracks: Tracks;
+  readonly #waiter: StateWaiter;
+  /** What makes this server unfit apart from its tracks, with the timer that ends it. */
+  readonly #faults = new Map<'link' | 'kernel', { readonly why: Why; end?: NodeJS.Timeout }>();
+  #unsubscribe = (): void => {};
+  /** The power that replaces the priority during a swap. It ends with this agent. */
+  #swapping: number | null = null;
+  /** The servers that are known not to answer for the addresses. */
+  #quiet = 0n;
+  #publishing: NodeJS.Immediate | null = null;
+  #isOver = false;
+
+  constructor(
+    config: ModuleConfig,
+    nodes: readonly number[],
+    timing: FarmTiming,
+    ports: FloatPorts,
+  ) {
+    super(config, nodes, timing, ports);
+    this.#config = config;
+    this.#ports = ports;
+    this.#waiter = new StateWaiter(ports.nowMs);
+    this.#tracks = new Tracks(config, ports, () => this.#judge());
+    this.#addresses = new FloatingAddresses(
+      { ...config, servers: nodes },
+      {
+        ...ports,
+        record: (text, data) => ports.record('peer', text, data),
+        changed: () => this.#publishSoon(),
+        refused: (why) => {
+          this.#setFault('kernel', why);
+          this.#endFault('kernel', refusedMs);
+        },
+      },
+    );
+  }
+
+  override dispatch(event: Parameters<Farm['dispatch']>[0]): void {
+    if (this.#isOver) return;
+    if (event.kind === 'start') {
+      const { adopt } = event;
+      this.#tracks.start(adopt?.settled === true);
+      this.#unsubscribe = this.#ports.links.subscribe(({ kind }) => {
+        if (kind !== 'addr') this.#lookAtLinks();
+      });
+      this.#lookAtLinks();
+      this.#judge();
+      super.dispatch({ ...event, adopt: adopt && { ...adopt, powers: [this.#priority] } });
+    } else {
+      // The kernel may report a lost link later than the heartbeats report the silence that it causes.
+      const news = event.kind === 'news' ? event.news : [];
+      if (news.some((one) => one.kind === 'peer' && one.reach === 'silent')) this.#lookAtLinks();
+      super.dispatch(event);
+    }
+    this.#publishSoon();
+  }
+
+  protected override enforce(): void {
+    this.#addresses.set(this.owned() === bucketCount);
+  }
+
+  // Connections end when the addresses move, so none are counted or held.
+  override prepare(): void {}
+
+  override async scanSockets(): Promise<void> {}
+
+  override holding(): number {
+    return 0;
+  }
+
+  override obey({ draining }: Orders): void {
+    super.obey({ draining, powers: [] });
+  }
+
+  override onLease(isHeld: boolean): void {
+    if (isHeld) this.#addresses.reannounce();
+  }
+
+  /** Moves the addresses away from the holder, or to a standby. Rejects with HF-FLOATING-011, -012 or -013. */
+  async swap(): Promise<void> {
+    const { me, nowMs } = this.#ports;
+    const leaves = this.#addresses.isOpen;
+    this.#checkSwap(leaves);
+    this.#ports.record('command', 'swap', { event: 'order', order: 'swap' });
+    const hasMoved = (): boolean => {
+      const holder = holderOf(this.state.view);
+      if (!leaves) return this.#addresses.isOpen;
+      return holder !== me && mayServe(peerOf(this.state, holder), nowMs());
+    };
+    const byMs = nowMs() + swapMs;
+    const isInVain = (): boolean => this.#waiter.isLate(byMs) || this.#fitOthers().length === 0;
+    this.#swapping = leaves ? 0 : swapPower;
+    this.#judge();
+    await this.#waiter.until(() => hasMoved() || isInVain(), byMs);
+    this.#swapping = null;
+    this.#judge();
+    if (!hasMoved()) throw new HoldfastError('HF-FLOATING-013', { module: this.#config.name });
+  }
+
+  #checkSwap(leaves: boolean): void {
+    const values = { module: this.#config.name };
+    const others = this.#fitOthers().map((node) => powerOf(this.state, node, 0));
+    if (others.length === 0 || this.floatStatus().role === 'unfit' || this.#swapping !== null) {
+      throw new HoldfastError('HF-FLOATING-011', values);
+    }
+    const lead = this.#priority - Math.max(...others);
+    if (this.#config.float?.preempt === true && (leaves ? lead > 0 : lead < 0)) {
+      throw new HoldfastError('HF-FLOATING-012', values);
+    }
+  }
+
+  #fitOthers(): readonly number[] {
+    const { state } = this;
+    return state.others.filter((node) => {
+      const status = isMember(state.view, node) ? freshStatus(state, node) : null;
+      return status?.ready === true && !status.draining && powerOf(state, node, 0) > 0;
+    });
+  }
+
+  override why(): readonly Why[] {
+    const down = this.#tracks.status().filter(({ state }) => state === 'down');
+    const own = [...this.#faults.values()].map(({ why }) => why);
+    const tracks = down.map((track) => reasonOfError(trackError(this.#config.name, track)));
+    // The farm would name a missing link a second time.
+    return [...own, ...tracks, ...(this.#faults.has('link') ? [] : super.why())];
+  }
+
+  override status(): FarmStatus {
+    const status = super.status();
+    const groups = status.groups.map((one) => ({ ...one, power: this.#priority, holding: 0 }));
+    return { ...status, serving: status.serving && this.state.settled, groups };
+  }
+
+  floatStatus(): FloatStatus {
+    const { view, ready, settled, draining, others, nowMs } = this.state;
+    const { me, nodeName } = this.#ports;
+    const { isOpen } = this.#addresses;
+    // The view of a server that is left out is outdated.
+    const other = settled
+      ? holderOf(view)
+      : (others.find((node) => mayServe(peerOf(this.state, node), nowMs)) ?? nobody);
+    const isFit = ready && settled && !draining && this.#priority > 0;
+    return {
+      holder: isOpen ? nodeName(me) : other === nobody || other === me ? null : nodeName(other),
+      role: isOpen ? 'holder' : isFit ? 'standby' : 'unfit',
+      priority: this.#priority,
+      tracks: this.#tracks.status(),
+    };
+  }
+
+  /** The readiness of the module once its own start is complete. */
+  get readiness(): Readiness {
+    const { ready, settled, role } = this.state;
+    if (this.#isFaulty || role === 'excluded') return 'NotReady';
+    return ready && settled ? 'Ready' : 'Transient';
+  }
+
+  override remove(): readonly FarmDevice[] {
+    const unused = super.remove();
+    this.#tracks.forget();
+    this.#addresses.forget();
+    this.#ports.notify.tell(this.#config, 'STOP');
+    return unused;
+  }
+
+  override abandon(): void {
+    super.abandon();
+    this.#isOver = true;
+    this.#unsubscribe();
+    this.#tracks.abandon();
+    this.#addresses.abandon();
+    this.#waiter.end();
+  }
+
+  get #priority(): number {
+    return priorityOf(this.#config.float?.priorities[this.#ports.me] ?? 0, this.#tracks.status());
+  }
+
+  get #isFaulty(): boolean {
+    const tracks = this.#tracks.status();
+    return this.#faults.size > 0 || tracks.some((one) => one.state === 'down' && one.weight === 0);
+  }
+
+  #judge(): void {
+    const power = this.#swapping ?? this.#priority;
+    if (this.running && power !== this.state.powers[0]) {
+      this.dispatch({ kind: 'power', group: null, power });
+    }
+    const isUntried = this.#tracks.status().some(({ state }) => state === 'init');
+    this.bar('unfit', this.#isFaulty || isUntried);
+    this.#publishSoon();
+  }
+
+  #lookAtLinks(): void {
+    const devices = this.links().down.join(', ');
+    if (devices === '') return this.#endFault('link', linkSettleMs);
+    const values = { module: this.#config.name, devices };
+    this.#setFault('link', reasonOfError(new HoldfastError('HF-AGENT-028', values)));
+  }
+
+  #setFault(kind: 'link' | 'kernel', why: Why): void {
+    clearTimeout(this.#faults.get(kind)?.end);
+    this.#faults.set(kind, { why });
+    this.#judge();
+  }
+
+  #endFault(kind: 'link' | 'kernel', afterMs: number): void {
+    const fault = this.#faults.get(kind);
+    if (fault === undefined) return;
+    fault.end ??= setTimeout(() => {
+      this.#faults.delete(kind);
+      this.#judge();
+    }, afterMs).unref();
+  }
+
+  /** What follows from a change waits until the addresses have been opened and announced. */
+  #publishSoon(): void {
+    this.#publishing ??= setImmediate(() => {
+      this.#publishing = null;
+      if (this.running && !this.#isOver && !this.#addresses.isChanging) this.#publish();
+    });
+  }
+
+  #publish(): void {
+    const { state } = this;
+    const isQuiet = (node: number): boolean => {
+      const peer = peerOf(state, node);
+      return peer.reach !== 'silent' && !mayServe(peer, state.nowMs);
+    };
+    // A server that was out of reach may have been a second holder, and have attracted the neighbours.
+    const quiet = maskOf(state.others.filter(isQuiet));
+    if ((quiet & ~this.#quiet) !== 0n) this.#addresses.reannounce();
+    this.#quiet = quiet;
+    const word = this.#addresses.isOpen ? 'MASTER' : this.#isFaulty ? 'FAULT' : 'BACKUP';
+    this.#ports.notify.tell(this.#config, word);
+    this.#waiter.changed();
+    this.#ports.changed();
+  }
+}
