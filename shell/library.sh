@@ -140,8 +140,16 @@ end_services() {
             done
         fi
         # An administrator's start must not cut the wait short, because the service would then be killed.
-        until order stop "$service" || [ $? != 2 ]; do :; done
+        # The stop of a service does not wait for its workers.
+        for unit in "$service" $(workers "$service"); do
+            until order stop "$unit" || [ $? != 2 ]; do :; done
+        done
     done
+}
+
+# hook NAME: runs bin/NAME if the module has it.
+hook() {
+    [ ! -e "$SAFEUSERBIN/$1" ] || "$SAFEUSERBIN/$1"
 }
 
 # In which run of this server, and when, a process began; nothing where none runs. A number alone is another program's

@@ -253,6 +253,7 @@ async function main(): Promise<void> {
     // The HTTP server takes as long to load as everything else together, and the farm must not wait
     // for it.
     const { startApi } = await import('./api/server.ts');
+    const { Protector } = await import('./protect/protector.ts');
     const api = await startApi(node, {
       keys,
       cluster: service,
@@ -264,6 +265,7 @@ async function main(): Promise<void> {
       alertDesk,
       ...openPlannedWork({ paths, node, beat, service, alertDesk, journal }),
       replacement,
+      protector: new Protector({ agent: node, cluster: service, paths, journal }),
       ...{ serverPaths: paths, socketPath: paths.agentSocket },
       console: consoleSocket(paths, clusterNow, alerts),
     });

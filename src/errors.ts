@@ -18,6 +18,7 @@ import { moduleErrors } from './errors/module.ts';
 import { nativeErrors } from './errors/native.ts';
 import { notifyErrors } from './errors/notify.ts';
 import { peopleErrors } from './errors/people.ts';
+import { protectErrors } from './errors/protect.ts';
 import { reachErrors } from './errors/reach.ts';
 import { refusalErrors } from './errors/refusal.ts';
 import { rehearsalErrors } from './errors/rehearsal.ts';
@@ -62,6 +63,7 @@ export const errorRegistry = {
   ...nativeErrors,
   ...notifyErrors,
   ...peopleErrors,
+  ...protectErrors,
   ...reachErrors,
   ...refusalErrors,
   ...rehearsalErrors,

@@ -23,6 +23,7 @@ import type {
   ChannelTest,
   SettingChanged,
 } from '../contract/alert-delivery.ts';
+import type { Protected, ProtectPlan, ProtectProgress, Unprotected } from '../contract/protect.ts';
 import type { Protection, RiskList } from '../contract/protection.ts';
 import type { EvacuationPlan, ExplainedDrill } from '../contract/planned-work.ts';
 import type { UpgradeStatus } from '../contract/upgrade.ts';
@@ -215,6 +216,11 @@ export interface JsonAnswers {
   readonly 'TimingRow[]': readonly TimingRow[];
   readonly TogetherAnswer: TogetherAnswer;
   readonly UpgradeStatus: UpgradeStatus;
+  readonly Protected: Protected;
+  readonly ProtectPlan: ProtectPlan;
+  readonly 'ProtectProgress[]': readonly ProtectProgress[];
+  readonly ProtectStep: Readonly<Record<string, unknown>>;
+  readonly Unprotected: Unprotected;
   readonly Protection: Protection;
   readonly RiskList: RiskList;
   readonly VerifyStatus: VerifyStatus;

@@ -11,6 +11,7 @@ import type { Replacement } from '../agent/upgrade/agent-replacement.ts';
 import type { FileAnswers, JsonAnswers, PrivateAnswers, StreamAnswers } from './answers.ts';
 import type { ClusterService } from '../cluster/membership/service.ts';
 import type { Paths } from '../system/paths.ts';
+import type { Protector } from '../protect/protector.ts';
 import type { Views } from './views.ts';
 import type { PeopleService } from '../cluster/users/service.ts';
 import type { Role } from '../contract/role.ts';
@@ -107,6 +108,7 @@ export interface RouteContext {
   readonly alerts: Alerts;
   readonly alertDesk: AlertCommands;
   readonly upgrade: UpgradeCommands;
+  readonly protector?: Protector;
   readonly drills?: DrillCommands;
   readonly evacuation?: EvacuationCommands;
   /** Missing where no holdfastd would start another agent. */

@@ -14,6 +14,7 @@ import { overviewRoutes } from './routes/overview.ts';
 import { drillRoutes, evacuationRoutes } from './routes/planned-work.ts';
 import { templateRoutes } from './routes/templates.ts';
 import { peopleRoutes } from './routes/users.ts';
+import { protectRoutes } from './routes/protect.ts';
 import { protectionRoutes } from './routes/protection.ts';
 import { readerRoutes } from './routes/readers.ts';
 import { successionRoutes } from './routes/agent-replacement.ts';
@@ -29,6 +30,7 @@ export function routes(context: RouteContext): Route[] {
     ...successionRoutes(context),
     ...moduleRoutes(context),
     ...protectionRoutes(context),
+    ...protectRoutes(context),
     ...watchRoutes(context),
     ...clusterRoutes(context),
     ...serverRoutes(context),

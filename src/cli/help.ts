@@ -3,7 +3,20 @@ import { type Command, Help } from 'commander';
 
 /** The headings in their order, each with its commands in their order. */
 const groups: readonly (readonly [string, readonly string[]])[] = [
-  ['Set up', ['cluster', 'module', 'config', 'confcheck', 'watch', 'unwatch', 'witness']],
+  [
+    'Set up',
+    [
+      'cluster',
+      'protect',
+      'unprotect',
+      'module',
+      'config',
+      'confcheck',
+      'watch',
+      'unwatch',
+      'witness',
+    ],
+  ],
   ['See what happens', ['status', 'doctor', 'why', 'risk', 'events', 'log', 'alert', 'console']],
   ['Start and stop modules', ['start', 'stop', 'restart', 'stopstart', 'forcestop']],
   ['Farms', ['farm']],

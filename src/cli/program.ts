@@ -21,6 +21,7 @@ import { moduleCommands } from './commands/module.ts';
 import { namesCommand } from './commands/names.ts';
 import { observeCommands } from './commands/observe.ts';
 import { pairCommands } from './commands/pair.ts';
+import { protectCommands } from './commands/protect.ts';
 import { quarantineCommands } from './commands/quarantine.ts';
 import { riskCommands } from './commands/risk.ts';
 import { statusCommand } from './commands/status.ts';
@@ -61,6 +62,7 @@ export async function buildProgram(run: Run, withLab: boolean, asJson = false): 
   riskCommands(program, run);
   doctorCommand(program, run);
   watchCommands(program, run);
+  protectCommands(program, run);
   observeCommands(program, run);
   detectionCommand(program, run);
   configCommands(program, run);

@@ -14,6 +14,8 @@ export type TaskName =
   | 'certificate'
   | 'doctor'
   | 'directories'
+  | 'discovery'
+  | 'survey'
   | 'inspection'
   | 'links'
   | 'quarantine'

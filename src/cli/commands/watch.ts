@@ -1,5 +1,4 @@
 /** watch and unwatch: from a service of this server to a light module that restarts it when it fails, and back. */
-import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { AgentClient } from '../../client/client.ts';
@@ -9,11 +8,11 @@ import { nameOf, type ServicePort } from '../../core/checks/services.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { ModuleStatus, RunningService } from '../../contract/agent.ts';
 import { runningServices, withModules } from '../../agent/watch/discovery.ts';
-import { checkModuleName, moduleDirs } from '../../module/name.ts';
+import { checkModuleName } from '../../module/name.ts';
 import { listModules, packageFolder } from '../../module/package.ts';
-import type { Paths } from '../../system/paths.ts';
 import { packageRoot } from '../../system/version.ts';
-import { chooseService } from '../choose-service.ts';
+import { chooseService } from '../../agent/watch/choose-service.ts';
+import { removeOnly } from '../../agent/watch/remove.ts';
 import { moduleLine, table } from '../format.ts';
 import { choosePortChecks } from '../../agent/watch/port-checks.ts';
 import { lackOfRight } from '../rights.ts';
@@ -269,26 +268,6 @@ function resultText(
   const width = Math.max(...next.map(([command = '']) => command.length));
   const lines = next.map(([command = '', use]) => `  ${command.padEnd(width)}  ${use}\n`);
   return `${line}watched: ${what}\n${lines.join('')}`;
-}
-
-/**
- * Removes a module without stopping its application: the stop scripts of these modules do nothing while a file says
- * so. Throws HF-CLI-036 if the module has other scripts.
- */
-async function removeOnly(client: AgentClient, paths: Paths, module: string): Promise<void> {
-  const { bin, userVar } = moduleDirs(paths, module);
-  const script = await readFile(join(bin, 'stop_both'), 'utf8').catch(() => '');
-  if (!script.includes('$SAFEUSERVAR/leave')) throw new HoldfastError('HF-CLI-036', { module });
-  const leave = join(userVar, 'leave');
-  await mkdir(userVar, { recursive: true });
-  await writeFile(leave, '');
-  try {
-    await client.command(module, 'stop');
-    await client.uninstallModule(module);
-  } catch (error) {
-    await rm(leave, { force: true });
-    throw error;
-  }
 }
 
 /** Accepts the name of a module, or that of the service that it watches. */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { createServer as createTcp, type AddressInfo, type Server } from 'node:net';
 import { test, type TestContext } from 'node:test';
-import { chooseService } from '../../../src/cli/choose-service.ts';
+import { chooseService } from '../../../src/agent/watch/choose-service.ts';
 import { choosePortChecks } from '../../../src/agent/watch/port-checks.ts';
 import { moduleName, moduleXml, type PortCheck } from '../../../src/agent/watch/service-module.ts';
 import type { RunningService } from '../../../src/contract/agent.ts';

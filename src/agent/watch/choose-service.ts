@@ -1,8 +1,8 @@
 /** Finds the service that an operator means. */
-import { nearest } from '../config/suggest.ts';
-import { nameOf } from '../core/checks/services.ts';
-import { HoldfastError } from '../errors.ts';
-import type { RunningService } from '../contract/agent.ts';
+import { nearest } from '../../config/suggest.ts';
+import { nameOf } from '../../core/checks/services.ts';
+import { HoldfastError } from '../../errors.ts';
+import type { RunningService } from '../../contract/agent.ts';
 
 const nearestMax = 3;
 

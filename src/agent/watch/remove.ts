@@ -1,0 +1,31 @@
+/** Ends the watching of a service. */
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Agent } from '../../contract/agent.ts';
+import { HoldfastError } from '../../errors.ts';
+import { moduleDirs } from '../../module/name.ts';
+import type { Paths } from '../../system/paths.ts';
+
+/**
+ * Removes a module without stopping its application: the stop scripts of these modules do nothing while a file says
+ * so. Throws HF-CLI-036 if the module has other scripts.
+ */
+export async function removeOnly(
+  agent: Pick<Agent, 'command' | 'uninstallModule'>,
+  paths: Paths,
+  module: string,
+): Promise<void> {
+  const { bin, userVar } = moduleDirs(paths, module);
+  const script = await readFile(join(bin, 'stop_both'), 'utf8').catch(() => '');
+  if (!script.includes('$SAFEUSERVAR/leave')) throw new HoldfastError('HF-CLI-036', { module });
+  const leave = join(userVar, 'leave');
+  await mkdir(userVar, { recursive: true });
+  await writeFile(leave, '');
+  try {
+    await agent.command(module, 'stop');
+    await agent.uninstallModule(module);
+  } catch (error) {
+    await rm(leave, { force: true });
+    throw error;
+  }
+}

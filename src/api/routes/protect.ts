@@ -1,0 +1,82 @@
+/** Routes that turn running services into a mirror or a farm, and back. */
+import * as z from 'zod';
+import { HoldfastError } from '../../errors.ts';
+import type { Protector } from '../../protect/protector.ts';
+import { Step } from '../../protect/steps.ts';
+import { json, name, type Route, type RouteContext } from '../route.ts';
+import { checked } from '../validation.ts';
+
+const texts = z.array(z.string().min(1).max(4096)).max(64);
+const Order = z.strictObject({
+  units: texts.min(1),
+  vips: texts.min(1),
+  dirs: texts.optional(),
+  ignore: texts.optional(),
+  farm: z.boolean().optional(),
+  servers: texts.optional(),
+  port: z.int().min(1).max(65_535).optional(),
+  preset: name.optional(),
+  module: name.optional(),
+  timing: z.enum(['default', 'fast', 'vm', 'wan']).optional(),
+});
+const Undo = z.strictObject({
+  name: z.string().trim().min(1).max(256),
+  force: z.boolean().optional(),
+});
+
+export function protectRoutes({ protector }: RouteContext): Route[] {
+  const service = (): Protector => {
+    if (protector === undefined) throw new HoldfastError('HF-PROTECT-016', { node: 'this server' });
+    return protector;
+  };
+  return [
+    {
+      method: 'POST',
+      path: '/protect/plan',
+      summary: 'How services of this server would be protected, and what stands in the way',
+      answer: 'ProtectPlan',
+      body: Order,
+      audit: 'never',
+      handle: async ({ body }) => json(await service().plan(body as z.infer<typeof Order>)),
+    },
+    {
+      method: 'POST',
+      path: '/protect',
+      summary:
+        'Turns services of this server into a mirror or a farm, and returns after the first copy; a failure is undone',
+      answer: 'Protected',
+      body: Order,
+      shown: ['units', 'vips', 'dirs', 'servers'],
+      handle: async ({ body }) => json(await service().protect(body as z.infer<typeof Order>)),
+    },
+    {
+      method: 'GET',
+      path: '/protect',
+      role: 'monitor',
+      summary: 'The progress of the orders to protect that this server is carrying out',
+      answer: 'ProtectProgress[]',
+      handle: () => json(protector?.progress() ?? []),
+    },
+    {
+      method: 'POST',
+      path: '/unprotect',
+      summary:
+        'Removes a module of `protect`, and gives its services back to systemd; force: without the servers that do not answer',
+      answer: 'Unprotected',
+      body: Undo,
+      shown: ['name', 'force'],
+      handle: async ({ body }) => json(await service().unprotect(body as z.infer<typeof Undo>)),
+    },
+    {
+      method: 'POST',
+      path: '/protect/step',
+      summary: 'One step of `protect` or `unprotect`, which the servers ask of each other',
+      answer: 'ProtectStep',
+      body: z.looseObject({ step: name }),
+      audit: 'console',
+      shown: ['step', 'module'],
+      handle: async ({ body }) =>
+        json({ ...(await service().step(checked(Step, body, 'body') as Step)) }),
+    },
+  ];
+}

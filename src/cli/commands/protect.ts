@@ -1,0 +1,170 @@
+/** protect and unprotect: from running services to a mirror or a farm, and back. The agent does the work. */
+import { resolve } from 'node:path';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { AgentClient } from '../../client/client.ts';
+import { ManyErrors } from '../../cluster/modules/all-or-none.ts';
+import type {
+  Protected,
+  ProtectOrder,
+  ProtectPlan,
+  ProtectProgress,
+  Unprotected,
+} from '../../contract/protect.ts';
+import { within } from '../../system/time-limit.ts';
+import type { Io } from '../io.ts';
+import { risksText } from '../protection-text.ts';
+import { act, type CommonOptions, printJson, type Run, withJson } from '../run.ts';
+
+interface ProtectOptions
+  extends CommonOptions,
+    Pick<ProtectOrder, 'farm' | 'servers' | 'port' | 'preset' | 'timing' | 'ignore'> {
+  readonly vip: readonly string[];
+  readonly dir?: readonly string[];
+  readonly dryRun?: boolean;
+}
+
+/** A first copy may take days. */
+const timeoutMs = 14 * 86_400_000;
+const lookMs = 300;
+/** The figures of the copy are printed at this interval. */
+const figuresMs = 3000;
+
+const collect = (text: string, former: readonly string[] = []): string[] => [...former, text];
+const collectPath = (text: string, former?: readonly string[]): string[] => {
+  if (text.trim() === '') throw new InvalidArgumentError('The path is empty.');
+  return collect(resolve(text), former);
+};
+
+function portOption(text: string): number {
+  if (/^\s*[1-9]\d*\s*$/.test(text) && Number(text) < 65_536) return Number(text);
+  throw new InvalidArgumentError('Write one port number, for example --port 80');
+}
+
+export function protectCommands(program: Command, run: Run): void {
+  const command = withJson(
+    program
+      .command('protect')
+      .description('turn services that run on this server into a mirror or a farm'),
+  )
+    .argument(
+      '<units...>',
+      'the systemd units of one application, in the order in which they start',
+    )
+    .requiredOption(
+      '--vip <addresses>',
+      'free addresses for the clients, separated by commas',
+      collect,
+    )
+    .option('--dir <directory>', 'replicate this directory too; can be repeated', collectPath)
+    .option(
+      '--ignore <path>',
+      'leave out a directory or a configuration file that was found; can be repeated',
+      collectPath,
+    )
+    .option('--farm', 'run the application on all servers, and replicate nothing')
+    .option('--servers <names>', 'the servers, separated by commas (default: all)', collect)
+    .option('--port <port>', 'the port that shows whether the application is ready', portOption)
+    .option('--preset <name>', 'use this preset, or "none" (default: recognised from the units)')
+    .addOption(
+      new Option('--timing <profile>', 'how quickly a mirror takes over').choices([
+        'default',
+        'fast',
+        'vm',
+        'wan',
+      ]),
+    )
+    .option('-m, --module <name>', 'a name for the new module (default: that of the first unit)')
+    .option('--dry-run', 'only print the plan');
+  act(run, command, (options: ProtectOptions, units) =>
+    protect(run.io, options, units as unknown as readonly string[]),
+  );
+
+  const undo = withJson(
+    program
+      .command('unprotect')
+      .description('undo `protect`; the application keeps running where its newest data is'),
+  )
+    .argument('<module>', 'the module, or one of its units')
+    .option('--force', 'continue without the servers that do not answer');
+  act(run, undo, async ({ json, force }: CommonOptions & { readonly force?: boolean }, name) => {
+    const result = await post<Unprotected>(run.io.connect(), '/unprotect', { name, force });
+    if (json === true) return printJson(run.io, result);
+    const { changed, module, server, notes } = result;
+    const where =
+      server === null ? '' : `; the application runs on ${server}, without the virtual IP`;
+    const head = changed
+      ? `${module} is removed${where}`
+      : `${module} is not protected: nothing was changed`;
+    run.io.out(`${[head, ...notes].join('\n  ')}\n`);
+  });
+}
+
+const post = <T>(client: AgentClient, path: string, json: unknown): Promise<T> =>
+  client.ask<T>({ method: 'POST', path, json, timeoutMs });
+
+async function protect(io: Io, options: ProtectOptions, units: readonly string[]): Promise<void> {
+  const { vip: vips, dir: dirs, dryRun = false, json = false, ...rest } = options;
+  const order: ProtectOrder = { ...rest, units, vips, dirs };
+  const client = io.connect();
+  const plan = await post<ProtectPlan>(client, '/protect/plan', order);
+  const { module, exists, obstacles } = plan;
+  if (!json)
+    io.out(exists ? `the module ${module} exists already: nothing was changed\n` : planText(plan));
+  if (obstacles.length > 0) throw new ManyErrors(obstacles);
+  if (dryRun) {
+    if (json) printJson(io, { changed: !exists, module, plan, protection: null });
+    else if (!exists) io.out('nothing was changed\n');
+    return;
+  }
+  const work = post<Protected>(client, '/protect', order);
+  if (json) return printJson(io, await work);
+  const { protection } = await withProgress(io, client, module, work);
+  io.out(
+    risksText(module, protection ?? undefined, io.color) ||
+      `\`holdfast status ${module}\` shows the verdict\n`,
+  );
+}
+
+async function withProgress(
+  io: Io,
+  client: AgentClient,
+  module: string,
+  work: Promise<Protected>,
+): Promise<Protected> {
+  for (let last = '', nextMs = 0; ; ) {
+    const result = await within(lookMs, work, () => null);
+    if (result !== null) return result;
+    const all = await client
+      .ask<ProtectProgress[]>({ method: 'GET', path: '/protect' })
+      .catch(() => []);
+    const now = all.find((one) => one.module === module);
+    if (now === undefined || now.text === last || (now.copy !== null && io.nowMs() < nextMs))
+      continue;
+    if (now.copy !== null) nextMs = io.nowMs() + figuresMs;
+    last = now.text;
+    io.out(`${last}\n`);
+  }
+}
+
+function planText(plan: ProtectPlan): string {
+  const acks = {
+    strict: 'strict: every write waits for the other server',
+    fsync: 'fsync: what the application syncs is on both servers',
+  };
+  const facts = {
+    preset: [plan.preset ?? 'none'],
+    units: plan.units,
+    users: plan.users,
+    ports: plan.ports.map(
+      ({ port, protocol, addrs }) => `${port}/${protocol} on ${addrs.join(', ')}`,
+    ),
+    directories: plan.directories.map(({ path, source }) => `${path} (${source})`),
+    ack: plan.ack === null ? [] : [acks[plan.ack]],
+    steps: plan.steps,
+    notes: plan.notes,
+  };
+  const rows = Object.entries(facts).flatMap(([label, values]) =>
+    values.map((value, at) => `  ${(at === 0 ? label : '').padEnd(13)}${value}\n`),
+  );
+  return `${plan.module}: a ${plan.mode} on ${plan.servers.join(', ')} at ${plan.vips.join(', ')}\n${rows.join('')}`;
+}

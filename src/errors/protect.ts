@@ -1,0 +1,110 @@
+/** Why `protect` and `unprotect` refuse or fail. */
+export const protectErrors = {
+  'HF-PROTECT-001': {
+    sentence: '{unit} cannot be used on {node}: its state is "{state}"',
+    hint: 'Install the same package or unit file on every server, and unmask it. `holdfast watch` lists the services that run.',
+  },
+  'HF-PROTECT-002': {
+    sentence: '{units} does not run on this server, so its ports and files cannot be found',
+    hint: 'Run this command on the server that has the data, after `systemctl start {units}`.',
+  },
+  'HF-PROTECT-003': {
+    sentence: 'every server needs {unit} for itself',
+    hint: 'Name only the units of the application. `holdfast watch` restarts a service without moving it.',
+  },
+  'HF-PROTECT-004': {
+    sentence: 'a {mode} needs {count} servers, but would have these: {servers}',
+    hint: 'Choose among the servers of the cluster with --servers; this one always counts. `holdfast cluster token` lets another one join.',
+  },
+  'HF-PROTECT-005': {
+    sentence: 'the cluster has no arbiter, without which a mirror cannot move its virtual IP',
+    hint: 'Set up a witness or another arbiter, as docs/operate/arbiter.md describes. A service without data needs none with --farm, or with `holdfast float`.',
+  },
+  'HF-PROTECT-006': {
+    sentence: '"{value}" is not {expected}',
+    hint: '`holdfast protect --help` explains the options.',
+    exit: 64,
+  },
+  'HF-PROTECT-007': {
+    sentence: '{dir} cannot be replicated, because it contains files that belong to each server',
+    hint: "Name only the application's own directory with --dir, or leave this one out with --ignore.",
+  },
+  'HF-PROTECT-008': {
+    sentence: 'the application listens only on {places}, so it would not answer at the virtual IP',
+    hint: 'Configure it on every server to listen on all addresses (0.0.0.0 or ::), and restart it. Check first that it asks clients for a password.',
+  },
+  'HF-PROTECT-009': {
+    sentence: 'the {kind} {name} has the number {number} here, but {other} on {node}',
+    hint: 'Replicated files keep the numbers of their owners. On {where}, run `{command}`. Give any other files with the former number to {name} too.',
+  },
+  'HF-PROTECT-010': { sentence: '{node} is not ready: {problem}', hint: '{remedy}' },
+  'HF-PROTECT-011': {
+    sentence: '{unit} already belongs to the module {module} on {node}, which has other settings',
+    hint: 'Change that module with `holdfast config {module}`, or remove it first with `holdfast unprotect {module}`.',
+    http: 409,
+  },
+  'HF-PROTECT-012': {
+    sentence: '{dir} leads to {path} here, but to {other} on {node}',
+    hint: 'Give both servers the same directories and symbolic links.',
+  },
+  'HF-PROTECT-013': {
+    sentence: '{dir} needs {needed} on {node}, where only {free} are free',
+    hint: 'Make room on that server. Its own files keep their space in the quarantine.',
+  },
+  'HF-PROTECT-014': {
+    sentence: '{program} already listens on port {port} of {node}',
+    hint: 'Stop and disable it there, or give it another port.',
+  },
+  'HF-PROTECT-015': {
+    sentence: '{path}, which the application needs, is missing on {node}',
+    hint: 'Copy it to that server.',
+  },
+  'HF-PROTECT-016': {
+    sentence: '{node} runs a version of Holdfast that does not know `protect`',
+    hint: 'Upgrade it first.',
+  },
+  'HF-PROTECT-017': {
+    sentence: 'the {kind} {name} does not exist on {node}',
+    hint: 'Create it there with `{command}`.',
+  },
+  'HF-PROTECT-020': {
+    sentence: '{module} could not be protected, and all changes have been undone: {reason}',
+    hint: 'Remove the cause, and repeat the command. The output of the scripts is in /var/log/holdfast/modules/{module} on each server.',
+    http: 409,
+  },
+  'HF-PROTECT-021': {
+    sentence: '{module} could not be protected: {reason}. Not everything is undone yet: {rest}',
+    hint: 'The servers keep trying to undo it. Check with `systemctl status` that the service runs.',
+    http: 409,
+  },
+  'HF-PROTECT-022': {
+    sentence: '`{command}` has failed: {reason}',
+    hint: 'Remove the cause, and repeat the order, which continues where it has stopped.',
+    http: 409,
+  },
+  'HF-PROTECT-023': {
+    sentence: 'the module does not become ready on {node}: {reason}',
+    hint: 'The journal of that server may show more.',
+    http: 409,
+  },
+  'HF-PROTECT-024': {
+    sentence: 'an earlier order for {module} has not been completed',
+    hint: 'Wait for its end, or undo it with `holdfast unprotect {module}`.',
+    http: 409,
+  },
+  'HF-PROTECT-030': {
+    sentence: '{module} was not made by `holdfast protect`, so there is no former state to restore',
+    hint: 'Run `holdfast stop {module}` on each server, the primary last, and then `holdfast module uninstall {module}`. The newest data stays in the directories of the last primary. For a module of `watch`, use `holdfast unwatch`.',
+    http: 409,
+  },
+  'HF-PROTECT-031': {
+    sentence: '{node}, which also has {module}, does not answer',
+    hint: 'Repeat the command when it is back, or continue without it with --force.',
+    http: 409,
+  },
+  'HF-PROTECT-032': {
+    sentence: '{node} does not answer, and may have newer data of {module}',
+    hint: 'Bring it back, or repeat the command when this server is ALONE. `holdfast why {module}` shows what prevents that.',
+    http: 409,
+  },
+} as const;

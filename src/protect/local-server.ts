@@ -1,0 +1,352 @@
+/** Carries out the steps of `protect` and `unprotect` on this server. Those that undo something can be repeated. */
+import { existsSync } from 'node:fs';
+import { mkdir, readdir, readFile, readlink, rm, rmdir, symlink } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { listedUnits } from '../agent/app/listed-units.ts';
+import { removeOnly } from '../agent/watch/remove.ts';
+import { virtualAddrsOf } from '../config/conflicts.ts';
+import { parseModuleConfig } from '../config/module.ts';
+import type { Agent, ModuleStatus } from '../contract/agent.ts';
+import { HoldfastError } from '../errors.ts';
+import { checkModuleName } from '../module/name.ts';
+import { ifMissing, replaceFile, syncDirectory } from '../system/durable.ts';
+import { Turns } from '../system/keyed-queue.ts';
+import type { Paths } from '../system/paths.ts';
+import { DurableFile } from '../system/store.ts';
+import { inSubprocess } from '../system/subprocess.ts';
+import { linesOf, readUnits, run, systemctl, unique } from './commands.ts';
+import { filledIn } from './preset-files.ts';
+import { type ProtectRecord, recordKind, type UnitStates } from './record.ts';
+import {
+  bringBack,
+  createMissing,
+  deleteCopy,
+  filesIn,
+  quarantineName,
+  setAside,
+  unmark,
+} from './set-aside.ts';
+import type { Step, StepOf } from './steps.ts';
+import type { survey, SurveyOrder } from './survey.ts';
+import { workersOf } from './units.ts';
+
+export type ServerSurvey = Awaited<ReturnType<LocalServer['survey']>>;
+
+/** The answer to every step but the survey. */
+export interface ServerState {
+  readonly node: string;
+  readonly status: ModuleStatus | null;
+  readonly record: Pick<ProtectRecord, 'id' | 'isDone' | 'ending'> | null;
+  readonly notes: readonly string[];
+}
+
+export const surveyMs = 180_000;
+
+const dirsOf = ({ plan }: ProtectRecord): string[] => plan.directories.map(({ path }) => path);
+const fullName = (unit: string): string =>
+  /\.(?:socket|timer|path|target|mount)$/.test(unit) ? unit : `${unit}.service`;
+
+/** Adds the workers of these units, and whatever would start them on this server. */
+async function withHelpers(names: readonly string[]): Promise<string[]> {
+  const units = await readUnits(names);
+  const workers = (await workersOf(units)).map(({ id }) => id);
+  return unique([...units.flatMap(({ words }) => words('TriggeredBy')), ...names, ...workers]);
+}
+
+export async function statesOf(names: readonly string[]): Promise<UnitStates> {
+  const units = await readUnits(await withHelpers(names));
+  // Unlike the property UnitFileState, this also knows about init scripts.
+  const answers = await Promise.all(
+    units.map(({ id }) => linesOf('systemctl', 'is-enabled', '--', id)),
+  );
+  return {
+    enabled: units.filter((_, at) => answers[at]?.[0] === 'enabled').map(({ id }) => id),
+    active: units.filter(({ isActive }) => isActive).map(({ id }) => id),
+  };
+}
+
+async function relink({ links }: ProtectRecord): Promise<void> {
+  for (const { path, target } of links) if (!existsSync(path)) await symlink(target, path);
+}
+
+export class LocalServer {
+  readonly #agent: Agent;
+  readonly #paths: Paths;
+  readonly #folder: string;
+  readonly #turns = new Turns(Infinity);
+
+  constructor(agent: Agent, paths: Paths) {
+    this.#agent = agent;
+    this.#paths = paths;
+    this.#folder = join(paths.state, 'protect');
+  }
+
+  async records(): Promise<ProtectRecord[]> {
+    const files = (await ifMissing(readdir(this.#folder), [])).filter((name) =>
+      name.endsWith('.json'),
+    );
+    const all = await Promise.all(files.map((name) => this.#read(name.slice(0, -'.json'.length))));
+    return all.filter((record) => record !== null);
+  }
+
+  /** Describes the installed modules by their configuration in force. */
+  modules() {
+    const cluster = this.#agent.cluster().config;
+    const all = this.#agent.status().modules.map(async ({ name, mode }) => {
+      const xml = (await this.#agent.storedConfig(name)).inForce ?? '';
+      const { config } = parseModuleConfig(xml, { name, cluster });
+      const units = config === null ? [] : listedUnits(config).map(fullName);
+      return {
+        name,
+        units,
+        vips: config === null ? [] : virtualAddrsOf(config),
+        dirs: config?.rfs?.directories.map(({ dir }) => dir) ?? [],
+        isWatch: mode === 'light' && units.length === 1 && config?.vip === null,
+      };
+    });
+    return Promise.all(all);
+  }
+
+  async survey(order: SurveyOrder) {
+    const modules = await this.modules();
+    const replicated = modules.flatMap(({ dirs }) => dirs);
+    const found = await inSubprocess<typeof survey>('survey', { ...order, replicated }, surveyMs);
+    return { ...found, modules, node: this.#agent.node, services: await this.#agent.processes() };
+  }
+
+  async carryOut(step: Step): Promise<ServerState | ServerSurvey> {
+    if (step.step === 'survey') return this.survey(step.order);
+    const { module } = step;
+    const notes =
+      step.step === 'state' ? [] : await this.#turns.take(module, () => this.#change(step));
+    const found = await this.#read(module);
+    const record = found && { id: found.id, isDone: found.isDone, ending: found.ending };
+    return { node: this.#agent.node, status: this.#status(module), record, notes };
+  }
+
+  async #change(step: Exclude<Step, StepOf<'survey' | 'state'>>): Promise<readonly string[]> {
+    const { module } = step;
+    const record = await this.#read(module);
+    if (step.step === 'take') {
+      if (record !== null) throw new HoldfastError('HF-PROTECT-024', { module });
+      await this.#take(step);
+    } else if (record === null) return [];
+    else if (step.step === 'start') await this.#start(record);
+    else if (step.step === 'commit') await this.#write({ ...record, isDone: true });
+    else if (step.step === 'stop') await this.#stop(record);
+    else if (step.step === 'decide') await this.#write({ ...record, ending: step.ending });
+    else return this.#release(record);
+    return [];
+  }
+
+  /** Installs the module, and takes the units out of the boot. They keep running. */
+  async #take({ module, assignment, archive, lan, files: wanted }: StepOf<'take'>): Promise<void> {
+    const agent = this.#agent;
+    const { plan, everywhere } = assignment;
+    const files = await filledIn(wanted, plan, {
+      cluster: agent.cluster().config,
+      node: agent.node,
+      lan,
+    });
+    const units = await withHelpers(plan.units);
+    const watching = (await this.modules()).filter(
+      (one) => one.isWatch && one.units.some((unit) => units.includes(unit)),
+    );
+    if (this.#status(module) !== null && !watching.some(({ name }) => name === module)) {
+      throw new HoldfastError('HF-MODULE-003', { name: module });
+    }
+    const before = await statesOf([...plan.units, ...everywhere]);
+    const record: ProtectRecord = {
+      ...assignment,
+      isDone: false,
+      ending: null,
+      aside: null,
+      before,
+      files: [],
+      links: [],
+      watches: [],
+    };
+    for (const { path } of files) {
+      record.files.push({
+        path,
+        former: await ifMissing<string | null>(readFile(path, 'utf8'), null),
+      });
+    }
+    for (const path of before.enabled.map((unit) => `/etc/systemd/system/${unit}`)) {
+      const target = await readlink(path).catch(() => null);
+      if (target !== null) record.links.push({ path, target });
+    }
+    for (const { name } of watching) {
+      const packed = Buffer.from(await agent.packageModule(name)).toString('base64');
+      record.watches.push({
+        name,
+        archive: packed,
+        wasStarted: this.#status(name)?.state !== 'STOP',
+      });
+    }
+    await this.#write(record);
+    for (const { name } of watching) await removeOnly(agent, this.#paths, name);
+    await systemctl(
+      'disable',
+      before.enabled.filter((unit) => units.includes(unit)),
+    );
+    await relink(record);
+    for (const { path, text } of files) {
+      await mkdir(dirname(path), { recursive: true });
+      await replaceFile(path, text, 0o644);
+    }
+    if (files.length + record.links.length > 0) await run('systemctl', 'daemon-reload');
+    await systemctl('enable', everywhere);
+    await systemctl(files.length > 0 ? 'restart' : 'start', everywhere);
+    await agent.installModule(module, Buffer.from(archive, 'base64'), false);
+  }
+
+  async #start(record: ProtectRecord): Promise<void> {
+    const { module, mode, servers, units } = record.plan;
+    await systemctl('stop', await withHelpers(units));
+    if (mode === 'farm') await this.#agent.command(module, 'start');
+    else if (servers[0] === this.#agent.node) await this.#lead(module);
+    else await this.#follow(record);
+  }
+
+  async #lead(module: string): Promise<void> {
+    try {
+      await this.#agent.prim(module, false, false);
+    } catch (error) {
+      // The arbiter remembers an earlier mirror of this name, which no server has any more.
+      const { record = null, phase, copy } = this.#status(module)?.pair ?? {};
+      const isForeign = copy === 'none' || record?.primary !== this.#agent.node;
+      if (record === null || phase !== 'waiting' || !isForeign) throw error;
+      await this.#agent.prim(module, false, true);
+    }
+  }
+
+  async #follow(record: ProtectRecord): Promise<void> {
+    const folder = quarantineName(Date.now());
+    const filled: string[] = [];
+    await createMissing(record.folders);
+    await this.#write({ ...record, aside: { folder, filled, isReplaced: false } });
+    for (const dir of dirsOf(record)) {
+      if (await setAside(dir, folder, record.notReplicated)) filled.push(dir);
+    }
+    await this.#write({ ...record, aside: { folder, filled, isReplaced: true } });
+    await this.#agent.second(record.plan.module, dirsOf(record).length > 0 ? 'fullsync' : 'plain');
+  }
+
+  async #stop({ plan }: ProtectRecord): Promise<void> {
+    const status = this.#status(plan.module);
+    // A module of `watch` may have the same name.
+    if (status?.mode === plan.mode && status.state !== 'STOP')
+      await this.#agent.command(plan.module, 'stop');
+  }
+
+  async #release(record: ProtectRecord): Promise<readonly string[]> {
+    const { plan, ending, before, everywhere } = record;
+    const { node } = this.#agent;
+    await this.#stop(record);
+    if (this.#status(plan.module)?.mode === plan.mode)
+      await this.#agent.uninstallModule(plan.module);
+    for (const dir of dirsOf(record)) await unmark(dir);
+    for (const { path, former } of record.files) {
+      await (former === null ? rm(path, { force: true }) : replaceFile(path, former, 0o644));
+      if (path.startsWith('/etc/systemd/system/'))
+        await rmdir(dirname(path)).catch(() => undefined);
+    }
+    await relink(record);
+    if (record.files.length + record.links.length > 0) await run('systemctl', 'daemon-reload');
+    await systemctl(
+      'disable',
+      everywhere.filter((unit) => !before.enabled.includes(unit)),
+    );
+    await systemctl(
+      'stop',
+      everywhere.filter((unit) => !before.active.includes(unit)),
+    );
+    if (record.files.length > 0) await systemctl('try-restart', everywhere);
+    const dirs = dirsOf(record).join(', ');
+    const notes: string[] = [];
+    if (ending?.keeper === node) notes.push(...(await this.#resume(record, record.serving)));
+    else if (dirs === '' || (await this.#returnFiles(record))) {
+      const copy =
+        dirs !== '' && ending?.copy === 'quarantined'
+          ? ` Its copy is in .holdfast-quarantine in ${dirs}, which you may delete.`
+          : '';
+      notes.push(`${node} is as it was before.${copy}`, ...(await this.#resume(record, before)));
+    } else
+      notes.push(
+        `The services stay stopped and disabled on ${node}, because its copy in ${dirs} may be outdated.`,
+      );
+    const outcome = await (
+      await DurableFile.open(this.#file(plan.module), recordKind)
+    ).file.remove();
+    if (!outcome.ok) throw outcome.error;
+    await syncDirectory(this.#folder);
+    return notes;
+  }
+
+  /** Returns true if the directories contain this server's own files again. */
+  async #returnFiles(record: ProtectRecord): Promise<boolean> {
+    const { aside, ending, notReplicated } = record;
+    if (ending === null || ending.copy === 'stays') return false;
+    if (aside === null) return true;
+    if (aside.isReplaced) {
+      // The quarantine may have been purged.
+      if (!aside.filled.every((dir) => existsSync(filesIn(dir, aside.folder)))) return false;
+      const folder =
+        [0, 1000]
+          .map((ms) => quarantineName(Date.now() + ms))
+          .find((name) => name !== aside.folder) ?? '';
+      for (const dir of dirsOf(record)) {
+        await (ending.copy === 'deleted'
+          ? deleteCopy(dir, notReplicated)
+          : setAside(dir, folder, notReplicated));
+      }
+      await this.#write({ ...record, aside: { ...aside, isReplaced: false } });
+    }
+    for (const dir of dirsOf(record)) await bringBack(dir, aside.folder);
+    return true;
+  }
+
+  /** Gives the units back to systemd, and to the modules of `watch`. */
+  async #resume(
+    { watches, ending, plan }: ProtectRecord,
+    { enabled, active }: UnitStates,
+  ): Promise<string[]> {
+    const { node } = this.#agent;
+    await systemctl('enable', enabled);
+    await systemctl('reset-failed', active).catch(() => undefined);
+    try {
+      await systemctl('start', active);
+    } catch (error) {
+      if (node === (ending?.keeper ?? plan.servers[0])) throw error;
+      return [`${active.join(', ')} does not start on ${node}.`];
+    }
+    for (const { name, archive, wasStarted } of watches) {
+      if (this.#status(name) === null)
+        await this.#agent.installModule(name, Buffer.from(archive, 'base64'), false);
+      if (wasStarted) await this.#agent.command(name, 'start');
+    }
+    return [];
+  }
+
+  #status(module: string): ModuleStatus | null {
+    return this.#agent.status().modules.find(({ name }) => name === module) ?? null;
+  }
+
+  #file(module: string): string {
+    checkModuleName(module);
+    return join(this.#folder, `${module}.json`);
+  }
+
+  async #read(module: string): Promise<ProtectRecord | null> {
+    return DurableFile.inspect(this.#file(module), recordKind);
+  }
+
+  async #write(record: ProtectRecord): Promise<void> {
+    await mkdir(this.#folder, { recursive: true, mode: 0o700 });
+    await syncDirectory(this.#paths.state);
+    const { file } = await DurableFile.open(this.#file(record.plan.module), recordKind);
+    const outcome = await file.write(record);
+    if (!outcome.ok) throw outcome.error;
+  }
+}

@@ -1,0 +1,135 @@
+/** Judges the surveys of the servers: what forbids protecting an application, and what merely differs. */
+import { bytesText } from '../config/values.ts';
+import { nameOf } from '../core/checks/services.ts';
+import { HoldfastError } from '../errors.ts';
+import { sentenceOf } from '../messages/wording.ts';
+import { unique } from './commands.ts';
+import type { Application } from './discover.ts';
+import type { ServerSurvey } from './local-server.ts';
+import { isWildcard, portText } from './ports.ts';
+
+const namedMax = 5;
+
+const quoted = (word: string): string =>
+  /^[\w/.@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+
+function accountObstacles(
+  app: Application,
+  here: ServerSurvey,
+  there: ServerSurvey,
+  kind: 'user' | 'group',
+): HoldfastError[] {
+  const { node } = there;
+  const [own, theirs] = [here.accounts[kind], there.accounts[kind]];
+  const taken = new Set([...own, ...theirs].map(({ number }) => number));
+  const [option, colon] = kind === 'user' ? ['-u', ''] : ['-g', ':'];
+  const units = app.units.map(quoted).join(' ');
+  const places = ['/etc', '/run', '/var', ...app.directories.map(({ path }) => quoted(path))];
+  return own
+    .filter(({ name }) => here.owners[kind].includes(name))
+    .flatMap(({ name, number }): HoldfastError[] => {
+      const other = theirs.find((one) => one.name === name)?.number;
+      if (other === number) return [];
+      const isFree = theirs.every((one) => one.number !== number);
+      const word = quoted(name);
+      if (other === undefined) {
+        const command = `${kind}add --system ${kind === 'user' ? '-N ' : ''}${isFree ? `${option} ${number} ` : ''}${word}`;
+        return [new HoldfastError('HF-PROTECT-017', { kind, name, node, command })];
+      }
+      let next = isFree ? number : 500;
+      if (!isFree) while (taken.has(next)) next++;
+      taken.add(next);
+      const command = [
+        `old=$(getent ${kind === 'user' ? 'passwd' : kind} ${word} | cut -d: -f3)`,
+        `systemctl stop ${units}`,
+        `${kind}mod ${option} ${next} ${word} && chown -fhR --from=${colon}$old ${colon}${word} ${places.join(' ')}`,
+        ...(isFree ? [] : [`systemctl start ${units}`]),
+      ].join('; ');
+      const where = isFree ? node : 'both servers';
+      return [
+        new HoldfastError('HF-PROTECT-009', { kind, name, number, other, node, where, command }),
+      ];
+    });
+}
+
+function placeObstacles(
+  app: Application,
+  here: ServerSurvey,
+  { node, places }: ServerSurvey,
+): HoldfastError[] {
+  return app.directories.flatMap(({ path, given }, at): HoldfastError[] => {
+    const { real = path, freeBytes = 0 } = places[at] ?? {};
+    const bytes = here.places[at]?.bytes ?? 0;
+    if (real !== path)
+      return [new HoldfastError('HF-PROTECT-012', { dir: given, path, other: real, node })];
+    const sizes = { needed: bytesText(bytes), free: bytesText(freeBytes) };
+    return bytes > freeBytes
+      ? [new HoldfastError('HF-PROTECT-013', { dir: path, node, ...sizes })]
+      : [];
+  });
+}
+
+function portObstacles(app: Application, { node, services, names }: ServerSurvey): HoldfastError[] {
+  // The processes of a container do not belong to its unit.
+  if (app.presets.some(({ processes }) => processes !== undefined)) return [];
+  const wanted = app.ports.filter(({ addrs }) => addrs.some(isWildcard)).map(portText);
+  return services
+    .filter(({ unit }) => !names.includes(unit ?? ''))
+    .flatMap((one) =>
+      one.ports
+        .filter(({ protocol }) => protocol === 'tcp')
+        .map(portText)
+        .filter((port) => wanted.includes(port))
+        .map((port) => new HoldfastError('HF-PROTECT-014', { program: nameOf(one), port, node })),
+    );
+}
+
+/** `here` is the server with the data, and `there` any server of the module. */
+export function obstaclesOn(
+  app: Application,
+  here: ServerSurvey,
+  there: ServerSurvey,
+): HoldfastError[] {
+  const { node, unusable, problems, missing, lacks, names } = there;
+  // Without the package, everything else is missing too.
+  if (unusable.length > 0)
+    return unusable.map((one) => new HoldfastError('HF-PROTECT-001', { ...one, node }));
+  const rivals = there.modules.flatMap(({ name, units, isWatch }) => {
+    const unit = units.find((one) => names.includes(one));
+    return unit === undefined || isWatch
+      ? []
+      : [new HoldfastError('HF-PROTECT-011', { unit, module: name, node })];
+  });
+  const own = [
+    ...rivals,
+    ...problems.map((one) => new HoldfastError('HF-PROTECT-010', { ...one, node })),
+  ];
+  if (there === here) return own;
+  const found = [
+    ...own,
+    ...missing.map((path) => new HoldfastError('HF-PROTECT-015', { path, node })),
+    ...accountObstacles(app, here, there, 'group'),
+    ...accountObstacles(app, here, there, 'user'),
+    ...placeObstacles(app, here, there),
+    ...portObstacles(app, there),
+  ];
+  if (found.length > 0) return found;
+  const remedy = 'Install the application there as on this server.';
+  return lacks.map(
+    (lack) => new HoldfastError('HF-PROTECT-010', { node, problem: sentenceOf(lack), remedy }),
+  );
+}
+
+/** Returns a note if the units or the configuration differ. That may be intended, so it is left to the verdict. */
+export function differences(here: ServerSurvey, there: ServerSurvey): string[] {
+  const valueOn = ({ traits }: ServerSurvey, name: string) =>
+    traits.find((one) => one.name === name)?.value;
+  const names = unique([...here.traits, ...there.traits].map(({ name }) => name)).filter(
+    (name) => valueOn(here, name) !== valueOn(there, name),
+  );
+  if (names.length === 0 || there.unusable.length > 0) return [];
+  const more = names.length > namedMax ? ` and ${names.length - namedMax} more` : '';
+  return [
+    `${there.node} differs in ${names.slice(0, namedMax).join(', ')}${more}. Configuration is not copied, and the module is at risk until it is equal.`,
+  ];
+}

@@ -1,0 +1,315 @@
+/** Works out how an application would be protected, and what stands in the way. It changes nothing. */
+import { randomUUID } from 'node:crypto';
+import { realpath } from 'node:fs/promises';
+import { networkInterfaces } from 'node:os';
+import { isWithin } from '../agent/inspection/places.ts';
+import { moduleName } from '../agent/watch/service-module.ts';
+import { onEach, serverOf } from '../cluster/modules/cluster-modules.ts';
+import { networkChoices } from '../config/form.ts';
+import { hasArbiter } from '../config/heart.ts';
+import type { ClusterConfig } from '../config/model.ts';
+import { bytesText, parseAddress } from '../config/values.ts';
+import type { ProtectOrder, ProtectPlan } from '../contract/protect.ts';
+import { type ErrorRecord, HoldfastError } from '../errors.ts';
+import { checkModuleName } from '../module/name.ts';
+import { inSubprocess } from '../system/subprocess.ts';
+import { unique } from './commands.ts';
+import { type Application, type discover, wrongValue } from './discover.ts';
+import { type ServerSurvey, surveyMs } from './local-server.ts';
+import { type Design, moduleXml, type Ready } from './module-files.ts';
+import { differences, obstaclesOn } from './obstacles.ts';
+import { isFixed, isLoopback, isWildcard, mayAnswerAt, placesText } from './ports.ts';
+import { filesOf } from './preset-files.ts';
+import type { Folder, ProtectRecord } from './record.ts';
+import { ask, type Team } from './servers.ts';
+
+export interface Planned {
+  readonly plan: ProtectPlan;
+  readonly design: Design;
+  readonly folders: Folder[];
+}
+
+const wordsIn = (texts: readonly string[]): string[] =>
+  unique(texts.flatMap((text) => text.match(/[^\s,;]+/g) ?? []));
+const isSameSet = (a: readonly string[], b: readonly string[]): boolean =>
+  a.toSorted().join() === b.toSorted().join();
+const plain = (unit: string): string =>
+  unit
+    .trim()
+    .toLowerCase()
+    .replace(/\.service$/, '');
+
+export const hasUnit = ({ names, plan }: ProtectRecord, unit: string): boolean =>
+  [...names, ...plan.units].map(plain).includes(plain(unit));
+
+/** Accepts an order as people write it. Throws HF-PROTECT-006. */
+export function tidied(order: ProtectOrder, { agent }: Pick<Team, 'agent'>): ProtectOrder {
+  if (order.module !== undefined) checkModuleName(order.module);
+  if (order.farm === true && order.dirs?.length)
+    throw wrongValue('--dir', 'an option for a farm, which replicates nothing');
+  const units = wordsIn(order.units);
+  const wrong = units.length === 0 ? '' : units.find((unit) => !/^\w[\w:.@\\-]*$/.test(unit));
+  if (wrong !== undefined) throw wrongValue(wrong, 'the name of a systemd unit');
+  const vips = wordsIn(order.vips).map((text) => {
+    const address = parseAddress(text.replace(/\/\d+$/, ''));
+    if (address === null) throw wrongValue(text, 'an IP address');
+    return address.text;
+  });
+  if (vips.length === 0) throw wrongValue('', 'an IP address');
+  const known = agent.cluster().config.nodes.map(({ name }) => name);
+  const named = wordsIn(order.servers ?? []).map((text) => {
+    const name = known.find((one) => one.toLowerCase() === text.toLowerCase());
+    if (name === undefined) throw wrongValue(text, `one of the servers ${known.join(', ')}`);
+    return name;
+  });
+  const servers = named.length === 0 ? undefined : unique([agent.node, ...named]);
+  return {
+    ...order,
+    units,
+    vips: unique(vips),
+    servers,
+    preset: order.preset?.trim().toLowerCase(),
+  };
+}
+
+/** Returns the plan of the module that already does what is ordered, or null. Throws HF-PROTECT-011, -024. */
+export async function existingPlan(
+  { agent, local }: Team,
+  order: ProtectOrder,
+): Promise<ProtectPlan | null> {
+  const record = (await local.records()).find((one) =>
+    order.units.some((unit) => hasUnit(one, unit)),
+  );
+  if (record === undefined) return null;
+  const { module, mode, servers } = record.plan;
+  const installed = (await local.modules()).find(({ name }) => name === module);
+  if (!record.isDone || record.ending !== null || installed === undefined)
+    throw new HoldfastError('HF-PROTECT-024', { module });
+  const dirs = await Promise.all((order.dirs ?? []).map((dir) => realpath(dir).catch(() => dir)));
+  const isSame =
+    order.units.every((unit) => hasUnit(record, unit)) &&
+    dirs.every((dir) => isWithin(dir, installed.dirs)) &&
+    isSameSet(order.vips, installed.vips) &&
+    isSameSet(order.servers ?? servers, servers) &&
+    (order.module ?? module) === module &&
+    (order.farm === undefined || order.farm === (mode === 'farm'));
+  if (isSame) return { ...record.plan, exists: true, steps: [], notes: [] };
+  const unit = order.units.find((one) => hasUnit(record, one)) ?? '';
+  throw new HoldfastError('HF-PROTECT-011', { unit, module, node: agent.node });
+}
+
+function readyOf(
+  app: Application,
+  served: Design['served'],
+  given: number | undefined,
+): Ready | null {
+  const preset = app.presets.find(({ ready }) => ready !== undefined)?.ready;
+  if (given === undefined && preset !== undefined && 'exec' in preset) return preset;
+  const wanted = given ?? (preset !== undefined && 'port' in preset ? preset.port : 0);
+  const named = app.ports.filter(({ port }) => port === wanted);
+  const choice = named.length > 0 ? named : served.filter(isFixed);
+  const found = choice.find(({ protocol }) => protocol === 'tcp') ?? choice[0];
+  if (found === undefined) return null;
+  const { port, protocol, addrs } = found;
+  const local = addrs.includes('0.0.0.0') ? '127.0.0.1' : addrs.find(isLoopback);
+  const addr = local ?? (addrs.some(isWildcard) ? wildcardLoopback() : undefined);
+  if (protocol === 'tcp' && addr !== undefined) return { addr, port };
+  // UDP has no connection to try, and the virtual IP is closed until the check succeeds.
+  return {
+    exec: `ss -Hln --${protocol} 'sport = :${port}' | grep -q . || { echo 'nothing listens on port ${port}'; exit 1; }`,
+  };
+}
+
+/** Returns the address at which `::` answers: it may accept only IPv6, or the server may have only IPv4. */
+const wildcardLoopback = (): string => (ownAddresses().includes('::1') ? '::1' : '127.0.0.1');
+const ownAddresses = (): string[] =>
+  Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address));
+
+function designOf(
+  found: Application,
+  order: ProtectOrder,
+  cluster: ClusterConfig,
+  node: string,
+): Design {
+  const { vips, port, timing = 'default' } = order;
+  const { mode } = found;
+  const servers = order.servers ?? unique([node, ...cluster.nodes.map(({ name }) => name)]);
+  if (servers.length < 2 || (mode === 'mirror' && servers.length > 2)) {
+    const count = mode === 'mirror' ? 'two' : 'at least two';
+    throw new HoldfastError('HF-PROTECT-004', { mode, count, servers: servers.join(', ') });
+  }
+  // The port of a stopped unit, or one that the kernel serves, cannot be found.
+  const isNew = port !== undefined && found.ports.every((one) => one.port !== port);
+  if (isNew && found.ports.length > 0 && found.stopped.length + found.presets.length === 0) {
+    throw wrongValue(
+      port,
+      `a port of the application, which listens on ${placesText(found.ports)}`,
+    );
+  }
+  const app: Application = isNew
+    ? { ...found, ports: [...found.ports, { protocol: 'tcp', port, addrs: ['0.0.0.0'] }] }
+    : found;
+  if (mode === 'farm' && app.ports.length === 0)
+    throw wrongValue(
+      app.named.join(' '),
+      'listening on any port, so a farm would have nothing to balance',
+    );
+  const ids = cluster.nodes.filter(({ name }) => servers.includes(name)).map(({ id }) => id);
+  const common = cluster.lans.filter(({ nodes }) =>
+    ids.every((id) => nodes.some((one) => one.node === id)),
+  );
+  const served = app.ports.filter((one) => mayAnswerAt(one, vips));
+  const lans = networkChoices({ ...cluster, lans: common });
+  return { app, vips, servers, timing, served, lans, ready: readyOf(app, served, port) };
+}
+
+const watchesOn = ({ modules, names }: ServerSurvey): string[] =>
+  modules
+    .filter(({ isWatch, units }) => isWatch && units.some((unit) => names.includes(unit)))
+    .map(({ name }) => name);
+
+function stepsOf({ app, servers }: Design, surveys: readonly ServerSurvey[]): string[] {
+  const [first, second] = servers;
+  const units = app.units.join(', ');
+  const bytes = surveys[0]?.places.reduce((sum, place) => sum + place.bytes, 0) ?? 0;
+  const restart =
+    app.mode === 'farm'
+      ? `Restart the application under the module on each server, ${first} last.`
+      : `Restart the application under the module on ${first}, and stop it on ${second}.`;
+  return [
+    ...surveys.flatMap((one) =>
+      watchesOn(one).map(
+        (name) => `Remove the module ${name}, which only watches it on ${one.node}.`,
+      ),
+    ),
+    ...filesOf(app.presets, app.units).map(
+      ({ path, unless }) =>
+        `Write ${path}${unless === undefined ? '' : ', unless that setting has been made'}.`,
+    ),
+    ...app.everywhere.map((unit) => `Enable and restart ${unit} on both servers.`),
+    ...(units === ''
+      ? []
+      : [
+          `Disable ${units} on ${servers.join(', ')}, so that only the module starts the application.`,
+          restart,
+        ]),
+    ...(app.directories.length === 0
+      ? []
+      : [
+          `Move the files of ${second} in these directories to its quarantine, and copy ${bytes > 0 ? bytesText(bytes) : 'the data'} from ${first}.`,
+        ]),
+  ];
+}
+
+function notesOf({ app, served, ready }: Design): string[] {
+  const hidden = app.ports.filter((port) => !served.includes(port));
+  const isBare = app.mode === 'mirror' && app.directories.length + app.everywhere.length === 0;
+  return [
+    ...app.presets.flatMap(({ notes = [] }) => notes),
+    ...app.stopped.map(
+      (unit) =>
+        `${unit} does not run now, so its open files are unknown. The module will start it.`,
+    ),
+    ...app.unshared.map((dir) => `Each server of the farm keeps its own ${dir}.`),
+    ...(isBare
+      ? [
+          'No state directory was found, so nothing is replicated. If the application stores data, name its directory with --dir.',
+        ]
+      : []),
+    ...(hidden.length > 0 && served.length > 0
+      ? [`The virtual IP does not lead to ${placesText(hidden)}.`]
+      : []),
+    ...(ready === null ? ['No port is checked, only the units. --port names one.'] : []),
+  ];
+}
+
+/** Asks a server what it would say about the module, and whether its addresses are free. */
+async function review(team: Team, node: string, module: string, xml: string) {
+  const server = serverOf(team, node);
+  const { errors, warnings } = await server.reviewConfig(module, xml, true);
+  const { prerequisites } = await server.prerequisites(module, { template: null, xml }, false);
+  const lacks = prerequisites
+    .filter(({ state }) => state === 'missing')
+    .map(({ text, command }) => {
+      const remedy =
+        command === '' ? 'Correct this, and repeat the command.' : `Run \`${command}\` there.`;
+      return new HoldfastError('HF-PROTECT-010', { node, problem: text, remedy }).toRecord();
+    });
+  // A module would take an address that a server has for itself away from it.
+  const isGrave = ({ code }: ErrorRecord): boolean => code === 'HF-CONFIG-140';
+  return {
+    obstacles: [...errors, ...warnings.filter(isGrave), ...lacks].map(
+      ({ code, message, hint }) => ({ code, message, hint }),
+    ),
+    notes: warnings.filter((one) => !isGrave(one)).map(({ message }) => `On ${node}, ${message}.`),
+  };
+}
+
+export async function planFor(team: Team, order: ProtectOrder): Promise<Planned> {
+  const { agent } = team;
+  const cluster = agent.cluster().config;
+  const services = await agent.processes();
+  const found = await inSubprocess<typeof discover>('discovery', { order, services }, surveyMs);
+  const design = designOf(found, order, cluster, agent.node);
+  const { app, servers, vips, served } = design;
+  const { mode, units, users, ports, directories, needed, compared, ignored } = app;
+  const presets = app.presets.map(({ name }) => name);
+  const question = {
+    units: [...units, ...app.everywhere],
+    presets,
+    directories,
+    needed,
+    compared,
+    ignored,
+    key: randomUUID(),
+  };
+  const here = await team.local.survey({ ...question, owners: null });
+  const step = { step: 'survey', order: { ...question, owners: here.owners } } as const;
+  const surveys = [
+    here,
+    ...(await Promise.all(servers.slice(1).map((node) => ask(team, node, step)))),
+  ];
+  const installed = await namesInCluster(team);
+  const watches = surveys.flatMap(watchesOn);
+  const taken = installed.filter((name) => !watches.includes(name));
+  const module = order.module ?? moduleName(app.named[0] ?? '', taken);
+  if (taken.includes(module)) throw wrongValue(module, 'a name that no module has');
+  const errors: HoldfastError[] = [
+    ...(mode === 'mirror' && !hasArbiter(cluster) ? [new HoldfastError('HF-PROTECT-005')] : []),
+    ...(ports.length > 0 && served.length === 0
+      ? [new HoldfastError('HF-PROTECT-008', { places: placesText(ports) })]
+      : []),
+  ];
+  const xml = moduleXml(design);
+  // Under the name of a module of `watch`, the draft would count as a change of that module.
+  const draft = moduleName(module, installed);
+  const reviews = [];
+  // Servers that probe an address at the same time would take each other for its owner.
+  for (const node of errors.length === 0 ? servers : [])
+    reviews.push(await review(team, node, draft, xml));
+  errors.push(...surveys.flatMap((one) => obstaclesOn(app, here, one)));
+  const obstacles = [
+    ...errors.map((one) => one.toRecord()),
+    ...reviews.flatMap((one) => one.obstacles),
+  ];
+  const plan: ProtectPlan = {
+    ...{ module, exists: false, mode, servers, vips, units, users, ports, xml },
+    preset: presets.join(', ') || null,
+    directories: directories.map(({ path, source }) => ({ path, source })),
+    ack: directories.length === 0 ? null : app.ack,
+    steps: stepsOf(design, surveys),
+    notes: [
+      ...notesOf(design),
+      ...surveys.flatMap((one) => differences(here, one)),
+      ...reviews.flatMap((one) => one.notes),
+    ],
+    obstacles: [...new Map(obstacles.map((one) => [one.message, one])).values()],
+  };
+  return { plan, design, folders: here.places.flatMap(({ folders }) => folders) };
+}
+
+/** The name must be free on the other servers too, because the arbiter and the heartbeats know a module by it. */
+async function namesInCluster(team: Team): Promise<string[]> {
+  const answers = await onEach(team, null, (server) => server.modules());
+  return answers.flatMap(({ result = [] }) => result.map(({ name }) => name));
+}

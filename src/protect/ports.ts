@@ -1,0 +1,64 @@
+/** Finds the ports of an application, and judges whether a virtual IP would lead to them. */
+import { isIPv6 } from 'node:net';
+import type { RunningService } from '../contract/agent.ts';
+import type { ServicePort } from '../core/checks/services.ts';
+import { linesOf, type Unit, unique } from './commands.ts';
+
+/** From this port on, the kernel chooses ports; they differ after each start. */
+const chosenFrom = 32_768;
+
+export const isLoopback = (addr: string): boolean => /^(?:::1$|(?:::ffff:)?127\.)/.test(addr);
+export const isWildcard = (addr: string): boolean => addr === '0.0.0.0' || addr === '::';
+export const portText = ({ port, protocol }: ServicePort): string => `${port}/${protocol}`;
+
+export const placesText = (ports: readonly ServicePort[]): string =>
+  unique(
+    ports.flatMap(({ addrs, port }) =>
+      addrs.map((one) => `${isIPv6(one) ? `[${one}]` : one}:${port}`),
+    ),
+  ).join(', ');
+
+export const answersAt = ({ addrs }: ServicePort, vips: readonly string[]): boolean =>
+  vips.some((vip) =>
+    ['::', vip, isIPv6(vip) ? '::' : '0.0.0.0'].some((one) => addrs.includes(one)),
+  );
+
+/** Name servers and time servers bind each address that they find, so only a start shows whether they take a new one. */
+export const mayAnswerAt = (port: ServicePort, vips: readonly string[]): boolean =>
+  answersAt(port, vips) || (port.addrs.some(isLoopback) && !port.addrs.every(isLoopback));
+
+function portAt(place: string, isTcp: boolean): ServicePort[] {
+  const [, addr, port] = /^\[?([\da-f.:*]+?)\]?(?:%\S+)?:(\d+)$/.exec(place) ?? [];
+  if (addr === undefined) return [];
+  return [
+    { protocol: isTcp ? 'tcp' : 'udp', port: Number(port), addrs: [addr.replace('*', '::')] },
+  ];
+}
+
+/** Returns the ports of these processes, or of all. */
+export async function openPorts(pids: readonly string[] | null): Promise<ServicePort[]> {
+  if (pids?.length === 0) return [];
+  return (await linesOf('ss', pids === null ? '-Hltun' : '-Hltunp'))
+    .filter((line) => pids?.some((pid) => line.includes(`pid=${pid},`)) ?? true)
+    .flatMap((line) => portAt(line.split(/\s+/)[4] ?? '', line.startsWith('tcp')));
+}
+
+/** Returns the ports of units and of further processes, in ascending order. */
+export async function portsOf(
+  units: readonly Unit[],
+  services: readonly RunningService[],
+  pids: readonly string[],
+): Promise<ServicePort[]> {
+  const all = units.flatMap(({ id, words }) => [
+    ...(services.find(({ unit }) => unit === id)?.ports ?? []),
+    ...words('Listen').flatMap((word, at, list) => portAt(word, list[at + 1] === '(Stream)')),
+  ]);
+  const merged = new Map<string, ServicePort>();
+  for (const one of [...all, ...(await openPorts(pids))]) {
+    const addrs = unique([...(merged.get(portText(one))?.addrs ?? []), ...one.addrs]);
+    merged.set(portText(one), { ...one, addrs });
+  }
+  return [...merged.values()].toSorted((a, b) => a.port - b.port);
+}
+
+export const isFixed = ({ port }: ServicePort): boolean => port < chosenFrom;

@@ -1,0 +1,55 @@
+/** Fills in the files that presets need on this server. */
+import { networkInterfaces } from 'node:os';
+import type { ClusterConfig } from '../config/model.ts';
+import type { ProtectPlan } from '../contract/protect.ts';
+import { shell } from './commands.ts';
+import type { Preset, PresetFile } from './presets/preset.ts';
+
+export function filesOf(presets: readonly Preset[], units: readonly string[]): PresetFile[] {
+  const settings = presets.flatMap((one) => one.unitSettings ?? []);
+  const dropIns = units
+    .filter((unit) => settings.length > 0 && unit.endsWith('.service'))
+    .map((unit) => ({
+      path: `/etc/systemd/system/${unit}.d/holdfast.conf`,
+      text: `[Service]\n${settings.join('\n')}\n`,
+    }));
+  return [...presets.flatMap((one) => one.files ?? []), ...dropIns];
+}
+
+export async function filledIn(
+  files: readonly {
+    readonly path: string;
+    readonly text: string;
+    readonly unless?: string | undefined;
+  }[],
+  { servers, units, vips }: ProtectPlan,
+  {
+    cluster,
+    node,
+    lan,
+  }: { readonly cluster: ClusterConfig; readonly node: string; readonly lan: string },
+): Promise<PresetFile[]> {
+  const addressOf = (server: string | undefined) => {
+    const id = cluster.nodes.find(({ name }) => name === server)?.id;
+    return cluster.lans.find(({ name }) => name === lan)?.nodes.find((one) => one.node === id);
+  };
+  const local = addressOf(node)?.laddr ?? '';
+  const peer = addressOf(servers.find((name) => name !== node))?.addr ?? '';
+  const [device = ''] =
+    Object.entries(networkInterfaces()).find(([, all]) =>
+      all?.some(({ address }) => address === local),
+    ) ?? [];
+  const filled: PresetFile[] = [];
+  for (const { path, text, unless } of files) {
+    if (unless !== undefined && (await shell(unless, units)).ok) continue;
+    filled.push({
+      path,
+      text: text
+        .replaceAll('%LOCAL%', local)
+        .replaceAll('%VIP%', vips[0] ?? '')
+        .replaceAll('%PEER%', peer)
+        .replaceAll('%DEVICE%', device),
+    });
+  }
+  return filled;
+}

@@ -1,0 +1,178 @@
+/** Accepts the orders `protect` and `unprotect`, and completes the undoing of those that were interrupted. */
+import { randomUUID } from 'node:crypto';
+import type { Journal } from '../agent/history/journal.ts';
+import type { Servers } from '../cluster/modules/cluster-modules.ts';
+import { errorOf } from '../client/client.ts';
+import type {
+  Protected,
+  ProtectOrder,
+  ProtectPlan,
+  ProtectProgress,
+  Unprotected,
+  UnprotectOrder,
+} from '../contract/protect.ts';
+import { HoldfastError, messageOf } from '../errors.ts';
+import { Turns } from '../system/keyed-queue.ts';
+import type { Paths } from '../system/paths.ts';
+import { apply, type Attempt } from './apply.ts';
+import { LocalServer } from './local-server.ts';
+import { existingPlan, hasUnit, planFor, type Planned, tidied } from './plan.ts';
+import type { ProtectRecord } from './record.ts';
+import { ask, type Team } from './servers.ts';
+import type { Step } from './steps.ts';
+import { undo } from './undo.ts';
+
+export interface ProtectorParts extends Servers {
+  readonly paths: Paths;
+  readonly journal: Pick<Journal, 'append'>;
+}
+
+const settleMs = 10_000;
+
+export class Protector {
+  readonly #team: Team;
+  readonly #record: (module: string, text: string) => void;
+  readonly #turns = new Turns(Infinity);
+  readonly #running = new Map<string, { progress: ProtectProgress; abort: AbortController }>();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor({ agent, cluster, paths, journal }: ProtectorParts) {
+    this.#team = { agent, cluster, local: new LocalServer(agent, paths) };
+    this.#record = (module, text) =>
+      void journal.append({ module, kind: 'config', text, data: {} });
+    this.#settleIn(0);
+  }
+
+  progress(): ProtectProgress[] {
+    return [...this.#running.values()].map(({ progress }) => progress);
+  }
+
+  step(step: Step) {
+    const isChange = step.step !== 'state' && step.step !== 'survey';
+    return this.#team.local.carryOut(step).finally(() => {
+      if (isChange) this.#settleIn(settleMs);
+    });
+  }
+
+  async plan(given: ProtectOrder): Promise<ProtectPlan> {
+    const order = tidied(given, this.#team);
+    return (await existingPlan(this.#team, order)) ?? (await planFor(this.#team, order)).plan;
+  }
+
+  async protect(given: ProtectOrder): Promise<Protected> {
+    const order = tidied(given, this.#team);
+    // Two plans that were made at the same time could choose the same name or address.
+    const plan = await this.#turns.take('', async () => {
+      const existing = await existingPlan(this.#team, order);
+      if (existing !== null) return existing;
+      const planned = await planFor(this.#team, order);
+      const [error] = planned.plan.obstacles;
+      if (error !== undefined) throw errorOf(Buffer.from(JSON.stringify({ error })), 400);
+      await this.#turns.take(planned.plan.module, () => this.#attempt(planned, order.units));
+      return planned.plan;
+    });
+    const { module, exists } = plan;
+    const protection = await this.#team.agent.protection?.inspect(module).catch(() => null);
+    return { changed: !exists, module, plan, protection: protection ?? null };
+  }
+
+  /** Also cancels an order to protect that is under way. */
+  async unprotect({ name, force = false }: UnprotectOrder): Promise<Unprotected> {
+    const { local, agent } = this.#team;
+    const records = await local.records();
+    const record =
+      records.find(({ plan }) => plan.module === name) ?? records.find((one) => hasUnit(one, name));
+    if (record === undefined) {
+      const other = (await local.modules()).find(
+        (one) =>
+          one.name === name || one.units.includes(name) || one.units.includes(`${name}.service`),
+      );
+      if (other !== undefined) throw new HoldfastError('HF-PROTECT-030', { module: other.name });
+      const names = records.map(({ plan }) => plan.module).join(', ') || 'none';
+      return {
+        changed: false,
+        module: name,
+        server: null,
+        notes: [`The protected modules on ${agent.node} are: ${names}.`],
+      };
+    }
+    const { module } = record.plan;
+    this.#running.get(module)?.abort.abort(new Error('`holdfast unprotect` has cancelled it'));
+    const { changed, server, notes } = await this.#turns
+      .take(module, () => undo(this.#team, record, force))
+      .finally(() => this.#settleIn(settleMs));
+    this.#record(module, 'unprotect has given its services back to systemd');
+    return { changed, module, server, notes };
+  }
+
+  async #attempt(planned: Planned, names: readonly string[]): Promise<void> {
+    const { module } = planned.plan;
+    const [id, abort] = [randomUUID(), new AbortController()];
+    const tell: Attempt['tell'] = (step, text, copy = null) => {
+      this.#running.set(module, { abort, progress: { module, step, text, copy } });
+    };
+    try {
+      await apply(this.#team, planned, { id, names, tell, signal: abort.signal });
+      this.#record(module, 'protect is complete');
+    } catch (cause) {
+      const reason = messageOf(cause);
+      tell('undo', 'undoing the changes');
+      const rest = await this.#rollBack(id).catch(messageOf);
+      const error =
+        rest === null
+          ? new HoldfastError('HF-PROTECT-020', { module, reason }, null, cause)
+          : new HoldfastError('HF-PROTECT-021', { module, reason, rest }, null, cause);
+      this.#record(module, error.message);
+      this.#settleIn(settleMs);
+      throw error;
+    } finally {
+      this.#running.delete(module);
+    }
+  }
+
+  /** Returns what is left to do, or null. */
+  async #rollBack(id: string): Promise<string | null> {
+    const record = await this.#find(id);
+    if (record === undefined) return null;
+    const { silent } = await undo(this.#team, record, true);
+    return silent.length === 0 ? null : `${silent.join(', ')} does not answer`;
+  }
+
+  async #find(id: string): Promise<ProtectRecord | undefined> {
+    return (await this.#team.local.records()).find((record) => record.id === id);
+  }
+
+  #settleIn(ms: number): void {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => void this.#settleAll(), ms).unref();
+  }
+
+  async #settleAll(): Promise<void> {
+    const records = await this.#team.local.records().catch(() => []);
+    const open = records.filter(({ isDone, ending }) => !isDone || ending !== null);
+    await Promise.allSettled(
+      open.map(({ id, plan }) => this.#turns.take(plan.module, () => this.#settle(id))),
+    );
+    if (open.length > 0) this.#settleIn(settleMs);
+  }
+
+  /** The record of the first server decides whether an order has succeeded. */
+  async #settle(id: string): Promise<void> {
+    const team = this.#team;
+    const record = await this.#find(id);
+    if (record === undefined || (record.isDone && record.ending === null)) return;
+    const {
+      module,
+      servers: [first = ''],
+    } = record.plan;
+    if (first !== team.agent.node && record.ending === null) {
+      const leading = (await ask(team, first, { step: 'state', module })).record;
+      if (leading?.id === id) {
+        if (leading.isDone) await team.local.carryOut({ step: 'commit', module });
+        return;
+      }
+    }
+    await undo(team, record, true);
+    this.#record(module, 'the services are back with systemd after an interrupted order');
+  }
+}

@@ -1,0 +1,60 @@
+/** What a server was like before `protect`. It is on the disk before the first change, and until the last one is undone. */
+import * as z from 'zod';
+import type { ProtectPlan } from '../contract/protect.ts';
+import type { StoreKind } from '../system/store.ts';
+
+const texts = z.array(z.string()).readonly();
+const Folder = z.object({ path: z.string(), mode: z.int(), uid: z.int(), gid: z.int() });
+export type Folder = z.infer<typeof Folder>;
+
+const UnitStates = z.object({ enabled: texts, active: texts });
+export type UnitStates = z.infer<typeof UnitStates>;
+
+/** The part that is the same on all servers. */
+export const Assignment = z.object({
+  /** Distinguishes the attempts to make a module of this name. */
+  id: z.string(),
+  plan: z
+    .looseObject({ module: z.string(), servers: texts, units: texts })
+    .transform((plan) => plan as unknown as ProtectPlan),
+  /** The units as the operator has named them. Disabling a unit removes its aliases. */
+  names: texts,
+  /** The units that keep running on all servers. */
+  everywhere: texts,
+  /** The states of the units on the first server, which go wherever the data ends up. */
+  serving: UnitStates,
+  /** The replicated directories and those above them, as on the first server. */
+  folders: z.array(Folder),
+  notReplicated: texts,
+});
+export type Assignment = z.infer<typeof Assignment>;
+
+/** How a module ends. It is decided once, because the evidence disappears with the module. */
+export const Ending = z.object({
+  /** The server with the newest data; null for a farm, or if nobody knows. */
+  keeper: z.string().nullable(),
+  /** What becomes of the other server's copy. Unless it stays, that server gets its own files back. */
+  copy: z.enum(['stays', 'quarantined', 'deleted']),
+});
+export type Ending = z.infer<typeof Ending>;
+
+const ProtectRecord = Assignment.extend({
+  isDone: z.boolean(),
+  ending: Ending.nullable(),
+  before: UnitStates,
+  /** The files of presets, each with its former text if there was one. */
+  files: z.array(z.object({ path: z.string(), former: z.string().nullable() })),
+  /** Unit files that are links, which `systemctl disable` removes. */
+  links: z.array(z.object({ path: z.string(), target: z.string() })),
+  /** The modules of `watch` that have made way, as archives in base64. */
+  watches: z.array(z.object({ name: z.string(), archive: z.string(), wasStarted: z.boolean() })),
+  /** Where this server's own files are. Once `isReplaced`, the directories contain only the copy. */
+  aside: z.object({ folder: z.string(), isReplaced: z.boolean(), filled: texts }).nullable(),
+});
+export type ProtectRecord = z.infer<typeof ProtectRecord>;
+
+export const recordKind: StoreKind<ProtectRecord> = {
+  kind: 'protect',
+  version: 1,
+  parse: (content) => ProtectRecord.parse(content),
+};

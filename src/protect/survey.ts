@@ -1,0 +1,130 @@
+/** Collects what the servers of an application must have in common. It runs on each of them, in a process of its own. */
+import { existsSync, statfsSync, statSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import * as z from 'zod';
+import { traitsOfPath } from '../agent/inspection/checksums.ts';
+import { inspectUnits } from '../agent/inspection/units.ts';
+import { checkFileSystem, checkFuse } from '../doctor/platform.ts';
+import { linesOf, readUnits, shell, unique } from './commands.ts';
+import { realOf } from './directories.ts';
+import { presets } from './presets.ts';
+
+const texts = z.array(z.string()).readonly();
+export const SurveyOrder = z.object({
+  units: texts,
+  presets: texts,
+  directories: z.array(z.object({ path: z.string(), given: z.string(), source: z.string() })),
+  needed: texts,
+  compared: texts,
+  ignored: texts,
+  /** The key of the checksums. */
+  key: z.string(),
+  /** The owners of the data; null on the server that has it, which finds them. */
+  owners: z.object({ user: texts, group: texts }).nullable(),
+});
+export type SurveyOrder = z.infer<typeof SurveyOrder>;
+export type Survey = Awaited<ReturnType<typeof survey>>;
+
+/** systemd takes the numbers of DynamicUser= from this range, and corrects the owner of the files at each start. */
+const isDynamic = (number: number): boolean => number >= 61_184 && number <= 65_519;
+
+/** Returns the numbers of all users or groups. A directory service may tell only those that are asked for. */
+async function accountsIn(database: string, names: readonly string[]) {
+  const lines = [
+    ...(await linesOf('getent', database)),
+    ...(await linesOf('getent', '--', database, ...names)),
+  ];
+  return unique(lines)
+    .map((line) => line.split(':'))
+    .map(([name = '', , number]) => ({ name, number: Number(number) }))
+    .filter(({ number }) => !isDynamic(number));
+}
+
+async function ownersIn(dirs: readonly string[]) {
+  const search = [
+    '-xdev',
+    '-maxdepth',
+    '4',
+    '-name',
+    '.holdfast*',
+    '-prune',
+    '-o',
+    '-printf',
+    '%u:%g\\n',
+  ];
+  const pairs = dirs.length === 0 ? [] : unique(await linesOf('find', ...dirs, ...search));
+  const column = (at: number): string[] => unique(pairs.map((pair) => pair.split(':')[at] ?? ''));
+  return { user: column(0), group: column(1) };
+}
+
+const above = (path: string): string[] => (path === '/' ? [] : [...above(dirname(path)), path]);
+/** Resolves the links in a path whose end may not exist yet. */
+const leadsTo = (path: string): string =>
+  realOf(path) ?? join(leadsTo(dirname(path)), basename(path));
+
+async function placeOf({ path, given }: SurveyOrder['directories'][number], isSource: boolean) {
+  const existing = above(path).filter((one) => existsSync(one));
+  const { bavail, bsize } = statfsSync(existing.at(-1) ?? '/');
+  const [size = '0'] = isSource ? await linesOf('du', '-sxB1', '--exclude=.holdfast*', path) : [];
+  return {
+    // systemd makes the link of DynamicUser= at the first start.
+    real: leadsTo(path.startsWith('/var/lib/private/') ? path : given),
+    bytes: Number.parseInt(size, 10),
+    freeBytes: bavail * bsize,
+    folders: existing.map((one) => {
+      const { mode, uid, gid } = statSync(one);
+      return { path: one, mode, uid, gid };
+    }),
+  };
+}
+
+async function problemsOf(
+  { presets: names, directories, units }: SurveyOrder,
+  replicated: readonly string[],
+) {
+  const findings = await Promise.all([
+    ...(directories.length === 0 ? [] : [checkFuse('critical', false)]),
+    ...directories.map(({ path }) => checkFileSystem(path, 'critical', replicated)),
+  ]);
+  const problems = findings
+    .filter(({ level }) => level === 'critical')
+    .map(({ text, remedy }) => ({ problem: text, remedy }));
+  const given = directories.filter(({ source }) => source === '--dir').map(({ path }) => path);
+  for (const { prerequisites = [] } of presets.filter(({ name }) => names.includes(name))) {
+    for (const { check, ...problem } of prerequisites) {
+      if (!(await shell(check, units, given)).ok) problems.push(problem);
+    }
+  }
+  return problems;
+}
+
+/** `replicated` are the directories of other mirrors. */
+export async function survey(order: SurveyOrder & { readonly replicated: readonly string[] }) {
+  const { directories, key } = order;
+  const dirs = directories.map(({ path }) => path);
+  const owners = order.owners ?? (await ownersIn(dirs));
+  const { names, traits, lacks } = await inspectUnits(order.units, dirs, key);
+  const files = order.compared.flatMap(
+    (path) => traitsOfPath(path, path, [...order.ignored, ...dirs], key) ?? [],
+  );
+  return {
+    owners,
+    /** The units and their workers. */
+    names,
+    lacks,
+    unusable: (await readUnits(order.units))
+      .map(({ id, field }) => ({
+        unit: id,
+        state: field('Transient') === 'yes' ? 'transient' : field('LoadState'),
+      }))
+      .filter(({ state }) => state !== 'loaded'),
+    traits: [...traits, ...files],
+    missing: order.needed.filter((path) => !existsSync(path)),
+    accounts: {
+      user: await accountsIn('passwd', owners.user),
+      group: await accountsIn('group', owners.group),
+    },
+    places: await Promise.all(directories.map((one) => placeOf(one, order.owners === null))),
+    problems: await problemsOf(order, order.replicated),
+  };
+}
