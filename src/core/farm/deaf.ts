@@ -21,7 +21,14 @@ export function judgeHearing(work: Work): void {
   // if heartbeats are lost in both directions, the other server may not have missed them yet.
   const sure = heirs.filter((node) => work.nowMs - (peerOf(work, node).hearsMs ?? 0) >= settleMs);
   const isIdle = isEmpty(work.owned);
-  const waits = isIdle && work.nowMs < aloneMs(work) + wordMs(work.config.timing);
+  // A standby of floating addresses owns nothing either, but all clients wait for it if the holder is dead.
+  const standsBy =
+    work.config.float !== undefined &&
+    work.settled &&
+    work.ready &&
+    !work.draining &&
+    powerOf(work, work.config.me, 0) > 0;
+  const waits = isIdle && !standsBy && work.nowMs < aloneMs(work) + wordMs(work.config.timing);
   const begins = isIdle ? heirs.length >= 1 : sure.length >= (isOutdone(work, sure) ? 1 : 2);
   const goesOn = work.yieldsMs === null ? begins : heirs.length >= 1;
   const yields = work.out.rules.mayYield(goesOn || waits);
