@@ -4,6 +4,7 @@ import { channelErrors } from './errors/channels.ts';
 import { cliErrors } from './errors/cli.ts';
 import { clusterErrors } from './errors/cluster.ts';
 import { configErrors } from './errors/config.ts';
+import { dependencyErrors } from './errors/dependencies.ts';
 import { dnsErrors } from './errors/dns.ts';
 import { inspectionErrors } from './errors/inspection.ts';
 import { drillErrors } from './errors/drill.ts';
@@ -49,6 +50,7 @@ export const errorRegistry = {
   ...cliErrors,
   ...clusterErrors,
   ...configErrors,
+  ...dependencyErrors,
   ...dnsErrors,
   ...inspectionErrors,
   ...drillErrors,

@@ -11,6 +11,7 @@ import { Reboots } from './reboot/reboots.ts';
 import { withoutOldRefusals } from './mirror/automatic/refusal-expiry.ts';
 import { Starts } from './pending-starts.ts';
 import { sentenceOf, whyFields } from '../messages/wording.ts';
+import { dependenciesOf, leaderOf } from '../config/dependencies.ts';
 
 export class Lifecycle {
   readonly starts: Starts;
@@ -78,7 +79,13 @@ export class Lifecycle {
     const why = this.#reasons(hosted);
     const maintenance = this.maintenance.status(entry);
     const { activity, record } = entry;
+    const runsWith = leaderOf(hosted.config);
+    const runsAfter = dependenciesOf(hosted.config).flatMap((one) =>
+      one.run === 'after' ? one.name : [],
+    );
     const planned = {
+      ...(runsWith !== null && { runsWith }),
+      ...(runsAfter.length > 0 && { runsAfter }),
       ...(activity && { activity }),
       ...(record.value.evacuated && { evacuated: true as const }),
     };

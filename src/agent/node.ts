@@ -52,6 +52,7 @@ export class HostNode implements Agent {
   readonly #exchange: Exchange;
   readonly #lifecycle: Lifecycle;
   readonly #mirrors: Mirrors;
+  readonly #groups: Runners['groups'];
   readonly #farms: FarmOrders;
   readonly #rehearsals: Rehearsals;
   readonly #configured: Configured;
@@ -73,6 +74,7 @@ export class HostNode implements Agent {
     const lifecycle = (this.#lifecycle = new Lifecycle(context, exchange));
     const runners = new Runners({ ...context, clusterOf, exchange }, lifecycle);
     this.#mirrors = runners.mirrors;
+    this.#groups = runners.groups;
     this.#farms = new FarmOrders(context);
     this.#rehearsals = new Rehearsals(context);
     const configured = (this.#configured = new Configured({
@@ -126,6 +128,7 @@ export class HostNode implements Agent {
       record(hosted.name, 'transition', 'taken over from the previous agent');
     }
     fabric.release();
+    this.#groups.start();
     for (const { name } of adopted) await this.#configured.renew(name, this.#table.entry(name));
     maintenance.resume();
     this.#exchange.greetAll();
@@ -175,10 +178,12 @@ export class HostNode implements Agent {
   readonly drain: Agent['drain'] = (...order) => this.#farms.drain(...order);
   readonly power: Agent['power'] = (...order) => this.#farms.power(...order);
   readonly second: Agent['second'] = (...order) => this.#mirrors.second(...order);
-  readonly swap: Agent['swap'] = async (module, sync, force = false) => {
-    if (!force) await this.protection.checkSwap(module);
-    return this.#farms.swap(module) ?? this.#mirrors.swap(module, sync);
-  };
+  readonly swap: Agent['swap'] = (module, sync, force = false) =>
+    this.#groups.swap(module, sync, force, {
+      check: (name) => this.protection.checkSwap(name),
+      swap: async (name) => this.#farms.swap(name) ?? this.#mirrors.swap(name, sync),
+      status: (name) => this.protection.added(this.#lifecycle.status(name)),
+    });
   readonly failover: Agent['failover'] = (...order) => this.#mirrors.failover(...order);
   readonly verify: Agent['verify'] = (...order) => this.#mirrors.verify(...order);
   readonly rehearse: Rehearsals['run'] = (module) => this.#rehearsals.run(module);

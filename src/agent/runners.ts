@@ -14,6 +14,8 @@ import type { ModulePorts } from './module/ports.ts';
 import type { RecordFile } from './state/module-record.ts';
 import { RuntimeFile } from './state/runtime.ts';
 import type { Lifecycle } from './lifecycle.ts';
+import { Groups } from './dependencies/groups.ts';
+import { ModuleWhereabouts } from './dependencies/whereabouts.ts';
 
 interface RunnerPorts extends NodeContext, Pick<Configured, 'clusterOf'> {
   readonly exchange: Exchange;
@@ -21,12 +23,18 @@ interface RunnerPorts extends NodeContext, Pick<Configured, 'clusterOf'> {
 
 export class Runners {
   readonly mirrors: Mirrors;
+  readonly groups: Groups;
   readonly #ports: RunnerPorts;
   readonly #checks: CheckPorts;
 
   constructor(ports: RunnerPorts, lifecycle: Lifecycle) {
     this.#ports = ports;
-    this.#checks = openCheckPorts(ports, (module, by) => lifecycle.reboots?.want(module, by));
+    this.groups = new Groups(ports);
+    this.#checks = {
+      ...openCheckPorts(ports, (module, by) => lifecycle.reboots?.want(module, by)),
+      whereabouts: new ModuleWhereabouts(ports),
+      untilFollowersStop: (module, signal) => this.groups.untilFollowersStop(module, signal),
+    };
     this.mirrors = new Mirrors({
       ...ports,
       checks: this.#checks,

@@ -18,6 +18,7 @@ import { startServerCheck } from './server-checks.ts';
 import type { UnitCare } from './units.ts';
 import type { LastStart } from './last-start.ts';
 import { probeHttp, probeScript, probeTcp } from './probes.ts';
+import { startDependency, type Whereabouts } from './dependency.ts';
 
 export interface CheckReport {
   /** `class.ident`, as `holdfast status` shows it: `tcp.web`, `ping.gateway`, `farm.ready`. */
@@ -69,6 +70,9 @@ export interface CheckerDeps extends GateDeps {
   readonly starts?: LastStart;
   /** Returns how the monitor of a unit treats it at present. */
   care?(resource: string): UnitCare;
+  readonly whereabouts?: Whereabouts;
+  /** Returns whether the application of the module runs on this server. */
+  isRunning?(): boolean;
 }
 
 export interface Checker {
@@ -180,6 +184,8 @@ function beginChecker(config: CheckConfig, deps: CheckerDeps): Checker {
       return polled(config, deps, config, ofHost(config, deps, config.addr, probe));
     }
     case 'module': {
+      if (config.run !== undefined)
+        return startDependency(checkResource(config), config.name, config.run, deps);
       const addr = config.addr ?? '127.0.0.1';
       const ca = config.port === apiPort ? deps.clusterCa : null;
       const target = { port: config.port, path: `/var/modules/${config.name}/ready.txt`, ca };

@@ -21,6 +21,7 @@ import { listModules } from '../module/package.ts';
 import { scriptWarnings } from '../module/script-check.ts';
 import type { Paths } from '../system/paths.ts';
 import { unresolvedNames } from './names.ts';
+import { dependencyFaults } from '../config/dependencies.ts';
 
 export interface FileReport {
   readonly file: string;
@@ -104,7 +105,12 @@ export async function confcheck(options: ConfcheckOptions): Promise<readonly Fil
   const installed = new Map(wanted.map(({ file, module }) => [module, file]));
   const conflicts = report(
     last.file,
-    conflictsBetween(modules, installed),
+    [
+      ...conflictsBetween(modules, installed),
+      ...modules.flatMap((one) =>
+        dependencyFaults(one, modules, installed.get(one.name) ?? last.file),
+      ),
+    ],
     sharedHealth(modules, installed),
   );
   reports[reports.length - 1] = {
@@ -185,7 +191,10 @@ function besideOthers(
 ): ReachProblems {
   if (isNamed) {
     return {
-      errors: broughtBy(config, others, conflictsBetween, file),
+      errors: [
+        ...broughtBy(config, others, conflictsBetween, file),
+        ...dependencyFaults(config, others, file),
+      ],
       warnings: broughtBy(config, others, sharedHealth, file),
     };
   }

@@ -22,7 +22,10 @@ const groups: readonly (readonly [string, readonly string[]])[] = [
   ['Farms', ['farm']],
   ['Floating addresses', ['float', 'unfloat', 'import']],
   ['Mirrors', ['swap', 'failover', 'verify', 'prim', 'second', 'primforce', 'quarantine']],
-  ['Maintain and tune', ['drill', 'evacuate', 'upgrade', 'checker', 'set', 'timing', 'detection']],
+  [
+    'Maintain and tune',
+    ['drill', 'evacuate', 'offline', 'upgrade', 'checker', 'set', 'timing', 'detection'],
+  ],
   ['Try and measure', ['lab', 'bench']],
 ];
 /** The heading of the commands that no group names. */

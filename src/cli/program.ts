@@ -12,6 +12,7 @@ import { controlCommands } from './commands/control.ts';
 import { detectionCommand } from './commands/detection.ts';
 import { drillCommand } from './commands/drill.ts';
 import { evacuateCommand } from './commands/evacuate.ts';
+import { offlineCommand } from './commands/offline.ts';
 import { doctorCommand, doctorFailure } from './commands/doctor.ts';
 import { farmCommands } from './commands/farm.ts';
 import { floatCommands } from './commands/float.ts';
@@ -77,6 +78,7 @@ export async function buildProgram(run: Run, withLab: boolean, asJson = false): 
   clusterCommands(program, run);
   drillCommand(program, run);
   evacuateCommand(program, run);
+  offlineCommand(program, run);
   upgradeCommands(program, run);
   witnessCommands(program, run);
   consoleCommands(program, run);

@@ -70,6 +70,7 @@ function readCheck(element: Element, fields: Fields): CheckConfig | null {
         ident: base.ident === '' ? name : base.ident,
         action: 'wait',
         name,
+        ...(fields.given(element, 'run') && { run: readRun(element, when, fields) }),
         addr: addr === '' ? null : addr,
         port: fields.int(to, 'port'),
         ...timing(),
@@ -80,6 +81,19 @@ function readCheck(element: Element, fields: Fields): CheckConfig | null {
     default:
       return readServerCheck(element, base, fields);
   }
+}
+
+function readRun(element: Element, when: CheckWhen, fields: Fields): 'after' | 'with' {
+  const run = fields.oneOf(element, 'run', ['after', 'with']);
+  const unused = [
+    ...element.children.map(({ name }) => `<${name}>`),
+    ...['failures', 'delay', 'ontimeout', 'repair']
+      .filter((name) => fields.given(element, name))
+      .map((name) => `the attribute "${name}"`),
+    ...(when === 'pre' ? [] : [`when="${when}"`]),
+  ];
+  for (const what of unused) fields.problems.error('HF-CONFIG-463', element.line, { run, what });
+  return run;
 }
 
 /** Reads `<splitbrain>`. It has no action of its own: it can only prevent a takeover. */

@@ -322,6 +322,8 @@ export type CheckConfig =
   | (CheckBase & {
       readonly kind: 'module';
       readonly name: string;
+      /** With this, the agent knows the answer itself, and the fields below do not apply. */
+      readonly run?: 'after' | 'with';
       readonly addr: string | null;
       readonly port: number;
       readonly intervalMs: number;

@@ -250,6 +250,10 @@ export interface ModuleStatus {
   readonly activity?: Activity;
   /** Present from the beginning of an evacuation until the module is started again. */
   readonly evacuated?: true;
+  /** The mirror with which this one runs, if there is one. */
+  readonly runsWith?: string;
+  /** The modules after which this one starts, if there are any. */
+  readonly runsAfter?: readonly string[];
   /** Missing unless the module is a light one with virtual IPs, and on servers with older versions. */
   readonly cards?: readonly CardsStatus[];
   /** True if the template of the module has changed, so that `module update` is due. Servers with older versions do not report it. */

@@ -39,8 +39,11 @@ export interface EvacuationPlan {
 
 export interface EvacuationCommands {
   plan(): Promise<EvacuationPlan>;
-  /** Resolves when nothing runs on this server any more. It continues without the caller. */
-  leave(force: boolean): Promise<EvacuationPlan>;
+  /**
+   * Resolves when nothing runs on this server any more. It continues without the caller. With `offline`, the services of
+   * the modules cannot be started afterwards, and no copy here counts as up to date.
+   */
+  leave(force: boolean, offline?: boolean): Promise<EvacuationPlan>;
   /** Starts what the evacuation has stopped, and resolves with the names of these modules. */
   undo(): Promise<readonly string[]>;
 }

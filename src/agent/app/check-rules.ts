@@ -5,6 +5,7 @@ import { virtualAddrsOf } from '../../config/conflicts.ts';
 import type { CheckConfig, ModuleConfig } from '../../config/model.ts';
 import type { CheckAction, CheckMoment, CheckRule } from '../../core/checks/machine.ts';
 import type { Expression } from '../../core/checks/failover-rules.ts';
+import { afterLabel, leaderLabel } from '../../core/checks/dependency-holds.ts';
 
 /** The label of the rule by which a module waits for another one. */
 export const dependencyLabel = 'module_failure';
@@ -28,6 +29,9 @@ const labelOf: Readonly<Record<CheckConfig['kind'], (ident: string) => string>> 
   filesystem: (ident) => `filesystem_${ident}`,
 };
 
+const runLabels = { after: afterLabel, with: leaderLabel };
+const runOf = (check: CheckConfig) => (check.kind === 'module' ? check.run : undefined);
+
 const isDown = (resource: string): Expression => ({ is: 'state', resource, state: 'down' });
 
 /** The administrator's rules, then those of the checks, unless `extends` leaves them out. */
@@ -38,8 +42,9 @@ export function rulesOf({ checks, errd, failover }: ModuleConfig): readonly Chec
   }));
   const taken = new Set(rules.map(({ label }) => label));
   const mayAdd = failover?.extends !== false;
-  for (const check of mayAdd ? checks : []) {
-    const label = labelOf[check.kind](check.ident);
+  for (const check of checks.filter((one) => mayAdd || runOf(one) !== undefined)) {
+    const run = runOf(check);
+    const label = run ? runLabels[run] : labelOf[check.kind](check.ident);
     // A rule with the same label replaces that of the check.
     if (check.action === 'noaction' || taken.has(label)) continue;
     const when = isDown(checkResource(check));
@@ -51,7 +56,10 @@ export function rulesOf({ checks, errd, failover }: ModuleConfig): readonly Chec
     const action = actionOf(proc.action, errd?.pollMs ?? 0);
     rules.push({ label, when: isDown(label), action, forMs: 0 });
   }
-  return rules;
+  // The first rule that applies names the hold. That of the leader is normal on a secondary, and must hide no other.
+  return rules.toSorted(
+    (a, b) => Number(a.label === leaderLabel) - Number(b.label === leaderLabel),
+  );
 }
 
 /**
@@ -67,13 +75,14 @@ export function momentOf(check: CheckConfig, module: ModuleConfig): CheckMoment 
 /**
  * Returns the resources whose monitors another configuration adds or changes. Those of `<custom>` are not among them,
  * because a program or an operator reports their failures, and neither are those of a witness, which prevents damage.
+ * A dependency applies at once, because it may never succeed on a secondary.
  */
 export function changedChecks(before: ModuleConfig, after: ModuleConfig): readonly string[] {
   const text = (one: object): string => JSON.stringify({ ...one, line: 0 });
   const known = new Set([...before.checks, ...(before.errd?.procs ?? [])].map(text));
   const checks = after.checks.filter(({ kind }) => kind !== 'custom' && kind !== 'splitbrain');
   return [
-    ...checks.filter((one) => !known.has(text(one))).map(checkResource),
+    ...checks.filter((one) => runOf(one) === undefined && !known.has(text(one))).map(checkResource),
     ...(after.errd?.procs ?? []).filter((one) => !known.has(text(one))).map(procResource),
   ];
 }

@@ -43,6 +43,8 @@ export interface CheckPorts extends Omit<CheckerDeps, 'report' | 'state' | 'modu
   readonly alert: (id: string, on: boolean, message: string) => void;
   /** Asks for a reboot of this server; `by` is the cause. */
   readonly reboot: (module: ModuleConfig, by: Why) => void;
+  /** Resolves when the applications that run with a module have stopped. */
+  readonly untilFollowersStop?: (module: string, signal: AbortSignal) => Promise<void>;
 }
 
 /** What the results of the checks lead to. */
@@ -240,6 +242,7 @@ export class ModuleChecks {
       ...this.#ports,
       starts: this.starts,
       care: (resource) => careOf(this.#config, resource, mayAct(this.#state, resource)),
+      isRunning: () => this.#state.module.role === 'prim',
       sharedAddrs: sharedAddrs(this.#config),
       module: this.#module,
       state: () => this.#state.module.shown,

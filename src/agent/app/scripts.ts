@@ -54,10 +54,12 @@ export class ModuleScripts {
     return this.#end;
   }
 
-  run(effect: ScriptRun): void {
+  /** @param before what the script waits for */
+  run(effect: ScriptRun, before?: (signal: AbortSignal) => Promise<void>): void {
     const abort = new AbortController();
     this.#running = abort;
     this.#end = this.#end.then(async () => {
+      if (before !== undefined) await before(abort.signal);
       const run = { ...effect, signal: abort.signal };
       const outcome = await executeScript(this.#config(), this.#ports, run);
       this.#news({ kind: 'scriptDone', ...outcome });

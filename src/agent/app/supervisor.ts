@@ -34,6 +34,7 @@ export class Supervisor {
   readonly #scripts: ModuleScripts;
   readonly #gate: ReadyWatch;
   readonly #checks: ModuleChecks;
+  readonly #beforeStop: (signal: AbortSignal) => Promise<void>;
 
   constructor(
     config: () => ModuleConfig,
@@ -42,6 +43,7 @@ export class Supervisor {
     tell: (event: AppEvent) => void,
   ) {
     this.#config = config;
+    this.#beforeStop = async (signal) => checks.untilFollowersStop?.(config().name, signal);
     this.#scripts = new ModuleScripts(config, ports, tell);
     this.#checks = new ModuleChecks(config(), checks, {
       node: ports.node,
@@ -73,8 +75,10 @@ export class Supervisor {
 
   perform(effect: AppEffect): void {
     switch (effect.kind) {
-      case 'run':
-        return this.#scripts.run(effect);
+      case 'run': {
+        const isOrderlyStop = effect.script === 'stop_prim' && !effect.force;
+        return this.#scripts.run(effect, isOrderlyStop ? this.#beforeStop : undefined);
+      }
       case 'cancel':
         return this.#scripts.cancel();
       case 'watch':

@@ -16,6 +16,7 @@ import type { DrillReport } from '../../contract/protection.ts';
 import type { Hosted } from '../hosted-module.ts';
 import type { RecordFile } from '../state/module-record.ts';
 import type { ModuleLoss } from '../../contract/agent.ts';
+import { dependencyFaults } from '../../config/dependencies.ts';
 
 /** An installed module. */
 export interface Entry {
@@ -116,7 +117,8 @@ export class Configured {
     const what = modules.get(name)?.hosted?.stopNeeded(config) ?? null;
     const running =
       what === null ? [] : [new HoldfastError('HF-AGENT-006', { module: name, what })];
-    const all = [...errors, ...reach.errors, ...running];
+    const unmet = dependencyFaults(config, this.#others(name), 'userconfig.xml');
+    const all = [...errors, ...reach.errors, ...unmet, ...running];
     const noted = [
       ...warnings,
       ...reach.warnings,

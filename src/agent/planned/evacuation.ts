@@ -18,6 +18,7 @@ import {
 } from '../upgrade/moves.ts';
 import { type Restart, restartOf, type Server } from '../upgrade/restart-plan.ts';
 import { lackOf, type Ran, ranOf } from '../upgrade/restart-record.ts';
+import type { Offline } from './offline.ts';
 import { checkNoUpgrade, during, inspectAgain, ownStatus, type PlannedPorts } from './ports.ts';
 
 /** How long the way back waits for a module to be ready. A copy that needs longer catches up by itself. */
@@ -53,10 +54,12 @@ function planOf({ node, modules }: Server, { drains, swaps, risks }: Restart): E
 
 export class Evacuation implements EvacuationCommands {
   readonly #ports: PlannedPorts;
+  readonly #offline: Offline;
   /** The evacuated modules that an operator has ordered to start. */
   readonly #ordered = new WeakSet<Ran>();
 
-  constructor(ports: PlannedPorts) {
+  constructor(ports: PlannedPorts, offline: Offline) {
+    this.#offline = offline;
     this.#ports = ports;
     ports.agent.onEvent((event) => this.#onEvent(event));
   }
@@ -68,12 +71,12 @@ export class Evacuation implements EvacuationCommands {
     return planOf(own, leavingOf(own, others));
   }
 
-  leave(force: boolean): Promise<EvacuationPlan> {
+  leave(force: boolean, offline = false): Promise<EvacuationPlan> {
     const { table } = this.#ports;
-    return during(this.#ports, 'evacuation', [...table.keys()], () => this.#leave(force));
+    return during(this.#ports, 'evacuation', [...table.keys()], () => this.#leave(force, offline));
   }
 
-  async #leave(force: boolean): Promise<EvacuationPlan> {
+  async #leave(force: boolean, offline: boolean): Promise<EvacuationPlan> {
     const ports = this.#ports;
     const { agent, table, record } = ports;
     const { node } = agent;
@@ -86,6 +89,7 @@ export class Evacuation implements EvacuationCommands {
     const { drains, risks } = restart;
     if (risks.length > 0 && !force)
       throw new HoldfastError('HF-EVACUATE-001', { node, risks: risks.join('; ') });
+    const mirrors = offline ? this.#offline.mirrorsToLeave(before, others, force) : [];
     // A stopped module that is wanted may be waiting for its next start.
     const leaving = before.modules.filter(({ name, state }) => {
       const { hosted, record: stored } = table.entry(name);
@@ -103,12 +107,13 @@ export class Evacuation implements EvacuationCommands {
     try {
       const swaps = await drainFarms(ports, before, drains, risks);
       for (const { module, to } of swaps) await handOver(ports, module, to);
+      await Promise.all(names.map((name) => agent.command(name, 'stop')));
+      if (offline) await this.#offline.begin(mirrors);
     } catch (error) {
       const reason = [messageOf(error), ...(await this.#comeBack(names))].join('; ');
       record(null, `the evacuation is given up: ${reason}`);
       throw new HoldfastError('HF-EVACUATE-002', { node, reason });
     }
-    await Promise.all(names.map((name) => agent.command(name, 'stop')));
     record(null, 'this server is evacuated');
     return planOf(before, restart);
   }
@@ -118,7 +123,10 @@ export class Evacuation implements EvacuationCommands {
     const names = [...table].flatMap(([name, entry]) => (entry.record.value.evacuated ? name : []));
     return during(this.#ports, 'return', names, async () => {
       if (names.length > 0) record(null, 'the evacuation of this server ends');
-      const reason = (await this.#comeBack(names)).join('; ');
+      const blocked = await this.#offline.end(
+        [...table.keys()].filter((name) => !names.includes(name)),
+      );
+      const reason = [...blocked, ...(await this.#comeBack(names))].join('; ');
       if (reason !== '') throw new HoldfastError('HF-EVACUATE-003', { node: agent.node, reason });
       return names;
     });
@@ -126,6 +134,7 @@ export class Evacuation implements EvacuationCommands {
 
   /** Starts modules as they ran before, and returns why some of them do not run. */
   async #comeBack(names: readonly string[]): Promise<readonly string[]> {
+    const blocked = await this.#offline.end(names);
     const all = names.map(async (name) => {
       const { hosted, record } = this.#ports.table.entry(name);
       const ran = record.value.evacuated;
@@ -135,7 +144,7 @@ export class Evacuation implements EvacuationCommands {
       await record.change({ evacuated: undefined });
       return failure === null ? [] : [failure];
     });
-    return (await Promise.all(all)).flat();
+    return [...blocked, ...(await Promise.all(all)).flat()];
   }
 
   async #start(ran: Ran): Promise<string | null> {
@@ -154,6 +163,8 @@ export class Evacuation implements EvacuationCommands {
   /** A module that an operator starts is no longer evacuated. The order alone is not enough, because it may be refused. */
   #onEvent({ kind, module, data }: EventRecord): void {
     const entry = this.#ports.table.get(module ?? '');
+    if (kind === 'transition' && entry?.hosted?.stopped === false && entry.activity === undefined)
+      void this.#offline.end([entry.hosted.name]);
     const ran = entry?.record.value.evacuated;
     if (entry === undefined || ran === undefined || entry.activity !== undefined) return;
     if (kind === 'command' && starts.test(String(data['order']))) this.#ordered.add(ran);

@@ -5,6 +5,7 @@ import type { HostNode } from '../node.ts';
 import { openRestart, type RestartParts } from '../upgrade/service.ts';
 import { Drills } from './drills.ts';
 import { Evacuation } from './evacuation.ts';
+import { Offline } from './offline.ts';
 import type { PlannedPorts } from './ports.ts';
 
 /** Call this once the modules are loaded. It takes care of what a previous agent began. */
@@ -23,11 +24,16 @@ export function openPlannedWork(
     other: (name) => service.client(name),
     record: (module, text) => void journal.append({ module, kind: 'command', text, data: {} }),
   };
+  const folderOf = (module: string): string => moduleDirs(paths, module).state;
   const drills = new Drills({
     ...ports,
     rehearse: (module) => node.rehearse(module),
-    folderOf: (module) => moduleDirs(paths, module).state,
+    folderOf,
   });
   drills.start();
-  return { upgrade, drills, evacuation: new Evacuation(ports) };
+  return {
+    upgrade,
+    drills,
+    evacuation: new Evacuation(ports, new Offline({ ...ports, folderOf })),
+  };
 }

@@ -35,7 +35,14 @@ export function conditionOf(status: ModuleStatus, around: Surroundings): Conditi
   };
 }
 
-function serves({ state, readiness, farm, cards = [], reasons = [] }: ModuleStatus): boolean {
+/** Returns whether a module answers clients on this server. */
+export function serves({
+  state,
+  readiness,
+  farm,
+  cards = [],
+  reasons = [],
+}: ModuleStatus): boolean {
   if (state === 'PRIM' || state === 'ALONE') {
     // The primary of a manual mirror is not Ready while it brings the other copy up to date.
     return readiness === 'Ready' || reasons.some((one) => isReason(one, 'resyncing'));

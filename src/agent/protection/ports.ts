@@ -4,12 +4,27 @@ import { AutomaticMirror } from '../mirror/automatic/runner.ts';
 import { moduleKey } from '../network/fabric.ts';
 import type { NodeContext } from '../node-parts.ts';
 import type { ProtectionPorts } from './service.ts';
+import { leaderOf } from '../../config/dependencies.ts';
+import { isLeaderHold } from '../../core/checks/dependency-holds.ts';
+import { refusesClaim } from '../../core/mirror/claim.ts';
+import { isInSync } from '../../core/mirror/status.ts';
+import type { Why } from '../../messages/reason.ts';
 
 export function protectionPorts(context: NodeContext): Omit<ProtectionPorts, 'status' | 'inspect'> {
   const { table, peerTable, cluster } = context;
   const mirror = (module: string): AutomaticMirror | null => {
     const hosted = context.module(module);
     return hosted instanceof AutomaticMirror && !hosted.stopped ? hosted : null;
+  };
+  /** A follower would take over if its leader would. */
+  const refusalOf = (module: string): Why | null => {
+    const own = mirror(module);
+    if (own === null) return null;
+    const { state, config } = own;
+    const leader = isLeaderHold(state.hold) ? mirror(leaderOf(config) ?? '') : null;
+    const isComing =
+      leader?.state.phase === 'second' && isInSync(leader.state) && refusalOf(leader.name) === null;
+    return refusesClaim(isComing ? { ...state, hold: null } : state);
   };
   return {
     ...context,
@@ -20,7 +35,7 @@ export function protectionPorts(context: NodeContext): Omit<ProtectionPorts, 'st
       (table.get(module)?.lastDrills ?? []).filter(
         ({ kind }) => kind === 'live' || context.module(module)?.config.drill !== undefined,
       ),
-    refusalOf: (module) => mirror(module)?.refusal() ?? null,
+    refusalOf,
     // With fencing, the register is the other server, and a mere probe must never lead to switching it off.
     probeArbiter: async (module) =>
       cluster().arbiter?.type === 'fence' ? null : ((await mirror(module)?.probeArbiter()) ?? null),

@@ -5,6 +5,7 @@ import { activityNames } from '../../contract/planned-work.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import type { Ran } from '../state/former-run.ts';
 import { isPrimary, type Restart, restartOf, type Server } from './restart-plan.ts';
+import { swapOrder } from '../dependencies/plan.ts';
 
 interface Call {
   readonly method: 'GET' | 'POST';
@@ -27,7 +28,7 @@ export interface MovePorts {
 
 export const lookMs = 200;
 /** How long the application of a mirror may take to answer on the other server. */
-const takeOverMs = 5 * 60_000;
+export const takeOverMs = 5 * 60_000;
 /** These refusals end by themselves when the server takes part in the cluster. */
 const early: ReadonlySet<string> = new Set(['HF-AGENT-008', 'HF-AGENT-014', 'HF-AGENT-015']);
 
@@ -82,7 +83,7 @@ export async function drainFarms(
   const { risks, swaps } = restartOf({ node: agent.node, modules }, others);
   const risk = risks.find((one) => !accepted.includes(one));
   if (risk !== undefined) throw new Error(risk);
-  return swaps;
+  return swapOrder(swaps, modules);
 }
 
 /** Moves a mirror, and waits until it serves there. This copy does not follow, or `defaultprim` would undo the move. */

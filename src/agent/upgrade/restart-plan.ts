@@ -3,6 +3,7 @@ import { swapBlocker } from '../protection/swap.ts';
 import type { ModuleStatus, NodeStatus } from '../../contract/agent.ts';
 import { isReason, type Why } from '../../messages/reason.ts';
 import { reasonsOf } from '../../messages/legacy.ts';
+import { followerObstacle, withFollowers } from '../dependencies/plan.ts';
 
 export type Server = Pick<NodeStatus, 'node' | 'modules'>;
 
@@ -51,8 +52,8 @@ function automaticRisk(node: string, own: ModuleStatus, other?: ModuleStatus): s
     const unfit = other?.why[reasonsOf(other).findIndex(isUnfit)];
     if (unfit !== undefined)
       return `${name} cannot be moved, because ${peer} reports that ${unfit}`;
-    const blocker = swapBlocker(own);
-    if (blocker !== undefined) return `${name} cannot be moved safely: ${blocker.text}`;
+    const blocker = swapBlocker(own)?.text ?? followerObstacle(own);
+    if (blocker !== null) return `${name} cannot be moved safely: ${blocker}`;
     if (isWhole && own.readiness === 'Ready') return null;
     return `${name} would be down until ${node} is back, because ${peer} has no copy that is connected and up to date`;
   }
@@ -112,7 +113,16 @@ export function restartOf({ node, modules }: Server, servers: readonly Server[])
       }
     }
   }
-  return { node, drains, swaps, risks: risks.filter((risk) => risk !== null) };
+  // Mirrors that run together are swapped together, or not at all.
+  const stuck = modules.filter(
+    (one) => isPrimary(one) && !swaps.some(({ module }) => module === one.name),
+  );
+  const staying = modules
+    .map(({ name }) => withFollowers(name, modules))
+    .filter((group) => stuck.some(({ name }) => group.includes(name)))
+    .flat();
+  const moving = swaps.filter(({ module }) => !staying.includes(module));
+  return { node, drains, swaps: moving, risks: risks.filter((risk) => risk !== null) };
 }
 
 /**

@@ -14,7 +14,13 @@ const ReportsQuery = z.strictObject({
   from: z.enum(['all', 'own']).default('all').describe('Whether the other servers are asked, too'),
   node: name.optional().describe('The only other server that is asked'),
 });
-const EvacuateBody = z.strictObject({ force: z.boolean().default(false) });
+const EvacuateBody = z.strictObject({
+  force: z.boolean().default(false),
+  offline: z
+    .boolean()
+    .default(false)
+    .describe('Also keeps systemd from starting the services, so that packages can be upgraded'),
+});
 
 function missing({ agent }: RouteContext): never {
   throw new HoldfastError('HF-DRILL-056', { node: agent.node });
@@ -79,9 +85,11 @@ export function evacuationRoutes(context: RouteContext): Route[] {
         'Moves the work of this server to the others, and keeps its modules stopped; force: even if a service is interrupted',
       answer: 'EvacuationPlan',
       body: EvacuateBody,
-      shown: ['force'],
-      handle: async ({ body }) =>
-        json(await evacuation().leave((body as z.infer<typeof EvacuateBody>).force)),
+      shown: ['force', 'offline'],
+      handle: async ({ body }) => {
+        const { force, offline } = body as z.infer<typeof EvacuateBody>;
+        return json(await evacuation().leave(force, offline));
+      },
     },
     {
       method: 'POST',

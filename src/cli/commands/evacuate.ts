@@ -15,7 +15,7 @@ interface EvacuateOptions extends CommonOptions {
 }
 
 /** Drains and scripts have their own limits, which end long before this. */
-const order = { method: 'POST', timeoutMs: 24 * 3600_000 } as const;
+export const order = { method: 'POST', timeoutMs: 24 * 3600_000 } as const;
 
 export function evacuateCommand(program: Command, run: Run): void {
   const command = withJson(program.command('evacuate'))
@@ -58,7 +58,7 @@ async function leave(
     io.out(`${node} is evacuated until you run \`holdfast evacuate --undo ${node}\`\n`);
 }
 
-async function undo(
+export async function undo(
   io: Io,
   client: AgentClient,
   node: string,

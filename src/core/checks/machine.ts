@@ -16,6 +16,7 @@ import {
   type RuleAction,
 } from './failover-rules.ts';
 import { isSameReason, labelOf, reason, type Why } from '../../messages/reason.ts';
+import { leaderLabel } from './dependency-holds.ts';
 
 /**
  * script: a file in bin/ that may repair the fault. If it fails, the module is stopped and started; if the fault is
@@ -226,8 +227,13 @@ export function resourceTable(state: ChecksState): ReadonlyMap<string, ResourceS
 }
 
 /** What is wrong, and what cannot be checked. */
-export function checksReasons({ why, checks }: ChecksState): readonly Why[] {
-  const known = checks.filter((one) => one.reason !== '');
+export function checksReasons({ why, checks, rules, module }: ChecksState): readonly Why[] {
+  // It is normal that the leader of a secondary serves on the other server.
+  const normal = lookedAt(
+    rules.filter(({ label }) => label === leaderLabel && module.role === 'second'),
+    checks,
+  );
+  const known = checks.filter((one) => one.reason !== '' && !normal.has(one.resource));
   const down = known.filter(({ state }) => state === 'down');
   const open = known.filter(({ state }) => state === 'init');
   return [

@@ -20,6 +20,7 @@ import {
 import { graceOf } from './timing.ts';
 import type { ArbiterRecord, MirrorState } from './types.ts';
 import { reason, type Why } from '../../messages/reason.ts';
+import { isLeaderHold } from '../checks/dependency-holds.ts';
 
 /** How long news from the heartbeat thread may take to arrive here. */
 export const newsMs = 50;
@@ -160,6 +161,11 @@ export function refusesClaim(work: MirrorState): Why | null {
   if (work.pendingDown !== null || work.leaving) return reason('stopping');
   if (work.parked !== null) return work.parked.why;
   return work.copy === 'failed' ? reason('copyBroken') : roleWait(work, 'prim');
+}
+
+/** Returns true if nothing but the absence of its leader keeps this server from the primary role. */
+export function awaitsLeader(work: MirrorState): boolean {
+  return isLeaderHold(work.hold) && refusesClaim({ ...work, hold: null }) === null;
 }
 
 /** Returns who has the up-to-date data. */

@@ -43,6 +43,8 @@ export interface StatusMessage {
   readonly handOver: boolean;
   /** Why this server would refuse to become primary; null if it would not. */
   readonly refuses: Why | null;
+  /** Present if it refuses only because the mirror with which it runs does not serve there. */
+  readonly awaitsLeader?: boolean | undefined;
   /** Why a primary cannot write, if its disk does not respond. The other server may then take over, if it can. */
   readonly stalled: Why | null;
   readonly links: Links;

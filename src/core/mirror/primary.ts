@@ -233,7 +233,7 @@ export function handOver(work: Work, why: Why): void {
 function swapHome(work: Work, record: ArbiterRecord): void {
   if (work.phase !== 'prim' || work.swapTried || work.asked !== null) return;
   if (preferred(work, record) !== work.config.peer || plannedSwapObstacle(work) !== null) return;
-  if (isSet(work, 'peerLink')) return;
+  if (isSet(work, 'peerLink') || work.config.stays === true) return;
   if (shownOf(work).readiness !== 'Ready' || work.peer.status?.readiness !== 'Ready') return;
   if (work.peer.status.failure !== null && work.out.rules.homeMustWork) return;
   work.swapTried = true;

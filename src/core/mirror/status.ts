@@ -12,6 +12,7 @@ import {
   withCauses,
 } from '../../messages/reason.ts';
 import { sentenceOf } from '../../messages/wording.ts';
+import { isLeaderHold } from '../checks/dependency-holds.ts';
 
 export interface Shown {
   readonly state: ShownState;
@@ -124,7 +125,7 @@ export function linkWhy({ links, phase }: MirrorState): Why | null {
 
 /** Returns the reason about a secondary that a check keeps from the primary role, or null. */
 export function holdWhy({ hold, phase, refusal }: MirrorState): Why | null {
-  if (hold === null || phase !== 'second' || refusal !== null) return null;
+  if (hold === null || isLeaderHold(hold) || phase !== 'second' || refusal !== null) return null;
   return reason('held', { reason: hold });
 }
 

@@ -21,6 +21,7 @@ const cgroupPrefix = 'holdfast-lab.';
 const programs = {
   systemd: systemdPath,
   nginx: '/usr/sbin/nginx',
+  mosquitto: '/usr/sbin/mosquitto',
   postgresql: '/usr/bin/pg_ctlcluster',
   'redis-server': '/usr/bin/redis-server',
   'mariadb-server': '/usr/sbin/mariadbd',

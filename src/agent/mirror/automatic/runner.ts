@@ -43,7 +43,6 @@ import {
   tellAlerts,
 } from './status.ts';
 import { type AutomaticMemory, type AutomaticRecord, MemoryFile } from './state.ts';
-import { refusesClaim } from '../../../core/mirror/claim.ts';
 import { arbiterFault, untilArbiterIsAsked, untilSwapped } from './swap.ts';
 import { hasGoneSilent } from '../../app/health-gate.ts';
 import { keepForNext } from '../../state/runtime.ts';
@@ -68,6 +67,7 @@ export class AutomaticMirror implements Hosted {
   readonly farm = null;
   readonly pair = this;
   readonly supervisor: Supervisor;
+  inMaintenance = false;
   readonly #ports: AutomaticPorts;
   readonly #peer: number;
   readonly #record: AutomaticRecord;
@@ -84,6 +84,7 @@ export class AutomaticMirror implements Hosted {
   #former: AutomaticMemory | null = null;
   #vip: MirrorAddress | null = null;
   #abandoned = false;
+  #stays = false;
   /** Number of stop orders so far. */
   #stops = 0;
   /** Number of start orders whose data is still being checked. */
@@ -316,9 +317,15 @@ export class AutomaticMirror implements Hosted {
     await untilSwapped(ports, this.#config, phase, verb);
   }
 
-  /** Returns why this server would refuse the primary role, or null. */
-  refusal(): Why | null {
-    return refusesClaim(this.#loop.state);
+  get state(): MirrorState {
+    return this.#loop.state;
+  }
+
+  /** While this is on, `defaultprim` does not move the mirror. */
+  stay(on: boolean): void {
+    if (on === this.#stays) return;
+    this.#stays = on;
+    if (this.#former === null) this.#loop.reconfigure(this.#coreConfig());
   }
 
   /** Returns why the arbiter cannot be used, or null if it can. The state machine learns nothing of this. */
@@ -344,6 +351,7 @@ export class AutomaticMirror implements Hosted {
 
   /** @see Hosted.maintain */
   maintain(on: boolean): void {
+    this.inMaintenance = on;
     this.supervisor.maintain(on);
     this.#links.maintain(on);
     if (this.#former === null) this.#loop.reconfigure(this.#coreConfig());
@@ -396,7 +404,8 @@ export class AutomaticMirror implements Hosted {
 
   #coreConfig(): MirrorState['config'] {
     const config = this.supervisor.inForce;
-    return coreConfig(config, this.#ports.me, this.#peer, this.#ports.names());
+    const core = coreConfig(config, this.#ports.me, this.#peer, this.#ports.names());
+    return { ...core, stays: this.#stays };
   }
 
   /** Orders the mirror to take a role, after checking whether its data is there. */

@@ -18,6 +18,7 @@ import { triesStatus } from '../../hosted-module.ts';
 import type { MirrorPorts } from '../ports.ts';
 import { labelOf, type Why } from '../../../messages/reason.ts';
 import { journalFields, sentenceOf, whyFields } from '../../../messages/wording.ts';
+import { afterLabel } from '../../../core/checks/dependency-holds.ts';
 
 type Announce = Extract<MirrorEffect, { kind: 'announce' }>;
 
@@ -167,8 +168,10 @@ export function tellAlerts(
   alert(`module.${name}.arbiter`, why !== null, 'critical', text);
   const link = linkWhy(state);
   alert(`module.${name}.link`, link !== null, 'critical', `${name}: ${sentenceOf(link ?? '')}`);
-  // It is normal that a mirror on which this one depends runs on the other server.
-  const hold = labelOf(state.hold ?? '') === dependencyLabel ? null : holdWhy(state);
+  // It is normal that a mirror on which this one depends runs on the other server, or is moving.
+  const hold = [dependencyLabel, afterLabel].includes(labelOf(state.hold ?? ''))
+    ? null
+    : holdWhy(state);
   alert(`module.${name}.unfit`, hold !== null, 'warning', `${name}: ${sentenceOf(hold ?? '')}`);
   const namesake = isStopped ? null : namesakeOf(state);
   alert(

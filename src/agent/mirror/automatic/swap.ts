@@ -49,7 +49,7 @@ export function untilArbiterIsAsked({ loop, waiter, nowMs }: SwapPorts): Promise
 }
 
 /** Returns what is known about the service on one of the two servers. */
-function serviceOn(state: MirrorState, node: number) {
+export function serviceOn(state: MirrorState, node: number) {
   const { status } = state.peer;
   const isOwn = node === state.config.me;
   const isPrimary = isOwn ? isPrimaryYet(state) : status?.role === 'primary';

@@ -53,6 +53,7 @@ export const statusSchema: z.ZodType<StatusMessage> = z.object({
   leaving: z.boolean(),
   handOver: z.boolean(),
   refuses: z.string().max(textMax).nullable(),
+  awaitsLeader: z.boolean().optional(),
   stalled: z.string().max(textMax).nullable().default(null),
   links: linksSchema,
   offers: z.boolean().default(false),
