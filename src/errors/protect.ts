@@ -92,6 +92,11 @@ export const protectErrors = {
     hint: 'Wait for its end, or undo it with `holdfast unprotect {module}`.',
     http: 409,
   },
+  'HF-PROTECT-025': {
+    sentence: 'the agent has ended while it was protecting {module}',
+    hint: 'The next agent undoes the order unless it was complete. `holdfast events` shows which; you can then repeat the command.',
+    exit: 69,
+  },
   'HF-PROTECT-030': {
     sentence: '{module} was not made by `holdfast protect`, so there is no former state to restore',
     hint: 'Run `holdfast stop {module}` on each server, the primary last, and then `holdfast module uninstall {module}`. The newest data stays in the directories of the last primary. For a module of `watch`, use `holdfast unwatch`.',

@@ -1,5 +1,6 @@
 /** Carries out a plan, server by server. The caller undoes it if this fails. */
 import { setTimeout as delay } from 'node:timers/promises';
+import { idOf } from '../agent/configuration/active-cluster.ts';
 import { bytesText } from '../config/values.ts';
 import type { ModuleStatus } from '../contract/agent.ts';
 import type { ProtectProgress } from '../contract/protect.ts';
@@ -23,28 +24,30 @@ export interface Attempt {
   ) => void;
 }
 
-const lookMs = 300;
-/** How long a start or a copy may make no progress. */
+const lookMs = 500;
+const retryMs = 5000;
+/** How long the application may take to answer, and the copy to begin. */
 const patienceMs = 120_000;
 const bindMs = 10_000;
 
 const isReady = ({ state, readiness }: ModuleStatus): boolean =>
   readiness === 'Ready' && state !== 'WAIT';
 
-/** Waits until the module is ready on a server. The time limit begins again whenever `progress` returns another value. */
+/** Waits until the module is ready on a server. Reading and copying large directories may take any time. */
 async function untilReady(
   team: Team,
   node: string,
   module: string,
   signal: AbortSignal,
-  progress = async () => '',
+  isCopying = async () => false,
 ): Promise<void> {
-  for (let last = '', sinceMs = performance.now(); ; await delay(lookMs)) {
+  const look = () => ask(team, node, { step: 'state', module });
+  for (let sinceMs = performance.now(); ; await delay(lookMs)) {
     signal.throwIfAborted();
-    const { status } = await ask(team, node, { step: 'state', module });
+    // One lost answer must not cost hours of copying.
+    const { status } = await look().catch(() => delay(retryMs).then(look));
     if (status !== null && isReady(status)) return;
-    const now = await progress();
-    if (now !== last) [last, sinceMs] = [now, performance.now()];
+    if ((await isCopying()) || status?.pair?.phase === 'primOpening') sinceMs = performance.now();
     if (hasFailed(status) || performance.now() - sinceMs > patienceMs) throw notReady(node, status);
   }
 }
@@ -78,22 +81,23 @@ async function untilBound({ served, vips }: Design): Promise<void> {
   throw new HoldfastError('HF-PROTECT-008', { places: placesText(served) });
 }
 
+/** Reports the figures of the first copy. Returns whether it is under way. */
 async function copyProgress(
   team: Team,
   module: string,
   to: string,
   { tell }: Attempt,
-): Promise<string> {
+): Promise<boolean> {
   const { node, status } = await ask(team, team.agent.node, { step: 'state', module });
   if (hasFailed(status)) throw notReady(node, status);
   const engine = status?.replica?.engine ?? {};
-  if (engine['resync_sent'] === undefined) return '';
+  if (engine['resync_sent'] === undefined || engine['peer'] !== 'connected') return false;
   const [sentBytes = 0, leftBytes = 0, rate = 0] = ['sent', 'left', 'rate'].map((name) =>
     Number(engine[`resync_${name}`] ?? 0),
   );
   const text = `copying to ${to}: ${bytesText(sentBytes)} sent, ${bytesText(leftBytes)} to go, ${bytesText(rate)}/s`;
   tell('copy', text, { sentBytes, leftBytes });
-  return `${sentBytes} ${leftBytes}`;
+  return engine['peer_copy'] === 'resync';
 }
 
 export async function apply(
@@ -106,6 +110,7 @@ export async function apply(
   const { id, signal, tell } = attempt;
   const assignment = {
     ...{ id, plan, folders, everywhere: app.everywhere },
+    nodes: servers.map((name) => idOf(team.agent.cluster().config, name)),
     names: [...attempt.names, ...app.named],
     serving: await statesOf(plan.units),
     notReplicated: app.presets

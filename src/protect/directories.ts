@@ -17,6 +17,7 @@ const shared =
 const ofSystem =
   /^\/(?:boot|dev|proc|run|sys|(?:usr\/)?(?:s?bin|lib\/(?:modules|systemd))|etc\/(?:network|ssh|systemd)|var\/lib\/(?:apt|dpkg|systemd))(?:\/|$)/;
 const usualForState = /^\/(?:srv|var\/(?:lib|spool))\/[^/]/;
+const homeSource = 'the home of its user';
 
 export const belongsToServer = (path: string): boolean => shared.test(path) || ofSystem.test(path);
 
@@ -56,13 +57,18 @@ async function guessesFor(unit: Unit, users: readonly string[]): Promise<FoundDi
     'named in the unit': unit
       .words('WorkingDirectory', 'ReadWritePaths', 'ExecStart')
       .map((word) => word.replace(/^[^/]*[=!+-]/, '')),
-    'the home of its user': accounts.map((line) => line.split(':')[5] ?? ''),
+    [homeSource]: accounts.map((line) => line.split(':')[5] ?? ''),
     'part of its package': await packagedWith(unit),
     'named after the unit': [`/var/lib/${unit.id.replace(/\.\w+$/, '')}`],
   };
   return Object.entries(sources).flatMap(([source, paths]) =>
     paths
-      .filter((path) => usualForState.test(path) && !isDisposable(path))
+      // BIND keeps zones and keys in its home, although that is below /var/cache.
+      .filter(
+        (path) =>
+          (usualForState.test(path) && !isDisposable(path)) ||
+          (source === homeSource && path.startsWith('/var/cache/')),
+      )
       .flatMap((path) => directoryAt(path, source)),
   );
 }

@@ -141,9 +141,11 @@ export async function discover({ order, services }: DiscoveryOrder) {
   const pids = presets.map(async ({ processes }) =>
     processes === undefined ? [] : (await shell(processes, units)).lines,
   );
+  const users = unique((await Promise.all(working.map((unit) => usersOf(unit, services)))).flat());
   const compared = [
     ...presets.flatMap((one) => one.compare ?? []),
     ...unknown.flatMap(configurationOf),
+    ...(hasUnknown ? users.map((user) => `/etc/${user}`) : []),
   ];
   const syncs = !hasUnknown && !order.dirs?.length && presets.every(({ ack }) => ack === 'fsync');
   return {
@@ -165,7 +167,7 @@ export async function discover({ order, services }: DiscoveryOrder) {
           presets.length === 0,
       ),
     ),
-    users: unique((await Promise.all(working.map((unit) => usersOf(unit, services)))).flat()),
+    users,
     ports: await portsOf(working, services, (await Promise.all(pids)).flat()),
     needed: unique(working.flatMap(filesOf)).filter(isLocal),
     compared: unique(compared).filter(isLocal),

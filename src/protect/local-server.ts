@@ -135,7 +135,7 @@ export class LocalServer {
     else if (step.step === 'commit') await this.#write({ ...record, isDone: true });
     else if (step.step === 'stop') await this.#stop(record);
     else if (step.step === 'decide') await this.#write({ ...record, ending: step.ending });
-    else return this.#release(record);
+    else return this.#release({ ...record, ending: step.ending });
     return [];
   }
 
@@ -236,8 +236,11 @@ export class LocalServer {
   async #stop({ plan }: ProtectRecord): Promise<void> {
     const status = this.#status(plan.module);
     // A module of `watch` may have the same name.
-    if (status?.mode === plan.mode && status.state !== 'STOP')
-      await this.#agent.command(plan.module, 'stop');
+    if (status?.mode !== plan.mode) return;
+    await this.#agent.command(plan.module, 'stop').catch((error: unknown) => {
+      // A module whose configuration was refused has never run.
+      if (!(error instanceof HoldfastError && error.code === 'HF-AGENT-004')) throw error;
+    });
   }
 
   async #release(record: ProtectRecord): Promise<readonly string[]> {
@@ -268,7 +271,7 @@ export class LocalServer {
     if (ending?.keeper === node) notes.push(...(await this.#resume(record, record.serving)));
     else if (dirs === '' || (await this.#returnFiles(record))) {
       const copy =
-        dirs !== '' && ending?.copy === 'quarantined'
+        dirs !== '' && record.aside !== null && ending?.copy === 'quarantined'
           ? ` Its copy is in .holdfast-quarantine in ${dirs}, which you may delete.`
           : '';
       notes.push(`${node} is as it was before.${copy}`, ...(await this.#resume(record, before)));
@@ -339,7 +342,13 @@ export class LocalServer {
   }
 
   async #read(module: string): Promise<ProtectRecord | null> {
-    return DurableFile.inspect(this.#file(module), recordKind);
+    const record = await DurableFile.inspect(this.#file(module), recordKind);
+    if (record === null) return null;
+    const { nodes } = this.#agent.cluster().config;
+    const servers = record.plan.servers.map(
+      (name, at) => nodes.find(({ id }) => id === record.nodes[at])?.name ?? name,
+    );
+    return { ...record, plan: { ...record.plan, servers } };
   }
 
   async #write(record: ProtectRecord): Promise<void> {

@@ -43,7 +43,7 @@ export const hasUnit = ({ names, plan }: ProtectRecord, unit: string): boolean =
   [...names, ...plan.units].map(plain).includes(plain(unit));
 
 /** Accepts an order as people write it. Throws HF-PROTECT-006. */
-export function tidied(order: ProtectOrder, { agent }: Pick<Team, 'agent'>): ProtectOrder {
+export function tidied(order: ProtectOrder, cluster: ClusterConfig, node: string): ProtectOrder {
   if (order.module !== undefined) checkModuleName(order.module);
   if (order.farm === true && order.dirs?.length)
     throw wrongValue('--dir', 'an option for a farm, which replicates nothing');
@@ -56,13 +56,13 @@ export function tidied(order: ProtectOrder, { agent }: Pick<Team, 'agent'>): Pro
     return address.text;
   });
   if (vips.length === 0) throw wrongValue('', 'an IP address');
-  const known = agent.cluster().config.nodes.map(({ name }) => name);
+  const known = cluster.nodes.map(({ name }) => name);
   const named = wordsIn(order.servers ?? []).map((text) => {
     const name = known.find((one) => one.toLowerCase() === text.toLowerCase());
     if (name === undefined) throw wrongValue(text, `one of the servers ${known.join(', ')}`);
     return name;
   });
-  const servers = named.length === 0 ? undefined : unique([agent.node, ...named]);
+  const servers = named.length === 0 ? undefined : unique([node, ...named]);
   return {
     ...order,
     units,
@@ -125,7 +125,7 @@ const wildcardLoopback = (): string => (ownAddresses().includes('::1') ? '::1' :
 const ownAddresses = (): string[] =>
   Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address));
 
-function designOf(
+export function designOf(
   found: Application,
   order: ProtectOrder,
   cluster: ClusterConfig,
@@ -161,6 +161,18 @@ function designOf(
   const served = app.ports.filter((one) => mayAnswerAt(one, vips));
   const lans = networkChoices({ ...cluster, lans: common });
   return { app, vips, servers, timing, served, lans, ready: readyOf(app, served, port) };
+}
+
+export function obstaclesOf(
+  { app: { mode, ports }, served }: Design,
+  cluster: ClusterConfig,
+): HoldfastError[] {
+  return [
+    ...(mode === 'mirror' && !hasArbiter(cluster) ? [new HoldfastError('HF-PROTECT-005')] : []),
+    ...(ports.length > 0 && served.length === 0
+      ? [new HoldfastError('HF-PROTECT-008', { places: placesText(ports) })]
+      : []),
+  ];
 }
 
 const watchesOn = ({ modules, names }: ServerSurvey): string[] =>
@@ -251,7 +263,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
   const services = await agent.processes();
   const found = await inSubprocess<typeof discover>('discovery', { order, services }, surveyMs);
   const design = designOf(found, order, cluster, agent.node);
-  const { app, servers, vips, served } = design;
+  const { app, servers, vips } = design;
   const { mode, units, users, ports, directories, needed, compared, ignored } = app;
   const presets = app.presets.map(({ name }) => name);
   const question = {
@@ -274,12 +286,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
   const taken = installed.filter((name) => !watches.includes(name));
   const module = order.module ?? moduleName(app.named[0] ?? '', taken);
   if (taken.includes(module)) throw wrongValue(module, 'a name that no module has');
-  const errors: HoldfastError[] = [
-    ...(mode === 'mirror' && !hasArbiter(cluster) ? [new HoldfastError('HF-PROTECT-005')] : []),
-    ...(ports.length > 0 && served.length === 0
-      ? [new HoldfastError('HF-PROTECT-008', { places: placesText(ports) })]
-      : []),
-  ];
+  const errors = obstaclesOf(design, cluster);
   const xml = moduleXml(design);
   // Under the name of a module of `watch`, the draft would count as a change of that module.
   const draft = moduleName(module, installed);

@@ -55,12 +55,14 @@ export class Protector {
   }
 
   async plan(given: ProtectOrder): Promise<ProtectPlan> {
-    const order = tidied(given, this.#team);
+    const { agent } = this.#team;
+    const order = tidied(given, agent.cluster().config, agent.node);
     return (await existingPlan(this.#team, order)) ?? (await planFor(this.#team, order)).plan;
   }
 
   async protect(given: ProtectOrder): Promise<Protected> {
-    const order = tidied(given, this.#team);
+    const { agent } = this.#team;
+    const order = tidied(given, agent.cluster().config, agent.node);
     // Two plans that were made at the same time could choose the same name or address.
     const plan = await this.#turns.take('', async () => {
       const existing = await existingPlan(this.#team, order);
@@ -72,7 +74,7 @@ export class Protector {
       return planned.plan;
     });
     const { module, exists } = plan;
-    const protection = await this.#team.agent.protection?.inspect(module).catch(() => null);
+    const protection = await agent.protection?.inspect(module).catch(() => null);
     return { changed: !exists, module, plan, protection: protection ?? null };
   }
 

@@ -17,6 +17,8 @@ export const Assignment = z.object({
   plan: z
     .looseObject({ module: z.string(), servers: texts, units: texts })
     .transform((plan) => plan as unknown as ProtectPlan),
+  /** The ids of the servers of the plan, which may be renamed. */
+  nodes: z.array(z.int()),
   /** The units as the operator has named them. Disabling a unit removes its aliases. */
   names: texts,
   /** The units that keep running on all servers. */

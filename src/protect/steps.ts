@@ -22,7 +22,7 @@ export const Step = z.discriminatedUnion('step', [
   step('commit', { module }),
   step('stop', { module }),
   step('decide', { module, ending: Ending }),
-  step('release', { module }),
+  step('release', { module, ending: Ending }),
 ]);
 export type Step = z.infer<typeof Step>;
 export type StepOf<Name extends Step['step']> = Extract<Step, { step: Name }>;

@@ -34,10 +34,13 @@ export async function undo(team: Team, record: ProtectRecord, force: boolean): P
     .filter(isMember)
     .map(({ node }) => node)
     .toSorted((a, b) => Number(b === leading) - Number(a === leading));
-  for (const node of nodes) await ask(team, node, { step: 'decide', module, ending });
+  // A full disk, which may be the very failure, must not keep the application from starting again.
+  await Promise.allSettled(
+    nodes.map((node) => ask(team, node, { step: 'decide', module, ending })),
+  );
   const notes: string[] = [];
   for (const node of nodes)
-    notes.push(...(await ask(team, node, { step: 'release', module })).notes);
+    notes.push(...(await ask(team, node, { step: 'release', module, ending })).notes);
   notes.push(
     ...silent.map((node) => `Run \`holdfast unprotect ${module}\` on ${node} when it is back.`),
   );

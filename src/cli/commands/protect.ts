@@ -10,6 +10,7 @@ import type {
   ProtectProgress,
   Unprotected,
 } from '../../contract/protect.ts';
+import { HoldfastError } from '../../errors.ts';
 import { within } from '../../system/time-limit.ts';
 import type { Io } from '../io.ts';
 import { risksText } from '../protection-text.ts';
@@ -116,7 +117,11 @@ async function protect(io: Io, options: ProtectOptions, units: readonly string[]
     else if (!exists) io.out('nothing was changed\n');
     return;
   }
-  const work = post<Protected>(client, '/protect', order);
+  const work = post<Protected>(client, '/protect', order).catch((cause: unknown) => {
+    const isGone =
+      cause instanceof HoldfastError && cause.code === 'HF-API-010' && cause.cause !== undefined;
+    throw isGone ? new HoldfastError('HF-PROTECT-025', { module }, null, cause) : cause;
+  });
   if (json) return printJson(io, await work);
   const { protection } = await withProgress(io, client, module, work);
   io.out(
