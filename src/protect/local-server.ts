@@ -3,12 +3,14 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, readlink, rm, rmdir, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { listedUnits } from '../agent/app/listed-units.ts';
+import { refuseHolders } from '../agent/mirror/engine/directory-holders.ts';
 import { removeOnly } from '../agent/watch/remove.ts';
 import { virtualAddrsOf } from '../config/conflicts.ts';
 import { parseModuleConfig } from '../config/module.ts';
 import type { Agent, ModuleStatus } from '../contract/agent.ts';
 import { HoldfastError } from '../errors.ts';
 import { checkModuleName } from '../module/name.ts';
+import { findHolders } from '../native/replica.ts';
 import { ifMissing, replaceFile, syncDirectory } from '../system/durable.ts';
 import { Turns } from '../system/keyed-queue.ts';
 import type { Paths } from '../system/paths.ts';
@@ -204,6 +206,7 @@ export class LocalServer {
   async #start(record: ProtectRecord): Promise<void> {
     const { module, mode, servers, units } = record.plan;
     await systemctl('stop', await withHelpers(units));
+    if (dirsOf(record).length > 0) refuseHolders(module, await findHolders(dirsOf(record)));
     if (mode === 'farm') await this.#agent.command(module, 'start');
     else if (servers[0] === this.#agent.node) await this.#lead(module);
     else await this.#follow(record);

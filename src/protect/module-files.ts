@@ -14,6 +14,8 @@ export type Ready = { readonly port: number; readonly addr: string } | { readonl
 export interface Design {
   readonly app: Application;
   readonly vips: readonly string[];
+  /** For a farm: the device of each virtual IP, or an empty text for the default. */
+  readonly devices: readonly string[];
   readonly servers: readonly string[];
   /** The networks that all servers are in. The first one carries the replication. */
   readonly lans: readonly string[];
@@ -73,20 +75,24 @@ function mirrorXml({ app, vips, servers, lans, timing, ready }: Design): Lines {
   ];
 }
 
-function farmXml({ vips, ready, served }: Design): Lines {
-  const addrs = vips.map((addr) => element('virtual_addr', { addr, where: 'alias' }));
-  const device = element(
-    'interface',
-    {},
-    element('virtual_interface', { type: 'vmac_invisible' }, ...addrs),
-  );
+function farmXml({ vips, devices, ready, served }: Design): Lines {
+  const interfaces = unique(devices).map((name) => {
+    const addrs = vips
+      .filter((_, at) => devices[at] === name)
+      .map((addr) => element('virtual_addr', { addr, where: 'alias' }));
+    return element(
+      'interface',
+      name === '' ? {} : { name },
+      element('virtual_interface', { type: 'vmac_invisible' }, ...addrs),
+    );
+  });
   const rules = served.map(({ port, protocol }) =>
     element('rule', { port, proto: protocol, filter: 'on_addr' }),
   );
   const balancing = element('loadbalancing_list', {}, element('group', { name: 'app' }, ...rules));
   return [
     ...element('farm', {}, readyXml(ready)),
-    ...element('vip', {}, element('interface_list', {}, device), balancing),
+    ...element('vip', {}, element('interface_list', {}, ...interfaces), balancing),
   ];
 }
 

@@ -1,13 +1,13 @@
 /** Works out how an application would be protected, and what stands in the way. It changes nothing. */
 import { randomUUID } from 'node:crypto';
 import { realpath } from 'node:fs/promises';
-import { networkInterfaces } from 'node:os';
 import { isWithin } from '../agent/inspection/places.ts';
 import { moduleName } from '../agent/watch/service-module.ts';
 import { onEach, serverOf } from '../cluster/modules/cluster-modules.ts';
 import { networkChoices } from '../config/form.ts';
 import { hasArbiter } from '../config/heart.ts';
 import type { ClusterConfig } from '../config/model.ts';
+import { nearest } from '../config/reach.ts';
 import { bytesText, parseAddress } from '../config/values.ts';
 import type { ProtectOrder, ProtectPlan } from '../contract/protect.ts';
 import { type ErrorRecord, HoldfastError } from '../errors.ts';
@@ -18,7 +18,7 @@ import { type Application, type discover, wrongValue } from './discover.ts';
 import { type ServerSurvey, surveyMs } from './local-server.ts';
 import { type Design, moduleXml, type Ready } from './module-files.ts';
 import { differences, obstaclesOn } from './obstacles.ts';
-import { isFixed, isLoopback, isWildcard, mayAnswerAt, placesText } from './ports.ts';
+import { isFixed, isLoopback, isWildcard, mayAnswerAt, ownAddresses, placesText } from './ports.ts';
 import { filesOf } from './preset-files.ts';
 import type { Folder, ProtectRecord } from './record.ts';
 import { ask, type Team } from './servers.ts';
@@ -121,9 +121,16 @@ function readyOf(
 }
 
 /** Returns the address at which `::` answers: it may accept only IPv6, or the server may have only IPv4. */
-const wildcardLoopback = (): string => (ownAddresses().includes('::1') ? '::1' : '127.0.0.1');
-const ownAddresses = (): string[] =>
-  Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address));
+const wildcardLoopback = (): string =>
+  ownAddresses().some(({ addr }) => addr === '::1') ? '::1' : '127.0.0.1';
+
+/** A farm finds only the devices of the cluster's networks by itself. Returns the name of any other, or an empty text. */
+function deviceFor(vip: string, { lans }: ClusterConfig): string {
+  const own = ownAddresses();
+  const name = nearest(own, vip)?.device ?? '';
+  const inCluster = lans.flatMap(({ nodes }) => nodes.map(({ laddr }) => laddr));
+  return own.some(({ device, addr }) => device === name && inCluster.includes(addr)) ? '' : name;
+}
 
 export function designOf(
   found: Application,
@@ -160,7 +167,8 @@ export function designOf(
   );
   const served = app.ports.filter((one) => mayAnswerAt(one, vips));
   const lans = networkChoices({ ...cluster, lans: common });
-  return { app, vips, servers, timing, served, lans, ready: readyOf(app, served, port) };
+  const devices = vips.map((vip) => deviceFor(vip, cluster));
+  return { app, vips, devices, servers, timing, served, lans, ready: readyOf(app, served, port) };
 }
 
 export function obstaclesOf(

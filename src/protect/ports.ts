@@ -1,5 +1,7 @@
 /** Finds the ports of an application, and judges whether a virtual IP would lead to them. */
 import { isIPv6 } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import type { OwnAddress } from '../config/reach.ts';
 import type { RunningService } from '../contract/agent.ts';
 import type { ServicePort } from '../core/checks/services.ts';
 import { linesOf, type Unit, unique } from './commands.ts';
@@ -10,6 +12,15 @@ const chosenFrom = 32_768;
 export const isLoopback = (addr: string): boolean => /^(?:::1$|(?:::ffff:)?127\.)/.test(addr);
 export const isWildcard = (addr: string): boolean => addr === '0.0.0.0' || addr === '::';
 export const portText = ({ port, protocol }: ServicePort): string => `${port}/${protocol}`;
+
+export const ownAddresses = (): OwnAddress[] =>
+  Object.entries(networkInterfaces()).flatMap(([label, all = []]) =>
+    all.map(({ address, cidr }) => ({
+      device: label.replace(/:.*/, ''),
+      addr: address,
+      prefix: Number(cidr?.split('/')[1]),
+    })),
+  );
 
 export const placesText = (ports: readonly ServicePort[]): string =>
   unique(

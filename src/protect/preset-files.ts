@@ -1,8 +1,8 @@
 /** Fills in the files that presets need on this server. */
-import { networkInterfaces } from 'node:os';
 import type { ClusterConfig } from '../config/model.ts';
 import type { ProtectPlan } from '../contract/protect.ts';
 import { shell } from './commands.ts';
+import { ownAddresses } from './ports.ts';
 import type { Preset, PresetFile } from './presets/preset.ts';
 
 export function filesOf(presets: readonly Preset[], units: readonly string[]): PresetFile[] {
@@ -35,10 +35,7 @@ export async function filledIn(
   };
   const local = addressOf(node)?.laddr ?? '';
   const peer = addressOf(servers.find((name) => name !== node))?.addr ?? '';
-  const [device = ''] =
-    Object.entries(networkInterfaces()).find(([, all]) =>
-      all?.some(({ address }) => address === local),
-    ) ?? [];
+  const device = ownAddresses().find(({ addr }) => addr === local)?.device ?? '';
   const filled: PresetFile[] = [];
   for (const { path, text, unless } of files) {
     if (unless !== undefined && (await shell(unless, units)).ok) continue;

@@ -16,6 +16,12 @@ const everyMs = 10_000;
 /** Number of processes that an alert names. A longer list would hide other alerts. */
 const namedMax = 3;
 
+/** @see MirrorHolders.refuse */
+export function refuseHolders(module: string, holders: readonly Holder[]): void {
+  const held = holders.filter(({ how }) => how !== 'inside');
+  if (held.length > 0) throw new HoldfastError('HF-MIRROR-042', { module, who: whoText(held) });
+}
+
 export class MirrorHolders {
   readonly #config: () => ModuleConfig;
   readonly #ports: MirrorPorts;
@@ -36,9 +42,7 @@ export class MirrorHolders {
    * working directory there may stay.
    */
   async refuse(): Promise<void> {
-    const held = (await this.#find()).filter(({ how }) => how !== 'inside');
-    if (held.length === 0) return;
-    throw new HoldfastError('HF-MIRROR-042', { module: this.#config().name, who: whoText(held) });
+    refuseHolders(this.#config().name, await this.#find());
   }
 
   /** Called when the engine has the directories. An alert names the processes that bypass it. */
