@@ -257,12 +257,7 @@ async function main(): Promise<void> {
     const api = await startApi(node, {
       keys,
       cluster: service,
-      servers,
-      people,
-      past,
-      audit,
-      alerts,
-      alertDesk,
+      ...{ servers, people, past, audit, alerts, alertDesk },
       ...openPlannedWork({ paths, node, beat, service, alertDesk, journal }),
       replacement,
       protector: new Protector({ agent: node, cluster: service, paths, journal }),

@@ -59,6 +59,7 @@ async function guessesFor(unit: Unit, users: readonly string[]): Promise<FoundDi
       .map((word) => word.replace(/^[^/]*[=!+-]/, '')),
     [homeSource]: accounts.map((line) => line.split(':')[5] ?? ''),
     'part of its package': await packagedWith(unit),
+    'named after its user': users.map((user) => `/var/lib/${user}`),
     'named after the unit': [`/var/lib/${unit.id.replace(/\.\w+$/, '')}`],
   };
   return Object.entries(sources).flatMap(([source, paths]) =>
