@@ -145,6 +145,18 @@ export const mutants: readonly Mutant[] = [
     faults: [],
     scene: planStandby,
   },
+  ...[
+    plant('a standby opens before the holder has let go', ['two answers'], { mayTake: () => true }),
+    plant(
+      'a hung holder is replaced before its lease lapsed',
+      ['two answers'],
+      { lapseAfterMs: () => 0 },
+      ['agentPause'],
+    ),
+    plant('an unfit holder goes on', ['open though not ready'], { mayOwnUnready: () => true }),
+    plant('a higher priority always preempts', ['needless moves'], { holderStays: () => false }),
+    plant('a higher priority never preempts', ['not whole again'], { holderStays: (fit) => fit }),
+  ].map((mutant) => ({ ...mutant, floats: true })),
   plant('the table moves more than it must', ['needless moves'], { table: rangesTable }),
   {
     name: 'a silent server is taken for dead although its agent answers',

@@ -87,6 +87,7 @@ export class Runners {
             new FloatFarm(config, nodes, timing, { ...ports, ...farm, ...more }),
         );
       },
+      notified: () => notify?.done,
       closeFarm: (farm) => exchange.closeFarm(farm),
       replayPeers: (farm) => exchange.replayPeers(name, farm),
       silence: () => exchange.silence(name),

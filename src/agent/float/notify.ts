@@ -26,6 +26,7 @@ export class Notify {
   readonly #processNote: string;
   readonly #due: (readonly [ModuleConfig, NotifyWord])[] = [];
   #last: NotifyWord | null = null;
+  #done = Promise.resolve();
 
   constructor(module: string, ports: Omit<TrackPorts, 'links'>) {
     const base = join(ports.paths.run, 'modules', module);
@@ -40,7 +41,12 @@ export class Notify {
     this.#last = word;
     const count = this.#due.push([config, word]);
     if (count > dueMax) this.#due.splice(1, 1);
-    if (count === 1) void this.#work();
+    if (count === 1) this.#done = this.#work();
+  }
+
+  /** Resolves when no call is due any more. */
+  get done(): Promise<void> {
+    return this.#done;
   }
 
   async #work(): Promise<void> {

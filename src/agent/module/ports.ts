@@ -21,6 +21,8 @@ export interface ModulePorts extends ScriptPorts {
   readonly replayPeers: (farm: Farm) => void;
   /** Creates the virtual IPs of a light module. */
   readonly openAddresses: OpenAddresses;
+  /** Resolves when the notify script of floating addresses has been told everything; undefined if it was never needed. */
+  readonly notified?: () => Promise<void> | undefined;
   readonly checks: CheckPorts;
   /** Ends the announcements of this module in the heartbeats. */
   readonly silence: () => void;

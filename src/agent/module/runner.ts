@@ -52,6 +52,8 @@ const startAnswerMs = 60_000;
 const joinAgainMs = 1000;
 /** A module that stops waits this long for its last connections to be reset. */
 const resetMs = 2000;
+/** It waits this long for its notify script. */
+const notifyMs = 10_000;
 
 type Untimed<E> = E extends ModuleEvent ? Omit<E, 'nowMs'> : never;
 
@@ -264,6 +266,9 @@ export class HostedModule implements Hosted {
       return;
     }
     if (event.kind !== 'scriptDone') return this.#dispatch(event);
+    // The agent may end, or the module be removed, as soon as it has stopped.
+    const told = this.#state.phase === 'poststop' ? this.#ports.notified?.() : undefined;
+    if (told) return void atMost(notifyMs, told).then(() => this.#dispatch(event));
     // The virtual IPs go after the forced stop script. Clients that are still connected then would wait forever.
     const { phase, after } = this.#state;
     const isLast = phase === 'forcing' && after !== 'restart' && !this.#abandoned;
