@@ -44,7 +44,7 @@ export class FloatFarm extends Farm {
   #swapping: number | null = null;
   /** The servers that are known not to answer for the addresses. */
   #quiet = 0n;
-  #publishing: NodeJS.Immediate | null = null;
+  #isPublishDue = false;
   #isOver = false;
 
   constructor(
@@ -252,8 +252,10 @@ export class FloatFarm extends Farm {
 
   /** What follows from a change waits until the addresses have been opened and announced. */
   #publishSoon(): void {
-    this.#publishing ??= setImmediate(() => {
-      this.#publishing = null;
+    if (this.#isPublishDue) return;
+    this.#isPublishDue = true;
+    setImmediate(() => {
+      this.#isPublishDue = false;
       if (this.running && !this.#isOver && !this.#addresses.isChanging) this.#publish();
     });
   }
