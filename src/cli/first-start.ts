@@ -4,6 +4,7 @@ import { hasNotStarted } from '../agent/hosted-module.ts';
 import type { AgentClient } from '../client/client.ts';
 import type { ModuleStatus } from '../contract/agent.ts';
 import type { NextOrder, NextStep } from '../contract/answers/configuration.ts';
+import type { Prepared } from '../contract/configuration.ts';
 import { HoldfastError } from '../errors.ts';
 
 interface Side {
@@ -64,7 +65,6 @@ async function give(client: AgentClient, module: string, { node, verb }: NextOrd
   if (hasNotStarted(status)) throw notReady({ node, status });
 }
 
-/** The first primary replaces the other server's files, so it is chosen only if that one is known to have none. */
 async function nextOrders(
   client: AgentClient,
   module: string,
@@ -75,17 +75,31 @@ async function nextOrders(
   if (step !== 'choose') return choices[0]?.orders ?? [];
   const candidates = choices.filter(({ node }) => pair.includes(node));
   if (candidates.length < 2) return [];
-  const full = [];
-  for (const candidate of candidates) {
-    const { node } = candidate;
-    const found = await client.onNode(node).prerequisites(module, installed, false);
+  const copies = await Promise.all(
+    candidates.map(async ({ node }) => ({
+      node,
+      ...(await client.onNode(node).prerequisites(module, installed, false)),
+    })),
+  );
+  const first = firstPrimary(module, copies) ?? (await client.clusterStatus()).node;
+  return (candidates.find(({ node }) => node === first) ?? candidates[0])?.orders ?? [];
+}
+
+/**
+ * Returns the server that must begin, or null if either may. Its files replace those of the other one, so this throws
+ * unless that one is known to have none.
+ */
+export function firstPrimary(
+  module: string,
+  copies: readonly (Prepared & { readonly node: string })[],
+): string | null {
+  for (const { node, prerequisites } of copies) {
     // A directory that cannot be read, or whose disk is not mounted, only seems empty.
-    const reason = found.prerequisites.find(({ state }) => state === 'missing')?.text;
+    const reason = prerequisites.find(({ state }) => state === 'missing')?.text;
     if (reason !== undefined) throw new HoldfastError('HF-SETUP-009', { module, node, reason });
-    if (found.hasFiles) full.push(candidate);
   }
+  const full = copies.filter(({ hasFiles }) => hasFiles).map(({ node }) => node);
   if (full.length > 1)
-    throw new HoldfastError('HF-SETUP-008', { module, nodes: pair.join(' and ') });
-  const { node: own } = await client.clusterStatus();
-  return (full[0] ?? candidates.find(({ node }) => node === own) ?? candidates[0])?.orders ?? [];
+    throw new HoldfastError('HF-SETUP-008', { module, nodes: full.join(' and ') });
+  return full[0] ?? null;
 }

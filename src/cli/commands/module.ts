@@ -87,7 +87,7 @@ function installCommand(module: Command, run: Run): void {
     .option(
       '--set <macro=value>',
       'a value for a macro of the module; repeat the option for each macro',
-      (word: string, before: readonly string[] = []) => [...before, word],
+      (word, before: readonly string[] | undefined) => [...(before ?? []), word],
     )
     .option(
       '--start',

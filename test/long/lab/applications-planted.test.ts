@@ -105,6 +105,12 @@ const bugs: readonly PlantedBug[] = [
     seen: /Missing expected rejection|both were evacuated/,
   },
   {
+    name: 'a first primary is chosen although both servers have files',
+    edit: ['dist/src/cli/first-start.js', 'full.length > 1', 'false'],
+    test: ['unit/cli/first-start', 'could replace files'],
+    seen: /Missing expected exception/,
+  },
+  {
     name: 'only the first unit in SERVICES is watched',
     edit: [
       'dist/src/agent/app/listed-units.js',
