@@ -73,6 +73,7 @@ function layOutServer(folder, scratch, version, node) {
     'README.md': `${doc}/README.md`,
     'CHANGELOG.md': `${doc}/CHANGELOG.md`,
     docs: `${doc}/docs`,
+    'examples/ansible': `${doc}/examples/ansible`,
   };
   for (const [from, to] of Object.entries(files)) copy(from, join(folder, to));
   write(join(folder, 'lib/systemd/system/holdfast.service'), unit('holdfast'));

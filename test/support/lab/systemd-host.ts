@@ -19,6 +19,7 @@ const cgroupPrefix = 'holdfast-lab.';
 
 /** Programs of the distribution that such a server can run, and the packages that contain them. */
 const programs = {
+  'ansible-core': '/usr/bin/ansible-playbook',
   systemd: systemdPath,
   nginx: '/usr/sbin/nginx',
   mosquitto: '/usr/sbin/mosquitto',
