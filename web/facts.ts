@@ -6,7 +6,7 @@ export type Fact = readonly [label: string, value: string];
 
 export function factsOf(status: ModuleStatus): readonly Fact[] {
   return [
-    ...farmFacts(status),
+    ...(status.float ? floatFacts(status) : farmFacts(status)),
     ...mirrorFacts(status),
     ...cardFacts(status),
     ...checkFacts(status),
@@ -22,6 +22,23 @@ export function factsOf(status: ModuleStatus): readonly Fact[] {
                 : `${status.loopCount} of at most ${status.maxloop}`,
           ] as const,
         ]),
+  ];
+}
+
+const trackWords = { init: 'no result yet', up: 'succeeds', down: 'fails' } as const;
+
+function floatFacts({ farm, float }: ModuleStatus): readonly Fact[] {
+  if (farm === null || float === undefined) return [];
+  return [
+    [farm.vips.length === 1 ? 'Address' : 'Addresses', list(farm.vips)],
+    ['Holder', float.holder ?? 'none'],
+    ['Priority', String(float.priority)],
+    ...float.tracks.map(
+      ({ name, state, weight }): Fact => [
+        `Track ${name}`,
+        trackWords[state] + (weight === 0 ? '' : `, weight ${weight}`),
+      ],
+    ),
   ];
 }
 

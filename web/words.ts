@@ -46,9 +46,17 @@ export function meaning(module: ModuleSummary): string {
   if (state === 'STOP' && module.evacuated) return 'Evacuated';
   if (state === 'STOP') return readiness === 'Transient' ? 'Stopping' : 'Stopped';
   if (state === 'WAIT') return readiness === 'Transient' ? 'Starting or stopping' : 'Waiting';
+  if (module.float !== undefined) return floatMeaning(module);
   if (mode === 'farm') return farmMeaning(module);
   if (mode === 'mirror') return mirrorMeaning(module);
   return readiness === 'Ready' ? 'Running' : readiness === 'Transient' ? 'Starting' : 'Not working';
+}
+
+function floatMeaning({ float, farm, readiness, addrs = [] }: ModuleSummary): string {
+  if (float?.role === 'holder') return `Holds the ${addrs.length > 1 ? 'addresses' : 'address'}`;
+  if (float?.role === 'standby') return 'Standby, can take over';
+  if (farm?.draining === true) return 'Drained: does not take over';
+  return readiness === 'Transient' ? 'Starting' : 'Cannot take over';
 }
 
 function farmMeaning({ farm, readiness }: ModuleSummary): string {
@@ -163,7 +171,17 @@ export function verdictOf(module: string, servers: readonly ServerView[]): Verdi
     }
     return verdict('down', `does not serve anybody${silence}`);
   }
-  const where = `runs on ${list(good.map(({ node }) => node))}`;
+  const isFloat = good.some((one) => one.module.float !== undefined);
+  const holders = heard.flatMap((one) => (one.module.float?.role === 'holder' ? one.node : []));
+  if (isFloat && holders.length === 0) {
+    // A standby either takes over in a moment, or follows a holder that is silent only from here.
+    const health = good.some((one) => one.module.float?.role === 'standby') ? 'moving' : 'down';
+    return verdict(health, `is held by no server that answers${silence}`);
+  }
+  if (holders.length > 1) return verdict('weak', `is held by ${list(holders)} at the same time`);
+  const where = isFloat
+    ? `is held by ${list(holders)}`
+    : `runs on ${list(good.map(({ node }) => node))}`;
   const lacking = lackOf(heard, silent);
   const protection = protectionOf(module, servers);
   if (protection?.verdict === 'down') return verdict('down', `${where}, but serves nobody`);
@@ -190,7 +208,9 @@ function lackOf(heard: readonly At[], silent: readonly string[]): string {
   const bad = heard.filter(
     ({ module: { readiness, farm } }) => readiness !== 'Ready' && farm?.draining !== true,
   );
-  return bad.length === 0 ? '' : `but not on ${list(bad.map(({ node }) => node))}`;
+  if (bad.length === 0) return '';
+  const nodes = list(bad.map(({ node }) => node));
+  return heard[0]?.module.float ? `but ${nodes} cannot take over` : `but not on ${nodes}`;
 }
 
 const severity: readonly Health[] = ['down', 'weak', 'moving', 'stopped', 'good'];

@@ -108,14 +108,18 @@ function mirrorOrders(module: ModuleSummary): Order[] {
   ];
 }
 
-function farmOrders({ state, farm }: ModuleSummary, node: string): Order[] {
+function farmOrders({ state, farm, float }: ModuleSummary, node: string): Order[] {
   if (state === 'STOP') return [start];
   const isDraining = farm?.draining === true;
+  const move = float?.role === 'holder' ? 'Move to a standby' : 'Move here';
+  const undrain = float ? 'Let it take over again' : 'Give it clients again';
   return [
+    ...(float && float.role !== 'unfit' ? [order('swap', move, true, { sync: true })] : []),
     isDraining
-      ? order('undrain', 'Give it clients again', true, { node, on: false }, { path: '/drain' })
+      ? order('undrain', undrain, true, { node, on: false }, { path: '/drain' })
       : order('drain', 'Drain', true, { node, on: true }),
-    restart,
+    // Such a module never starts or stops the application.
+    ...(float ? [] : [restart]),
     stop,
   ];
 }

@@ -48,7 +48,8 @@ export function ModulePage({
   }
   const { health, text } = verdictOf(name, servers);
   const verdict = protectionOf(name, servers)?.verdict;
-  const mode = having.map((node) => cell(name, node).value?.mode).find((one) => one !== undefined);
+  const { mode = '', float } = cell(name, having[0] ?? '').value ?? {};
+  const kind = float ? 'floating address' : mode === 'light' ? 'watched' : mode;
   return (
     <>
       <header class={`headline ${toneOfHealth(health)}`}>
@@ -57,8 +58,7 @@ export function ModulePage({
           <h1 tabIndex={-1}>{name}</h1>
           <p>
             {verdict !== undefined && <b>{verdictWords[verdict]}. </b>}
-            {marked(upper(text))}{' '}
-            <span class="muted">{upper(mode === 'light' ? 'watched' : (mode ?? ''))}</span>
+            {marked(upper(text))} <span class="muted">{upper(kind)}</span>
           </p>
         </div>
       </header>
@@ -125,8 +125,8 @@ function Side({ name, node }: { readonly name: string; readonly node: string }) 
       </p>
       {error === null && (
         <p>
-          {meaning(module)}{' '}
-          {sinceWallMs !== null && (
+          {meaning(module)} {/* Floating addresses move without a change of the state. */}
+          {sinceWallMs !== null && !(module.float && module.state === 'UP') && (
             <span class="muted">
               since <Time at={sinceWallMs} />
             </span>

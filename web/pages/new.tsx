@@ -6,6 +6,7 @@ import { link } from '../lib/route.ts';
 import { may } from '../lib/session.ts';
 import { ErrorNotice, Notice } from '../parts/notice.tsx';
 import { Begin } from './new/begin.tsx';
+import { Protect } from './new/protect.tsx';
 import { Settings } from './new/settings.tsx';
 import { Watch } from './new/watch.tsx';
 import '../styles/new.css';
@@ -19,6 +20,11 @@ interface Purpose {
 
 const purposes: readonly Purpose[] = [
   {
+    title: 'Protect a running service from the failure of its server',
+    text: 'Holdfast finds its ports and its data, and prepares another server to take over.',
+    choices: [['protect', 'Protect a service']],
+  },
+  {
     title: 'A database on one of two servers, with a copy on the other',
     text: 'If a server fails, the other one continues with every committed transaction.',
     choices: [
@@ -31,6 +37,11 @@ const purposes: readonly Purpose[] = [
     title: 'A web server on all servers',
     text: 'Clients use one address, and every server answers a part of them.',
     choices: [['nginx_farm', 'nginx']],
+  },
+  {
+    title: 'An address that moves to a healthy server',
+    text: 'For load balancers and routers, which share no data. It needs no third machine, so servers that cannot reach each other at all both hold the address.',
+    choices: [['float', 'Floating address']],
   },
   {
     title: 'Watch a service that runs already on this server',
@@ -76,6 +87,7 @@ export function NewModule({ parts }: { readonly parts: readonly string[] }) {
     );
   }
   if (kind === 'watch') return <Watch />;
+  if (kind === 'protect') return <Protect parts={parts.slice(2)} />;
   const template = templates?.find(({ name }) => name === kind);
   if (module !== '') return <Begin name={module} template={template ?? null} />;
   if (template !== undefined) return <Settings key={kind} template={template} />;
@@ -123,7 +135,9 @@ function NoTemplates({
 
 function Purposes({ templates }: { readonly templates: readonly Template[] | null }) {
   const exists = (name: string): boolean =>
-    name === 'watch' || templates === null || templates.some((one) => one.name === name);
+    ['watch', 'protect'].includes(name) ||
+    templates === null ||
+    templates.some((one) => one.name === name);
   return (
     <ul class="purposes">
       {purposes.map(({ title, text, choices }) => (

@@ -68,7 +68,9 @@ export function Drills({ name }: { readonly name: string }) {
           There has been no drill yet.{' '}
           {own.mode === 'mirror'
             ? 'A rehearsal starts the application on the standby without clients noticing, whereas a live drill really moves it there and back.'
-            : 'A live drill drains one server after the other.'}
+            : own.float
+              ? 'A live drill moves the addresses to a standby and back.'
+              : 'A live drill drains one server after the other.'}
         </p>
       )}
       <ul class="list" hidden={!reports?.length}>

@@ -40,6 +40,7 @@ export function MacroForm({ fields, ...rest }: FormProps) {
 
 /** Words for the names that the ready-made modules use. Other macros keep their own names. */
 const labels: Readonly<Record<string, string>> = {
+  UNIT: 'Service',
   VIP: 'Virtual IP',
   DIR: 'Directory of the data',
   LAN: 'Network for the copy',

@@ -34,6 +34,7 @@ export const catalogue = {
     { name: 'dropped', title: 'Packets left to other servers', unit: 'per s', ...mean },
     restarts,
   ],
+  float: [{ name: 'held', title: 'Time as the holder', unit: '%', ...mean }, restarts],
   light: [restarts],
   server: [
     { name: 'processor', title: 'Processor', unit: '%', ...mean },
@@ -94,7 +95,7 @@ export class Sampling {
         ...this.#tried(module, seconds),
         restarts: this.#actions.get(module.name) ?? 0,
       };
-      sample.set(module.name, { series: catalogue[module.mode], values });
+      sample.set(module.name, { series: catalogue[module.float ? 'float' : module.mode], values });
     }
     this.#actions.clear();
     if (this.#round++ % disksEach === 0) void this.#lookAtDisks(modules);
@@ -132,8 +133,9 @@ export class Sampling {
     }
   }
 
-  #valuesOf({ name, farm, replica }: ModuleStatus, seconds: number): Values {
+  #valuesOf({ name, farm, float, replica }: ModuleStatus, seconds: number): Values {
     if (replica !== null) return this.#replica(name, replica, seconds);
+    if (float !== undefined) return { held: float.role === 'holder' ? 100 : 0 };
     if (farm === null) return {};
     const buckets = farm.groups.reduce((sum, group) => sum + group.buckets, 0);
     const share =

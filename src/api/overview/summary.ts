@@ -57,7 +57,7 @@ export function summaryKey(summary: ServerSummary): string {
 
 function moduleSummary(module: ModuleStatus, sinceWallMs: number | null): ModuleSummary {
   const { name, mode, state, readiness, why, maintenance = null, protection } = module;
-  const { activity, evacuated, farm, pair, cards = [] } = module;
+  const { activity, evacuated, farm, float, pair, cards = [] } = module;
   const addrs = farm?.vips ?? pair?.vip?.addrs ?? cards.flatMap((card) => card.addrs);
   return {
     name,
@@ -72,6 +72,7 @@ function moduleSummary(module: ModuleStatus, sinceWallMs: number | null): Module
     ...(evacuated && { evacuated }),
     ...(addrs.length > 0 && { addrs }),
     farm: farmSummary(module),
+    ...(float && { float: { role: float.role } }),
     mirror: mirrorSummary(module),
     ...(protection && {
       protection: { ...protection, risks: protection.risks.slice(0, risksMax) },

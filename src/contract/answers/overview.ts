@@ -11,6 +11,7 @@ import type {
   PeerStatus,
   Readiness,
 } from '../agent.ts';
+import type { FloatStatus } from '../float.ts';
 import type { Protection } from '../protection.ts';
 import type { Activity } from '../planned-work.ts';
 import type { Operation } from './operation.ts';
@@ -69,6 +70,8 @@ export interface ModuleSummary {
   /** The virtual IPs, if the module has any at present. */
   readonly addrs?: readonly string[];
   readonly farm: FarmSummary | null;
+  /** Present if the module has floating addresses. */
+  readonly float?: Pick<FloatStatus, 'role'>;
   readonly mirror: MirrorSummary | null;
   /** The verdict with its most important risks. Servers with older versions do not report it. */
   readonly protection?: Protection;

@@ -116,6 +116,41 @@ describe('the page of the console', { timeout: 120_000 }, () => {
     stand.showAll(known);
   });
 
+  test('does not call a floating address healthy while no server holds it, or two do', async () => {
+    const page = await browser.newPage();
+    await open(page, '');
+    const cases = [
+      ['standby', 'is held by no server that answers'],
+      ['holder', 'is held by db1 and db2 at the same time'],
+    ] as const;
+    for (const [role, text] of cases) {
+      const modules = [moduleOf('front', { mode: 'farm', float: { role } })];
+      const nodes = ['db1', 'db2'];
+      stand.showAll(
+        overviewOf(nodes.map((node, id) => viewOf(node, id, summaryOf(node, modules, nodes)))),
+      );
+      await page.locator('.headline:not(.good)').getByText(text).waitFor();
+    }
+    await page.close();
+    stand.showAll(smallOverview(false));
+  });
+
+  test('shows how far the first copy of a service is, and admits it if the order is forgotten', async (t) => {
+    const copy = { sentBytes: 1, leftBytes: 3 };
+    const own = await openStand(smallOverview(true), {
+      'api/v1/operations/7': { state: 'running', error: null },
+      'api/v1/protect': [{ module: 'mail', step: 'copy', text: 'copying to db2', copy }],
+    });
+    t.after(() => own.close());
+    const page = await browser.newPage();
+    await page.goto(`${own.url}#/new/protect/db1/postfix/mail/7`);
+    await page.getByText('Copying to db2').waitFor();
+    assert.equal(await page.evaluate(`document.querySelector('progress').position`), 0.25);
+    await page.goto(`${own.url}#/new/protect/db1/postfix/mail/8`);
+    await page.getByText('db1 no longer knows how this order ended').waitFor();
+    await page.close();
+  });
+
   test('keeps modules apart when somebody goes from one to the next', async (t) => {
     const config = (xml: string) => ({
       ...{ xml, form: [], errors: [], warnings: [], versions: [] },

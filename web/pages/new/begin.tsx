@@ -224,7 +224,7 @@ function Step({ name, answer, error, ask }: Next & { readonly name: string }) {
   );
 }
 
-function NoChannel() {
+export function NoChannel() {
   return (
     <Untold lists={usePolled<AlertList>('/alerts').answers}>
       <a href={link('alerts')}>Set up alerts</a>
