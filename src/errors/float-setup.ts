@@ -30,6 +30,10 @@ export const floatSetupErrors = {
     sentence: 'the change of {module} could not be taken back on {node}: {reason}',
     hint: 'Remove the cause, and repeat the command or run `holdfast unfloat {module}`.',
   },
+  'HF-FLOAT-008': {
+    sentence: '{reason}',
+    hint: 'Choose a free address in a network that all servers are on; `ip addr` lists them. For an address that is routed to them, install the ready-made module `float` and name the device in its <interface>.',
+  },
   'HF-IMPORT-001': {
     sentence: 'the configuration of keepalived cannot be read: {reason}',
     hint: 'Correct the file, and import it again. Nothing was written.',

@@ -75,7 +75,7 @@ export async function moduleWith(
 }
 
 /** Asks every server what the module would need, and changes nothing. Rejects if one would refuse it. */
-export function plan(
+export async function plan(
   servers: readonly Server[],
   wanted: readonly string[],
   module: string,
@@ -97,11 +97,9 @@ export function plan(
     }
     const review = await client.reviewConfig(module, xml, true);
     const errors = review.errors.filter(({ code }) => code !== 'HF-AGENT-006');
-    // Without a named device, an address outside all networks has no device to be put on.
-    const astray = review.warnings.filter(
-      ({ code, line = 0 }) =>
-        code === 'HF-CONFIG-141' && xml.split('\n')[line - 3]?.trim() === '<interface>',
-    );
+    const astray = review.warnings
+      .filter(({ code }) => code === 'HF-CONFIG-141')
+      .map(({ message }) => new HoldfastError('HF-FLOAT-008', { reason: message }).toRecord());
     // The lines of a file that the user has not seen would not help.
     const placed = (records: readonly ErrorRecord[]) =>
       records.map(({ code, message, hint }) => ({ code, message: `on ${node}: ${message}`, hint }));
@@ -116,6 +114,10 @@ export function plan(
       warnings: [...placed(review.warnings), ...advice],
     };
   });
+  const refusals = (await Promise.allSettled(steps)).flatMap((one) =>
+    one.status === 'rejected' && one.reason instanceof ManyErrors ? one.reason.records : [],
+  );
+  if (refusals.length > 0) throw new ManyErrors(refusals);
   return Promise.all(steps);
 }
 

@@ -1,7 +1,7 @@
 /** import keepalived: writes modules from the configuration of another product, and starts nothing. */
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
-import { hostname } from 'node:os';
+import { hostname, networkInterfaces } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
 import { ManyErrors } from '../../cluster/modules/all-or-none.ts';
@@ -9,7 +9,7 @@ import type { ClusterConfig } from '../../config/model.ts';
 import { type ErrorRecord, HoldfastError } from '../../errors.ts';
 import type { Finding } from '../../float/keepalived/ledger.ts';
 import { importKeepalived, type Source } from '../../float/keepalived/merge.ts';
-import { shellWord } from '../../float/keepalived/scripts.ts';
+import { type Machine, shellWord } from '../../float/keepalived/scripts.ts';
 import { floatFiles, type ModuleFiles, partitionNote, userconfig } from '../../float/module.ts';
 import { errorLines, exitCodes, warningLines } from '../exit.ts';
 import { cannotWrite } from '../files.ts';
@@ -63,7 +63,7 @@ async function importFiles(
   const own = readClusterConfig(io.paths.clusterXml).config;
   const sources = await sourcesOf(io, args, own);
   const cluster = own ?? (await standIn(sources));
-  const { modules: floats, findings } = importKeepalived(sources, await defaultUser());
+  const { modules: floats, findings } = importKeepalived(sources, await thisMachine());
   const modules = floats.map(({ name, float }): Written => {
     const folder = join(options.output ?? '.', name);
     const files = floatFiles(
@@ -135,10 +135,15 @@ async function standIn(sources: readonly Source[]): Promise<ClusterConfig> {
   return config;
 }
 
-/** keepalived runs scripts as keepalived_script if that user exists, and they must not gain rights by an import. */
-async function defaultUser(): Promise<string> {
+async function thisMachine(): Promise<Machine> {
   const users = await readFile('/etc/passwd', 'utf8').catch(() => '');
-  return /^keepalived_script(?=:)/m.exec(users)?.[0] ?? 'root';
+  return {
+    // keepalived uses this account if it exists, and scripts must not gain rights by an import.
+    user: /^keepalived_script(?=:)/m.exec(users)?.[0] ?? 'root',
+    addresses: Object.values(networkInterfaces())
+      .flatMap((own) => own ?? [])
+      .map(({ address, cidr }) => ({ addr: address, prefix: Number(cidr?.split('/')[1] ?? 128) })),
+  };
 }
 
 /** Returns whether any file is new or different. Throws HF-IMPORT-005 before it writes anything. */

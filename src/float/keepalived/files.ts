@@ -31,10 +31,11 @@ export class Budget {
   }
 }
 
+const buffer = Buffer.allocUnsafe(limits.bytes + 1);
+
 /** Reads no further than the limit, because the file may be a pipe. Throws HF-CLI-003. */
 export function readLines(file: string, budget: Budget, at: ErrorPlace): readonly string[] {
   budget.spend('files', 1, at);
-  const buffer = Buffer.allocUnsafe(limits.bytes + 1);
   let length = 0;
   try {
     const fd = file === '-' ? 0 : openSync(file, 'r');

@@ -2,7 +2,7 @@
 import { HoldfastError } from '../../errors.ts';
 import { type Float, type FloatAddress, freeName } from '../module.ts';
 import type { Finding } from './ledger.ts';
-import { shellWord } from './scripts.ts';
+import { type Machine, shellWord } from './scripts.ts';
 import { readSyntax } from './syntax.ts';
 import { type Share, translate } from './translate.ts';
 
@@ -24,10 +24,14 @@ type Report = (part: Part, text: string) => void;
 const modulesMax = 32;
 
 /** The result does not depend on the order of the sources. Throws HF-CLI-003, HF-IMPORT-001 and -002. */
-export function importKeepalived(sources: readonly Source[], user = 'root'): Imported {
+export function importKeepalived(sources: readonly Source[], machine: Machine): Imported {
+  const servers = sources.map(({ server }) => server);
   const read = sources
     .toSorted((a, b) => a.server.localeCompare(b.server, 'en'))
-    .map(({ server, file }) => ({ server, ...translate(readSyntax(file, server), user) }));
+    .map(({ server, file }) => ({
+      server,
+      ...translate(readSyntax(file, server), machine, servers),
+    }));
   const findings = read.flatMap((one) => one.findings);
   const report: Report = ({ at: { file, line, keyword } }, text) => {
     findings.push({ file, line, lastLine: line, directive: keyword, outcome: 'open', text });
@@ -132,8 +136,9 @@ function notifyOf(parts: Parts): readonly string[] {
   const [{ notify }] = parts;
   const isCommon = parts.every((part) => part.notify.join('\n') === notify.join('\n'));
   if (isCommon && notify.length === 0) return [];
+  // A server that is added later does the same as the one with the lowest priority.
   const branches = parts.flatMap((part) => [
-    `${shellWord(part.server)})`,
+    `${shellWord(part.server)}${part === parts.at(-1) ? ' | *' : ''})`,
     ...[...part.notify, ';;'].map((line) => `    ${line}`),
   ]);
   const calls = isCommon ? notify : ['case $HOLDFAST_NODE in', ...branches, 'esac'];

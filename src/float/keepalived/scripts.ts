@@ -1,11 +1,20 @@
 /** Translates what keepalived checks, and whom it notifies. */
+import type { OwnAddress } from '../../config/reach.ts';
 import type { Track } from '../module.ts';
 import { type Ledger, named } from './ledger.ts';
 import { argumentsOf, type Directive } from './syntax.ts';
 
+/** What is known about the servers apart from their files. */
+export interface Machine {
+  /** The user who runs scripts if the file names none. */
+  readonly user: string;
+  readonly addresses: readonly Pick<OwnAddress, 'addr' | 'prefix'>[];
+}
+
 /** The configuration of one server while it is being translated. */
 export interface Context {
   readonly ledger: Ledger;
+  readonly machine: Machine;
   readonly root: readonly Directive[];
   /** The user, and perhaps the group, of scripts that name none. */
   readonly account: readonly string[];
@@ -49,9 +58,7 @@ export function notifyOf(
   };
   const isGroup = owner.keyword.toLowerCase() === 'vrrp_sync_group';
   const name = shellWord(owner.args[0] ?? '');
-  const args = isGroup
-    ? `GROUP ${name} "$1" 0`
-    : `INSTANCE ${name} "$1" "\${HOLDFAST_PRIORITY:-${priority}}"`;
+  const args = isGroup ? `GROUP ${name} "$1" 0` : `INSTANCE ${name} "$1" ${priority}`;
   return [
     ...['MASTER', 'BACKUP', 'FAULT', 'STOP'].flatMap((state) =>
       call(`notify_${state.toLowerCase()}`).map((command) => `[ "$1" != ${state} ] || ${command}`),

@@ -1,7 +1,8 @@
 /** Translates the configuration of one server. Each sync group, and each instance outside one, is its share of a module. */
+import { isNear } from '../../config/reach.ts';
 import { type Float, type FloatAddress, floatAddress } from '../module.ts';
-import { type Finding, Ledger } from './ledger.ts';
-import { Checks, type Context, notifyOf } from './scripts.ts';
+import { type Finding, Ledger, named } from './ledger.ts';
+import { Checks, type Context, type Machine, notifyOf } from './scripts.ts';
 import type { Directive, Syntax } from './syntax.ts';
 
 /** What one server's file says about a module. */
@@ -18,17 +19,39 @@ export interface Translation {
 /** In VRRP, this priority belongs to the owner of the address. */
 const owner = 255;
 
-/** `user` runs the scripts if the file names nobody. */
-export function translate({ directives: root, skipped }: Syntax, user: string): Translation {
+export function translate(
+  { directives: root, skipped }: Syntax,
+  machine: Machine,
+  servers: readonly string[],
+): Translation {
   const ledger = new Ledger();
   const globals = ledger.all(root, 'global_defs').flatMap(({ block }) => block ?? []);
-  const context = { ledger, root, account: ledger.one(globals, 'script_user', 2)?.args ?? [user] };
+  const context = {
+    ledger,
+    machine,
+    root,
+    account: ledger.one(globals, 'script_user', 2)?.args ?? [machine.user],
+  };
   const checks = new Checks(context);
-  const single = new Set(ledger.all(root, 'vrrp_instance', 1));
+  const single = new Map<string, Directive>();
+  for (const at of named(root, 'vrrp_instance')) {
+    const [name = ''] = at.args;
+    if (single.has(name))
+      ledger.note(
+        at,
+        'open',
+        'An earlier instance has the same name, so this one was left out. Rename it.',
+      );
+    else single.set(name, at);
+  }
+  ledger.all([...single.values()], 'vrrp_instance', 1);
   const groups = ledger
     .all(root, 'vrrp_sync_group', 1)
     .map((at) => groupOf(at, single, checks, context));
-  const all = [...groups, ...[...single].map((at) => instanceOf(at, false, checks, context))];
+  const all = [
+    ...groups,
+    ...[...single.values()].map((at) => instanceOf(at, false, checks, context)),
+  ];
   checks.noteUnused();
   for (const { at } of all.filter(({ addresses }) => addresses.length === 0)) {
     ledger.note(
@@ -38,14 +61,22 @@ export function translate({ directives: root, skipped }: Syntax, user: string): 
     );
   }
   for (const at of skipped) {
-    if (at.keyword !== 'include')
-      ledger.note(at, 'unneeded', 'This line is meant for another server.');
-    else
+    const id = at.keyword.replace(/^@\^?/, '').toLowerCase();
+    if (at.keyword === 'include') {
       ledger.note(
         at,
         'open',
         'No file matches. If this is a copy, copy all of /etc/keepalived with it.',
       );
+    } else if (servers.some((server) => server.toLowerCase().split('.')[0] === id)) {
+      ledger.note(at, 'translated', 'This line applies only to some of the servers.');
+    } else {
+      ledger.note(
+        at,
+        'open',
+        "None of the given servers has this name, so the line was left out. Name the file for that server too, or write the server's name here.",
+      );
+    }
   }
   return {
     shares: all.filter(({ addresses }) => addresses.length > 0),
@@ -54,15 +85,20 @@ export function translate({ directives: root, skipped }: Syntax, user: string): 
 }
 
 /** Removes the members of the group from `single`. */
-function groupOf(at: Directive, single: Set<Directive>, checks: Checks, context: Context): Share {
+function groupOf(
+  at: Directive,
+  single: Map<string, Directive>,
+  checks: Checks,
+  context: Context,
+): Share {
   const { ledger } = context;
   const weighing = ['sync_group_tracking_weight', 'global_tracking'].flatMap((keyword) =>
     ledger.all(at.block, keyword),
   );
   const members = ledger.entries(at.block, 'group').flatMap((entry) =>
     [entry.keyword, ...entry.args].flatMap((name) => {
-      const found = [...single].find(({ args }) => args[0] === name);
-      if (found !== undefined && single.delete(found))
+      const found = single.get(name);
+      if (found !== undefined && single.delete(name))
         return [instanceOf(found, weighing.length === 0, checks, context)];
       ledger.note(
         entry,
@@ -99,12 +135,15 @@ function instanceOf(at: Directive, isSynced: boolean, checks: Checks, context: C
   const { block } = at;
   const state = ledger.one(block, 'state');
   const isMaster = state?.args[0]?.toUpperCase() === 'MASTER';
+  if (state !== undefined && !isMaster && state.args[0]?.toUpperCase() !== 'BACKUP') {
+    ledger.note(state, 'open', 'As in keepalived, this counts as BACKUP. Write MASTER or BACKUP.');
+  }
   const priority =
     ledger.whole(ledger.one(block, 'priority'), 1, owner) ?? (isMaster ? owner : 100);
   const device = ledger.one(block, 'interface')?.args[0];
   const addresses = ['virtual_ipaddress', 'virtual_ipaddress_excluded']
     .flatMap((keyword) => ledger.entries(block, keyword))
-    .flatMap((entry) => addressOf(entry, device, ledger));
+    .flatMap((entry) => addressOf(entry, device, context));
   const inGroup = isSynced ? 'in a sync group' : null;
   const tracks = [...checks.tracksOf(at, priority === owner ? 'at priority 255' : inGroup)];
   // keepalived tracks the device of its adverts, while a module tracks only those of its addresses by itself.
@@ -140,31 +179,32 @@ function preemptionOf({ block }: Directive, isMaster: boolean, ledger: Ledger): 
 function addressOf(
   entry: Directive,
   fallback: string | undefined,
-  ledger: Ledger,
+  { ledger, machine }: Context,
 ): readonly FloatAddress[] {
-  const words = [entry.keyword, ...entry.args];
-  const found: FloatAddress[] = [];
+  const open = (text: string): void => ledger.note(entry, 'open', text);
+  const form = 'Write one ADDRESS[/PREFIX] [dev DEVICE] per line.';
+  const address = floatAddress(entry.keyword, fallback);
+  if (address === null) {
+    open(`This is not an IP address. ${form}`);
+    return [];
+  }
+  const { addr, prefix = 128 } = address;
+  const isRouted = machine.addresses.some((own) => own.addr !== addr && isNear(own, addr));
+  if (prefix < (addr.includes(':') ? 128 : 32) && !isRouted) {
+    open(
+      'Holdfast adds no route to this network. Make sure that each server has its own address there, or a route.',
+    );
+  }
+  const words = [...entry.args];
   let device = fallback;
-  for (let word = words.shift(); word !== undefined; word = words.shift()) {
-    const address = floatAddress(word, undefined);
-    const option = found.length > 0 && words.length > 0 ? word.toLowerCase() : '';
-    if (address !== null && found.length === 0) found.push(address);
-    else if (option === 'dev') device = words.shift();
-    else if (['label', 'brd', 'broadcast', 'scope', 'peer', 'preferred_lft'].includes(option)) {
-      if (words.shift() === 'global') continue;
-      ledger.note(
-        entry,
-        'open',
-        `The address is added without its "${option}". Make sure that nothing depends on that.`,
-      );
-    } else {
-      const what =
-        found.length === 0
-          ? 'This is not an IP address'
-          : 'Some words after the address were left out';
-      ledger.note(entry, 'open', `${what}. Write one ADDRESS[/PREFIX] [dev DEVICE] per line.`);
-      if (found.length === 0) break;
+  while (words.length > 0) {
+    const option = words.shift()?.toLowerCase() ?? '';
+    if (option === 'dev' && words.length > 0) device = words.shift();
+    else if (!['label', 'brd', 'broadcast', 'scope', 'peer', 'preferred_lft'].includes(option)) {
+      open(`Some words after the address were left out. ${form}`);
+    } else if (words.shift() !== 'global') {
+      open(`The address is added without its "${option}". Make sure that nothing depends on that.`);
     }
   }
-  return found.map((address) => ({ ...address, device }));
+  return [{ ...address, device }];
 }
