@@ -6,8 +6,8 @@ import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import type { Host, HostProcess } from '../../src/lab/host.ts';
 import { Lab } from '../../src/lab/lab.ts';
-import { firstLine, toolPath, until } from '../../src/lab/tool.ts';
-import { port, type Rig } from './rig.ts';
+import { until } from '../../src/lab/tool.ts';
+import { type Rig, serve } from './rig.ts';
 
 export interface Place {
   readonly host: Host;
@@ -88,11 +88,7 @@ export class DaemonRig implements Rig {
 
   /** Starts the test server and the daemon. Resolves when the daemon has reported its state. */
   async #start(host: Host): Promise<void> {
-    const serve = [toolPath(), 'serve', `name=${host.name}`, 'tcp=0', `udp=${port}`];
-    const server = await host.spawn(serve);
-    if ((await firstLine(server.child.stdout)) !== 'ready') {
-      throw new Error(`the server of ${host.name} did not start`);
-    }
+    await serve(host);
     this.#states.delete(host.name);
     const isFirst = host.name === this.lab.hosts[0]?.name;
     const place = { host, vip: this.vip, prefix: this.lab.vipPrefix[4], isFirst };

@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { LoadGenerator } from '../../src/lab/clients.ts';
 import type { Host } from '../../src/lab/host.ts';
 import type { Lab } from '../../src/lab/lab.ts';
+import { firstLine, toolPath } from '../../src/lab/tool.ts';
 import {
   answeredMs,
   gapsOf,
@@ -18,6 +19,15 @@ import {
  * run the same one.
  */
 export const port = 7000;
+
+/** Starts the test server. */
+export async function serve(host: Host): Promise<void> {
+  const argv = [toolPath(), 'serve', `name=${host.name}`, 'tcp=0', `udp=${port}`];
+  const server = await host.spawn(argv);
+  if ((await firstLine(server.child.stdout)) !== 'ready') {
+    throw new Error(`the server of ${host.name} did not start`);
+  }
+}
 
 /** Several servers behind one virtual IP. */
 export interface Rig {

@@ -16,6 +16,7 @@ const places: readonly (readonly [id: RegExp, row: string, column: string])[] = 
   [/^farm-scale-served$/, 'every processor busy', 'clients wait max'],
   [/^farm-scale-view$/, 'every processor busy', 'one view max'],
   [/^filter-bare$/, 'foreign, XDP native', 'x bare'],
+  [/^float-keepalived-.+$/, 'Holdfast', 'x keepalived'],
   [/^mirror-keepalived-(.+)$/, 'power: Holdfast $1', 'x keepalived'],
   [/^mirror-power-p50-(.+)$/, 'power: Holdfast $1', 'p50'],
   [/^mirror-swap-(.+)$/, 'swap: Holdfast $1', 'p50'],

@@ -64,6 +64,12 @@ Clients wait this long when ${title}. So many servers saturate the one machine t
 ${excerpt(table, 'machine', { 'clients wait p50': waits.p50, 'clients wait max': waits.max })}`;
 }
 
+const floatFailover = (result: Result) => `## Floating addresses
+
+The holder loses its power, and the table shows the longest wait of any client. All rows tolerate a stall of 100 ms; as shipped, Holdfast tolerates 156 ms and takes longer.
+
+${excerpt(tableIn(result, 'longest wait'), 'product and heartbeat interval', { ...waits, 'holders after kill -9': 'holders after the daemon is killed' })}`;
+
 const mirrorFailover = (result: Result) => `## Mirror failover
 
 The table shows the longest wait of any client when the primary loses its power, its daemon is killed, or an operator swaps the roles. keepalived is set to
@@ -171,6 +177,7 @@ ${grid(['setting', 'suspect after, ms', 'two networks', 'one network'], forecast
 const sections = {
   'farm-failover': farmFailover,
   'farm-scale': farmScale,
+  'float-failover': floatFailover,
   'mirror-failover': mirrorFailover,
   'write-latency': writes,
   resync,

@@ -74,6 +74,11 @@ const goals: readonly Goal[] = [
     ids: ['farm-keepalived', 'mirror-keepalived'],
   },
   {
+    what: 'floating address',
+    toReach: '<= 1.05 x keepalived at the same stalls borne; one holder after `kill -9`',
+    ids: ['float-'],
+  },
+  {
     what: 'false failovers, 60 s of stress on all cores',
     toReach: '0 in every profile',
     ids: ['detection-false'],

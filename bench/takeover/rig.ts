@@ -56,7 +56,10 @@ const calmMs = 300;
 /**
  * Performs one takeover and returns what the clients observed. The failed server is not restored.
  */
-export async function roundOf(contestant: Contestant, trigger: Trigger): Promise<Round> {
+export async function roundOf(
+  contestant: Omit<Contestant, 'restore'>,
+  trigger: Trigger,
+): Promise<Round> {
   const { lab, vip, port } = contestant;
   const load = await lab.load({ ...probe, server: vip, port });
   try {
