@@ -69,7 +69,7 @@ export function floatCommands(program: Command, run: Run): void {
     .option(
       '--check <command>',
       'a shell command that must succeed on the holder; may be repeated',
-      (text, before: readonly string[] = []) => [...before, commandOption(text)],
+      (text, before?: readonly string[]) => [...(before ?? []), commandOption(text)],
     )
     .option('--interval <time>', 'the time between two checks (default: 1s)', timeOption)
     .option('--fall <count>', 'consecutive failures that make a server unfit (default: 1)', count)
