@@ -99,6 +99,24 @@ const bugs: readonly PlantedBug[] = [
     seen: /it was started at boot/,
   },
   {
+    name: 'a package starts its service on an offline server',
+    edit: [agent, 'ConditionPathExists=!${this.#marker}', ''],
+    test: ['long/lab/offline', 'has started no service'],
+    seen: /\bmaster\b/,
+  },
+  {
+    name: 'a copy that still counts as up to date is opened to maintainer scripts',
+    edit: ['dist/src/agent/planned/offline.js', 'pair === null ?', 'true ?'],
+    test: ['unit/agent/dependencies', 'still names this copy'],
+    seen: /Missing expected rejection/,
+  },
+  {
+    name: 'a leader moves although its follower has failed on both servers',
+    edit: ['dist/src/core/mirror/group.js', 'status.failure === null', 'true'],
+    test: ['unit/agent/dependencies', 'a leader stays'],
+    seen: /it has failed there too/,
+  },
+  {
     name: 'the last server is evacuated without force',
     edit: [agent, 'throw new HoldfastError("HF-EVACUATE-001"', 'void ("HF-EVACUATE-001"'],
     test: ['long/lab/planned-work', 'evacuated only by force'],
