@@ -1,6 +1,6 @@
 /**
- * Moves the files of a directory into its quarantine, and back. A first copy would overwrite those whose names the
- * primary has too. The layout is that of native/replica/apply/quarantine.h.
+ * Moves the files of a directory into its quarantine, and back. Unlike what a first copy sets aside, they stay one
+ * whole tree, which can return at any time. The layout is that of native/replica/apply/quarantine.h.
  */
 import { chmod, chown, lstat, mkdir, readdir, rm, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';

@@ -1,0 +1,39 @@
+/** Tests that the tests of `protect` fail if one of its safety rules is broken. */
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, test } from 'node:test';
+import { packageRoot } from '../../../src/system/version.ts';
+import { lacksForSystemd } from '../../support/lab/systemd-host.ts';
+import { assertFound, type PlantedBug } from '../../support/planted.ts';
+
+const programs = readdirSync(join(packageRoot, 'dist/programs'));
+const protector = `dist/programs/${programs.find((name) => /^protector-.*\.js$/.test(name))}`;
+
+const bugs: readonly PlantedBug[] = [
+  {
+    name: "the other server's data wins",
+    edit: [
+      protector,
+      'const { app, lans } = design;',
+      'const { app, lans } = design; servers.reverse();',
+    ],
+    test: ['long/lab/protect', 'data wins'],
+    seen: /the data of s1 must be served/,
+  },
+  {
+    name: 'the service stays stopped after a failure',
+    edit: [protector, 'await systemctl("start", active)', ''],
+    test: ['long/lab/protect', 'a failed start is undone'],
+    seen: /picky must run as before/,
+  },
+  {
+    name: 'unprotect keeps the older data',
+    edit: ['dist/src/protect/ending.js', 'b.epoch - a.epoch', 'a.epoch - b.epoch'],
+    test: ['unit/protect/protect', 'the server with the newest data'],
+    seen: /a,quarantined/,
+  },
+];
+
+describe('planted bugs of protect', { skip: lacksForSystemd() }, () => {
+  for (const bug of bugs) test(bug.name, (t) => assertFound(t, bug));
+});

@@ -1,0 +1,256 @@
+/** Tests `protect` and `unprotect` on two servers with a real systemd. Each test has its own service and address. */
+import assert from 'node:assert/strict';
+import { after, before, describe, test } from 'node:test';
+import type { Host } from '../../../src/lab/host.ts';
+import { sh, World } from '../../support/lab/spoiled/world.ts';
+import { lacksForSystemd, type SystemdHost } from '../../support/lab/systemd-host.ts';
+
+const world = new World();
+let s1: SystemdHost;
+let s2: SystemdHost;
+
+const said = (host: Host, command: string) => sh(host, `holdfast ${command} 2>&1`, false);
+const protect = (words: string, n: number, host: Host = s1) =>
+  said(host, `protect ${words} --vip 10.50.1.${n} --timing vm`);
+const get = (place: string) => sh(world.witness, `curl -fsS --noproxy '*' -m 5 http://${place}`);
+const untilServed = (place: string, text: string) =>
+  world.until(async () => assert.equal(await get(place), text), 30_000);
+const stateOf = (host: Host, unit: string) =>
+  sh(host, `echo $(systemctl is-enabled ${unit}) $(systemctl is-active ${unit})`);
+const unitFile = (name: string, ...lines: string[]): string =>
+  `cat >/etc/systemd/system/${name} <<'END'\n${lines.join('\n')}\n[Install]\nWantedBy=multi-user.target\nEND\n`;
+
+/** The root of a server is an overlay, which cannot hold a mirror. This puts a directory on its real disk. */
+const onDisk = (dir: string): string =>
+  `mountpoint -q ${dir} || { mkdir -p ${dir} /srv${dir}; cp -aT ${dir} /srv${dir}
+    echo '/srv${dir} ${dir} none bind' >>/etc/fstab; mount ${dir}; }`;
+
+/** Starts a web server on both servers, whose file `v` contains the name of the server. */
+function webServer(name: string, listen: number | string, ...settings: string[]): Promise<void> {
+  const start = `ExecStart=/bin/busybox httpd -f -p ${listen} -h /var/lib/${name}`;
+  return world.onBoth(`${unitFile(`${name}.service`, '[Service]', 'Type=exec', `StateDirectory=${name}`, start, ...settings)}
+    ${onDisk(settings.includes('DynamicUser=yes') ? '/var/lib/private' : `/var/lib/${name}`)}
+    systemctl enable --now ${name}; cp /etc/hostname /var/lib/${name}/v`);
+}
+
+async function assertAsBefore(name: string, hosts = [s1, s2]): Promise<void> {
+  for (const host of hosts) {
+    assert.equal(await stateOf(host, name), 'enabled active', `${name} must run as before`);
+    assert.equal(await sh(host, `cat /var/lib/${name}/v`), host.name);
+    assert.equal(
+      await sh(host, `ls /etc/holdfast/modules /var/lib/holdfast/protect | grep ${name}`, false),
+      '',
+    );
+  }
+}
+
+/** With this setting, a start on a server waits while it has the file /run/hold. */
+const holding = `ExecStartPre=/bin/sh -c 'while [ -e /run/hold ]; do touch /run/held; sleep 0.2; done'`;
+
+async function heldProtect(name: string, n: number) {
+  await sh(s1, 'rm -f /run/held; touch /run/hold');
+  const output = protect(name, n);
+  await world.until(() => sh(s1, 'test -e /run/held'));
+  return { output };
+}
+
+describe('protect', { skip: lacksForSystemd() }, () => {
+  before(async () => {
+    await world.up();
+    [s1, s2] = [world.primary, world.standby];
+  });
+  after(() => world.down());
+
+  test("this server's data wins, and unprotect gives the other one its own back", async () => {
+    await webServer('shop', 8001, 'DynamicUser=yes', 'Restart=always');
+    const output = await protect('shop', 1);
+    assert.match(
+      output,
+      /\/var\/lib\/private\/shop \(StateDirectory=\)\n +ack +strict[^]*shop is protected/,
+    );
+    assert.equal(await get('10.50.1.1:8001/v'), 's1', 'the data of s1 must be served');
+    const kept = await sh(s2, 'cat /var/lib/shop/.holdfast-quarantine/*/files/v', false);
+    assert.equal(kept, 's2', 'the data of s2 must be in the quarantine');
+    assert.match(await said(s2, 'quarantine list -m shop'), /epoch0/);
+    assert.equal(await stateOf(s2, 'shop'), 'disabled inactive');
+    assert.match(await protect('shop.service --json', 1, s2), /"changed": ?false/);
+    assert.match(await protect('shop', 99), /HF-PROTECT-011/);
+    assert.match(await said(s2, 'unprotect shop'), /runs on s1/);
+    await assertAsBefore('shop');
+    assert.match(await said(s1, 'unprotect shop --json'), /"changed": ?false/);
+    // The arbiter still says that s1 has the data of a mirror with this name.
+    assert.match(await protect('shop', 1, s2), /shop is protected/);
+    assert.equal(await get('10.50.1.1:8001/v'), 's2');
+    assert.match(await said(s2, 'unprotect shop'), /runs on s2/);
+    await assertAsBefore('shop');
+  });
+
+  test('a farm replaces a module of watch, which unprotect brings back', async () => {
+    await webServer('site', 8002);
+    await sh(s1, 'holdfast watch site');
+    assert.match(await said(s1, 'unprotect site'), /HF-PROTECT-030/);
+    assert.match(
+      await protect('site --farm', 2),
+      /keeps its own \/var\/lib\/site[^]*site is protected/,
+    );
+    assert.match(await get('10.50.1.2:8002/v'), /^s[12]$/);
+    await sh(s1, 'holdfast unprotect site');
+    const { mode, state } = await world.cluster.client(s1).module('site');
+    assert.deepEqual([mode, state], ['light', 'UP']);
+    await sh(s1, 'holdfast unwatch site');
+    await assertAsBefore('site');
+  });
+
+  test('a failed start is undone', async () => {
+    await webServer('picky', 8003, `ExecStartPre=/bin/sh -c '! grep "picky fuse" /proc/mounts'`);
+    assert.match(await protect('picky', 3), /HF-PROTECT-020/);
+    await assertAsBefore('picky');
+  });
+
+  test('files that another program is writing are left alone', async () => {
+    await webServer('busy', 8004);
+    const pid = await sh(s2, 'setsid sleep 300 >>/var/lib/busy/v 2>&1 </dev/null & echo $!');
+    assert.match(await protect('busy', 4), /HF-PROTECT-020.*sleep/);
+    await sh(s2, `kill ${pid}`);
+    await assertAsBefore('busy');
+  });
+
+  test('a first copy shows its progress, and if it is cancelled, the former files return', async (t) => {
+    await webServer('large', 8011);
+    await sh(s1, 'head -c 64M /dev/urandom >/var/lib/large/data');
+    await sh(
+      s2,
+      `nft 'add table inet slow; add chain inet slow in { type filter hook input priority 0; }
+      add rule inet slow in tcp dport 5600-5700 limit rate over 1 mbytes/second drop'`,
+    );
+    t.after(() => sh(s2, 'nft delete table inet slow'));
+    const running = protect('large >/run/said', 11);
+    await world.until(() => sh(s1, 'grep "sent, .* to go" /run/said'), 60_000);
+    await Promise.all([sh(s1, 'holdfast unprotect large'), running]);
+    assert.match(await sh(s1, 'cat /run/said'), /HF-PROTECT-020.*cancelled/);
+    await assertAsBefore('large');
+    assert.equal(await sh(s2, 'ls /var/lib/large'), 'v');
+  });
+
+  test('the next agent undoes what a killed one has begun', async () => {
+    await webServer('crash', 8005, holding);
+    const { output } = await heldProtect('crash', 5);
+    await sh(
+      s1,
+      `kill -9 $(grep 'agent started' /var/log/holdfast/holdfast.log | tail -n 1 | sed -E 's/.*pid[^0-9]*([0-9]+).*/\\1/'); rm /run/hold`,
+    );
+    assert.match(await output, /HF-PROTECT-025/);
+    await world.until(() => assertAsBefore('crash'), 60_000);
+  });
+
+  test('obstacles are named, and the command for unequal users works', async () => {
+    await sh(s1, 'useradd -N -u 4001 till');
+    await sh(s2, 'useradd -N -u 4002 till');
+    await webServer('till', 8006, 'User=till');
+    await webServer('shy', '127.0.0.1:8007');
+    await sh(
+      s2,
+      'systemctl disable --now shy; rm /etc/systemd/system/shy.service; systemctl daemon-reload',
+    );
+    assert.match(await protect('shy', 6), /HF-PROTECT-008.*127.0.0.1:8007[^]*HF-PROTECT-001.*s2/);
+    assert.match(await protect('till --dir /var', 6), /HF-PROTECT-007/);
+    assert.match(await protect('systemd-journald', 6), /HF-PROTECT-003/);
+    const output = await said(s1, 'protect till --vip 10.50.0.3');
+    assert.match(output, /4001 here, but 4002 on s2[^]*10.50.0.3 belongs to another machine/);
+    await assertAsBefore('till');
+    await sh(s2, /On s2, run `(.*)`/.exec(output)?.[1] ?? '', false);
+    await sh(s1, 'echo a >/etc/till.conf');
+    assert.match(
+      await protect('till --dry-run', 6),
+      /differs in the file \/etc\/till.conf[^]*nothing was changed$/,
+    );
+    await assertAsBefore('till', [s1]);
+  });
+
+  test('a socket moves with its UDP service, whose open file shows its state', async () => {
+    const program = `import socket; s = socket.socket(fileno=3); f = open('/srv/tally/all', 'ab', 0); [f.write(s.recv(9)) for _ in range(99)]`;
+    await world.onBoth(`${unitFile('count.socket', '[Socket]', 'ListenDatagram=0.0.0.0:8008')}
+      ${unitFile('count.service', '[Service]', `ExecStart=/usr/bin/python3 -c "${program}"`)}
+      systemctl enable --now count.socket`);
+    const send = (addr: string, text: string) =>
+      sh(world.witness, `bash -c 'printf ${text} >/dev/udp/${addr}/8008'`);
+    const untilStored = (host: Host, text: string) =>
+      world.until(async () => assert.equal(await sh(host, 'cat /srv/tally/all'), text), 20_000);
+    await sh(s1, 'mkdir /srv/tally');
+    await send('10.50.0.1', 'a');
+    await untilStored(s1, 'a');
+    assert.match(await protect('count', 8), /count is protected/);
+    assert.equal(await stateOf(s2, 'count.socket'), 'disabled inactive');
+    await sh(s1, 'holdfast swap count');
+    await send('10.50.1.8', 'b');
+    await untilStored(s2, 'ab');
+    assert.match(await said(s1, 'unprotect count.socket'), /runs on s2/);
+    assert.equal(await stateOf(s1, 'count.socket'), 'disabled inactive');
+    assert.equal(await stateOf(s2, 'count.socket'), 'enabled active');
+  });
+
+  test('after a takeover, the newest data keeps running, and the former primary stays off', async () => {
+    await webServer('books', 8009);
+    assert.match(await protect('books', 9), /books is protected/);
+    await s1.power();
+    try {
+      await untilServed('10.50.1.9:8009/v', 's1');
+      await sh(s2, 'echo newest >/var/lib/books/v');
+      assert.match(await said(s2, 'unprotect books'), /HF-PROTECT-031/);
+      assert.match(await said(s2, 'unprotect books --force'), /runs on s2/);
+    } finally {
+      await s1.boot();
+      await sh(s1, 'mount -a');
+      await s1.startAgent();
+      await world.cluster.connected();
+    }
+    assert.match(await said(s1, 'unprotect books'), /stay stopped and disabled on s1/);
+    assert.equal(await stateOf(s1, 'books'), 'disabled inactive');
+    assert.equal(await stateOf(s2, 'books'), 'enabled active');
+    assert.equal(await get('10.50.0.2:8009/v'), 'newest');
+  });
+
+  test('a server that fails half-way undoes its part when it returns', async () => {
+    await webServer('half', 8010, holding);
+    const { output } = await heldProtect('half', 10);
+    await s2.power();
+    try {
+      await sh(s1, 'rm /run/hold');
+      assert.match(await output, /HF-PROTECT-021/);
+      await assertAsBefore('half', [s1]);
+    } finally {
+      await s2.boot();
+      await sh(s2, 'mount -a');
+      await s2.startAgent();
+    }
+    await world.until(() => assertAsBefore('half'), 60_000);
+  });
+
+  const curl = `curl -fsS --noproxy '*' -m 5 http://$ADDR`;
+  const packages = [
+    ['prometheus-alertmanager', ['/var/lib/prometheus'], `${curl}:9093/-/ready`],
+    ['prometheus', ['/var/lib/prometheus'], `${curl}:9090/-/ready`],
+    [
+      'named',
+      ['/var/cache/bind', '/var/lib/bind'],
+      'dig +short +tries=1 @$ADDR localhost | grep -x 127.0.0.1',
+    ],
+  ] as const;
+  for (const [at, [unit, dirs, client]] of packages.entries()) {
+    test(`Debian's ${unit} needs one command`, async (t) => {
+      // The name server must not ask the root servers.
+      await world.onBoth(`sed -i 's/dnssec-validation auto/dnssec-validation no; recursion no/' /etc/bind/named.conf.options
+        ${dirs.map(onDisk).join('; ')}; systemctl enable --now ${unit}`);
+      t.after(() => world.onBoth(`systemctl disable --now ${unit}`));
+      const untilAnswer = (addr: string) =>
+        world.until(() => sh(world.witness, `ADDR=${addr}; ${client}`), 30_000);
+      await untilAnswer('10.50.0.1');
+      const output = await protect(unit, 20 + at);
+      assert.match(output, new RegExp(`${dirs.join(' [^]*')} \\([^]*${unit} is protected`));
+      await sh(s1, `holdfast swap ${unit}`);
+      await untilAnswer(`10.50.1.${20 + at}`);
+      assert.match(await said(s1, `unprotect ${unit}`), /runs on s2/);
+      await untilAnswer('10.50.0.2');
+    });
+  }
+});
