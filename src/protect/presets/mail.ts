@@ -20,6 +20,12 @@ export const mail: Preset = {
   ignore: ['/var/lib/postfix', '/var/lib/dovecot'],
   ack: 'fsync',
   ready: { port: 25 },
+  hooks: {
+    // A lock file of the former primary would block its mailbox for eight minutes.
+    beforeStart: `find /var/mail/ -maxdepth 1 -name '*.lock' -size -100c -delete || true`,
+    // Deliveries that the stop has interrupted would wait for five minutes.
+    afterStart: 'postqueue -f 2>/dev/null || true',
+  },
   prerequisites: [
     {
       // /home is never replicated unasked, because that replaces the other server's SSH keys.

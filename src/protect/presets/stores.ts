@@ -22,6 +22,7 @@ export const mosquitto: Preset = {
   ],
   notes: [
     'Mosquitto will save its whole store at each change instead of every 30 minutes, which slows a large broker down.',
+    'It confirms a message just before it saves it, so a crash can still lose the last ones.',
   ],
 };
 

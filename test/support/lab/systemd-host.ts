@@ -22,17 +22,28 @@ const programs = {
   'ansible-core': '/usr/bin/ansible-playbook',
   systemd: systemdPath,
   nginx: '/usr/sbin/nginx',
-  mosquitto: '/usr/sbin/mosquitto',
   postgresql: '/usr/bin/pg_ctlcluster',
   'redis-server': '/usr/bin/redis-server',
   'mariadb-server': '/usr/sbin/mariadbd',
   postfix: '/usr/sbin/postfix',
+  'dovecot-imapd': '/usr/lib/dovecot/imap',
+  apache2: '/usr/sbin/apache2',
+  haproxy: '/usr/sbin/haproxy',
+  samba: '/usr/sbin/smbd',
+  smbclient: '/usr/bin/smbclient',
+  mosquitto: '/usr/sbin/mosquitto',
+  'mosquitto-clients': '/usr/bin/mosquitto_pub',
+  podman: '/usr/bin/podman',
+  'busybox-static': '/bin/busybox',
+  conntrackd: '/usr/sbin/conntrackd',
   bindfs: '/usr/bin/bindfs',
   'stress-ng': '/usr/bin/stress-ng',
 };
 
+export type Package = keyof typeof programs;
+
 /** The option `skip` of tests that need such a server: false, or the reason why they cannot run here. */
-export function lacksForSystemd(...needed: readonly (keyof typeof programs)[]): string | false {
+export function lacksForSystemd(...needed: readonly Package[]): string | false {
   const lacking = lacksForLab();
   if (lacking !== false) return lacking;
   const missing = (['systemd', ...needed] as const).filter((name) => !existsSync(programs[name]));

@@ -53,16 +53,18 @@ export class World {
   #template: Template = 'postgresql';
   #stored = 0;
 
-  /** Builds the cluster, without a module. */
-  async up(): Promise<void> {
-    const lab = (this.lab = await Lab.up({ hosts: 3, lans: 2, clients: 0 }));
+  /** Builds the cluster, without a module. Further hosts stay outside it. With `front`, it also uses the clients' network. */
+  async up({ hosts = 3, front = false } = {}): Promise<void> {
+    const lab = (this.lab = await Lab.up({ hosts, lans: 2, clients: 0 }));
     const s1 = (this.primary = await SystemdHost.boot(lab.host('s1')));
     const s2 = (this.standby = await SystemdHost.boot(lab.host('s2')));
     this.witness = lab.host('s3');
     const token = async () => /hf1\.\S+/.exec(await sh(s1, 'holdfast cluster token'))?.[0];
-    await sh(s1, 'holdfast cluster init --node s1 --lan net1=10.51.0.1');
+    const first = s1.address(front ? 0 : 1);
+    const lans = `${front ? `--lan front=${first} ` : ''}--lan net1=10.51.0.1`;
+    await sh(s1, `holdfast cluster init --node s1 ${lans}`);
     await s1.startAgent();
-    await sh(s2, `holdfast cluster join 10.51.0.1 --token ${await token()} --node s2`);
+    await sh(s2, `holdfast cluster join ${first} --token ${await token()} --node s2`);
     await s2.startAgent();
     this.cluster = LabCluster.of(lab, [s1, s2]);
     await this.cluster.connected();

@@ -1,0 +1,194 @@
+/** The steps that every preset and ready-made module must survive without losing what it has confirmed. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { sh, World } from '../spoiled/world.ts';
+import { lacksForSystemd, type SystemdHost } from '../systemd-host.ts';
+import { Client } from './client.ts';
+import { clientAddresses, type Row, vip } from './row.ts';
+
+/** Drops the replication, but not the heartbeats, so that the primary does not continue alone. */
+const stall = `nft 'table inet stall { chain in { type filter hook input priority 0; tcp dport 5600-5699 drop; tcp sport 5600-5699 drop; }; }'`;
+
+class Contract {
+  readonly #world: World;
+  readonly #name: string;
+  readonly #row: Row;
+  readonly client: Client;
+
+  constructor(world: World, name: string, row: Row) {
+    this.#world = world;
+    this.#name = name;
+    this.#row = row;
+    this.client = new Client(world, row, world.primary.address());
+  }
+
+  get #servers(): SystemdHost[] {
+    const { primary, standby } = this.#world;
+    return this.#row.mode === 'light' ? [primary] : [primary, standby];
+  }
+
+  /** Waits until the module is ready on all its servers, and notes which is the primary. */
+  async #settled(): Promise<void> {
+    const world = this.#world;
+    await world.until(async () => {
+      const all = await Promise.all(
+        this.#servers.map((host) => world.cluster.client(host).module(this.#name)),
+      );
+      assert.match(
+        all
+          .map(({ state, readiness }) => `${state} ${readiness};`)
+          .toSorted()
+          .join(''),
+        /^(PRIM Ready;SECOND Ready;|(UP Ready;)+)$/,
+      );
+      if (all[1]?.state === 'PRIM') [world.primary, world.standby] = [world.standby, world.primary];
+    });
+  }
+
+  async setUp(): Promise<void> {
+    const world = this.#world;
+    const { given = '', remote = '', fill = '', running, command, stored, mode } = this.#row;
+    await sh(world.lab.host('s4'), remote);
+    await world.onBoth(`${given}
+      for dir in ${this.#row.onDisk ?? ''}; do
+        cp -a --parents $dir /srv; echo "/srv$dir $dir none bind,private" >>/etc/fstab; mount $dir
+      done`);
+    this.client.start();
+    if (running !== undefined) {
+      await world.onBoth(`systemctl enable --now ${running}`);
+      await sh(world.primary, fill);
+      if (stored !== undefined) await this.client.isServed();
+    }
+    if (mode !== 'light') this.client.address = vip;
+    await sh(world.primary, `holdfast ${command} -m ${this.#name} >&2`);
+    await this.#settled();
+    if (running === undefined) await sh(world.primary, fill);
+    await this.client.isServed();
+    if (mode !== 'light') await world.untilProtected(this.#name);
+    await sh(world.witness, this.#row.transfer?.begin ?? '');
+  }
+
+  async powerCut(): Promise<void> {
+    await this.#settled();
+    const { primary, standby } = this.#world;
+    await sh(standby, stall);
+    await sleep(2000);
+    await primary.power();
+    await sh(standby, 'nft delete table inet stall');
+    if (this.#row.mode !== 'light') await this.client.isServed(this.#row.lostInCrash);
+  }
+
+  async comeBack(): Promise<void> {
+    await this.#world.primary.boot();
+    await this.#world.primary.startAgent();
+    await this.#settled();
+    await this.client.isServed();
+  }
+
+  /** Gives all clients to the server that has come back. */
+  async swap(): Promise<void> {
+    const world = this.#world;
+    const { primary, standby } = world;
+    if (this.#row.mode === 'mirror') {
+      await sh(primary, `holdfast swap ${this.#name}`);
+      await this.#settled();
+      assert.equal(world.primary.name, standby.name);
+    } else if (this.#row.mode === 'farm') {
+      await sh(standby, `holdfast stop ${this.#name}`);
+      await this.client.isServed();
+      await sh(standby, `holdfast start ${this.#name}`);
+      await this.#settled();
+    }
+    await this.client.isServed();
+    await world.until(() => sh(world.witness, this.#row.transfer?.verify ?? ''));
+  }
+
+  async kill(): Promise<void> {
+    const world = this.#world;
+    const { processes } = this.#row;
+    const ids = () =>
+      world.primary
+        .processes()
+        .filter(({ command }) => processes.test(command))
+        .map(({ id }) => id);
+    const former = ids();
+    assert.ok(world.primary.kill(processes) > 0, 'nothing was killed');
+    await world.until(async () => {
+      await this.#settled();
+      assert.ok(
+        ids().some((id) => !former.includes(id)),
+        'it was not started again',
+      );
+    });
+    await this.client.isServed(this.#row.lostInCrash);
+  }
+
+  async remove(): Promise<void> {
+    await this.#settled();
+    const world = this.#world;
+    const { running, transfer } = this.#row;
+    if (running === undefined) {
+      for (const host of this.#servers.toReversed()) {
+        await sh(host, `holdfast stop ${this.#name}; holdfast module remove ${this.#name}`);
+      }
+    } else {
+      await sh(world.primary, `holdfast unprotect ${this.#name} >&2`);
+      await sh(
+        world.primary,
+        `for unit in ${running}; do systemctl is-enabled $unit; systemctl is-active $unit; done`,
+      );
+      this.client.address = world.primary.address();
+      // A gateway translates to its virtual IP, which is gone.
+      if (transfer === undefined) await this.client.isServed();
+      await world.onBoth(`systemctl disable --now ${running}`);
+    }
+    const leftovers = `ip -o addr show to ${vip}; grep fuse.holdfast /proc/mounts || true; ls /etc/holdfast/modules
+      find /etc -path /etc/holdfast -prune -o -name '*holdfast*' ! -name holdfast.service -newer /etc/machine-id -print`;
+    for (const host of this.#servers) assert.equal(await sh(host, leftovers), '');
+  }
+}
+
+async function build(world: World): Promise<void> {
+  await world.up({ hosts: 4, front: true });
+  await world.onBoth('echo "127.0.1.1 $(hostname)" >>/etc/hosts');
+  await sh(world.witness, `for one in ${clientAddresses}; do ip addr add $one/16 dev eth0; done`);
+  // Ready-made modules have the default timing, which stretches to this, so that a busy machine causes no takeover.
+  await sh(
+    world.primary,
+    `holdfast cluster config | sed 's|<lans[^>]*>|<lans pulse="100ms" slost_count="9">|' >/run/cluster.xml
+    holdfast cluster config /run/cluster.xml`,
+  );
+}
+
+/** Defines a test for each row. They share one lab, which is built again after a failure. */
+export function contract(kind: 'preset' | 'module', rows: Readonly<Record<string, Row>>): void {
+  let world: World | undefined;
+  after(() => world?.down());
+  for (const [name, row] of Object.entries(rows)) {
+    const options = { skip: lacksForSystemd(...row.packages), timeout: 600_000 };
+    test(`the ${kind} ${name} keeps the contract`, options, async (t) => {
+      if (world === undefined) await build((world = new World()));
+      const steps = new Contract(world, name, row);
+      try {
+        for (const step of ['setUp', 'powerCut', 'comeBack', 'swap', 'kill', 'remove'] as const) {
+          await steps[step]();
+          t.diagnostic(
+            `${step}: ${steps.client.confirmed.length} requests confirmed so far, ${steps.client.lost.length} lost`,
+          );
+        }
+        await steps.client.stop();
+      } catch (error) {
+        await steps.client.stop();
+        for (const host of [world.primary, world.standby].filter(({ isOn }) => isOn)) {
+          t.diagnostic(
+            await sh(host, `journalctl -n 25; holdfast log ${name} | tail -n 25`, false),
+          );
+        }
+        await world.down();
+        world = undefined;
+        throw error;
+      }
+    });
+  }
+}

@@ -1,0 +1,162 @@
+/** The rows of the contract test, for presets and ready-made modules. */
+import { cgi, curl, fromAllAddresses, type Row, unit, vip } from './row.ts';
+
+const protect = (words: string): string => `protect ${words} --timing vm --vip ${vip}`;
+const install = (template: string, ...macros: string[]): string =>
+  `module install ${template} --set ${macros.join(' --set ')} --start`;
+
+const web = { mode: 'farm', request: fromAllAddresses('http://$HOST/') } satisfies Partial<Row>;
+
+/** A shop stores the number in the query, and answers with all that it has. */
+const shopProgram = (root: string, file: string, sync = 'true'): string =>
+  cgi(
+    root,
+    `echo $QUERY_STRING >>${file} && ${sync} && printf "Content-Type: text/plain\\r\\n\\r\\n" && cat ${file}`,
+  );
+const shopClient = {
+  request: `${curl} "http://$HOST:8080/cgi-bin/run?$N" | grep -x $N`,
+  stored: `${curl} http://$HOST:8080/cgi-bin/run`,
+};
+const shop = (dir: string) =>
+  ({
+    packages: ['busybox-static'],
+    given: `mkdir -p ${dir}; ${shopProgram('/opt/shop', `${dir}/numbers`, `sync ${dir}/numbers`)}
+      ${unit('shop', 'ExecStart=/bin/busybox httpd -f -p 8080 -h /opt/shop')}`,
+    processes: /busybox httpd/,
+  }) satisfies Partial<Row>;
+
+const smbclient = 'smbclient //$HOST/files -U bob%secret -c';
+const remote = '10.52.0.1';
+
+export const presetRows = {
+  apache: {
+    ...web,
+    packages: ['apache2'],
+    running: 'apache2',
+    command: protect('apache2'),
+    processes: /sbin\/apache2/,
+  },
+  haproxy: {
+    ...web,
+    packages: ['haproxy', 'busybox-static'],
+    remote: 'mkdir /run/site; echo ok >/run/site/index.html; busybox httpd -p 8000 -h /run/site',
+    given: `printf '%s\\n' 'listen site' 'bind :80' 'server one 10.50.0.4:8000' >>/etc/haproxy/haproxy.cfg`,
+    running: 'haproxy',
+    command: protect('haproxy'),
+    processes: /sbin\/haproxy/,
+  },
+  mail: {
+    mode: 'mirror',
+    packages: ['postfix', 'dovecot-imapd'],
+    given: `useradd -u 4001 -md /srv/ann ann; echo ann:secret | chpasswd
+      printf '%s\\n' ssl=no disable_plaintext_auth=no >/etc/dovecot/conf.d/10-ssl.conf
+      cp /usr/share/postfix/main.cf.debian /etc/postfix/main.cf
+      printf '%s\\n' myhostname=mail.test alias_maps= smtpd_peername_lookup=no >>/etc/postfix/main.cf`,
+    onDisk: '/var/spool/postfix /var/mail',
+    running: 'postfix dovecot',
+    command: protect('postfix dovecot --dir /srv/ann'),
+    request: `printf 'Subject: %s\\r\\n\\r\\nHello\\r\\n' $N | ${curl} smtp://$HOST/client.test --mail-from ann@mail.test --mail-rcpt ann@mail.test -T -`,
+    stored: `${curl} -u ann:secret imap://$HOST/INBOX -X 'FETCH 1:* ENVELOPE' -v 2>&1 | sed -nE 's/.*ENVELOPE \\((NIL|"[^"]*") "([0-9]+)".*/\\2/p'`,
+    processes: /postfix\/sbin\/master|sbin\/dovecot/,
+  },
+  samba: {
+    mode: 'mirror',
+    packages: ['samba', 'smbclient'],
+    given: `useradd -u 4002 bob; install -d -o bob '/srv/our files'
+      printf '%s\\n' '[files]' 'path = /srv/our files' 'read only = no' >>/etc/samba/smb.conf`,
+    onDisk: '/var/lib/samba',
+    running: 'smbd nmbd',
+    fill: `printf 'secret\\nsecret\\n' | smbpasswd -sa bob`,
+    command: protect('smbd'),
+    request: `echo $N >/run/upload; ${smbclient} "put /run/upload $N.txt"`,
+    stored: `cd $(mktemp -dp /run); ${smbclient} 'prompt; mget *.txt' >&2; cat *.txt`,
+    processes: /sbin\/smbd/,
+  },
+  mosquitto: {
+    mode: 'mirror',
+    packages: ['mosquitto', 'mosquitto-clients'],
+    given: `printf '%s\\n' 'listener 1883' 'allow_anonymous true' >/etc/mosquitto/conf.d/site.conf`,
+    onDisk: '/var/lib/mosquitto',
+    running: 'mosquitto',
+    command: protect('mosquitto'),
+    request: 'mosquitto_pub -h $HOST -q 1 -r -t numbers/$N -m $N',
+    stored: `mosquitto_sub -h $HOST -t 'numbers/#' --retained-only -W 2 || [ $? = 27 ]`,
+    lostInCrash: 1,
+    processes: /sbin\/mosquitto/,
+  },
+  podman: {
+    ...shopClient,
+    mode: 'mirror',
+    packages: ['podman', 'busybox-static'],
+    // The root of a server is an overlay, which cannot hold another one. Nor may the server raise its limits,
+    // which crun does for a container that has a control group of its own.
+    given: `printf '%s\\n' '[storage]' 'driver="vfs"' 'runroot="/run/containers/storage"' 'graphroot="/var/lib/containers/storage"' >/etc/containers/storage.conf
+      mkdir -p /tmp/image/bin /srv/volume; cp /bin/busybox /tmp/image/bin; ln -s busybox /tmp/image/bin/sh
+      ${shopProgram('/tmp/image/www', '/data/numbers')}
+      tar -cC /tmp/image . | podman import - localhost/shop
+      ${unit('box', 'ExecStart=/usr/bin/podman run --rm --replace --name box --pull never --network host --cgroups disabled --ulimit nofile=1024 --ulimit nproc=4096 -v /srv/volume:/data localhost/shop /bin/sh -c "trap exit TERM; busybox httpd -f -p 8080 -h /www & wait"')}`,
+    running: 'box',
+    command: protect('box'),
+    processes: /bin\/(podman run|conmon)/,
+  },
+  gateway: {
+    mode: 'mirror',
+    packages: ['conntrackd', 'busybox-static'],
+    // The download lasts until the client asks for its checksum.
+    remote: `ip addr add ${remote}/32 dev lo
+      ${cgi(
+        '/run/far',
+        `printf "Content-Type: text/plain\\r\\n\\r\\n"
+        if [ -n "$QUERY_STRING" ]; then touch end; cat sum; exit; fi
+        until [ -e end ]; do head -c 20000 /dev/urandom; sleep 0.1; done | tee sent; sha256sum <sent >sum`,
+      )}
+      busybox httpd -p ${remote}:80 -h /run/far`,
+    // With random ports, a server cannot continue a connection of which it has not been told.
+    given: `echo 'table ip nat { chain out { type nat hook postrouting priority 100; ip daddr ${remote} snat to 10.51.1.1 fully-random; }; }' >/etc/nftables.conf
+      ${unit('routes', 'Type=oneshot', 'RemainAfterExit=yes', 'ExecStart=sysctl net.ipv4.ip_forward=1', `ExecStart=ip route replace ${remote} via 10.51.0.4`)}`,
+    running: 'routes nftables conntrackd',
+    command: `${protect('conntrackd')},10.51.1.1`,
+    request: `ip route replace ${remote} via $HOST; ${curl} http://${remote}/`,
+    transfer: {
+      begin: `${curl} -N -o /run/download http://${remote}/cgi-bin/run >/run/download.log 2>&1 &
+        until [ -s /run/download ]; do sleep 0.1; done`,
+      verify: `cat /run/download.log >&2; [ "$(${curl} -m 5 'http://${remote}/cgi-bin/run?sum')" = "$(sha256sum </run/download)" ]`,
+    },
+    processes: /sbin\/conntrackd/,
+  },
+} satisfies Record<string, Row>;
+
+export const moduleRows = {
+  nginx_farm: {
+    ...web,
+    packages: ['nginx'],
+    command: install('nginx_farm', `VIP=${vip}`),
+    processes: /^nginx: /,
+  },
+  farm: {
+    ...shop('/srv/farm'),
+    mode: 'farm',
+    command: install('farm', `VIP=${vip}`, 'SERVICES=shop'),
+    request: fromAllAddresses('http://$HOST:8080/'),
+  },
+  console: {
+    mode: 'farm',
+    packages: [],
+    given: '[ $(hostname) != s1 ] || holdfast console invite ann',
+    command: install('console', `VIP=${vip}`),
+    request: fromAllAddresses('https://$HOST:9443/'),
+    processes: /programs\/console/,
+  },
+  light: {
+    ...shop('/srv/light'),
+    ...shopClient,
+    mode: 'light',
+    command: install('light', 'SERVICES=shop'),
+  },
+  mirror: {
+    ...shop('/srv/data'),
+    ...shopClient,
+    mode: 'mirror',
+    command: install('mirror', `VIP=${vip}`, 'SERVICES=shop'),
+  },
+} satisfies Record<string, Row>;
