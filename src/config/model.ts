@@ -469,6 +469,8 @@ export interface RfsConfig {
    * What waits for the acknowledgement: `fsync` = synchronous writes only, `strict` = every change.
    */
   readonly ack: 'fsync' | 'strict';
+  /** Whether NFS may export the directories. It is absent if not. */
+  readonly exported?: boolean;
   /** Size of the ring, which keeps changes in memory until the peer has them. */
   readonly ringBytes: number;
   /** Size of the secondary's journal, which holds changes until they are in the directory. */

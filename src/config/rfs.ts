@@ -84,6 +84,7 @@ export function readRfs(
   return {
     async: fields.oneOf(element, 'async', ['none', 'second']),
     ack: fields.oneOf(element, 'ack', ['fsync', 'strict']),
+    ...(fields.on(element, 'export') ? { exported: true } : {}),
     ringBytes: sizeWithin(element, 'ring', ringBytes, fields),
     journalBytes: sizeWithin(element, 'journal', journalBytes, fields),
     sendTimeoutMs: fields.msWithin(element, 'sendtimeout', [1000, '1s'], [3_600_000, '1h']),

@@ -14,7 +14,6 @@ namespace holdfast::replica {
 namespace {
 
 constexpr uint64_t day_s = 86400;
-constexpr size_t unlinked_closed_max = 4096;
 
 /** An answer that waits for the peer, and perhaps for the local sync too. */
 struct Pending {
@@ -57,6 +56,11 @@ Pending* new_pending(FileServer* file_server, const Call& call, Waiting* kept, I
   pending->left.store(parts);
   file_server->waiting_answers.fetch_add(1);
   return pending;
+}
+
+bool writes_data(uint32_t opcode) {
+  return opcode == FUSE_WRITE || opcode == FUSE_COPY_FILE_RANGE ||
+         opcode == fuse_op_copy_file_range_64;
 }
 
 }  // namespace
@@ -250,6 +254,14 @@ Lsn FileServer::append_xattr(Room& r, FileId id, std::string_view name,
 }
 
 void FileServer::finish(const Call& call, Lsn lsn, Reply reply, Intent* intent) {
+  if (options.exported) {
+    if (intent != nullptr) list_new_name(*intent);
+    if (lsn != 0 && !writes_data(call.head.opcode)) return commit(call, lsn, reply, intent);
+  }
+  acknowledge(call, lsn, reply, intent);
+}
+
+void FileServer::acknowledge(const Call& call, Lsn lsn, Reply reply, Intent* intent) {
   if (lsn != 0 && log.strict()) {
     Waiting* kept = requests.wait(Waiting::receipt, call.session->volume(), call.head.unique, lsn,
                                   0, reply.data, reply.size);
@@ -263,6 +275,14 @@ void FileServer::finish(const Call& call, Lsn lsn, Reply reply, Intent* intent) 
     call.session->answer(call.head.unique, reply.data, reply.size);
   }
   intents.end(intent);
+}
+
+void FileServer::commit(const Call& call, Lsn lsn, Reply reply, Intent* intent) {
+  Waiting* kept = requests.wait(Waiting::commit, call.session->volume(), call.head.unique, lsn,
+                                call.file, reply.data, reply.size);
+  Pending* pending = new_pending(this, call, kept, intent, 2);
+  if (log.sync(lsn, Waiter{on_waiter, pending, 0})) part_over(pending, 0);
+  part_over(pending, sync_change(call.file, intent));
 }
 
 void FileServer::fail(Call& call, int error, Intent* intent) {
@@ -292,11 +312,16 @@ void FileServer::wait_again(Session& session, Waiting& left) {
   call.last_try = true;
   const Reply reply{left.reply, left.reply_size};
   const int failed = left.error.load();
+  // If the earlier log could not be continued, a new one has begun, which may not have reached this
+  // LSN yet. The peer is told about the new log.
+  const Lsn lsn = std::min(left.lsn, log.last());
   if (left.kind.load() == Waiting::receipt) {
-    // If the earlier log could not be continued, a new one has begun, which may not have reached
-    // this LSN yet. The peer is told about the new log.
-    finish(call, std::min(left.lsn, log.last()), reply,
-           intents.left(session.volume(), left.unique));
+    acknowledge(call, lsn, reply, intents.left(session.volume(), left.unique));
+  } else if (left.kind.load() == Waiting::commit) {
+    Intent* intent = intents.left(session.volume(), left.unique);
+    call.file = left.file;
+    if (failed != 0) fail(call, failed, intent);
+    if (failed == 0) commit(call, lsn, reply, intent);
   } else {
     FileRef f;
     const int error = file(left.file, f);
@@ -355,12 +380,14 @@ void FileServer::entry_out(const Call& call, FileId id, const struct stat& attri
   out.entry_valid = day_s;
   out.attr_valid = day_s;
   fill_attributes(attributes, out.attr);
+  if (options.exported) out.attr.ino = id;
 }
 
-void FileServer::attr_out(const struct stat& attributes, fuse_attr_out& out) {
+void FileServer::attr_out(FileId id, const struct stat& attributes, fuse_attr_out& out) {
   out = fuse_attr_out();
   out.attr_valid = day_s;
   fill_attributes(attributes, out.attr);
+  if (options.exported) out.attr.ino = id;
 }
 
 void FileServer::set_umask(uint32_t mask) {
@@ -377,103 +404,6 @@ bool FileServer::kill_ids(const Call& call, int fd, struct stat& now) {
   constexpr auto same = static_cast<uid_t>(-1);
   if (change_owner(call.head, fd, same, same, true) != 0 || fstat(fd, &now) != 0) return false;
   return now.st_mode != before;
-}
-
-int FileServer::hold_unlinked(FileId id, int dirfd, const char* name, bool is_directory) {
-  IdEntry entry;
-  if (!ids.get(id, entry)) return 0;
-  Unlinked held;
-  if (entry.opens > 0) {
-    if (const int error = file(id, held.file); error != 0) return error;
-    held.kept = true;
-    if (options.keep) options.keep(id, held.file->fd.get());
-  } else {
-    // A process that is in this directory, or was about to open this file, may still read and sync
-    // it.
-    const int how = is_directory            ? O_RDONLY | O_DIRECTORY
-                    : entry.type == S_IFREG ? O_RDONLY
-                                            : O_PATH;
-    const int flags = how | O_NOFOLLOW | O_CLOEXEC;
-    held.file = std::make_shared<OpenFile>();
-    held.file->fd.reset(openat(dirfd, name, flags));
-    if (!held.file->fd.valid()) return errno;
-    held.file->type = entry.type;
-    held.file->volume = entry.volume;
-  }
-  FileRef oldest;
-  FileId oldest_id = 0;
-  {
-    const std::lock_guard lock(unlinked_mutex);
-    if (!held.kept) {
-      unlinked_closed.push_back(id);
-      if (unlinked_closed.size() > unlinked_closed_max) {
-        oldest_id = unlinked_closed.front();
-        unlinked_closed.pop_front();
-        const auto found = unlinked.find(oldest_id);
-        if (found != unlinked.end() && !found->second.kept) {
-          oldest = std::move(found->second.file);
-          unlinked.erase(found);
-        }
-      }
-    }
-    unlinked[id] = std::move(held);
-    unlinked_count = unlinked.size();
-  }
-  return 0;
-}
-
-void FileServer::reappear(FileId id) {
-  Unlinked held;
-  {
-    const std::lock_guard lock(unlinked_mutex);
-    const auto found = unlinked.find(id);
-    if (found == unlinked.end()) return;
-    held = std::move(found->second);
-    unlinked.erase(found);
-    unlinked_count = unlinked.size();
-  }
-  if (held.kept && options.drop) options.drop(id);
-}
-
-void FileServer::gone(FileId id) {
-  // Closing the last descriptor of a large file takes a while. `freeing` says so to requests that
-  // find the disk full.
-  freeing.fetch_add(1);
-  ids.erase(id);
-  free_blocks(id);
-  reappear(id);
-  tree.drop(id);
-  freed_ns = boot_ns();
-  freeing.fetch_sub(1);
-}
-
-/**
- * Truncates the file to free its blocks at once. The holder closes its own descriptor a little
- * later, so closing ours would free nothing yet.
- */
-void FileServer::free_blocks(FileId id) {
-  FileRef file;
-  {
-    const std::lock_guard lock(unlinked_mutex);
-    const auto found = unlinked.find(id);
-    if (found == unlinked.end() || !found->second.kept || !found->second.file->writable) return;
-    file = found->second.file;
-  }
-  const int fd = file->fd.get();
-  struct stat now {};
-  if (fstat(fd, &now) != 0 || !S_ISREG(now.st_mode) || now.st_nlink != 0) return;
-  // A failure only costs time: the blocks are freed when the holder closes the file.
-  if (ftruncate(fd, 0) != 0) errno = 0;
-}
-
-void FileServer::forget(FileId id) {
-  IdEntry entry;
-  if (id <= max_root || !ids.get(id, entry)) return;
-  if ((entry.flags & id_unlinked) == 0 || entry.opens > 0) return;
-  const Locks::Hold hold(locks, id);
-  if (!ids.get(id, entry) || (entry.flags & id_unlinked) == 0 || entry.opens > 0) return;
-  gone(id);
-  locks.forget(id);
 }
 
 }  // namespace holdfast::replica

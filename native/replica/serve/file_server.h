@@ -14,6 +14,7 @@
 #include "replica/files/skip.h"
 #include "replica/serve/disk_work.h"
 #include "replica/serve/intents.h"
+#include "replica/serve/listings.h"
 #include "replica/serve/requests.h"
 #include "replica/serve/rewrites.h"
 #include "replica/serve/server.h"
@@ -137,11 +138,10 @@ class FileServer {
   Lsn append_xattr(Room& room, FileId id, std::string_view name, std::span<const uint8_t> value,
                    uint32_t mode);
 
-  /**
-   * Answers a request that succeeded. If the policy requires it, waits until the peer has received
-   * `lsn`. Frees the intent.
-   */
+  /** Answers a request that succeeded, by `acknowledge` or `commit`. Frees the intent. */
   void finish(const Call& call, Lsn lsn, Reply reply, Intent* intent = nullptr);
+  /** Answers. If the policy requires it, waits until the peer has received `lsn`. */
+  void acknowledge(const Call& call, Lsn lsn, Reply reply, Intent* intent);
   /** Answers with an error, unless the request is put off. Frees the intent. */
   void fail(Call& call, int error, Intent* intent = nullptr);
   /**
@@ -153,9 +153,11 @@ class FileServer {
   void wait_again(Session& session, Waiting& left);
   /** Makes everything about the file durable on both servers, and answers. */
   void sync_and_answer(Call& call, FileId id, const FileRef& f, bool data_only, Reply reply);
+  /** Makes a change of names or attributes durable on both servers, and answers. */
+  void commit(const Call& call, Lsn lsn, Reply reply, Intent* intent);
 
   void entry_out(const Call& call, FileId id, const struct stat& attributes, fuse_entry_out& out);
-  void attr_out(const struct stat& attributes, fuse_attr_out& out);
+  void attr_out(FileId id, const struct stat& attributes, fuse_attr_out& out);
   /** Sets the thread's umask, which the real file system applies when it creates a file. */
   void set_umask(uint32_t mask);
   /**
@@ -227,6 +229,14 @@ class FileServer {
   Handled op_lseek(Call& call);
   Handled op_copy_file_range(Call& call);
 
+  // --- exported directories (exported.cc) ---
+  /** Finds "." or ".." of the request's file, which need not be a directory. Returns 0 or errno. */
+  int find_dot(const Call& call, const char* name, FileId& id, struct stat& now);
+  /** Tells the listings of the name that a change has added, if any. */
+  void list_new_name(const Intent& intent);
+  /** Makes a change durable on this server. The caller may hold stripes. Returns 0 or errno. */
+  int sync_change(FileId id, const Intent* intent);
+
   // --- names (ops_names.cc, make.cc, publish.cc) ---
   struct Make;
   Handled make(Call& call, Make& what);
@@ -287,6 +297,7 @@ class FileServer {
   SyncHabits habits;
   Rewrites rewrites;
   Locks positions;  // for the positions of directories that are being read
+  Listings listings;
   Intents intents;
   Skip skip;
   std::atomic<int64_t> disk_total_ns{0};  // total time of local syncs

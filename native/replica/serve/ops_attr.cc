@@ -98,7 +98,7 @@ Handled FileServer::op_getattr(Call& call) {
   struct stat now {};
   if (fstat(f->fd.get(), &now) != 0) return fail(call, errno), Handled::yes;
   fuse_attr_out out;
-  attr_out(now, out);
+  attr_out(call.file, now, out);
   finish(call, 0, {&out, sizeof out});
   return Handled::yes;
 }
@@ -121,7 +121,7 @@ Handled FileServer::op_statx(Call& call) {
   to.uid = from.stx_uid;
   to.gid = from.stx_gid;
   to.mode = from.stx_mode;
-  to.ino = from.stx_ino;
+  to.ino = options.exported ? call.file : from.stx_ino;
   to.size = from.stx_size;
   to.blocks = from.stx_blocks;
   to.atime = to_statx(from.stx_atime);
@@ -172,7 +172,7 @@ Handled FileServer::op_setattr(Call& call) {
     return fail(call, error), Handled::yes;
   }
   fuse_attr_out out;
-  attr_out(now, out);
+  attr_out(call.file, now, out);
   finish(call, lsn, {&out, sizeof out});
   return Handled::yes;
 }

@@ -41,18 +41,87 @@ Lists& lists() {
   return *own;
 }
 
+/** The answer to READDIR or READDIRPLUS. */
+struct Page {
+  bool plus;
+  size_t limit;
+  uint8_t* bytes = lists().answer;
+  size_t used = 0;
+
+  size_t size_of(std::string_view name) const {
+    return aligned((plus ? sizeof(fuse_entry_out) : 0) + FUSE_NAME_OFFSET + name.size());
+  }
+  bool fits(std::string_view name) const { return used + size_of(name) <= limit; }
+  /** If `found` is empty, the kernel looks the name up when it needs it. */
+  void add(std::string_view name, uint64_t ino, uint32_t type, uint64_t next,
+           const fuse_entry_out& found) {
+    uint8_t* to = bytes + used;
+    std::memset(to, 0, size_of(name));
+    if (plus) std::memcpy(to, &found, sizeof found);
+    auto* entry = reinterpret_cast<fuse_dirent*>(to + (plus ? sizeof found : 0));
+    entry->ino = ino;
+    entry->off = next;
+    entry->namelen = static_cast<uint32_t>(name.size());
+    entry->type = type;
+    std::memcpy(entry->name, name.data(), name.size());
+    used += size_of(name);
+  }
+};
+
+/** Fills a page with cookies and inode numbers that all servers share. Returns 0 or errno. */
+int list_exported(FileServer& server, const Call& call, const FileRef& dir, int fd, uint64_t after,
+                  Page& page) {
+  // This only updates the access time, which the listings leave alone.
+  if (after == 0) syscall(SYS_getdents64, fd, lists().real, 0);
+  std::shared_ptr<Listings::Names> names;
+  if (const int error = server.listings.get(call.file, fd, after == 0, names); error != 0) {
+    return error;
+  }
+  for (auto at = names->upper_bound(after); at != names->end() && page.fits(at->second); ++at) {
+    const char* name = at->second.c_str();
+    if (FileServer::is_hidden(call, call.file, name)) continue;
+    Handle handle;
+    struct stat now {};
+    fuse_entry_out found{};
+    FileId id = 0;
+    if (is_dot(name)) {
+      // The root is its own parent.
+      if (server.find_dot(call, name, id, now) != 0) id = call.file;
+      page.add(name, id, DT_DIR, at->first, found);
+      continue;
+    }
+    const int error = Tree::identify(fd, name, handle, now);
+    if (error == ENOENT) continue;
+    if (error != 0 && error != EOPNOTSUPP) return error;
+    if (error == 0 && now.st_dev == call.session->device) {
+      id = server.id_of(*call.session, call.file, dir, name, handle, now);
+    }
+    if (id != 0) server.entry_out(call, id, now, found);
+    page.add(name, id != 0 ? id : now.st_ino, IFTODT(now.st_mode), at->first, found);
+  }
+  return 0;
+}
+
 }  // namespace
 
 Handled FileServer::op_lookup(Call& call) {
   const char* name = call.text(0);
   FileRef dir;
   if (name == nullptr) return fail(call, EINVAL), Handled::yes;
+  struct stat now {};
+  fuse_entry_out out{};
+  if (is_dot(name)) {
+    FileId id = 0;
+    if (const int error = find_dot(call, name, id, now); error != 0) {
+      return fail(call, error), Handled::yes;
+    }
+    entry_out(call, id, now, out);
+    return finish(call, 0, {&out, sizeof out}), Handled::yes;
+  }
   if (const int error = directory(call.file, dir); error != 0) {
     return fail(call, error), Handled::yes;
   }
   Handle handle;
-  struct stat now {};
-  fuse_entry_out out{};
   const int error =
       is_hidden(call, call.file, name) ? ENOENT : tree.identify(dir->fd.get(), name, handle, now);
   if (error == ENOENT) {
@@ -122,11 +191,16 @@ Handled FileServer::op_readdir(Call& call) {
   Lists& list = lists();
   const Fd quiet = (in->flags & O_NOATIME) != 0 ? quiet_reader(*dir) : Fd();
   const int fd = quiet.valid() ? quiet.get() : dir->fd.get();
-  size_t used = 0;
+  Page page{plus, limit};
   auto offset = static_cast<int64_t>(in->offset);
   // All readers of the directory share the position of one descriptor.
   const Locks::Hold hold(positions, call.file);
-  while (used == 0) {
+  if (options.exported) {
+    const int error = list_exported(*this, call, dir, fd, in->offset, page);
+    if (error != 0 && error != ENOENT) return fail(call, error), Handled::yes;
+    return finish(call, 0, {page.bytes, page.used}), Handled::yes;
+  }
+  while (page.used == 0) {
     if (lseek(fd, offset, SEEK_SET) < 0) return fail(call, errno), Handled::yes;
     const long got = syscall(SYS_getdents64, fd, list.real, want);
     if (got < 0) {
@@ -141,15 +215,8 @@ Handled FileServer::op_readdir(Call& call) {
       at += real->size;
       offset = real->next;
       if (is_hidden(call, call.file, real->name)) continue;
-      const size_t length = std::strlen(real->name);
-      const size_t head = plus ? sizeof(fuse_entry_out) : 0;
-      const size_t size = aligned(head + FUSE_NAME_OFFSET + length);
-      if (used + size > limit) {
-        at = static_cast<size_t>(got);
-        break;
-      }
-      uint8_t* to = list.answer + used;
-      std::memset(to, 0, size);
+      if (!page.fits(real->name)) break;
+      fuse_entry_out found{};
       uint64_t ino = real->ino;
       if (plus && !is_dot(real->name)) {
         Handle handle;
@@ -158,20 +225,13 @@ Handled FileServer::op_readdir(Call& call) {
         if (tree.identify(fd, real->name, handle, now) == 0 && now.st_dev == call.session->device) {
           id = id_of(*call.session, call.file, dir, real->name, handle, now);
         }
-        // Without an id, the kernel looks the name up when it needs it.
-        if (id != 0) entry_out(call, id, now, *reinterpret_cast<fuse_entry_out*>(to));
+        if (id != 0) entry_out(call, id, now, found);
         if (id != 0) ino = now.st_ino;
       }
-      auto* entry = reinterpret_cast<fuse_dirent*>(to + head);
-      entry->ino = ino;
-      entry->off = static_cast<uint64_t>(real->next);
-      entry->namelen = static_cast<uint32_t>(length);
-      entry->type = real->type;
-      std::memcpy(entry->name, real->name, length);
-      used += size;
+      page.add(real->name, ino, real->type, static_cast<uint64_t>(real->next), found);
     }
   }
-  finish(call, 0, {list.answer, used});
+  finish(call, 0, {page.bytes, page.used});
   return Handled::yes;
 }
 

@@ -27,13 +27,13 @@ namespace holdfast::replica {
 
 /** An answer that waits. If the process is killed, the next one only has to wait again. */
 struct Waiting {
-  enum Kind : uint32_t { none, receipt, sync_data, sync_all };
+  enum Kind : uint32_t { none, receipt, sync_data, sync_all, commit };
 
   std::atomic<uint32_t> kind;
   uint32_t volume;
   uint64_t unique;
-  Lsn lsn;      // receipt: LSN of the change
-  FileId file;  // sync_data, sync_all: the file to make durable
+  Lsn lsn;      // receipt, commit: LSN of the change
+  FileId file;  // sync_data, sync_all, commit: the file to make durable
   uint32_t reply_size;
   // The error of a sync that has failed while the answer still waits. A second attempt would
   // succeed without writing the data.

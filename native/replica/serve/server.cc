@@ -284,7 +284,8 @@ int Server::mount(uint8_t volume, const char* path, Fd& kept, const std::string&
       Session::mount(path, impl_->file_server.tree.root_fd(volume), "holdfast", context);
   if (!fuse.ok()) return fuse.error;
   kept.reset(dup(fuse.value.get()));
-  auto session = std::make_unique<Session>(volume, std::move(fuse.value), path);
+  auto session = std::make_unique<Session>(volume, std::move(fuse.value), path,
+                                           impl_->file_server.options.exported);
   int error = kept.valid() ? session->negotiate(impl_->file_server.shared) : errno;
   if (error == 0) error = impl_->add_session(std::move(session));
   if (error != 0) {
@@ -298,7 +299,8 @@ int Server::mount(uint8_t volume, const char* path, Fd& kept, const std::string&
 
 int Server::adopt(uint8_t volume, const char* path, Fd fuse) {
   if (impl_->bad_rule != 0) return impl_->bad_rule;
-  auto session = std::make_unique<Session>(volume, std::move(fuse), path);
+  auto session =
+      std::make_unique<Session>(volume, std::move(fuse), path, impl_->file_server.options.exported);
   const bool known = impl_->file_server.requests.inherited() && session->tells_what_it_awaits();
   if (!known) return EOPNOTSUPP;
   impl_->adopted = true;

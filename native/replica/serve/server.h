@@ -24,6 +24,7 @@ struct ServerOptions {
   uint64_t epoch = 1;             // epoch in the ids of new files
   std::vector<std::string> skip;  // rules for what is not replicated (skip.h)
   Marks* marks = nullptr;         // marks what may differ from the peer; null = not replicated
+  bool exported = false;          // NFS may export the directories (exported.cc)
   /**
    * `keep` is called for an open file without a name, whose descriptor must outlive this process.
    * `drop` is called when that is no longer necessary.

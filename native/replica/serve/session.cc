@@ -83,7 +83,7 @@ int Session::answer_init(const uint8_t* request, size_t size, Shared* shared) {
     answer(head.unique, EPROTO);
     return EPROTO;
   }
-  const uint32_t flags = in.flags & wanted;
+  const uint32_t flags = in.flags & (exported_ ? wanted | FUSE_EXPORT_SUPPORT : wanted);
   out.minor = std::min<uint32_t>(in.minor, out.minor);
   out.max_readahead = std::max<uint32_t>(in.max_readahead, 1u << 20);
   out.flags = flags;

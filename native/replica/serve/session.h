@@ -22,8 +22,8 @@ inline constexpr size_t call_bytes = fuse_max_write + 8192;
 /** One mounted directory: its /dev/fuse descriptor, and the answers that are sent there. */
 class Session {
  public:
-  Session(uint8_t volume, Fd fuse, std::string path)
-      : volume_(volume), fuse_(std::move(fuse)), path_(std::move(path)) {}
+  Session(uint8_t volume, Fd fuse, std::string path, bool exported)
+      : volume_(volume), fuse_(std::move(fuse)), path_(std::move(path)), exported_(exported) {}
 
   /**
    * Opens /dev/fuse and mounts it over `path`, with the mount flags (nosuid, nodev …) of the real
@@ -65,6 +65,7 @@ class Session {
   uint8_t volume_;
   Fd fuse_;
   std::string path_;
+  bool exported_;
 };
 
 /** Converts the result of stat(2) for the real file to the kernel's attributes. */

@@ -16,6 +16,7 @@
 #include "common/caller.h"
 #include "common/fd.h"
 #include "replica/state/disk.h"
+#include "replica/state/ids_file.h"
 #include "replica/state/ids_index.h"
 
 #define XXH_INLINE_ALL
@@ -39,11 +40,9 @@
 namespace holdfast::replica {
 namespace {
 
-constexpr uint64_t table_magic = 0x31'30'53'44'49'46'48ull;  // "HFIDS01"
-constexpr uint32_t table_version = 1;
-constexpr size_t head_size = 4096;
-constexpr size_t first_slots = (1u << 16) / 64 - head_size / 64;  // a file of 64 KiB
-constexpr size_t least_growth = 1u << 14;                         // in slots: 1 MiB
+using namespace ids_file;
+
+constexpr size_t least_growth = 1u << 14;  // in slots: 1 MiB
 constexpr size_t most_slots = 1u << 30;
 constexpr uint64_t counter_bits = 40;
 constexpr uint64_t counter_mask = (uint64_t{1} << counter_bits) - 1;
@@ -51,22 +50,6 @@ constexpr uint64_t counter_mask = (uint64_t{1} << counter_bits) - 1;
 // next lot is reserved when half of the last one is left, so there is time to try again.
 constexpr uint64_t lot = 1u << 16;
 constexpr uint64_t try_each = 1u << 10;
-
-/** Counters below `end` may have been given out. The head has two of these, written in turn. */
-struct Limit {
-  uint64_t end;
-  uint32_t crc;
-  uint32_t reserved;
-};
-
-struct TableHead {
-  uint64_t magic;
-  uint32_t version;
-  uint32_t slot_size;
-  uint32_t crc;  // of the fields before it
-  uint32_t reserved;
-  Limit limits[2];
-};
 
 struct Slot {
   std::atomic<uint64_t> id;
@@ -79,11 +62,7 @@ struct Slot {
   std::atomic<uint32_t> opens;  // not in the CRC either
   uint8_t bytes[max_handle];
 };
-static_assert(sizeof(Slot) == 64 && std::atomic<uint64_t>::is_always_lock_free);
-
-uint32_t limit_crc(uint64_t end) {
-  return crc32c(0, &end, sizeof end);
-}
+static_assert(sizeof(Slot) == slot_size && std::atomic<uint64_t>::is_always_lock_free);
 
 uint32_t slot_crc(uint64_t id, const Slot& slot) {
   const uint8_t plain[3] = {slot.handle_size, slot.kind, slot.volume};
@@ -297,27 +276,6 @@ Ids::Ids() : impl_(new Impl) {}
 
 Ids::~Ids() {
   delete impl_;
-}
-
-/** Creates a new table, which gets its final name only when it is complete. */
-static int make_table(const std::string& path) {
-  const std::string fresh = path + ".new";
-  const Fd fd(::open(fresh.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-  if (!fd.valid()) return errno;
-  const off_t size = static_cast<off_t>(head_size + first_slots * sizeof(Slot));
-  if (const int error = posix_fallocate(fd.get(), 0, size); error != 0) return error;
-  TableHead head{};
-  head.magic = table_magic;
-  head.version = table_version;
-  head.slot_size = sizeof(Slot);
-  head.crc = crc32c(0, &head, offsetof(TableHead, crc));
-  head.limits[0] = {max_root + 1, limit_crc(max_root + 1), 0};
-  if (pwrite(fd.get(), &head, sizeof head, 0) != sizeof head) return errno != 0 ? errno : EIO;
-  if (fsync(fd.get()) != 0 || rename(fresh.c_str(), path.c_str()) != 0) return errno;
-  const size_t slash = path.rfind('/');
-  const std::string folder = slash == std::string::npos ? "." : path.substr(0, slash + 1);
-  const Fd parent(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  return parent.valid() && fsync(parent.get()) == 0 ? 0 : errno;
 }
 
 Result<bool> Ids::open(const std::string& path) {

@@ -9,6 +9,7 @@
 
 #include "replica/serve/proto.h"
 #include "replica/serve/requests.h"
+#include "replica/state/ids_file.h"
 #include "replica/worker/mounts.h"
 
 namespace holdfast::replica {
@@ -30,6 +31,7 @@ std::string features_of(uint64_t flags) {
       {FUSE_CACHE_SYMLINKS, "cached_links"},
       {FUSE_HANDLE_KILLPRIV_V2, "killpriv_v2"},
       {FUSE_SETXATTR_EXT, "setxattr_ext"},
+      {FUSE_EXPORT_SUPPORT, "export"},
   };
   std::string list;
   for (const auto& [flag, name] : known) {
@@ -44,6 +46,8 @@ std::string features_of(uint64_t flags) {
 
 Failure Front::open_files() {
   if (Failure failure = volumes_.lock_state(); failure.failed()) return failure;
+  const int error = line_.exported ? ids_file::randomise_counter(volumes_.state_path("ids")) : 0;
+  if (error != 0) return Failure::of(error, volumes_.state_path("ids"));
   const auto opened = ids_.open(volumes_.state_path("ids"));
   if (!opened.ok()) return Failure::of(opened.error, volumes_.state_path("ids"));
   tree_.protection().note_in(line_.state);
@@ -75,6 +79,7 @@ Failure Front::make_server(Log& log, Marks* marks, bool anew) {
   options.epoch = id_epoch();
   options.skip = line_.skip;
   options.marks = marks;
+  options.exported = line_.exported;
   options.keep = [this](FileId id, int fd) {
     if (context_.store.keep(StoreKind::open_file, id, fd) != 0) not_kept_.fetch_add(1);
   };

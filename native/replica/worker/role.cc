@@ -54,11 +54,11 @@ Failure read_choice(const Request& request, std::string_view key, std::string_vi
 
 bool known_key(std::string_view key) {
   constexpr std::string_view keys[] = {
-      "role",    "set",     "node",       "epoch",    "state",       "dir",
-      "peer",    "listen",  "cert",       "key",      "ca",          "async",
-      "ack",     "ring",    "journal",    "skip",     "sendtimeout", "locktimeout",
-      "threads", "tocheck", "resyncrate", "fullsync", "discard",     "force",
-      "marks",   "distant", "decided",    "from",     "context",     "watch"};
+      "role",     "set",     "node",        "epoch",       "state",   "dir",     "peer",
+      "listen",   "cert",    "key",         "ca",          "async",   "ack",     "ring",
+      "journal",  "skip",    "sendtimeout", "locktimeout", "threads", "tocheck", "resyncrate",
+      "fullsync", "discard", "force",       "marks",       "distant", "decided", "from",
+      "context",  "watch",   "export"};
   for (const auto& known : keys)
     if (key == known) return true;
   return false;
@@ -166,6 +166,7 @@ Failure parse_open(const Request& request, OpenLine& out) {
       read_choice(request, "force", "0", "1", out.force),
       read_choice(request, "decided", "0", "1", out.decided),
       read_choice(request, "watch", "0", "1", out.watch),
+      read_choice(request, "export", "0", "1", out.exported),
       read_choice(request, "async", "none", "second", out.async_second),
       read_choice(request, "ack", "fsync", "strict", out.strict),
       check_paths(out),

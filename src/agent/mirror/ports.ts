@@ -327,8 +327,9 @@ export function openValues(
     ['epoch', String(epoch)],
     ['state', engineFolder(ports.paths, config.name)],
     ...rfs.directories.map(({ dir }) => ['dir', dir] as const),
-    // An older engine refuses this key, so it is sent only if it is needed.
+    // An older engine refuses these keys, so they are sent only if they are needed.
     ...(contexts.some(([, context]) => context !== '') ? contexts : []),
+    ...(rfs.exported === true ? [['export', '1'] as const] : []),
     ['peer', hostPort(peer, port)],
     ['listen', hostPort(listen, port)],
     ...(role === 'prim' ? distant : []).map((addr) => ['distant', hostPort(addr, port)] as const),
