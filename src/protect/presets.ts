@@ -2,6 +2,7 @@
 import { basename } from 'node:path';
 import { gateway } from './presets/gateway.ts';
 import { mail } from './presets/mail.ts';
+import { nfs } from './presets/nfs.ts';
 import { podman } from './presets/podman.ts';
 import type { Preset } from './presets/preset.ts';
 import { samba } from './presets/samba.ts';
@@ -15,6 +16,7 @@ export const presets: readonly Preset[] = [
   mail,
   mariadb,
   mosquitto,
+  nfs,
   nginx,
   podman,
   postgresql,
