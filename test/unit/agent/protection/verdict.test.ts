@@ -61,6 +61,7 @@ const rows: Readonly<Record<'mirror' | 'farm', readonly Row[]>> = {
     ['failover is off', ({ b }) => b.set(mirrorStatus('SECOND', false)), 'atRisk 016', true],
     ['it is in maintenance', ({ a }) => a.set({ maintenance: { untilWallMs: 0, leftMs: 0, reason: '' } }), 'atRisk 017', false],
     ['the copies differ', ({ a }) => raise(a, 'differs'), 'atRisk 018', false],
+    ['the address is on a device of another network', ({ a }) => raise(a, 'reach'), 'atRisk 018', false],
     ['a monitor only warns', ({ a }) => raise(a, 'disk:data'), 'protected', false],
     ['an inspection fails', ({ b }) => (b.during = fail), 'atRisk 021', true],
     ['the versions differ', ({ a, b }) => ([a.found, b.found] = [version('15'), version('16')]), 'atRisk 022', true],
