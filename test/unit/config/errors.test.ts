@@ -140,6 +140,7 @@ describe('the registry of configuration errors', () => {
       '143',
       '144',
       '146', // needs two modules: test/unit/cli/confcheck.test.ts
+      ...['460', '461', '462', '463', '464'], // test/unit/agent/dependencies.test.ts
     ]);
     const warnings = new Set([
       '037',
