@@ -68,9 +68,9 @@ export function shares() {
   const second = testFiles(['package']).filter(needsSecondVersion);
   const packaged = testFiles(['package']).filter((file) => ![...library, ...second].includes(file));
   const plain = long.filter((file) => !sanitizerOf(file));
-  const sixths = [0, 1, 2, 3, 4, 5].map((part) => plain.filter((_, at) => at % 6 === part));
+  const tenths = Array.from({ length: 10 }, (_, part) => plain.filter((_, at) => at % 10 === part));
   return [
-    ...sixths.map((files) => ['test.mjs', '--long', ...files]),
+    ...tenths.map((files) => ['test.mjs', '--long', ...files]),
     ...long.filter(sanitizerOf).map((file) => ['test.mjs', '--long', file]),
     ['test-package.mjs', ...packaged.filter(needsFirstVersion)],
     ['test-package.mjs', ...packaged.filter((file) => !needsFirstVersion(file))],
