@@ -5,6 +5,7 @@ import type { TestContext } from 'node:test';
 import { markerName } from '../../../src/arbiter/directory-store.ts';
 import { DirectoryRegister } from '../../../src/arbiter/directory.ts';
 import type { Register } from '../../../src/arbiter/register.ts';
+import { freeze } from '../freeze.ts';
 import type { World } from './contract.ts';
 
 export const clusterId = '00112233aabbccdd';
@@ -35,9 +36,8 @@ export class DirectoryWorld implements World {
     return Promise.resolve();
   }
 
-  readonly hang = (): Promise<void> => {
-    this.#signal('SIGSTOP');
-    return Promise.resolve();
+  readonly hang = async (): Promise<void> => {
+    await Promise.all(workersOf(this.path).map(freeze));
   };
 
   /** The hanging process was killed at the time limit. */

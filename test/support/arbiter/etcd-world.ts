@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { type EtcdOptions, EtcdRegister } from '../../../src/arbiter/etcd.ts';
 import type { Register } from '../../../src/arbiter/register.ts';
+import { freeze } from '../freeze.ts';
 import type { World } from './contract.ts';
 
 /** The reason why tests with etcd cannot run here, or false if they can. */
@@ -82,10 +83,7 @@ export class EtcdWorld implements World {
     await this.up();
   }
 
-  readonly hang = (): Promise<void> => {
-    this.#child?.kill('SIGSTOP');
-    return Promise.resolve();
-  };
+  readonly hang = (): Promise<void> => freeze(this.#child?.pid);
 
   resume(): Promise<void> {
     this.#child?.kill('SIGCONT');

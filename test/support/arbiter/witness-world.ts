@@ -7,6 +7,7 @@ import { makeCa, makeRequest, signRequest } from '../../../src/cluster/certifica
 import type { Register } from '../../../src/arbiter/register.ts';
 import { WitnessRegister } from '../../../src/arbiter/witness.ts';
 import { builtFile } from '../../../src/native/load.ts';
+import { freeze } from '../freeze.ts';
 import type { World } from './contract.ts';
 
 export interface KeyFiles {
@@ -108,10 +109,7 @@ export class WitnessWorld implements World {
     await this.up();
   }
 
-  readonly hang = (): Promise<void> => {
-    this.#child?.kill('SIGSTOP');
-    return Promise.resolve();
-  };
+  readonly hang = (): Promise<void> => freeze(this.#child?.pid);
 
   resume(): Promise<void> {
     this.#child?.kill('SIGCONT');
