@@ -24,8 +24,9 @@ describe('servers with systemd', { skip, timeout: 120_000 }, () => {
   test('nginx runs as its package ships it, and systemd reports how it ended', async () => {
     await one.exec(['systemctl', 'start', 'nginx']);
     assert.equal(await one.property('nginx', 'ActiveState'), 'active');
-    const page = await other.exec(['curl', '-sS', `http://${one.address()}/`]);
-    assert.match(page.stdout, /nginx/);
+    // The page is Apache's if that is installed too, because the two packages share /var/www/html.
+    const answer = await other.exec(['curl', '-fsSI', `http://${one.address()}/`]);
+    assert.match(answer.stdout, /^Server: nginx/m);
     assert.equal(await other.property('nginx', 'ActiveState'), 'inactive');
 
     await one.exec(['systemctl', 'kill', '--kill-whom=all', '--signal=KILL', 'nginx']);

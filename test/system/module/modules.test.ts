@@ -201,6 +201,7 @@ esac\n`;
     'start web',
     'stop web',
     'stop db',
+    'stop db@main',
   ]);
   rmSync(notes);
   run('stop_both', true);
@@ -212,11 +213,15 @@ esac\n`;
     'kill --signal=KILL db',
     'kill --signal=KILL db@main',
     'stop db',
+    'stop db@main',
   ]);
   rmSync(notes);
   run('prestart');
   // Services that the system started at boot get a normal stop command before they are killed.
-  assert.match(readFileSync(notes, 'utf8'), /^stop web\nstop db\nstop --no-block web\n/);
+  assert.match(
+    readFileSync(notes, 'utf8'),
+    /^stop web\nstop db\nstop db@main\nstop --no-block web\n/,
+  );
   writeFileSync(`${notes}.failed`, '');
   run('start_both', false, 1);
 });
