@@ -28,7 +28,7 @@ class Contract {
     return this.#row.mode === 'light' ? [primary] : [primary, standby];
   }
 
-  /** Waits until the module is ready on all its servers, and notes which is the primary. */
+  /** Waits until the module is ready on all its servers, and notes which is the primary or the holder. */
   async #settled(): Promise<void> {
     const world = this.#world;
     await world.until(async () => {
@@ -42,7 +42,12 @@ class Contract {
           .join(''),
         /^(PRIM Ready;SECOND Ready;|(UP Ready;)+)$/,
       );
-      if (all[1]?.state === 'PRIM') [world.primary, world.standby] = [world.standby, world.primary];
+      if (this.#row.mode === 'float') {
+        assert.deepEqual(all.map(({ float }) => float?.role).toSorted(), ['holder', 'standby']);
+      }
+      if (all[1]?.state === 'PRIM' || all[1]?.float?.role === 'holder') {
+        [world.primary, world.standby] = [world.standby, world.primary];
+      }
     });
   }
 
@@ -90,7 +95,7 @@ class Contract {
   async swap(): Promise<void> {
     const world = this.#world;
     const { primary, standby } = world;
-    if (this.#row.mode === 'mirror') {
+    if (this.#row.mode === 'mirror' || this.#row.mode === 'float') {
       await sh(primary, `holdfast swap ${this.#name}`);
       await this.#settled();
       assert.equal(world.primary.name, standby.name);

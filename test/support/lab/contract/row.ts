@@ -4,7 +4,7 @@ import type { Package } from '../systemd-host.ts';
 export const vip = '10.50.1.1';
 
 export interface Row {
-  readonly mode: 'mirror' | 'farm' | 'light';
+  readonly mode: 'mirror' | 'farm' | 'float' | 'light';
   readonly packages: readonly Package[];
   /** Configures the application on each server, as its administrator has done before. */
   readonly given?: string;

@@ -25,6 +25,36 @@ const shop = (dir: string) =>
     processes: /busybox httpd/,
   }) satisfies Partial<Row>;
 
+const psql = 'psql -h $HOST -U postgres -XAtqc';
+const postgresql = {
+  mode: 'mirror',
+  packages: ['postgresql'],
+  fill: `runuser -u postgres -- psql -c 'CREATE TABLE numbers (n integer)' -c 'SELECT pg_reload_conf()'`,
+  request: `${psql} "INSERT INTO numbers VALUES ($N)"`,
+  stored: `${psql} 'SELECT n FROM numbers'`,
+  processes: /bin\/postgres|^postgres: /,
+} satisfies Partial<Row>;
+const admit = (file: string): string => `echo 'host all all 10.0.0.0/8 trust' >>${file}`;
+
+const mariadbClient = 'mariadb --no-defaults -h $HOST -u shop -psecret shop -Ne';
+const mariadb = {
+  mode: 'mirror',
+  packages: ['mariadb-server'],
+  fill: `mariadb -e "CREATE DATABASE shop; CREATE TABLE shop.numbers (n integer); GRANT ALL ON shop.* TO shop IDENTIFIED BY 'secret'"`,
+  request: `${mariadbClient} "INSERT INTO numbers VALUES ($N)"`,
+  stored: `${mariadbClient} 'SELECT n FROM numbers'`,
+  processes: /^\S*mariadbd/,
+} satisfies Partial<Row>;
+
+const redisClient = 'REDISCLI_AUTH=secret redis-cli -e -h $HOST';
+const redis = {
+  mode: 'mirror',
+  packages: ['redis-server'],
+  request: `${redisClient} SADD numbers $N | grep -x 1`,
+  stored: `${redisClient} SMEMBERS numbers`,
+  processes: /^\S*redis-server/,
+} satisfies Partial<Row>;
+
 const smbclient = 'smbclient //$HOST/files -U bob%secret -c';
 const remote = '10.52.0.1';
 
@@ -35,6 +65,34 @@ export const presetRows = {
     running: 'apache2',
     command: protect('apache2'),
     processes: /sbin\/apache2/,
+  },
+  nginx: {
+    ...web,
+    packages: ['nginx'],
+    running: 'nginx',
+    command: protect('nginx'),
+    processes: /^nginx: /,
+  },
+  postgresql: {
+    ...postgresql,
+    given: `pg_conftool set listen_addresses '*'; ${admit('$(echo /etc/postgresql/*/main/pg_hba.conf)')}`,
+    onDisk: '/var/lib/postgresql',
+    running: 'postgresql',
+    command: protect('postgresql'),
+  },
+  mariadb: {
+    ...mariadb,
+    given: `printf '%s\\n' [mariadbd] bind-address=0.0.0.0 skip-name-resolve >/etc/mysql/mariadb.conf.d/90-site.cnf`,
+    onDisk: '/var/lib/mysql',
+    running: 'mariadb',
+    command: protect('mariadb'),
+  },
+  redis: {
+    ...redis,
+    given: `printf '%s\\n' 'bind 0.0.0.0' 'requirepass secret' 'appendonly yes' 'appendfsync always' >>/etc/redis/redis.conf`,
+    onDisk: '/var/lib/redis',
+    running: 'redis-server',
+    command: protect('redis-server'),
   },
   haproxy: {
     ...web,
@@ -158,5 +216,31 @@ export const moduleRows = {
     ...shopClient,
     mode: 'mirror',
     command: install('mirror', `VIP=${vip}`, 'SERVICES=shop'),
+  },
+  postgresql: {
+    ...postgresql,
+    command: install('postgresql', `VIP=${vip}`),
+    fill: `${admit('/srv/postgresql/data/pg_hba.conf')}; ${postgresql.fill}`,
+  },
+  mariadb: { ...mariadb, command: install('mariadb', `VIP=${vip}`) },
+  redis: { ...redis, command: install('redis', `VIP=${vip}`, 'PASSWORD=secret') },
+  nginx_sqlite: {
+    mode: 'mirror',
+    packages: ['nginx'],
+    command: install('nginx_sqlite', `VIP=${vip}`),
+    request: `${curl} -d $N http://$HOST/notes`,
+    stored: `${curl} http://$HOST/notes | cut -d ' ' -f 2`,
+    processes: /^nginx: |notes\.py/,
+  },
+  float: {
+    mode: 'float',
+    packages: ['busybox-static'],
+    // The module never starts its unit, so that is left to systemd.
+    given: `${cgi('/opt/site', 'true')}
+      ${unit('site', 'ExecStart=/bin/busybox httpd -f -p 8090 -h /opt/site', 'Restart=always', 'RestartSec=5')}
+      systemctl enable --now site`,
+    command: install('float', `VIP=${vip}`, 'UNIT=site'),
+    request: fromAllAddresses('http://$HOST:8090/'),
+    processes: /busybox httpd/,
   },
 } satisfies Record<string, Row>;
