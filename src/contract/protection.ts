@@ -60,6 +60,8 @@ export interface Inspection {
   readonly wallMs: number;
   readonly findings: readonly RiskFinding[];
   readonly traits: readonly Trait[];
+  /** A part of it has failed, so a trait that is not listed may still be there. */
+  readonly isPartial?: boolean | undefined;
 }
 
 /** The result of a drill. */

@@ -31,7 +31,7 @@ type Part = Omit<Inspection, 'wallMs'>;
 /** What the inspections of a module pass on to the next one. */
 interface Memory {
   known: Known;
-  /** The traits stay in force while they cannot be read, because their absence would look like a difference. */
+  /** The traits stay in force while they cannot be read, so that a known difference is not forgotten. */
   fileTraits: Part['traits'];
   scriptTraits: Part['traits'];
   /** What the last search of the whole directories has found, and when the next one may begin. */
@@ -83,7 +83,12 @@ async function inspectIfSteady(ports: InspectionPorts, module: string): Promise<
     const parts = await Promise.all([askScript(look), lookAtFiles(look), lookAtNetwork(look)]);
     if (signal.aborted) return null;
     const traits = new Map(parts.flatMap((part) => part.traits).map((one) => [one.name, one]));
-    return { wallMs, findings: parts.flatMap((one) => one.findings), traits: [...traits.values()] };
+    return {
+      wallMs,
+      findings: parts.flatMap((one) => one.findings),
+      traits: [...traits.values()],
+      isPartial: parts.some((one) => one.isPartial),
+    };
   });
 }
 
@@ -116,7 +121,7 @@ async function askScript({ ports, hosted, memory, role, key, signal }: Look): Pr
   const said = await runPrerequisites(bin, { ...env, HOLDFAST_ACTION: 'inspect' }, signal);
   const { findings, traits } = judgePrerequisites(said, role, vars, key);
   if (said.hasFailed !== true) memory.scriptTraits = traits;
-  return { findings, traits: [...memory.scriptTraits, ...traits] };
+  return { findings, traits: [...memory.scriptTraits, ...traits], isPartial: said.hasFailed };
 }
 
 async function lookAtFiles(look: Look): Promise<Part> {
@@ -144,7 +149,8 @@ async function lookAtFiles(look: Look): Promise<Part> {
     return answer;
   } catch (error) {
     const why = reason('HF-RISK-050', { reason: messageOf(error) });
-    return { findings: [{ reason: why, blocksSwap: false }], traits: memory.fileTraits };
+    const findings = [{ reason: why, blocksSwap: false }];
+    return { findings, traits: memory.fileTraits, isPartial: true };
   }
 }
 

@@ -38,6 +38,7 @@ const inspection = z.object({
   wallMs: number,
   findings: z.array(z.object({ reason, blocksSwap: flag })),
   traits: z.array(z.object({ name: text, value: text, blocksSwap: flag })),
+  isPartial: flag.optional(),
   failure: text.nullable(),
 });
 const drill = z.looseObject({

@@ -43,6 +43,8 @@ export interface InspectionResult {
   readonly wallMs: number;
   readonly findings: readonly RiskFinding[];
   readonly traits: readonly Trait[];
+  /** A part of it has failed, so a trait that is not listed may still be there. */
+  readonly isPartial?: boolean | undefined;
   /** Why the inspection has failed. The findings and traits are then those of the previous one. */
   readonly failure: string | null;
 }

@@ -160,12 +160,14 @@ function findingRisks({ node, inspection, isOutdated }: ReportingServer): Judged
 function traitRisks(servers: readonly ReportingServer[]): JudgedRisk[] {
   const known = servers.flatMap(({ node, inspection, isOutdated }) => {
     if (inspection === null || isOutdated) return [];
-    if (inspection.failure !== null && inspection.traits.length === 0) return [];
-    return { node, traits: new Map(inspection.traits.map((trait) => [trait.name, trait])) };
+    const isWhole = inspection.failure === null && inspection.isPartial !== true;
+    return { node, isWhole, traits: new Map(inspection.traits.map((one) => [one.name, one])) };
   });
   const names = new Set(known.flatMap(({ traits }) => [...traits.keys()]));
   return [...names].flatMap((name) => {
-    const [first, ...rest] = known.map(({ node, traits }) => ({ node, ...traits.get(name) }));
+    const [first, ...rest] = known
+      .filter(({ isWhole, traits }) => isWhole || traits.has(name))
+      .map(({ node, traits }) => ({ node, ...traits.get(name) }));
     const other = rest.find(({ value }) => value !== first?.value);
     if (first === undefined || other === undefined) return [];
     const values = {
