@@ -7,6 +7,7 @@ import { HoldfastError, messageOf } from '../../errors.ts';
 import { reason } from '../../messages/reason.ts';
 import { within } from '../../system/time-limit.ts';
 import type { Entry } from '../configuration/active-config.ts';
+import { followerObstacle } from '../dependencies/plan.ts';
 import { swapBlocker } from '../protection/swap.ts';
 import { askOthers, checkIdle, modulePath } from '../upgrade/moves.ts';
 import { asServers, type Copies, isDue, isStandby, livePlan, standbyOf } from './drill-plan.ts';
@@ -97,7 +98,10 @@ export class Drills implements DrillCommands {
 
   /** A risk that has been removed since the last inspection must not refuse a live drill. The swap looks for new ones. */
   async #confirmBlocker(module: string): Promise<void> {
-    await inspectAgain(this.#ports, (one) => one.name === module && swapBlocker(one) !== undefined);
+    await inspectAgain(
+      this.#ports,
+      (one) => one.name === module && (swapBlocker(one) ?? followerObstacle(one)) !== null,
+    );
   }
 
   #rehearse(module: string): Promise<ExplainedDrill> {
