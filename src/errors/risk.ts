@@ -21,8 +21,8 @@ export const riskErrors = {
     hint: 'Use a mirror or a farm if the service must survive the loss of its server.',
   },
   'HF-RISK-006': {
-    sentence: 'fewer than two servers of the farm accept new clients',
-    hint: 'Start the module on another server, or end its drain or evacuation there.',
+    sentence: 'fewer than two servers are ready to serve',
+    hint: 'Start the module on another server, repair what has failed there, or end its drain or evacuation.',
   },
   'HF-RISK-007': {
     sentence: 'only one running server has power in the group {name}',

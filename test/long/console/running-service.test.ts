@@ -111,6 +111,7 @@ describe('running services in the console', {
     await shows('Holds the address', card(holder));
     await shows('Standby, can take over', card(other.name).and(page.locator('.good')));
     await shows('Priority', card(holder));
+    await shows(/Protected\. Is held by/);
     assert.doesNotMatch(await page.innerText('main'), /%|Power|Farm|clients/);
     await assertLooksWell(page, 'float/module');
     await button('Move here').click();
