@@ -53,7 +53,7 @@ export class GuestCluster {
 
   /** Boots a cluster. It is installed as the README says, unless the result of that has been saved. */
   static async up(): Promise<GuestCluster> {
-    const hosts = ['s1', 's2', 'w1'];
+    const hosts = ['s1', 's2', 'w1', 'c1'];
     const cluster = new GuestCluster(
       await Lab.up({ hosts, lans: 2, clientAddresses: 40, xdpPass: false }),
     );
@@ -69,6 +69,13 @@ export class GuestCluster {
       throw error;
     }
     return cluster;
+  }
+
+  /** Boots a third guest, outside the cluster, for clients that need a kernel of their own. */
+  async bootClient(): Promise<Guest> {
+    const guest = new Guest(this.lab.host('c1'), 'ext4');
+    await guest.create();
+    return guest;
   }
 
   onBoth<T>(work: (guest: Guest) => Promise<T>): Promise<T[]> {

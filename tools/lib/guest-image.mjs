@@ -1,6 +1,6 @@
 /**
- * Makes the disk image of the virtual servers: the Debian 12 of the package tests, with Debian's kernel, AppArmor and
- * an SSH server. Holdfast is not part of it, so the image stays valid when the sources change.
+ * Makes the disk image of the virtual servers: the Debian 12 of the package tests, with Debian's kernel, AppArmor, NFS
+ * and an SSH server. Holdfast is not part of it, so the image stays valid when the sources change.
  */
 import { join } from 'node:path';
 import { chrootFunctions, debianRoots, makeOnce } from './debian-roots.mjs';
@@ -12,9 +12,9 @@ cd "$1"
 rm -rf system disk key key.pub
 cp -a "$2/applications" system
 printf 'force-unsafe-io\\npath-exclude=/etc/kernel/postinst.d/*\\n' > system/etc/dpkg/dpkg.cfg.d/guest
-add_packages "$PWD/system" apparmor ethtool tiny-initramfs linux-image-amd64 openssh-server udev
+add_packages "$PWD/system" apparmor ethtool tiny-initramfs linux-image-amd64 nfs-kernel-server openssh-server udev
 rm system/etc/dpkg/dpkg.cfg.d/guest
-inside system systemctl disable nginx postgresql
+inside system systemctl disable nginx postgresql nfs-server nfs-client.target nfs-blkmap rpcbind rpcbind.socket
 
 # Emulation is slow, so the guests neither decompress their kernel nor search for hardware. The order of the drivers
 # determines the names of the cards.

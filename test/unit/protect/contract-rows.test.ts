@@ -1,0 +1,26 @@
+/** A preset or a ready-made module must not be shipped without its row in the contract test. */
+import assert from 'node:assert/strict';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { presets } from '../../../src/protect/presets.ts';
+import { packageRoot } from '../../../src/system/version.ts';
+import { moduleRows, presetRows } from '../../support/lab/contract/rows.ts';
+
+test('every preset has a row, or a test on virtual servers', () => {
+  const tested = [
+    ...Object.keys(presetRows),
+    ...readdirSync(join(packageRoot, 'test/vm')).map((file) => file.replace('.test.ts', '')),
+  ];
+  assert.deepEqual(
+    presets.map(({ name }) => name).filter((name) => !tested.includes(name)),
+    [],
+  );
+});
+
+test('every ready-made module has a row', () => {
+  assert.deepEqual(
+    Object.keys(moduleRows).sort(),
+    readdirSync(join(packageRoot, 'modules')).sort(),
+  );
+});
