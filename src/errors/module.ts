@@ -103,7 +103,7 @@ export const moduleErrors = {
   'HF-MODULE-053': {
     sentence:
       'with the new files, the running application of module {name} fails its health gate: {reason}',
-    hint: 'The former files are back on this server. Correct <ready> or its script, and repeat the command. If the application must be restarted to pass, stop the module on this server first.',
+    hint: 'The former files are back on {node}. Correct <ready> or its script, and repeat the command. If the application must be restarted to pass, stop the module there first.',
     http: 409,
   },
   'HF-MODULE-054': {

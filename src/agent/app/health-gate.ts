@@ -176,6 +176,10 @@ export class ReadyWatch {
     this.#hear = hear;
   }
 
+  get isOn(): boolean {
+    return this.#config !== null;
+  }
+
   /** Returns the configuration as it is in force: without the action of `<ready>` during maintenance. */
   inForce(config: ModuleConfig): ModuleConfig {
     if (!this.#maintenance || config.ready === null) return config;

@@ -115,7 +115,8 @@ export class Supervisor {
   /** `health` is the last result of the gate. The state machine keeps it, because it outlives an agent. */
   resources(health: boolean | null): ModuleStatus['resources'] {
     const { ready, service } = this.#config();
-    const gate = health === null ? 'init' : health ? 'up' : 'down';
+    // A success says nothing once the application has stopped, as on a former primary.
+    const gate = health === false ? 'down' : health === true && this.#gate.isOn ? 'up' : 'init';
     return { ...(ready && { [`${service.mode}.ready`]: gate }), ...this.#checks.resources() };
   }
 

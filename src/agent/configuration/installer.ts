@@ -214,7 +214,7 @@ export class Installer {
     await exchangeFiles(paths, name, changes, async () => {
       // A gate that does not fit the running application would have it restarted.
       const reason = isServing && config !== undefined ? await tryReady(config, node, paths) : null;
-      if (reason !== null) throw new HoldfastError('HF-MODULE-053', { name, reason });
+      if (reason !== null) throw new HoldfastError('HF-MODULE-053', { name, node, reason });
       const file = await readUserconfig(paths, name);
       if (file !== formerFile) await remember(moduleDirs(paths, name), formerFile);
       if (next !== null && !isDeepStrictEqual(next, entry.hosted?.config))

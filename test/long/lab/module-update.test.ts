@@ -240,5 +240,11 @@ for (const commit of ['7e58bb78', '7f0991c']) {
       await ready();
       assert.ok(b.exists('/run/changed'));
     });
+
+    test('a former primary takes new files without trying the application that has left it', async () => {
+      await sh(a, `cp -a ${folder('redis')} /run/redis-next; echo true >/run/redis-next/bin/new`);
+      await cluster.cli(a, ['module', 'install', '/run/redis-next', '-m', 'redis', '--replace']);
+      assert.ok(a.exists(`${folder('redis')}/bin/new`));
+    });
   });
 }
