@@ -165,6 +165,9 @@ export class ProtectionService implements ProtectionCommands {
   }
 
   async decide(module: string, { risk, accepted, comment, by }: RiskDecision): Promise<RiskList> {
+    // After a swap, a known risk is missing from the verdict until the next inspection.
+    if (accepted && this.#judge(this.#ports.status(module)).judgement.uninspected.length > 0)
+      await this.inspect(module, swapLimitMs);
     const { risks, acceptances } = this.risks(module);
     const wanted = risk.trim().toLowerCase();
     const known: readonly { id: string; text: string }[] = accepted ? risks : acceptances;

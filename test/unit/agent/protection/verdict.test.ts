@@ -120,6 +120,13 @@ test('an inspection does not count for another role', async (t) => {
   assert.deepEqual([a.shown, a.inspections], ['protected', 2]);
 });
 
+test('a risk can be accepted just after a swap', async (t) => {
+  const { a, b } = await World.open(t);
+  [a.status, b.status] = [b.status, a.status];
+  a.found = { findings: [lack('psql')] };
+  assert.equal((await decide(a, 'HF-RISK-060', true)).acceptances.length, 1);
+});
+
 test('old evidence is not protected', async (t) => {
   const world = await World.open(t);
   world.nowMs += 301_000;
