@@ -79,24 +79,34 @@ export async function setUp(run: Run, options: SetupOptions, source: Source): Pr
   const nodes = servers.map(({ node }) => node);
   const having = servers.filter(({ present }) => present !== undefined).map(({ node }) => node);
   const isNewTemplate = template !== null && having.length === 0;
-  if (isNewTemplate) await needPrerequisites(client, name, nodes, { template, xml });
+  const notes = isNewTemplate
+    ? await needPrerequisites(client, name, nodes, { template, xml })
+    : [];
   let changed = false;
   // A server with a different module of this name refuses before any other has got the new one.
   for (const node of new Set([...having, ...nodes])) {
     const status = await client.onNode(node).installModule(name, archive, options.replace === true);
-    changed ||= !('changed' in status) || status.changed === true;
+    const isNew = !('changed' in status) || status.changed === true;
+    changed ||= isNew;
+    if (isNew && ['PRIM', 'ALONE', 'UP'].includes(status.state)) {
+      notes.push(
+        `The application on ${node} keeps its former settings until \`holdfast restart ${name} -H ${node}\`.`,
+      );
+    }
   }
   if (!isNewTemplate && servers.every(({ present }) => (present?.state ?? 'STOP') === 'STOP')) {
-    await needPrerequisites(client, name, nodes, { template: null, xml: null });
+    notes.push(...(await needPrerequisites(client, name, nodes, { template: null, xml: null })));
   }
   const { hasOrdered, sides } = await bringIntoService(client, name, nodes, pair);
   changed ||= hasOrdered;
   const warnings = servers[0]?.warnings ?? [];
-  if (options.json === true) printJson(run.io, { module: name, changed, servers: sides, warnings });
+  if (options.json === true)
+    printJson(run.io, { module: name, changed, servers: sides, warnings, notes });
   else {
     run.io.err(warnings.map(warningLines).join(''));
     for (const { node, status } of sides)
       run.io.out(`${node}: ${moduleLine(status, run.io.color)}`);
+    for (const note of notes) run.io.out(`note: ${note}\n`);
     if (!changed) run.io.out('nothing was changed\n');
   }
 }
@@ -114,13 +124,13 @@ function placeOf(cluster: ClusterConfig, name: string, xml: string) {
   return { host: { host: all.join(',') || '*' }, pair: pair.map((node) => node.name) };
 }
 
-/** Throws HF-SETUP-007 for everything without which the module would not work. */
+/** Returns the advice of the servers. Throws HF-SETUP-007 for everything without which the module would not work. */
 async function needPrerequisites(
   client: AgentClient,
   module: string,
   nodes: readonly string[],
   draft: Draft,
-): Promise<void> {
+): Promise<string[]> {
   const { cluster, servers } = await client.ask<PrerequisitesAnswer>({
     method: 'POST',
     path: `/cluster/modules/${encodeURIComponent(module)}/check`,
@@ -139,4 +149,6 @@ async function needPrerequisites(
     ...missing(nodes.join(' and '), cluster),
   ];
   if (errors.length > 0) throw new ManyErrors(errors);
+  const all = [...servers.flatMap((one) => one.prerequisites), ...cluster];
+  return [...new Set(all.filter(({ state }) => state === 'advice').map(({ text }) => text))];
 }

@@ -76,8 +76,14 @@ describe('a set-up that is repeated', { skip, timeout: 280_000 }, () => {
     assert.doesNotMatch(await on('s1', `holdfast module list -H '*'`), /cache/);
   });
 
-  test('a ready-made mirror serves a client after one command', async () => {
-    await twice(`module install redis --set vip=${lab.vip(1)} --set 'PASSWORD=a&b=<' --start`);
+  test('a ready-made mirror starts with one command, and says what its clients still need', async () => {
+    const install = `module install redis --set vip=${lab.vip(1)} --start`;
+    assert.match(await on('s1', `holdfast ${install}`), /note: Without a password/);
+    const secured = `${install} --set 'PASSWORD=a&b=<' --replace`;
+    const [, restart = ''] =
+      /`(holdfast restart .*)`/.exec(await on('s1', `holdfast ${secured}`)) ?? [];
+    await on('s1', `${restart}; holdfast ${secured}`);
+    assert.equal(await changed(secured), false);
     assert.equal(await on('clients', `redis-cli -h ${lab.vip(1)} -a 'a&b=<' ping`), 'PONG');
   });
 
