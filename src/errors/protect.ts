@@ -67,6 +67,10 @@ export const protectErrors = {
     sentence: 'the {kind} {name} does not exist on {node}',
     hint: 'Create it there with `{command}`.',
   },
+  'HF-PROTECT-018': {
+    sentence: '{unit} may keep its data in {dir} too, which is read-only on the secondary',
+    hint: "Name both units in one command, so that they move together. Or use `--ignore {dir}` and name only the application's own directory with --dir. If {unit} writes nothing there, confirm that with `--dir {dir}`.",
+  },
   'HF-PROTECT-020': {
     sentence: '{module} could not be protected, and all changes have been undone: {reason}',
     hint: 'Remove the cause, and repeat the command. The output of the scripts is in /var/log/holdfast/modules/{module} on each server.',

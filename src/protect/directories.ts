@@ -4,7 +4,7 @@ import { dirname, resolve } from 'node:path';
 import { isDisposable, isWithin, orNull } from '../agent/inspection/places.ts';
 import { findWrites } from '../agent/inspection/writes.ts';
 import type { PlannedDirectory } from '../contract/protect.ts';
-import { linesOf, type Unit } from './commands.ts';
+import { linesOf, readUnits, type Unit } from './commands.ts';
 
 export interface FoundDirectory extends PlannedDirectory {
   /** The path under which the application knows it. */
@@ -72,6 +72,23 @@ async function guessesFor(unit: Unit, users: readonly string[]): Promise<FoundDi
       )
       .flatMap((path) => directoryAt(path, source)),
   );
+}
+
+/** Returns the services among `others` that run as one of the `users`, and keep their state in one of the directories. */
+export async function tenantsOf(
+  dirs: readonly PlannedDirectory[],
+  users: readonly string[],
+  others: readonly string[],
+): Promise<{ readonly unit: string; readonly dir: string }[]> {
+  if (dirs.length === 0 || users.length === 0) return [];
+  const peers = (await readUnits(others)).filter(({ field }) => users.includes(field('User')));
+  const found = peers.map(async (unit) => {
+    const theirs = await stateOf(unit, [unit.field('User')], []);
+    return dirs
+      .filter(({ path }) => theirs.some((one) => isWithin(one.path, [path])))
+      .map(({ path }) => ({ unit: unit.id, dir: path }));
+  });
+  return (await Promise.all(found)).flat();
 }
 
 /** Returns the state directories of a unit. A guess does not count if one of the `others` writes there. */

@@ -13,6 +13,7 @@ import {
   outermost,
   realOf,
   stateOf,
+  tenantsOf,
 } from './directories.ts';
 import { portsOf } from './ports.ts';
 import { presetOf, presets as allPresets } from './presets.ts';
@@ -147,6 +148,7 @@ export async function discover({ order, services }: DiscoveryOrder) {
     ...unknown.flatMap(configurationOf),
     ...(hasUnknown ? users.map((user) => `/etc/${user}`) : []),
   ];
+  const guessed = directories.filter(({ source }) => !/^(?:--dir$|preset )/.test(source));
   const syncs = !hasUnknown && !order.dirs?.length && presets.every(({ ack }) => ack === 'fsync');
   return {
     presets,
@@ -156,6 +158,9 @@ export async function discover({ order, services }: DiscoveryOrder) {
     named: idsOf(named),
     mode: isFarm ? ('farm' as const) : ('mirror' as const),
     ack: syncs ? ('fsync' as const) : ('strict' as const),
+    hasUnknown,
+    /** Other services that would lose a directory on the secondary, where it is read-only. */
+    tenants: await tenantsOf(guessed, users, others),
     /** The state that each server of a farm keeps for itself. */
     unshared: isFarm ? outermost(found.flat()).map(({ path }) => path) : [],
     stopped: idsOf(named.filter(({ isActive }) => !isActive)),

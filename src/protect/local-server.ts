@@ -103,6 +103,9 @@ export class LocalServer {
         units,
         vips: config === null ? [] : virtualAddrsOf(config),
         dirs: config?.rfs?.directories.map(({ dir }) => dir) ?? [],
+        ignored: config?.inspect?.ignored ?? [],
+        timing: config?.heart?.timing ?? null,
+        readyPort: config?.ready?.kind === 'tcp' ? config.ready.port : null,
         isWatch: mode === 'light' && units.length === 1 && config?.vip === null,
       };
     });

@@ -86,7 +86,15 @@ export async function existingPlan(
   if (!record.isDone || record.ending !== null || installed === undefined)
     throw new HoldfastError('HF-PROTECT-024', { module });
   const dirs = await Promise.all((order.dirs ?? []).map((dir) => realpath(dir).catch(() => dir)));
+  const ignored = await Promise.all(
+    (order.ignore ?? []).map((path) => realpath(path).catch(() => path)),
+  );
+  const { timing, readyPort } = installed;
   const isSame =
+    ignored.every((path) => isWithin(path, installed.ignored)) &&
+    (timing === null || (order.timing ?? timing) === timing) &&
+    (readyPort === null || (order.port ?? readyPort) === readyPort) &&
+    (order.preset === undefined || order.preset === (record.plan.preset ?? 'none')) &&
     order.units.every((unit) => hasUnit(record, unit)) &&
     dirs.every((dir) => isWithin(dir, installed.dirs)) &&
     isSameSet(order.vips, installed.vips) &&
@@ -172,7 +180,7 @@ export function designOf(
 }
 
 export function obstaclesOf(
-  { app: { mode, ports }, served }: Design,
+  { app: { mode, ports, tenants }, served }: Design,
   cluster: ClusterConfig,
 ): HoldfastError[] {
   return [
@@ -180,6 +188,7 @@ export function obstaclesOf(
     ...(ports.length > 0 && served.length === 0
       ? [new HoldfastError('HF-PROTECT-008', { places: placesText(ports) })]
       : []),
+    ...tenants.map((one) => new HoldfastError('HF-PROTECT-018', one)),
   ];
 }
 
@@ -234,6 +243,11 @@ function notesOf({ app, served, ready }: Design): string[] {
     ...(isBare
       ? [
           'No state directory was found, so nothing is replicated. If the application stores data, name its directory with --dir.',
+        ]
+      : []),
+    ...(app.hasUnknown && app.directories.length > 0
+      ? [
+          'If the application confirms data before it writes it to a file, a crash loses that data. A swap does not show this, so test a power cut.',
         ]
       : []),
     ...(hidden.length > 0 && served.length > 0

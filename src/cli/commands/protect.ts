@@ -110,7 +110,9 @@ async function protect(io: Io, options: ProtectOptions, units: readonly string[]
   const plan = await post<ProtectPlan>(client, '/protect/plan', order);
   const { module, exists, obstacles } = plan;
   if (!json)
-    io.out(exists ? `the module ${module} exists already: nothing was changed\n` : planText(plan));
+    io.out(
+      exists ? `the module "${module}" already exists: nothing was changed\n` : planText(plan),
+    );
   if (obstacles.length > 0) throw new ManyErrors(obstacles);
   if (dryRun) {
     if (json) printJson(io, { changed: !exists, module, plan, protection: null });

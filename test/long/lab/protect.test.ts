@@ -75,6 +75,10 @@ describe('protect', { skip: lacksForSystemd() }, () => {
     assert.equal(await stateOf(s2, 'shop'), 'disabled inactive');
     assert.match(await protect('shop.service --json', 1, s2), /"changed": ?false/);
     assert.match(await protect('shop', 99), /HF-PROTECT-011/);
+    for (const other of ['--ignore /etc/shop.key', '--port 80', '--preset samba', '--timing wan']) {
+      const words = `protect shop --vip 10.50.1.1 ${other}`;
+      assert.match(await said(s1, words), /HF-PROTECT-011/, other);
+    }
     assert.match(await said(s2, 'unprotect shop'), /runs on s1/);
     await assertAsBefore('shop');
     assert.match(await said(s1, 'unprotect shop --json'), /"changed": ?false/);
@@ -165,6 +169,17 @@ describe('protect', { skip: lacksForSystemd() }, () => {
       /differs in the file \/etc\/till.conf[^]*nothing was changed$/,
     );
     await assertAsBefore('till', [s1]);
+  });
+
+  test('a directory that another service shares is taken only together with that one', async () => {
+    await world.onBoth('useradd -N -u 4003 -d /var/lib/mill mill');
+    await webServer('mill', 8012, 'User=mill');
+    await webServer('oven', 8013, 'User=mill');
+    assert.match(await protect('mill', 12), /HF-PROTECT-018\] oven.service .* \/var\/lib\/mill/);
+    await assertAsBefore('mill');
+    for (const words of ['mill oven', 'mill --dir /var/lib/mill', 'oven --ignore /var/lib/mill']) {
+      assert.match(await protect(`${words} --dry-run`, 12), /nothing was changed$/, words);
+    }
   });
 
   test('a socket moves with its UDP service, whose open file shows its state', async () => {

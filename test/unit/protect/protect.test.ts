@@ -26,6 +26,7 @@ const dir = '/srv/"a" & <100%PATH%>';
 const app: Application = {
   ...{ presets: [], everywhere: [], unshared: [], stopped: [], onDemand: [], users: [] },
   ...{ needed: [], compared: [], ignored: [], units: ['shop.service'], named: ['shop.service'] },
+  ...{ hasUnknown: true, tenants: [] },
   mode: 'mirror',
   ack: 'strict',
   directories: [{ path: dir, given: dir, source: '--dir' }],
