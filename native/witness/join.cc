@@ -243,11 +243,11 @@ void print_result(const Arguments& arguments, const Admission& admission, bool s
     printf("next: start it here (`holdfast-witness --state %s`)\nthen ", arguments.state.c_str());
   }
   printf(
-      "on the first server, add this line to cluster.xml after </lans>,\n"
-      "and apply the file with `holdfast cluster config FILE`:\n\n"
+      "run `holdfast cluster arbiter witness name=%s addr=%s` on any server,\n"
+      "which adds this line to cluster.xml:\n\n"
       "  <arbiter type=\"witness\" name=\"%s\" addr=\"%s\"/>\n\n"
       "all servers must be able to reach port 9530/tcp at that address\n",
-      name, admission.own_address.c_str());
+      name, admission.own_address.c_str(), name, admission.own_address.c_str());
 }
 
 }  // namespace

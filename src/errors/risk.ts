@@ -87,7 +87,7 @@ export const riskErrors = {
   },
   'HF-RISK-022': {
     sentence: 'the servers differ in {name}: {value} on {one}, but {otherValue} on {other}',
-    hint: 'Make it the same on all servers, or accept this risk if the difference is intended.',
+    hint: 'Make it the same on all servers, or accept this risk if the difference is intended. <ignore> in <inspect> leaves out a file for good.',
   },
   'HF-RISK-023': {
     sentence: 'a newer version of Holdfast reports the risk {code}',

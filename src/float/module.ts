@@ -30,7 +30,7 @@ export const userconfig = 'conf/userconfig.xml';
 export type ModuleFiles = Readonly<Record<string, string> & Record<typeof userconfig, string>>;
 
 export const partitionNote =
-  'There is no arbiter: if the servers cannot reach each other at all, there are two holders, one on each side.';
+  'A floating address uses no arbiter: if the servers cannot reach each other at all, there are two holders, one on each side.';
 
 /** Reads `ADDRESS[/PREFIX]`. Returns null for anything else. */
 export function floatAddress(text: string, device: string | undefined): FloatAddress | null {

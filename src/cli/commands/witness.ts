@@ -72,8 +72,9 @@ function joinCommand(witness: Command, run: Run): void {
         ? 'the witness is running, and starts with the machine\nnext:'
         : 'next: start it here (`systemctl enable --now holdfast-witness`), then';
       run.io.out(
-        `this machine is ${changed ? '' : 'already '}the witness ${name} of cluster ${clusterId}\n${next} add to cluster.xml,\n` +
-          'after </lans>, with the address at which the servers reach this machine:\n\n' +
+        `this machine is ${changed ? '' : 'already '}the witness ${name} of cluster ${clusterId}\n${next} ` +
+          `run \`holdfast cluster arbiter witness name=${name} addr=ADDRESS\` on any server,\n` +
+          'with the address at which the servers reach this machine. It adds this line to cluster.xml:\n\n' +
           `  <arbiter type="witness" name="${name}" addr="ADDRESS"/>\n`,
       );
     });
