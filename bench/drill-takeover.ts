@@ -4,42 +4,22 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { DrillReport } from '../src/contract/protection.ts';
-import { LabCluster } from '../src/lab/cluster.ts';
+import type { LabCluster } from '../src/lab/cluster.ts';
 import type { Host } from '../src/lab/host.ts';
 import { Lab } from '../src/lab/lab.ts';
-import { addWitness } from '../src/lab/witness.ts';
 import { ReplicaClient } from '../src/native/replica.ts';
 import type { Bench, Findings } from './suite/bench.ts';
 import { median, plain } from './suite/statistics.ts';
-import { clusterTimings, dir, module, settled } from './takeover/holdfast.ts';
+import { dir, module, settled } from './takeover/holdfast.ts';
+import { asPostgres, limitMs, postgresqlMirror } from './takeover/postgresql.ts';
 
 /** What pgbench has added to the journal at the fault: three quarters of the default backlog. */
 const writtenBytes = 48 * 2 ** 20;
-const limitMs = 180_000;
-const asPostgres = ['setpriv', '--reuid=postgres', '--regid=postgres', '--init-groups'];
 
 async function until(what: string, everyMs: number, look: () => Promise<boolean>): Promise<void> {
   for (const endMs = performance.now() + limitMs; !(await look()); await delay(everyMs)) {
     if (performance.now() > endMs) throw new Error(`waited in vain for ${what}`);
   }
-}
-
-async function setUp(lab: Lab): Promise<LabCluster> {
-  const cluster = await LabCluster.start(lab, clusterTimings.default, ['s1', 's2']);
-  await addWitness(cluster, lab.host('wit'));
-  for (const host of cluster.hosts) await host.keep(dir);
-  await cluster.install(module, 'modules/postgresql', { VIP: lab.vip(1), DIR: dir });
-  for (const host of cluster.hosts) {
-    host.writeFile(`/etc/holdfast/modules/${module}/bin/probe`, '#!/bin/sh\nsleep 4242\n', 0o755);
-  }
-  await cluster.startModule(module);
-  await cluster.until('the witness to answer both', (statuses) =>
-    statuses.every(({ modules }) => modules[0]?.pair?.arbiter.state === 'ok'),
-  );
-  await cluster.client(lab.host('s1')).prim(module, false);
-  await settled(cluster, limitMs);
-  await lab.host('s1').exec([...asPostgres, 'pgbench', '-iq', '-s', '4'], { timeoutMs: limitMs });
-  return cluster;
 }
 
 /** Returns the time from the power failure until the other server has opened the address. */
@@ -95,7 +75,7 @@ export const bench: Bench = {
     const rounds = run.count('rounds', run.isQuick ? 1 : 3, 1, 100);
     const lab = await Lab.up({ hosts: ['s1', 's2', 'wit'] });
     run.atEnd(() => lab.down());
-    const cluster = await setUp(lab);
+    const cluster = await postgresqlMirror(lab, { probe: '#!/bin/sh\nsleep 4242\n' });
     const without = { name: 'without a rehearsal', ms: [] as number[] };
     const during = { name: 'during a rehearsal', ms: [] as number[] };
     let [from, to] = [lab.host('s1'), lab.host('s2')];

@@ -44,6 +44,10 @@ const benches: Readonly<Record<string, Entry>> = {
     question: 'does a takeover take longer in the middle of a rehearsal?',
     load: () => import('./drill-takeover.ts'),
   },
+  'steady-verdict': {
+    question: 'does a healthy mirror stay protected under load, and what do its inspections cost?',
+    load: () => import('./steady-verdict.ts'),
+  },
   'waiting-clients': {
     question: 'when does a client that only waits learn that its connection is gone?',
     load: () => import('./waiting-clients.ts'),

@@ -27,8 +27,18 @@ function ranNs(pid: number): number {
     .reduce((sum, text) => sum + Number(text.split(' ')[0]), 0);
 }
 
+const agentOn = (host: Host): number => pidOn(host, /^\S*node \S*agent\.js/);
+
+/** Returns the processor time of the agent and of its children that have ended, in ms. */
+export function agentCpuMs(host: Host): number {
+  const stat = readFileSync(`/proc/${agentOn(host)}/stat`, 'utf8');
+  // These are the fields 14 to 17 of proc(5), in ticks of 10 ms.
+  const ticks = stat.slice(stat.lastIndexOf(')')).split(' ').slice(12, 16);
+  return ticks.reduce((sum, field) => sum + Number(field) * 10, 0);
+}
+
 export async function footprintOf(host: Host, watchMs: number): Promise<Footprint> {
-  const agent = pidOn(host, /^\S*node \S*agent\.js/);
+  const agent = agentOn(host);
   const daemon = pidOn(host, /^\S*holdfastd /);
   const before = ranNs(daemon);
   const fromMs = performance.now();

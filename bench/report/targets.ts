@@ -62,6 +62,11 @@ const goals: readonly Goal[] = [
     toReach: '<= 1 s longer than without one',
     ids: ['drill-takeover'],
   },
+  {
+    what: 'mirror: the verdict under load',
+    toReach: 'protected for 30 minutes without an alert; inspections < 0.5 % of a core',
+    ids: ['steady-verdict'],
+  },
   { what: 'mirror: swap', toReach: '<= 60 ms', ids: ['mirror-swap'] },
   {
     what: 'mirror: a client that waits for an answer',
