@@ -20,6 +20,10 @@ export const isSecretName = (name: string): boolean =>
 /** The attributes of a configuration that may contain any text. */
 export const freeAttributes: ReadonlySet<string> = new Set(['arg', 'argregex', 'text']);
 
+/** `exec` is usually the name of a script, but that of a track may be a whole command. */
+export const isFreeText = (name: string, value: string): boolean =>
+  freeAttributes.has(name) || (name === 'exec' && /\s/.test(value));
+
 const secretField = new RegExp(`${secretWord}$`, 'i');
 const labelled = new RegExp(`(${secretLabel})[^\\n]+`, 'gi');
 /** What secrets look like. The group at the beginning of a pattern is kept. */
@@ -148,7 +152,7 @@ export function cleanXml(xml: string, rootName: string): string {
       const isHidden =
         name === 'value'
           ? !isHarmless(settingOf(element), secret)
-          : freeAttributes.has(name) || secretField.test(name) || value.search(labelled) !== -1;
+          : isFreeText(name, value) || secretField.test(name) || value.search(labelled) !== -1;
       return ` ${name}="${isHidden ? mark : escapeXml(value)}"`;
     });
     const tag = `${indent}<${element.name}${attributes.join('')}`;

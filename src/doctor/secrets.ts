@@ -10,7 +10,7 @@ import { moduleDirs } from '../module/name.ts';
 import { errnoOf } from '../system/durable.ts';
 import type { Paths } from '../system/paths.ts';
 import {
-  freeAttributes,
+  isFreeText,
   isHarmless,
   isSecretName,
   references,
@@ -202,7 +202,7 @@ function inXml(xml: string): readonly string[] {
   const others = tags
     .flatMap((tag) => [...tag])
     .flatMap(([name, value]) => {
-      if (freeAttributes.has(name))
+      if (isFreeText(name, value))
         return [
           ...(value.length > 8 ? withParts(value) : []),
           ...captured(value, /(?:^|\s)-[pa] ?(\S{6,})/g),

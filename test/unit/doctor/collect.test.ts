@@ -29,6 +29,7 @@ const stored = {
   'macro in a comment': 'former-pear',
   'macro from the environment': 'inherited-fig',
   'argument of a checker': 'Lemon77',
+  'command of a track': 'Track991x',
   'setting of an application': 'redis-quince',
   'password in a script': 'script melon',
   'channel URL': 'T0AAAAAAAA1/hookpath-kiwi',
@@ -68,6 +69,7 @@ const userconfig = `<safe>
       <var name="SECRET" value="%PLANTED%"/>
     </user>
     <check><custom ident="c" exec="c" arg="-uapp -p${stored['argument of a checker']}"/></check>
+    <float><track name="t" exec="curl -u admin:${stored['command of a track']} localhost"/></float>
   </service>
 </safe>`;
 
