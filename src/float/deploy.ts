@@ -137,7 +137,7 @@ async function prerequisites(
       .map(({ text, command }) => {
         const remedy =
           command === ''
-            ? 'If keepalived still holds the address, stop it first.'
+            ? 'Correct this, and repeat the command. If keepalived still holds the address, stop it first.'
             : `Run \`${command}\` there.`;
         return new HoldfastError('HF-FLOAT-003', { node, reason: text, remedy }).toRecord();
       });

@@ -54,11 +54,17 @@ export function freeName(text: string, taken: Set<string>): string {
 /** `origin` becomes the first comment, so it must not contain a user's text. */
 export function floatFiles(float: Float, origin: string): ModuleFiles {
   const units = float.tracks.filter(({ kind }) => kind === 'unit').map(({ target }) => target);
-  const variable = element('var', { name: 'TRACKED_UNITS', value: units.join(' ') });
+  const commands = float.tracks.filter(({ kind }) => kind === 'exec').map(({ target }) => target);
+  const programs = [...commands, ...float.notify].flatMap(
+    (line) => /^[\w./+-]+(?= |$)/.exec(line) ?? [],
+  );
+  const variables = Object.entries({ TRACKED_UNITS: units, PROGRAMS: [...new Set(programs)] })
+    .filter(([, words]) => words.length > 0)
+    .flatMap(([name, words]) => element('var', { name, value: words.join(' ') }));
   const service = element('service', { mode: 'farm', boot: 'auto' }, [
     ...floatElement(float),
     ...element('vip', {}, element('interface_list', {}, interfaces(float.addresses))),
-    ...element('user', {}, units.length === 0 ? [] : variable),
+    ...element('user', {}, variables),
   ]);
   const xml = [
     '<?xml version="1.0" encoding="UTF-8"?>',

@@ -272,6 +272,6 @@ async function unfloat(run: Run, options: CommonOptions, given: string): Promise
   if (options.json === true) printJson(run.io, { changed, module, servers });
   else if (changed)
     run.io.out(`${module} is removed from ${servers.join(', ')}; no service was stopped\n`);
-  else run.io.out(`${module} was found on no server; nothing was changed\n`);
+  else run.io.out(`no server has a floating address ${module}; nothing was changed\n`);
   for (const error of silent(nodes, answering, module)) tellFailure(run, options, error);
 }

@@ -54,6 +54,8 @@ describe('holdfast float', { skip, timeout: 240_000 }, () => {
       [[lab.host('s2').address()], /HF-CONFIG-081/],
       [[lab.vip(5)], /belongs to another machine/],
       [[vip, '--unit', 'no-such-unit'], /knows no service no-such-unit/],
+      [[vip, '--check', '/usr/local/bin/typo -q'], /program \/usr\/local\/bin\/typo does not/],
+      [[vip, '--notify', 'no-such-program'], /program no-such-program does not/],
       [[vip, '--servers', 's1'], /HF-FLOAT-001/],
       [[vip, '--prefer', 's9'], /s9/],
       [[vip, '--preempt'], /without --prefer/],
