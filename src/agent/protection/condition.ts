@@ -17,10 +17,12 @@ export function conditionOf(status: ModuleStatus, around: Surroundings): Conditi
   const { state, readiness, farm, pair, failure } = status;
   const obstacle = around.refusal ?? failure?.reason ?? null;
   const hasFault = pair?.arbiter.state === 'silent' || pair?.arbiter.state === 'bad';
+  // A primary keeps its role while an administrator has stopped its application.
+  const isSilent = status.resources['mirror.ready'] === 'down';
   return {
     state,
     readiness,
-    serves: serves(status) && status.float?.priority !== 0,
+    serves: serves(status) && status.float?.priority !== 0 && !isSilent,
     draining: farm?.draining ?? false,
     groups: farm?.groups.filter(({ power }) => power > 0).map(({ name }) => name) ?? [],
     failover: pair?.failover ?? true,

@@ -67,6 +67,7 @@ const rows: Readonly<Record<'mirror' | 'farm', readonly Row[]>> = {
     ['the versions differ', ({ a, b }) => ([a.found, b.found] = [version('15'), version('16')]), 'atRisk 022', true],
     ['only one server has a trait', ({ b }) => (b.found = version('15')), 'atRisk 022', true],
     ['a trait could not be read on one server', ({ a, b }) => ([a.found, b.found] = [version('15'), { findings: [lack('time')], isPartial: true }]), 'atRisk 060', true],
+    ['the application has been stopped by hand', ({ a }) => a.set({ resources: { 'mirror.ready': 'down' } }), 'down 001', true],
     ['a program is missing', ({ b }) => (b.found = { findings: [lack('psql')] }), 'atRisk 060', true],
     ['a newer server reports an unknown code', ({ b }) => (b.found = { findings: [{ reason: { code: 'NEW', values: {} }, blocksSwap: false }] }), 'atRisk NEW', true],
   ],
