@@ -28,7 +28,7 @@ export const agentErrors = {
   },
   'HF-AGENT-006': {
     sentence: 'module {module} must be stopped before its {what} can change',
-    hint: "Change one server after the other, so that the others keep serving: run `holdfast stop -m {module}` there, repeat the command, and start the module again. Only settings that must be the same on all servers (mode, arbiter, virtual IPs, load-balancing groups, replicated directories) require a stop on all of them first: add `-H '*'`. The running configuration is unchanged.",
+    hint: "Run `holdfast stop -m {module}`, repeat the command, and start the module again. For the mode, the arbiter, virtual IPs, load-balancing groups and replicated directories, stop it on all servers first, with `-H '*'`. For anything else, change one server after the other, so that the others keep serving. The running configuration is unchanged.",
     http: 409,
   },
   'HF-AGENT-007': {

@@ -75,4 +75,8 @@ export const inspectionErrors = {
     sentence: 'the application writes {file}, which is not replicated',
     hint: `Move the file into a replicated directory, and let the application use it there. ${orIgnore}`,
   },
+  'HF-RISK-073': {
+    sentence: 'the application keeps data in {path}, which is not replicated',
+    hint: `Move it into a replicated directory, or add it to the module as docs/operate/protect.md describes. ${orIgnore}`,
+  },
 } as const;

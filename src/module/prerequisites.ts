@@ -15,6 +15,8 @@ export interface Finding {
   readonly shared: readonly SharedFact[];
   /** The texts of what counts as missing, but need not make a start fail. */
   readonly risks?: readonly string[];
+  /** The directories in which the application keeps data. */
+  readonly data?: readonly string[];
   /** The script has failed, so its output may be incomplete. */
   readonly hasFailed?: true;
 }
@@ -23,7 +25,7 @@ const limitMs = 20_000;
 /** A process that the script has left behind may keep its output open. */
 const drainMs = 1000;
 const outputMax = 64 * 1024;
-const linesMax = 100;
+const linesMax = 1000;
 
 /** Runs the script if the folder has one. Never rejects: a script that fails is reported as missing. The signal kills it. */
 export async function runPrerequisites(
@@ -75,6 +77,7 @@ export function readFindings(output: string): Finding {
   const found: Prerequisite[] = [];
   const shared: SharedFact[] = [];
   const risks: string[] = [];
+  const data: string[] = [];
   for (const line of output.split('\n').slice(0, linesMax)) {
     const [, word = '', text = ''] = /^(\w+)\s+(.*?)\s*$/.exec(line) ?? [];
     const [, name = '', value = ''] = /^(.+?): *(.*)$/.exec(text) ?? [];
@@ -89,6 +92,7 @@ export function readFindings(output: string): Finding {
       found[found.length - 1] = { ...before, command: text };
     else if (word === 'same' && name !== '') shared.push({ name, value, state: 'missing' });
     else if (word === 'alike' && name !== '') shared.push({ name, value, state: 'advice' });
+    else if (word === 'data' && text.startsWith('/')) data.push(text);
   }
-  return { found, shared, ...(risks.length > 0 ? { risks } : {}) };
+  return { found, shared, ...(risks.length > 0 && { risks }), ...(data.length > 0 && { data }) };
 }

@@ -10,6 +10,10 @@ const changeMs = 600_000;
 export const unique = <T>(all: readonly T[]): T[] => [...new Set(all)];
 const linesIn = (text: string): string[] => text.split('\n').filter((line) => line !== '');
 
+/** Returns a text as one word of a shell command. */
+export const quoted = (word: string): string =>
+  /^[\w/.@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+
 /** Returns the lines that a program prints, whether or not it succeeds. */
 export async function linesOf(program: string, ...args: readonly string[]): Promise<string[]> {
   return linesIn((await execute(program, args, options)).stdout);

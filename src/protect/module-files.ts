@@ -7,6 +7,7 @@ import { templateFolder } from '../module/templates.ts';
 import { writeZip } from '../module/zip.ts';
 import { unique } from './commands.ts';
 import type { Application } from './discover.ts';
+import { inspectionScript } from './inspection-script.ts';
 import type { Hooks } from './presets/preset.ts';
 
 export type Ready = { readonly port: number; readonly addr: string } | { readonly exec: string };
@@ -138,6 +139,7 @@ function scriptsOf({ app, ready }: Design): Readonly<Record<string, Lines>> {
     after_start: each('afterStart', 'exit'),
     after_stop: each('afterStop', 'true'),
     start_second: each('onStandby', 'true'),
+    inspect: inspectionScript(app),
     ready: ready !== null && 'exec' in ready ? [ready.exec] : [],
   };
 }

@@ -3,15 +3,12 @@ import { bytesText } from '../config/values.ts';
 import { nameOf } from '../core/checks/services.ts';
 import { HoldfastError } from '../errors.ts';
 import { sentenceOf } from '../messages/wording.ts';
-import { unique } from './commands.ts';
+import { quoted, unique } from './commands.ts';
 import type { Application } from './discover.ts';
 import type { ServerSurvey } from './local-server.ts';
 import { isWildcard, portText } from './ports.ts';
 
 const namedMax = 5;
-
-const quoted = (word: string): string =>
-  /^[\w/.@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 
 function accountObstacles(
   app: Application,

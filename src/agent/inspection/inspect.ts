@@ -19,6 +19,7 @@ import type { NodeContext } from '../node-parts.ts';
 import type { inspectFiles, Known, Role } from './files.ts';
 import type { Scope, searchLinks } from './links.ts';
 import { inspectDevices, inspectFirewall, inspectPort } from './network.ts';
+import { isWithin, needsNoCopy, readMounts, typeAt } from './places.ts';
 import { judgePrerequisites } from './script.ts';
 
 export type InspectionPorts = Pick<
@@ -121,7 +122,27 @@ async function askScript({ ports, hosted, memory, role, key, signal }: Look): Pr
   const said = await runPrerequisites(bin, { ...env, HOLDFAST_ACTION: 'inspect' }, signal);
   const { findings, traits } = judgePrerequisites(said, role, vars, key);
   if (said.hasFailed !== true) memory.scriptTraits = traits;
-  return { findings, traits: [...memory.scriptTraits, ...traits], isPartial: said.hasFailed };
+  return {
+    findings: [...findings, ...strayData(ports, hosted, said.data ?? [])],
+    traits: [...memory.scriptTraits, ...traits],
+    isPartial: said.hasFailed,
+  };
+}
+
+const dirsOf = (one: Hosted): string[] => one.config.rfs?.directories.map(({ dir }) => dir) ?? [];
+
+/** Returns a finding for each of a mirror's data directories that the other server would not have. */
+function strayData(ports: InspectionPorts, hosted: Hosted, paths: readonly string[]) {
+  const { service, inspect } = hosted.config;
+  if (service.mode !== 'mirror' || paths.length === 0) return [];
+  const covered = [
+    ...[...ports.modules()].flatMap(([, one]) => dirsOf(one)),
+    ...(inspect?.ignored ?? []),
+  ];
+  const mounts = readMounts();
+  return [...new Set(paths)]
+    .filter((path) => !isWithin(path, covered) && !needsNoCopy(typeAt(mounts, path)))
+    .map((path) => ({ reason: reason('HF-RISK-073', { path }), blocksSwap: true }));
 }
 
 async function lookAtFiles(look: Look): Promise<Part> {
@@ -129,7 +150,6 @@ async function lookAtFiles(look: Look): Promise<Part> {
   const { config, name: module } = hosted;
   const { state, log: logs } = ports.paths;
   const { root, log } = moduleDirs(ports.paths, module);
-  const dirsOf = (one: Hosted) => one.config.rfs?.directories.map(({ dir }) => dir) ?? [];
   const others = [...ports.modules()].flatMap(([, one]) => (one === hosted ? [] : dirsOf(one)));
   const order = {
     ...{ module, role, key, root, log, state },

@@ -7,8 +7,20 @@ import { execute } from '../../system/spawn.ts';
 import { checksumOf } from './checksums.ts';
 import { isWithin } from './places.ts';
 
-const properties = 'User,DynamicUser,ExecStart,RootDirectory,RootImage';
+const properties = 'User,DynamicUser,ExecStart,RootDirectory,RootImage,Wants';
 const options = { timeout: 10_000 };
+
+/** A unit such as postgresql.service starts even if its instance is masked, which then does not count as its worker. */
+async function unusableInstances(umbrella: string, wants: string): Promise<Reason[]> {
+  const prefix = umbrella.replace(/\.service$/, '@');
+  const instances = wants.split(' ').filter((unit) => unit.startsWith(prefix));
+  const shown = await Promise.all(
+    instances.map((unit) => showUnit(unit, hostSystemd, new AbortController().signal)),
+  );
+  return shown
+    .filter(({ load }) => load !== 'loaded')
+    .map(({ id: unit, load: state }) => reason('HF-RISK-062', { unit, state }));
+}
 
 /** Returns the full names of the units and of their workers, what would keep them from starting, and their traits. */
 export async function inspectUnits(
@@ -36,6 +48,7 @@ export async function inspectUnits(
     traits.push({ name: `the unit ${unit}`, value, blocksSwap: false });
     const shown = await execute('systemctl', ['show', '-p', properties, '--', unit], options);
     const field = fieldsIn(shown.stdout);
+    lacks.push(...(await unusableInstances(unit, field('Wants'))));
     if (field('RootDirectory') !== '' || field('RootImage') !== '') continue;
     const path = /^\{ path=(\/.*?) ; .*ignore_errors=no/.exec(field('ExecStart'))?.[1];
     if (path !== undefined && !isWithin(path, dirs) && !existsSync(path)) {

@@ -1,5 +1,5 @@
 /** The preset for Postfix and Dovecot. */
-import type { Preset } from './preset.ts';
+import { type Preset, soundConfiguration } from './preset.ts';
 
 /** Prints the settings that say where mail is stored. */
 const locations = 'doveconf -h mail_location mail_home 2>/dev/null';
@@ -26,7 +26,9 @@ export const mail: Preset = {
     // Deliveries that the stop has interrupted would wait for five minutes.
     afterStart: 'postqueue -f 2>/dev/null || true',
   },
+  accounts: `ls /var/mail | grep -v '\\.lock$'`,
   prerequisites: [
+    soundConfiguration('doveconf -n', '! command -v doveconf || doveconf -n'),
     {
       // /home is never replicated unasked, because that replaces the other server's SSH keys.
       check: `[ -n "$DIRS" ] || { [ -z "$(postconf -h home_mailbox 2>/dev/null)" ] && ! ${locations} | grep -qE '~|%h|(^|[:=])/home/'; }`,

@@ -18,7 +18,7 @@ export interface PresetFile {
   readonly unless?: Command;
 }
 
-/** Something that must hold on every server. Otherwise, `protect` refuses, and changes nothing. */
+/** Something that must hold on every server. Otherwise, `protect` refuses, and a module that exists is at risk. */
 export interface Prerequisite {
   /** Succeeds if it holds. `$DIRS` contains the directories that were given with `--dir`, one on each line. */
   readonly check: Command;
@@ -27,6 +27,13 @@ export interface Prerequisite {
   /** A sentence that says what to do. */
   readonly remedy: string;
 }
+
+/** A running application ignores errors in its configuration, but the next one does not start. `test` names them. */
+export const soundConfiguration = (test: Command, check = test): Prerequisite => ({
+  check,
+  problem: 'The application rejects its configuration.',
+  remedy: `Correct what \`${test}\` names.`,
+});
 
 /** Commands of one line that the module runs. A failure before or after a start fails the start; others are only logged. */
 export interface Hooks {
@@ -55,7 +62,7 @@ export interface Preset {
   /**
    * The replicated directories, in the place of those that would be found; `--dir` adds to them. A command runs while
    * the application does, and prints one on each line; its exit code does not matter. Those that do not exist, or lie
-   * within another, are dropped. An empty list makes a mirror without data.
+   * within another, are dropped. An empty list makes a mirror without data. Inspections repeat the commands.
    */
   readonly directories?: readonly (string | { readonly printedBy: Command })[];
   /** Relative paths for `<notreplicated>`. They apply to every directory. */
@@ -79,6 +86,8 @@ export interface Preset {
   /** Lines for the section `[Service]` of a drop-in file of each unit. */
   readonly unitSettings?: readonly string[];
   readonly hooks?: Hooks;
+  /** Prints the names of the users who store data, and so need the same number on both servers. */
+  readonly accounts?: Command;
   readonly prerequisites?: readonly Prerequisite[];
   /** Sentences for the plan. */
   readonly notes?: readonly string[];

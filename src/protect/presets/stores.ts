@@ -1,5 +1,5 @@
 /** Presets for databases and message brokers. */
-import type { Preset } from './preset.ts';
+import { type Preset, soundConfiguration } from './preset.ts';
 
 export const mosquitto: Preset = {
   name: 'mosquitto',
@@ -26,6 +26,10 @@ export const mosquitto: Preset = {
   ],
 };
 
+/** Returns a command that succeeds if `test` does for each cluster that the units start. It can use `setting NAME`. */
+const forClusters = (test: string): string =>
+  `setting() { "/usr/lib/postgresql/$version/bin/postgres" -C "$1" --config-file="$conf/postgresql.conf"; }; pg_lsclusters -h | while read -r version name _; do conf=/etc/postgresql/$version/$name; case " $SERVICES " in *" postgresql"[.\\ ]*) grep -qx auto "$conf/start.conf" ;; *"@$version-$name"[.\\ ]*) ;; *) false ;; esac || continue; ${test} || exit; done`;
+
 export const postgresql: Preset = {
   name: 'postgresql',
   units: ['postgresql'],
@@ -38,6 +42,24 @@ export const postgresql: Preset = {
   ],
   compare: ['/etc/postgresql'],
   ack: 'fsync',
+  prerequisites: [
+    soundConfiguration(
+      '/usr/lib/postgresql/VERSION/bin/postgres -C port -D /etc/postgresql/VERSION/CLUSTER',
+      forClusters('setting port'),
+    ),
+    {
+      check: forClusters(
+        `[ "$(setting ssl)" != on ] || { setting ssl_cert_file; setting ssl_key_file; } | grep ^/ | grep -vF "$(setting data_directory)/" | xargs -rd '\\n' ls -L`,
+      ),
+      problem: 'The certificate or the key that postgresql.conf names is missing.',
+      remedy: 'Copy it from the other server.',
+    },
+    {
+      check: `ports=$(${forClusters('setting port')}) || exit 0; [ -z "$PORT" ] || echo "$ports" | grep -qx "$PORT"`,
+      problem: 'At its next start, PostgreSQL will not listen on the port that the module checks.',
+      remedy: 'Give <ready> and the variable PORT the port in postgresql.conf.',
+    },
+  ],
 };
 
 export const mariadb: Preset = {
@@ -51,6 +73,9 @@ export const mariadb: Preset = {
   ],
   compare: ['/etc/mysql'],
   ack: 'fsync',
+  prerequisites: [
+    soundConfiguration('mariadbd --verbose --help --datadir=/nonexistent >/dev/null'),
+  ],
   notes: [
     'Only InnoDB tables keep every commit, and only with innodb_flush_log_at_trx_commit=1, which is the default.',
   ],

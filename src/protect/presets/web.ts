@@ -1,5 +1,5 @@
 /** Presets for web servers and proxies. */
-import type { Preset } from './preset.ts';
+import { type Preset, soundConfiguration } from './preset.ts';
 
 const ownPages =
   'In a farm, each server has its own pages and sessions. If the site stores uploads, add --dir to make it a mirror.';
@@ -10,6 +10,7 @@ export const apache: Preset = {
   mode: 'farm',
   directories: [],
   compare: ['/etc/apache2'],
+  prerequisites: [soundConfiguration('apache2ctl -t')],
   notes: [ownPages],
 };
 
@@ -20,6 +21,10 @@ export const nginx: Preset = {
   directories: [],
   compare: ['/etc/nginx'],
   ignore: ['/var/lib/nginx'],
+  // The test also binds the addresses, and a virtual IP may not be there yet.
+  prerequisites: [
+    soundConfiguration('nginx -t', `! nginx -t 2>&1 | grep -F '[emerg]' | grep -qvF 'bind()'`),
+  ],
   notes: [ownPages],
 };
 
@@ -29,5 +34,11 @@ export const haproxy: Preset = {
   mode: 'farm',
   directories: [],
   compare: ['/etc/haproxy'],
+  prerequisites: [
+    soundConfiguration(
+      'haproxy -c -f /etc/haproxy/haproxy.cfg',
+      `. /etc/default/haproxy; haproxy -c -f "\${CONFIG:-/etc/haproxy/haproxy.cfg}" $EXTRAOPTS`,
+    ),
+  ],
   notes: ['Each server has its own stick tables, unless haproxy.cfg has a peers section.'],
 };

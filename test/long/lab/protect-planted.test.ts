@@ -27,6 +27,16 @@ const bugs: readonly PlantedBug[] = [
     seen: /picky must run as before/,
   },
   {
+    name: 'inspections do not repeat the checks of a preset',
+    edit: [
+      'modules/mirror/bin/prerequisites',
+      '"$HOLDFAST_ACTION" != inspect ] || [ !',
+      '1 ] || [ !',
+    ],
+    test: ['long/lab/spoiled-presets', 'a new share'],
+    seen: /did not match the regular expression .data in/,
+  },
+  {
     name: 'unprotect keeps the older data',
     edit: ['dist/src/protect/ending.js', 'b.epoch - a.epoch', 'a.epoch - b.epoch'],
     test: ['unit/protect/protect', 'the server with the newest data'],

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { sh, World } from '../spoiled/world.ts';
 import { lacksForSystemd, type SystemdHost } from '../systemd-host.ts';
 import { Client } from './client.ts';
-import { clientAddresses, type Row, vip } from './row.ts';
+import { clientAddresses, preparation, type Row, vip } from './row.ts';
 
 /** Drops the replication, but not the heartbeats, so that the primary does not continue alone. */
 const stall = `nft 'table inet stall { chain in { type filter hook input priority 0; tcp dport 5600-5699 drop; tcp sport 5600-5699 drop; }; }'`;
@@ -43,7 +43,10 @@ class Contract {
         /^(PRIM Ready;SECOND Ready;|(UP Ready;)+)$/,
       );
       if (this.#row.mode === 'float') {
-        assert.deepEqual(all.map(({ float }) => float?.role).toSorted(), ['holder', 'standby']);
+        assert.deepEqual(all.map(({ float }) => float?.role ?? '').toSorted(), [
+          'holder',
+          'standby',
+        ]);
       }
       if (all[1]?.state === 'PRIM' || all[1]?.float?.role === 'holder') {
         [world.primary, world.standby] = [world.standby, world.primary];
@@ -53,12 +56,9 @@ class Contract {
 
   async setUp(): Promise<void> {
     const world = this.#world;
-    const { given = '', remote = '', fill = '', running, command, stored, mode } = this.#row;
+    const { remote = '', fill = '', running, command, stored, mode } = this.#row;
     await sh(world.lab.host('s4'), remote);
-    await world.onBoth(`${given}
-      for dir in ${this.#row.onDisk ?? ''}; do
-        cp -a --parents $dir /srv; echo "/srv$dir $dir none bind,private" >>/etc/fstab; mount $dir
-      done`);
+    await world.onBoth(preparation(this.#row));
     this.client.start();
     if (running !== undefined) {
       await world.onBoth(`systemctl enable --now ${running}`);

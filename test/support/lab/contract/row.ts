@@ -30,6 +30,12 @@ export interface Row {
   readonly transfer?: { readonly begin: string; readonly verify: string };
 }
 
+/** Returns what runs on each server before the application does. */
+export const preparation = ({ given = '', onDisk = '' }: Row): string => `${given}
+  for dir in ${onDisk}; do
+    cp -a --parents $dir /srv; echo "/srv$dir $dir none bind,private" >>/etc/fstab; mount $dir
+  done`;
+
 export const curl = `curl -fsS --noproxy '*'`;
 
 /** The client has these addresses too, so that a farm gives some of them to each server. */
