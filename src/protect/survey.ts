@@ -91,8 +91,8 @@ async function problemsOf(
     .map(({ text, remedy }) => ({ problem: text, remedy }));
   const given = directories.filter(({ source }) => source === '--dir').map(({ path }) => path);
   for (const { prerequisites = [] } of presets.filter(({ name }) => names.includes(name))) {
-    for (const { check, ...problem } of prerequisites) {
-      if (!(await shell(check, units, given)).ok) problems.push(problem);
+    for (const { check, needsCopy, ...problem } of prerequisites) {
+      if (!needsCopy && !(await shell(check, units, given)).ok) problems.push(problem);
     }
   }
   return problems;

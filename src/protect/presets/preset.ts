@@ -26,6 +26,8 @@ export interface Prerequisite {
   readonly problem: string;
   /** A sentence that says what to do. */
   readonly remedy: string;
+  /** It may depend on replicated files, which the other server lacks at first, so only inspections check it. */
+  readonly needsCopy?: true;
 }
 
 /** A running application ignores errors in its configuration, but the next one does not start. `test` names them. */
@@ -33,6 +35,7 @@ export const soundConfiguration = (test: Command, check = test): Prerequisite =>
   check,
   problem: 'The application rejects its configuration.',
   remedy: `Correct what \`${test}\` names.`,
+  needsCopy: true,
 });
 
 /** Commands of one line that the module runs. A failure before or after a start fails the start; others are only logged. */

@@ -21,9 +21,12 @@ export const nginx: Preset = {
   directories: [],
   compare: ['/etc/nginx'],
   ignore: ['/var/lib/nginx'],
-  // The test also binds the addresses, and a virtual IP may not be there yet.
+  // The test also binds the addresses and opens the logs, which a secondary may be unable to do.
   prerequisites: [
-    soundConfiguration('nginx -t', `! nginx -t 2>&1 | grep -F '[emerg]' | grep -qvF 'bind()'`),
+    soundConfiguration(
+      'nginx -t',
+      `! nginx -t 2>&1 | grep -F '[emerg]' | grep -qvF -e 'bind()' -e 'Read-only'`,
+    ),
   ],
   notes: [ownPages],
 };
@@ -37,7 +40,7 @@ export const haproxy: Preset = {
   prerequisites: [
     soundConfiguration(
       'haproxy -c -f /etc/haproxy/haproxy.cfg',
-      `. /etc/default/haproxy; haproxy -c -f "\${CONFIG:-/etc/haproxy/haproxy.cfg}" $EXTRAOPTS`,
+      `[ ! -e /etc/default/haproxy ] || . /etc/default/haproxy; haproxy -c -f "\${CONFIG:-/etc/haproxy/haproxy.cfg}" $EXTRAOPTS`,
     ),
   ],
   notes: ['Each server has its own stick tables, unless haproxy.cfg has a peers section.'],
