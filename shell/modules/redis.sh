@@ -9,10 +9,11 @@ pattern=$(printf %s "$DATA" | sed 's/[][*?\\]/\\&/g')
 #: set programs redis-server | redis-check-rdb | valkey-server | valkey-check-rdb
 #: use members working started note
 
-# Succeeds if the process that start_prim has noted still runs.
+# Succeeds if the process that start_prim has noted still runs. One that has ended may not have been reaped yet.
 is_noted() {
     read -r boot number ticks 2>/dev/null <"$SAFEUSERVAR/noted" && [ -n "$ticks" ] &&
-        [ "$boot $ticks" = "$(cat /proc/sys/kernel/random/boot_id) $(started "$number")" ]
+        [ "$boot $ticks" = "$(cat /proc/sys/kernel/random/boot_id) $(started "$number")" ] &&
+        readlink "/proc/$number/exe" >/dev/null
 }
 
 #: use wait_end kill_all
