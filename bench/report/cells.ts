@@ -24,6 +24,7 @@ const places: readonly (readonly [id: RegExp, row: string, column: string])[] = 
   [/^resync-p99-(.+)$/, '$1 %', 'x alone'],
   [/^resync-read-(.+)$/, '$1 %', 'read x'],
   [/^resync-sent-(.+)$/, '$1 %', 'sent x'],
+  [/^steady-verdict-cost$/, '', '% of a core'],
   [/^write-pgbench-.+$/, 'fsync', 'x bare'],
 ];
 
