@@ -246,6 +246,11 @@ describe('changes of a running cluster', { skip, timeout: 600_000 }, () => {
             ? true
             : null,
         );
+        // Its name appears before the agent has the answer.
+        await eventually(
+          'the next epoch',
+          async () => (await service())['epoch'] !== epoch || null,
+        );
       },
       { epoch: Number(epoch) + 1 },
     );
