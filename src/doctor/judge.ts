@@ -68,21 +68,27 @@ export function judgeClock(
   });
 }
 
-/** Peers that are not `answering` have a finding of their own. */
+/**
+ * Peers that are not `answering` have a finding of their own. Each server's own word on its cluster.xml counts,
+ * because the others learn of a change a moment later.
+ */
 export function judgePeers(
   { port }: ClusterConfig,
   status: NodeStatus,
-  answering: readonly string[],
+  answering: readonly Pick<NodeStatus, 'node' | 'clusterSignature'>[],
 ): Findings {
-  const peers = status.peers.filter(({ node }) => node !== status.node && answering.includes(node));
-  return peers.flatMap(({ node: peer, lans, connected, sameConfig }) => [
+  const signatures = new Map(answering.map((one) => [one.node, one.clusterSignature]));
+  const peers = status.peers.filter(({ node }) => node !== status.node && signatures.has(node));
+  return peers.flatMap(({ node: peer, lans, connected }) => [
     ...lans.map(({ name: lan, up }) =>
       up
         ? passed('heartbeats', `heartbeats arrive from ${peer} on the network ${lan}`)
         : found('heartbeats', 'warning', 'HF-DOCTOR-022', { peer, lan, port }),
     ),
     ...(connected ? [] : [found('ports', 'warning', 'HF-DOCTOR-026', { peer })]),
-    ...(sameConfig === false ? [found('configuration', 'warning', 'HF-DOCTOR-027', { peer })] : []),
+    ...(signatures.get(peer) !== status.clusterSignature
+      ? [found('configuration', 'warning', 'HF-DOCTOR-027', { peer })]
+      : []),
   ]);
 }
 

@@ -162,7 +162,7 @@ async function checkAgent(
   const alerts = await client
     .ask<AlertList>({ method: 'GET', path: '/alerts', timeoutMs: leftMs() })
     .then(judgeAlerts, (cause: unknown) => [unchecked('alerts', cause)]);
-  const answering = servers.filter((one) => one.status !== null).map(({ node }) => node);
+  const answering = servers.flatMap((one) => one.status ?? []);
   const peers = member === null ? [] : judgePeers(member.cluster, status, answering);
   return [...broken, passed('agent', 'its agent answers'), ...peers, ...alerts];
 }

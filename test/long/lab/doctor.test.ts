@@ -9,7 +9,7 @@ import type { Host } from '../../../src/lab/host.ts';
 import { readZip } from '../../../src/module/zip.ts';
 import { packageRoot } from '../../../src/system/version.ts';
 import { dir, module, Pair } from '../../support/lab/pair-support.ts';
-import { agentCommand, eventually, skip } from '../../support/lab/support.ts';
+import { agentCommand, skip } from '../../support/lab/support.ts';
 
 const holdfast = [process.execPath, join(packageRoot, 'dist/programs/holdfast.js')];
 const run = (host: Host, words: readonly string[], input = '') =>
@@ -112,11 +112,6 @@ describe('holdfast doctor', { skip, timeout: 900_000 }, () => {
       ),
     );
     await mirror.cluster.cli(a, ['cluster', 'backup', '/run/backup']);
-    await eventually(
-      'the same cluster.xml',
-      async () =>
-        (await client.clusterStatus()).nodes.every(({ sameConfig }) => sameConfig) || null,
-    );
     const { code, said, report } = await doctor(b);
     assert.equal(code, 0, said);
     assert.equal(report.modules[0]?.protection?.verdict, 'protected');
