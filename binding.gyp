@@ -12,6 +12,7 @@
     'native/replica/replica.gypi',
     'native/witness/witness.gypi',
     'native/probe/probe.gypi',
+    'native/mosquitto/mosquitto.gypi',
     'native/lab/lab.gypi',
     'native/lab/replica/replica_tool.gypi',
     'native/test/tools/tools.gypi',

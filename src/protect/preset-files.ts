@@ -1,6 +1,7 @@
 /** Fills in the files that presets need on this server. */
 import type { ClusterConfig } from '../config/model.ts';
 import type { ProtectPlan } from '../contract/protect.ts';
+import { packageBase, packageRoot } from '../system/version.ts';
 import { shell } from './commands.ts';
 import { ownAddresses } from './ports.ts';
 import type { Preset, PresetFile } from './presets/preset.ts';
@@ -45,6 +46,7 @@ export async function filledIn(
         .replaceAll('%LOCAL%', local)
         .replaceAll('%VIP%', vips[0] ?? '')
         .replaceAll('%PEER%', peer)
+        .replaceAll('%HOLDFAST%', packageBase === null ? packageRoot : `${packageBase}/current`)
         .replaceAll('%DEVICE%', device),
     });
   }

@@ -16,7 +16,7 @@ const engines = [
   ...['beat.node', 'filter.node', 'link.node', 'process.node'],
   ...['farm.bpf.o', 'filter_bench.bpf.o'],
   ...['holdfastd', 'holdfast-probe', 'holdfast-replica', 'holdfast-witness'],
-  ...['lab_tool', 'replica_tool'],
+  ...['holdfast-mosquitto.so', 'lab_tool', 'replica_tool'],
 ];
 const folders = ['dist/programs', 'dist/page', 'modules', 'schema'];
 /** The benchmarks read these. */

@@ -12,6 +12,7 @@ export interface PresetFile {
   /**
    * `%LOCAL%` and `%PEER%` stand for the addresses of this server and the other one in the mirror's network, and
    * `%DEVICE%` for this server's device in it. `%VIP%` is the first virtual IP, without a prefix length.
+   * `%HOLDFAST%` is the folder of the installation, by a path that survives upgrades.
    */
   readonly text: string;
   /** If this succeeds, the administrator has made the setting, and the file is not written. */

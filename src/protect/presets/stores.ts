@@ -20,9 +20,9 @@ export const mosquitto: Preset = {
       text: 'persistence true\nautosave_on_changes true\nautosave_interval 1\n',
     },
   ],
+  unitSettings: ['Environment="LD_PRELOAD=%HOLDFAST%/build/Release/holdfast-mosquitto.so"'],
   notes: [
-    'Mosquitto will save its whole store at each change instead of every 30 minutes, which slows a large broker down.',
-    'It confirms a message just before it saves it, so a crash can still lose the last ones.',
+    'Mosquitto will save its whole store at each change and before each confirmation instead of every 30 minutes, which slows a large broker down.',
   ],
 };
 

@@ -6,7 +6,6 @@ import type { Row } from './row.ts';
 
 export class Client {
   readonly confirmed: number[] = [];
-  readonly lost: number[] = [];
   address: string;
   readonly #world: World;
   readonly #row: Row;
@@ -43,23 +42,19 @@ export class Client {
   }
 
   /** Waits until a new request has been confirmed, and asserts that the application has all earlier ones. */
-  async isServed(mayLose = 0): Promise<void> {
+  async isServed(): Promise<void> {
     const sent = this.#sent;
     await this.#world.until(async () => {
       assert.ok((this.confirmed.at(-1) ?? 0) > sent, `not served: ${this.#lastError}`);
     }, 60_000);
     const { stored } = this.#row;
     if (stored === undefined) return;
-    const expected = this.confirmed.filter((number) => !this.lost.includes(number));
+    const expected = [...this.confirmed];
     // Mail may still be in the queue. No number is sent twice, so a lost one cannot appear later.
     await this.#world.until(async () => {
       const found = (await sh(this.#world.witness, `HOST=${this.address}; ${stored}`)).split(/\s+/);
       const lost = expected.filter((number) => !found.includes(String(number)));
-      assert.ok(
-        lost.length <= mayLose,
-        `confirmed, but lost: ${lost.join()} of ${expected.length}`,
-      );
-      this.lost.push(...lost);
+      assert.ok(lost.length === 0, `confirmed, but lost: ${lost.join()} of ${expected.length}`);
     }, 20_000);
   }
 }

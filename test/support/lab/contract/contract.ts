@@ -81,7 +81,7 @@ class Contract {
     await sleep(2000);
     await primary.power();
     await sh(standby, 'nft delete table inet stall');
-    if (this.#row.mode !== 'light') await this.client.isServed(this.#row.lostInCrash);
+    if (this.#row.mode !== 'light') await this.client.isServed();
   }
 
   async comeBack(): Promise<void> {
@@ -126,7 +126,7 @@ class Contract {
         'it was not started again',
       );
     });
-    await this.client.isServed(this.#row.lostInCrash);
+    await this.client.isServed();
   }
 
   async remove(): Promise<void> {
@@ -178,9 +178,7 @@ export function contract(kind: 'preset' | 'module', rows: Readonly<Record<string
       try {
         for (const step of ['setUp', 'powerCut', 'comeBack', 'swap', 'kill', 'remove'] as const) {
           await steps[step]();
-          t.diagnostic(
-            `${step}: ${steps.client.confirmed.length} requests confirmed so far, ${steps.client.lost.length} lost`,
-          );
+          t.diagnostic(`${step}: ${steps.client.confirmed.length} requests confirmed so far`);
         }
         await steps.client.stop();
       } catch (error) {

@@ -20,8 +20,6 @@ export interface Row {
   readonly request: string;
   /** Prints the numbers that are stored at $HOST. */
   readonly stored?: string;
-  /** How many numbers a crash may cost, because the application confirms them before it writes them anywhere. */
-  readonly lostInCrash?: number;
   /** Matches the command lines of the processes to kill. */
   readonly processes: RegExp;
   /** Prepares a host outside the cluster. */

@@ -139,7 +139,6 @@ export const presetRows = {
     command: protect('mosquitto'),
     request: 'mosquitto_pub -h $HOST -q 1 -r -t numbers/$N -m $N',
     stored: `mosquitto_sub -h $HOST -t 'numbers/#' --retained-only -W 2 || [ $? = 27 ]`,
-    lostInCrash: 1,
     processes: /sbin\/mosquitto/,
   },
   podman: {

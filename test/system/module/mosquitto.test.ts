@@ -1,0 +1,108 @@
+/** Tests that Mosquitto, with the library of its preset, confirms only what it has saved. */
+import assert from 'node:assert/strict';
+import { after, before, describe, test } from 'node:test';
+import type { Host, HostProcess } from '../../../src/lab/host.ts';
+import { Lab } from '../../../src/lab/lab.ts';
+import { builtFile } from '../../../src/native/load.ts';
+import { eventually, skip } from '../../support/lab/support.ts';
+
+const store = '/run/store';
+const config = `user root
+allow_anonymous true
+persistence true
+persistence_location ${store}/
+log_dest file /run/broker.log
+listener 1883
+listener 8883
+certfile /run/cert.pem
+keyfile /run/key.pem
+listener 9001
+protocol websockets
+`;
+
+/** Publishes argv[1] to the topic `t` over a WebSocket, with QoS 1, and ends at the PUBACK. */
+const overWebSocket = `
+const socket = require('net').connect(9001, '127.0.0.1');
+const send = (...bytes) => socket.write(Buffer.from([0x82, 0x80 | bytes.length, 0, 0, 0, 0, ...bytes]));
+const text = [...Buffer.from(process.argv[1])];
+socket.write('GET / HTTP/1.1\\r\\nHost: localhost\\r\\nUpgrade: websocket\\r\\nConnection: Upgrade\\r\\nSec-WebSocket-Protocol: mqtt\\r\\nSec-WebSocket-Version: 13\\r\\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\\r\\n\\r\\n');
+socket.on('data', (data) => {
+  if (data[0] === 0x48) send(0x10, 13, 0, 4, ...Buffer.from('MQTT'), 4, 2, 0, 60, 0, 1, 119);
+  if (data[2] === 0x20) send(0x32, 5 + text.length, 0, 1, 116, 0, 1, ...text);
+  if (data[2] === 0x40) process.exit(0);
+});
+socket.on('close', () => process.exit(1));`;
+
+const publishers = {
+  'QoS 1': ['mosquitto_pub', '-q', '1', '-t', 't', '-m'],
+  'QoS 2': ['mosquitto_pub', '-q', '2', '-t', 't', '-m'],
+  TLS: 'mosquitto_pub -h localhost -p 8883 --cafile /run/cert.pem -q 1 -t t -m'.split(' '),
+  WebSocket: [process.execPath, '-e', overWebSocket],
+};
+const subscriber = ['mosquitto_sub', '-c', '-i', 'reader', '-q', '1', '-t', 't'];
+
+describe('Mosquitto', { skip, timeout: 180_000 }, () => {
+  let lab: Lab;
+  let host: Host;
+  before(async () => {
+    lab = await Lab.up({ hosts: 1, clients: 0 });
+    host = lab.host('s1');
+    host.writeFile('/run/broker.conf', config);
+    const request = 'openssl req -x509 -nodes -newkey rsa:2048 -subj /CN=localhost';
+    await host.exec([...request.split(' '), '-keyout', '/run/key.pem', '-out', '/run/cert.pem']);
+  });
+  after(() => lab?.down());
+
+  async function start(hasLibrary: boolean): Promise<HostProcess> {
+    const preload = `LD_PRELOAD=${hasLibrary ? builtFile('holdfast-mosquitto.so') : ''}`;
+    const broker = await host.spawn(['env', preload, 'mosquitto', '-c', '/run/broker.conf']);
+    await eventually('the broker', async () => {
+      const { code } = await host.exec(['mosquitto_pub', '-t', 'other', '-n'], { check: false });
+      return code === 0 || null;
+    });
+    return broker;
+  }
+
+  async function crash(...processes: HostProcess[]): Promise<void> {
+    for (const one of processes) one.kill('SIGKILL');
+    await Promise.all(processes.map(({ ended }) => ended));
+  }
+
+  /** Starts an empty broker with a subscriber that is connected, but hangs. Its messages stay in flight. */
+  async function withSubscriber(hasLibrary: boolean): Promise<HostProcess[]> {
+    await host.exec(['sh', '-c', `rm -rf ${store} /run/broker.log; mkdir ${store}`]);
+    const broker = await start(hasLibrary);
+    const reader = await host.spawn(['stdbuf', '-oL', ...subscriber, '-d']);
+    let said = '';
+    reader.child.stdout?.on('data', (text) => (said += text));
+    await eventually('the subscription', async () => said.includes('SUBACK') || null);
+    reader.kill('SIGSTOP');
+    return [broker, reader];
+  }
+
+  for (const [name, publisher] of Object.entries(publishers)) {
+    test(`${name}: nothing is confirmed while saving fails, and a crash loses nothing`, async () => {
+      const running = await withSubscriber(true);
+      await host.exec(['mkdir', `${store}/mosquitto.db.new`]);
+      const sender = await host.spawn([...publisher, 'plum']);
+      const failures = () => host.readFile('/run/broker.log').match(/Error saving/g)?.length ?? 0;
+      await eventually('several attempts to save', async () => failures() >= 4 || null);
+      assert.equal(sender.child.exitCode, null);
+      await host.exec(['rmdir', `${store}/mosquitto.db.new`]);
+      assert.equal(await sender.ended, 0);
+      await crash(...running);
+      const broker = await start(true);
+      assert.equal((await host.exec([...subscriber, '-C', '1', '-W', '20'])).stdout, 'plum\n');
+      await crash(broker);
+    });
+  }
+
+  test('without the library, a crash loses a confirmed message', async () => {
+    const running = await withSubscriber(false);
+    await host.exec([...publishers['QoS 1'], 'plum']);
+    await crash(...running);
+    const broker = await start(false);
+    assert.equal((await host.exec([...subscriber, '-W', '1'], { check: false })).stdout, '');
+    await crash(broker);
+  });
+});
