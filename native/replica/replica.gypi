@@ -77,6 +77,7 @@
       'serve/server.cc',
       'serve/session.cc',
       'serve/set_ids.cc',
+      'serve/turns.cc',
       'serve/unlinked.cc',
       'state/disk.cc',
       'state/ids.cc',

@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -59,6 +60,7 @@ int read_entries(int folder, std::vector<Entry>& out) {
 struct Found {
   std::vector<IdEntry> changed;
   std::vector<FileId> seen;  // in a survey: all files with an id
+  bool met_protected = false;
 };
 
 class Walk {
@@ -74,8 +76,8 @@ class Walk {
   int look_into(const IdEntry& folder, std::vector<IdEntry>& inside, Found& found) const;
   int look_at(const IdEntry& folder, int fd, const std::string& name, dev_t device,
               std::vector<IdEntry>& inside, Found& found) const;
-  bool is_changed(const struct stat& file, uint8_t volume) const {
-    return file.st_ctim.tv_sec * ns_per_s + file.st_ctim.tv_nsec >= since_[volume];
+  bool is_changed(const timespec& ctime, uint8_t volume) const {
+    return ctime.tv_sec * ns_per_s + ctime.tv_nsec >= since_[volume];
   }
 
   const Tree& tree_;
@@ -96,11 +98,17 @@ bool is_root(const IdEntry& folder) {
 
 int Walk::look_at(const IdEntry& folder, int fd, const std::string& name, dev_t device,
                   std::vector<IdEntry>& inside, Found& found) const {
-  struct stat now;
-  if (fstatat(fd, name.c_str(), &now, AT_SYMLINK_NOFOLLOW) != 0) return errno;
-  const bool changed = !survey_ && is_changed(now, folder.volume);
-  if (now.st_dev != device || (!survey_ && !changed && !S_ISDIR(now.st_mode))) return 0;
+  struct statx file;
+  if (statx(fd, name.c_str(), AT_SYMLINK_NOFOLLOW, STATX_TYPE | STATX_CTIME, &file) != 0)
+    return errno;
+  if (makedev(file.stx_dev_major, file.stx_dev_minor) != device) return 0;
+  if ((file.stx_attributes & (STATX_ATTR_APPEND | STATX_ATTR_IMMUTABLE)) != 0)
+    found.met_protected = true;
+  const bool changed =
+      !survey_ && is_changed({file.stx_ctime.tv_sec, file.stx_ctime.tv_nsec}, folder.volume);
+  if (!survey_ && !changed && !S_ISDIR(file.stx_mode)) return 0;
   IdEntry entry;
+  struct stat now;
   if (const int error = Tree::identify(fd, name.c_str(), entry.handle, now); error != 0) {
     return error;
   }
@@ -125,7 +133,7 @@ int Walk::look_into(const IdEntry& folder, std::vector<IdEntry>& inside, Found& 
   struct stat own;
   std::vector<Entry> entries;
   if (fstat(fd, &own) != 0) return errno;
-  if (is_root(folder) && !survey_ && is_changed(own, folder.volume)) {
+  if (is_root(folder) && !survey_ && is_changed(own.st_ctim, folder.volume)) {
     found.changed.push_back(folder);
   }
   if (const int error = read_entries(fd, entries); error != 0) return error;
@@ -160,6 +168,7 @@ void Walk::work() {
     changed_.notify_all();
   }
   found_.changed.insert(found_.changed.end(), found.changed.begin(), found.changed.end());
+  found_.met_protected = found_.met_protected || found.met_protected;
   found_.seen.insert(found_.seen.end(), found.seen.begin(), found.seen.end());
 }
 
@@ -221,6 +230,7 @@ ForeignChanges find_foreign_changes(const Tree& tree, const Ids& ids,
   ForeignChanges out;
   Found found;
   out.marked.everything = !Walk(tree, ids, std::move(times), false).run(found);
+  out.met_protected = found.met_protected || out.marked.everything;
   // A file with several names was found once for each name.
   std::ranges::sort(found.changed, {}, &IdEntry::id);
   const auto same = [](const IdEntry& a, const IdEntry& b) { return a.id == b.id; };
@@ -228,6 +238,10 @@ ForeignChanges find_foreign_changes(const Tree& tree, const Ids& ids,
                       found.changed.end());
   for (const IdEntry& entry : found.changed) out.add(entry);
   return out;
+}
+
+bool may_have_protected(const Tree& tree, const Ids& ids) {
+  return find_foreign_changes(tree, ids, [](size_t) { return INT64_MAX; }).met_protected;
 }
 
 void forget_moved_files(Tree& tree, Ids& ids, ForeignChanges& changes) {

@@ -19,8 +19,9 @@ struct ForeignChanges {
    * means that it is unknown which files were changed.
    */
   Marked marked;
-  uint64_t files = 0;    // including links, devices and so on
-  uint64_t folders = 0;  // directories whose names or attributes were changed
+  uint64_t files = 0;          // including links, devices and so on
+  uint64_t folders = 0;        // directories whose names or attributes were changed
+  bool met_protected = false;  // some file is or may be append-only or immutable
 
   bool any() const { return marked.everything || files + folders > 0; }
   /** Adds a file that is not among the changes yet. */
@@ -34,6 +35,9 @@ struct ForeignChanges {
  */
 ForeignChanges find_foreign_changes(const Tree& tree, const Ids& ids,
                                     const std::function<int64_t(size_t volume)>& since);
+
+/** Searches only for append-only and immutable files. */
+bool may_have_protected(const Tree& tree, const Ids& ids);
 
 /**
  * Takes the id from each file that the changes have moved out of the directories: it now belongs to

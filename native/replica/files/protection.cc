@@ -42,6 +42,19 @@ int give_back(Tree& tree, const Ids& ids, const Note& note) {
 
 }  // namespace
 
+void Protection::searched(bool met_any) {
+  // Flags that are lifted at present count too.
+  if (met_any || access(path_.c_str(), F_OK) == 0) {
+    unlink(none_path_.c_str());
+  } else {
+    const Fd made(open(none_path_.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+  }
+}
+
+bool Protection::has_none() const {
+  return access(none_path_.c_str(), F_OK) == 0;
+}
+
 bool Protection::lift(int fd, uint8_t volume) {
   int flags = 0;
   if (path_.empty() || ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0) return false;

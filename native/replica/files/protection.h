@@ -21,7 +21,15 @@ class Protection {
    * `folder` is the state directory. The file `protected` there lists the flags that were cleared,
    * so that a later process can restore them. Without this call, no flag is cleared.
    */
-  void note_in(const std::string& folder) { path_ = folder + "/protected"; }
+  void note_in(const std::string& folder) {
+    path_ = folder + "/protected";
+    none_path_ = folder + "/unprotected";
+  }
+  /** Records whether a search of all directories has met a file with these flags. */
+  void searched(bool met_any);
+  /** Returns true if it is known that no file has them. That is saved as the empty file
+   * `unprotected`. */
+  bool has_none() const;
 
   /**
    * Clears the flags of an open file or directory. Returns true if there were any and they are
@@ -33,6 +41,7 @@ class Protection {
 
  private:
   std::string path_;
+  std::string none_path_;
   Fd notes_;
 };
 

@@ -120,6 +120,11 @@ class FileServer {
    * Returns true for the names in the root of a replicated directory that only this product uses.
    */
   static bool is_hidden(const Call& call, FileId parent, const char* name);
+  /**
+   * Returns true if opens of regular files are not reported, and so not counted. This depends on
+   * the connection, which an earlier process may have made.
+   */
+  bool opens_silently() const { return (shared->fuse_flags & FUSE_NO_OPEN_SUPPORT) != 0; }
   bool room(Room& r, const Call& call, size_t bytes);
   /**
    * Durably marks what a change touches as possibly different from the peer's copy, before the
@@ -193,7 +198,10 @@ class FileServer {
    */
   int hold_unlinked(FileId id, int dirfd, const char* name, bool is_directory);
   void reappear(FileId id);
-  void forget(FileId id);
+  void forget(const Session& session, FileId id);
+  /** Makes up for FORGET requests that an earlier process had read. Requests must be served
+   * meanwhile. */
+  void forget_dropped(const std::vector<std::unique_ptr<Session>>& sessions);
   void gone(FileId id);
   void free_blocks(FileId id);
 

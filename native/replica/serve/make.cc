@@ -41,7 +41,8 @@ int FileServer::make_local(const Make& what, int dirfd, const char* name, int& f
   set_umask(what.umask);
   const mode_t mode = what.mode & 07777;
   int done = 0;
-  switch (what.opcode) {
+  // A regular file is opened at once, however it was asked for.
+  switch (S_ISREG(what.mode) ? uint32_t{FUSE_CREATE} : what.opcode) {
     case FUSE_MKDIR:
       done = mkdirat(dirfd, name, mode);
       break;
@@ -138,7 +139,7 @@ Handled FileServer::make(Call& call, Make& what) {
   const size_t bytes = record_size(sizeof(CreateBody) + text + 2 * default_acl(dirfd));
   const FileId id = ids.allocate(options.epoch);
   Room r(log);
-  const Locks::Hold hold(locks, call.file, id);
+  Locks::Hold hold(locks, call.file, id);
   if (!local && !room(r, call, bytes)) return Handled::no_room;
   Marks::Guard held;
   if (!local) {
@@ -201,11 +202,14 @@ Handled FileServer::make(Call& call, Make& what) {
   locks.changed(id, lsn);
   locks.changed(call.file, lsn);
   changes.fetch_add(1, std::memory_order_relaxed);
+  hold.unlock();
   answer_made(call, what, lsn, id, made, intent);
   return Handled::yes;
 }
 
 Handled FileServer::op_create(Call& call) {
+  // The kernel then sends MKNOD instead, which no RELEASE follows.
+  if (opens_silently()) return fail(call, ENOSYS), Handled::yes;
   const auto* in = call.in<fuse_create_in>();
   if (in == nullptr) return fail(call, EINVAL), Handled::yes;
   Make what;
@@ -293,7 +297,7 @@ Handled FileServer::op_tmpfile(Call& call) {
     entry.type = S_IFREG;
     entry.volume = call.session->volume();
     entry.flags = id_unlinked;
-    entry.opens = 1;
+    entry.opens = opens_silently() ? 0 : 1;
     error = ids.put(entry);
   }
   if (error != 0) return fail(call, error, intent), Handled::yes;

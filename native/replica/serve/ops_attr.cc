@@ -142,7 +142,7 @@ Handled FileServer::op_setattr(Call& call) {
     return fail(call, error), Handled::yes;
   }
   Room r(log);
-  const Locks::Hold hold(locks, call.file);
+  Locks::Hold hold(locks, call.file);
   uint8_t flags = 0;
   if (!flags_of(call.file, flags)) return fail(call, ESTALE), Handled::yes;
   const bool silent = (flags & (id_local | id_unlinked)) != 0;
@@ -173,6 +173,8 @@ Handled FileServer::op_setattr(Call& call) {
   }
   fuse_attr_out out;
   attr_out(call.file, now, out);
+  // The caller's next request may arrive before this thread runs again.
+  hold.unlock();
   finish(call, lsn, {&out, sizeof out});
   return Handled::yes;
 }

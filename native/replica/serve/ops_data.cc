@@ -44,6 +44,20 @@ ssize_t write_all(int fd, const uint8_t* data, size_t size, off_t offset) {
   return static_cast<ssize_t>(done);
 }
 
+/**
+ * Drops what was just read from the real file's page cache, because FUSE now has its own copy. The
+ * kernel drops only whole folios, so a read that completes a possible one drops all of it.
+ */
+void drop_cached(int fd, uint64_t offset, size_t size, bool is_last) {
+  constexpr uint64_t largest_folio = 2u << 20;
+  const uint64_t end = offset + size;
+  const bool completes = is_last || end / largest_folio != offset / largest_folio;
+  const uint64_t from = completes ? offset / largest_folio * largest_folio : offset;
+  // A length of 0 includes the incomplete page at the end of the file.
+  const uint64_t length = is_last ? 0 : end - from;
+  posix_fadvise(fd, static_cast<off_t>(from), static_cast<off_t>(length), POSIX_FADV_DONTNEED);
+}
+
 }  // namespace
 
 fuse_open_out open_reply(uint32_t flags, bool is_directory) {
@@ -58,6 +72,8 @@ fuse_open_out open_reply(uint32_t flags, bool is_directory) {
 }
 
 Handled FileServer::op_open(Call& call) {
+  // The kernel takes this for a success, keeps its cache, and does not ask again.
+  if (opens_silently()) return fail(call, ENOSYS), Handled::yes;
   const auto* in = call.in<fuse_open_in>();
   if (in == nullptr) return fail(call, EINVAL), Handled::yes;
   const bool truncate = (in->flags & O_TRUNC) != 0;
@@ -157,6 +173,7 @@ Handled FileServer::op_read(Call& call) {
     done += static_cast<size_t>(got);
   }
   call.session->answer(call.head.unique, buffer, done);
+  if ((in->flags & O_DIRECT) == 0) drop_cached(fd, in->offset, done, done < size);
   return Handled::yes;
 }
 

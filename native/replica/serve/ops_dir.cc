@@ -141,7 +141,7 @@ Handled FileServer::op_lookup(Call& call) {
 }
 
 Handled FileServer::op_forget(Call& call) {
-  forget(call.file);
+  forget(*call.session, call.file);
   return Handled::yes;
 }
 
@@ -151,7 +151,7 @@ Handled FileServer::op_batch_forget(Call& call) {
   const auto* one = reinterpret_cast<const fuse_forget_one*>(call.body + sizeof *in);
   const size_t there = (call.size - sizeof *in) / sizeof *one;
   for (size_t i = 0; i < std::min<size_t>(in->count, there); i++) {
-    forget(call.session->file_of(one[i].nodeid));
+    forget(*call.session, call.session->file_of(one[i].nodeid));
   }
   return Handled::yes;
 }

@@ -15,6 +15,8 @@ namespace {
 
 // A program that waits longer than this for an error would seem to hang.
 constexpr int64_t most_ns = 2 * ns_per_s;
+// The holder closes its descriptor of a removed file a moment later, and only that frees the inode.
+constexpr int64_t least_ns = 20 * ns_per_ms;
 constexpr auto first_pause = std::chrono::milliseconds(1);
 constexpr auto longest_pause = std::chrono::milliseconds(16);
 
@@ -81,7 +83,8 @@ void PutOff::run(const std::function<void(Call&)>& handle) {
       // Only this thread removes requests, so `at` stays valid.
       lock.unlock();
       at->call.put_off = false;
-      at->call.last_try = none_frees_() || boot_ns() - at->since_ns > most_ns;
+      const int64_t waited = boot_ns() - at->since_ns;
+      at->call.last_try = waited > most_ns || (waited > least_ns && none_frees_());
       handle(at->call);
       lock.lock();
       if (!at->call.put_off) requests_.over(at->kept);

@@ -86,6 +86,7 @@ void on_wake(int) {}
 struct Server::Impl {
   std::unique_ptr<Shared> own_shared;  // used if nothing has to outlive the process
   FileServer file_server;
+  Turns turns;
   std::vector<std::unique_ptr<Session>> sessions;
   std::list<std::thread> threads;
   std::vector<pthread_t> readers;
@@ -114,6 +115,7 @@ struct Server::Impl {
   void handle(Session& session, Reader& self, const uint8_t* request, size_t size, bool again);
   void park(const Call& call);
   void retry_parked();
+  std::unique_ptr<Session> new_session(uint8_t volume, Fd fuse, const char* path);
   int add_session(std::unique_ptr<Session> session);
   void try_put_off(Call& call);
   void unmounted(Session& session);
@@ -193,6 +195,7 @@ void Server::Impl::handle(Session& session, Reader& self, const uint8_t* request
   file_server.requests_read.fetch_add(1, std::memory_order_relaxed);
   act_for_caller(call);
   const int64_t began = boot_ns();
+  if (is_change(call.head.opcode)) turns.asked(call.head.nodeid, call.head.pid, began);
   at_work->begin(session.device, began);
   Handled handled = file_server.handle(call);
   Requests::Kept kept{};
@@ -260,6 +263,11 @@ void Server::Impl::try_put_off(Call& call) {
   file_server.log.push();
 }
 
+std::unique_ptr<Session> Server::Impl::new_session(uint8_t volume, Fd fuse, const char* path) {
+  const Session::Wishes wishes{file_server.options.exported, file_server.options.silent_opens};
+  return std::make_unique<Session>(volume, std::move(fuse), path, wishes, turns);
+}
+
 int Server::Impl::add_session(std::unique_ptr<Session> session) {
   struct stat root {};
   const int fd = file_server.tree.root_fd(session->volume());
@@ -284,8 +292,7 @@ int Server::mount(uint8_t volume, const char* path, Fd& kept, const std::string&
       Session::mount(path, impl_->file_server.tree.root_fd(volume), "holdfast", context);
   if (!fuse.ok()) return fuse.error;
   kept.reset(dup(fuse.value.get()));
-  auto session = std::make_unique<Session>(volume, std::move(fuse.value), path,
-                                           impl_->file_server.options.exported);
+  auto session = impl_->new_session(volume, std::move(fuse.value), path);
   int error = kept.valid() ? session->negotiate(impl_->file_server.shared) : errno;
   if (error == 0) error = impl_->add_session(std::move(session));
   if (error != 0) {
@@ -299,8 +306,7 @@ int Server::mount(uint8_t volume, const char* path, Fd& kept, const std::string&
 
 int Server::adopt(uint8_t volume, const char* path, Fd fuse) {
   if (impl_->bad_rule != 0) return impl_->bad_rule;
-  auto session =
-      std::make_unique<Session>(volume, std::move(fuse), path, impl_->file_server.options.exported);
+  auto session = impl_->new_session(volume, std::move(fuse), path);
   const bool known = impl_->file_server.requests.inherited() && session->tells_what_it_awaits();
   if (!known) return EOPNOTSUPP;
   impl_->adopted = true;
@@ -344,6 +350,7 @@ int Server::start() {
     impl.file_server.room_ready = !impl.parked.empty();
   }
   impl.file_server.stopping = false;
+  impl.turns.start();
   AtWork& parked = impl.disk_work.add();
   impl.threads.emplace_back([&impl, &parked] {
     at_work = &parked;
@@ -353,6 +360,7 @@ int Server::start() {
   impl.threads.emplace_back([&impl, &put_off] {
     unshare(CLONE_FS);
     at_work = &put_off;
+    impl.file_server.forget_dropped(impl.sessions);
     impl.put_off.run([&impl](Call& call) { impl.try_put_off(call); });
   });
   const unsigned count =
@@ -406,6 +414,7 @@ void Server::stop(bool unmount, int wait_ms) {
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
   }
   for (std::thread& thread : impl.threads) thread.join();
+  impl.turns.stop();
   impl.threads.clear();
   impl.readers.clear();
   // The sessions stay, because answers that wait for the peer are sent through them when the log

@@ -26,6 +26,11 @@ struct ServerOptions {
   Marks* marks = nullptr;         // marks what may differ from the peer; null = not replicated
   bool exported = false;          // NFS may export the directories (exported.cc)
   /**
+   * The kernel opens and closes regular files without a request. It then cannot be told to refuse
+   * an open, so this is not for directories with append-only or immutable files.
+   */
+  bool silent_opens = true;
+  /**
    * `keep` is called for an open file without a name, whose descriptor must outlive this process.
    * `drop` is called when that is no longer necessary.
    */

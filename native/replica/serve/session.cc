@@ -83,7 +83,11 @@ int Session::answer_init(const uint8_t* request, size_t size, Shared* shared) {
     answer(head.unique, EPROTO);
     return EPROTO;
   }
-  const uint32_t flags = in.flags & (exported_ ? wanted | FUSE_EXPORT_SUPPORT : wanted);
+  uint32_t flags = in.flags & (wishes_.exported ? wanted | FUSE_EXPORT_SUPPORT : wanted);
+  // Without a request for the open, O_TRUNC needs one of its own.
+  if (wishes_.silent_opens && (in.flags & FUSE_NO_OPEN_SUPPORT) != 0) {
+    flags = (flags | FUSE_NO_OPEN_SUPPORT) & ~uint32_t{FUSE_ATOMIC_O_TRUNC};
+  }
   out.minor = std::min<uint32_t>(in.minor, out.minor);
   out.max_readahead = std::max<uint32_t>(in.max_readahead, 1u << 20);
   out.flags = flags;
@@ -122,11 +126,21 @@ bool Session::tells_what_it_awaits() const {
   return answer_interrupt(fuse_.get(), ~uint64_t{1}) == ENOENT;
 }
 
+bool Session::has_dropped(FileId id) const {
+  // With a negative offset, this invalidates only the attributes of an inode that is still there.
+  struct {
+    fuse_out_header head;
+    fuse_notify_inval_inode_out inode;
+  } notice{{sizeof notice, FUSE_NOTIFY_INVAL_INODE, 0}, {node_of(id), -1, 0}};
+  return write(fuse_.get(), &notice, sizeof notice) < 0 && errno == ENOENT;
+}
+
 void Session::answer(uint64_t unique, int error) {
   fuse_out_header head{};
   head.len = sizeof head;
   head.error = -error;
   head.unique = unique;
+  turns_.answering();
   // ENOENT: the request was aborted, or needs no answer.
   if (write(fuse_.get(), &head, sizeof head) < 0 && errno == ENODEV) gone = true;
 }
@@ -143,6 +157,7 @@ void Session::answer(uint64_t unique, std::span<const iovec> parts) {
   head.len = static_cast<uint32_t>(size);
   head.unique = unique;
   all[0] = {&head, sizeof head};
+  turns_.answering();
   if (writev(fuse_.get(), all, static_cast<int>(count)) < 0 && errno == ENODEV) gone = true;
 }
 

@@ -10,6 +10,7 @@
 #include "common/fd.h"
 #include "common/result.h"
 #include "replica/serve/proto.h"
+#include "replica/serve/turns.h"
 #include "replica/state/ids.h"
 #include "replica/state/shared.h"
 
@@ -22,8 +23,18 @@ inline constexpr size_t call_bytes = fuse_max_write + 8192;
 /** One mounted directory: its /dev/fuse descriptor, and the answers that are sent there. */
 class Session {
  public:
-  Session(uint8_t volume, Fd fuse, std::string path, bool exported)
-      : volume_(volume), fuse_(std::move(fuse)), path_(std::move(path)), exported_(exported) {}
+  /** What to ask the kernel for at INIT; see ServerOptions. */
+  struct Wishes {
+    bool exported = false;
+    bool silent_opens = false;
+  };
+
+  Session(uint8_t volume, Fd fuse, std::string path, Wishes wishes, Turns& turns)
+      : volume_(volume),
+        fuse_(std::move(fuse)),
+        path_(std::move(path)),
+        wishes_(wishes),
+        turns_(turns) {}
 
   /**
    * Opens /dev/fuse and mounts it over `path`, with the mount flags (nosuid, nodev …) of the real
@@ -42,6 +53,11 @@ class Session {
   bool awaits(uint64_t unique) const;
   /** Returns true if the kernel supports this question. */
   bool tells_what_it_awaits() const;
+  /**
+   * Returns true if the kernel has dropped its inode of a file, so that nothing has the file open.
+   * This may wait for other requests of the file, so the caller must not hold its stripe.
+   */
+  bool has_dropped(FileId id) const;
 
   /** Answers with an errno, or with an empty answer if `error` is 0. */
   void answer(uint64_t unique, int error);
@@ -65,7 +81,8 @@ class Session {
   uint8_t volume_;
   Fd fuse_;
   std::string path_;
-  bool exported_;
+  Wishes wishes_;
+  Turns& turns_;
 };
 
 /** Converts the result of stat(2) for the real file to the kernel's attributes. */

@@ -10,12 +10,14 @@
 namespace holdfast::replica {
 
 constexpr size_t unlinked_closed_max = 4096;
+/** In blocks of 512 bytes. Truncating a smaller file takes longer than removing it. */
+constexpr blkcnt_t truncated_from_blocks = 128;
 
 int FileServer::hold_unlinked(FileId id, int dirfd, const char* name, bool is_directory) {
   IdEntry entry;
   if (!ids.get(id, entry)) return 0;
   Unlinked held;
-  if (entry.opens > 0) {
+  if (entry.opens > 0 || (entry.type == S_IFREG && opens_silently())) {
     if (const int error = file(id, held.file); error != 0) return error;
     held.kept = true;
     if (options.keep) options.keep(id, held.file->fd.get());
@@ -94,18 +96,34 @@ void FileServer::free_blocks(FileId id) {
   const int fd = file->fd.get();
   struct stat now {};
   if (fstat(fd, &now) != 0 || !S_ISREG(now.st_mode) || now.st_nlink != 0) return;
+  if (now.st_blocks < truncated_from_blocks && !is_short_of_room(*file)) return;
   // A failure only costs time: the blocks are freed when the holder closes the file.
   if (ftruncate(fd, 0) != 0) errno = 0;
 }
 
-void FileServer::forget(FileId id) {
+void FileServer::forget(const Session& session, FileId id) {
   IdEntry entry;
   if (id <= max_root || !ids.get(id, entry)) return;
   if ((entry.flags & id_unlinked) == 0 || entry.opens > 0) return;
+  // This may be a late FORGET for an earlier inode of a file that is open again. Another one
+  // follows.
+  if (entry.type == S_IFREG && opens_silently() && !session.has_dropped(id)) return;
   const Locks::Hold hold(locks, id);
   if (!ids.get(id, entry) || (entry.flags & id_unlinked) == 0 || entry.opens > 0) return;
   gone(id);
   locks.forget(id);
+}
+
+void FileServer::forget_dropped(const std::vector<std::unique_ptr<Session>>& sessions) {
+  if (!opens_silently()) return;
+  std::vector<std::pair<FileId, uint8_t>> files;
+  {
+    const std::lock_guard lock(unlinked_mutex);
+    for (const auto& [id, held] : unlinked) {
+      if (held.file->type == S_IFREG) files.emplace_back(id, held.file->volume);
+    }
+  }
+  for (const auto& [id, volume] : files) forget(*sessions[volume], id);
 }
 
 }  // namespace holdfast::replica

@@ -32,6 +32,7 @@ std::string features_of(uint64_t flags) {
       {FUSE_HANDLE_KILLPRIV_V2, "killpriv_v2"},
       {FUSE_SETXATTR_EXT, "setxattr_ext"},
       {FUSE_EXPORT_SUPPORT, "export"},
+      {FUSE_NO_OPEN_SUPPORT, "silent_opens"},
   };
   std::string list;
   for (const auto& [flag, name] : known) {
@@ -80,6 +81,7 @@ Failure Front::make_server(Log& log, Marks* marks, bool anew) {
   options.skip = line_.skip;
   options.marks = marks;
   options.exported = line_.exported;
+  options.silent_opens = tree_.protection().has_none();
   options.keep = [this](FileId id, int fd) {
     if (context_.store.keep(StoreKind::open_file, id, fd) != 0) not_kept_.fetch_add(1);
   };

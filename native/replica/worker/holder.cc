@@ -281,11 +281,14 @@ int run_holder(const Options& options, Fd listener, Fd shared, Fd worker, Fd sto
       return 1;
     }
   }
-  for (bool going = true; going;) {
+  for (bool going = true, gathers = false; going;) {
+    // Each removed file causes two messages, so they are gathered. The socket keeps a descriptor
+    // as safe as this process does.
     pollfd polls[] = {{holder.worker.get(), POLLIN, 0},
-                      {holder.store.get(), POLLIN, 0},
+                      {gathers ? -1 : holder.store.get(), POLLIN, 0},
                       {holder.signals.get(), POLLIN, 0}};
-    if (poll(polls, 3, -1) < 0 && errno != EINTR) return 1;
+    if (poll(polls, 3, gathers ? store_gather_ms : -1) < 0 && errno != EINTR) return 1;
+    gathers = polls[1].revents != 0;
     if (polls[1].revents != 0 && !drain(holder)) holder.store.reset();
     if (polls[2].revents != 0) on_signal(holder);
     if (polls[0].revents != 0) going = worker_died(holder);

@@ -30,18 +30,19 @@ void Returning::search() {
   if (planted != nullptr && planted->changes_unseen) return;
   const auto note = read_attendance(line_.state);
   // Nothing is known about a new copy, or about one that an older version left.
-  if (note.error == ENOENT) return;
+  if (note.error == ENOENT) return tree_.protection().searched(may_have_protected(tree_, ids_));
   if (!note.ok()) {
     context_.events.warning("when this copy was left cannot be read: everything is compared",
                             note.error);
     changes_.marked.everything = true;
-    return;
+    return tree_.protection().searched(true);
   }
   const Moment now = Moment::now();
   const int64_t exposed = bypass_.noted().value_or(INT64_MAX);
   take(find_foreign_changes(tree_, ids_, [&](size_t volume) {
     return std::min(exposed, changed_since(note.value, now, volume));
   }));
+  tree_.protection().searched(changes_.met_protected);
 }
 
 void Returning::take(const ForeignChanges& changes) {

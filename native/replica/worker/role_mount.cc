@@ -1,3 +1,4 @@
+#include "replica/files/foreign_changes.h"
 #include "replica/send/null_log.h"
 #include "replica/worker/front.h"
 
@@ -13,6 +14,7 @@ class MountRole final : public Role {
 
   Failure open() override {
     if (Failure failure = front_.open_files(); failure.failed()) return failure;
+    front_.tree().protection().searched(may_have_protected(front_.tree(), front_.ids()));
     return front_.serve(log_);
   }
 

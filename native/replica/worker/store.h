@@ -48,6 +48,9 @@ struct StoreMessage {
  */
 inline constexpr size_t max_kept = 60'000;
 
+/** How long the holder lets messages gather after it has read some. */
+inline constexpr int store_gather_ms = 2;
+
 /** Creates a pair of sockets for the store, both close-on-exec. */
 Result<std::pair<Fd, Fd>> store_pair();
 
