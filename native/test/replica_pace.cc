@@ -104,9 +104,28 @@ TEST_CASE("pace: nothing is held up while the application does nothing") {
   CHECK(drive(pace, 0, 5 * second, ms, [](int64_t) { return int64_t{0}; }) == 5000 * piece);
 }
 
-TEST_CASE("pace: beside a busy application, it begins slowly and with small pieces") {
+TEST_CASE("pace: a busy application gets three tenths of the time, unless the resync hurries") {
   Pace pace(ResyncOptions(), 0, ms);
-  pace.begin_slowly();
+  const auto suffers = [](int64_t) { return 10 * ms; };
+  CHECK(drive(pace, 0, 10 * second, ms, suffers) == 7000 * piece);
+  pace.set_speed(Speed::hurry);
+  CHECK(drive(pace, 10 * second, 20 * second, ms, suffers) == 10'000 * piece);
+}
+
+TEST_CASE("pace: a hurry ignores the configured bandwidth, and owes nothing afterwards") {
+  ResyncOptions options;
+  options.bytes_per_second = 4 * piece;
+  Pace pace(options, 0, 0);
+  const auto idle = [](int64_t) { return int64_t{0}; };
+  pace.set_speed(Speed::hurry);
+  CHECK(drive(pace, 0, second, ms, idle) == 1000 * piece);
+  pace.set_speed(Speed::normal);
+  CHECK(drive(pace, second, 2 * second, ms, idle) == 4 * piece);
+}
+
+TEST_CASE("pace, yielding: beside a busy application, it begins slowly and with small pieces") {
+  Pace pace(ResyncOptions(), 0, ms);
+  pace.set_speed(Speed::yield);
   const auto well = [](int64_t) { return ms; };
   CHECK(pace.piece() == piece / 8);
   // The p99 says nothing about the resync yet.
@@ -122,8 +141,10 @@ TEST_CASE("pace: beside a busy application, it begins slowly and with small piec
   CHECK(pace.piece() == piece);
 }
 
-TEST_CASE("pace: an application that suffers slows it down to the floor, and no further") {
+TEST_CASE(
+    "pace, yielding: an application that suffers slows it down to the floor, and no further") {
   Pace pace(ResyncOptions(), 0, ms);
+  pace.set_speed(Speed::yield);
   const auto well = [](int64_t) { return ms; };
   const auto suffers = [](int64_t) { return 10 * ms; };
   drive(pace, 0, 20 * second, ms, well);
@@ -138,15 +159,16 @@ TEST_CASE("pace: an application that suffers slows it down to the floor, and no 
   CHECK(drive(pace, 47 * second, 48 * second, ms, well) == 1000 * piece);
 }
 
-TEST_CASE("pace: it goes on even if the application suffers from the beginning") {
+TEST_CASE("pace, yielding: it goes on even if the application suffers from the beginning") {
   Pace pace(ResyncOptions(), 0, ms);
-  pace.begin_slowly();
+  pace.set_speed(Speed::yield);
   CHECK(drive(pace, 0, 20 * second, ms, [](int64_t) { return 10 * ms; }) >= 750 * piece);
 }
 
-TEST_CASE("pace: what is usual is measured while nothing is sent") {
+TEST_CASE("pace, yielding: what is usual is measured while nothing is sent") {
   // The application starts in the middle. Its latency is 2 ms alone, and 2.5 ms during the resync.
   Pace pace(ResyncOptions(), 0, 0);
+  pace.set_speed(Speed::yield);
   drive(pace, 0, 5 * second, ms, [](int64_t) { return int64_t{0}; });
   int64_t last_sent = 5 * second;
   int64_t quiet = 0;
@@ -171,8 +193,9 @@ TEST_CASE("pace: what is usual is measured while nothing is sent") {
   CHECK(bytes > 13'000 * piece);
 }
 
-TEST_CASE("pace: a load that changed is measured again") {
+TEST_CASE("pace, yielding: a load that changed is measured again") {
   Pace pace(ResyncOptions(), 0, ms);
+  pace.set_speed(Speed::yield);
   // The application now does something else, which takes 5 ms whatever the resync does.
   const auto other = [](int64_t) { return 5 * ms; };
   drive(pace, 0, 47 * second, ms, other);

@@ -185,6 +185,7 @@ export class HostNode implements Agent {
       status: (name) => this.protection.added(this.#lifecycle.status(name)),
     });
   readonly failover: Agent['failover'] = (...order) => this.#mirrors.failover(...order);
+  readonly resync: Agent['resync'] = (...order) => this.#mirrors.resync(...order);
   readonly verify: Agent['verify'] = (...order) => this.#mirrors.verify(...order);
   readonly rehearse: Rehearsals['run'] = (module) => this.#rehearsals.run(module);
 

@@ -21,7 +21,10 @@ const groups: readonly (readonly [string, readonly string[]])[] = [
   ['Start and stop modules', ['start', 'stop', 'restart', 'stopstart', 'forcestop']],
   ['Farms', ['farm']],
   ['Floating addresses', ['float', 'unfloat', 'import']],
-  ['Mirrors', ['swap', 'failover', 'verify', 'prim', 'second', 'primforce', 'quarantine']],
+  [
+    'Mirrors',
+    ['swap', 'failover', 'verify', 'resync', 'prim', 'second', 'primforce', 'quarantine'],
+  ],
   [
     'Maintain and tune',
     ['drill', 'evacuate', 'offline', 'upgrade', 'checker', 'set', 'timing', 'detection'],

@@ -251,8 +251,10 @@ function apartRows(engine: ReplicaStatus['engine']): readonly (readonly [string,
     const kind = resyncKinds[engine['resync_kind'] ?? ''] ?? engine['resync_kind'] ?? '';
     const left = figure('resync_seconds_left');
     const rest = left > 0 ? `, about ${duration(left * 1000)} left` : '';
+    const speed =
+      { hurry: '; it hurries', yield: '; it yields' }[engine['resync_speed'] ?? ''] ?? '';
     rows.push(
-      ['resync', `number ${engine['resync'] ?? '?'}: ${kind}`],
+      ['resync', `number ${engine['resync'] ?? '?'}: ${kind}${speed}`],
       [
         '',
         `${bytes('resync_sent')} sent, ${bytes('resync_left')} to go, ${bytes('resync_rate')}/s${rest}`,

@@ -24,6 +24,7 @@ import type {
   NodeStatus,
   Prepared,
   RunningService,
+  ResyncSpeed,
   SecondWay,
   TimingQuery,
   TimingRow,
@@ -133,6 +134,8 @@ export interface AgentClient {
   /** Begins maintenance of a module, or ends it if `order` is null. */
   maintain(module: string, order: MaintenanceOrder | null): Promise<ModuleStatus>;
   verify(module: string): Promise<VerifyStatus>;
+  /** Sets the speed for each copy that lacks changes, until that copy is in sync again. */
+  resync(module: string, speed: ResyncSpeed): Promise<ModuleStatus>;
   processes(): Promise<readonly RunningService[]>;
   installModule(name: string, archive: Uint8Array, replace: boolean): Promise<ModuleStatus>;
   updateModule(name: string, isDryRun: boolean): Promise<ModuleUpdate>;
@@ -247,6 +250,7 @@ function makeClient(target: AgentTarget, base: string): AgentClient {
     failover: (module, on) => act(`${at(module)}/failover`, { on }),
     maintain: (module, order) =>
       act(`${at(module)}/checker`, order === null ? { on: true } : { on: false, ...order }),
+    resync: (module, speed) => act(`${at(module)}/resync`, { speed }),
     processes: () => get('/processes'),
     verify: (module) =>
       json({

@@ -73,6 +73,10 @@ export interface VerifyStatus {
 export const secondWays = ['plain', 'fullsync', 'discard'] as const;
 export type SecondWay = (typeof secondWays)[number];
 
+/** How a resynchronisation shares the disks and the network with a busy application. */
+export const resyncSpeeds = ['normal', 'hurry', 'yield'] as const;
+export type ResyncSpeed = (typeof resyncSpeeds)[number];
+
 /** A distant copy, as its primary sees it. */
 export interface DistantStatus {
   readonly node: string;
@@ -417,6 +421,8 @@ export interface Agent extends ConfigurationCommands {
   maintain(module: string, order: MaintenanceOrder | null): Promise<ModuleStatus>;
   /** Compares both servers while the application is running. Resolves with the result. */
   verify(module: string): Promise<VerifyStatus>;
+  /** Sets the speed for each copy that lacks changes, until that copy is in sync again. */
+  resync(module: string, speed: ResyncSpeed): Promise<ModuleStatus>;
   /** Returns the services that run on this server, without Holdfast itself. */
   processes(): Promise<readonly RunningService[]>;
   /** Returns events, newest last. With `after`, only records with a higher `seq`. */

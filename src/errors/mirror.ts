@@ -19,7 +19,7 @@ export const mirrorErrors = {
   },
   'HF-MIRROR-004': {
     sentence: '{verb} is only for mirrors, and module {module} is not one',
-    hint: 'prim, second and verify are for modules with mode="mirror". Use `holdfast start -m {module}`.',
+    hint: 'prim, second, resync and verify are for modules with mode="mirror". Use `holdfast start -m {module}`.',
     http: 409,
   },
   'HF-MIRROR-005': {
@@ -207,6 +207,23 @@ export const mirrorErrors = {
   'HF-MIRROR-046': {
     sentence: 'the application of {module} did not start on {node} ({outcome}): {reason}',
     hint: '`holdfast log -m {module} -H {node}` shows all output of the scripts. Remove the cause, run `holdfast start -m {module} -H {node}`, and swap again.',
+    http: 409,
+  },
+  'HF-MIRROR-047': {
+    sentence:
+      'only the primary sets the speed of a resynchronisation, and this server is not the primary of {module}',
+    hint: 'Run the command on the server where `holdfast status {module}` shows ALONE or PRIM.',
+    http: 409,
+  },
+  'HF-MIRROR-048': {
+    sentence: 'no copy of {module} needs a resynchronisation',
+    hint: 'Set the speed once a copy lacks changes. For a lasting limit, use reiallowedbw of <rfs>.',
+    http: 409,
+  },
+  'HF-MIRROR-049': {
+    sentence:
+      'the replication engine of {module} is too old to change the speed of a resynchronisation',
+    hint: 'Wait until the resynchronisation has ended. The engine is replaced when the module next starts on this server.',
     http: 409,
   },
 } as const;

@@ -25,7 +25,6 @@ namespace {
 constexpr uint64_t most_items = 4096;
 // The p99 covers a whole second and takes time to compute, so it is not read for every piece.
 constexpr int64_t p99_every_ns = 100'000'000;
-constexpr int64_t watch_ns = 20'000'000;
 constexpr auto poll = std::chrono::milliseconds(1);
 constexpr auto poll_most = std::chrono::milliseconds(50);
 
@@ -81,7 +80,6 @@ struct Resync::Impl {
   bool compare_one(const IdEntry& entry);
   bool one_was_wrong(int error);
   bool nothing_left();
-  bool is_busy();
   int room(size_t bytes);
   bool await_turn();
   bool sleep(std::chrono::nanoseconds time);
@@ -157,6 +155,7 @@ bool Resync::Impl::await_turn() {
       p99_ns = stream.change_p99_ns();
       p99_at_ns = now;
     }
+    pace->set_speed(stream.speed());
     const int64_t due = pace->due_ns(now, p99_ns);
     progress.rate = pace->rate(now);
     const uint64_t size = stream.ring_size();
@@ -314,24 +313,11 @@ bool Resync::Impl::nothing_left() {
   return stream.applied() >= progress.last_statement && !walk && dirty.empty();
 }
 
-/**
- * Returns true if the application makes a change within a moment. The p99 cannot tell, because it
- * may be two seconds old.
- */
-bool Resync::Impl::is_busy() {
-  const Lsn before = log.last();
-  const int64_t end = now_ns() + watch_ns;
-  while (log.last() == before && now_ns() < end && sleep(poll)) {
-  }
-  return log.last() != before;
-}
-
 void Resync::Impl::run() {
   pthread_setname_np(pthread_self(), "hf-resync");
   p99_at_ns = now_ns();
   p99_ns = stream.change_p99_ns();
   pace.emplace(options, p99_at_ns, p99_ns);
-  if (p99_ns != 0 && is_busy()) pace->begin_slowly();
   bool done = false;
   std::chrono::nanoseconds pause = poll;
   while (!stopping && !done) {

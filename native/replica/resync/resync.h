@@ -27,10 +27,19 @@
  */
 namespace holdfast::replica {
 
+/** How a resync shares the disks and the link with a busy application. */
+enum class Speed : uint8_t {
+  normal,  // it leaves a part of the time to the application
+  hurry,   // it never waits, not even for `bytes_per_second`
+  yield,   // it waits as long as the application is slower than without it
+};
+
+inline constexpr const char* speed_names[] = {"normal", "hurry", "yield"};
+
 struct ResyncOptions {
   uint64_t run = 1;               // number of this resync
   uint64_t bytes_per_second = 0;  // `reiallowedbw`; 0 = no limit
-  double latency_factor = 1.5;    // p99 latency of application changes may grow by this factor …
+  double latency_factor = 1.5;    // `yield`: p99 latency of changes may grow by this factor …
   double floor = 0.05;            // … but this share of the bandwidth is always used
   size_t piece = 256u << 10;      // bytes of a file read at once
   uint64_t ring_share = 0;        // bytes of the ring that statements may fill; 0 = a quarter of it
@@ -62,6 +71,8 @@ class ResyncStream {
    * were no changes.
    */
   virtual int64_t change_p99_ns() const = 0;
+  /** Returns the speed that the operator wants at present. */
+  virtual Speed speed() const { return Speed::normal; }
 };
 
 class Resync {

@@ -17,6 +17,10 @@ constexpr int64_t baseline_age = 30 * second;
 // slow resync sends small pieces often, not large ones rarely.
 constexpr int64_t step_pause = 4 * ms;
 constexpr size_t least_piece = 32u << 10;
+// At its normal speed, a resync rests for this part of each period in which the application makes
+// changes. A shorter rest would end before the disks have written what the resync has sent.
+constexpr int64_t period = second;
+constexpr int64_t rest = 300 * ms;
 
 }  // namespace
 
@@ -69,8 +73,11 @@ uint64_t RateMeter::rate(int64_t now_ns) {
 Pace::Pace(const ResyncOptions& options, int64_t now_ns, int64_t p99_ns)
     : options_(options), baseline_ns_(p99_ns), measured_ns_(now_ns), changed_ns_(now_ns) {}
 
-void Pace::begin_slowly() {
-  pause_ns_ = most_pause;
+void Pace::set_speed(Speed speed) {
+  if (speed == speed_) return;
+  speed_ = speed;
+  pause_ns_ = speed == Speed::yield ? most_pause : 0;
+  quiet_until_ns_ = due_ns_ = budget_ns_ = 0;
 }
 
 size_t Pace::piece() const {
@@ -88,7 +95,7 @@ void Pace::sent(int64_t now_ns, uint64_t bytes) {
       1.0, static_cast<double>(bytes) / static_cast<double>(std::max<size_t>(1, options_.piece)));
   due_ns_ =
       std::max(due_ns_, now_ns) + static_cast<int64_t>(share * static_cast<double>(pause_ns_));
-  if (options_.bytes_per_second == 0) return;
+  if (options_.bytes_per_second == 0 || speed_ == Speed::hurry) return;
   budget_ns_ = std::max(budget_ns_, now_ns) +
                static_cast<int64_t>(static_cast<double>(bytes) * 1e9 /
                                     static_cast<double>(options_.bytes_per_second));
@@ -111,6 +118,11 @@ void Pace::tick(int64_t now_ns, int64_t p99_ns) {
 }
 
 int64_t Pace::due_ns(int64_t now_ns, int64_t p99_ns) {
+  if (speed_ != Speed::yield) {
+    const int64_t into = now_ns % period;
+    const bool rests = speed_ == Speed::normal && p99_ns != 0 && into < rest;
+    return std::max(budget_ns_, rests ? now_ns - into + rest : 0);
+  }
   if (quiet_until_ns_ != 0 && now_ns >= quiet_until_ns_) {
     if (p99_ns != 0) baseline_ns_ = p99_ns;
     measured_ns_ = now_ns;

@@ -44,8 +44,9 @@ class Pace {
   /** `p99_ns` is measured before anything is sent, so without the influence of the resync. */
   Pace(const ResyncOptions& options, int64_t now_ns, int64_t p99_ns);
 
-  /** Sets the lowest speed. Call this before the first piece if the application is busy. */
-  void begin_slowly();
+  /** Changes the rule. `yield` begins at the lowest speed, and speeds up if the application bears
+   * it. */
+  void set_speed(Speed speed);
   /** Returns how many bytes of a file the next piece may contain. */
   size_t piece() const;
   /** Notes that a piece was appended. */
@@ -60,6 +61,7 @@ class Pace {
   void tick(int64_t now_ns, int64_t p99_ns);
 
   const ResyncOptions options_;
+  Speed speed_ = Speed::normal;
   RateMeter meter_;
   int64_t baseline_ns_;
   int64_t measured_ns_;         // when the baseline was measured

@@ -260,6 +260,17 @@ void DistantCopies::attach(Locks& locks) {
   }
 }
 
+std::optional<Speed> DistantCopies::speed() const {
+  for (const auto& each : all_) {
+    if (const std::optional<Speed> own = each->rejoiner().speed()) return own;
+  }
+  return std::nullopt;
+}
+
+void DistantCopies::set_speed(Speed speed) {
+  for (const auto& each : all_) each->rejoiner().set_speed(speed);
+}
+
 BypassHooks DistantCopies::bypass_hooks(Front& front, Rejoiner& peer, Link& link) {
   BypassHooks hooks;
   hooks.compare = [this, &front, &peer](const ForeignChanges& changes, const auto& stop) {

@@ -101,6 +101,9 @@ class DistantCopies {
   BypassHooks bypass_hooks(Front& front, Rejoiner& peer, Link& link);
   void begin_epoch(uint64_t epoch);
   void readdress(const Addresses& addresses);
+  /** Returns the speed of the first copy that does not follow. See Rejoiner. */
+  std::optional<Speed> speed() const;
+  void set_speed(Speed speed);
   /** Ends the links, after waiting up to `drain_ms` for the copies that follow. */
   void stop(int64_t drain_ms);
   /** Calls Distant::save_end for each copy, and warns if it fails. */

@@ -9,14 +9,16 @@ namespace holdfast::replica {
 
 class Rejoiner::Stream final : public ResyncStream {
  public:
-  explicit Stream(const Link& link) : link_(link) {}
+  Stream(const Link& link, const std::atomic<Speed>& speed) : link_(link), speed_(speed) {}
   Lsn applied() const override { return link_.applied(); }
   uint64_t ring_used() const override { return link_.ring_used(); }
   uint64_t ring_size() const override { return link_.ring_size(); }
   int64_t change_p99_ns() const override { return link_.change_p99_ns(); }
+  Speed speed() const override { return speed_; }
 
  private:
   const Link& link_;
+  const std::atomic<Speed>& speed_;
 };
 
 Rejoiner::Rejoiner(Tree& tree, const Ids& ids, Events& events, uint32_t volumes, std::string folder,
@@ -132,13 +134,22 @@ void Rejoiner::first_copy() {
   }
 }
 
+std::optional<Speed> Rejoiner::speed() const {
+  return follows_ ? std::nullopt : std::optional(speed_.load());
+}
+
+void Rejoiner::set_speed(Speed speed) {
+  if (!follows_) speed_ = speed;
+}
+
 void Rejoiner::follows(bool peer) {
+  if (follows_.exchange(peer) && !peer) speed_ = Speed::normal;
   if (peer && saved_counts_.exchange(false)) unlink(saved().c_str());
   if (marks_ != nullptr) marks_->keep(!peer, copy_);
 }
 
 void Rejoiner::attach(Link& link, Locks& locks) {
-  stream_ = std::make_unique<Stream>(link);
+  stream_ = std::make_unique<Stream>(link, speed_);
   resync_ = std::make_unique<Resync>(tree_, ids_, locks, link, *stream_, dirty_, events_);
   shown_ = resync_.get();
 }

@@ -2,6 +2,7 @@
 #include <atomic>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -49,6 +50,11 @@ class Rejoiner final : public Rejoining {
     const Resync* resync = shown_.load();
     return resync == nullptr ? nothing_ : resync->progress();
   }
+  /** Returns the speed of this copy's resyncs, or nothing while the copy follows. Any thread may
+   * call it. */
+  std::optional<Speed> speed() const;
+  /** Sets it until the copy follows again. Does nothing if it follows. Any thread may call it. */
+  void set_speed(Speed speed);
   /** Makes resyncs possible. Call it once the directories are served. */
   void attach(Link& link, Locks& locks);
   /** Notes files that were changed without a record. They count until a resync has compared them.
@@ -100,6 +106,8 @@ class Rejoiner final : public Rejoining {
   Marks* marks_ = nullptr;
   uint32_t copy_ = 0;
   std::atomic<bool> saved_counts_{false};
+  std::atomic<bool> follows_{true};
+  std::atomic<Speed> speed_{Speed::normal};
   Dirty dirty_;
   struct Doubts {
     std::set<Mark> marks;

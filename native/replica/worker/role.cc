@@ -196,6 +196,10 @@ Failure Role::joined(uint64_t) {
   return Failure::of("ROLE", "only the primary has a peer that joins it");
 }
 
+Failure Role::set_speed(std::string_view) {
+  return Failure::of("ROLE", "only a primary sets the speed of a resync");
+}
+
 Failure Role::verify() {
   return Failure::of("ROLE", "a comparison begins on the primary");
 }

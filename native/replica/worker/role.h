@@ -100,6 +100,8 @@ class Role {
   virtual Failure alone(uint64_t epoch);
   virtual Failure joined(uint64_t epoch);
   virtual Failure verify();
+  /** `name` is one of `speed_names`. */
+  virtual Failure set_speed(std::string_view name);
   /** Uses other addresses from now on. After a failure it keeps the present ones. */
   virtual Failure readdress(const Addresses& addresses);
   virtual Failure cut(uint32_t ms);

@@ -55,6 +55,7 @@ class PrimRole final : public Role {
   Failure alone(uint64_t epoch) override;
   Failure joined(uint64_t epoch) override;
   Failure verify() override;
+  Failure set_speed(std::string_view name) override;
   Failure readdress(const Addresses& addresses) override {
     link_->readdress(addresses.to_peer());
     distant_.readdress(addresses);
@@ -466,6 +467,16 @@ Failure PrimRole::verify() {
   return comparison_->start(front_.locks());
 }
 
+Failure PrimRole::set_speed(std::string_view name) {
+  const auto* found = std::ranges::find(speed_names, name);
+  if (found == std::end(speed_names))
+    return Failure::of(EINVAL, "no such speed: " + std::string(name));
+  const auto speed = static_cast<Speed>(found - speed_names);
+  rejoiner_->set_speed(speed);
+  distant_.set_speed(speed);
+  return {};
+}
+
 void PrimRole::status(Line& line) const {
   line.add("role", "prim");
   front_.status(line);
@@ -475,6 +486,9 @@ void PrimRole::status(Line& line) const {
   comparison_->status(line);
   show(link->status(), line);
   rejoiner_->status(line);
+  std::optional<Speed> speed = rejoiner_->speed();
+  if (!speed) speed = distant_.speed();
+  line.add("resync_speed", speed ? speed_names[size_t(*speed)] : "none");
   distant_.status(line);
   const MarksStatus marks = marks_->status();
   line.add("marks", marks.marks).add("mark_writes", marks.writes);

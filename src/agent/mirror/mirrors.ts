@@ -2,7 +2,7 @@
 import { HoldfastError } from '../../errors.ts';
 import type { ClusterConfig, ModuleConfig } from '../../config/model.ts';
 import { moduleDirs } from '../../module/name.ts';
-import type { ModuleStatus, SecondWay, VerifyStatus } from '../../contract/agent.ts';
+import type { ModuleStatus, ResyncSpeed, SecondWay, VerifyStatus } from '../../contract/agent.ts';
 import type { Hosted } from '../hosted-module.ts';
 import { ManualMirror } from './manual/runner.ts';
 import { MirrorPorts, type MirrorPortsOptions } from './ports.ts';
@@ -148,6 +148,13 @@ export class Mirrors {
     const mirror = this.#mirror(module, 'verify');
     this.#options.record(module, 'command', 'verify', {});
     return mirror.verify();
+  }
+
+  async resync(module: string, speed: ResyncSpeed): Promise<ModuleStatus> {
+    const mirror = this.#mirror(module, 'resync');
+    await mirror.resync(speed);
+    this.#options.record(module, 'command', `resync ${speed}`, {});
+    return mirror.status();
   }
 
   /** Returns an automatic mirror. Throws HF-MIRROR-005 if it is manual. */

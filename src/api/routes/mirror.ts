@@ -1,6 +1,6 @@
 /** Orders that only mirrors understand. */
 import * as z from 'zod';
-import { type Agent, secondWays } from '../../contract/agent.ts';
+import { type Agent, resyncSpeeds, secondWays } from '../../contract/agent.ts';
 import { always, differing, withChanged } from '../changed.ts';
 import { Empty, json, of, type Route } from '../route.ts';
 
@@ -15,6 +15,7 @@ const PrimBody = z.strictObject({
 });
 const SecondBody = z.strictObject({ way: z.enum(secondWays).default('plain') });
 const SwapBody = z.strictObject({ sync: z.boolean().default(true), force: z.boolean().optional() });
+const ResyncBody = z.strictObject({ speed: z.enum(resyncSpeeds) });
 const FailoverBody = z.strictObject({ on: z.boolean() });
 
 export function mirrorRoutes(agent: Agent): Route[] {
@@ -96,6 +97,22 @@ export function mirrorRoutes(agent: Agent): Route[] {
         const { resource, state, reason } = body as z.infer<typeof ResourceBody>;
         const order = () => agent.setResource(of(params), resource, state, reason);
         const judge = differing((status) => status?.resources[resource]);
+        return json(await withChanged(agent, of(params), order, judge));
+      },
+    },
+    {
+      method: 'POST',
+      path: '/modules/:module/resync',
+      role: 'control',
+      summary:
+        'Makes the resynchronisation of a mirror hurry, yield to the application, or run normally',
+      answer: 'ChangedModule',
+      body: ResyncBody,
+      shown: ['speed'],
+      handle: async ({ params, body }) => {
+        const { speed } = body as z.infer<typeof ResyncBody>;
+        const order = () => agent.resync(of(params), speed);
+        const judge = differing((status) => status?.replica?.engine['resync_speed']);
         return json(await withChanged(agent, of(params), order, judge));
       },
     },

@@ -1,9 +1,9 @@
-/** prim, second and verify: the commands that all mirrors accept. */
+/** prim, second, resync and verify: the commands that all mirrors accept. */
 import type { Command } from 'commander';
 import type { AgentClient } from '../../client/client.ts';
 import { HoldfastError } from '../../errors.ts';
 import { systemErrorText } from '../../errors/words.ts';
-import type { SecondWay, VerifyStatus } from '../../contract/agent.ts';
+import { resyncSpeeds, type SecondWay, type VerifyStatus } from '../../contract/agent.ts';
 import { exitCodes } from '../exit.ts';
 import { duration, moduleLine } from '../format.ts';
 import {
@@ -65,6 +65,27 @@ export function mirrorCommands(program: Command, run: Run): void {
     await startOnNodes(run, options, async (client) =>
       client.second(await chosenModule(client, 'second', options.module ?? argument), way),
     );
+  });
+  const resync = withModule(
+    program
+      .command('resync')
+      .description('set the speed of a resynchronisation until it ends; run it on the primary')
+      .argument(
+        '<speed>',
+        'hurry: as fast as possible, even above reiallowedbw; yield: only as fast as a busy application hardly notices; normal: leave it a part of the time',
+      ),
+  );
+  act(run, resync, async (options: CommonOptions, word = '', argument) => {
+    const speed = resyncSpeeds.find((one) => one === word.toLowerCase());
+    if (speed === undefined) {
+      const values = { value: word, expected: 'hurry, yield or normal', command: 'resync' };
+      throw new HoldfastError('HF-CLI-005', values);
+    }
+    const client = oneAgent(run, options, 'resync');
+    const name = await chosenModule(client, 'resync', options.module ?? argument);
+    const module = await client.resync(name, speed);
+    if (options.json === true) printJson(run.io, module);
+    else run.io.out(`${name}: the speed of the resynchronisation is "${speed}" until it ends\n`);
   });
   const verify = withModule(
     program

@@ -165,6 +165,10 @@ export class FakeAgent implements Agent {
     return this.#act('failover', args);
   }
 
+  resync(...args: Parameters<Agent['resync']>): Promise<ModuleStatus> {
+    return this.#act('resync', args);
+  }
+
   async verify(...args: Parameters<Agent['verify']>): Promise<VerifyStatus> {
     await this.#act('verify', args);
     return { running: false, figures: { files: 3 }, differences: [], differing: 0 };

@@ -198,6 +198,8 @@ export class FakeNode implements AgentClient {
   processes = () => this.#answer(() => this.services, 'processes');
   maintain = (module: string, order: MaintenanceOrder | null) =>
     this.#answer(() => this.#module(module), 'maintain', module, order);
+  resync = (module: string, speed: string) =>
+    this.#answer(() => this.#module(module), 'resync', module, speed);
   verify = (module: string) => this.#answer(() => this.verified, 'verify', module);
   installModule = (name: string, archive: Uint8Array, replace: boolean) => {
     const signature = this.configErrors.length > 0 ? { signature: '' } : {};

@@ -109,6 +109,18 @@ describe('the operator of a mirror that decides for itself', { skip, timeout: 40
     await whole(b);
   });
 
+  test('resync sets a speed only on the primary, and only while a copy lacks changes', async () => {
+    await assert.rejects(cli(b, 'resync', 'hurry', name), /HF-MIRROR-048/);
+    await assert.rejects(cli(a, 'resync', 'hurry', name), /HF-MIRROR-047/);
+    await assert.rejects(cli(b, 'resync', 'fast', name), /hurry, yield or normal/);
+    await cli(a, 'stop', name);
+    await becomes(b, 'ALONE Ready');
+    const { replica } = JSON.parse(await cli(b, 'resync', 'Hurry', name, '--json'));
+    assert.equal(replica.engine.resync_speed, 'hurry');
+    await cli(a, 'start', name);
+    await whole(b);
+  });
+
   test('failover off: the secondary waits for prim', async () => {
     assert.equal(
       (await cli(a, 'failover', 'off', name)).replace(/ {2}(PRIM|SECOND) \(Ready\)/g, ''),

@@ -19,7 +19,13 @@ import {
 import { momentOf } from '../../../core/mirror/status.ts';
 import { runsMax } from '../../../core/mirror/writer.ts';
 import { HoldfastError } from '../../../errors.ts';
-import type { ModuleStatus, ModuleVerb, SecondWay, VerifyStatus } from '../../../contract/agent.ts';
+import type {
+  ModuleStatus,
+  ModuleVerb,
+  ResyncSpeed,
+  SecondWay,
+  VerifyStatus,
+} from '../../../contract/agent.ts';
 import { Followers } from '../hooks/hooks.ts';
 import { checkStopped, type Hosted } from '../../hosted-module.ts';
 import type { MirrorRecord } from '../state.ts';
@@ -338,6 +344,11 @@ export class AutomaticMirror implements Hosted {
   async failover(on: boolean): Promise<void> {
     this.#order(on ? 'failoverOn' : 'failoverOff');
     await this.#waiter.until(() => this.#loop.idle);
+  }
+
+  /** @see Agent.resync */
+  resync(speed: ResyncSpeed): Promise<void> {
+    return this.#engine.mirror.resync(speed);
   }
 
   /** @see Agent.verify */

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ModuleConfig } from '../../../config/model.ts';
 import { HoldfastError, messageOf } from '../../../errors.ts';
-import type { ReplicaStatus, VerifyStatus } from '../../../contract/agent.ts';
+import type { ReplicaStatus, ResyncSpeed, VerifyStatus } from '../../../contract/agent.ts';
 import { DistantCopies } from './distant-copies.ts';
 import { apartError, errnoText, eventText, peerText, toldText } from './events.ts';
 import { untilListening } from '../../network/late-addresses.ts';
@@ -309,6 +309,17 @@ export class MirrorEngine {
     this.#setApart(null);
     this.#distant.forget();
     return reason;
+  }
+
+  /** @see Agent.resync */
+  async resync(speed: ResyncSpeed): Promise<void> {
+    const module = this.#config().name;
+    if (this.#replica === null || this.#role !== 'prim')
+      throw new HoldfastError('HF-MIRROR-047', { module });
+    const { resync_speed: present } = await this.#replica.request('status');
+    if (present === undefined) throw new HoldfastError('HF-MIRROR-049', { module });
+    if (present === 'none') throw new HoldfastError('HF-MIRROR-048', { module });
+    await this.#replica.request('speed', [['speed', speed]]);
   }
 
   /** @see Agent.verify */

@@ -24,7 +24,13 @@ import { countingLoops } from '../../../core/recovery/loops.ts';
 import { HoldfastError } from '../../../errors.ts';
 import type { MirrorClients } from '../../connections/tickle.ts';
 import type { DistantVip } from '../vip/distant.ts';
-import type { ModuleStatus, ModuleVerb, SecondWay, VerifyStatus } from '../../../contract/agent.ts';
+import type {
+  ModuleStatus,
+  ModuleVerb,
+  ResyncSpeed,
+  SecondWay,
+  VerifyStatus,
+} from '../../../contract/agent.ts';
 import { Followers } from '../hooks/hooks.ts';
 import { checkStopped, heldAlert, type Hosted, triesStatus } from '../../hosted-module.ts';
 import { MirrorEngine } from '../engine/engine.ts';
@@ -131,6 +137,11 @@ export class ManualMirror implements Hosted {
   /** @see Agent.second */
   second(way: SecondWay = 'plain'): Promise<void> {
     return this.#order({ verb: 'second', way });
+  }
+
+  /** @see Agent.resync */
+  resync(speed: ResyncSpeed): Promise<void> {
+    return this.#engine.resync(speed);
   }
 
   /** @see Agent.verify */
