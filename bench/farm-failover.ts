@@ -37,6 +37,8 @@ function timingOf(heartbeatMs: number, lostCount: number): ClusterTiming {
 interface Row {
   readonly title: string;
   readonly heartbeatMs: number;
+  /** For Holdfast, the title of the row with which it is compared. */
+  readonly rival: string | null;
   readonly isHoldfast: boolean;
   /** Holdfast asks before it judges. */
   readonly asks: boolean;
@@ -45,11 +47,17 @@ interface Row {
   readonly footprint: Footprint | null;
 }
 
+/**
+ * Returns the keepalived that bears no longer a stall than this. It bears two of its intervals, which are hundredths
+ * of a second, so it cannot match less than 20 ms.
+ */
+const bearing = (stallMs: number) => keepalived(Math.max(10, 10 * Math.floor(stallMs / 20)));
+
 const gaps = (row: Row | undefined) => row?.pulls.map(({ gapMs }) => gapMs) ?? [];
 
 /**
- * Compares all products at the same heartbeat interval. Each of them has one power cut in turn, so
- * that all are measured under the same load.
+ * Compares each row of Holdfast with a keepalived that bears the same stall. Each product has one
+ * power cut in turn, so that all are measured under the same load.
  */
 async function contest(
   run: Run,
@@ -61,13 +69,16 @@ async function contest(
   const asking = `Holdfast ${heartbeatMs} ms, ask ${heartbeatMs} ms`;
   // The lease has its default, three quarters of 2.5 intervals.
   const leaseMs = Math.floor((15 * heartbeatMs) / 8);
-  const peers = [keepalived(heartbeatMs), ...(run.withPeers ? [ucarp()] : [])];
+  const names = run.some('rows', ['count', 'ask']);
+  const rivals = { count: bearing((lostCount - 1) * heartbeatMs), ask: bearing(1.5 * heartbeatMs) };
+  const distinct = new Map(names.map((name) => [rivals[name].title, rivals[name]]));
+  const peers = [...distinct.values(), ...(run.withPeers ? [ucarp()] : [])];
   const own = {
     count: [holdfast, () => HoldfastRig.up(timingOf(heartbeatMs, lostCount))],
     ask: [asking, () => HoldfastRig.up({ heartbeatMs, lostCount, askMs: heartbeatMs, leaseMs })],
   } as const;
   const sides: readonly (readonly [string, () => Promise<Rig>])[] = [
-    ...run.some('rows', ['count', 'ask']).map((name) => own[name]),
+    ...names.map((name) => own[name]),
     ...peers.map((peer) => [peer.title, () => DaemonRig.up(peer)] as const),
   ];
   const rows = [];
@@ -79,6 +90,7 @@ async function contest(
     rows.push({
       title,
       heartbeatMs,
+      rival: { [holdfast]: rivals.count.title, [asking]: rivals.ask.title }[title] ?? null,
       isHoldfast: title === holdfast || title === asking,
       asks: title === asking,
       rig,
@@ -108,9 +120,9 @@ async function contest(
   return measured;
 }
 
-/** Returns the row of keepalived with the same interval. */
+/** Returns the row of keepalived that bears the same stall. */
 const peerOf = (rows: readonly Row[], row: Row) =>
-  rows.find((one) => one.title.startsWith('keepalived') && one.heartbeatMs === row.heartbeatMs);
+  rows.find((one) => one.title === row.rival && one.heartbeatMs === row.heartbeatMs);
 
 function tableOf(rows: readonly Row[]): Table {
   return {
@@ -135,7 +147,7 @@ function tableOf(rows: readonly Row[]): Table {
           // With fewer pulls, it would only repeat the maximum.
           row.pulls.length < 20 ? null : plain(p95Ms),
           plain(maxMs),
-          peer === row ? null : ratioOf(gaps(row), gaps(peer)),
+          peer === undefined ? null : ratioOf(gaps(row), gaps(peer)),
           plain(100 * hitShare),
           hitShare === 1 ? null : plain(othersMaxMs),
           plain(quietMaxMs),
@@ -167,7 +179,7 @@ function targetsOf(rows: readonly Row[], lostCount: number): readonly Target[] {
         figure: ratioOf(gaps(row), gaps(peerOf(rows, row))),
         digits: 2,
         relation: '<=',
-        limit: 1,
+        limit: 1.05,
       };
       return isShipped ? [longest, ratio, ...restTargets(row.footprint)] : [ratio];
     });

@@ -130,16 +130,19 @@ function lossTable(nodes: number, losses: readonly Loss[][]): Table {
 }
 
 function targetsOf(starts: readonly Start[], nodes: number, busy: readonly Loss[]): Target[] {
-  const messages = starts.map(
-    (start): Target => ({
-      id: `farm-messages-${start.nodes}`,
-      what: `joint start of ${start.nodes} nodes, messages for each pair`,
-      figure: plain(start.perPair),
-      digits: 1,
-      relation: '<=',
-      limit: 4,
-    }),
-  );
+  // In a smaller farm, the few messages with the leader outweigh those between the pairs.
+  const messages = starts
+    .filter((start) => start.nodes >= 8)
+    .map(
+      (start): Target => ({
+        id: `farm-messages-${start.nodes}`,
+        what: `joint start of ${start.nodes} nodes, messages for each pair`,
+        figure: plain(start.perPair),
+        digits: 1,
+        relation: '<=',
+        limit: 4,
+      }),
+    );
   const within = (id: string, what: string, key: keyof Loss, limit: number): Target => ({
     id,
     what: `${nodes} busy servers, ${what}, max, ms`,

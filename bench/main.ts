@@ -56,6 +56,18 @@ const benches: Readonly<Record<string, Entry>> = {
     question: 'what does a write cost that is on two servers?',
     load: () => import('./write-latency.ts'),
   },
+  'daily-work': {
+    question: 'what do small files, appends and many writers on one file cost?',
+    load: () => import('./daily-work.ts'),
+  },
+  'first-commit': {
+    question: 'when does a client of PostgreSQL commit again after a power failure?',
+    load: () => import('./first-commit.ts'),
+  },
+  'tree-scale': {
+    question: 'what grows with the number of files?',
+    load: () => import('./tree-scale.ts'),
+  },
   resync: {
     question: 'what does it cost to be alone, and to come back?',
     load: () => import('./resync.ts'),

@@ -9,6 +9,8 @@ import { Lab } from '../src/lab/lab.ts';
 import { type Cost, CostRig } from './resync/cost.ts';
 import {
   type Pass,
+  perS,
+  rateWithin,
   rowOf,
   targetsOf,
   throughputOf,
@@ -19,7 +21,7 @@ import { linkBytesPerS } from './resync/link.ts';
 import { Rig } from './resync/rig.ts';
 import { notingCosts, underLoad, wayBack } from './resync/tables.ts';
 import type { Bench, Findings, Run } from './suite/bench.ts';
-import { median } from './suite/statistics.ts';
+import { median, plain } from './suite/statistics.ts';
 
 function partsOf(run: Run): readonly number[] {
   const standard = run.isQuick ? [1, 100] : [0.1, 1, 10, 100];
@@ -37,6 +39,7 @@ class Seen implements Waits {
   readonly alone: number[] = [];
   readonly during: number[] = [];
   readonly after: number[] = [];
+  readonly kept: number[] = [];
   /**
    * Writes per second around the last resync under load, by seconds since the start of the peer.
    */
@@ -65,6 +68,9 @@ async function measurePart(
   seen.loaded.push(result);
   const { peerMs, fromMs, toMs } = result;
   seen.throughput = throughputOf(operations, peerMs);
+  // The first third of the time in sync is left out, because the disk is still busy then.
+  const inSync = rateWithin(operations, toMs + aroundMs / 3, toMs + aroundMs);
+  seen.kept.push(rateWithin(operations, fromMs, toMs) / inSync);
   // Adds the values one by one, because there may be more of them than a function call can take as
   // arguments.
   for (const us of waitsWithin(operations, 0, peerMs)) seen.alone.push(us);
@@ -88,6 +94,9 @@ interface Results {
   readonly costs: readonly Cost[];
   /** The throughput of one TLS stream, in bytes per second. */
   readonly links: readonly number[];
+  /** The same of the secondary's disk, and of the first copy. */
+  readonly disks: readonly number[];
+  readonly firstCopies: readonly number[];
 }
 
 async function measure(run: Run, sizes: Sizes): Promise<Results> {
@@ -105,19 +114,24 @@ async function measure(run: Run, sizes: Sizes): Promise<Results> {
   const parts = new Map(sizes.parts.map((part) => [part, new Seen()]));
   const costs: Cost[] = [];
   const links: number[] = [];
+  const disks: number[] = [];
+  const firstCopies: number[] = [];
   const total = rounds * (parts.size + 1);
   let done = 0;
   for (let round = 0; round < rounds; round++) {
     run.say('the link alone, and noting what changes', done++, total);
     links.push(await linkBytesPerS(lab.host('s1'), lab.host('s2'), 2));
+    disks.push(await rig.diskBytesPerS());
     costs.push(...(await cost.round()));
     for (const [part, seen] of parts) {
       run.say(`${part * 100} % changed`, done++, total);
       await measurePart(rig, part, 2 * round, aroundMs, seen);
     }
+    firstCopies.push(perS(await rig.firstCopy()));
+    await rig.compare();
   }
   await run.end();
-  return { parts, costs, links };
+  return { parts, costs, links, disks, firstCopies };
 }
 
 export const bench: Bench = {
@@ -131,13 +145,26 @@ export const bench: Bench = {
       parts: partsOf(run),
       aroundMs: run.isQuick ? 1500 : 4000,
     };
-    const { parts, costs, links } = await measure(run, sizes);
-    const link = median(links);
-    const rows = [...parts].map(([part, seen]) => rowOf(part, seen.quiet, seen.loaded, seen, link));
+    const { parts, costs, links, disks, firstCopies } = await measure(run, sizes);
+    const [link, disk] = [median(links), median(disks)];
+    const limit = Math.min(link, disk);
+    const rows = [...parts].map(([part, seen]) =>
+      rowOf(part, seen.quiet, seen.loaded, seen, limit),
+    );
     return {
       title: `${sizes.mib} MiB on ext4 in files of 1 MiB; ${sizes.rounds} rounds`,
       tables: [wayBack(rows), underLoad(rows), notingCosts(costs)],
-      targets: targetsOf(rows),
+      targets: [
+        ...targetsOf(rows),
+        {
+          id: 'resync-first',
+          what: 'first copy: speed / the slower of link and disk',
+          figure: plain(median(firstCopies) / limit),
+          digits: 2,
+          relation: '>=',
+          limit: 0.7,
+        },
+      ],
       plots: [
         {
           kind: 'lines',
@@ -152,6 +179,7 @@ export const bench: Bench = {
       ],
       facts: {
         link: `${(link / 1e6).toFixed(0)} MB/s, one TLS stream`,
+        disk: `${(disk / 1e6).toFixed(0)} MB/s, one synced write`,
         order: 'the seed of what changes is the round; medians over rounds, waits together',
       },
     };

@@ -6,6 +6,7 @@ import type { Figure, Result, Target } from '../suite/form.ts';
 
 /** For the ids of targets: how the name of the row begins, and the name of the column. */
 const places: readonly (readonly [id: RegExp, row: string, column: string])[] = [
+  [/^daily-copies$/, 'copies', 'fsync'],
   [/^detection-false$/, 'heartbeats of 50 ms', 'slost_count 4'],
   [/^detection-proposal$/, 'slost_count', 'false suspicions'],
   [/^detection-short$/, 'slost_count 2', 'false suspicions'],
@@ -19,9 +20,10 @@ const places: readonly (readonly [id: RegExp, row: string, column: string])[] = 
   [/^float-keepalived-.+$/, 'Holdfast', 'x keepalived'],
   [/^mirror-keepalived-(.+)$/, 'power: Holdfast $1', 'x keepalived'],
   [/^mirror-power-p50-(.+)$/, 'power: Holdfast $1', 'p50'],
-  [/^mirror-swap-(.+)$/, 'swap: Holdfast $1', 'p50'],
   [/^mirror-power-(.+)$/, 'power: Holdfast $1', 'max'],
-  [/^resync-p99-(.+)$/, '$1 %', 'x alone'],
+  [/^resync-loaded-(.+)$/, '$1 %', 'of idle'],
+  [/^resync-speed-(.+)$/, '$1 %', 'of limit'],
+  [/^resync-writer-(.+)$/, '$1 %', 'writer keeps'],
   [/^resync-read-(.+)$/, '$1 %', 'read x'],
   [/^resync-sent-(.+)$/, '$1 %', 'sent x'],
   [/^steady-verdict-cost$/, '', '% of a core'],

@@ -47,8 +47,8 @@ const waits = { p50: 'median, ms', max: 'worst, ms', 'x keepalived': 'median / k
 
 const farmFailover = (result: Result) => `## Farm failover
 
-One server loses its power, and the table shows the longest wait of its clients. Holdfast ships with \`50 ms x 4\`: it waits for four heartbeats and then for
-an agreement, so it is slower than keepalived unless you set [\`ask\`](../operate/timeouts.md). All three of its servers serve, so fewer clients are affected.
+One server loses its power, and the table shows the longest wait of its clients. Holdfast ships with \`50 ms x 4\`; [\`ask\`](../operate/timeouts.md) shortens the wait.
+Each of its rows is compared with the keepalived that tolerates [about the same stall](benchmarks.md#farm-failover). All three of its servers serve, so fewer clients are affected.
 
 ${excerpt(tableIn(result, 'longest wait'), 'product and heartbeat interval', { ...waits, 'clients hit %': 'clients affected, %' })}
 
@@ -118,15 +118,39 @@ Whenever the disk is the limit, large writes are [slower than with GlusterFS](..
 ${grid(['PostgreSQL, pgbench TPC-B (per s)', ...head, 'its own synchronous replication'], transactions)}`;
 }
 
+const dailyWork = (result: Result) => `## Small files and many writers
+
+Every change costs a request to a program, with Holdfast as with any FUSE file system. The pass-through shows that cost without replication (${result.title}).
+
+${excerpt(result.tables[0], 'job', { bare: 'not replicated', 'pass-through': 'FUSE pass-through', fsync: 'Holdfast', strict: 'with ack="strict"', GlusterFS: 'GlusterFS' })}`;
+
+/** Formats all of a result's first table. */
+function whole({ tables: [table] }: Result, corner: string): string {
+  const names = (table?.columns ?? []).map(({ name }) => [name, name] as const);
+  return excerpt(table, corner, Object.fromEntries(names));
+}
+
+const firstCommit = (result: Result) => `## PostgreSQL after a power failure
+
+A client that was connected before the failure waits this long for its next commit (${result.title}). Holdfast's module is as shipped, and Patroni is synchronous, with its shortest supported timeouts.
+
+${whole(result, 'product')}`;
+
+const treeScale = (result: Result) => `## Many files
+
+These are the times of the replication engine alone (${result.title}). A start and a return look at every file, and take longer if its attributes are not cached.
+
+${whole(result, 'files')}`;
+
 const resync = (result: Result) => `## Resynchronisation
 
 A secondary returns after a part of the data has changed (${result.title}). No peer was measured. The application is idle at first:
 
-${excerpt(tableIn(result, 'the way back,'), 'changed', { 'sent x': 'bytes sent / bytes changed', 'back s': 'in sync after, s' })}
+${excerpt(tableIn(result, 'the way back,'), 'changed', { 'sent x': 'bytes sent / bytes changed', 'back s': 'in sync after, s', 'of limit': 'speed / the slower of link and disk' })}
 
-If the application keeps making synced writes, the resynchronisation gives way to them, and still slows them down:
+A first copy reaches ${figureIn(result, 'resync-first')} of that limit. If the application keeps making synced writes, [the two share the time](../operate/mirror.md#when-copies-differ):
 
-${excerpt(tableIn(result, 'the way back under'), 'changed', { 'took s': 'duration, s', 'p99 alone': '99th percentile of writes before, µs', during: 'meanwhile, µs', 'in sync': 'afterwards, µs' })}`;
+${excerpt(tableIn(result, 'the way back under'), 'changed', { 'took s': 'duration, s', 'of idle': 'speed / that when idle', 'writer keeps': 'rate of writes / that in sync', 'p99 alone': '99th percentile of writes before, µs', during: 'meanwhile, µs', 'in sync': 'afterwards, µs' })}`;
 
 const filters = {
   'foreign, tc': 'Holdfast at tc (as shipped)',
@@ -179,15 +203,18 @@ const sections = {
   'farm-scale': farmScale,
   'float-failover': floatFailover,
   'mirror-failover': mirrorFailover,
+  'first-commit': firstCommit,
   'write-latency': writes,
+  'daily-work': dailyWork,
   resync,
+  'tree-scale': treeScale,
   filter,
   detection,
 };
 
 const head = `# Performance
 
-This page compares Holdfast with keepalived, ucarp, GlusterFS, PostgreSQL's own replication and the packet filters of Linux. All servers of a run were network
+This page compares Holdfast with keepalived, ucarp, Patroni, GlusterFS, PostgreSQL's own replication and the packet filters of Linux. All servers of a run were network
 namespaces on one machine, and shared its processors and its disk; nothing was measured on separate physical servers. Compare figures within a table, whose products
 took turns in the same run. The sections come from [different runs](#machines-and-commits). Brackets contain the 95 % confidence interval.`;
 

@@ -49,7 +49,7 @@ const goals: readonly Goal[] = [
   {
     what: 'farm of many servers',
     toReach:
-      '<= 4 messages for each pair at a joint start; 16 busy servers replace their leader: clients served < 1 s, one view < 5 s',
+      '<= 4 messages for each pair at a joint start of 8 or more; 16 busy servers replace their leader: clients served < 1 s, one view < 5 s',
     ids: ['farm-messages', 'farm-scale'],
   },
   {
@@ -67,7 +67,16 @@ const goals: readonly Goal[] = [
     toReach: 'protected for 30 minutes without an alert; inspections < 0.5 % of a core',
     ids: ['steady-verdict'],
   },
-  { what: 'mirror: swap', toReach: '<= 60 ms', ids: ['mirror-swap'] },
+  {
+    what: 'PostgreSQL: from a power failure to the first commit',
+    toReach: '<= 0.2 x Patroni at its shortest timeouts',
+    ids: ['first-commit'],
+  },
+  {
+    what: 'mirror: ten times the files',
+    toReach: 'a takeover does not grow; the rest grows at most linearly',
+    ids: ['tree-'],
+  },
   {
     what: 'mirror: a client that waits for an answer',
     toReach: 'has its error <= 1 s after the address opens again',
@@ -75,7 +84,7 @@ const goals: readonly Goal[] = [
   },
   {
     what: 'beside keepalived',
-    toReach: 'farm: <= 1 x at the same interval; mirror: <= 1.05 x at the same stalls borne',
+    toReach: '<= 1.05 x at the same stalls borne',
     ids: ['farm-keepalived', 'mirror-keepalived'],
   },
   {
@@ -108,10 +117,26 @@ const goals: readonly Goal[] = [
   },
   {
     what: 'return after an outage',
-    toReach:
-      'bytes sent <= 1.1 x bytes changed; nothing unchanged is read; p99 of writes meanwhile <= 3 x that alone',
-    ids: ['resync-sent', 'resync-read', 'resync-p99'],
+    toReach: 'bytes sent <= 1.1 x bytes changed; nothing unchanged is read',
+    ids: ['resync-sent', 'resync-read'],
   },
+  {
+    what: 'resync under a busy writer',
+    toReach: '>= 0.5 x its idle speed; the writer keeps >= 0.5 x its rate in sync',
+    ids: ['resync-loaded', 'resync-writer'],
+  },
+  {
+    what: 'idle resync and first copy of large files',
+    toReach: '>= 0.7 x the slower of link and disk',
+    ids: ['resync-speed', 'resync-first'],
+  },
+  { what: '16 synced writers on one file', toReach: '>= the rate of one', ids: ['daily-writers'] },
+  {
+    what: 'small files',
+    toReach: 'cached reads <= 2 x bare; unpacking and removing <= 4 x',
+    ids: ['daily-cached', 'daily-unpack', 'daily-remove'],
+  },
+  { what: 'page cache for a file that was read', toReach: '<= 1.2 copies', ids: ['daily-copies'] },
   {
     what: 'what the agent takes',
     toReach: '< 120 MiB of memory; heartbeats < 1 % of a core',

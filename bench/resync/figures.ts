@@ -70,6 +70,12 @@ export function waitsWithin(
     .map(({ us }) => us);
 }
 
+/** Returns how many writes a second began between the two moments. */
+export function rateWithin(operations: readonly Operation[], fromMs: number, toMs: number): number {
+  const begun = operations.filter(({ atMs }) => atMs >= fromMs && atMs < toMs);
+  return (1000 * begun.length) / (toMs - fromMs);
+}
+
 /** Returns the bytes that a network device has sent and received, from /proc/net/dev. */
 export function wireBytes(text: string, device: string): number {
   for (const line of text.split('\n')) {
@@ -101,6 +107,8 @@ export interface Waits {
   readonly alone: readonly number[];
   readonly during: readonly number[];
   readonly after: readonly number[];
+  /** For each resync, the rate of writes during it relative to that in sync afterwards. */
+  readonly kept: readonly number[];
 }
 
 /** With fewer writes than this, a p99 is meaningless. */
@@ -121,17 +129,20 @@ export interface Row {
   readonly backMs: number;
   /** Changed bytes per second of the resync. */
   readonly bytesPerS: number;
-  readonly ofLink: number;
+  /** The same, relative to the slower of the link and the disk. */
+  readonly ofLimit: number;
   readonly loadedMs: number;
   readonly loadedBytesPerS: number;
+  /** The speed under load, relative to that without it. */
+  readonly ofIdle: number;
+  readonly writerKeeps: number;
   readonly writes: number;
   readonly p99Alone: number;
   readonly p99During: number;
   readonly p99After: number;
-  readonly p99Ratio: number;
 }
 
-const perS = ({ changedBytes, resyncMs }: Pass) => (changedBytes * 1000) / resyncMs;
+export const perS = ({ changedBytes, resyncMs }: Pass) => (changedBytes * 1000) / resyncMs;
 
 /**
  * Returns the medians over the passes. The durations of the writes are evaluated for all passes
@@ -142,7 +153,7 @@ export function rowOf(
   quiet: readonly Pass[],
   loaded: readonly Pass[],
   waits: Waits,
-  linkBytesPerS: number,
+  limitBytesPerS: number,
 ): Row {
   const of = (passes: readonly Pass[], pick: (pass: Pass) => number) => median(passes.map(pick));
   const bytesPerS = of(quiet, perS);
@@ -154,14 +165,15 @@ export function rowOf(
     readShare: of(quiet, (pass) => pass.readBytes / pass.changedBytes),
     backMs: of(quiet, ({ backMs }) => backMs),
     bytesPerS,
-    ofLink: bytesPerS / linkBytesPerS,
+    ofLimit: bytesPerS / limitBytesPerS,
     loadedMs: of(loaded, ({ resyncMs }) => resyncMs),
     loadedBytesPerS: of(loaded, perS),
+    ofIdle: of(loaded, perS) / bytesPerS,
+    writerKeeps: median(waits.kept),
     writes: waits.during.length,
     p99Alone: p99(waits.alone),
     p99During: p99(waits.during),
     p99After: p99(waits.after),
-    p99Ratio: p99(waits.during) / p99(waits.alone),
   };
 }
 
@@ -177,10 +189,20 @@ export function targetsOf(rows: readonly Row[]): readonly Target[] {
       relation: '<=',
       limit,
     });
+    const least = (...same: Parameters<typeof most>): Target => ({
+      ...most(...same),
+      relation: '>=',
+    });
+    // Smaller parts are scattered blocks, and their resync is too short for a rate.
+    const speeds = [
+      least('speed', 'speed / the slower of link and disk', row.ofLimit, 0.7),
+      least('loaded', 'speed under a busy writer / without it', row.ofIdle, 0.5),
+      least('writer', "the writer's rate meanwhile / in sync", row.writerKeeps, 0.5),
+    ];
     return [
       most('sent', 'bytes sent / bytes changed', row.sentShare, 1.1),
       most('read', 'bytes read / bytes changed', row.readShare, 1.1),
-      most('p99', 'p99 during the resync / alone', row.p99Ratio, 3),
+      ...(row.part === 1 ? speeds : []),
     ];
   });
 }

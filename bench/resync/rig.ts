@@ -1,6 +1,7 @@
 /** Runs two hosts with a replicated directory. One of them can stop and come back. */
 import { execFile } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { Backing } from '../../src/lab/backing.ts';
@@ -135,6 +136,35 @@ export class Rig {
       fromMs,
       toMs,
     };
+  }
+
+  /** Empties the other server's disk. Resolves when it has a first copy of the tree. */
+  async firstCopy(): Promise<Return> {
+    const { files, fileBytes } = this.tree;
+    await this.host.exec(['rm', '-f', `${this.pair.dir}/application`]);
+    await this.part();
+    const erase = `rm -rf ${this.pair.dir}/* ${this.pair.dir}/.holdfast* ${dirname(this.pair.dir)}/state/*; sync`;
+    await this.lab.host('s2').exec(['sh', '-ec', erase], { timeoutMs: taskMs });
+    return this.back(files * fileBytes);
+  }
+
+  /** Returns how many bytes a second the other server's disk takes in one long, synced write. */
+  async diskBytesPerS(): Promise<number> {
+    const { files, fileBytes } = this.tree;
+    const [host, file] = [this.lab.host('s2'), `${dirname(this.pair.dir)}/disk`];
+    const dd = [
+      'dd',
+      'if=/dev/zero',
+      `of=${file}`,
+      `bs=${fileBytes}`,
+      `count=${files}`,
+      'conv=fsync',
+    ];
+    const beganMs = nowMs();
+    await host.exec(dd, { timeoutMs: taskMs });
+    const tookMs = nowMs() - beganMs;
+    await host.exec(['rm', file]);
+    return (1000 * files * fileBytes) / tookMs;
   }
 
   /** Runs the application during `during`, and for `aroundMs` before and after it. */

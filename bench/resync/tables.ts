@@ -19,7 +19,7 @@ export function wayBack(rows: readonly Row[]): Table {
       'read x': 3,
       'back s': 2,
       'MB/s': 1,
-      'of link': 2,
+      'of limit': 2,
     }),
     rows: rows.map((row) => ({
       name: nameOf(row),
@@ -30,7 +30,7 @@ export function wayBack(rows: readonly Row[]): Table {
         plain(row.readShare),
         plain(row.backMs / 1000),
         plain(row.bytesPerS / 1e6),
-        plain(row.ofLink),
+        plain(row.ofLimit),
       ],
     })),
   };
@@ -42,22 +42,24 @@ export function underLoad(rows: readonly Row[]): Table {
     columns: columns({
       'took s': 2,
       'MB/s': 1,
+      'of idle': 2,
+      'writer keeps': 2,
       writes: 0,
       'p99 alone': 1,
       during: 1,
       'in sync': 1,
-      'x alone': 2,
     }),
     rows: rows.map((row) => ({
       name: nameOf(row),
       cells: [
         plain(row.loadedMs / 1000),
         plain(row.loadedBytesPerS / 1e6),
+        plain(row.ofIdle),
+        plain(row.writerKeeps),
         plain(row.writes),
         plain(row.p99Alone),
         plain(row.p99During),
         plain(row.p99After),
-        plain(row.p99Ratio),
       ],
     })),
   };

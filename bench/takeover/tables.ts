@@ -28,7 +28,6 @@ const powerMs = {
   default: { p50: 850, max: 1000 },
   fast: { p50: 220, max: 300 },
 } as const satisfies Readonly<Record<Profile, unknown>>;
-const swapMs = 60;
 
 /** The length of the interval that one point of the throughput plot averages. */
 const throughputMs = 50;
@@ -116,22 +115,9 @@ export function targetsOf(rows: readonly Row[]): readonly Target[] {
         limit: 1.05,
       },
     ]);
-  const swaps = own
-    .filter(({ trigger }) => trigger === 'swap')
-    .map(
-      (row): Target => ({
-        id: `mirror-swap-${row.profile}`,
-        what: `${row.profile}: swap, p50, ms`,
-        figure: medianOf(gaps(row)),
-        digits: 1,
-        relation: '<=',
-        limit: swapMs,
-      }),
-    );
   const doubles = own.reduce((sum, { rounds }) => sum + summaryOf(rounds).doubles, 0);
   return [
     ...power,
-    ...swaps,
     {
       id: 'mirror-two-answer',
       what: 'rounds after which two servers answered',

@@ -10,25 +10,45 @@ export interface Backing {
   readonly base: string;
 }
 
+export interface BackingSize {
+  /** How many files ext4 must be able to hold. The default is about 390,000. */
+  readonly files?: number;
+}
+
 const imageMiB = 6144;
 
 /** Mounts a new file system on each host. It disappears with the mount namespace of the host. */
-export async function mountBacking(lab: Lab, kind: BackingKind): Promise<Backing> {
+export async function mountBacking(
+  lab: Lab,
+  kind: BackingKind,
+  size: BackingSize = {},
+): Promise<Backing> {
   // Each host has a /run of its own, so the mount point leaves nothing on the machine.
   const base = `/run/${kind}`;
-  for (const host of lab.hosts) await mountOn(host, kind, base, `${lab.dir}/${host.name}.img`);
+  for (const host of lab.hosts)
+    await mountOn(host, kind, base, `${lab.dir}/${host.name}.img`, size);
   return { kind, base };
 }
 
-async function mountOn(host: Host, kind: BackingKind, base: string, image: string): Promise<void> {
+async function mountOn(
+  host: Host,
+  kind: BackingKind,
+  base: string,
+  image: string,
+  { files }: BackingSize,
+): Promise<void> {
   await host.exec(['mkdir', '-p', base]);
   if (kind === 'tmpfs') {
     await host.exec(['mount', '-t', 'tmpfs', '-o', `size=${imageMiB}m`, 'tmpfs', base]);
     return;
   }
   await host.exec(['truncate', '-s', `${imageMiB}M`, image]);
-  await host.exec(['mkfs.ext4', '-q', '-E', 'lazy_itable_init=0,lazy_journal_init=0', image], {
-    timeoutMs: 120_000,
-  });
+  const inodes = files === undefined ? [] : ['-N', String(Math.ceil(files))];
+  await host.exec(
+    ['mkfs.ext4', '-q', ...inodes, '-E', 'lazy_itable_init=0,lazy_journal_init=0', image],
+    {
+      timeoutMs: 120_000,
+    },
+  );
   await host.exec(['mount', '-o', 'loop', image, base]);
 }

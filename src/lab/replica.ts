@@ -90,33 +90,45 @@ export class ReplicaProcess {
   }
 }
 
-/** A pair with PRIM on the first host of the lab and SECOND on the second one. */
+/** A pair that begins with PRIM on the first host of the lab and SECOND on the second one. */
 export class ReplicaPair {
-  readonly prim: ReplicaProcess;
+  prim: ReplicaProcess;
   second: ReplicaProcess;
   readonly dir: string;
   readonly #name: string;
   readonly #common: Readonly<Record<string, string | number>>;
-  readonly #listen: string;
+  readonly #port: number;
   #epoch = 1;
+  #primNode = 0;
 
   private constructor(
     options: ReplicaOptions,
     prim: ReplicaProcess,
     second: ReplicaProcess,
     common: Readonly<Record<string, string | number>>,
-    listen: string,
+    port: number,
   ) {
     this.prim = prim;
     this.second = second;
     this.dir = options.dir;
     this.#name = options.name;
     this.#common = common;
-    this.#listen = listen;
+    this.#port = port;
+  }
+
+  get #listen(): string {
+    return `${this.second.host.address()}:${this.#port}`;
   }
 
   /** Starts a pair. Resolves when both are in sync. */
   static async start(lab: Lab, options: ReplicaOptions): Promise<ReplicaPair> {
+    const pair = await ReplicaPair.open(lab, options);
+    await pair.settled();
+    return pair;
+  }
+
+  /** Starts a pair. Resolves when both have their roles. */
+  static async open(lab: Lab, options: ReplicaOptions): Promise<ReplicaPair> {
     const [first, other] = lab.hosts;
     if (first === undefined || other === undefined) throw new Error('a pair needs two hosts');
     const hosts = [first, other];
@@ -136,22 +148,25 @@ export class ReplicaPair {
       journal: options.journalBytes ?? 256 << 20,
     };
     const second = await ReplicaProcess.start(other, options.name);
-    const listen = `${other.address()}:${port}`;
     const prim = await ReplicaProcess.start(first, options.name);
-    const pair = new ReplicaPair(options, prim, second, common, listen);
+    const pair = new ReplicaPair(options, prim, second, common, port);
     await pair.#openSecond();
     await pair.#openPrim();
-    await pair.settled();
     return pair;
   }
 
   async #openSecond(): Promise<void> {
-    const values = { ...this.#common, role: 'second', node: 1, listen: this.#listen };
+    const values = {
+      ...this.#common,
+      role: 'second',
+      node: 1 - this.#primNode,
+      listen: this.#listen,
+    };
     await this.second.client.request('open', { ...values, epoch: this.#epoch });
   }
 
   async #openPrim(): Promise<void> {
-    const values = { ...this.#common, role: 'prim', node: 0, peer: this.#listen };
+    const values = { ...this.#common, role: 'prim', node: this.#primNode, peer: this.#listen };
     await this.prim.client.request('open', { ...values, epoch: this.#epoch });
   }
 
@@ -169,6 +184,16 @@ export class ReplicaPair {
   /** Lets the primary continue without the secondary, in a new epoch. */
   async alone(): Promise<void> {
     this.#epoch++;
+    await this.prim.client.request('alone', { epoch: this.#epoch });
+  }
+
+  /** Makes the secondary the primary, alone. The former one must be stopped, and can return by `startSecond`. */
+  async promoteSecond(): Promise<void> {
+    [this.prim, this.second] = [this.second, this.prim];
+    this.#primNode = 1 - this.#primNode;
+    this.#epoch++;
+    await this.prim.client.request('close', { follows: 1 });
+    await this.#openPrim();
     await this.prim.client.request('alone', { epoch: this.#epoch });
   }
 

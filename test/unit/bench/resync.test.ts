@@ -10,6 +10,7 @@ import {
   chosenBlocks,
   p99,
   type Pass,
+  rateWithin,
   rowOf,
   runsOf,
   targetsOf,
@@ -148,6 +149,7 @@ describe('what is counted', () => {
     ];
     assert.deepEqual(waitsWithin(operations, 20, 40), [2000, 100, 50_000]);
     assert.deepEqual(waitsWithin(operations, 0, 12), [1000]);
+    assert.equal(rateWithin(operations, 20, 40), 100);
   });
 
   test('of few writes there is no p99', () => {
@@ -166,16 +168,21 @@ describe('a row', () => {
     resyncMs: 500,
   };
   const many = (us: number) => Array.from({ length: 200 }, () => us);
-  const waits: Waits = { alone: many(400), during: many(500), after: many(450) };
+  const waits: Waits = {
+    alone: many(400),
+    during: many(500),
+    after: many(450),
+    kept: [0.4, 0.6, 0.7],
+  };
 
   test('shares, rates and ratios', () => {
     const row = rowOf(0.01, [pass], [{ ...pass, resyncMs: 1000 }], waits, 80 * mib);
     assert.equal(row.sentShare, 1.05);
     assert.equal(row.readShare, 1);
     assert.equal(row.bytesPerS, 20 * mib);
-    assert.equal(row.ofLink, 0.25);
+    assert.equal(row.ofLimit, 0.25);
     assert.equal(row.loadedBytesPerS, 10 * mib);
-    assert.deepEqual([row.p99Ratio, row.writes], [1.25, 200]);
+    assert.deepEqual([row.ofIdle, row.writerKeeps, row.writes], [0.5, 0.6, 200]);
   });
 
   test('medians over rounds', () => {
@@ -185,16 +192,19 @@ describe('a row', () => {
   });
 
   test('each figure beyond its target is MISSED, and what was not measured is neither', () => {
-    const of = (change: Partial<Pass>, during = 500) =>
-      targetsOf([
-        rowOf(0.1, [{ ...pass, ...change }], [pass], { ...waits, during: many(during) }, mib),
-      ]).map(verdictOf);
-    assert.deepEqual(of({}), ['met', 'met', 'met']);
-    assert.deepEqual(of({ wireBytes: 11.1 * mib }), ['MISSED', 'met', 'met']);
-    assert.deepEqual(of({ readBytes: 12 * mib }), ['met', 'MISSED', 'met']);
-    assert.deepEqual(of({}, 1201), ['met', 'met', 'MISSED']);
-    const few = rowOf(0.001, [pass], [pass], { ...waits, during: [1, 2] }, mib);
-    assert.deepEqual(targetsOf([few]).map(verdictOf), ['met', 'met', 'not measured']);
+    const of = (change: Partial<Pass>, loadedMs = 500, kept = [0.5]) => {
+      const loaded = [{ ...pass, resyncMs: loadedMs }];
+      const row = rowOf(1, [{ ...pass, ...change }], loaded, { ...waits, kept }, 25 * mib);
+      const open = targetsOf([row]).filter((target) => verdictOf(target) !== 'met');
+      return open.map((target) => `${target.id} ${verdictOf(target)}`);
+    };
+    assert.deepEqual(of({}), []);
+    assert.deepEqual(of({ wireBytes: 11.1 * mib }), ['resync-sent-100.0 MISSED']);
+    assert.deepEqual(of({ readBytes: 12 * mib }), ['resync-read-100.0 MISSED']);
+    assert.deepEqual(of({ resyncMs: 600 }), ['resync-speed-100.0 MISSED']);
+    assert.deepEqual(of({}, 1001), ['resync-loaded-100.0 MISSED']);
+    assert.deepEqual(of({}, 500, [0.49]), ['resync-writer-100.0 MISSED']);
+    assert.deepEqual(of({}, 500, []), ['resync-writer-100.0 not measured']);
   });
 
   test('throughput over time: a write every 10 ms, and 200 ms without any', () => {

@@ -1,0 +1,148 @@
+/**
+ * `daily-work [--rounds N]`: measures what applications do besides single synced writes: many small files, appends,
+ * and many writers on one file. docs/reference/benchmarks.md explains the jobs and the sides.
+ */
+import { type Backing, mountBacking } from '../src/lab/backing.ts';
+import type { Host } from '../src/lab/host.ts';
+import { Lab } from '../src/lab/lab.ts';
+import { cachedCopies, jobs, packFiles } from './daily/jobs.ts';
+import type { Bench, Findings, Run } from './suite/bench.ts';
+import { versionOf } from './suite/facts.ts';
+import type { Figure, Table, Target } from './suite/form.ts';
+import { medianOf, ratioOf } from './suite/statistics.ts';
+import { glusterSide, hasGluster } from './write/gluster.ts';
+import { holdfastSides } from './write/holdfast.ts';
+import { bareSide, type Side } from './write/side.ts';
+
+type JobName = keyof typeof jobs;
+const jobNames = Object.keys(jobs) as JobName[];
+
+interface Contestant extends Omit<Side, 'title'> {
+  readonly title: string;
+  /** The real directory, if `dir` is a mount. */
+  readonly beneath: string | null;
+  readonly figures: Record<string, number[]>;
+}
+
+/** Returns a mount that only passes requests on, and caches as much as Holdfast does. */
+async function passThrough(host: Host, { base }: Backing): Promise<Omit<Contestant, 'figures'>> {
+  const [dir, beneath] = [`${base}/passed`, `${base}/passed-to`];
+  await host.exec(['mkdir', '-p', dir, beneath]);
+  const caches = 'kernel_cache,attr_timeout=86400,entry_timeout=86400,negative_timeout=86400';
+  await host.exec(['bindfs', '--multithreaded', '-o', caches, beneath, dir]);
+  const stop = async () => void (await host.exec(['umount', '-l', dir]));
+  return { title: 'pass-through', dir, beneath, stop };
+}
+
+async function contestantsOf(run: Run, lab: Lab, backing: Backing): Promise<Contestant[]> {
+  const host = lab.host('s1');
+  // A mount that is not recursive shows the directories beneath the engine's.
+  const plainView = '/run/beneath';
+  await host.exec(['mount', '--mkdir', '--bind', '--make-private', backing.base, plainView]);
+  const own = await holdfastSides(lab, backing, ['fsync', 'strict']);
+  const peers = run.withPeers && hasGluster() ? [await glusterSide(lab, backing)] : [];
+  const all = [
+    { ...(await bareSide(host, backing)), beneath: null },
+    await passThrough(host, backing),
+    ...own.map((side) => ({ ...side, beneath: side.dir.replace(backing.base, plainView) })),
+    ...peers.map((side) => ({ ...side, beneath: `${backing.base}/brick` })),
+  ];
+  for (const side of all) run.atEnd(() => side.stop());
+  return all.map((side) => ({ ...side, figures: {} }));
+}
+
+async function measure(host: Host, side: Contestant): Promise<void> {
+  const note = (name: string, figure: number) => {
+    side.figures[name] = [...(side.figures[name] ?? []), figure];
+  };
+  for (const name of jobNames) {
+    note(name, await jobs[name].measure(host, side.dir));
+    await side.pair?.settled();
+  }
+  const dirs = side.beneath === null ? [side.dir] : [side.dir, side.beneath];
+  note(
+    'copies',
+    await cachedCopies(
+      host,
+      dirs.map((dir) => `${dir}/large`),
+    ),
+  );
+  await host.exec(['sync'], { timeoutMs: 180_000 });
+}
+
+function tableOf(sides: readonly Contestant[]): Table {
+  const row = (name: string, title: string) => ({
+    name: title,
+    cells: sides.map(({ figures }) => medianOf(figures[name] ?? [])),
+  });
+  return {
+    title: 'daily work on ext4',
+    columns: sides.map(({ title }) => ({ name: title, digits: 1 })),
+    rows: [
+      ...jobNames.map((name) => row(name, jobs[name].title)),
+      row('copies', 'copies of a file in the page cache'),
+    ],
+  };
+}
+
+function targetsOf(sides: readonly Contestant[]): Target[] {
+  const of = (title: string, name: string) =>
+    sides.find((side) => side.title === title)?.figures[name] ?? [];
+  const target = (id: string, what: string, figure: Figure, limit: number): Target => ({
+    id: `daily-${id}`,
+    what,
+    figure,
+    digits: 2,
+    relation: id.startsWith('writers') ? '>=' : '<=',
+    limit,
+  });
+  const ofBare = (name: JobName, what: string, limit: number) =>
+    target(
+      name,
+      `${what}, time / that of bare`,
+      ratioOf(of('fsync', name), of('bare', name)),
+      limit,
+    );
+  const writers = ratioOf(of('fsync', 'one'), of('fsync', 'sixteen'));
+  return [
+    target('writers', '16 synced writers on one file, rate / that of one', writers, 1),
+    ofBare('cached', 'read cached small files', 2),
+    ofBare('unpack', 'unpack them', 4),
+    ofBare('remove', 'remove them', 4),
+    target('copies', 'copies in the page cache', medianOf(of('fsync', 'copies')), 1.2),
+  ];
+}
+
+export const bench: Bench = {
+  name: 'daily-work',
+  needsRoot: true,
+  options: { rounds: { type: 'string' } },
+  run: async (run): Promise<Findings> => {
+    const rounds = run.count('rounds', run.isQuick ? 1 : 5, 1, 100);
+    const folders = run.isQuick ? 10 : 100;
+    const lab = await Lab.up({ hosts: 2, clients: 0, offloads: true });
+    run.atEnd(() => lab.down());
+    await lab.separateProcessors();
+    const host = lab.host('s1');
+    const sides = await contestantsOf(run, lab, await mountBacking(lab, 'ext4'));
+    await packFiles(host, folders);
+    for (let round = 0; round < rounds; round++) {
+      for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
+        // One round of GlusterFS takes longer than all rounds of the others.
+        if (side.title === 'GlusterFS' && round > 0) continue;
+        run.say(side.title, round, rounds);
+        await measure(host, side);
+      }
+    }
+    const gluster = run.withPeers ? [versionOf('GlusterFS', 'glusterfs', ['--version'])] : [];
+    return {
+      title: `${(100 * folders).toLocaleString('en')} files of 3000 bytes; ${rounds} rounds`,
+      tables: [tableOf(sides)],
+      targets: targetsOf(sides),
+      facts: {
+        peers: [versionOf('bindfs', 'bindfs', ['--version']), ...gluster].join('; '),
+        order: 'sides in turn, direction changing, GlusterFS only once; no warm-up',
+      },
+    };
+  },
+};
