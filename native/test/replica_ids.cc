@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "replica/state/ids.h"
+#include "replica/state/ids_file.h"
 #include "test/replica_scratch.h"
 
 using namespace holdfast;
@@ -67,6 +68,33 @@ TEST_CASE("ids: what was put is found by id and by handle, also after opening ag
   REQUIRE(ids.get(102, found));
   CHECK(found.opens == 0);
   CHECK(ids.sync() == 0);
+}
+
+TEST_CASE("ids: an open table is read again only if its file or its counters have changed") {
+  const Scratch scratch;
+  Ids ids;
+  opened(ids, scratch);
+  const FileId id = ids.allocate(1);
+  REQUIRE(ids.put(entry_of(id, 7)) == 0);
+  SUBCASE("nothing has changed") {
+    opened(ids, scratch);
+    // Reading it would skip the counters that were reserved.
+    CHECK(ids.allocate(1) == id + 1);
+    CHECK(ids.count() == 1);
+  }
+  SUBCASE("the counter has jumped") {
+    REQUIRE(ids_file::randomise_counter(scratch.at("ids")) == 0);
+    opened(ids, scratch);
+    CHECK(ids.allocate(1) > id + UINT32_MAX / 2);
+    CHECK(ids.find(0, entry_of(id, 7).handle) == id);
+    CHECK(ids.count() == 1);
+  }
+  SUBCASE("the file was removed") {
+    REQUIRE(unlink(scratch.at("ids").c_str()) == 0);
+    opened(ids, scratch);
+    CHECK(ids.find(0, entry_of(id, 7).handle) == 0);
+    CHECK(ids.count() == 0);
+  }
 }
 
 TEST_CASE("ids: putting an id again replaces its handle") {

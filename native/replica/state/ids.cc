@@ -145,6 +145,8 @@ struct Ids::Impl {
     const std::lock_guard lock(unsaved_mutex);
     unsaved.push_back(at);
   }
+  bool is_open_at(const std::string& path) const;
+  void close();
   int map_file(size_t size);
   int grow();
   int take(uint32_t& at);
@@ -153,6 +155,27 @@ struct Ids::Impl {
   int save_rest();
   IdEntry entry_of(const Slot& from) const;
 };
+
+/** Returns true if `path` is still the file that is mapped, and has the same counters. */
+bool Ids::Impl::is_open_at(const std::string& path) const {
+  struct stat there, own;
+  TableHead now;
+  return map != nullptr && stat(path.c_str(), &there) == 0 && fstat(fd.get(), &own) == 0 &&
+         there.st_dev == own.st_dev && there.st_ino == own.st_ino &&
+         pread(fd.get(), &now, sizeof now, 0) == sizeof now &&
+         std::memcmp(&now, map, sizeof now) == 0;
+}
+
+void Ids::Impl::close() {
+  if (map == nullptr) return;
+  munmap(map, mapped);
+  map = nullptr;
+  mapped = slots = top = count = limit = 0;
+  by_id.clear(0);
+  by_handle.clear(0);
+  free.clear();
+  unsaved.clear();
+}
 
 int Ids::Impl::map_file(size_t size) {
   void* at = map == nullptr ? mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_PRIVATE, fd.get(), 0)
@@ -281,6 +304,8 @@ Ids::~Ids() {
 Result<bool> Ids::open(const std::string& path) {
   Impl& in = *impl_;
   std::unique_lock lock(in.mutex);
+  if (in.is_open_at(path)) return Result<bool>::success(true);
+  in.close();
   in.fd.reset(::open(path.c_str(), O_RDWR | O_CLOEXEC));
   if (!in.fd.valid() && errno == ENOENT) {
     if (const int error = make_table(path); error != 0) {
@@ -304,7 +329,10 @@ Result<bool> Ids::open(const std::string& path) {
   if (const int error = in.map_file(size); error != 0) {
     return Result<bool>::failure(error, "mmap(ids)");
   }
-  if (const int error = in.load(); error != 0) return Result<bool>::failure(error, "open(ids)");
+  if (const int error = in.load(); error != 0) {
+    in.close();
+    return Result<bool>::failure(error, "open(ids)");
+  }
   return Result<bool>::success(true);
 }
 
@@ -439,7 +467,9 @@ void Ids::forget_opens() {
     Slot& slot = impl_->slot(at);
     if (Impl::id_of(slot) == 0) continue;
     const bool unlinked = (slot.flags.load(std::memory_order_relaxed) & id_unlinked) != 0;
-    const bool opened = slot.opens.exchange(0, std::memory_order_relaxed) != 0;
+    const bool opened = slot.opens.load(std::memory_order_relaxed) != 0;
+    // Each store copies a page of the mapping.
+    if (opened) slot.opens.store(0, std::memory_order_relaxed);
     if (unlinked) {
       impl_->release(at);
     } else if (opened) {

@@ -52,7 +52,8 @@ class Ids {
 
   /**
    * Opens the table at `path`, or creates it if it is missing. Fails with EBADMSG if the file is
-   * not such a table or is damaged.
+   * not such a table or is damaged. If that table is open already, it is not read again, so no
+   * other object may have changed its entries.
    */
   Result<bool> open(const std::string& path);
   /**

@@ -65,7 +65,8 @@ class Front {
   RoleContext& context_;
   const OpenLine& line_;
   Volumes volumes_;
-  Ids ids_;
+  const std::shared_ptr<Ids> own_ids_ = context_.take_ids();
+  Ids& ids_ = *own_ids_;
   Tree tree_;
   Fd requests_;  // memory for requests (requests.h), mapped by the server
   std::unique_ptr<Server> server_;

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "replica/state/ids.h"
 #include "replica/state/shared.h"
 #include "replica/wire/events.h"
 #include "replica/worker/addresses.h"
@@ -86,6 +87,16 @@ struct RoleContext {
    * were kept.
    */
   bool resume = false;
+  /**
+   * The table of ids that a secondary leaves to the next role of this process, or null. Reading it
+   * again would make a takeover grow with the number of files.
+   */
+  std::shared_ptr<Ids>& handed_ids;
+
+  /** Returns that table, or else a new object. Either must be opened. */
+  std::shared_ptr<Ids> take_ids() {
+    return handed_ids ? std::move(handed_ids) : std::make_shared<Ids>();
+  }
 };
 
 class Role {

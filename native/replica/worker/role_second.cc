@@ -76,7 +76,8 @@ class SecondRole final : public Role {
   RoleContext context_;
   const OpenLine line_;
   Volumes volumes_;
-  Ids ids_;
+  const std::shared_ptr<Ids> own_ids_ = context_.take_ids();
+  Ids& ids_ = *own_ids_;
   Tree tree_;
   Returning returning_;
   std::string listen_;  // changed with mutex_ held, and never while beginning_
@@ -437,6 +438,7 @@ Failure SecondRole::close(Leaving how) {
   if (how == Leaving::to_next_role && !failure.failed() && !returning_.bypass().exposed()) {
     returning_.hand_over();
     volumes_.hand_over();
+    context_.handed_ids = own_ids_;
     return {};
   }
   if (const int error = tree_.protection().restore(tree_, ids_); error != 0) {

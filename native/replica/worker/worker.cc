@@ -145,7 +145,8 @@ class Worker final : public ControlHandler {
   std::condition_variable jobs_ready_;
   std::deque<Job> jobs_;
 
-  mutable std::mutex role_mutex_;  // guards the next three, which the control thread reads
+  mutable std::mutex role_mutex_;    // guards the next three, which the control thread reads
+  std::shared_ptr<Ids> handed_ids_;  // see RoleContext
   std::shared_ptr<Role> role_;
   OpenLine line_;               // of role_, with its present addresses
   const char* phase_ = "none";  // none, opening, open, closing, resuming
@@ -289,8 +290,8 @@ Failure Worker::open_role(const Request& request, const OpenLine& line, bool res
       if (access(path.c_str(), F_OK) != 0) return Failure::of(errno, "tocheck=" + path);
     if (Failure wrong = resize_ring(line.ring); wrong.failed()) return wrong;
   }
-  RoleContext context{control_,      store_, shared_, reinterpret_cast<uint8_t*>(shared_ + 1),
-                      options_.name, resumed};
+  RoleContext context{control_,      store_,  shared_,    reinterpret_cast<uint8_t*>(shared_ + 1),
+                      options_.name, resumed, handed_ids_};
   std::shared_ptr<Role> role = make_role(context, line);
   {
     std::lock_guard lock(role_mutex_);
