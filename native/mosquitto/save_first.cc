@@ -1,12 +1,12 @@
 // Makes Mosquitto save its store before it confirms a request. It is loaded with LD_PRELOAD; see
 // docs/decisions/mosquitto-saves-before-it-confirms.md.
 //
-// A confirmation for a socket that has been read since the last save fails with EAGAIN, as if the
-// socket were full. The broker keeps the packet, is asked to save by SIGUSR1, and sends the packet
-// in a later turn of its event loop.
+// Each confirmation is held here, and so is all that follows it on its socket. The broker is asked
+// to save by SIGUSR1, and the bytes are sent when it has.
 
 #include <dlfcn.h>
 #include <signal.h>
+#include <sys/auxv.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -14,48 +14,27 @@
 #include <cerrno>
 #include <cstdint>
 #include <cstdio>
-#include <cstdlib>
 #include <cstring>
+#include <string>
+#include <unordered_map>
+#include <unordered_set>
 
 /** Returns the definition of a function that this library hides. */
-#define NEXT(name)                                         \
-  [] {                                                     \
-    static void* found = nullptr;                          \
-    if (found == nullptr) found = dlsym(RTLD_NEXT, #name); \
-    return reinterpret_cast<decltype(&name)>(found);       \
+#define NEXT(name)                                      \
+  [] {                                                  \
+    static void* const found = dlsym(RTLD_NEXT, #name); \
+    return reinterpret_cast<decltype(&name)>(found);    \
   }()
 
 namespace {
 
-/** The pause between two attempts to save, if the first one has failed. */
-constexpr useconds_t retry_us = 100'000;
-
-/** The state of an event loop. It is separate for each thread, so those of plug-ins are not held.
+/** With more than this held for a socket, it counts as full. */
+constexpr size_t most_held = 1u << 20;
+/** While more requests arrive, a save is put off for this many turns, so that it covers them too.
  */
-struct Loop {
-  /** By descriptor: the first save that covers what was read; 0 = not a socket of this loop. */
-  uint64_t* needs = nullptr;
-  size_t size = 0;
-  uint64_t saves = 1;
-  bool holds = false;         // a confirmation waits for the next save
-  bool asked = false;         // the broker has been asked for that save
-  bool encrypts_one = false;  // SSL_write is sending a confirmation
-
-  bool has(int fd) const { return static_cast<size_t>(fd) < size && needs[fd] != 0; }
-
-  void add(int fd) {
-    const auto at = static_cast<size_t>(fd);
-    if (at >= size) {
-      const size_t more = 2 * at + 64;
-      needs = static_cast<uint64_t*>(realloc(needs, more * sizeof *needs));
-      if (needs == nullptr) abort();
-      memset(needs + size, 0, (more - size) * sizeof *needs);
-      size = more;
-    }
-    if (needs[at] == 0) needs[at] = saves;
-  }
-};
-constinit thread_local Loop loop;
+constexpr int most_turns = 64;
+/** The pause between two attempts to save, or to send to a full socket. */
+constexpr int retry_ms = 20;
 
 /** Returns true if the bytes begin with PUBACK, PUBREC, PUBCOMP, SUBACK or UNSUBACK. */
 bool is_confirmation(const void* data, size_t size) {
@@ -67,18 +46,71 @@ bool is_confirmation(const void* data, size_t size) {
   return type == 4 || type == 5 || type == 7 || type == 9 || type == 11;
 }
 
-/** Returns true, and sets errno, if these bytes must not be sent yet. */
-bool must_wait(int fd, const void* data, size_t size) {
-  if (!loop.has(fd) || loop.needs[fd] <= loop.saves) return false;
-  if (!loop.encrypts_one && !is_confirmation(data, size)) return false;
-  loop.holds = true;
-  errno = EAGAIN;
-  return true;
-}
+/** The state of the broker's event loop. */
+struct Loop {
+  explicit Loop(int descriptor) : epoll(descriptor) {}
 
-ssize_t noted(int fd, ssize_t got) {
-  if (got > 0 && loop.has(fd)) loop.needs[fd] = loop.saves + 1;
-  return got;
+  const int epoll;
+  std::unordered_set<int> sockets;
+  std::unordered_map<int, std::string> held;      // waits for the next save
+  std::unordered_map<int, std::string> released;  // waits for room in its socket
+  int turns = 0;                                  // since something has been held
+  bool encrypts_one = false;                      // SSL_write is sending a confirmation
+
+  /** Returns true if this has taken the bytes or refused them, with the `result` of write(2). */
+  bool takes(int fd, const void* data, size_t size, ssize_t& result) {
+    if (released.contains(fd)) send_released();
+    const bool begins = sockets.contains(fd) && (encrypts_one || is_confirmation(data, size));
+    const bool waits = begins || held.contains(fd);
+    if (released.contains(fd) || (waits && held[fd].size() > most_held)) {
+      errno = EAGAIN;
+      result = -1;
+      return true;
+    }
+    if (waits) held[fd].append(static_cast<const char*>(data), size);
+    result = static_cast<ssize_t>(size);
+    return waits;
+  }
+
+  void saved() {
+    turns = 0;
+    released.merge(held);
+    send_released();
+  }
+
+  void send_released() {
+    for (auto at = released.begin(); at != released.end();) {
+      auto& [fd, bytes] = *at;
+      const ssize_t sent = NEXT(send)(fd, bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+      // The broker notices a broken connection by itself.
+      const bool is_broken = sent < 0 && errno != EAGAIN && errno != EINTR;
+      if (sent > 0) bytes.erase(0, static_cast<size_t>(sent));
+      at = is_broken || bytes.empty() ? released.erase(at) : std::next(at);
+    }
+  }
+
+  void forget(int fd) {
+    sockets.erase(fd);
+    held.erase(fd);
+    released.erase(fd);
+  }
+};
+
+/**
+ * Null unless this thread runs that loop, so that the threads of plug-ins are left alone. It
+ * is never destroyed, because descriptors are closed until the very end.
+ */
+thread_local Loop* loop = nullptr;
+
+/**
+ * Returns true if the code at this address is the broker's own. Its libraries have event loops too,
+ * such as the one that looks up users, and so may the other commands of its unit.
+ */
+bool is_broker(const void* code) {
+  Dl_info caller, program;
+  return strcmp(program_invocation_short_name, "mosquitto") == 0 && dladdr(code, &caller) != 0 &&
+         dladdr(reinterpret_cast<void*>(getauxval(AT_ENTRY)), &program) != 0 &&
+         caller.dli_fbase == program.dli_fbase;
 }
 
 /** Returns true for the renaming of NAME.new to NAME, with which a save ends. */
@@ -92,56 +124,57 @@ bool ends_save(const char* from, const char* to) {
 #pragma GCC visibility push(default)
 extern "C" {
 
-ssize_t read(int fd, void* data, size_t size) {
-  return noted(fd, NEXT(read)(fd, data, size));
-}
-
-ssize_t recv(int fd, void* data, size_t size, int flags) {
-  return noted(fd, NEXT(recv)(fd, data, size, flags));
-}
-
 ssize_t write(int fd, const void* data, size_t size) {
-  return must_wait(fd, data, size) ? -1 : NEXT(write)(fd, data, size);
+  ssize_t result = 0;
+  if (loop != nullptr && loop->takes(fd, data, size, result)) return result;
+  return NEXT(write)(fd, data, size);
 }
 
 ssize_t send(int fd, const void* data, size_t size, int flags) {
-  return must_wait(fd, data, size) ? -1 : NEXT(send)(fd, data, size, flags);
+  ssize_t result = 0;
+  if (loop != nullptr && loop->takes(fd, data, size, result)) return result;
+  return NEXT(send)(fd, data, size, flags);
 }
 
 int SSL_write(void* ssl, const void* data, int size) {
-  loop.encrypts_one = size > 0 && is_confirmation(data, static_cast<size_t>(size));
+  if (loop != nullptr)
+    loop->encrypts_one = size > 0 && is_confirmation(data, static_cast<size_t>(size));
   const int result = NEXT(SSL_write)(ssl, data, size);
-  loop.encrypts_one = false;
+  if (loop != nullptr) loop->encrypts_one = false;
   return result;
 }
 
 int close(int fd) {
-  if (loop.has(fd)) loop.needs[fd] = 0;
+  if (loop != nullptr) loop->forget(fd);
   return NEXT(close)(fd);
 }
 
 int rename(const char* from, const char* to) noexcept {
   const int result = NEXT(rename)(from, to);
-  if (result == 0 && ends_save(from, to)) {
-    loop.saves++;
-    loop.holds = loop.asked = false;
-  }
+  if (result == 0 && loop != nullptr && ends_save(from, to)) loop->saved();
   return result;
 }
 
 int epoll_ctl(int epoll, int op, int fd, epoll_event* event) noexcept {
   const int result = NEXT(epoll_ctl)(epoll, op, fd, event);
-  if (result == 0 && op == EPOLL_CTL_ADD) loop.add(fd);
-  return result;
+  if (result != 0 || op != EPOLL_CTL_ADD) return result;
+  if (loop == nullptr && is_broker(__builtin_return_address(0))) loop = new Loop(epoll);
+  if (loop == nullptr || epoll != loop->epoll) return 0;
+  loop->sockets.insert(fd);
+  return 0;
 }
 
 int epoll_wait(int epoll, epoll_event* events, int most, int timeout_ms) {
-  if (!loop.holds) return NEXT(epoll_wait)(epoll, events, most, timeout_ms);
-  if (loop.asked) usleep(retry_us);
-  loop.holds = false;
-  loop.asked = true;
+  const auto wait = [&](int ms) { return NEXT(epoll_wait)(epoll, events, most, ms); };
+  if (loop == nullptr || epoll != loop->epoll) return wait(timeout_ms);
+  loop->send_released();
+  if (loop->held.empty()) return wait(loop->released.empty() ? timeout_ms : retry_ms);
+  // Beyond the last turn, a save has been asked for and has failed.
+  const int ready = wait(loop->turns > most_turns ? retry_ms : 0);
+  if (ready > 0 && ++loop->turns < most_turns) return ready;
+  loop->turns = most_turns + 1;
   raise(SIGUSR1);
-  return NEXT(epoll_wait)(epoll, events, most, 0);
+  return ready;
 }
 
 }  // extern "C"

@@ -27,7 +27,7 @@ export interface Prerequisite {
   readonly problem: string;
   /** A sentence that says what to do. */
   readonly remedy: string;
-  /** It may depend on replicated files, which the other server lacks at first, so only inspections check it. */
+  /** It may depend on replicated files or on those of the preset, which a server lacks at first, so only inspections check it. */
   readonly needsCopy?: true;
 }
 

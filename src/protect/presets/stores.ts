@@ -21,8 +21,25 @@ export const mosquitto: Preset = {
     },
   ],
   unitSettings: ['Environment="LD_PRELOAD=%HOLDFAST%/build/Release/holdfast-mosquitto.so"'],
+  prerequisites: [
+    {
+      // A process that has just begun or ended has no libraries at all.
+      check: `for unit in $SERVICES; do case $unit in mosquitto*) systemctl show -p Environment "$unit" | grep -q holdfast-mosquitto || exit; systemctl is-active "$unit" || continue; case $(cat "/proc/$(systemctl show -p MainPID --value "$unit")/maps") in *holdfast-mosquitto*) ;; *libssl*) exit 1 ;; esac ;; esac; done`,
+      problem: 'Mosquitto lacks the library that makes it save a message before it confirms it.',
+      remedy:
+        'Restore holdfast.conf in the drop-in folder of its unit as the manual shows, let AppArmor allow the library, and restart the module.',
+      needsCopy: true,
+    },
+    {
+      check: `cat /etc/mosquitto/mosquitto.conf /etc/mosquitto/conf.d/*.conf | grep -E '^\\s*persistence\\s' | tail -n 1 | grep -qw true`,
+      problem:
+        'Mosquitto has persistence turned off, so it can confirm no message or subscription.',
+      remedy: 'Set `persistence true` in /etc/mosquitto/conf.d/zz-holdfast.conf, and reload it.',
+      needsCopy: true,
+    },
+  ],
   notes: [
-    'Mosquitto will save its whole store at each change and before each confirmation instead of every 30 minutes, which slows a large broker down.',
+    'Mosquitto will save its whole store at each change and before each confirmation instead of every 30 minutes, so it will confirm far fewer messages a second.',
   ],
 };
 

@@ -27,6 +27,7 @@ const [secure, insecure] = added(
   'ssl = on\\nssl_cert_file = \\047/etc/db.pem\\047\\nssl_key_file = \\047/etc/db.pem\\047',
 );
 const [share, unshare] = added('/etc/samba/smb.conf', '[new]\\npath = /srv/new share');
+const dropIn = '/etc/systemd/system/mosquitto.service.d/holdfast.conf';
 const rejected = /rejects its configuration/;
 
 // biome-ignore format: a table
@@ -43,9 +44,21 @@ const ways = {
   ],
   apache: [['a mistyped setting', 'both', ...added('/etc/apache2/apache2.conf', 'Bogus on'), rejected]],
   redis: [['writes that are not synced', 'both', 'sed -i s/always$/no/ /etc/redis/redis.conf', `sed -i 's/^appendfsync no/appendfsync always/' /etc/redis/redis.conf`, /confirms writes before/]],
+  mosquitto: [
+    ['no library', 'both', `mv ${dropIn} /var/backups; systemctl daemon-reload`, `mv /var/backups/holdfast.conf ${dropIn}; systemctl daemon-reload`, /lacks the library/],
+    ['no persistence', 'both', ...added('/etc/mosquitto/conf.d/zz-holdfast.conf', 'persistence false'), /persistence turned off/],
+  ],
 } satisfies Record<string, readonly Way[]>;
 
-const skip = lacksForSystemd('samba', 'smbclient', 'postgresql', 'apache2', 'redis-server');
+const skip = lacksForSystemd(
+  'samba',
+  'smbclient',
+  'postgresql',
+  'apache2',
+  'redis-server',
+  'mosquitto',
+  'mosquitto-clients',
+);
 
 describe('changes after protect', { skip, timeout: 900_000 }, () => {
   const world = new World();

@@ -97,6 +97,37 @@ describe('Mosquitto', { skip, timeout: 180_000 }, () => {
     });
   }
 
+  test('a new subscriber gets all retained messages, even more than the library holds', async () => {
+    const running = await withSubscriber(true);
+    const publish = 'seq 150000 | mosquitto_pub -r -q 1 -t large/$n -s';
+    await host.exec(['sh', '-ec', `for n in $(seq 12); do ${publish}; done`]);
+    const sums = await host.exec(
+      [
+        'sh',
+        '-c',
+        `mosquitto_sub -N -t 'large/#' -C 12 -W 60 | cksum; for n in $(seq 12); do seq 150000; done | cksum`,
+      ],
+      { timeoutMs: 90_000 },
+    );
+    const [received, sent] = sums.stdout.split('\n');
+    assert.equal(received, sent);
+    await crash(...running);
+  });
+
+  for (const qos of ['1', '2']) {
+    test(`a burst with QoS ${qos} survives a crash, with each message once and in order`, async () => {
+      const running = await withSubscriber(true);
+      await host.exec(['sh', '-c', `seq 300 | mosquitto_pub -l -q ${qos} -t t`], {
+        timeoutMs: 90_000,
+      });
+      await crash(...running);
+      const broker = await start(true);
+      const { stdout } = await host.exec([...subscriber, '-C', '300', '-W', '20']);
+      assert.equal(stdout, Array.from({ length: 300 }, (_, at) => `${at + 1}\n`).join(''));
+      await crash(broker);
+    });
+  }
+
   test('without the library, a crash loses a confirmed message', async () => {
     const running = await withSubscriber(false);
     await host.exec([...publishers['QoS 1'], 'plum']);
