@@ -268,6 +268,9 @@ function apartRows(engine: ReplicaStatus['engine']): readonly (readonly [string,
     const files = plural(figure('dirty_files'), 'file');
     rows.push(['missing there', `${bytes('dirty_bytes')} of ${files}, ${plural(names, 'name')}`]);
   }
+  // Changes count as dirty only when they leave the ring.
+  if (insync === '0' && engine['peer'] === 'lost' && figure('ring_used') > 0)
+    rows.push(['not sent', `${bytes('ring_used')} of the latest changes`]);
   if (figure('quarantined') > 0) {
     rows.push(['quarantine', `${plural(figure('quarantined'), 'file')} moved there`]);
   }

@@ -68,9 +68,11 @@ void touch_check(DirtyState& state, const Record& record) {
 void touch_record(DirtyState& state, const Record& record) {
   const FileId file = record.head.file;
   switch (record.kind) {
-    case Kind::write:
-      return touch_data_of(state, file, record.write.offset,
-                           record.write.offset + record.data.size());
+    case Kind::write: {
+      const uint64_t end = record.write.offset + record.data.size();
+      touch_data_of(state, file, record.write.offset, end);
+      return state.note_size(file, end);
+    }
     case Kind::attributes:
       state.add_file(Work::inode, file);
       // Data beyond the new size must not reappear when the file grows again.
@@ -138,6 +140,11 @@ void Dirty::touch_inode(FileId file) {
 void Dirty::touch_entry(FileId parent, std::string_view name) {
   const std::lock_guard lock(impl_->mutex);
   impl_->state.add_name(parent, name);
+}
+
+void Dirty::note_size(FileId file, uint64_t size) {
+  const std::lock_guard lock(impl_->mutex);
+  impl_->state.note_size(file, size);
 }
 
 void Dirty::touch_listing(FileId directory) {

@@ -43,7 +43,7 @@ struct WorkItem {
 };
 
 struct DirtyTotals {
-  uint64_t bytes = 0;  // bytes in data ranges; a range up to `to_the_end` counts as 0
+  uint64_t bytes = 0;  // bytes in data ranges; see Dirty::note_size
   uint64_t files = 0;  // files with anything dirty
   uint64_t names = 0;
   uint64_t items = 0;  // inodes, names, directories and ranges: at least this many pieces of work
@@ -65,6 +65,9 @@ class Dirty {
    * beyond the end of the file.
    */
   void touch_data(FileId file, uint64_t from, uint64_t to);
+  /** A range up to `to_the_end` counts in the totals up to the largest size noted here or by a
+   * write. */
+  void note_size(FileId file, uint64_t size);
   void touch_inode(FileId file);
   void touch_entry(FileId parent, std::string_view name);
   void touch_listing(FileId directory);

@@ -62,6 +62,12 @@ void DirtyState::add_range(Work what, FileId file, uint64_t from, uint64_t to) {
   shrink();
 }
 
+void DirtyState::note_size(FileId file, uint64_t size) {
+  const auto found = ranges(Work::data).find(file);
+  if (found == ranges(Work::data).end()) return;
+  change(Work::data, found->second, [&](Intervals& set) { set.note_size(size); });
+}
+
 void DirtyState::add_everything(uint64_t from) {
   everything_ = std::min(everything_.value_or(from), from);
 }

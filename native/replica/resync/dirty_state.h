@@ -19,6 +19,7 @@ class DirtyState {
   void add_file(Work what, FileId file);  // for inode, listing, compare_inode
   void add_name(FileId parent, std::string_view name);
   void add_range(Work what, FileId file, uint64_t from, uint64_t to);  // for data, compare
+  void note_size(FileId file, uint64_t size);
   void add_everything(uint64_t from);
   void add(const WorkItem& item);
   void merge(const DirtyState& other);

@@ -8,7 +8,7 @@ namespace holdfast::replica {
 /** A set of ranges [from, to) that neither overlap nor touch. */
 class Intervals {
  public:
-  /** A range that ends here has no known end, and counts as 0 bytes. */
+  /** A range that ends here has no known end, and counts up to the `size` of its file. */
   static constexpr uint64_t endless = INT64_MAX;
 
   /** Adds a range and merges it with those that it touches. */
@@ -55,7 +55,13 @@ class Intervals {
 
   bool empty() const { return ranges_.empty(); }
   size_t count() const { return ranges_.size(); }
-  uint64_t bytes() const { return bytes_; }
+  uint64_t bytes() const {
+    if (ranges_.empty()) return 0;
+    const auto& [from, to] = *ranges_.rbegin();
+    return bytes_ + (to >= endless && size_ > from ? size_ - from : 0);
+  }
+  /** Notes that the file is at least this long. */
+  void note_size(uint64_t size) { size_ = size > size_ ? size : size_; }
   auto begin() const { return ranges_.begin(); }
   auto end() const { return ranges_.end(); }
 
@@ -63,7 +69,8 @@ class Intervals {
   static uint64_t length(uint64_t from, uint64_t to) { return to >= endless ? 0 : to - from; }
 
   std::map<uint64_t, uint64_t> ranges_;
-  uint64_t bytes_ = 0;
+  uint64_t bytes_ = 0;  // without a range that has no end
+  uint64_t size_ = 0;
 };
 
 }  // namespace holdfast::replica

@@ -222,6 +222,7 @@ bool Resync::Impl::piece(const WorkItem& item) {
   rest.from = done;
   if (done < item.to) {
     dirty.give_back(rest);
+    if (rest.to == to_the_end) dirty.note_size(item.file, stater.size_of(item.file));
   } else if (item.what == Work::data && stater.has_capability(item.file)) {
     // Writing to the file on the target removed its capabilities, as writing always does
     // (capabilities(7)), so they are stated again.
@@ -235,6 +236,7 @@ bool Resync::Impl::work(const WorkItem& item) {
   switch (item.what) {
     case Work::inode:
       error = stater.inode(item.file, dirty);
+      dirty.note_size(item.file, stater.size_of(item.file));
       break;
     case Work::entry:
       error = stater.entry(item.parent, item.name);
@@ -265,7 +267,9 @@ bool Resync::Impl::work(const WorkItem& item) {
  */
 bool Resync::Impl::step() {
   if (!await_turn()) return false;
-  const bool many = dirty.totals().items > most_items;
+  const DirtyTotals totals = dirty.totals();
+  progress.left_bytes = totals.bytes;
+  const bool many = totals.items > most_items;
   if (walk && !many) return walk_on();
   WorkItem item;
   if (!dirty.take(item, to_the_end, many || walk)) return walk ? walk_on() : false;
@@ -334,7 +338,7 @@ void Resync::Impl::run() {
   }
   if (walk) dirty.touch_listing(walk->directory);
   walk.reset();
-  progress.rate = 0;
+  progress.rate = progress.left_bytes = 0;
   log.push();
   if (done) whole();
   running = false;

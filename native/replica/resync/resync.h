@@ -49,6 +49,7 @@ struct ResyncProgress {
   std::atomic<uint64_t> run{0};
   std::atomic<uint64_t> sent_bytes{0};  // bytes of statements
   std::atomic<uint64_t> read_bytes{0};  // bytes read from files
+  std::atomic<uint64_t> left_bytes{0};  // dirty bytes, including the range that is being stated
   std::atomic<uint64_t> statements{0};
   std::atomic<uint64_t> missing{0};  // reported by the target
   std::atomic<uint64_t> rate{0};     // bytes per second, averaged over the last few seconds

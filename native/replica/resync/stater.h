@@ -68,6 +68,9 @@ class Stater {
   /** Returns true if the file has capabilities (setcap). */
   bool has_capability(FileId id) const;
 
+  /** Returns the size of the file, or 0 if it is gone. */
+  uint64_t size_of(FileId id) const;
+
   const Stated& stated() const { return stated_; }
   const char* call() const { return call_; }
 

@@ -178,6 +178,12 @@ int Stater::data(FileId id, uint64_t from, uint64_t to, size_t piece, uint64_t& 
   return 0;
 }
 
+uint64_t Stater::size_of(FileId id) const {
+  FileRef file;
+  Shape shape;
+  return open(id, file) == 0 && shape_of(file->fd.get(), shape) == 0 ? shape.size : 0;
+}
+
 int Stater::compare(FileId id, uint64_t from, uint64_t to, size_t piece, uint64_t run,
                     uint64_t& done) {
   done = to;

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 
 namespace holdfast::replica {
@@ -174,11 +175,12 @@ void Rejoiner::status(Line& line) const {
   const DirtyTotals totals = dirty_.totals();
   const ResyncProgress& progress = shown();
   const uint64_t rate = progress.rate.load();
+  const uint64_t left = std::max(totals.bytes, progress.left_bytes.load());
   line.add("resync_sent", progress.sent_bytes.load());
   line.add("resync_read", progress.read_bytes.load());
-  line.add("resync_left", totals.bytes).add("resync_items", totals.items);
+  line.add("resync_left", left).add("resync_items", totals.items);
   line.add("resync_rate", rate);
-  line.add("resync_seconds_left", rate == 0 ? 0 : totals.bytes / rate);
+  line.add("resync_seconds_left", rate == 0 ? 0 : left / rate);
   line.add("resync_missing", progress.missing.load());
   line.add("dirty_bytes", totals.bytes).add("dirty_files", totals.files);
   line.add("dirty_names", totals.names).add("dirty_everything", uint64_t(totals.everything));

@@ -31,3 +31,26 @@ test('a hurry ends a resync that its limit would stretch to hours, and does not 
   await part();
   assert.equal(await shown('resync_speed'), 'normal');
 });
+
+test('what remains includes a rewritten file, and all of a first copy', {
+  skip: cannotRun,
+  timeout: 120_000,
+}, async (t) => {
+  const ground = await Ground.make();
+  const duo = await Duo.start(ground, { open: { resyncrate: 1 << 18, ring: 4 << 20 } });
+  t.after(() => duo.end().then(() => ground.end()));
+  const mib = async (name: string) => Number((await duo.prim.status()).all[name]) / 2 ** 20;
+  await duo.sh(duo.prim, 'echo short >large');
+  await duo.settled();
+  await duo.second.quit();
+  await duo.alone();
+  await duo.sh(duo.prim, 'head -c 40M /dev/urandom >large');
+  const lacking = (await mib('dirty_bytes')) + (await mib('ring_used'));
+  assert.ok(lacking > 39 && lacking < 42, `${lacking} MiB`);
+
+  await duo.sh(duo.second, 'rm large');
+  await duo.secondReturns({ fullsync: 1 });
+  await until('the first copy', async () => (await mib('resync_sent')) > 0.4);
+  const left = await mib('resync_left');
+  assert.ok(left > 20 && left <= 40, `${left} MiB`);
+});
