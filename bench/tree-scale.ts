@@ -105,7 +105,7 @@ export const bench: Bench = {
         { title: 'number of files', columns, rows: [row(files, small), row(10 * files, large)] },
       ],
       targets: targetsOf(small, large),
-      facts: { order: 'no seed: the small tree first; the attributes of all files are cached' },
+      facts: { order: 'no seed: the small tree first; no cache is dropped' },
     };
   },
 };
