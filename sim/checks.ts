@@ -7,6 +7,7 @@ import { checkHolder, wrongHolder } from './float.ts';
 import type { KeeperTiming } from './keeper.ts';
 import { Violation } from './kit.ts';
 import type { SimNode } from './node.ts';
+import { accepting } from './relay.ts';
 import type { World } from './world.ts';
 
 /**
@@ -156,16 +157,17 @@ export class Checks {
 
   /** Checks invariant 1: no bucket is open on two nodes that could know of each other. */
   owners(): void {
+    const accepted = this.world.nodes.map((node) => accepting(this.world, node));
     for (const a of this.world.nodes) {
-      for (const b of this.world.nodes) if (a.id < b.id) this.#pair(a, b);
+      for (const b of this.world.nodes) if (a.id < b.id) this.#pair(a, b, accepted);
     }
   }
 
-  #pair(a: SimNode, b: SimNode): void {
+  #pair(a: SimNode, b: SimNode, accepted: readonly (readonly Uint32Array[])[]): void {
     const since = this.bothSince[a.id];
     if (since === undefined) return;
     const meet = a.leaseLive && b.leaseLive && this.world.side[a.id] === this.world.side[b.id];
-    const bucket = meet ? commonBucket(a, b) : -1;
+    const bucket = meet ? commonBucket(accepted[a.id] ?? [], accepted[b.id] ?? []) : -1;
     if (bucket < 0) {
       if (since[b.id] !== 0) this.#noteLongest(a, b, since[b.id] ?? 0);
       since[b.id] = 0;
@@ -294,12 +296,13 @@ export class Checks {
   /** Returns buckets that no server answers although one could, or null if there are none. */
   unanswered(): string | null {
     const live = this.world.nodes.filter((node) => node.leaseLive);
+    const accepted = live.map((node) => accepting(this.world, node));
     const groups = this.world.node(0).config.groups.map((_group, at) => at);
     for (const group of groups) {
       if (this.world.nodes.every((node) => this.#power(node, group) === 0)) continue;
       for (let i = 0; i < bucketCount / 32; i++) {
         let all = 0;
-        for (const node of live) all |= node.filter.own[group]?.[i] ?? 0;
+        for (const maps of accepted) all |= maps[group]?.[i] ?? 0;
         if (all !== -1) return `buckets from ${i * 32} on of group ${group}`;
       }
     }
@@ -437,10 +440,9 @@ function withoutOneOwner(nodes: readonly SimNode[], group: number): number {
   return -1;
 }
 
-function commonBucket(a: SimNode, b: SimNode): number {
-  const all = b.filter.own;
-  for (const [g, mine] of a.filter.own.entries()) {
-    const theirs = all[g];
+function commonBucket(a: readonly Uint32Array[], b: readonly Uint32Array[]): number {
+  for (const [g, mine] of a.entries()) {
+    const theirs = b[g];
     if (theirs === undefined) continue;
     for (let i = 0; i < mine.length; i++) {
       const both = (mine[i] ?? 0) & (theirs[i] ?? 0);

@@ -2,6 +2,7 @@
 import { bucketCount, nobody, tableFlag } from '../src/core/farm/types.ts';
 import { Violation } from './kit.ts';
 import type { Flow, SimNode } from './node.ts';
+import { getsRelayed } from './relay.ts';
 import type { World } from './world.ts';
 
 export class Clients {
@@ -24,7 +25,7 @@ export class Clients {
     for (const node of this.#world.nodes) {
       if (this.#world.side[node.id] !== this.#world.side[client] || !node.leaseLive) continue;
       const flags = node.flagsOf(group, bucket);
-      if ((flags & tableFlag.own) === 0) continue;
+      if ((flags & tableFlag.own) === 0 && !getsRelayed(this.#world, node, group, bucket)) continue;
       this.#checkGate(node);
       // No view protects the connections of an heir. They are lost if the owner returns in time.
       const upset = (flags & tableFlag.heir) === 0 ? node.upset : -1;

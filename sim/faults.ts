@@ -1,5 +1,6 @@
 /** Faults drawn from the seed. Each seed has its own mixture of faults (swarm testing), and every fault ends. */
 import type { Chance } from './kit.ts';
+import type { SimNode } from './node.ts';
 import type { World } from './world.ts';
 
 export type FaultKind =
@@ -233,13 +234,23 @@ function planPartition(world: World, fromMs: number, endMs: number): void {
   world.do(endMs, `partition ${mask.toString(2)} heals`, set(false));
 }
 
-/** Stops the leader's heartbeat thread just before a frozen server wakes up. Chance seldom draws this. */
+function setGate(node: SimNode, on: boolean): void {
+  node.gate = on;
+  node.gateShutMs = node.world.nowMs;
+  node.take({ kind: 'ready', nowMs: node.nowMs, on });
+}
+
+/**
+ * Stops the leader's heartbeat thread just before a frozen server wakes up. Chance seldom draws this. The leader
+ * then closes, so that it gives its buckets away without a handover.
+ */
 export function planStandstill(world: World): void {
   const leader = world.node(0);
   const last = world.nodes.length - 1;
   world.do(1200, `freeze n${last}`, () => freeze(world, last, true));
   world.do(1700, 'keeperPause n0', () => (leader.keeperPaused = true));
   world.do(1705, `freeze n${last} ends`, () => freeze(world, last, false));
+  world.do(2250, 'not ready n0', () => setGate(leader, false));
   world.do(2600, 'keeperPause n0 ends', () => leader.resumeKeeper());
 }
 
@@ -267,8 +278,24 @@ export function planStandby(world: World): void {
     'power',
     'beatsBlocked',
   ] as const;
+  strikeWhen(
+    world,
+    () => world.nodes.some(({ filter }) => filter.standbyKey !== ''),
+    kinds,
+    untilMs,
+  );
+}
+
+/** Plans up to four faults for the first moment between 1200 and 1700 ms at which `isTime` is true. */
+function strikeWhen(
+  world: World,
+  isTime: () => boolean,
+  kinds: readonly FaultKind[],
+  untilMs: number,
+): void {
+  const { chance } = world;
   const watch = (): void => {
-    if (world.nodes.every(({ filter }) => filter.standbyKey === '')) {
+    if (!isTime()) {
       if (world.nowMs < 1700) world.do(world.nowMs + 0.25, '', watch);
       return;
     }
@@ -277,6 +304,16 @@ export function planStandby(world: World): void {
     }
   };
   world.do(1200, '', watch);
+}
+
+/** Moves buckets as planned, and adds faults while they are being handed over, which takes only milliseconds. */
+export function planHandover(world: World): void {
+  const { chance } = world;
+  const untilMs = 2600;
+  planFault(world, chance.pick(['drain', 'power']), chance.between(1200, 1400), untilMs);
+  const isRelayed = chance.is(0.7);
+  const isTime = () => world.nodes.some(({ state }) => state.view?.moves?.relayed === isRelayed);
+  strikeWhen(world, isTime, [...faultKinds, 'agentPause', 'agentKill', 'drain', 'power'], untilMs);
 }
 
 /**
@@ -356,11 +393,7 @@ function planWish(world: World, kind: FaultKind, id: number, fromMs: number, end
       return;
     }
     case 'ready': {
-      const set = (on: boolean) => () => {
-        node.gate = on;
-        node.gateShutMs = world.nowMs;
-        node.take({ kind: 'ready', nowMs: node.nowMs, on });
-      };
+      const set = (on: boolean) => () => setGate(node, on);
       world.do(fromMs, `not ready n${id}`, set(false));
       world.do(endMs, `ready n${id}`, set(true));
       return;

@@ -11,6 +11,8 @@ export class SimFilter implements StandbyMap {
   #own: readonly Uint32Array[];
   /** The same with the standby map applied, and the state of the map for which it was calculated. */
   #applied: { readonly key: string; readonly own: readonly Uint32Array[] } | null = null;
+  /** The buckets that the tables mark as about to be handed over to this node. */
+  coming: readonly { readonly group: number; readonly bucket: number }[] = [];
   readonly #nowMs: () => number;
 
   constructor(groups: number, nowMs: () => number) {
@@ -22,6 +24,7 @@ export class SimFilter implements StandbyMap {
     this.tables = tables;
     this.#own = tables.map(({ flags }) => ownedIn(flags));
     this.#applied = null;
+    this.coming = tables.flatMap(({ flags }, group) => comingIn(flags, group));
   }
 
   /** Returns a text that changes when the standby map has another effect, and is empty if it has none. */
@@ -85,4 +88,13 @@ function ownedIn(flags: Uint8Array): Uint32Array {
     map[i] = word;
   }
   return map;
+}
+
+function comingIn(flags: Uint8Array, group: number): { group: number; bucket: number }[] {
+  const { own, quiet } = tableFlag;
+  const found = [];
+  for (let bucket = 0; bucket < flags.length; bucket++) {
+    if (((flags[bucket] as number) & (own | quiet)) === quiet) found.push({ group, bucket });
+  }
+  return found;
 }

@@ -52,6 +52,9 @@ const rangesTable: FarmRules['table'] = (weights, previous) => {
 
 export const mutants: readonly Mutant[] = [
   plant('gainer starts before the loser has let go', ['two answers'], { mayTake: () => true }),
+  plant('a bucket is handed over before its owner relays', ['two answers'], {
+    mayHandOver: () => true,
+  }),
   plant('owner is not quiet while another holds', ['reset of a live connection'], {
     isQuiet: () => false,
   }),

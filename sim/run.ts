@@ -8,6 +8,7 @@ import {
   type FaultKind,
   faultKinds,
   planFault,
+  planHandover,
   planHearsay,
   planStandby,
   setDeaf,
@@ -46,6 +47,8 @@ export const variants = {
   ask: { asks: true },
   standby: { asks: true, faults: [], scene: planStandby },
   hearsay: { faults: [], scene: planHearsay },
+  handover: { faults: [], scene: planHandover },
+  handoverAsk: { asks: true, faults: [], scene: planHandover },
   float: { floats: true },
   floatAsk: { floats: true, asks: true },
 } as const satisfies Record<string, SimOptions>;

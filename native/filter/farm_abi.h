@@ -12,7 +12,7 @@
 #include <linux/types.h>
 
 #define FARM_MAGIC 0x4d524146u /* "FARM" */
-#define FARM_ABI 5u
+#define FARM_ABI 6u
 
 #define FARM_BUCKETS 4096u
 #define FARM_TABLES 16u
@@ -34,6 +34,7 @@
 /* Flags of a bucket on this node. */
 #define FARM_OWN 1u
 #define FARM_HOLD 2u
+/* With FARM_HOLD but without FARM_OWN: this node is the next owner, and accepts relayed SYNs. */
 #define FARM_QUIET 4u
 /* UDP sessions stay with their server, as TCP connections do. */
 #define FARM_SESSIONS 8u
@@ -43,6 +44,8 @@
 #define FARM_BOUND 32u
 /* ...unless that view is farm_config.pledged, in which this node owned or inherited it. */
 #define FARM_KEPT 64u
+/* A held bucket whose SYNs this node relays to farm_config.owner. */
+#define FARM_RELAY 128u
 
 /* Values of farm_vip.mode. */
 #define FARM_INVISIBLE 0u
@@ -195,12 +198,13 @@ struct farm_state {
   X(dropped_hop_guard, "forwarded by a server before, not to be forwarded again")      \
   X(dropped_not_mine, "directed mode: frame for another MAC")                          \
   X(dropped_no_mac, "directed mode: MAC of the owner unknown")                         \
-  X(forwarded_owner, "directed mode: sent on to the owner")                            \
+  X(forwarded_owner, "sent on to the owner, or to the next one")                       \
   X(forwarded_holder, "connection unknown: the next server that may have it is asked") \
   X(answered_arp, "ARP request answered")                                              \
   X(answered_nd, "neighbour solicitation answered")                                    \
   X(egress_rewritten, "own MAC replaced by the farm MAC in ARP or ND sent")            \
-  X(egress_lease, "packet from a VIP held back, lease lapsed")
+  X(egress_lease, "packet from a VIP held back, lease lapsed")                         \
+  X(accepted_relayed, "SYN from another server, while the bucket changes hands")
 
 #define FARM_REASON_ID(name, text) FARM_REASON_##name,
 enum farm_reason { FARM_REASONS(FARM_REASON_ID) FARM_REASON_COUNT };

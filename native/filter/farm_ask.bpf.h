@@ -35,10 +35,10 @@ static __always_inline bool farm_from_peer(const struct farm_flow* f, const __u8
 }
 
 /*
- * Forwards the frame to the bucket's owner (directed mode), or, if `second`, sends it as a question
- * to the next server that may have the socket. A frame whose source MAC is another server's has
- * already been forwarded, and is never forwarded to an owner again. See "Hops" in
- * docs/internals/filter.md.
+ * Forwards the frame to the bucket's owner (directed mode, or a relayed SYN), or, if `second`,
+ * sends it as a question to the next server that may have the socket. A frame whose source MAC is
+ * another server's has already been forwarded, and is never forwarded to an owner again. See "Hops"
+ * in docs/internals/filter.md.
  */
 static __always_inline void farm_forward(const struct farm_config* c, void* data, void* end,
                                          const struct farm_flow* f, __u64 place, bool second,
@@ -58,6 +58,22 @@ static __always_inline void farm_forward(const struct farm_config* c, void* data
   v->node = to;
   v->second = second;
   v->view = c->view[table];
+}
+
+/*
+ * Returns whether this server accepts a SYN for a bucket that changes hands, although it does not
+ * own it. In invisible mode, all servers have seen the SYN, so only the owner may decide who gets
+ * it. In directed mode, no other server has a copy, and both of the two may have connections.
+ */
+static __always_inline bool farm_takes_relayed(const struct farm_config* c, void* data, void* end,
+                                               const struct farm_flow* f, __u64 place) {
+  __u32 flags = FARM_PLACE_FLAGS(place);
+  __u8* eth = farm_at(data, end, 0, sizeof(struct ethhdr));
+  if (!eth || !(flags & (FARM_QUIET | FARM_RELAY))) return false;
+  __u32 from = farm_peer_of(f->meta.side, farm_mac_at(eth + 6) | 1ull << 48);
+  if (from == FARM_NONE) return false;
+  if (place & FARM_PLACE_DIRECTED) return true;
+  return flags & FARM_QUIET && from == c->owner[FARM_PLACE_TABLE(place)][FARM_PLACE_BUCKET(place)];
 }
 
 /*

@@ -176,6 +176,7 @@ static __always_inline void farm_decide(void* ctx, void* data, void* end, __u32 
   }
   bool second = false;
   bool question = false;
+  bool forwards = directed;
   bool fresh = !tcp || (f->meta.kind == FARM_PLAIN &&
                         (f->meta.tcp_flags & (FARM_SYN | FARM_ACK)) == FARM_SYN);
   if (fresh || (flags & (FARM_OWN | FARM_QUIET)) == FARM_OWN) {
@@ -184,6 +185,8 @@ static __always_inline void farm_decide(void* ctx, void* data, void* end, __u32 
     } else if (tcp && flags & FARM_HOLD) {
       /* The SYN is for the owner. The lookup only notes whether it reuses a port. */
       farm_has_socket(ctx, data, end, l3, f, 0);
+      if (farm_takes_relayed(c, data, end, f, place)) farm_accept(v, FARM_REASON_accepted_relayed);
+      if (flags & FARM_RELAY) forwards = true;
     }
   } else if (flags & (FARM_OWN | FARM_HOLD)) {
     second = flags & FARM_OWN;
@@ -199,9 +202,9 @@ static __always_inline void farm_decide(void* ctx, void* data, void* end, __u32 
   }
   if (v->action != FARM_ACCEPT && !question) {
     farm_drop(v, second ? FARM_REASON_dropped_quiet : FARM_REASON_dropped_foreign);
-    if (second ? !farm_noted(f) : directed) {
+    if (second ? !farm_noted(f) : forwards) {
       farm_forward(c, data, end, f, place, second, v);
-      if (!directed && v->action == FARM_FORWARD) farm_note(f);
+      if (second && !directed && v->action == FARM_FORWARD) farm_note(f);
     }
   }
   if (tcp && f->meta.fragment == FARM_FIRST && v->action != FARM_DROP) farm_remember_first(f, v);

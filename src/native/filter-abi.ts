@@ -65,6 +65,7 @@ export const reasonNames = [
   'answered_nd',
   'egress_rewritten',
   'egress_lease',
+  'accepted_relayed',
 ] as const;
 
 export type FilterReason = (typeof reasonNames)[number];

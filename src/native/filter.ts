@@ -25,6 +25,7 @@ export const bucketFlag = {
   heir: 16,
   bound: 32,
   kept: 64,
+  relay: 128,
 } as const;
 
 /** One virtual IP, as the filter needs it. */

@@ -80,6 +80,9 @@ export const viewSchema = z.object({
   powers: z.array(byNode(counter)).max(groupCountMax),
   stays: byNode(counter).optional(),
   heirs: z.array(bytes(bucketCount)).max(groupCountMax).optional(),
+  moves: z
+    .object({ to: z.array(bytes(bucketCount)).max(groupCountMax), relayed: z.boolean() })
+    .optional(),
 });
 
 const statusSchema = z.object({
@@ -106,6 +109,7 @@ const statusSchema = z.object({
   followMark: z.number(),
   closeMark: z.number(),
   sessions: z.boolean().optional(),
+  relays: z.boolean().optional(),
 });
 
 const messageSchema = z.discriminatedUnion('kind', [

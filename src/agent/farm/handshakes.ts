@@ -3,6 +3,7 @@
  * complete. The application cannot see a half-open connection. If it stopped listening too early,
  * the client would get a reset for a connection that it already considers open.
  */
+import { leaveMs } from '../../core/farm/handover.ts';
 import type { Farm } from './runner.ts';
 
 /** The time allowed for handshakes with SYN cookies, of which the kernel keeps no record. */
@@ -30,7 +31,10 @@ export class Handshakes {
       this.#wait = null;
       done();
     };
-    const wait = { timer: setTimeout(() => void look(), justAnswered ? cookiesMs : 0) };
+    // Until `leaveMs` is over, a handover that fails could give the buckets back to this server.
+    const wait = {
+      timer: setTimeout(() => void look(), justAnswered ? Math.max(cookiesMs, leaveMs) : 0),
+    };
     this.#wait = wait;
   }
 

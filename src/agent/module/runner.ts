@@ -318,7 +318,11 @@ export class HostedModule implements Hosted {
         return;
       case 'gate':
         this.#answered = (this.#farm?.owned() ?? 0) > 0;
-        this.#farm?.dispatch({ kind: 'ready', on: effect.open });
+        this.#farm?.dispatch({
+          kind: 'ready',
+          on: effect.open,
+          planned: this.#state.phase === 'closing',
+        });
         if (!effect.open) this.#checkClosed();
         return;
       case 'record':

@@ -10,7 +10,15 @@
  */
 import { isEmpty } from './bits.ts';
 import { farmRules } from './rules.ts';
-import { type FarmState, isRunning, oneWayBeats, type Peer, peerOf, type Work } from './state.ts';
+import {
+  type FarmState,
+  isRunning,
+  oneWayBeats,
+  type Peer,
+  peerOf,
+  type Work,
+  isLeaving,
+} from './state.ts';
 import { type FarmTiming, summaryFlag } from './types.ts';
 
 /** Decides whether this node leaves the farm to the others. */
@@ -26,7 +34,7 @@ export function judgeHearing(work: Work): void {
     work.config.float !== undefined &&
     work.settled &&
     work.ready &&
-    !work.draining &&
+    !isLeaving(work) &&
     powerOf(work, work.config.me, 0) > 0;
   const waits = isIdle && !standsBy && work.nowMs < aloneMs(work) + wordMs(work.config.timing);
   const begins = isIdle ? heirs.length >= 1 : sure.length >= (isOutdone(work, sure) ? 1 : 2);

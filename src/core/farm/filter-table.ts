@@ -1,8 +1,9 @@
 /** Turns a view into the table that the filter of one node enforces, and into the node's announcement. */
 import { emptyMaps, isEmpty, isWithin, ownedBy, ownsAny, unionMaps } from './bits.ts';
+import { withHandover } from './handover.ts';
 import type { FarmRules } from './rules.ts';
 import { standsBy, withStandby } from './standby.ts';
-import { groupsOf, viewOpens, type Work } from './state.ts';
+import { groupsOf, viewOpens, type Work, isLeaving } from './state.ts';
 import {
   bucketCount,
   type CompiledTable,
@@ -84,13 +85,18 @@ export function refreshTable(work: Work): FarmEffect | null {
   const opens = eligible && !work.closing && viewOpens(work);
   const running = work.role !== 'stopped';
   const name = running && work.view !== null ? `${work.view.epoch}.${work.view.leader}` : 'none';
-  const key = `${name} ${opens}`;
+  const isOver = work.nowMs >= (work.handover?.untilMs ?? 0) && work.installDone === work.install;
+  if (isOver) work.handover = null;
+  const key = `${name} ${opens} ${work.handover !== null}`;
   if (key === work.compiled) return null;
   const plain =
     running && work.view !== null
       ? compile(work.view, me, opens, work.out.rules)
       : silentTables(groupsOf(work));
-  const tables = opens && work.view !== null ? withStandby(work, work.view, plain) : plain;
+  const tables =
+    opens && work.view !== null
+      ? withStandby(work, work.view, withHandover(work, work.view, plain))
+      : plain;
   work.compiled = key;
   work.install++;
   const none = emptyMaps(groupsOf(work));
@@ -112,6 +118,8 @@ export function onInstalled(work: Work, install: number): void {
   if (install !== work.install || work.installDone === install) return;
   // A new agent does not know what the table of the previous one owned.
   if (work.installDone === 0 || !isWithin(work.owned, work.wanted)) work.gaveUpMs = work.nowMs;
+  // It may have accepted relayed SYNs until now, in a bucket that it does not get after all.
+  if (work.handover !== null) work.gaveUpMs = work.nowMs;
   work.installDone = install;
   work.owned = work.wanted;
   work.installed =
@@ -149,7 +157,7 @@ export function refreshAnnouncement(work: Work): void {
   const flags =
     (running ? summaryFlag.running : 0) |
     (!stopping && work.ready ? summaryFlag.ready : 0) |
-    (!stopping && work.draining ? summaryFlag.draining : 0) |
+    (!stopping && isLeaving(work) ? summaryFlag.draining : 0) |
     (shut ? 0 : summaryFlag.open) |
     (serving && !yields && standsBy(work) ? summaryFlag.standby : 0);
   const viewEpoch = stands?.epoch ?? 0;

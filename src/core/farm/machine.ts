@@ -14,17 +14,17 @@
  *                          excluded        (also from and to leading)
  *
  * How it works: a node follows the lowest node that it reaches in both directions, and reports to it what its
- * filter owns. The leader issues numbered views: the members, the owner of each bucket, and the holders. A planned
- * move takes two views. The first gives the bucket to nobody, and its previous owner holds on to its connections.
- * When the filter of that node is known to have let go, the second view gives the bucket to the new owner, which
- * stays quiet for connections that it does not know. The buckets of a dead node move with one view.
+ * filter owns. The leader issues numbered views: the members, the owner of each bucket, and the holders. In a
+ * planned move, the owner first stops accepting new clients, relays their SYNs to the next owner, and holds on to
+ * its connections. When its filter is known to do so, another view gives the bucket to the next owner, which stays
+ * quiet for connections that it does not know. The buckets of a dead node move with one view.
  *
  * Invariants (sim checks them after every event):
  *  1. Among nodes that hear of each other, at most one accepts new clients of a bucket.
  *  2. A filter never owns more than the claims that its leader knows of.
  *  3. A leader gives a bucket to a node only when no other node may own it: the previous owner has acknowledged a
- *     view without the bucket, has closed by itself (closeMark), is dead as far as any node hears, or its lease has
- *     expired.
+ *     view without the bucket or one in which it relays to that node, has closed by itself (closeMark), is dead
+ *     as far as any node hears, or its lease has expired.
  *  4. A leader issues no view while a node that may serve is within reach and follows another leader.
  *  5. The view of a node only gets better: a higher epoch, or the same one with a lower leader. No two views have
  *     the same name.
@@ -36,13 +36,14 @@
  * types.ts: types. state.ts: memory. rules.ts: guards. member.ts: whom to follow, and when to
  * own nothing. deaf.ts: what to do when this node alone hears nobody. leader.ts: claims, and issuing views.
  * next-view.ts: the next view. filter-table.ts: from a view to the filter. reports.ts: what to report to whom.
- * standby.ts: what is prepared for the loss of a member. balancing.ts: servers with different rules.
- * warning.ts: news of a server that only others hear. float.ts, tracks.ts: one holder of all buckets.
+ * handover.ts: planned moves. standby.ts: what is prepared for the loss of a member. balancing.ts: servers with
+ * different rules. warning.ts: news of a server that only others hear. float.ts, tracks.ts: one holder of all buckets.
  * src/agent/farm/runner.ts performs the effects and reports the status.
  * docs/internals/farm-core.md explains the reasons.
  */
 import { hearingTimes, judgeHearing } from './deaf.ts';
 import { preemptionMs } from './float.ts';
+import { finishLeaving, onReady } from './handover.ts';
 import {
   behind,
   gatherEndMs,
@@ -120,6 +121,7 @@ export function farmInit(config: FarmConfig): FarmState {
     listenUntilMs: 0,
     ready: false,
     draining: false,
+    leavesMs: null,
     powers: config.groups.map(() => null),
     peers: {},
     epochMax: 0,
@@ -140,6 +142,7 @@ export function farmInit(config: FarmConfig): FarmState {
     stands: null,
     standby: null,
     pledged: null,
+    handover: null,
     owned: none,
     wanted: none,
     held: none,
@@ -174,6 +177,7 @@ export function farmStep(
 function settle(work: Work, before: FarmState): void {
   const ahead = work.out.effects;
   work.out.effects = [];
+  finishLeaving(work);
   if (work.role !== 'stopped') {
     judgeHearing(work);
     chooseLeader(work);
@@ -214,8 +218,7 @@ function perform(work: Work, event: FarmEvent): void {
     case 'message':
       return onMessage(work, event.from, event.message);
     case 'ready':
-      work.ready = event.on;
-      return;
+      return onReady(work, event);
     case 'drain':
       work.draining = event.on;
       return;
@@ -248,6 +251,7 @@ function onStart(work: Work, event: FarmEvent & { readonly kind: 'start' }): voi
   const { timing } = work.config;
   work.startedMs = Math.max(1, event.nowMs);
   work.ready = event.ready;
+  work.leavesMs = null;
   work.listenUntilMs = work.nowMs + timing.suspectMs + timing.heartbeatMs;
   work.epochMax = Math.max(work.epochMax, event.epochMax, adopt?.epochMax ?? 0);
   work.mark = Math.max(work.mark, adopt?.mark ?? 0);
@@ -436,6 +440,7 @@ export function farmDeadline(state: FarmState): number | null {
     }
   }
   times.push(...hearingTimes(state), state.standby?.fromMs ?? 0);
+  times.push(state.handover?.untilMs ?? 0, state.leavesMs ?? 0);
   const { lead } = state;
   if (lead !== null) {
     times.push(gatherEndMs(state), preemptionMs(state) ?? 0);

@@ -3,6 +3,7 @@
  */
 import { bitOf, isWithin, maskHas, nodesOf, ownsAny, unionMaps } from './bits.ts';
 import { hasYielded } from './deaf.ts';
+import { noteHandover } from './handover.ts';
 import {
   announcedName,
   freshStatus,
@@ -263,6 +264,7 @@ export function onView(work: Work, from: number, view: View): void {
 export function takeView(work: Work, view: View): void {
   const before = work.view;
   work.view = view;
+  noteHandover(work, before);
   work.epochMax = Math.max(work.epochMax, view.epoch);
   record(work, 'view', `view ${view.epoch} of node ${view.leader}`, {
     epoch: view.epoch,
@@ -343,5 +345,6 @@ export function leaveFarm(work: Work): void {
   work.settled = false;
   work.standsMs = null;
   work.excludedBy = null;
+  work.handover = null;
   work.sockets = noMaps(work);
 }

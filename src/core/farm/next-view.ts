@@ -17,20 +17,21 @@ import {
   unionMaps,
 } from './bits.ts';
 import { floatTable, isPreempting } from './float.ts';
+import { canRelay, handOver, mayGive, type Plan, relayedTo, sameMoves } from './handover.ts';
 import { openWitnessed } from './member.ts';
 import { heirsOf, needsHeirs } from './standby.ts';
 import {
   announcedName,
   freshStatus,
   groupsOf,
+  hasInstalled,
   type Holding,
   isMember,
-  nameOf,
   nodeKeys,
   nobody,
   peerOf,
-  sameName,
   type Work,
+  isLeaving,
 } from './state.ts';
 import { bitmapBytes, bucketCount, type FarmConfig, summaryFlag, type View } from './types.ts';
 import { homeTable, type Weight } from './bucket-table.ts';
@@ -94,7 +95,7 @@ export function weightsOf(work: Work, members: bigint, group: number): Weight[] 
     const status = node === me ? null : freshStatus(work, node);
     const serves =
       node === me
-        ? work.ready && work.settled && work.excludedBy === null && !work.draining
+        ? work.ready && work.settled && work.excludedBy === null && !isLeaving(work)
         : status !== null && status.ready && !status.draining;
     const set = node === me ? work.powers[group] : status?.powers[group];
     const power = set ?? work.config.groups[group]?.powers[node] ?? 0;
@@ -184,21 +185,23 @@ export function inputsOf(work: Work, members: bigint): string {
   const parts: unknown[] = [work.view?.epoch, members, openWitnessed(work), work.lead?.version];
   parts.push(staysOf(work, null, members) !== undefined, work.config.timing.standby);
   parts.push(work.install, work.installDone, work.closeMark, work.epochMax, isPreempting(work));
+  parts.push(canRelay(work, members));
   for (let g = 0; g < groupsOf(work); g++) {
     for (const { power } of weightsOf(work, members, g)) parts.push(power);
   }
   for (const node of nodesOf(members)) {
     const follower = work.lead?.followers[node];
     const holding = work.lead?.holding[node];
-    parts.push(follower?.followMark, follower?.closeMark, isCurrent(work, node));
+    parts.push(
+      follower?.followMark,
+      follower?.closeMark,
+      hasInstalled(work, node),
+      mayGive(work, node),
+    );
     if (holding === undefined) continue;
     parts.push(work.nowMs - holding.sinceMs < work.config.timing.drainTimeoutMs);
   }
   return parts.join(' ');
-}
-
-function isCurrent(work: Work, node: number): boolean {
-  return sameName(peerOf(work, node).status?.installed ?? null, nameOf(work.view));
 }
 
 interface Draft {
@@ -216,7 +219,7 @@ export function nextView(work: Work, base: View | null, members: bigint): Draft 
   // A view that leaves a node out takes nothing from the others, so that each of them can announce it at once.
   const shrinks = base !== null && (base.members & ~members) !== 0n;
   const powers: Record<number, number>[] = [];
-  const owners: Uint8Array[] = [];
+  const plans: Plan[] = [];
   for (let g = 0; g < groups; g++) {
     const weights = weightsOf(work, members, g);
     powers.push(Object.fromEntries(weights.map(({ node, power }) => [node, power])));
@@ -228,11 +231,17 @@ export function nextView(work: Work, base: View | null, members: bigint): Draft 
       ? floatTable(work, weights, previous)
       : work.out.rules.table(weights, previous, homesOf(work.config)[g]);
     const keeps = shrinks ? serving(weights) : 0n;
-    owners.push(allowed(work, { previous, target, claims, owned, group: g, keeps }));
+    plans.push(allowed(work, { previous, target, claims, owned, group: g, keeps }));
   }
+  const isPlanned = !floats && !shrinks && base === work.view && base?.leader === me;
+  const placed: Pick<View, 'owners' | 'moves'> =
+    isPlanned && canRelay(work, members)
+      ? handOver(work, base, plans, giversOf(work, members, claims))
+      : { owners: plans.map((plan) => plan.owners) };
+  const { owners } = placed;
   // A follower that is left out for a moment may return unchanged, and then still holds what it held.
   const followers = maskOf(nodeKeys(work.lead?.followers ?? {}));
-  const holding = floats ? {} : holdingNow(work, base, members | followers, { owners, claims });
+  const holding = floats ? {} : holdingNow(work, base, members | followers, { ...placed, claims });
   const holders: Record<number, readonly Uint8Array[]> = {};
   for (const node of nodeKeys(holding)) {
     if (!maskHas(members, node)) continue;
@@ -245,8 +254,21 @@ export function nextView(work: Work, base: View | null, members: bigint): Draft 
   const stays = staysOf(work, base, members);
   const skipped = floats && shrinks ? work.out.rules.skippedEpochs(base, owners) : 0;
   const epoch = work.epochMax + 1 + skipped;
-  const view = { epoch, leader: me, members, owners, holders, marks, powers };
+  const view = { epoch, leader: me, members, ...placed, holders, marks, powers };
   return { view: stays === undefined ? view : { ...view, stays }, holding };
+}
+
+/** Returns the claims of the members that can hand buckets over. */
+function giversOf(
+  work: Work,
+  members: bigint,
+  claims: ReadonlyMap<number, Bitmaps | null>,
+): ReadonlyMap<number, Bitmaps> {
+  const givers = new Map<number, Bitmaps>();
+  for (const [node, maps] of claims) {
+    if (maps !== null && maskHas(members, node) && mayGive(work, node)) givers.set(node, maps);
+  }
+  return givers;
 }
 
 /** Completes a view that is about to be issued. Heirs cost too much to be calculated for every draft. */
@@ -292,8 +314,8 @@ interface Change {
   readonly keeps: bigint;
 }
 
-/** Returns the target, but with `nobody` for each bucket that its new owner must not have yet. */
-function allowed(work: Work, change: Change): Uint8Array {
+/** Returns a plan whose owners are the target, but `nobody` for each bucket that its new owner must not have yet. */
+function allowed(work: Work, change: Change): Plan {
   const owners = kept(change);
   const { any, twice } = unionOf(change.claims, change.group);
   let result = owners;
@@ -317,7 +339,7 @@ function allowed(work: Work, change: Change): Uint8Array {
       }
     }
   }
-  return result;
+  return { previous: change.previous, target: owners, owners: result, contested: twice };
 }
 
 /** Returns the target, except that the nodes in `keeps` retain what they already have. */
@@ -348,8 +370,7 @@ function holdingNow(
   work: Work,
   base: View | null,
   nodes: bigint,
-  next: {
-    readonly owners: readonly Uint8Array[];
+  next: Pick<View, 'owners' | 'moves'> & {
     readonly claims: ReadonlyMap<number, Bitmaps | null>;
   },
 ): Record<number, Holding> {
@@ -361,10 +382,15 @@ function holdingNow(
     const fresh = known !== null && work.nowMs - known.sinceMs < work.config.timing.drainTimeoutMs;
     const live = fresh ? known : null;
     const had = unionMaps(ownedBy(base?.owners ?? owners, node), claims.get(node) ?? none);
-    const lost = exceptMaps(had, ownedBy(owners, node));
+    const relayed = unionMaps(
+      relayedTo(work, base?.moves, node),
+      relayedTo(work, next.moves, node),
+    );
+    const lost = exceptMaps(unionMaps(had, relayed), ownedBy(owners, node));
     // The node may have held the bucket before it owned it. A report from that time does not cover the connections
     // that it has there now.
-    const gives = !isWithin(ownedBy(base?.owners ?? owners, node), ownedBy(owners, node));
+    const accepted = unionMaps(ownedBy(base?.owners ?? owners, node), relayed);
+    const gives = !isWithin(accepted, ownedBy(owners, node));
     const gained = gives || !isWithin(lost, live?.maps ?? none);
     if (gained) {
       const maps = unionMaps(live?.maps ?? none, lost);
@@ -378,7 +404,7 @@ function holdingNow(
 
 /** Returns true if the new view would change nothing for any node. */
 export function sameContent(work: Work, current: View, next: View): boolean {
-  if (current.members !== next.members) return false;
+  if (current.members !== next.members || !sameMoves(current.moves, next.moves)) return false;
   if ((current.stays === undefined) !== (next.stays === undefined)) return false;
   if ((current.heirs !== undefined) !== needsHeirs(work, next)) return false;
   if (current.owners.some((owner, g) => !sameBytes(owner, next.owners[g]))) return false;
@@ -397,5 +423,5 @@ function isVoid(work: Work, current: View, next: View, node: number): boolean {
   const closeMark = node === work.config.me ? work.closeMark : (follower?.closeMark ?? -1);
   if (closeMark > mark && ownsAny(next.owners, node)) return true;
   if (follower === undefined || follower.followMark <= mark) return false;
-  return !isCurrent(work, node);
+  return !hasInstalled(work, node);
 }

@@ -18,6 +18,7 @@ import {
   withKey,
   withoutKey,
   type Work,
+  isLeaving,
 } from './state.ts';
 import type { StatusMessage } from './types.ts';
 import { warningOf } from './warning.ts';
@@ -37,7 +38,7 @@ function statusOf(work: Work): StatusMessage {
     running: work.role !== 'stopped' || work.installDone !== work.install,
     electable: work.electable && work.role !== 'stopped',
     ready: work.ready && work.settled && work.excludedBy === null,
-    draining: work.draining,
+    draining: isLeaving(work),
     powers: work.powers,
     follows: work.role === 'stopped' ? nobody : work.follows,
     followers,
@@ -57,6 +58,7 @@ function statusOf(work: Work): StatusMessage {
     followMark: work.followMark,
     closeMark: work.closeMark,
     sessions: work.config.sessions === true,
+    relays: true,
   };
 }
 

@@ -21,6 +21,8 @@ export interface FarmRules {
   readonly table: typeof buildTable;
   /** Whether a bucket may get a new owner while another node may still own it. */
   readonly mayTake: (claimedByOther: boolean) => boolean;
+  /** Whether a planned move takes its next step. `isConfirmed`: both filters have the previous one. */
+  readonly mayHandOver: (isConfirmed: boolean) => boolean;
   /** Whether an owner stays silent for connections that it does not know. `held`: another node may hold them. */
   readonly isQuiet: (held: boolean) => boolean;
   /**
@@ -65,6 +67,7 @@ export interface FarmRules {
 export const farmRules: FarmRules = {
   table: buildTable,
   mayTake: (claimedByOther) => !claimedByOther,
+  mayHandOver: (isConfirmed) => isConfirmed,
   isQuiet: (held) => held,
   // 10 bits of the epoch and 6 of the leader.
   tagOf: ({ epoch, leader }) => (epoch % 1024) * 64 + leader,

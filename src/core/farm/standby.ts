@@ -13,7 +13,8 @@ const heirTablesMax = 128;
 const none = new Uint8Array(bucketCount).fill(nobody);
 
 /** Returns true if the view should name heirs. A view that moves buckets is replaced too soon for that. */
-export function needsHeirs(work: Work, { members, owners }: View): boolean {
+export function needsHeirs(work: Work, { members, owners, moves }: View): boolean {
+  if (moves !== undefined) return false;
   // An heir would need floating addresses on its device in advance.
   if (work.config.timing.standby !== true || work.config.float !== undefined) return false;
   const count = nodesOf(members).length;
@@ -78,7 +79,7 @@ export function withStandby(work: Work, view: View, tables: CompiledTable[]): Co
   if (view.heirs === undefined && pledged === null) return tables;
   const { me } = work.config;
   const { rules } = work.out;
-  const { own, heir, bound, kept } = tableFlag;
+  const { own, relay, heir, bound, kept } = tableFlag;
   return tables.map((table, g) => {
     const flags = table.flags.slice();
     const heirs = view.heirs?.[g] ?? none;
@@ -87,7 +88,7 @@ export function withStandby(work: Work, view: View, tables: CompiledTable[]): Co
     for (let b = 0; b < flags.length; b++) {
       const bits = flags[b] as number;
       if (bits === 0 && heirs[b] === me) flags[b] = heir;
-      if ((bits & own) === 0) continue;
+      if ((bits & (own | relay)) === 0) continue;
       flags[b] = bits | bound | (rules.isKept(owned[b] === me || inherited[b] === me) ? kept : 0);
     }
     return { ...table, flags, pledged: pledged === null ? 0 : rules.tagOf(pledged) };

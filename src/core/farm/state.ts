@@ -96,6 +96,8 @@ export interface FarmState {
   readonly listenUntilMs: number;
   readonly ready: boolean;
   readonly draining: boolean;
+  /** When this node stops being ready, while it hands its buckets over before a stop; null otherwise. */
+  readonly leavesMs: number | null;
   readonly powers: readonly (number | null)[];
   readonly peers: Readonly<Record<number, Peer>>;
   readonly epochMax: number;
@@ -131,6 +133,8 @@ export interface FarmState {
   readonly standby: { readonly view: View; readonly fromMs: number } | null;
   /** The last view under which the heartbeat thread may have voted; null if there is none. */
   readonly pledged: View | null;
+  /** The last view with a move from or to this node, for a moment after it was replaced. */
+  readonly handover: { readonly view: View; readonly untilMs: number } | null;
   /** Buckets that the filter may own, by the last confirmed table and by those that are on their way. */
   readonly owned: Bitmaps;
   /** Buckets that the newest table owns (`wanted`) and holds (`held`). */
@@ -227,6 +231,18 @@ export function noMaps(state: { readonly config: FarmConfig }): Bitmaps {
 
 export function peerOf(state: FarmState, node: number): Peer {
   return state.peers[node] ?? noPeer;
+}
+
+/** Returns true if this node wants no buckets although it is ready. */
+export function isLeaving(state: FarmState): boolean {
+  return state.draining || state.leavesMs !== null;
+}
+
+/** Returns true if a node's filter is known to enforce this node's view. */
+export function hasInstalled(state: FarmState, node: number): boolean {
+  const isMe = node === state.config.me;
+  const installed = isMe ? state.installed : peerOf(state, node).status?.installed;
+  return sameName(installed ?? null, nameOf(state.view));
 }
 
 /** Returns true if the peer is still there. A hung peer counts until its lease has surely expired. */

@@ -22,6 +22,7 @@ export const tableFlag = {
   heir: 16,
   bound: 32,
   kept: 64,
+  relay: 128,
 } as const;
 /**
  * Bits of a module's part of a heartbeat. The first three are native/beat's moduleFlag. open: the filter of this
@@ -87,6 +88,15 @@ export interface View {
   readonly stays?: Readonly<Record<number, number>> | undefined;
   /** For each group, the member that inherits each bucket if its owner is lost. Absent without standby. */
   readonly heirs?: readonly Uint8Array[] | undefined;
+  /** Absent unless buckets are being handed over (handover.ts). */
+  readonly moves?: Moves | undefined;
+}
+
+export interface Moves {
+  /** For each group, the next owner of each bucket, or `nobody` if the bucket stays. */
+  readonly to: readonly Uint8Array[];
+  /** The present owners relay the SYNs of these buckets instead of accepting them. */
+  readonly relayed: boolean;
 }
 
 /** What every running node reports to every peer that it reaches: what it hears, and what it wants. */
@@ -129,6 +139,8 @@ export interface StatusMessage {
   readonly closeMark: number;
   /** Its filter remembers UDP sessions. Absent if it has an older version. */
   readonly sessions?: boolean | undefined;
+  /** It understands `View.moves`. Absent if it has an older version. */
+  readonly relays?: boolean | undefined;
 }
 
 /** "I hear a server that may serve under this view, and it does not hear me." */
@@ -218,8 +230,13 @@ export type FarmEvent =
       readonly from: number;
       readonly message: Message;
     }
-  /** The health gate has opened or closed. */
-  | { readonly kind: 'ready'; readonly nowMs: number; readonly on: boolean }
+  /** The health gate has opened or closed. planned: the application still answers for a moment. */
+  | {
+      readonly kind: 'ready';
+      readonly nowMs: number;
+      readonly on: boolean;
+      readonly planned?: boolean;
+    }
   | { readonly kind: 'drain'; readonly nowMs: number; readonly on: boolean }
   /** An operator has set the power of this node. group null: for all groups. power null: as configured. */
   | {

@@ -172,3 +172,38 @@ describe('300 open connections', { skip, timeout: 240_000 }, () => {
     assert.deepEqual(await farm.agents(), agents);
   });
 });
+
+describe('planned moves', { skip, timeout: 240_000 }, () => {
+  let farm: Farm;
+  before(async () => {
+    farm = await Farm.up({ on: ['s1', 's2'], lab: { xdpPass: false } });
+  });
+  after(async () => farm?.down());
+
+  for (const way of waysOf()) {
+    test(`no client has to send its SYN again, ${way.mode}, IPv${way.family}`, async () => {
+      await farm.members(['s1', 's2']);
+      await farm.owned('spread', even);
+      const agent = farm.cluster.client(farm.host('s1'));
+      const sniffer = await farm.lab.sniff();
+      // A SYN is sent again only after a second, which is too late for these clients.
+      const load = await farm.load('tcp', way, { count: 50, intervalMs: 50, timeoutMs: 900 });
+      await everybody(load);
+      await load.mark('moves');
+      await farm.members(['s1', 's2', 's3']);
+      await agent.power(way.mode, 's1', 'spread', 6);
+      await everybody(load);
+      await agent.power(way.mode, 's1', 'spread', 1);
+      await agent.drain(way.mode, 's2', true);
+      await agent.drain(way.mode, 's2', false);
+      await everybody(load);
+      await farm.members(['s2', 's3']);
+      await everybody(load);
+      const stats = await load.stop();
+      assertUnharmed(stats);
+      assert.equal(stats.timeouts, 0, JSON.stringify(stats));
+      assertSingle(await sniffer.mark());
+      await sniffer.stop();
+    });
+  }
+});

@@ -13,6 +13,7 @@ import {
 import { directedFixtures } from '../../support/native/filter-fixtures-directed.ts';
 import { ipFixtures, v4 } from '../../support/native/filter-fixtures-ip.ts';
 import { neighbourFixtures } from '../../support/native/filter-fixtures-neighbour.ts';
+import { relayFixtures } from '../../support/native/filter-fixtures-relay.ts';
 import { questionFixtures } from '../../support/native/filter-fixtures-questions.ts';
 import { sipHash } from '../../support/native/filter-siphash.ts';
 import { flag, tcp } from '../../support/native/filter-packets.ts';
@@ -21,7 +22,13 @@ import { lacks } from '../../support/privileges.ts';
 
 const skip = lacks('namespaces', 'BPF');
 const forever = 1n << 62n;
-const fixtures = [...ipFixtures, ...directedFixtures, ...questionFixtures, ...neighbourFixtures];
+const fixtures = [
+  ...ipFixtures,
+  ...directedFixtures,
+  ...questionFixtures,
+  ...relayFixtures,
+  ...neighbourFixtures,
+];
 
 const verdicts = {
   xdp: { pass: 2, drop: 1, send: 3 },

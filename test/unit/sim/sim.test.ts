@@ -1,7 +1,7 @@
 /**
  * Tests the farm under faults. SIM_SEED=n replays one seed and prints its last transitions, and
- * SIM_SEEDS=n sets the number of seeds (200). SIM_VARIANT=ask, standby, hearsay, float or floatAsk applies both to
- * that variant. A seed that has ever failed is added to regressions.json with what it found.
+ * SIM_SEEDS=n sets the number of seeds (200). SIM_VARIANT applies both to one of the
+ * `variants` in sim/run.ts. A seed that has ever failed is added to regressions.json with what it found.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -71,6 +71,11 @@ if (replay !== undefined) {
 
     it('a server that only a third one hears: one answer at most, whole again after', () => {
       for (let seed = 1; seed <= seeds / 20; seed++) mustHold(seed, 'hearsay');
+    });
+
+    it('faults while buckets are handed over: one answer at most, whole again after', () => {
+      for (let seed = 1; seed <= seeds / 5; seed++) mustHold(seed, 'handover');
+      for (let seed = 1; seed <= seeds / 50; seed++) mustHold(seed, 'handoverAsk');
     });
 
     it('floating addresses: one holder at most, and the right one after', () => {

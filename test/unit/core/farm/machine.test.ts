@@ -140,7 +140,7 @@ describe('farm: planned moves', () => {
     bench.holdInstalls.add(2);
     bench.give(2, { kind: 'drain', on: true });
     bench.advance(100);
-    assert.equal(bench.ownership()[''], 1365, 'given up, and not yet taken');
+    assert.ok(bench.state(0).view?.moves !== undefined, 'the move has begun');
     bench.kill(2);
     bench.advance(10);
     assert.deepEqual(bench.ownership(), { '0': 2048, '1': 2048 });

@@ -15,7 +15,7 @@ function speakOld(bench: Bench, node: number): void {
     .get(node)
     ?.findLast((effect) => effect.kind === 'send' && effect.message.kind === 'status');
   assert.ok(sent?.kind === 'send');
-  const { sessions, ...status } = sent.message as StatusMessage;
+  const { sessions, relays: _relays, ...status } = sent.message as StatusMessage;
   assert.equal(sessions, true);
   bench.give(0, { kind: 'message', from: node, message: { ...status, seq: status.seq + 1000 } });
 }
