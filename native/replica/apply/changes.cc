@@ -90,15 +90,9 @@ int Changes::empty_orphanages() {
  */
 void Changes::forget_unlinked() {
   nameless_.clear();
-  ids_.for_each(
-      [](void* context, const IdEntry& entry) {
-        auto& self = *static_cast<Changes*>(context);
-        if ((entry.flags & (id_unlinked | id_nameless)) == id_unlinked) {
-          self.nameless_.emplace_back(self.lsn_, entry.id);
-        }
-        return true;
-      },
-      this);
+  for (const IdEntry& entry : ids_.without_name()) {
+    if ((entry.flags & id_nameless) == 0) nameless_.emplace_back(lsn_, entry.id);
+  }
 }
 
 void Changes::checkpointed(Lsn saved) {

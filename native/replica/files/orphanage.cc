@@ -448,14 +448,9 @@ int Orphanage::empty(const KeepOrphan& keep, std::vector<FileId>& gone) {
 }
 
 void forget_nameless(Ids& ids) {
-  ids.for_each(
-      [](void* context, const IdEntry& entry) {
-        if ((entry.flags & id_nameless) != 0) {
-          static_cast<Ids*>(context)->set_flags(entry.id, id_unlinked, id_nameless);
-        }
-        return true;
-      },
-      &ids);
+  for (const IdEntry& entry : ids.without_name()) {
+    if ((entry.flags & id_nameless) != 0) ids.set_flags(entry.id, id_unlinked, id_nameless);
+  }
 }
 
 int drop_nameless(const Tree& tree, Ids& ids, bool keep_rest) {

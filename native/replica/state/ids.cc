@@ -10,6 +10,7 @@
 #include <cstring>
 #include <mutex>
 #include <shared_mutex>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -99,6 +100,9 @@ struct Ids::Impl {
   uint64_t next = max_root + 1;
   uint64_t limit = 0;
   std::vector<uint32_t> unsaved;  // slots that could not be written; `sync` tries again
+  std::mutex in_use_mutex;
+  // Slots that are open or have no name. A takeover clears them without reading the whole table.
+  std::unordered_set<uint32_t> in_use;
 
   ~Impl() {
     if (map != nullptr) munmap(map, mapped);
@@ -113,7 +117,19 @@ struct Ids::Impl {
   uint32_t hash_of(const Slot& entry) const {
     return handle_hash(entry.volume, entry.handle_type, entry.bytes, entry.handle_size);
   }
+  /** Updates `in_use` after a slot has changed. */
+  void note_use(uint32_t at) {
+    const std::lock_guard lock(in_use_mutex);
+    const Slot& entry = slot(at);
+    const bool is_held = entry.opens != 0 || (entry.flags & (id_unlinked | id_nameless)) != 0;
+    if (id_of(entry) != 0 && is_held) {
+      in_use.insert(at);
+    } else if (!in_use.empty()) {
+      in_use.erase(at);
+    }
+  }
   void index(uint32_t at) {
+    note_use(at);
     by_id.add(id_hash(id_of(slot(at))), at);
     by_handle.add(hash_of(slot(at)), at);
     count++;
@@ -141,6 +157,7 @@ struct Ids::Impl {
    * file out, so the last write has the latest contents.
    */
   void save(uint32_t at) {
+    note_use(at);
     if (write_slot(at, slot(at)) == 0) return;
     const std::lock_guard lock(unsaved_mutex);
     unsaved.push_back(at);
@@ -175,6 +192,7 @@ void Ids::Impl::close() {
   by_handle.clear(0);
   free.clear();
   unsaved.clear();
+  in_use.clear();
 }
 
 int Ids::Impl::map_file(size_t size) {
@@ -461,18 +479,25 @@ uint64_t Ids::for_each(bool (*each)(void* context, const IdEntry& entry), void* 
   }
 }
 
+std::vector<IdEntry> Ids::without_name() const {
+  const std::shared_lock lock(impl_->mutex);
+  const std::lock_guard in_use_lock(impl_->in_use_mutex);
+  std::vector<IdEntry> found;
+  for (const uint32_t at : impl_->in_use) {
+    const IdEntry entry = impl_->entry_of(impl_->slot(at));
+    if ((entry.flags & (id_unlinked | id_nameless)) != 0) found.push_back(entry);
+  }
+  return found;
+}
+
 void Ids::forget_opens() {
   std::unique_lock lock(impl_->mutex);
-  for (uint32_t at = 0; at < impl_->top; at++) {
+  for (const uint32_t at : std::exchange(impl_->in_use, {})) {
     Slot& slot = impl_->slot(at);
-    if (Impl::id_of(slot) == 0) continue;
-    const bool unlinked = (slot.flags.load(std::memory_order_relaxed) & id_unlinked) != 0;
-    const bool opened = slot.opens.load(std::memory_order_relaxed) != 0;
-    // Each store copies a page of the mapping.
-    if (opened) slot.opens.store(0, std::memory_order_relaxed);
-    if (unlinked) {
+    slot.opens.store(0, std::memory_order_relaxed);
+    if ((slot.flags.load(std::memory_order_relaxed) & id_unlinked) != 0) {
       impl_->release(at);
-    } else if (opened) {
+    } else {
       impl_->save(at);
     }
   }

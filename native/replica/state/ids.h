@@ -1,6 +1,7 @@
 #pragma once
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "common/result.h"
 #include "replica/wire/record.h"
@@ -80,6 +81,8 @@ class Ids {
    */
   uint64_t for_each(bool (*each)(void* context, const IdEntry& entry), void* context,
                     uint64_t from = 0) const;
+  /** Returns the entries with id_unlinked or id_nameless, without reading the whole table. */
+  std::vector<IdEntry> without_name() const;
   /**
    * Forgets all opens and all unlinked files. Call it when the kernel has none of these files open,
    * as after a new mount.
