@@ -23,6 +23,9 @@ namespace {
 // If more pieces of work than this are left, no new directory is started, so that the work from its
 // names does not pile up.
 constexpr uint64_t most_items = 4096;
+// Each statement of a name may come back as more work. If the source ran further ahead of the
+// target than this, that work would grow with the tree, and so would the target's orphanage.
+constexpr uint64_t most_statements = 8192;
 // The p99 covers a whole second and takes time to compute, so it is not read for every piece.
 constexpr int64_t p99_every_ns = 100'000'000;
 constexpr auto poll = std::chrono::milliseconds(1);
@@ -84,7 +87,7 @@ struct Resync::Impl {
   bool await_turn();
   bool sleep(std::chrono::nanoseconds time);
   void account();
-  uint64_t in_flight();
+  bool is_ahead(uint64_t most_bytes);
   void touch_all_of(FileId file);
 
   const Ids& ids;
@@ -108,8 +111,8 @@ struct Resync::Impl {
   std::optional<Pace> pace;
   int64_t p99_ns = 0, p99_at_ns = 0;
   std::optional<ListingWalk> walk;
-  std::deque<std::pair<Lsn, uint64_t>> sent;  // LSN and bytes of statements not yet applied
-  uint64_t sent_bytes = 0;
+  std::deque<Stated> sent;  // the totals after each piece that is not applied yet
+  Stated applied;           // the totals after the last piece that is
   Stated counted;
 };
 
@@ -137,13 +140,14 @@ int Resync::Impl::room(size_t bytes) {
   return ECANCELED;
 }
 
-uint64_t Resync::Impl::in_flight() {
-  const Lsn applied = stream.applied();
-  while (!sent.empty() && sent.front().first <= applied) {
-    sent_bytes -= sent.front().second;
+/** Returns true if too many bytes or statements have not been applied yet. */
+bool Resync::Impl::is_ahead(uint64_t most_bytes) {
+  for (const Lsn lsn = stream.applied(); !sent.empty() && sent.front().last <= lsn;) {
+    applied = sent.front();
     sent.pop_front();
   }
-  return sent_bytes;
+  return counted.bytes - applied.bytes >= most_bytes ||
+         counted.records - applied.records >= most_statements;
 }
 
 /** Waits until the next piece may be sent. Returns false if the resync is being stopped. */
@@ -162,7 +166,7 @@ bool Resync::Impl::await_turn() {
     const uint64_t share = options.ring_share != 0 ? options.ring_share : size / 4;
     // A quarter of the ring is left to the application's changes, whatever fills the rest.
     const bool full =
-        in_flight() >= std::max<uint64_t>(share, 1) || stream.ring_used() > size - size / 4;
+        is_ahead(std::max<uint64_t>(share, 1)) || stream.ring_used() > size - size / 4;
     if (due <= now && !full) return true;
     log.push();
     const auto pause = std::chrono::nanoseconds(std::max<int64_t>(due - now, 0));
@@ -178,8 +182,7 @@ void Resync::Impl::account() {
   const Stated& now = stater.stated();
   const uint64_t bytes = now.bytes - counted.bytes;
   if (bytes == 0) return;
-  sent.emplace_back(now.last, bytes);
-  sent_bytes += bytes;
+  sent.push_back(now);
   progress.sent_bytes += bytes;
   progress.read_bytes += now.read_bytes - counted.read_bytes;
   progress.statements += now.records - counted.records;
@@ -367,7 +370,7 @@ void Resync::start(const ResyncOptions& options, std::function<void()> whole,
   in.whole = std::move(whole);
   in.failed = std::move(failed);
   in.sent.clear();
-  in.sent_bytes = 0;
+  in.applied = in.counted;
   in.stopping = false;
   in.running = true;
   in.thread = std::thread([&in] { in.run(); });
