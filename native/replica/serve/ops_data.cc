@@ -267,8 +267,13 @@ Handled FileServer::op_write(Call& call) {
     sync_and_answer(call, call.file, f, data_only, {&out, sizeof out});
     return Handled::yes;
   }
-  // The peer stores the data while the application is still on its way to the fsync.
-  if (habits.wrote(call.file) && lsn != 0) log.expect_sync(lsn);
+  if (habits.wrote(call.file) && lsn != 0) {
+    // Both servers store the data while the application is still on its way to the fsync. Only
+    // starting the write consumes no error, so that fsync reports it.
+    log.expect_sync(lsn);
+    sync_file_range(fd, static_cast<off_t>(offset), static_cast<off_t>(size),
+                    SYNC_FILE_RANGE_WRITE);
+  }
   if (is_direct) {
     // The peer receives the data in the meantime.
     log.push();

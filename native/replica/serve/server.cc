@@ -72,10 +72,13 @@ bool is_change(uint32_t opcode) {
   }
 }
 
+bool is_sync(uint32_t opcode) {
+  return opcode == FUSE_FSYNC || opcode == FUSE_FSYNCDIR;
+}
+
 /** Returns true for requests that may need disk space. */
 bool takes_room(uint32_t opcode) {
-  const bool only_syncs = opcode == FUSE_FSYNC || opcode == FUSE_FSYNCDIR;
-  return (is_change(opcode) && !only_syncs) || opcode == fuse_op_tmpfile ||
+  return (is_change(opcode) && !is_sync(opcode)) || opcode == fuse_op_tmpfile ||
          opcode == FUSE_COPY_FILE_RANGE || opcode == fuse_op_copy_file_range_64;
 }
 
@@ -195,7 +198,9 @@ void Server::Impl::handle(Session& session, Reader& self, const uint8_t* request
   file_server.requests_read.fetch_add(1, std::memory_order_relaxed);
   act_for_caller(call);
   const int64_t began = boot_ns();
-  if (is_change(call.head.opcode)) turns.asked(call.head.nodeid, call.head.pid, began);
+  if (is_change(call.head.opcode)) {
+    turns.asked(call.head.nodeid, call.head.pid, is_sync(call.head.opcode), began);
+  }
   at_work->begin(session.device, began);
   Handled handled = file_server.handle(call);
   Requests::Kept kept{};

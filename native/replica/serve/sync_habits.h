@@ -12,7 +12,7 @@ namespace holdfast::replica {
  * last two syncs of a file each followed a single write, so will the next one.
  *
  * Files may share a slot, and threads may overwrite each other's updates. A wrong prediction only
- * costs time: at most one needless write to the peer's journal for each fsync.
+ * costs time: at most one needless write on each server for each fsync.
  */
 class SyncHabits {
  public:

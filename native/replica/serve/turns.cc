@@ -41,13 +41,17 @@ void Turns::stop() {
   thread_.join();
 }
 
-void Turns::asked(uint64_t node, uint32_t thread, int64_t now_ns) {
+void Turns::asked(uint64_t node, uint32_t thread, bool is_sync, int64_t now_ns) {
   awaited_.store(false, relaxed);
   Last& last = last_[node % last_.size()];
   const bool is_same_node = last.node.exchange(node, relaxed) == node;
   const bool is_other_thread = last.thread.exchange(thread, relaxed) != thread;
   const bool is_soon = now_ns - last.at_ns.exchange(now_ns, relaxed) < lately;
-  if (is_same_node && is_other_thread && is_soon) until_ns_.store(now_ns + lately, relaxed);
+  // If each thread's turn ends with its sync, they queue at a lock of their own, as in PostgreSQL.
+  const bool is_orderly = last.is_sync.exchange(is_sync, relaxed) && !is_sync;
+  if (is_same_node && is_other_thread && is_soon && !is_orderly) {
+    until_ns_.store(now_ns + lately, relaxed);
+  }
 }
 
 void Turns::answering() {

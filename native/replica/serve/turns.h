@@ -31,7 +31,7 @@ class Turns {
   void stop();
 
   /** Notes a change or a sync that `thread` has asked for. */
-  void asked(uint64_t node, uint32_t thread, int64_t now_ns);
+  void asked(uint64_t node, uint32_t thread, bool is_sync, int64_t now_ns);
   /** Notes that a request is about to be answered. */
   void answering();
   /** Returns true if several threads have lately changed one inode. */
@@ -44,6 +44,7 @@ class Turns {
   struct Last {
     std::atomic<uint64_t> node{0};
     std::atomic<uint32_t> thread{0};
+    std::atomic<bool> is_sync{false};
     std::atomic<int64_t> at_ns{0};
   };
 
