@@ -70,6 +70,36 @@ TEST_CASE("ids: what was put is found by id and by handle, also after opening ag
   CHECK(ids.sync() == 0);
 }
 
+TEST_CASE("ids: the files without a name are known through every kind of change") {
+  const Scratch scratch;
+  const auto ids_of = [](const Ids& ids) {
+    std::set<FileId> found;
+    for (const IdEntry& entry : ids.without_name()) found.insert(entry.id);
+    return found;
+  };
+  {
+    Ids ids;
+    opened(ids, scratch);
+    for (FileId id = 100; id < 106; id++) {
+      IdEntry entry = entry_of(id, id);
+      if (id >= 102) entry.flags = id_unlinked | id_nameless;
+      REQUIRE(ids.put(entry) == 0);
+    }
+    ids.add_opens(100, 1);
+    ids.set_flags(101, id_unlinked, 0);
+    ids.set_flags(103, 0, id_unlinked | id_nameless);
+    ids.erase(104);
+    REQUIRE(ids.put(entry_of(105, 999)) == 0);
+    CHECK(ids_of(ids) == std::set<FileId>{101, 102});
+  }
+  Ids ids;
+  opened(ids, scratch);
+  CHECK(ids_of(ids) == std::set<FileId>{101, 102});
+  ids.forget_opens();
+  CHECK(ids_of(ids).empty());
+  CHECK(ids.count() == 3);
+}
+
 TEST_CASE("ids: an open table is read again only if its file or its counters have changed") {
   const Scratch scratch;
   Ids ids;

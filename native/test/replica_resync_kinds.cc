@@ -142,6 +142,24 @@ TEST_CASE("resync: what is reported does not pile up: the next names wait" *
   CHECK(rejoin.wire.most_used() <= 1u << 20);
 }
 
+TEST_CASE("resync: the source waits for a target that is far behind, however large its ring is" *
+          needs(Privilege::files)) {
+  Two two;
+  for (int f = 0; f < 10'000; f++) put(two.root(), std::to_string(f).c_str(), "");
+  two.scan();
+  Rejoin rejoin(two.source, two.target, 64u << 20);
+  rejoin.dirty.touch_listing(1);
+  rejoin.wire.pause(true);
+  rejoin.start();
+  while (rejoin.resync.progress().statements < 8000) std::this_thread::yield();
+  std::this_thread::sleep_for(std::chrono::milliseconds(200));
+  CHECK(rejoin.resync.progress().statements < 9000);
+  rejoin.resync.stop();
+  rejoin.wire.pause(false);
+  CHECK(rejoin.run() == "");
+  CHECK(compare_trees(two) == "");
+}
+
 TEST_CASE("resync: holes stay holes, and no zeros travel" * needs(Privilege::files)) {
   Two two;
   const Fd fd(openat(two.root(), "sparse", O_RDWR | O_CREAT, 0600));
