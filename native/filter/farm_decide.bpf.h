@@ -33,13 +33,38 @@ __attribute__((noinline)) bool farm_port_reused(const struct farm_flow* f) {
   return since && now < *since + FARM_TIME_WAIT_NS;
 }
 
+/* Long enough for a client to send its FIN again, also after a loss. */
+#define FARM_FIN_AGAIN_NS 10000000000ull
+
+/*
+ * In directed mode, a new owner may have a socket in TIME_WAIT for a port that the client has since
+ * used with a holder, and may never see a SYN or data of that connection. Returns whether a packet
+ * that matches such a socket should go to the holder. The socket needs nothing but the client's
+ * FIN. If that comes again, it was for the holder, so the two get it in turn.
+ */
+__attribute__((noinline)) bool farm_may_be_held(const struct farm_flow* f) {
+  if (!f || f->meta.kind != FARM_PLAIN) return false;
+  if (!(f->meta.tcp_flags & FARM_FIN)) return true;
+  struct farm_noted_key key = farm_noted_key_of(f);
+  key.proto = 1; /* distinguishes this entry from those above, and from those of farm_note */
+  __u64 now = bpf_ktime_get_boot_ns();
+  __u64* since = bpf_map_lookup_elem(&noted, &key);
+  if (since && now < *since + FARM_FIN_AGAIN_NS) {
+    bpf_map_delete_elem(&noted, &key);
+    return true;
+  }
+  bpf_map_update_elem(&noted, &key, &now, BPF_ANY);
+  return false;
+}
+
 /*
  * Returns whether this kernel knows the TCP connection: `reason` or another reason to accept the
  * packet, or 0 if it does not. The kernel's socket table is the only connection state. LISTEN
- * sockets only count if the packet has a SYN cookie that this kernel created.
+ * sockets only count if the packet has a SYN cookie that this kernel created. `closed` is set if
+ * the socket that counts is in TIME_WAIT.
  */
 static __always_inline __u8 farm_has_socket(void* ctx, void* data, void* end, __u32 l3,
-                                            const struct farm_flow* f, __u8 reason) {
+                                            const struct farm_flow* f, __u8 reason, bool* closed) {
   struct bpf_sock_tuple tuple = {};
   if (f->meta.family == 4) {
     tuple.ipv4.saddr = f->src[0];
@@ -70,7 +95,8 @@ static __always_inline __u8 farm_has_socket(void* ctx, void* data, void* end, __
     }
   } else if (sk->state == BPF_TCP_TIME_WAIT) {
     bpf_sk_release(sk);
-    return farm_port_reused(f) ? 0 : found;
+    *closed = !farm_port_reused(f);
+    return *closed ? found : 0;
   }
   bpf_sk_release(sk);
   return found;
@@ -177,6 +203,7 @@ static __always_inline void farm_decide(void* ctx, void* data, void* end, __u32 
   bool second = false;
   bool question = false;
   bool forwards = directed;
+  bool closed = false;
   bool fresh = !tcp || (f->meta.kind == FARM_PLAIN &&
                         (f->meta.tcp_flags & (FARM_SYN | FARM_ACK)) == FARM_SYN);
   if (fresh || (flags & (FARM_OWN | FARM_QUIET)) == FARM_OWN) {
@@ -184,19 +211,20 @@ static __always_inline void farm_decide(void* ctx, void* data, void* end, __u32 
       farm_accept(v, FARM_REASON_accepted_own);
     } else if (tcp && flags & FARM_HOLD) {
       /* The SYN is for the owner. The lookup only notes whether it reuses a port. */
-      farm_has_socket(ctx, data, end, l3, f, 0);
+      farm_has_socket(ctx, data, end, l3, f, 0, &closed);
       if (farm_takes_relayed(c, data, end, f, place)) farm_accept(v, FARM_REASON_accepted_relayed);
       if (flags & FARM_RELAY) forwards = true;
     }
   } else if (flags & (FARM_OWN | FARM_HOLD)) {
     second = flags & FARM_OWN;
-    __u8 found = farm_has_socket(ctx, data, end, l3, f,
-                                 second ? FARM_REASON_accepted_quiet : FARM_REASON_accepted_hold);
+    __u8 found =
+        farm_has_socket(ctx, data, end, l3, f,
+                        second ? FARM_REASON_accepted_quiet : FARM_REASON_accepted_hold, &closed);
     if (found == FARM_REASON_accepted_cookie) farm_note(f);
     question = farm_is_question(c, data, end, f);
     if (question) {
       farm_answer(c, data, end, f, place, found, v);
-    } else if (found) {
+    } else if (found && !(closed && second && directed && farm_may_be_held(f))) {
       farm_accept(v, found);
     }
   }
@@ -204,6 +232,8 @@ static __always_inline void farm_decide(void* ctx, void* data, void* end, __u32 
     farm_drop(v, second ? FARM_REASON_dropped_quiet : FARM_REASON_dropped_foreign);
     if (second ? !farm_noted(f) : forwards) {
       farm_forward(c, data, end, f, place, second, v);
+      /* With the tag of another view, the holder takes the packet if it can, but resets nothing. */
+      if (closed) v->view ^= 0x8000;
       if (second && !directed && v->action == FARM_FORWARD) farm_note(f);
     }
   }

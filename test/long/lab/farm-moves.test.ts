@@ -3,6 +3,8 @@
  * twice.
  */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { text } from 'node:stream/consumers';
 import { after, before, describe, test } from 'node:test';
 import type { LoadGenerator, Sniffer } from '../../../src/lab/clients.ts';
 import type { DrainedModule } from '../../../src/contract/agent.ts';
@@ -21,6 +23,27 @@ import {
 } from '../../support/lab/support.ts';
 
 const even = { s1: 2048, s2: 2048 };
+
+/**
+ * Sends a request from each of 40 fixed ports, and prints a line. When its input ends, it ends the
+ * connections, and prints how many of them the servers have closed within 10 s.
+ */
+const fromPorts = String.raw`
+  const { once } = require('node:events');
+  const [host, port, connection] = process.argv.slice(1);
+  const sockets = Array.from({ length: 40 }, (_, at) =>
+    require('node:net').connect({ host, port, localPort: 20000 + at }));
+  let closed = 0;
+  const ends = sockets.map((socket) => once(socket, 'close').then(() => closed++));
+  for (const socket of sockets) socket.write('GET / HTTP/1.1\r\nHost: a\r\nConnection: ' + connection + '\r\n\r\n');
+  Promise.all(sockets.map((socket) => once(socket, 'data'))).then(async () => {
+    console.log('answered');
+    await require('node:stream/consumers').text(process.stdin);
+    if (connection !== 'close') for (const socket of sockets) socket.end();
+    await Promise.race([Promise.all(ends), require('node:timers/promises').setTimeout(10000)]);
+    console.log(closed + ' closed');
+    process.exit();
+  });`;
 
 describe('300 open connections', { skip, timeout: 240_000 }, () => {
   let farm: Farm;
@@ -206,4 +229,36 @@ describe('planned moves', { skip, timeout: 240_000 }, () => {
       await sniffer.stop();
     });
   }
+
+  test('a server that had a connection from the same port does not take the end of a held one', async () => {
+    await farm.members(['s1', 's2']);
+    const agent = farm.cluster.client(farm.host('s1'));
+    const address = [farm.vip('directed', 4), String(farm.port('directed', 'spread', 'tcp'))];
+    const client = (connection: string) => [
+      process.execPath,
+      '-e',
+      fromPorts,
+      ...address,
+      connection,
+    ];
+    await agent.drain('directed', 's1', true);
+    await farm.host('clients').exec(client('close'), { input: '' });
+    await agent.drain('directed', 's1', false);
+    await eventually('s2 to hold nothing', async () => {
+      const { farm: state } = await farm.status('directed', 's2');
+      const { buckets, holding } = state?.groups[0] ?? {};
+      return (buckets === 2048 && holding === 0) || null;
+    });
+    const { child } = await farm.host('clients').spawn(client('keep-alive'));
+    assert.ok(child.stdin !== null && child.stdout !== null);
+    await once(child.stdout, 'data');
+    const drained = agent.drain('directed', 's1', true);
+    await eventually('s2 to own everything', async () => {
+      const { farm: state } = await farm.status('directed', 's2');
+      return state?.groups[0]?.buckets === 4096 || null;
+    });
+    child.stdin.end();
+    assert.equal(await text(child.stdout), '40 closed\n');
+    assert.equal((await drained).drain?.outcome, 'drained');
+  });
 });

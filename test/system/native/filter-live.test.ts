@@ -39,7 +39,7 @@ import {
 } from '../../support/native/filter-pair.ts';
 import { ether, flag, ip4, tcp } from '../../support/native/filter-packets.ts';
 import { bucketOf } from '../../support/native/filter-siphash.ts';
-import { peerMac } from '../../support/native/filter-world.ts';
+import { clientMac, peerMac } from '../../support/native/filter-world.ts';
 import { lacks } from '../../support/privileges.ts';
 
 const skip = lacks('namespaces', 'BPF');
@@ -255,6 +255,38 @@ describe('the filter on a cable', { skip }, async () => {
         assert.ok(!isAccepted(local, first));
         assert.ok(!isAccepted(local, flag.ack), 'the new connection belongs to another server');
       }
+    } finally {
+      filter.detach();
+    }
+  });
+
+  test('directed: a socket in TIME_WAIT gets the first FIN, and the holder is offered the rest', async () => {
+    const filter = openFilter({ device, pinDir, hook: 'xdp-native' });
+    const native = pair.adopt();
+    const ownMac = shell(`ip -br link show ${device}`).split(/\s+/)[2] ?? '';
+    const { vips, tables, ...rest } = config(own | quiet);
+    const directed = {
+      ...rest,
+      vips: vips.map((vip) => ({ ...vip, mode: 'vmac_directed' as const, farmMac: null })),
+      tables: tables.map((table) => ({ ...table, holder: table.holder.map(() => 1) })),
+      macs: [ownMac, peerMac],
+    };
+    try {
+      filter.commit(config(own));
+      pair.lease(true);
+      const sport = Number(await pair.ask({ op: 'connect', addr: near.vip4, port: tcpPort }));
+      await pair.ask({ op: 'part', local: sport });
+      filter.commit(directed);
+      const fin = flag.ack | flag.fin;
+      const fates = [flag.ack, fin, fin, fin].map((flags) => {
+        const segment = tcp({ sport, dport: tcpPort, flags });
+        const packet = ip4({ src: far.v4, dst: near.vip4 }, 6, segment);
+        const frame = ether({ to: ownMac, from: clientMac }, 0x0800, packet);
+        const out = Buffer.from(native.testRun('xdp', frame, 1).packet);
+        if (out[22] !== 1) return 'here';
+        return out.readUInt16LE(18) === directed.tables[0]?.view ? 'may reset' : 'offered';
+      });
+      assert.deepEqual(fates, ['offered', 'here', 'offered', 'here']);
     } finally {
       filter.detach();
     }
