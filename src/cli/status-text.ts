@@ -226,8 +226,8 @@ function cardsText({ addrs, device, cards }: CardsStatus): string {
 const resyncKinds: Readonly<Record<string, string>> = {
   catch_up: 'sends what it missed, from memory',
   resume: 'continues where it stopped',
-  dirty: 'sends what has changed since',
-  roll_back: 'sends what has changed since, and rolls back what only the other server had',
+  dirty: 'sends what has changed meanwhile',
+  roll_back: 'sends what has changed meanwhile, and rolls back what only the other server had',
   compare: 'compares everything by hash, because the changes are not known',
   first_copy: 'first copy',
 };
@@ -266,7 +266,9 @@ function apartRows(engine: ReplicaStatus['engine']): readonly (readonly [string,
     rows.push(['missing there', 'unknown: everything is compared']);
   else if (figure('dirty_bytes') > 0 || figure('dirty_files') > 0 || names > 0) {
     const files = plural(figure('dirty_files'), 'file');
-    rows.push(['missing there', `${bytes('dirty_bytes')} of ${files}, ${plural(names, 'name')}`]);
+    // Only `resync_left` includes the rest of the file that is being sent.
+    const missing = figure('resync_left') > figure('dirty_bytes') ? 'resync_left' : 'dirty_bytes';
+    rows.push(['missing there', `${bytes(missing)} of ${files}, ${plural(names, 'name')}`]);
   }
   // Changes count as dirty only when they leave the ring.
   if (insync === '0' && engine['peer'] === 'lost' && figure('ring_used') > 0)

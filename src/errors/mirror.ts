@@ -226,4 +226,10 @@ export const mirrorErrors = {
     hint: 'Wait until the resynchronisation has ended. The engine is replaced when the module next starts on this server.',
     http: 409,
   },
+  'HF-MIRROR-050': {
+    sentence:
+      'the copies of {module} cannot be compared while the secondary is being resynchronised',
+    hint: 'Run the command again when `holdfast status {module}` shows PRIM.',
+    http: 409,
+  },
 } as const;

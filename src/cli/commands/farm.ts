@@ -130,7 +130,7 @@ function drainText(drain: DrainResult | undefined): string {
     case 'timeout':
       return `still has ${clients}, but drain_timeout has passed: they are cut`;
     case 'undone':
-      return `serves again, because another command undid the drain; it has ${clients}`;
+      return 'serves again, because another command undid the drain';
     default:
       return 'is drained';
   }

@@ -173,7 +173,7 @@ describe('status of a mirror', () => {
     assert.deepEqual(await shown({ ...behind, inSync: false, resync }), [
       'with n2, dr1 resync',
       'dr1 resync; lacks 4.0 KiB, changes of the last 1 min 30 s',
-      'sends what has changed since: 2.0 KiB to go, 1.0 KiB/s',
+      'sends what has changed meanwhile: 2.0 KiB to go, 1.0 KiB/s',
     ]);
     const reason = 'it is not a secondary';
     assert.deepEqual(await shown({ ...copy, state: 'refused', reason }), [

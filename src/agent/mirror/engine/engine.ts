@@ -325,6 +325,7 @@ export class MirrorEngine {
   /** @see Agent.verify */
   async verify(): Promise<VerifyStatus> {
     const { name } = this.#config();
+    if (await this.#lacksStatements()) throw new HoldfastError('HF-MIRROR-050', { module: name });
     if (this.#verification?.status.running === true) {
       throw new HoldfastError('HF-MIRROR-012', { module: name });
     }
@@ -388,6 +389,16 @@ export class MirrorEngine {
     this.#holders.end();
     this.#replica?.abandon();
     this.#verification?.fail('the agent ended');
+  }
+
+  /**
+   * Returns true if a comparison would find what a resync has yet to send. Changes that are sent
+   * from the ring do not count, because they arrive before it.
+   */
+  async #lacksStatements(): Promise<boolean> {
+    const values = await this.#running().request('status');
+    const isResync = values['peer_copy'] === 'resync' && (values['resync'] ?? '0') !== '0';
+    return isResync && values['resync_kind'] !== 'catch_up';
   }
 
   /** Resolves when the engine has begun to compare. */

@@ -432,6 +432,22 @@ test('a comparison that is asked for while the secondary connects anew begins wh
   assert.equal((await running).differing, 0);
 });
 
+test('verify is refused while a resync has yet to send what it would find', async (t) => {
+  const w = world(t);
+  const mirror = await w.agent();
+  await mirror.prim(false);
+  w.engine.peer('connected');
+  await becomes(mirror, 'PRIM Ready');
+  Object.assign(w.engine.values, { peer_copy: 'resync', resync: '7', resync_kind: 'dirty' });
+  await assert.rejects(mirror.verify(), { code: 'HF-MIRROR-050' });
+  assert.ok(!w.engine.verbs.includes('verify'));
+  w.engine.values['resync_kind'] = 'catch_up';
+  const running = mirror.verify();
+  await eventually(() => assert.ok(w.engine.verbs.includes('verify')));
+  w.engine.event('verified', { files: '3', differences: '0' });
+  assert.equal((await running).differing, 0);
+});
+
 test('verify gathers what differs', async (t) => {
   const w = world(t);
   const mirror = await w.agent();
