@@ -25,14 +25,14 @@ import {
 const even = { s1: 2048, s2: 2048 };
 
 /**
- * Sends a request from each of 40 fixed ports, and prints a line. When its input ends, it ends the
+ * Sends a request from each of 40 ports that no other client uses, and prints a line. When its input ends, it ends the
  * connections, and prints how many of them the servers have closed within 10 s.
  */
 const fromPorts = String.raw`
   const { once } = require('node:events');
   const [host, port, connection] = process.argv.slice(1);
   const sockets = Array.from({ length: 40 }, (_, at) =>
-    require('node:net').connect({ host, port, localPort: 20000 + at }));
+    require('node:net').connect({ host, port, localPort: 900 + at }));
   let closed = 0;
   const ends = sockets.map((socket) => once(socket, 'close').then(() => closed++));
   for (const socket of sockets) socket.write('GET / HTTP/1.1\r\nHost: a\r\nConnection: ' + connection + '\r\n\r\n');
