@@ -26,7 +26,7 @@ const rules: readonly Row[] = [
   ['accepting a risk removes it', verdict, 'risks.length === 0', 'risks.every((one) => one.accepted)', 'is still a risk', green],
   ['a passing risk alerts', 'core/protection/alert', 'nowMs + holdMs[risk.alerts]', 'nowMs', 'the copy catches up', /the alert is: db/],
   ['another alert is repeated', verdict, 'isReported === true', 'false', 'another alert reports', /the alert is: db/],
-  ['a swap relies on an old inspection', service, 'await this.inspect(module, swapLimitMs);', '', 'has just been removed', allowed],
+  ['a swap relies on an old inspection', service, 'await this.inspect(module, swapLimitMs);\n        const after', 'const after', 'has just been removed', allowed],
   ['a swap ignores a failed rehearsal', service, 'drillBlocksSwap: !serves', 'drillBlocksSwap: false', 'the standby has failed its rehearsal', allowed],
   ['a swap undoes a takeover', service, 'basisOf(after) !== basisOf(before)', 'false', 'the roles change meanwhile', allowed],
 ];
