@@ -63,7 +63,7 @@ static __always_inline void farm_forward(const struct farm_config* c, void* data
 /*
  * Returns whether this server accepts a SYN for a bucket that changes hands, although it does not
  * own it. In invisible mode, all servers have seen the SYN, so only the owner may decide who gets
- * it. In directed mode, no other server has a copy, and both of the two may have connections.
+ * it. In directed mode, no other server has a copy, so either of the two may accept it.
  */
 static __always_inline bool farm_takes_relayed(const struct farm_config* c, void* data, void* end,
                                                const struct farm_flow* f, __u64 place) {

@@ -268,8 +268,8 @@ Handled FileServer::op_write(Call& call) {
     return Handled::yes;
   }
   if (habits.wrote(call.file) && lsn != 0) {
-    // Both servers store the data while the application is still on its way to the fsync. Only
-    // starting the write consumes no error, so that fsync reports it.
+    // Both servers store the data while the application is still on its way to the fsync. This
+    // does not wait for the disk, so an error is left for that fsync to report.
     log.expect_sync(lsn);
     sync_file_range(fd, static_cast<off_t>(offset), static_cast<off_t>(size),
                     SYNC_FILE_RANGE_WRITE);
