@@ -439,7 +439,7 @@ describe('farm', () => {
     assert.equal(late.code, 4);
     node.drained = { outcome: 'undone', left: 1 };
     const undone = await cli(node, ['farm', 'drain', 'n2']);
-    assert.match(undone.out, /^n2 serves again, because another command undid the drain$/m);
+    assert.match(undone.out, /^n2 serves again, because another command undid the drain \(/);
     assert.equal(undone.code, 4);
   });
 

@@ -80,6 +80,7 @@ test('what happens to a distant copy does not happen to the peer', async (t) => 
   w.engine.peer('connected');
   await becomes(mirror, 'PRIM Ready');
   const verified = mirror.verify();
+  await eventually(() => assert.ok(w.engine.verbs.includes('verify')));
   for (const values of [{ state: 'lost' }, { state: 'refused', reason: 'fork' }]) {
     w.engine.event('peer', { ...values, distant: '1' });
   }
