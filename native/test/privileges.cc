@@ -50,6 +50,11 @@ bool can_create_network(const char*) {
          setsockopt(socket(AF_INET, SOCK_DGRAM, 0), SOL_SOCKET, SO_DEBUG, &on, sizeof on) == 0;
 }
 
+bool can_run_in_real_time(const char*) {
+  const sched_param lowest{1};
+  return sched_setscheduler(0, SCHED_FIFO, &lowest) == 0;
+}
+
 /** Runs a probe in a child process, whose namespaces and mounts end with it. */
 bool succeeds(bool (*probe)(const char* folder)) {
   const replica::test::Scratch scratch;
@@ -65,6 +70,9 @@ const char* obstacle(Privilege privilege) {
   if (privilege == Privilege::network) {
     return succeeds(can_create_network) ? nullptr
                                         : "this process cannot set up a network namespace";
+  }
+  if (privilege == Privilege::real_time) {
+    return succeeds(can_run_in_real_time) ? nullptr : "this process cannot run in real time";
   }
   if (privilege == Privilege::fuse && !succeeds(can_mount_fuse)) {
     return "this process cannot mount a FUSE file system";

@@ -4,10 +4,11 @@
 namespace holdfast {
 
 enum class Privilege {
-  files,    // file handles, trusted attributes, other owners and device files
-  mounts,   // the same, and a mount namespace
-  fuse,     // the same, and a FUSE mount
-  network,  // a network namespace
+  files,      // file handles, trusted attributes, other owners and device files
+  mounts,     // the same, and a mount namespace
+  fuse,       // the same, and a FUSE mount
+  network,    // a network namespace
+  real_time,  // a real-time priority
 };
 
 /**

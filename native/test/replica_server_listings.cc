@@ -46,7 +46,8 @@ TEST_CASE("listings: a directory that has not changed is not read again" * needs
   REQUIRE(first.size() == 2002);
   const uint64_t before = w.server->status().requests;
   CHECK(list(w.path("d")) == first);
-  // These are the directory's attributes, its opening, and the closing of this listing and the last.
+  // These are the directory's attributes, its opening, and the closing of this listing and the
+  // last.
   CHECK(w.server->status().requests - before <= 4);
 }
 
@@ -63,8 +64,12 @@ TEST_CASE("listings: each change shows in the next one" * needs(Privilege::fuse)
   }
   SUBCASE("a name from a process that bypasses the mount") {
     REQUIRE(mkdirat(w.under.get(), "d/new", 0755) == 0);
-    SUBCASE("at once") { CHECK(list(w.path("d")).contains("new")); }
-    SUBCASE("later") { CHECK(list_settled(w.path("d")).contains("new")); }
+    SUBCASE("at once") {
+      CHECK(list(w.path("d")).contains("new"));
+    }
+    SUBCASE("later") {
+      CHECK(list_settled(w.path("d")).contains("new"));
+    }
   }
   SUBCASE("the new parent of a directory that was moved") {
     REQUIRE(rename(w.path("d").c_str(), w.path("other/d").c_str()) == 0);

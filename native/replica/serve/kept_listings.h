@@ -24,10 +24,12 @@ class KeptListings {
   bool is_current(FileId id, const struct stat& directory) {
     const timespec& ctime = directory.st_ctim;
     const int64_t changed = ctime.tv_sec * ns_per_s + ctime.tv_nsec;
-    // A further change gets the same ctime until the next tick, or on some file systems the next second.
+    // A further change gets the same ctime until the next tick, or on some file systems the next
+    // second.
     const int64_t same_until = changed + (ctime.tv_nsec == 0 ? ns_per_s : 0);
     const bool is_settled = same_until < clock_ns(CLOCK_REALTIME_COARSE);
-    const uint64_t stamp = is_settled ? id * 0x9e3779b97f4a7c15ULL + static_cast<uint64_t>(changed) : 0;
+    const uint64_t stamp =
+        is_settled ? id * 0x9e3779b97f4a7c15ULL + static_cast<uint64_t>(changed) : 0;
     return stamps_[id % stamps_.size()].exchange(stamp) == stamp && is_settled;
   }
 

@@ -1,51 +1,26 @@
 #include "replica/serve/set_ids.h"
 
-#include <fcntl.h>
 #include <grp.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdio>
 #include <cstdlib>
-#include <cstring>
 #include <string>
 #include <vector>
 
 #include "common/caller.h"
-#include "common/fd.h"
+#include "replica/serve/thread_status.h"
 
 namespace holdfast::replica {
 namespace {
 
 using Groups = std::vector<gid_t>;
 
-/**
- * Returns the contents of /proc/PID/status (proc_pid_status(5)) for a thread. They are empty if the
- * thread is gone, or in a pid namespace that is not visible from here.
- */
-std::string status_of(uint32_t thread) {
-  char path[32];
-  std::snprintf(path, sizeof path, "/proc/%u/status", thread);
-  const Fd fd(open(path, O_RDONLY | O_CLOEXEC));
-  std::string text;
-  char piece[4096];
-  for (ssize_t got = 0; (got = read(fd.get(), piece, sizeof piece)) > 0;) {
-    text.append(piece, static_cast<size_t>(got));
-  }
-  return text;
-}
-
-/** Returns where the value of a field begins, or nullptr if there is no such field. */
-const char* field(const std::string& status, const char* name) {
-  const size_t at = status.find(std::string("\n") + name + ":\t");
-  return at == std::string::npos ? nullptr : status.c_str() + at + std::strlen(name) + 3;
-}
-
 Groups groups_in(const std::string& status) {
   Groups groups;
-  const char* at = field(status, "Groups");
+  const char* at = status_field(status, "Groups");
   while (at != nullptr && *at >= '0' && *at <= '9') {
     char* end = nullptr;
     groups.push_back(static_cast<gid_t>(std::strtoul(at, &end, 10)));
@@ -55,7 +30,7 @@ Groups groups_in(const std::string& status) {
 }
 
 bool has_fsetid(const std::string& status) {
-  const char* effective = field(status, "CapEff");
+  const char* effective = status_field(status, "CapEff");
   return effective != nullptr && (std::strtoull(effective, nullptr, 16) >> CAP_FSETID & 1) != 0;
 }
 

@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "common/clock.h"
+#include "replica/serve/thread_status.h"
 
 namespace holdfast::replica {
 namespace {
@@ -21,6 +22,13 @@ constexpr int64_t last_delay = 160 * ns_per_us;
 /** Wakings cost processor time, so they are this far apart on average, and come in short bursts. */
 constexpr int64_t spacing = 150 * ns_per_us;
 constexpr int64_t burst = 4 * spacing;
+
+/** Returns true if a thread sleeps uninterruptibly, as it does in the queue of an inode's lock. */
+bool is_queued(uint32_t thread) {
+  const std::string status = status_of(thread);
+  const char* state = status_field(status, "State");
+  return state != nullptr && *state == 'D';
+}
 
 }  // namespace
 
@@ -45,19 +53,25 @@ void Turns::asked(uint64_t node, uint32_t thread, bool is_sync, int64_t now_ns) 
   awaited_.store(false, relaxed);
   Last& last = last_[node % last_.size()];
   const bool is_same_node = last.node.exchange(node, relaxed) == node;
-  const bool is_other_thread = last.thread.exchange(thread, relaxed) != thread;
+  const uint32_t previous = last.thread.exchange(thread, relaxed);
   const bool is_soon = now_ns - last.at_ns.exchange(now_ns, relaxed) < lately;
-  // If each thread's turn ends with its sync, they queue at a lock of their own, as in PostgreSQL.
   const bool is_orderly = last.is_sync.exchange(is_sync, relaxed) && !is_sync;
-  if (is_same_node && is_other_thread && is_soon && !is_orderly) {
-    until_ns_.store(now_ns + lately, relaxed);
+  const bool is_new_turn = is_same_node && previous != thread && is_soon;
+  if (is_new_turn && !is_orderly) until_ns_.store(now_ns + lately, relaxed);
+  // If each turn ends with its sync, the threads may queue at a lock of their own, as in
+  // PostgreSQL, and then wakings would only cost time. By the end of this turn, the previous thread
+  // will tell.
+  const uint32_t former = last.former.exchange(is_new_turn && is_orderly ? previous : 0, relaxed);
+  if (is_sync && former != 0 && now_ns - doubted_ns_.load(relaxed) >= lately) {
+    doubted_ns_.store(now_ns, relaxed);
+    doubted_.store(former, relaxed);
   }
 }
 
 void Turns::answering() {
   if (!running_.load(relaxed)) return;
   const int64_t now = boot_ns();
-  if (!is_contended(now)) return;
+  if (!is_contended(now) && doubted_.load(relaxed) == 0) return;
   awaited_.store(true, relaxed);
   if (armed_.exchange(true)) return;
   const int64_t allowed = std::max(paid_ns_.load(relaxed), now - burst);
@@ -74,6 +88,8 @@ void Turns::wake_in(int64_t ns) {
 void Turns::run() {
   for (uint64_t expired; running_;) {
     if (read(timer_.get(), &expired, sizeof expired) < 0) continue;
+    const uint32_t doubted = doubted_.exchange(0, relaxed);
+    if (doubted != 0 && is_queued(doubted)) until_ns_.store(boot_ns() + 4 * lately, relaxed);
     for (int64_t delay = 2 * first_delay; awaited_.load(relaxed) && delay <= last_delay;
          delay *= 2) {
       const timespec time = to_timespec(delay);

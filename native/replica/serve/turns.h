@@ -17,7 +17,7 @@ namespace holdfast::replica {
  * That lasts until the next tick, so all the others wait 4 ms too, and it never ends.
  *
  * While several threads change one inode, a real-time thread therefore wakes up just after each
- * answer. It does nothing, but its waking ends the spin. Without the right to run in real time,
+ * answer. Its waking alone ends the spin. Without the right to run in real time,
  * there is no such thread.
  */
 class Turns {
@@ -44,6 +44,7 @@ class Turns {
   struct Last {
     std::atomic<uint64_t> node{0};
     std::atomic<uint32_t> thread{0};
+    std::atomic<uint32_t> former{0};  // the thread whose sync came just before this change
     std::atomic<bool> is_sync{false};
     std::atomic<int64_t> at_ns{0};
   };
@@ -53,6 +54,8 @@ class Turns {
 
   std::array<Last, 61> last_;
   std::atomic<int64_t> until_ns_{0};
+  std::atomic<uint32_t> doubted_{0};  // a thread that may be in the queue of the lock
+  std::atomic<int64_t> doubted_ns_{0};
   std::atomic<int64_t> paid_ns_{0};   // the wakings so far have used the allowance up to this time
   std::atomic<bool> awaited_{false};  // no change has been asked for since the last answer
   std::atomic<bool> armed_{false};
