@@ -59,8 +59,8 @@ void Turns::asked(uint64_t node, uint32_t thread, bool is_sync, int64_t now_ns) 
   const bool is_new_turn = is_same_node && previous != thread && is_soon;
   if (is_new_turn && !is_orderly) until_ns_.store(now_ns + lately, relaxed);
   // If each turn ends with its sync, the threads may queue at a lock of their own, as in
-  // PostgreSQL, and then wakings would only cost time. By the end of this turn, the previous thread
-  // will tell.
+  // PostgreSQL, and then wakings would only cost time. So `run` looks at the state of the previous
+  // thread, which has had time to queue by the end of this turn.
   const uint32_t former = last.former.exchange(is_new_turn && is_orderly ? previous : 0, relaxed);
   if (is_sync && former != 0 && now_ns - doubted_ns_.load(relaxed) >= lately) {
     doubted_ns_.store(now_ns, relaxed);

@@ -17,8 +17,8 @@ namespace holdfast::replica {
  * That lasts until the next tick, so all the others wait 4 ms too, and it never ends.
  *
  * While several threads change one inode, a real-time thread therefore wakes up just after each
- * answer. Its waking alone ends the spin. Without the right to run in real time,
- * there is no such thread.
+ * answer. Its waking alone ends the spin. Without the right to run in real time, there is no such
+ * thread.
  */
 class Turns {
  public:
