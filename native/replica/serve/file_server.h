@@ -14,7 +14,6 @@
 #include "replica/files/skip.h"
 #include "replica/serve/disk_work.h"
 #include "replica/serve/intents.h"
-#include "replica/serve/kept_listings.h"
 #include "replica/serve/listings.h"
 #include "replica/serve/requests.h"
 #include "replica/serve/rewrites.h"
@@ -307,7 +306,6 @@ class FileServer {
   Rewrites rewrites;
   Locks positions;  // for the positions of directories that are being read
   Listings listings;
-  KeptListings kept_listings;
   Intents intents;
   Skip skip;
   std::atomic<int64_t> disk_total_ns{0};  // total time of local syncs

@@ -172,12 +172,7 @@ Handled FileServer::op_opendir(Call& call) {
   intent->phase.store(1);
   ids.add_opens(call.file, 1);
   Intents::done(intent, 0);
-  fuse_open_out out = open_reply(in->flags, true);
-  // NFS reads a directory in parts, each with its own open, and `listings` serves those.
-  if (struct stat now{}; !options.exported && fstat(dir->fd.get(), &now) == 0) {
-    out.open_flags |= FOPEN_CACHE_DIR;
-    if (kept_listings.is_current(call.file, now)) out.open_flags |= FOPEN_KEEP_CACHE;
-  }
+  const fuse_open_out out = open_reply(in->flags, true);
   finish(call, 0, {&out, sizeof out}, intent);
   return Handled::yes;
 }
