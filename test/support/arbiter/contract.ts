@@ -254,14 +254,17 @@ async function tellsWhenItIsNotThere(world: World): Promise<void> {
 
 async function answersInTime(world: World): Promise<void> {
   if (world.hang === null) return;
-  const a = world.open(0, 300);
-  assert.deepEqual(await settled(() => a.swap('db', null, first)), won);
+  const founder = world.open(0);
+  assert.deepEqual(await founder.swap('db', null, first), won);
+  await founder.close();
+  // A client may recover after its first question, so each question has a client of its own.
+  const [a, b] = [world.open(0, 300), world.open(1, 300)];
+  assert.deepEqual(await settled(() => a.read('db')), holds(first));
+  assert.deepEqual(await settled(() => b.read('db')), holds(first));
   await world.hang();
   const swap = await a.swap('db', first, next(first));
   assert.equal(swap.outcome, 'unknown', 'the question has left, and may be carried out');
-  await world.hang();
-  const read = await a.read('db');
-  assert.equal(read.outcome, 'unreachable');
+  assert.equal((await b.read('db')).outcome, 'unreachable');
   await world.resume();
   const after = await settled(() => world.open(1).read('db'));
   assert.ok(after.outcome === 'record');
