@@ -17,6 +17,8 @@ export const clientCount = 1000;
 const gapLimitMs = 300;
 /** The fraction of its share by which the number of a server's clients may differ. */
 const shareLimit = 0.05;
+/** How long a client waits for an answer before it tries again. */
+const timeoutMs = 60;
 /** How long each phase is observed. */
 const watchMs = 4000;
 
@@ -47,7 +49,7 @@ export async function showFarm(lab: Lab): Promise<boolean> {
     port: 80,
     count: clientCount,
     intervalMs: 500,
-    timeoutMs: 60,
+    timeoutMs,
   });
   const sniffer = await lab.sniff();
   const phases: Phase[] = [];
@@ -130,8 +132,19 @@ function phaseText({ name, stats, seen }: Phase): string {
   const gap = (stats.longestGapUs / 1000).toFixed(0);
   return (
     `${name.padEnd(20)} answers: ${shares}; resets ${stats.resets + stats.refused}, ` +
-    `tries in vain ${stats.timeouts}, double answers ${stats.doubles + seen.doubles}, longest gap ${gap} ms`
+    `tries in vain ${stats.timeouts}, double answers ${stats.doubles + seen.doubles}, longest gap ${gap} ms` +
+    latenessText(stats)
   );
+}
+
+/**
+ * The clients share the processors with the servers. If they run late, they also give up tries that
+ * have been answered. An answer takes two steps, so half of the timeout is enough for that.
+ */
+export function latenessText(stats: Pick<LoadStats, 'timeouts' | 'worstTickUs'>): string {
+  const lateMs = Math.round(stats.worstTickUs / 1000);
+  if (stats.timeouts === 0 || 2 * lateMs < timeoutMs) return '';
+  return ` (this machine delayed the clients themselves by up to ${lateMs} ms)`;
 }
 
 /** Compares each server's share of the answers with its share of the buckets. */

@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { promisify } from 'node:util';
-import { lossVerdict } from '../../../demo/farm.ts';
+import { latenessText, lossVerdict } from '../../../demo/farm.ts';
 import {
   account,
   gapVerdict,
@@ -44,6 +44,12 @@ describe('the demo of a mirror', { timeout: 400_000 }, () => {
     assert.deepEqual([lossVerdict(300, 900).isGood, lossVerdict(301, 900).isGood], [true, false]);
     assert.match(lossVerdict(301, 900).text, /too busy .* up to 900 ms/);
     assert.doesNotMatch(lossVerdict(301, 20).text + lossVerdict(300, 900).text, /busy/);
+  });
+
+  test('clients that ran late enough to give up answered tries are pointed out', () => {
+    assert.match(latenessText({ timeouts: 91, worstTickUs: 76_414 }), /delayed .* up to 76 ms/);
+    assert.equal(latenessText({ timeouts: 91, worstTickUs: 15_000 }), '');
+    assert.equal(latenessText({ timeouts: 0, worstTickUs: 76_414 }), '');
   });
 
   test('a row that was acknowledged and is not there is lost', () => {
