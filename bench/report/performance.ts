@@ -214,9 +214,9 @@ const sections = {
 
 const head = `# Performance
 
-This page compares Holdfast with keepalived, ucarp, Patroni, GlusterFS, PostgreSQL's own replication and the packet filters of Linux. All servers of a run were network
+This page compares Holdfast with keepalived, ucarp, Pacemaker, Patroni, GlusterFS, PostgreSQL's own replication and the packet filters of Linux. All servers of a run were network
 namespaces on one machine, and shared its processors and its disk; nothing was measured on separate physical servers. Compare figures within a table, whose products
-took turns in the same run. The sections come from [different runs](#machines-and-commits). Brackets contain the 95 % confidence interval.`;
+took turns in the same run. Each section has [a run of its own](#machines-and-commits). Brackets contain the 95 % confidence interval.`;
 
 function runs(results: readonly Result[]): string {
   const facts = ['holdfast', 'machine', 'kernel', 'load', 'peers'];
