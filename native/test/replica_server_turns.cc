@@ -82,10 +82,10 @@ TEST_CASE("turns: an inode is contended while several threads change it in quick
 TEST_CASE("turns: orderly threads contend if they queue in the kernel" *
           needs(Privilege::real_time)) {
   bool is_in_kernel = false;
-  SUBCASE("at the inode's lock") {
+  SUBCASE("in an uninterruptible sleep, as at an inode's lock") {
     is_in_kernel = true;
   }
-  SUBCASE("at a lock of their own") {}
+  SUBCASE("in an interruptible sleep, as at a lock of their own") {}
   const Sleeper sleeper(is_in_kernel);
   Turns turns;
   turns.start();

@@ -139,6 +139,33 @@ describe('status of a mirror', () => {
     assert.doesNotMatch(out, /resend/);
   });
 
+  test('during a resync: its speed, what is missing, and the time that remains', async () => {
+    const shown = async (change: Readonly<Record<string, string>>): Promise<string> => {
+      const engine = {
+        insync: '0',
+        resync: '2',
+        resync_kind: 'first_copy',
+        resync_sent: '1024',
+        resync_left: String(90 << 10),
+        resync_rate: '1024',
+        resync_seconds_left: '90',
+        dirty_bytes: '4096',
+        dirty_files: '2',
+        ...change,
+      };
+      return (await cli(node({ replica: replicaStatus({ engine }) }), ['status', 'db'])).out;
+    };
+    const out = await shown({});
+    assert.match(out, /^ {2}resync +number 2: first copy$/m);
+    assert.match(out, / 1\.0 KiB sent, 90\.0 KiB to go, 1\.0 KiB\/s, about 1 min 30 s left$/m);
+    // The rest of the file that is being sent is missing too, although it is no longer marked.
+    assert.match(out, /^ {2}missing there +90\.0 KiB of 2 files, 0 names$/m);
+    assert.match(await shown({ resync_left: '0' }), /^ {2}missing there +4\.0 KiB of 2 files/m);
+    assert.match(await shown({ resync_speed: 'hurry' }), /: first copy; it hurries$/m);
+    assert.match(await shown({ resync_speed: 'yield' }), /: first copy; it yields$/m);
+    assert.doesNotMatch(await shown({ resync_seconds_left: '0' }), / left$/m);
+  });
+
   test('with its distant copies', async () => {
     const copy: DistantStatus = {
       node: 'dr1',

@@ -81,7 +81,7 @@ describe('farm: handing buckets over', () => {
     assert.equal(bench.buckets(2, 'own').length, 1365);
   });
 
-  it('keeps the connections that were relayed when a move is called off', () => {
+  it('holds the buckets that were relayed when a move is called off', () => {
     const bench = relaying();
     const moved = bench.buckets(1, 'relay');
     bench.holdInstalls.add(0);
