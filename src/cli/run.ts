@@ -38,12 +38,26 @@ export function withNodes(command: Command): Command {
   );
 }
 
+/** Adds `--json` and `-H` to a command that always calls `oneAgent`. */
+export function withOneNode(command: Command): Command {
+  return withJson(command).option('-H, --host <node>', 'run the command on this node instead');
+}
+
 /** Adds the argument and the option that name a module, together with `--json` and `-H`. */
-export function withModule(
+export function withModule(command: Command, text?: string): Command {
+  return namingModule(withNodes(command), text);
+}
+
+/** The same as `withModule`, for a command that always calls `oneAgent`. */
+export function withModuleOnOneNode(command: Command): Command {
+  return namingModule(withOneNode(command));
+}
+
+function namingModule(
   command: Command,
   text = 'the module; optional if the server has only one',
 ): Command {
-  return withNodes(command)
+  return command
     .argument('[module]', text)
     .option('-m, --module <module>', 'the same as the argument');
 }

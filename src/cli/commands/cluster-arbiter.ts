@@ -3,14 +3,14 @@ import type { Command } from 'commander';
 import type { ArbiterAnswer } from '../../contract/answers/configuration.ts';
 import { HoldfastError } from '../../errors.ts';
 import { assignments } from '../assignments.ts';
-import { act, type CommonOptions, oneAgent, printJson, type Run, withNodes } from '../run.ts';
+import { act, type CommonOptions, oneAgent, printJson, type Run, withOneNode } from '../run.ts';
 
 const path = '/cluster/arbiter';
 /** Each server is asked before the change, and may have to read a register. */
 const timeoutMs = 10 * 60_000;
 
 export function arbiterCommand(cluster: Command, run: Run): void {
-  const command = withNodes(
+  const command = withOneNode(
     cluster.command('arbiter').description('show the arbiter, or set it on all nodes'),
   )
     .argument('[type]', 'witness, static, fence, directory, etcd, or operator for none')

@@ -20,6 +20,7 @@ import {
   type Run,
   withJson,
   withNodes,
+  withOneNode,
 } from '../run.ts';
 import { spelled } from '../servers.ts';
 import { arbiterCommand } from './cluster-arbiter.ts';
@@ -216,7 +217,7 @@ function joinCommand(cluster: Command, run: Run): void {
 }
 
 function tokenCommand(cluster: Command, run: Run): void {
-  const command = withNodes(
+  const command = withOneNode(
     cluster
       .command('token')
       .description('print a join command for another server, or for a witness'),
@@ -250,7 +251,7 @@ function durationOption(text: string): number {
 }
 
 function configCommand(cluster: Command, run: Run): void {
-  const command = withNodes(
+  const command = withOneNode(
     cluster
       .command('config')
       .description('print the cluster.xml in force, or apply a new one on all nodes'),

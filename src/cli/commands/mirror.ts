@@ -13,7 +13,7 @@ import {
   oneAgent,
   printJson,
   type Run,
-  withModule,
+  withModuleOnOneNode,
   withNodes,
 } from '../run.ts';
 import { startOnNodes } from '../started.ts';
@@ -30,7 +30,7 @@ const printedMax = 50;
 
 /** Adds the commands that only mirrors accept. */
 export function mirrorCommands(program: Command, run: Run): void {
-  const prim = withModule(
+  const prim = withModuleOnOneNode(
     program.command('prim').description('make this server the primary of a mirror'),
   ).option(
     '--alone',
@@ -66,7 +66,7 @@ export function mirrorCommands(program: Command, run: Run): void {
       client.second(await chosenModule(client, 'second', options.module ?? argument), way),
     );
   });
-  const resync = withModule(
+  const resync = withModuleOnOneNode(
     program
       .command('resync')
       .description('set the speed of a resynchronisation until it ends; run it on the primary')
@@ -87,7 +87,7 @@ export function mirrorCommands(program: Command, run: Run): void {
     if (options.json === true) printJson(run.io, module);
     else run.io.out(`${name}: the speed of the resynchronisation is "${speed}" until it ends\n`);
   });
-  const verify = withModule(
+  const verify = withModuleOnOneNode(
     program
       .command('verify')
       .description(

@@ -22,6 +22,7 @@ import {
   printJson,
   type Run,
   withModule,
+  withModuleOnOneNode,
   withNodes,
 } from '../run.ts';
 import type { Source } from '../module-setup.ts';
@@ -208,7 +209,7 @@ const isModule = (place: string): boolean =>
   place.endsWith('.safe') || existsSync(join(place, 'conf/userconfig.xml'));
 
 function packageCommand(module: Command, run: Run): void {
-  const command = withModule(
+  const command = withModuleOnOneNode(
     module.command('package').description('write an installed module to a .safe file'),
   ).option('-o, --output <file>', 'the file to write (default: MODULE.safe)');
   act(run, command, async (options: PackageOptions, argument) => {

@@ -14,8 +14,9 @@ import {
   onNodes,
   printJson,
   type Run,
-  withModule,
+  withModuleOnOneNode,
   withNodes,
+  withOneNode,
 } from '../run.ts';
 
 interface ForceOptions extends CommonOptions {
@@ -38,7 +39,7 @@ interface SetOptions extends CommonOptions {
 
 /** Adds `set`, for a module's own monitors, which have $SAFEMODULE in their environment. */
 function setCommand(program: Command, run: Run): void {
-  const set = withModule(
+  const set = withModuleOnOneNode(
     program
       .command('set')
       .description(
@@ -67,7 +68,7 @@ interface SwapOptions extends CommonOptions {
 }
 
 function swapCommand(program: Command, run: Run): void {
-  const swap = withNodes(
+  const swap = withOneNode(
     program
       .command('swap')
       .description(
@@ -186,7 +187,7 @@ async function onBoth(
 }
 
 function primforceCommand(program: Command, run: Run): void {
-  const primforce = withModule(
+  const primforce = withModuleOnOneNode(
     program
       .command('primforce')
       .description(

@@ -8,7 +8,7 @@ import type { AgentClient } from '../../client/client.ts';
 import { writeDurable } from '../../system/durable.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { table, timestamp, pendingText } from '../format.ts';
-import { act, type CommonOptions, oneAgent, printJson, type Run, withNodes } from '../run.ts';
+import { act, type CommonOptions, oneAgent, printJson, type Run, withOneNode } from '../run.ts';
 
 interface AddOptions extends CommonOptions {
   readonly out: string;
@@ -31,13 +31,13 @@ export function readerCommands(cluster: Command, run: Run): void {
     .description('manage the certificates that may only read, such as that of Prometheus');
   addCommand(reader, run);
   const list = reader.command('list').description('list the certificates that are valid');
-  act(run, withNodes(list), async (options: CommonOptions) => {
+  act(run, withOneNode(list), async (options: CommonOptions) => {
     const client = oneAgent(run, options, 'cluster reader list');
     const readers = await client.ask<readonly Reader[]>({ method: 'GET', path });
     if (options.json === true) printJson(run.io, readers);
     else run.io.out(listText(readers));
   });
-  const remove = withNodes(
+  const remove = withOneNode(
     reader.command('remove').description('withdraw a certificate on all servers'),
   ).argument('<name>', 'the name of the reader');
   act(run, remove, async (options: CommonOptions, name = '') => {
@@ -50,7 +50,7 @@ export function readerCommands(cluster: Command, run: Run): void {
 }
 
 function addCommand(reader: Command, run: Run): void {
-  const command = withNodes(
+  const command = withOneNode(
     reader
       .command('add')
       .description('issue a certificate that may read the metrics and states of every server'),

@@ -10,7 +10,7 @@ import {
   oneAgent,
   printJson,
   type Run,
-  withModule,
+  withModuleOnOneNode,
 } from '../run.ts';
 
 interface RiskOptions extends CommonOptions {
@@ -29,7 +29,7 @@ export function riskCommands(program: Command, run: Run): void {
     .description(
       'inspect a module on all of its servers now, and show its risks with their remedies',
     );
-  act(run, withModule(list), (options: RiskOptions, module) =>
+  act(run, withModuleOnOneNode(list), (options: RiskOptions, module) =>
     show(run, 'risk list', options, module, async (client, at) => {
       await client.ask({ method: 'POST', path: `${at}/inspect`, json: {}, timeoutMs: 60_000 });
       return client.ask({ method: 'GET', path: `${at}/risks` });
@@ -44,7 +44,7 @@ export function riskCommands(program: Command, run: Run): void {
       .description(description)
       .argument('<risk>', 'its id as `risk list` shows it, or a code for all risks that have it')
       .option('--reason <text>', 'why, for `risk list` and the journal');
-    act(run, withModule(command), (options: RiskOptions, first, second) => {
+    act(run, withModuleOnOneNode(command), (options: RiskOptions, first, second) => {
       // Most commands take the module first, so people do that here, too.
       const [id, module] = isCode(second) && !isCode(first) ? [second, first] : [first, second];
       const json = { risk: id, accepted: verb === 'accept', reason: options.reason };

@@ -31,7 +31,7 @@ const description = [
 const commonOptions = [
   entry(
     optionTerm('-H, --host <nodes>'),
-    "Run the command on this node instead. `-H web1,web2` or `-H '*'` runs it on several nodes, and prints each result under the name of its node.",
+    "Run the command on this node instead. If its synopsis says `nodes`, `-H web1,web2` or `-H '*'` runs it on several, and prints each result under the name of its node.",
   ),
   entry(optionTerm('-m, --module <module>'), 'Name the module, in the place of the argument.'),
   entry(

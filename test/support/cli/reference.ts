@@ -9,7 +9,7 @@ This page is generated from the commands: \`UPDATE=1 npm test -- cli/reference\`
 
 \`holdfast\` talks to the agent of this server through \`/run/holdfast/agent.sock\`, which only root can use. Commands that
 need no agent say so. With \`-H NODE\`, the agent passes the command on to another node of the cluster. \`-H n1,n2\` or \`-H '*'\`
-runs it on several nodes at once and prints each result under the name of its node.
+runs it on several nodes at once, if its option says \`<nodes>\`, and prints each result under the name of its node.
 
 The name of the module can be omitted if the server has only one.
 
