@@ -247,7 +247,10 @@ function apartRows(engine: ReplicaStatus['engine']): readonly (readonly [string,
     rows.push(['copy', `${state}${base}${undo}`]);
   }
   if (insync === '0') rows.push(['other copy', 'not in sync']);
-  if (figure('resync') > 0 && engine['resync_sent'] !== undefined) {
+  const hasResync = figure('resync') > 0 && engine['resync_sent'] !== undefined;
+  if (hasResync && engine['peer'] === 'lost') {
+    rows.push(['resync', 'interrupted until the other server returns']);
+  } else if (hasResync) {
     const kind = resyncKinds[engine['resync_kind'] ?? ''] ?? engine['resync_kind'] ?? '';
     const left = figure('resync_seconds_left');
     const rest = left > 0 ? `, about ${duration(left * 1000)} left` : '';

@@ -190,7 +190,7 @@ export const refusalErrors = {
   // Commands that are not carried out.
   'HF-MIRROR-130': {
     sentence: 'not carrying out {verb}: the copy of {node} is not up to date',
-    hint: 'Wait until {node} is SECOND (Ready); `holdfast status -m {module}` shows the progress.',
+    hint: 'Wait until {node} is SECOND (Ready); on the primary, `holdfast status -m {module}` shows the progress.',
     http: 409,
   },
   'HF-MIRROR-131': {
@@ -256,7 +256,7 @@ export const refusalErrors = {
   },
   'HF-MIRROR-145': {
     sentence: 'this copy is not yet up to date with {node}',
-    hint: 'Wait; `holdfast status -m {module}` shows the progress. If the resynchronisation does not begin, `holdfast why -m {module} -H {node}` shows what an operator must decide.',
+    hint: 'Wait; `holdfast status -m {module} -H {node}` shows the progress. If the resynchronisation does not begin, `holdfast why -m {module} -H {node}` shows what an operator must decide.',
     http: 409,
   },
   'HF-MIRROR-146': {

@@ -117,6 +117,8 @@ function mirrorSummary({ mode, state, pair, replica }: ModuleStatus): MirrorSumm
 /** Reads the resynchronisation of the other server from the figures of the replication engine. */
 function resyncOf(engine: Readonly<Record<string, string>>): MirrorSummary['resync'] {
   if (!(Number(engine['resync'] ?? 0) > 0) || engine['resync_sent'] === undefined) return null;
+  // The engine remembers an interrupted resynchronisation, so that it can resume it.
+  if (engine['peer'] === 'lost') return null;
   const leftS = Number(engine['resync_seconds_left'] ?? 0);
   return {
     leftBytes: Number(engine['resync_left'] ?? 0),

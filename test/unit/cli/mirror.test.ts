@@ -43,10 +43,15 @@ describe('prim and second', () => {
     );
   });
 
-  test('prim is for one node', async () => {
-    const { code, err } = await cli(node(), ['prim', 'db', '-H', '*']);
-    assert.equal(code, 64);
-    assert.match(err, /HF-CLI-008/);
+  test('commands for one node refuse several, and their help does not offer them', async () => {
+    for (const words of [['prim'], ['verify'], ['swap'], ['resync', 'hurry'], ['risk', 'list']]) {
+      const { code, err } = await cli(node(), [...words, 'db', '-H', '*']);
+      assert.equal(code, 64);
+      assert.match(err, /HF-CLI-008/);
+      const { out } = await cli(node(), [...words, '--help']);
+      assert.match(out, /--host <node> /);
+      assert.doesNotMatch(out, /several/);
+    }
   });
 
   test('second', async () => {
@@ -164,6 +169,9 @@ describe('status of a mirror', () => {
     assert.match(await shown({ resync_speed: 'hurry' }), /: first copy; it hurries$/m);
     assert.match(await shown({ resync_speed: 'yield' }), /: first copy; it yields$/m);
     assert.doesNotMatch(await shown({ resync_seconds_left: '0' }), / left$/m);
+    const interrupted = await shown({ peer: 'lost' });
+    assert.match(interrupted, /^ {2}resync +interrupted until the other server returns$/m);
+    assert.doesNotMatch(interrupted, /to go/);
   });
 
   test('with its distant copies', async () => {

@@ -93,6 +93,12 @@ describe('the summary of a server', () => {
     assert.deepEqual([cron?.farm, cron?.mirror, db.farm], [null, null, null]);
   });
 
+  test('has no resync while the other server is away', () => {
+    const away = { ...replica, engine: { ...replica.engine, peer: 'lost' } };
+    const modules = [moduleStatus('db', { mode: 'mirror', state: 'ALONE', replica: away })];
+    assert.equal(summarise(statusOf(modules), () => 9, []).modules[0]?.mirror?.resync, null);
+  });
+
   test('is the same while only ages and round-trip times change', () => {
     const key = (rttUs: number, leftMs: number, why: string, over: Partial<ModuleStatus> = {}) => {
       const maintenance = { untilWallMs: 7 + leftMs, leftMs, reason: 'disk' };
