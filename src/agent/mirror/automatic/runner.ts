@@ -286,10 +286,13 @@ export class AutomaticMirror implements Hosted {
   /** @see Agent.prim */
   async prim(force: boolean): Promise<void> {
     await this.#begin(force ? 'primforce' : 'prim');
+    // The script has a time limit of its own, and nothing is decided before it ends.
+    await this.#waiter.until(() => this.#loop.state.phase !== 'prestart');
     await this.#untilRests();
     const { phase, refusal, ladder, why } = this.#loop.state;
     if (phase.startsWith('prim') && phase !== 'primResting') return;
-    const reason = refusal ?? ladder.setback?.why ?? why[0] ?? 'it was stopped';
+    const otherwise = this.stopped ? 'it was stopped' : 'it is not ready for that yet';
+    const reason = refusal ?? ladder.setback?.why ?? why[0] ?? otherwise;
     const values = { module: this.name, role: 'primary (prim)', reason: sentenceOf(reason) };
     throw errorOf(reason, this.name) ?? new HoldfastError('HF-MIRROR-015', values);
   }

@@ -3,7 +3,7 @@
  * adoption.
  */
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import type { CheckConfig } from '../../../../../src/config/model.ts';
 import {
@@ -271,6 +271,19 @@ test('a start that hangs is cut short when another server is primary, by the nex
   await becomes(next, 'WAIT NotReady');
   assert.match(w.world.records.join('\n'), /start_prim of the previous agent ended/);
   assert.equal(w.world.engine.role, 'none');
+});
+
+test('`prim` succeeds after a prestart that takes more than a minute', async (t) => {
+  const w = automaticWorld(t);
+  const goOn = `${pairFile(w)}.go-on`;
+  w.world.script('prestart', `until [ -e '${goOn}' ]; do sleep 0.02; done`);
+  const pair = await w.agent();
+  const ordered = pair.prim(false);
+  await eventually(() => assert.match(w.world.calls().join(), /^prestart /));
+  w.world.laterMs += 100_000;
+  writeFileSync(goOn, '');
+  await ordered;
+  assert.equal(shown(pair), 'ALONE Ready');
 });
 
 const misplaced = '/srv/data is not the directory that this copy was in';
