@@ -17,6 +17,10 @@ namespace {
 // cluster has at most 64 nodes.
 constexpr size_t servers_max = 65;
 constexpr int events_max = 256;
+// How many TCP tries begin before the answers are read again. After a stall, hundreds can be due.
+// If all began at once, they would time out together, and their repetitions would keep the machine
+// overloaded for seconds.
+constexpr size_t burst_max = 4;
 
 Failure failure_of(int error) {
   if (error == ECONNREFUSED) return Failure::refused;
@@ -157,7 +161,10 @@ void Load::failed(Client& client, Failure failure, uint64_t now) {
 }
 
 void Load::tick(uint64_t now) {
-  for (Client& client : clients_) {
+  size_t room = setup_.connects ? burst_max : clients_.size();
+  for (size_t seen = 0; seen < clients_.size() && room > 0; seen++) {
+    Client& client = clients_[turn_];
+    turn_ = (turn_ + 1) % clients_.size();
     if (client.phase == Client::Phase::trying) {
       if (client.deadline_us > now) continue;
       tally_.failures[static_cast<size_t>(Failure::timeout)]++;
@@ -178,12 +185,14 @@ void Load::tick(uint64_t now) {
     uint64_t patience_us = std::max(setup_.timeout_us, waited_us / 4);
     client.deadline_us = setup_.timeout_us == 0 ? UINT64_MAX : now + patience_us;
     begin(client, now);
+    room--;
   }
+  is_behind_ = setup_.connects && room == 0;
 }
 
 void Load::poll_sockets() {
   epoll_event events[events_max];
-  int got = epoll_wait(epoll_.get(), events, events_max, 1);
+  int got = epoll_wait(epoll_.get(), events, events_max, is_behind_ ? 0 : 1);
   uint64_t now = now_us();
   for (int i = 0; i < got; i++) {
     Client& client = clients_[static_cast<uint32_t>(events[i].data.u64)];

@@ -134,6 +134,8 @@ class Load {
   uint64_t marked_us_ = 0;
   uint64_t next_stats_us_ = 0;
   bool paused_ = false;
+  size_t turn_ = 0;         // the client that the next tick looks at first
+  bool is_behind_ = false;  // whether the last tick may have left clients that are due
 };
 
 // Sends HTTP GET requests, with a new connection for each request or one that is kept open.
