@@ -93,6 +93,12 @@ export async function showFarm(lab: Lab): Promise<boolean> {
       '',
     ),
     verdict(
+      'unanswered SYNs while servers join and leave',
+      sum(planned, ({ seen }) => seen.unanswered),
+      0,
+      '',
+    ),
+    verdict(
       'double answers',
       sum(phases, ({ stats, seen }) => stats.doubles + seen.doubles),
       0,
@@ -132,7 +138,8 @@ function phaseText({ name, stats, seen }: Phase): string {
   const gap = (stats.longestGapUs / 1000).toFixed(0);
   return (
     `${name.padEnd(20)} answers: ${shares}; resets ${stats.resets + stats.refused}, ` +
-    `tries in vain ${stats.timeouts}, double answers ${stats.doubles + seen.doubles}, longest gap ${gap} ms` +
+    `tries in vain ${stats.timeouts}, unanswered SYNs ${seen.unanswered}, ` +
+    `double answers ${stats.doubles + seen.doubles}, longest gap ${gap} ms` +
     latenessText(stats)
   );
 }

@@ -33,7 +33,8 @@ async function main(): Promise<void> {
   process.once('SIGTERM', end);
   try {
     const name = `demo${process.pid}`;
-    const farm = await Lab.up({ hosts: 3, clientAddresses: clientCount, name });
+    // Ports with XDP drop bursts of frames, which would count against the farm.
+    const farm = await Lab.up({ hosts: 3, clientAddresses: clientCount, name, xdpPass: false });
     labs.push(farm);
     const isFarmGood = await showFarm(farm);
     if (once) await down();

@@ -1,5 +1,6 @@
 // Watches the clients' side of the network and counts which servers answer. If two servers answer
-// the same SYN, this shows it, even if the client's network stack hides the second answer.
+// the same SYN, this shows it, even if the client's network stack hides the second answer. It also
+// counts the SYNs that nobody answers, which a busy client cannot tell from those answered late.
 
 #include <linux/filter.h>
 #include <linux/if_packet.h>
@@ -10,10 +11,12 @@
 #include <netinet/tcp.h>
 #include <netinet/udp.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
 #include <ctime>
+#include <deque>
 #include <unordered_map>
 #include <unordered_set>
 
@@ -28,6 +31,9 @@ namespace {
 // asserts that this is 0.
 constexpr size_t flows_max = 262144;
 constexpr size_t examples_max = 8;
+// How long a SYN may wait for its answer. TCP repeats it after a second, and the answer to that
+// copy must not count for the first one.
+constexpr uint64_t syn_patience_us = 900'000;
 
 using Mac = uint64_t;
 
@@ -55,6 +61,40 @@ std::string flow_key(const uint8_t* addresses, size_t length, const uint8_t* por
   return key;
 }
 
+// Returns the key of the segment that answers a SYN: it travels the other way, and acknowledges the
+// next sequence number.
+std::string answer_key(const uint8_t* addresses, size_t length, const uint8_t* syn) {
+  uint8_t reversed[32];
+  uint8_t ports[4];
+  std::rotate_copy(addresses, addresses + length / 2, addresses + length, reversed);
+  std::rotate_copy(syn, syn + 2, syn + 4, ports);
+  uint32_t sequence = 0;
+  std::memcpy(&sequence, syn + 4, sizeof sequence);
+  return flow_key(reversed, length, ports, htonl(ntohl(sequence) + 1));
+}
+
+// The SYNs of the clients that are waiting for an answer, by the key of that answer.
+class OpenSyns {
+ public:
+  void sent(const std::string& key, uint64_t at_us) {
+    if (keys_.insert(key).second) recent_.emplace_back(at_us, key);
+  }
+  void answered(const std::string& key) { keys_.erase(key); }
+  // Forgets the SYNs whose time is up, and returns how many of them had no answer.
+  uint64_t expire(uint64_t at_us) {
+    uint64_t unanswered = 0;
+    while (!recent_.empty() && recent_.front().first + syn_patience_us <= at_us) {
+      unanswered += keys_.erase(recent_.front().second);
+      recent_.pop_front();
+    }
+    return unanswered;
+  }
+
+ private:
+  std::unordered_set<std::string> keys_;
+  std::deque<std::pair<uint64_t, std::string>> recent_;
+};
+
 class Sniffer {
  public:
   explicit Sniffer(Fd fd) : fd_(std::move(fd)) {}
@@ -76,19 +116,22 @@ class Sniffer {
   CommandReader commands_;
   std::unordered_map<std::string, Mac> flows_;
   std::unordered_set<std::string> ended_;  // connections that have had a FIN from their server
+  OpenSyns open_syns_;                     // kept across marks
   std::unordered_map<Mac, uint64_t> syn_acks_by_mac_;
   std::unordered_map<Mac, uint64_t> udp_by_mac_;
   std::unordered_map<Mac, uint64_t> arp_by_mac_;
   // When the newest SYN-ACK or datagram from each server to this end arrived.
   std::unordered_map<Mac, uint64_t> last_us_by_mac_;
   // For the current frame: its arrival time, based on the kernel's timestamp, and whether it is
-  // addressed to this end.
+  // addressed to this end or comes from it.
   uint64_t at_us_ = 0;
   bool to_us_ = false;
+  bool from_us_ = false;
   std::vector<std::string> examples_;
   uint64_t syn_acks_ = 0;
   uint64_t repeated_ = 0;
   uint64_t doubles_ = 0;
+  uint64_t unanswered_ = 0;
   uint64_t resets_ = 0;
   uint64_t late_resets_ = 0;  // resets of connections that had already ended
   uint64_t udp_ = 0;
@@ -104,10 +147,19 @@ void Sniffer::clear() {
   last_us_by_mac_.clear();
   examples_.clear();
   syn_acks_ = repeated_ = doubles_ = resets_ = late_resets_ = udp_ = forgotten_ = lost_ = 0;
+  unanswered_ = 0;
 }
 
 void Sniffer::take_tcp(Mac from, const uint8_t* addresses, size_t size, const uint8_t* tcp) {
   uint8_t flags = tcp[13];
+  if (from_us_) {
+    if ((flags & TH_ACK) == 0) open_syns_.sent(answer_key(addresses, size, tcp), at_us_);
+    return;
+  }
+  uint32_t ack = 0;
+  std::memcpy(&ack, tcp + 8, sizeof ack);
+  const std::string flow = flow_key(addresses, size, tcp, ack);
+  open_syns_.answered(flow);
   // If both ends close at the same time, the last acknowledgement may be answered by a reset.
   // Nothing is lost in that case.
   const std::string connection = flow_key(addresses, size, tcp, 0);
@@ -118,13 +170,11 @@ void Sniffer::take_tcp(Mac from, const uint8_t* addresses, size_t size, const ui
   syn_acks_++;
   syn_acks_by_mac_[from]++;
   note_answer(from);
-  uint32_t ack = 0;
-  std::memcpy(&ack, tcp + 8, sizeof ack);
   if (flows_.size() >= flows_max) {
     forgotten_++;
     return;
   }
-  auto [found, fresh] = flows_.try_emplace(flow_key(addresses, size, tcp, ack), from);
+  auto [found, fresh] = flows_.try_emplace(flow, from);
   if (fresh) return;
   if (found->second == from) {
     repeated_++;
@@ -206,10 +256,14 @@ void Sniffer::take_batch() {
     message.msg_iovlen = 1;
     message.msg_control = control;
     message.msg_controllen = sizeof control;
+    const uint64_t asked_us = now_us();
     ssize_t got = recvmsg(fd_.get(), &message, 0);
+    // Time advances only as far as the frames have been read, in case this program is late.
+    at_us_ = got > 0 ? arrival_us(message) : asked_us;
+    unanswered_ += open_syns_.expire(at_us_);
     if (got <= 0) return;
-    at_us_ = arrival_us(message);
     to_us_ = from.sll_pkttype == PACKET_HOST;
+    from_us_ = from.sll_pkttype == PACKET_OUTGOING;
     take(frame, static_cast<size_t>(got));
   }
 }
@@ -238,6 +292,7 @@ std::string Sniffer::stats() {
          ",\"last_us_by_mac\":" + counts(last_us_by_mac_) +
          ",\"syn_acks\":" + std::to_string(syn_acks_) +
          ",\"repeated\":" + std::to_string(repeated_) + ",\"doubles\":" + std::to_string(doubles_) +
+         ",\"unanswered\":" + std::to_string(unanswered_) +
          ",\"resets\":" + std::to_string(resets_) +
          ",\"late_resets\":" + std::to_string(late_resets_) + ",\"udp\":" + std::to_string(udp_) +
          ",\"forgotten\":" + std::to_string(forgotten_) + ",\"lost\":" + std::to_string(lost_) +
@@ -257,27 +312,31 @@ bool Sniffer::obey() {
   return open;
 }
 
-// Attaches a kernel filter that accepts ARP, UDP, and TCP with SYN, FIN or RST. It does not
-// recognise IPv6 packets with extension headers.
+// Attaches a kernel filter that accepts ARP, UDP, and TCP with SYN, FIN or RST, but only SYNs among
+// the outgoing frames. It does not recognise IPv6 packets with extension headers.
 void attach_filter(int fd) {
+  constexpr auto packet_type = static_cast<uint32_t>(SKF_AD_OFF + SKF_AD_PKTTYPE);
   sock_filter code[] = {
       /* 0 */ {BPF_LD | BPF_H | BPF_ABS, 0, 0, 12},
-      /* 1 */ {BPF_JMP | BPF_JEQ | BPF_K, 13, 0, ETHERTYPE_ARP},
+      /* 1 */ {BPF_JMP | BPF_JEQ | BPF_K, 14, 0, ETHERTYPE_ARP},
       /* 2 */ {BPF_JMP | BPF_JEQ | BPF_K, 7, 0, ETHERTYPE_IPV6},
-      /* 3 */ {BPF_JMP | BPF_JEQ | BPF_K, 0, 12, ETHERTYPE_IP},
+      /* 3 */ {BPF_JMP | BPF_JEQ | BPF_K, 0, 15, ETHERTYPE_IP},
       /* 4 */ {BPF_LD | BPF_B | BPF_ABS, 0, 0, 23},
-      /* 5 */ {BPF_JMP | BPF_JEQ | BPF_K, 9, 0, IPPROTO_UDP},
-      /* 6 */ {BPF_JMP | BPF_JEQ | BPF_K, 0, 9, IPPROTO_TCP},
+      /* 5 */ {BPF_JMP | BPF_JEQ | BPF_K, 10, 0, IPPROTO_UDP},
+      /* 6 */ {BPF_JMP | BPF_JEQ | BPF_K, 0, 12, IPPROTO_TCP},
       /* 7 */ {BPF_LDX | BPF_B | BPF_MSH, 0, 0, 14},
       /* 8 */ {BPF_LD | BPF_B | BPF_IND, 0, 0, 14 + 13},
       /* 9 */ {BPF_JMP | BPF_JA, 0, 0, 4},
       /* 10, IPv6 */ {BPF_LD | BPF_B | BPF_ABS, 0, 0, 20},
-      /* 11 */ {BPF_JMP | BPF_JEQ | BPF_K, 3, 0, IPPROTO_UDP},
-      /* 12 */ {BPF_JMP | BPF_JEQ | BPF_K, 0, 3, IPPROTO_TCP},
+      /* 11 */ {BPF_JMP | BPF_JEQ | BPF_K, 4, 0, IPPROTO_UDP},
+      /* 12 */ {BPF_JMP | BPF_JEQ | BPF_K, 0, 6, IPPROTO_TCP},
       /* 13 */ {BPF_LD | BPF_B | BPF_ABS, 0, 0, 14 + 40 + 13},
-      /* 14, flags */ {BPF_JMP | BPF_JSET | BPF_K, 0, 1, TH_SYN | TH_FIN | TH_RST},
-      /* 15 */ {BPF_RET | BPF_K, 0, 0, 256},
-      /* 16 */ {BPF_RET | BPF_K, 0, 0, 0},
+      /* 14, flags */ {BPF_JMP | BPF_JSET | BPF_K, 3, 0, TH_SYN},
+      /* 15 */ {BPF_JMP | BPF_JSET | BPF_K, 0, 3, TH_FIN | TH_RST},
+      /* 16, direction */ {BPF_LD | BPF_W | BPF_ABS, 0, 0, packet_type},
+      /* 17 */ {BPF_JMP | BPF_JEQ | BPF_K, 1, 0, PACKET_OUTGOING},
+      /* 18 */ {BPF_RET | BPF_K, 0, 0, 256},
+      /* 19 */ {BPF_RET | BPF_K, 0, 0, 0},
   };
   sock_fprog program{sizeof code / sizeof code[0], code};
   require(setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program) == 0, "filter");
@@ -289,7 +348,6 @@ Fd open_capture(const std::string& device) {
   int on = 1;
   int bytes = 32 << 20;
   attach_filter(fd.get());
-  setsockopt(fd.get(), SOL_PACKET, PACKET_IGNORE_OUTGOING, &on, sizeof on);
   setsockopt(fd.get(), SOL_SOCKET, SO_TIMESTAMPNS, &on, sizeof on);
   setsockopt(fd.get(), SOL_SOCKET, SO_RCVBUFFORCE, &bytes, sizeof bytes);
   sockaddr_ll address{};

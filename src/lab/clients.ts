@@ -107,6 +107,11 @@ export interface SniffStats {
   readonly repeated: number;
   /** SYNs that two different servers answered. */
   readonly doubles: number;
+  /**
+   * SYNs of the clients that got neither a SYN-ACK nor a reset within 0.9 s. Each is counted when
+   * that time is up, even if it was sent before the mark.
+   */
+  readonly unanswered: number;
   /** TCP segments with RST that were sent to the clients. */
   readonly resets: number;
   /** Resets of connections that their server had already ended; not included in `resets`. */

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import type { Readable } from 'node:stream';
 import { after, before, describe, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { LoadGenerator, LoadStats } from '../../../src/lab/clients.ts';
 import type { Host, HostProcess } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';
@@ -16,6 +17,9 @@ export async function serve(host: Host): Promise<HostProcess> {
   await once(server.child.stdout as Readable, 'data');
   return server;
 }
+
+const dropPort81 =
+  'table inet deaf { chain in { type filter hook input priority 0; tcp dport 81 drop; }; }';
 
 describe('hosts', { skip, timeout: 120_000 }, () => {
   let lab: Lab;
@@ -129,6 +133,53 @@ describe('hosts', { skip, timeout: 120_000 }, () => {
     assert.throws(() => lab.loss('s1', 101), { code: 'HF-LAB-009' });
     await assert.rejects(Lab.up({ hosts: 0 }), { code: 'HF-LAB-009' });
     assert.deepEqual(lab.faults, []);
+  });
+});
+
+describe('connection attempts', { skip, timeout: 120_000 }, () => {
+  let lab: Lab;
+  before(async () => {
+    lab = await Lab.up({ hosts: 1, clientAddresses: 1000, xdpPass: false });
+    await serve(lab.host('s1'));
+    await lab.host('s1').exec(['nft', dropPort81]);
+  });
+  after(async () => lab?.down());
+
+  for (const family of [4, 6] as const) {
+    test(`only those that nobody accepts or refuses are unanswered, IPv${family}`, async () => {
+      const server = lab.host('s1').address(0, family);
+      const clients = { kind: 'tcp', server, count: 10, intervalMs: 20 } as const;
+      const sniffer = await lab.sniff();
+      // These clients give up long before the answer comes.
+      await lab.delay('s1', 50);
+      const accepted = await lab.load({ ...clients, port: 80, timeoutMs: 10 });
+      await accepted.until(({ timeouts }) => timeouts >= 20, 20_000);
+      await accepted.stop();
+      const refused = await lab.load({ ...clients, port: 82, timeoutMs: 5000 });
+      await refused.until((stats) => stats.refused >= 20, 20_000);
+      await refused.stop();
+      const dropped = await lab.load({ ...clients, port: 81, timeoutMs: 50 });
+      await dropped.until(({ timeouts }) => timeouts >= 20, 20_000);
+      const { tries } = await dropped.stop();
+      // The last SYNs are still waiting at the mark, and count for the next phase.
+      const first = await sniffer.mark();
+      await delay(1000);
+      const second = await sniffer.stop();
+      await lab.heal();
+      assert.equal(first.unanswered + second.unanswered, tries);
+    });
+  }
+
+  test('clients that are all due at once take turns, and read their answers in between', async () => {
+    const server = lab.host('clients').address();
+    const load = await lab.load({ kind: 'tcp', server, port: 82, intervalMs: 0, timeoutMs: 0 });
+    let mostOpen = 0;
+    await load.until(({ requests, tries, refused }) => {
+      mostOpen = Math.max(mostOpen, tries - refused);
+      return requests === 1000 && refused >= 5000;
+    }, 60_000);
+    await load.stop();
+    assert.ok(mostOpen < 250, `${mostOpen} tries were open at once`);
   });
 });
 
