@@ -99,6 +99,30 @@ TEST_CASE("pace: no more than the bandwidth that was configured") {
   CHECK(pace.rate(10 * second) <= (4u << 20) + piece);
 }
 
+TEST_CASE("pace: the rate of small pieces forecasts nothing about large ones") {
+  constexpr uint64_t gib = 1u << 30;
+  Pace pace(ResyncOptions(), 0, 0);
+  int64_t now = 0;
+  const auto send = [&](uint64_t bytes, int64_t every) {
+    for (const int64_t end = now + 3 * second; now < end; now += every) pace.sent(now, bytes);
+  };
+  send(200, ms);  // names
+  CHECK_FALSE(pace.rate_forecasts(now, gib, 10));
+  CHECK_FALSE(pace.rate_forecasts(now, gib, gib / 4096));
+  send(4096, ms);  // small files or scattered blocks
+  CHECK_FALSE(pace.rate_forecasts(now, gib, 10));
+  CHECK(pace.rate_forecasts(now, gib, gib / 4096));
+  send(4096, 100 * ms);  // the same over a slow link, where only the bytes matter
+  CHECK(pace.rate_forecasts(now, gib, 10));
+  send(piece, ms);
+  CHECK(pace.rate_forecasts(now, gib, 1));
+  CHECK(pace.rate_forecasts(now, 0, 0));
+  // A yielding resync will go on cutting large files into small pieces.
+  pace.set_speed(Speed::yield);
+  send(pace.piece(), 3 * ms);
+  CHECK(pace.rate_forecasts(now, gib, 1));
+}
+
 TEST_CASE("pace: nothing is held up while the application does nothing") {
   Pace pace(ResyncOptions(), 0, 0);
   CHECK(drive(pace, 0, 5 * second, ms, [](int64_t) { return int64_t{0}; }) == 5000 * piece);

@@ -272,6 +272,7 @@ bool Resync::Impl::step() {
   if (!await_turn()) return false;
   const DirtyTotals totals = dirty.totals();
   progress.left_bytes = totals.bytes;
+  progress.rate_forecasts = pace->rate_forecasts(now_ns(), totals.bytes, totals.items);
   const bool many = totals.items > most_items;
   if (walk && !many) return walk_on();
   WorkItem item;

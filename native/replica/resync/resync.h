@@ -51,8 +51,9 @@ struct ResyncProgress {
   std::atomic<uint64_t> read_bytes{0};  // bytes read from files
   std::atomic<uint64_t> left_bytes{0};  // dirty bytes, including the range that is being stated
   std::atomic<uint64_t> statements{0};
-  std::atomic<uint64_t> missing{0};  // reported by the target
-  std::atomic<uint64_t> rate{0};     // bytes per second, averaged over the last few seconds
+  std::atomic<uint64_t> missing{0};         // reported by the target
+  std::atomic<uint64_t> rate{0};            // bytes per second, averaged over the last few seconds
+  std::atomic<bool> rate_forecasts{false};  // see Pace::rate_forecasts
   std::atomic<Lsn> last_statement{0};
 };
 

@@ -21,6 +21,8 @@ constexpr size_t least_piece = 32u << 10;
 // changes. A shorter rest would end before the disks have written what the resync has sent.
 constexpr int64_t period = second;
 constexpr int64_t rest = 300 * ms;
+// From this many pieces a second on, their number may be what limits the rate.
+constexpr uint64_t many_pieces = 200;
 
 }  // namespace
 
@@ -88,8 +90,16 @@ size_t Pace::piece() const {
   return piece;
 }
 
+bool Pace::rate_forecasts(int64_t now_ns, uint64_t bytes, uint64_t items) {
+  const uint64_t pieces = pieces_.rate(now_ns);
+  if (pieces < many_pieces) return true;
+  const uint64_t coming = std::min<uint64_t>(bytes / std::max<uint64_t>(items, 1), piece());
+  return rate(now_ns) / pieces >= coming / 3;
+}
+
 void Pace::sent(int64_t now_ns, uint64_t bytes) {
   meter_.add(now_ns, bytes);
+  pieces_.add(now_ns, 1);
   // A small piece, such as a name, adds only part of a pause.
   const double share = std::min(
       1.0, static_cast<double>(bytes) / static_cast<double>(std::max<size_t>(1, options_.piece)));

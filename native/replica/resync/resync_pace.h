@@ -56,6 +56,11 @@ class Pace {
    */
   int64_t due_ns(int64_t now_ns, int64_t p99_ns);
   uint64_t rate(int64_t now_ns) { return meter_.rate(now_ns); }
+  /**
+   * Returns whether `rate` says how fast the remaining `bytes` in `items` pieces of work will be
+   * sent. It does not while the resync is busy with much smaller pieces, such as names.
+   */
+  bool rate_forecasts(int64_t now_ns, uint64_t bytes, uint64_t items);
 
  private:
   void tick(int64_t now_ns, int64_t p99_ns);
@@ -63,6 +68,7 @@ class Pace {
   const ResyncOptions options_;
   Speed speed_ = Speed::normal;
   RateMeter meter_;
+  RateMeter pieces_;  // counts pieces instead of bytes
   int64_t baseline_ns_;
   int64_t measured_ns_;         // when the baseline was measured
   int64_t quiet_until_ns_ = 0;  // nothing is sent until then, to measure the baseline; 0 = not now

@@ -180,7 +180,7 @@ void Rejoiner::status(Line& line) const {
   line.add("resync_read", progress.read_bytes.load());
   line.add("resync_left", left).add("resync_items", totals.items);
   line.add("resync_rate", rate);
-  line.add("resync_seconds_left", rate == 0 ? 0 : left / rate);
+  line.add("resync_seconds_left", rate == 0 || !progress.rate_forecasts ? 0 : left / rate);
   line.add("resync_missing", progress.missing.load());
   line.add("dirty_bytes", totals.bytes).add("dirty_files", totals.files);
   line.add("dirty_names", totals.names).add("dirty_everything", uint64_t(totals.everything));
