@@ -112,8 +112,8 @@ TEST_CASE("pace: the rate of small pieces forecasts nothing about large ones") {
   send(4096, ms);  // small files or scattered blocks
   CHECK_FALSE(pace.rate_forecasts(now, gib, 10));
   CHECK(pace.rate_forecasts(now, gib, gib / 4096));
-  send(4096, 100 * ms);  // the same over a slow link, where only the bytes matter
-  CHECK(pace.rate_forecasts(now, gib, 10));
+  send(200, 100 * ms);  // the target is slow to apply tiny files
+  CHECK_FALSE(pace.rate_forecasts(now, 4000 * 4096, 4000));
   send(piece, ms);
   CHECK(pace.rate_forecasts(now, gib, 1));
   CHECK(pace.rate_forecasts(now, 0, 0));
@@ -121,6 +121,19 @@ TEST_CASE("pace: the rate of small pieces forecasts nothing about large ones") {
   pace.set_speed(Speed::yield);
   send(pace.piece(), 3 * ms);
   CHECK(pace.rate_forecasts(now, gib, 1));
+}
+
+TEST_CASE("pace: the rate of any pieces is a forecast while the configured bandwidth limits it") {
+  ResyncOptions options;
+  options.bytes_per_second = 1u << 20;
+  Pace pace(options, 0, 0);
+  int64_t now = 0;
+  for (; now < 3 * second; now += ms) pace.sent(now, 100);
+  CHECK_FALSE(pace.rate_forecasts(now, 1u << 30, 10));
+  for (; now < 6 * second; now += ms) pace.sent(now, 1000);
+  CHECK(pace.rate_forecasts(now, 1u << 30, 10));
+  pace.set_speed(Speed::hurry);
+  CHECK_FALSE(pace.rate_forecasts(now, 1u << 30, 10));
 }
 
 TEST_CASE("pace: nothing is held up while the application does nothing") {

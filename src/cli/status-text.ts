@@ -265,13 +265,17 @@ function apartRows(engine: ReplicaStatus['engine']): readonly (readonly [string,
     );
   }
   const names = figure('dirty_names');
+  // Only `resync_left` includes the rest of the file that is being sent.
+  const isSending = figure('resync_left') > figure('dirty_bytes');
+  const files = Math.max(figure('dirty_files'), isSending ? 1 : 0);
   if (engine['dirty_everything'] === '1')
     rows.push(['missing there', 'unknown: everything is compared']);
-  else if (figure('dirty_bytes') > 0 || figure('dirty_files') > 0 || names > 0) {
-    const files = plural(figure('dirty_files'), 'file');
-    // Only `resync_left` includes the rest of the file that is being sent.
-    const missing = figure('resync_left') > figure('dirty_bytes') ? 'resync_left' : 'dirty_bytes';
-    rows.push(['missing there', `${bytes(missing)} of ${files}, ${plural(names, 'name')}`]);
+  else if (figure('dirty_bytes') > 0 || files > 0 || names > 0) {
+    const missing = bytes(isSending ? 'resync_left' : 'dirty_bytes');
+    rows.push([
+      'missing there',
+      `${missing} of ${plural(files, 'file')}, ${plural(names, 'name')}`,
+    ]);
   }
   // Changes count as dirty only when they leave the ring.
   if (insync === '0' && engine['peer'] === 'lost' && figure('ring_used') > 0)

@@ -110,6 +110,7 @@ struct Resync::Impl {
   // Only the resync thread uses the members below.
   std::optional<Pace> pace;
   int64_t p99_ns = 0, p99_at_ns = 0;
+  uint64_t left_items = 0;
   std::optional<ListingWalk> walk;
   std::deque<Stated> sent;  // the totals after each piece that is not applied yet
   Stated applied;           // the totals after the last piece that is
@@ -162,6 +163,7 @@ bool Resync::Impl::await_turn() {
     pace->set_speed(stream.speed());
     const int64_t due = pace->due_ns(now, p99_ns);
     progress.rate = pace->rate(now);
+    progress.rate_forecasts = pace->rate_forecasts(now, progress.left_bytes, left_items);
     const uint64_t size = stream.ring_size();
     const uint64_t share = options.ring_share != 0 ? options.ring_share : size / 4;
     // A quarter of the ring is left to the application's changes, whatever fills the rest.
@@ -272,7 +274,7 @@ bool Resync::Impl::step() {
   if (!await_turn()) return false;
   const DirtyTotals totals = dirty.totals();
   progress.left_bytes = totals.bytes;
-  progress.rate_forecasts = pace->rate_forecasts(now_ns(), totals.bytes, totals.items);
+  left_items = totals.items;
   const bool many = totals.items > most_items;
   if (walk && !many) return walk_on();
   WorkItem item;

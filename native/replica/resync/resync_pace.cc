@@ -21,8 +21,6 @@ constexpr size_t least_piece = 32u << 10;
 // changes. A shorter rest would end before the disks have written what the resync has sent.
 constexpr int64_t period = second;
 constexpr int64_t rest = 300 * ms;
-// From this many pieces a second on, their number may be what limits the rate.
-constexpr uint64_t many_pieces = 200;
 
 }  // namespace
 
@@ -91,10 +89,12 @@ size_t Pace::piece() const {
 }
 
 bool Pace::rate_forecasts(int64_t now_ns, uint64_t bytes, uint64_t items) {
-  const uint64_t pieces = pieces_.rate(now_ns);
-  if (pieces < many_pieces) return true;
+  // A limit of the bandwidth holds back pieces of every size alike.
+  const uint64_t limit = speed_ == Speed::hurry ? 0 : options_.bytes_per_second;
+  if (limit != 0 && rate(now_ns) >= limit / 2) return true;
+  const uint64_t lately = rate(now_ns) / std::max<uint64_t>(pieces_.rate(now_ns), 1);
   const uint64_t coming = std::min<uint64_t>(bytes / std::max<uint64_t>(items, 1), piece());
-  return rate(now_ns) / pieces >= coming / 3;
+  return lately >= coming / 3;
 }
 
 void Pace::sent(int64_t now_ns, uint64_t bytes) {

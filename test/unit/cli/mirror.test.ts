@@ -166,6 +166,8 @@ describe('status of a mirror', () => {
     // The rest of the file that is being sent is missing too, although it is no longer marked.
     assert.match(out, /^ {2}missing there +90\.0 KiB of 2 files, 0 names$/m);
     assert.match(await shown({ resync_left: '0' }), /^ {2}missing there +4\.0 KiB of 2 files/m);
+    const lastFile = await shown({ dirty_bytes: '0', dirty_files: '0' });
+    assert.match(lastFile, /^ {2}missing there +90\.0 KiB of 1 file, 0 names$/m);
     assert.match(await shown({ resync_speed: 'hurry' }), /: first copy; it hurries$/m);
     assert.match(await shown({ resync_speed: 'yield' }), /: first copy; it yields$/m);
     assert.doesNotMatch(await shown({ resync_seconds_left: '0' }), / left$/m);
