@@ -5,6 +5,7 @@
 
 #include <fstream>
 #include <random>
+#include <thread>
 
 #include "replica/serve/sync_call.h"
 #include "replica/wire/faults.h"
@@ -75,7 +76,6 @@ class Actor {
     std::atomic<int> ordered, reached;
   };
 
-  // Polling would make the process run so often that no call of it could count as continued.
   void futex(int operation, int value) {
     syscall(SYS_futex, &steps_->ordered, operation, value, nullptr);
   }
@@ -129,7 +129,15 @@ struct SharedFile {
 };
 
 /** What the tested thread does while another one flushes the file. */
-enum class Case { syncs, syncs_exported, syncs_metadata, syncs_mapping, syncs_other_file, sleeps };
+enum class Case {
+  syncs,
+  syncs_exported,
+  syncs_metadata,
+  syncs_mapping,
+  syncs_other_file,
+  sleeps,
+  sleeps_and_copies
+};
 
 /**
  * The tested thread writes, a second one syncs, and a third one writes. The tested thread's sync
@@ -143,6 +151,8 @@ bool covers_later_write(Case what) {
     writes(file.fd)(order);
     if (what == Case::syncs_other_file) syncs(elsewhere.fd)(order);
     order();
+    off_t from = 8192, to = 0;
+    if (what == Case::sleeps_and_copies && copy_file_range(fd, &from, fd, &to, 1, 0) != 1) _exit(1);
     if ((what == Case::syncs_metadata ? fsync(fd) : fdatasync(fd)) != 0) _exit(1);
   });
   Actor mapper([&](auto order) {
@@ -158,7 +168,8 @@ bool covers_later_write(Case what) {
   elsewhere.lock(first_elsewhere);
   flusher.queue();
   later.queue();
-  if (what != Case::sleeps) tested.queue();
+  const bool sleeps = what == Case::sleeps || what == Case::sleeps_and_copies;
+  if (!sleeps) tested.queue();
   file.w.log->acknowledge();
   const Lsn flushed = file.await_request();
   // If the server has not looked by then, the sync covers everything.
@@ -167,7 +178,7 @@ bool covers_later_write(Case what) {
   elsewhere.unlock();
   file.w.log->acknowledge();
   REQUIRE(eventually([&] { return later.has_returned(); }));
-  if (what == Case::sleeps || what == Case::syncs_other_file) {
+  if (sleeps || what == Case::syncs_other_file) {
     REQUIRE(eventually([&] { return tested.has_returned(); }));
     tested.begin();
   }
@@ -227,6 +238,13 @@ TEST_CASE("group commit: every other sync covers all writes, unless a bug is pla
   planted = {};
 }
 
+TEST_CASE("group commit: a thread that was wrongly seen in a sync still gets its own copy synced" *
+          needs(Privilege::fuse)) {
+  planted.sync_assumed = true;
+  for (int round = 0; round < 3; round++) CHECK(covers_later_write(Case::sleeps_and_copies));
+  planted = {};
+}
+
 TEST_CASE("group commit: a call is found only for its file, and ends with its thread" *
           needs(Privilege::fuse)) {
   SharedFile file;
@@ -245,10 +263,39 @@ TEST_CASE("group commit: a call is found only for its file, and ends with its th
     CHECK_FALSE(SyncCall::find(syncer.id(), {is.st_dev + 1, is.st_ino}));
     call = SyncCall::find(syncer.id(), seen);
     REQUIRE(call);
-    CHECK(call->may_continue());
+    CHECK(call->thread_lives());
     file.unlock();
   }
-  CHECK_FALSE(call->may_continue());
+  CHECK_FALSE(call->thread_lives());
+}
+
+TEST_CASE(
+    "group commit: a main thread that execve could replace is left out, unless a bug is planted" *
+    needs(Privilege::fuse)) {
+  SharedFile file;
+  struct stat is {};
+  REQUIRE(fstat(file.fd.get(), &is) == 0);
+  const auto is_found = [&](pid_t thread) {
+    return SyncCall::find(static_cast<uint32_t>(thread), {is.st_dev, is.st_ino}).has_value();
+  };
+  Actor first(writes(file.fd));
+  file.lock(first);
+  std::atomic<pid_t> other_id = 0;
+  std::thread other([&] {
+    other_id = gettid();
+    fdatasync(file.fd.get());
+  });
+  std::thread judge([&] {
+    CHECK(eventually([&] { return is_found(other_id); }));
+    planted.sync_ignores_exec = true;
+    CHECK(eventually([&] { return is_found(getpid()); }));
+    planted = {};
+    CHECK_FALSE(is_found(getpid()));
+    file.unlock();
+  });
+  fdatasync(file.fd.get());
+  judge.join();
+  other.join();
 }
 
 TEST_CASE("group commit: only a whole line about a sync of a 64-bit program names a descriptor") {

@@ -133,7 +133,7 @@ std::optional<SyncPoint> GroupCommit::syncs(uint32_t thread, FileId id) {
   const std::optional<SyncCall> call = std::exchange(writer->call, std::nullopt);
   const SyncPoint point = writer->point;
   lock.unlock();
-  if (!was_seen || is_mapped(id) || !call->may_continue()) return std::nullopt;
+  if (!was_seen || is_mapped(id) || !call->thread_lives()) return std::nullopt;
   return point;
 }
 

@@ -200,8 +200,8 @@ void Server::Impl::handle(Session& session, Reader& self, const uint8_t* request
   const int64_t began = boot_ns();
   if (is_change(call.head.opcode)) {
     turns.asked(call.head.nodeid, call.head.pid, is_sync(call.head.opcode), began);
-    if (!is_sync(call.head.opcode)) file_server.group_commit.changes(call.head.pid, call.file);
   }
+  if (takes_room(call.head.opcode)) file_server.group_commit.changes(call.head.pid, call.file);
   at_work->begin(session.device, began);
   Handled handled = file_server.handle(call);
   Requests::Kept kept{};

@@ -6,6 +6,7 @@
 #include <sys/sysmacros.h>
 
 #include <array>
+#include <cerrno>
 #include <charconv>
 #include <string>
 
@@ -13,9 +14,6 @@
 
 namespace holdfast::replica {
 namespace {
-
-/** A thread in the queue of a lock runs to reserve it, to take it, and after each preemption. */
-constexpr uint64_t runs_in_queue = 16;
 
 using Line = std::array<char, 256>;
 
@@ -40,11 +38,24 @@ std::optional<std::array<uint64_t, N>> numbers_in(std::string_view line) {
   return line.empty() ? std::optional(numbers) : std::nullopt;
 }
 
-/** Returns how often a thread has been given a processor, or 0 if that is not known. */
-uint64_t runs_of(const Fd& thread) {
+/** Returns how long and how often a thread has run. The kernel may not count, and show zeros. */
+std::optional<std::array<uint64_t, 3>> runs_of(const Fd& thread) {
   Line line;
   const auto counters = numbers_in<3>(read_line(thread, "schedstat", line));
-  return counters ? counters->back() : 0;
+  return counters && counters->back() > 0 ? counters : std::nullopt;
+}
+
+/**
+ * Returns true for the main thread of a process that has others. If one of those calls execve, it
+ * kills the main thread, and inherits its number and its folder in /proc.
+ */
+bool can_be_replaced(uint32_t thread, const Fd& folder) {
+  constexpr nlink_t links_of_one_thread = 3;
+  struct stat threads {};
+  if (fstatat(folder.get(), "task", &threads, 0) != 0) return true;
+  if (threads.st_nlink == links_of_one_thread) return false;
+  // The signal 0 is not sent. The call finds the thread only if the process has the same number.
+  return syscall(SYS_tgkill, thread, thread, 0) == 0 || errno != ESRCH;
 }
 
 /** Uses only what the kernel has cached. A file that does not exist has the device 0. */
@@ -80,8 +91,8 @@ std::optional<int> descriptor_being_synced(std::string_view line) {
 std::optional<SyncCall> SyncCall::find(uint32_t thread, const SeenFile& file) {
   SyncCall call;
   call.thread_.reset(open(("/proc/" + std::to_string(thread)).c_str(), O_PATH | O_CLOEXEC));
-  call.runs_ = runs_of(call.thread_);
-  if (call.runs_ == 0 || file.device == 0) return std::nullopt;
+  const auto runs = runs_of(call.thread_);
+  if (!runs || file.device == 0) return std::nullopt;
   const Faults* faults = planted_faults();
   if (faults != nullptr && faults->sync_assumed) return call;
   Line line;
@@ -90,14 +101,15 @@ std::optional<SyncCall> SyncCall::find(uint32_t thread, const SeenFile& file) {
   if (faults != nullptr && faults->sync_of_any_file) return call;
   const SeenFile synced = identify(call.thread_.get(), ("fd/" + std::to_string(*fd)).c_str());
   if (synced.device != file.device || synced.inode != file.inode) return std::nullopt;
+  const bool trusts_number = faults != nullptr && faults->sync_ignores_exec;
+  if (!trusts_number && can_be_replaced(thread, call.thread_)) return std::nullopt;
   // If the thread has run meanwhile, it may have opened this file after the sync of another.
-  if (runs_of(call.thread_) != call.runs_) return std::nullopt;
+  if (runs_of(call.thread_) != runs) return std::nullopt;
   return call;
 }
 
-bool SyncCall::may_continue() const {
-  const uint64_t runs = runs_of(thread_);
-  return runs >= runs_ && runs - runs_ <= runs_in_queue;
+bool SyncCall::thread_lives() const {
+  return faccessat(thread_.get(), "schedstat", F_OK, 0) == 0;
 }
 
 }  // namespace holdfast::replica

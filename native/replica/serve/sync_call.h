@@ -37,15 +37,11 @@ class SyncCall {
    */
   static std::optional<SyncCall> find(uint32_t thread, const SeenFile& file);
 
-  /**
-   * Returns false if the thread was killed in the call, so that its number may belong to another
-   * one now, or if it has run more often than a queue accounts for. This does not block.
-   */
-  bool may_continue() const;
+  /** Returns false if the thread has ended, so that its number may belong to another one now. */
+  bool thread_lives() const;
 
  private:
   Fd thread_;  // its folder in /proc
-  uint64_t runs_ = 0;
 };
 
 }  // namespace holdfast::replica

@@ -27,7 +27,8 @@ struct Faults {
   bool sync_assumed = false;          // a writer counts as being in a sync without a look at it
   bool sync_of_any_file = false;      // a sync of another file counts as one of the shared file
   bool sync_ignores_mapping = false;  // a sync that was seen early omits what it writes back
-  bool sync_trusts_flush = false;     // a sync that was seen early never needs a flush of its own
+  bool sync_ignores_exec = false;  // a thread is trusted to keep its number while it is in a sync
+  bool sync_trusts_flush = false;  // a sync that was seen early never needs a flush of its own
 };
 
 /**
