@@ -121,6 +121,7 @@ ${grid(['PostgreSQL, pgbench TPC-B (per s)', ...head, 'its own synchronous repli
 const dailyWork = (result: Result) => `## Small files and many writers
 
 Every change costs a request to a program, with Holdfast as with any FUSE file system. The pass-through shows that cost without replication (${result.title}).
+The writers of one file [take turns](replication-limits.md#many-writers-of-one-file); their row shows the time from one write to the next.
 
 ${excerpt(result.tables[0], 'job', { bare: 'not replicated', 'pass-through': 'FUSE pass-through', fsync: 'Holdfast', strict: 'with ack="strict"', GlusterFS: 'GlusterFS' })}`;
 
