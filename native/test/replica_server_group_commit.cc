@@ -216,7 +216,7 @@ TEST_CASE("group commit: a sync that waited during a flush needs no other" *
   CHECK(ever_omits_later_write(Case::syncs_exported));
 }
 
-TEST_CASE("group commit: every other sync covers all writes, unless a bug is planted" *
+TEST_CASE("group commit: a doubtful sync covers all writes, unless a bug is planted" *
           needs(Privilege::fuse)) {
   Case what{};
   bool Faults::*bug = nullptr;

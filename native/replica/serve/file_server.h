@@ -158,8 +158,8 @@ class FileServer {
   /** Resumes an answer that was waiting when an earlier process died. */
   void wait_again(Session& session, Waiting& left);
   /**
-   * Makes everything about the file durable on both servers, and answers. With `called`, the
-   * changes up to that point are enough.
+   * Makes everything about the file durable on both servers, and answers. If the sync is known to
+   * have been called by the point `called`, a flush that has reached that point is enough.
    */
   void sync_and_answer(Call& call, FileId id, const FileRef& f, bool data_only, Reply reply,
                        const std::optional<SyncPoint>& called = std::nullopt);

@@ -17,9 +17,9 @@ namespace holdfast::replica {
  * inode's lock for the whole of a write or a sync, so the request arrives only after the writes of
  * the threads that were ahead in the queue, and does not say how long it has waited.
  *
- * At each flush, a thread therefore looks at the other writers of the file. If one of them is in a
- * sync of this file, nothing that is written from then on concerns that sync. Whenever anything is
- * unknown, a sync covers all writes before its request.
+ * At each flush, the engine therefore looks at the other writers of the file. If one of them is in
+ * a sync of this file, nothing that is written from then on concerns that sync. Whenever anything
+ * is unknown, a sync covers all writes before its request.
  */
 class GroupCommit {
  public:

@@ -201,6 +201,7 @@ void Server::Impl::handle(Session& session, Reader& self, const uint8_t* request
   if (is_change(call.head.opcode)) {
     turns.asked(call.head.nodeid, call.head.pid, is_sync(call.head.opcode), began);
   }
+  // Unlike `is_change`, this includes copy_file_range and excludes syncs.
   if (takes_room(call.head.opcode)) file_server.group_commit.changes(call.head.pid, call.file);
   at_work->begin(session.device, began);
   Handled handled = file_server.handle(call);

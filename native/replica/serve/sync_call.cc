@@ -38,7 +38,7 @@ std::optional<std::array<uint64_t, N>> numbers_in(std::string_view line) {
   return line.empty() ? std::optional(numbers) : std::nullopt;
 }
 
-/** Returns how long and how often a thread has run. The kernel may not count, and show zeros. */
+/** Returns how long and how often a thread has run, unless the kernel does not count that. */
 std::optional<std::array<uint64_t, 3>> runs_of(const Fd& thread) {
   Line line;
   const auto counters = numbers_in<3>(read_line(thread, "schedstat", line));
