@@ -1,6 +1,7 @@
 /** Tests what the filter records about other hosts that claim a virtual IP of directed mode. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { packConfig } from '../../../src/native/filter-abi.ts';
 import {
   filterObjectPath,
@@ -49,12 +50,11 @@ describe('claims of a virtual IP', { skip }, () => {
     hook: 'none',
     objectPath: filterObjectPath(),
   });
-  const claims = (given: World, packet: Bytes, program: 'xdp' | 'tc') => {
+  const claims = async (given: World, packet: Bytes, program: 'xdp' | 'tc') => {
     filter.commit(packConfig(world(given)));
     // Claims just after a commit are ignored, because the index may still refer to another address.
-    const until = performance.now() + 50;
-    do filter.testRun(program, packet, 1);
-    while (performance.now() < until);
+    await delay(50);
+    filter.testRun(program, packet, 1);
     return [0, 1].map(
       (vip) =>
         filter
@@ -86,17 +86,17 @@ describe('claims of a virtual IP', { skip }, () => {
   ];
   for (const [name, packet, expected] of rows) {
     for (const program of ['xdp', 'tc'] as const) {
-      test(`${name} (${program})`, () => {
-        assert.deepEqual(claims(directed, packet, program), expected);
-        const invisible = claims({ flags: 1 }, packet, program);
+      test(`${name} (${program})`, async () => {
+        assert.deepEqual(await claims(directed, packet, program), expected);
+        const invisible = await claims({ flags: 1 }, packet, program);
         assert.deepEqual(invisible, [null, null], 'all servers of a farm speak as its address');
       });
     }
   }
 
-  test('say when, and end with the next commit', () => {
+  test('say when, and end with the next commit', async () => {
     const beforeMs = Number(process.hrtime.bigint()) / 1e6;
-    claims(directed, advert(vip6), 'xdp');
+    await claims(directed, advert(vip6), 'xdp');
     const atMs = filter.claim(1)?.atMs ?? 0;
     // hrtime has another starting point, so the times are only roughly compared.
     assert.ok(Math.abs(atMs - beforeMs) < 365 * 86_400_000 && atMs > 0);
