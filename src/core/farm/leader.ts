@@ -22,6 +22,7 @@ import { channelMs, openWitnessed, speakerOf, takeView } from './member.ts';
 import { inputsOf, membersNow, nextView, sameContent, weightsOf, withHeirs } from './next-view.ts';
 import {
   announcedName,
+  answerDueMs,
   type FarmState,
   type Follower,
   freshStatus,
@@ -44,7 +45,6 @@ import {
   sameName,
   setLead,
   slowdownOf,
-  statusExpiryMs,
   withKey,
   withoutKey,
   type Work,
@@ -219,7 +219,7 @@ function refusalToIssue(work: Work): string | null {
       // A node whose agent reports its status will choose a leader soon: the agent has restarted and is still
       // listening.
       const speaks = status !== null;
-      if (speaks || work.nowMs - peer.reachMs < statusExpiryMs(work.config.timing)) {
+      if (speaks || work.nowMs < answerDueMs(work, peer)) {
         return `node ${node} has not yet answered`;
       }
       continue;

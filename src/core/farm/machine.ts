@@ -70,6 +70,7 @@ import {
 import { farmRules, type FarmRules } from './rules.ts';
 import { refreshStandby } from './standby.ts';
 import {
+  answerDueMs,
   type FarmState,
   groupsOf,
   isBoth,
@@ -85,6 +86,7 @@ import {
   record,
   retryMs,
   statusExpiryMs,
+  wasPaused,
   withKey,
   type Work,
 } from './state.ts';
@@ -119,6 +121,7 @@ export function farmInit(config: FarmConfig): FarmState {
     seq: 0,
     electable: false,
     listenUntilMs: 0,
+    wokeMs: 0,
     ready: false,
     draining: false,
     leavesMs: null,
@@ -165,6 +168,7 @@ export function farmStep(
   const nowMs = Math.max(state.nowMs, event.nowMs);
   const out: Work['out'] = { effects: [], rules, hearing: null };
   const work = { ...state, nowMs, out };
+  if (wasPaused(state, nowMs)) work.wokeMs = nowMs;
   perform(work, event);
   out.hearing = null;
   if (work.startedMs > 0) settle(work, state);
@@ -436,7 +440,7 @@ export function farmDeadline(state: FarmState): number | null {
     if (!isBoth(peer)) times.push(peer.reachMs + farmRules.settleMs(timing));
     if (peer.reach === 'heard') times.push(peer.reachMs + oneWayBeats * timing.heartbeatMs);
     if (isBoth(peer)) {
-      times.push(peer.reachMs + statusExpiryMs(timing), peer.statusMs + statusExpiryMs(timing));
+      times.push(answerDueMs(state, peer), peer.statusMs + statusExpiryMs(timing));
     }
   }
   times.push(...hearingTimes(state), state.standby?.fromMs ?? 0);

@@ -94,6 +94,8 @@ export interface FarmState {
   readonly electable: boolean;
   /** This node issues no view before this time, because it may not have heard the others yet. */
   readonly listenUntilMs: number;
+  /** When this node continued after its last long pause; 0 if it has had none. */
+  readonly wokeMs: number;
   readonly ready: boolean;
   readonly draining: boolean;
   /** When this node stops being ready, while it hands its buckets over before a stop; null otherwise. */
@@ -282,6 +284,23 @@ export function mayOpen(peer: Peer, nowMs: number): boolean {
  */
 export function statusExpiryMs(timing: FarmTiming): number {
   return timing.agentDeadlineMs + 2 * statusMs;
+}
+
+/**
+ * Returns true if so much time has passed since the last event that statuses may have expired unread. A running
+ * node has an event at least every `statusMs`.
+ */
+export function wasPaused(state: FarmState, nowMs: number): boolean {
+  const limitMs = statusMs + state.config.timing.agentDeadlineMs / 2;
+  return state.role !== 'stopped' && nowMs - state.nowMs > limitMs;
+}
+
+/**
+ * Returns until when a leader waits for the status of a peer that it reaches. A pause of this node is not held
+ * against the peer.
+ */
+export function answerDueMs(state: FarmState, peer: Peer): number {
+  return Math.max(peer.reachMs, state.wokeMs) + statusExpiryMs(state.config.timing);
 }
 
 /** Returns the status of a peer if it is recent enough to rely on, and null otherwise. */

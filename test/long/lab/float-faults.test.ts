@@ -193,6 +193,8 @@ describe('floating addresses', { skip, timeout: 600_000 }, () => {
       await onAll(loads, everybody);
       assert.deepEqual(Object.keys((await sniffer.stats()).arpByMac), [lab.host('s2').mac()]);
       await told('s2', 'MASTER');
+      // By then, everything that the others last told the hung agent has expired.
+      if (match === agentCommand) await delay(2500);
       await undisturbed('s2', async () =>
         signal === 'SIGSTOP' ? host.kill(match, 'SIGCONT') : cluster.startAgent(host),
       );

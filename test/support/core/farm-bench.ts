@@ -165,6 +165,26 @@ export class Bench {
     }
   }
 
+  /**
+   * Stops an agent for longer than its deadline. When it continues, its timer fires before it learns what the
+   * heartbeats have reported meanwhile.
+   */
+  pause(node: number, forMs: number): void {
+    const paused = this.state(node);
+    this.states.delete(node);
+    this.advance(timing.agentDeadlineMs);
+    this.setHung(node, true);
+    this.advance(forMs - timing.agentDeadlineMs);
+    this.states.set(node, paused);
+    this.holdLetters = true;
+    this.give(node, { kind: 'tick' });
+    this.give(node, { kind: 'lapsed' });
+    this.replay(node);
+    this.setHung(node, false);
+    this.holdLetters = false;
+    this.deliver();
+  }
+
   reboot(node: number): void {
     this.#boots.set(node, (this.#boots.get(node) ?? 0n) + 100n);
   }

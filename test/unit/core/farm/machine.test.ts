@@ -247,6 +247,24 @@ describe('farm: death', () => {
     assert.deepEqual(bench.ownership(), { '0': 2048, '1': 2048 });
   });
 
+  for (const [node, who] of ['leader', 'follower'].entries()) {
+    for (const pauseMs of [6000, 7000, 60_000]) {
+      it(`a ${who} that hung for ${pauseMs} ms does not shut out the others when it returns`, () => {
+        const bench = Bench.whole(3);
+        const before = bench.effects.get(node)?.length;
+        bench.pause(node, pauseMs);
+        bench.advance(3000);
+        for (const effect of bench.effects.get(node)?.slice(before) ?? []) {
+          if (effect.kind === 'persist') assert.equal(effect.snapshot.view?.members, 7n);
+        }
+        for (const other of [1 - node, 2]) {
+          assert.doesNotMatch(bench.records(other, 'transition').join('\n'), /->excluded/);
+        }
+        assert.deepEqual(Object.keys(bench.ownership()), ['0', '1', '2']);
+      });
+    }
+  }
+
   it('a new boot of a peer is its death, and the end of its lease is waited for', () => {
     const bench = Bench.whole(2);
     bench.states.delete(1);
