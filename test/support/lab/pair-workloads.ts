@@ -4,13 +4,13 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { postgresBin } from '../../../src/lab/databases.ts';
 import type { Host, HostProcess } from '../../../src/lab/host.ts';
 import { AppendHistory, wrongNow, wrongReads } from './append-check.ts';
 import { dir, type Pair, type PairOptions } from './pair-support.ts';
 import { type Answer, parseAnswer, wrongRecords } from './set-check.ts';
 import { eventually } from './support.ts';
+import { onWholeLines } from './whole-lines.ts';
 
 export interface Workload {
   readonly mirror: PairOptions;
@@ -54,7 +54,7 @@ class Clients {
     this.#process = process_ ?? null;
     const { stdout } = process_?.child ?? {};
     if (stdout === undefined || stdout === null) throw new Error('the clients say nothing');
-    createInterface({ input: stdout }).on('line', (line) => {
+    onWholeLines(stdout, (line) => {
       this.said.push(line);
       onLine(line);
     });
