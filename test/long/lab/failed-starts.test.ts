@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { setMacros } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
-import { module, Pair } from '../../support/lab/pair-support.ts';
+import { dir, module, Pair } from '../../support/lab/pair-support.ts';
 import { eventually, skip } from '../../support/lab/support.ts';
 
 const unlimited = (xml: string): string => xml.replace(/ maxloop="\d+" loop_interval="24h"/, '');
@@ -68,6 +68,21 @@ describe('an application that does not start', { skip, timeout: 400_000 }, () =>
     await cli(a, 'verify', module);
     await b.exec(['umount', '/dev/fuse']);
     await cli(b, 'start', module);
+  });
+
+  test('a refusal does not last if the engine has died under the script', async () => {
+    const { a, b } = pair;
+    await pair.settled();
+    const outlivesMount = `: >/run/began; while stat -f ${dir} >/dev/null; do sleep 0.02; done`;
+    setFault(a, module, `: >/run/fault.${module}; ${outlivesMount}; ${refuses}`);
+    const restart = cli(a, 'restart', module).catch(() => undefined);
+    await a.exec(['timeout', '30', 'sh', '-c', 'until [ -e /run/began ]; do sleep 0.05; done']);
+    // Each of its two processes would replace the other.
+    for (const signal of ['SIGSTOP', 'SIGKILL'] as const) a.kill(/holdfast-replica/, signal);
+    await restart;
+    await assertServes(b);
+    await cli(b, 'swap', module);
+    await assertServes(a);
   });
 
   test('after `swap nosync`, it goes back with `start`', async () => {

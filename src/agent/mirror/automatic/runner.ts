@@ -50,6 +50,7 @@ import {
 } from './status.ts';
 import { type AutomaticMemory, type AutomaticRecord, MemoryFile } from './state.ts';
 import { arbiterFault, untilArbiterIsAsked, untilSwapped } from './swap.ts';
+import { believed } from '../refusals.ts';
 import { hasGoneSilent } from '../../app/health-gate.ts';
 import { keepForNext } from '../../state/runtime.ts';
 import { isRefusedOrder, type Why } from '../../../messages/reason.ts';
@@ -115,7 +116,8 @@ export class AutomaticMirror implements Hosted {
       },
       mayWait: () => followsPrimary(this.#loop.state),
     });
-    this.supervisor = new Supervisor(current, mirror, ports, (event) => {
+    this.supervisor = new Supervisor(current, mirror, ports, (told) => {
+      const event = believed(told, this.#hasData && !this.#engine.mirror.connected);
       if (event.kind === 'scriptDone') this.#engine.endWaits(false);
       this.#loop.take(event.kind === 'order' ? { ...event, auto: event.by } : event);
     });

@@ -37,6 +37,7 @@ import { MirrorEngine } from '../engine/engine.ts';
 import { isDistant } from '../endpoints.ts';
 import { engineFigures, fixedOf, type MirrorPorts } from '../ports.ts';
 import { type MirrorRecord, MirrorRuntimeFile } from '../state.ts';
+import { believed } from '../refusals.ts';
 import { type AppEvent, type MonitorPorts, Supervisor } from '../../app/supervisor.ts';
 import { keepForNext } from '../../state/runtime.ts';
 import { MirrorUnits } from '../../app/secondary-units.ts';
@@ -83,7 +84,8 @@ export class ManualMirror implements Hosted {
     this.#vip = vip;
     this.#clients = clients;
     this.#epochs = record;
-    const tell = (event: AppEvent): void => this.#take(eventOf(event));
+    const tell = (event: AppEvent): void =>
+      this.#take(eventOf(believed(event, !this.#engine.connected)));
     this.supervisor = new Supervisor(() => this.#monitored(), ports, monitors, tell);
     this.#followers = new Followers(() => this.#config, ports);
     this.#units = new MirrorUnits(() => this.#config, ports);
