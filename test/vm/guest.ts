@@ -18,7 +18,7 @@ import { eventually } from '../support/lab/support.ts';
 import { machine, qemu, vmFolder } from './qemu.ts';
 
 /** The limit of every wait. Times mean nothing under emulation, so it only ends a test that hangs. */
-export const limitMs = 600_000;
+export const limitMs = 1_200_000;
 
 /** They hold /, /var/lib/holdfast and /srv. With separate disks, a flush of one cannot hide a missing flush of another. */
 const disks = ['system', 'state', 'data'] as const;
