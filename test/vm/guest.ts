@@ -118,10 +118,12 @@ export class Guest {
 
   async boot(): Promise<void> {
     const image = (name: string): string => join(vmFolder, 'image', name);
+    // Under emulation, the agent can take longer to start than the 90 s that systemd allows.
+    const systemd = `systemd.hostname=${this.name} systemd.default_timeout_start_sec=${limitMs}ms`;
     const options = machine(
       image('kernel'),
       image('initrd'),
-      `root=/dev/vda rootfstype=ext4 rw net.ifnames=0 systemd.hostname=${this.name}`,
+      `root=/dev/vda rootfstype=ext4 rw net.ifnames=0 ${systemd}`,
     );
     for (const disk of disks) {
       options.push('-drive', `if=virtio,format=raw,file=nbd:unix:${await this.#serveDisk(disk)}`);
