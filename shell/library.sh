@@ -238,8 +238,16 @@ kill_all() {
 # Succeeds if a new database may be created: in an empty folder, at the first start of the mirror. At any other time, the
 # data is lost or not mounted, and an empty database would hide that.
 may_begin() {
-    rest=$(find "$DIR/" -mindepth 1 -maxdepth 1 ! -name lost+found ! -name '.holdfast*' ! -name data.new \
-        ! \( -name data -type d -empty \) -print -quit)
+    if ! rest=$(LC_ALL=C find "$DIR/" -mindepth 1 -maxdepth 1 ! -name lost+found ! -name '.holdfast*' ! -name data.new \
+        ! \( -name data -type d -empty \) -print -quit 2>&1); then
+        case $rest in
+        *'No such file or directory') rest= ;;
+        *)
+            echo "$DIR cannot be read ($rest). Check its disk and its mount." >&2
+            return 1
+            ;;
+        esac
+    fi
     if [ -n "$rest" ]; then
         echo "$DIR has no data of @application@ in data/, and is not empty: it contains $rest. Put the complete database into $DATA." >&2
         return 1

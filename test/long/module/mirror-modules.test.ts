@@ -14,6 +14,7 @@ import {
   realpathSync,
   renameSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -408,6 +409,16 @@ for (const app of apps) {
     writeFileSync(join(dir, 'other'), '');
     assert.match(await whyNot(host), /is not empty/);
     assert.equal(existsSync(join(dir, 'data')), false);
+
+    // A link to itself stands for any folder that cannot be read, such as a dead mount.
+    rmSync(dir, { recursive: true });
+    symlinkSync(dir, dir);
+    try {
+      assert.match(await whyNot(host), /cannot be read .*Too many levels of symbolic links/);
+    } finally {
+      rmSync(dir);
+      mkdirSync(dir);
+    }
   });
 
   test(`${app.name} is taken over with all that was acknowledged`, {
