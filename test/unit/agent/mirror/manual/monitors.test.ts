@@ -53,6 +53,23 @@ test('the action stop keeps the role, and even the next agent waits for an opera
   assert.equal(shown(next), 'ALONE Ready');
 });
 
+for (const isEngineGone of [false, true]) {
+  const outcome = isEngineGone
+    ? 'is an ordinary failure if the engine is gone'
+    : 'needs an operator';
+  test(`a refusal during a restart ${outcome}`, async (t) => {
+    const w = monitored(t, 'prim', 'restart');
+    const mirror = await w.agent();
+    await mirror.prim(true);
+    await report(mirror, 'up');
+    w.script('start_prim', 'echo There is no data. >&2; exit 78');
+    await report(mirror, 'down');
+    if (isEngineGone) w.engine.die();
+    await eventually(() => assert.match(JSON.stringify(mirror.status().failure), /no data/));
+    assert.equal(mirror.status().failure?.needsOperator, !isEngineGone);
+  });
+}
+
 test('the action wait stops the application for as long as its cause lasts', async (t) => {
   const w = monitored(t, 'pre', 'wait');
   const mirror = await w.agent();
