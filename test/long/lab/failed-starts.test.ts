@@ -92,7 +92,9 @@ describe('an application that does not start', { skip, timeout: 400_000 }, () =>
     await cli(a, 'start', module);
     await pair.becomes(a, 'PRIM Ready');
     await assertServes(a);
-    await assert.rejects(cli(a, 'swap', module), /would not become primary.*licence/);
+    for (const host of [a, b]) {
+      await assert.rejects(cli(host, 'swap', module), /s2 would not become primary.*licence/);
+    }
     setFault(b, module, '');
     await cli(b, 'start', module);
     await cli(a, 'swap', module);

@@ -1,5 +1,6 @@
 /** The waits of the command `swap` of an automatic mirror, before and after its order. */
 import type { ModuleConfig } from '../../../config/model.ts';
+import { refusesClaim } from '../../../core/mirror/claim.ts';
 import { swapObstacle } from '../../../core/mirror/primary.ts';
 import { isPrimaryYet, nameOf } from '../../../core/mirror/state.ts';
 import { type ArbiterAnswer, type MirrorState, shownOf } from '../../../core/mirror/machine.ts';
@@ -8,6 +9,7 @@ import { HoldfastError } from '../../../errors.ts';
 import { scriptTimeoutMs } from '../../../module/scripts.ts';
 import { rests, serves, works } from './status.ts';
 import type { StateWaiter } from '../../state-waiter.ts';
+import { reason as because } from '../../../messages/reason.ts';
 import { sentenceOf } from '../../../messages/wording.ts';
 
 /** A primary that accepts a request to swap begins within this time. */
@@ -133,10 +135,17 @@ export async function untilMoved(
     return hasMoved() || isOver || isRefused || waiter.isLate(byMs);
   }, byMs);
   if (hasMoved()) return null;
-  if (!left) return 'it had no effect';
+  if (!left) return ownRefusal(loop.state) ?? 'it had no effect';
   const fault = loop.state.arbiterBad ?? loop.state.arbiterWhy;
   if (fault === null) return 'the other server did not take over';
   return `the arbiter could not name the next primary: ${sentenceOf(fault)}`;
+}
+
+/** Returns why this server, if it is the secondary, would not take the primary role. */
+function ownRefusal(state: MirrorState): string | null {
+  const reason = state.phase === 'second' ? refusesClaim(state) : null;
+  if (reason === null) return null;
+  return sentenceOf(because('peerRefuses', { node: nameOf(state, state.config.me), reason }));
 }
 
 /** Returns true if the other server has won its claim, and is still ending its role as the secondary. */
