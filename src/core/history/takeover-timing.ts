@@ -40,6 +40,8 @@ interface Reading {
   view: PastEvent | null;
   /** What has asked for an automatic action, until the transition that follows from it. */
   actionBy: string | null;
+  /** When this primary stopped serving, as long as it is certain that the other server has not served since. */
+  leftMs: number | null;
 }
 
 /**
@@ -78,7 +80,8 @@ export class TakeoverReader {
 }
 
 function read(context: TakeoverContext, found: Takeover[]): Reading {
-  return { context, found, seen: new Map(), course: null, ready: null, view: null, actionBy: null };
+  const nothing = { course: null, ready: null, view: null, actionBy: null, leftMs: null };
+  return { context, found, seen: new Map(), ...nothing };
 }
 
 /** Ends a course whose address did not report that it is open, as in the journals of older versions. */
@@ -103,6 +106,7 @@ function onReach(reading: Reading, event: PastEvent, fact: HoldfastEvent<'reach'
   if (reach === 'silent') {
     // A server that was never heard has not been lost.
     if (heardMs < 0) return;
+    reading.leftMs = null;
     return see(reading, name, { silent: { heardMs, atMs: event.bootMs } });
   }
   const { closedMs, endedMs } = reading.seen.get(name) ?? {};
@@ -120,6 +124,7 @@ function onEvent(reading: Reading, event: PastEvent, fact: HoldfastEvent): void 
     case 'reach':
       return onReach(reading, event, fact);
     case 'suspect':
+      reading.leftMs = null;
       // The mirror may wait longer than the cluster before a silence counts.
       return see(reading, fact.node, { silent: { heardMs: fact.heardMs ?? bootMs, atMs: bootMs } });
     case 'primary':
@@ -154,6 +159,7 @@ function onTransition(reading: Reading, event: PastEvent, phase: HoldfastEvent<'
   settle(reading);
   // What happened to the other server before this start did not interrupt a service that follows from it.
   if (to === 'prestart') reading.seen.clear();
+  if (to === 'prestart' || to === 'prim') reading.leftMs = null;
   if (to.startsWith('prim') || /^(?:second|waiting$)/.test(to))
     onMirrorPhase(reading, event, phase);
   else onPhase(reading, event, phase);
@@ -172,6 +178,7 @@ function onPrimaryNews(
     linkless: _link,
     ...others
   } = reading.seen.get(node) ?? {};
+  if (service === 'open' || service === 'closed') reading.leftMs = null;
   if (service === 'open') reading.seen.set(node, others);
   if (service === 'closed') reading.seen.set(node, { ...others, closedMs: bootMs });
   if (service === 'ended') see(reading, node, { endedMs: bootMs });
@@ -191,6 +198,7 @@ function onMirrorPhase(reading: Reading, event: PastEvent, phase: HoldfastEvent<
       cause === undefined ? taken : { ...taken, kind: 'failure', cause, beganEarlier: true };
   }
   if (from === 'prim') {
+    reading.leftMs = bootMs;
     reading.course = begin('restart', node, why, bootMs, 'application', 'the application was down');
   }
   if (to === 'prim') forgetHandovers(reading);
@@ -215,7 +223,7 @@ function forgetHandovers({ seen }: Reading): void {
 }
 
 /** Begins with what is known about the server that served before. */
-function takenFrom({ seen }: Reading, { bootMs }: PastEvent, from: string): Course {
+function takenFrom({ seen, leftMs }: Reading, { bootMs }: PastEvent, from: string): Course {
   const { silent, hungMs, closedMs, endedMs } = seen.get(from) ?? {};
   if (closedMs !== undefined && (silent === undefined || endedMs !== undefined)) {
     const stopped = `${from} stopped the application`;
@@ -234,7 +242,13 @@ function takenFrom({ seen }: Reading, { bootMs }: PastEvent, from: string): Cour
     const cause = `the agent of ${from} did not respond`;
     return begin('failure', from, cause, hungMs, 'decision', decided);
   }
-  return begin('handover', from, '', bootMs, 'decision', decided);
+  if (leftMs === null || endedMs === undefined)
+    return begin('handover', from, '', bootMs, 'decision', decided);
+  // The service comes back from a server on which it never ran, so clients have waited since it left.
+  const failed = `the application was moved to ${from}, and did not start there`;
+  const course = begin('handover', from, '', leftMs, 'application', failed);
+  mark(course, endedMs, 'decision', decided);
+  return course;
 }
 
 /** Farms, light modules and mirrors without an arbiter. */

@@ -1,6 +1,7 @@
 /** Tests applications that do not start: a swap goes back, the last server keeps trying, and a refusal waits. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
+import type { Takeover } from '../../../src/core/history/takeover-timing.ts';
 import { setMacros } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { dir, module, Pair } from '../../support/lab/pair-support.ts';
@@ -54,6 +55,9 @@ describe('an application that does not start', { skip, timeout: 400_000 }, () =>
         /HF-MIRROR-046.*runs on s1 again.*starting \| the port is taken/,
       );
       await assertServes(a);
+      const path = `/modules/${module}/takeovers`;
+      const [last]: Takeover[] = await pair.cluster.client(a).ask({ method: 'GET', path });
+      assert.match(last?.parts[0]?.text ?? '', /moved to s2, and did not start there/);
     }
     await alertIs(b, 'db.failing', /^critical .*a takeover would probably fail/);
   });

@@ -106,6 +106,26 @@ describe('takeovers of a mirror', () => {
     );
   });
 
+  test('a swap that comes back counts from its beginning, unless the other server may have served', () => {
+    const news = (bootMs: number, service: string) =>
+      event(bootMs, 'peer', 's1', { primary: 's1', service });
+    const waitedMs = (...between: PastEvent[]) =>
+      read([
+        move(100, 'prim', 'primStopping', 'swap'),
+        move(400, 'waiting', 'secondOpening'),
+        ...between,
+        news(2300, 'ended'),
+        ...rise,
+        move(2565, 'primGate', 'prim', 'the application answers'),
+        opened,
+      ]).map(({ beganWallMs, endedWallMs }) => endedWallMs - beganWallMs);
+    const reach = (bootMs: number, how: string) =>
+      event(bootMs, 'peer', 's1', { event: 'reach', node: 's1', reach: how, hung: false }, null);
+    assert.deepEqual(waitedMs(), [2468]);
+    assert.deepEqual(waitedMs(news(900, 'open'), news(2100, 'closed')), [468]);
+    assert.deepEqual(waitedMs(reach(900, 'silent'), reach(2100, 'both')), [238]);
+  });
+
   test('an application that is restarted on the same server', () => {
     const [found] = read([
       move(100, 'prim', 'primGate', 'the application does not answer: refused'),
