@@ -22,7 +22,13 @@ import {
   type Work,
 } from './state.ts';
 import type { Down, MirrorEvent, Outcome, Phase, ScriptName } from './types.ts';
-import { asReason, reason, scriptFailure, type Why } from '../../messages/reason.ts';
+import {
+  asReason,
+  isRefusedOrder,
+  reason,
+  scriptFailure,
+  type Why,
+} from '../../messages/reason.ts';
 
 const ways = {
   stopped: ['prestart'],
@@ -293,6 +299,8 @@ function aim(work: Work, down: Down): void {
   work.action = down.action;
   work.mayRest = down.mayRest === true;
   work.pendingDown = null;
+  // An order that was refused earlier must not be given as the reason for the transitions that follow.
+  work.why = work.why.filter((why) => !isRefusedOrder(why));
 }
 
 /**

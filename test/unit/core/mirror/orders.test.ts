@@ -97,6 +97,20 @@ describe('mirror: orders', () => {
     assert.equal(pair.both, 'SECOND Ready, PRIM Ready');
   });
 
+  it('a refused swap is not given as the reason for one that is ordered on the secondary later', () => {
+    const pair = runningPair();
+    pair.reaches = [false, false];
+    pair.pass(timing.lookMs);
+    pair.order(0, 'swap');
+    assert.match(pair.refusals(0).join(), /not carrying out swap/);
+    pair.reaches = [true, true];
+    pair.pass(timing.lookMs);
+    pair.at(0).hanging.add('stop_prim');
+    pair.order(1, 'swap');
+    assert.equal(pair.at(0).state.phase, 'primStopping');
+    assert.deepEqual(pair.at(0).state.why.map(sentenceOf), []);
+  });
+
   it('a swap that nobody takes up is taken back', () => {
     const pair = runningPair();
     pair.reaches[1] = false;
