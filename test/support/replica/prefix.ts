@@ -3,6 +3,7 @@
  * the rest.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Ground, type Options, type Pair, run, type Side, tool, until } from './pair.ts';
@@ -120,6 +121,16 @@ class History {
   kill(): void {
     this.#child.kill('SIGKILL');
   }
+}
+
+/**
+ * Waits until the secondary has the file that a history creates last before its first operation.
+ * The history syncs that file, but an engine with a planted bug may acknowledge the sync early. The
+ * check would then report missing directories, and would never judge the operations.
+ */
+function setUpArrived(pair: Pair): Promise<void> {
+  const last = join(pair.b.dir, 'appends');
+  return until('the secondary has the set-up of the history', async () => existsSync(last));
 }
 
 async function disturb(pair: Pair, what: Disturbance, ms: number): Promise<void> {
@@ -247,6 +258,7 @@ export async function prefixRun(
     await pair.start(plan.open);
     history = new History(pair, seed);
     await history.ready();
+    if (options.fault !== undefined) await setUpArrived(pair);
     for (const step of plan.steps) {
       await delay(step.afterMs);
       await disturb(pair, step.what, plan.cutMs);
