@@ -57,7 +57,7 @@ export const mirrorErrors = {
   'HF-MIRROR-011': {
     sentence:
       'verify must run on the primary server while the secondary is connected, but {module} is {state} here',
-    hint: 'Run it on the server where the module is PRIM: `holdfast verify -m {module} -H NODE`.',
+    hint: 'Run it on the server where the module is PRIM: `holdfast verify -m {module} -H NODE`. If the primary is ALONE, first bring the secondary back, and wait until it is in sync.',
     http: 409,
   },
   'HF-MIRROR-012': {

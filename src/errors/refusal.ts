@@ -154,7 +154,7 @@ export const refusalErrors = {
   },
   'HF-MIRROR-126': {
     sentence: 'waiting for `start` after `swap nosync`',
-    hint: '`swap nosync` moved the application away from this server. `holdfast start -m {module}` here makes it the secondary again.',
+    hint: '`swap nosync` moved the application away from this server. `holdfast start -m {module}` here makes it the secondary. If the application fails to start on the other server, it then comes back here.',
     http: 409,
   },
   'HF-MIRROR-127': {
@@ -225,7 +225,7 @@ export const refusalErrors = {
   },
   'HF-MIRROR-135': {
     sentence: 'not carrying out {verb}: {reason}',
-    hint: '`holdfast status -m {module}` shows its state. If this server has another role, run `holdfast stop -m {module}` first.',
+    hint: '`holdfast status -m {module}` shows its state. A swap needs a secondary: if the other server is STOP or WAIT, run `holdfast start -m {module}` there. Only `prim`, `primforce` and `second` require a stop here first, and that ends the service if this server is ALONE.',
     http: 409,
   },
   // Conditions of a running mirror, which may last for a moment or longer.

@@ -10,6 +10,7 @@ import {
   runningPair,
   timing,
 } from '../../../support/core/mirror-pair.ts';
+import { errorOf } from '../../../../src/messages/explain.ts';
 import { sentenceOf } from '../../../../src/messages/wording.ts';
 
 describe('mirror: orders', () => {
@@ -80,6 +81,18 @@ describe('mirror: orders', () => {
     pair.order(0, 'swap');
     assert.match(pair.refusals(0).join(), /the copy of node2 is not up to date/);
     assert.equal(pair.shown(0), 'ALONE Ready');
+  });
+
+  it('the hint of a swap without a secondary recommends a start, after which the swap works', () => {
+    const pair = runningPair();
+    pair.order(1, 'stop');
+    pair.order(0, 'swap');
+    const hint = errorOf(pair.at(0).state.why[0] ?? '', 'db')?.hint ?? '';
+    assert.match(hint, /run `holdfast start -m db` there/);
+    assert.doesNotMatch(hint, /holdfast stop/);
+    pair.order(1, 'start');
+    pair.order(0, 'swap');
+    assert.equal(pair.both, 'SECOND Ready, PRIM Ready');
   });
 
   it('swap is refused while the arbiter is known to be away, because nobody could serve', () => {
