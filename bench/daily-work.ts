@@ -93,7 +93,7 @@ function targetsOf(sides: readonly Contestant[]): Target[] {
     what,
     figure,
     digits: 2,
-    relation: id.startsWith('writers') ? '>=' : '<=',
+    relation: '<=',
     limit,
   });
   const ofBare = (name: JobName, what: string, limit: number) =>
@@ -103,9 +103,7 @@ function targetsOf(sides: readonly Contestant[]): Target[] {
       ratioOf(of('fsync', name), of('bare', name)),
       limit,
     );
-  const writers = ratioOf(of('fsync', 'one'), of('fsync', 'sixteen'));
   return [
-    target('writers', '16 synced writers on one file, rate / that of one', writers, 1),
     ofBare('cached', 'read cached small files', 2),
     ofBare('unpack', 'unpack them', 4),
     ofBare('remove', 'remove them', 4),

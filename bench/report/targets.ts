@@ -130,7 +130,6 @@ const goals: readonly Goal[] = [
     toReach: '>= 0.7 x the slower of link and disk',
     ids: ['resync-speed', 'resync-first'],
   },
-  { what: '16 synced writers on one file', toReach: '>= the rate of one', ids: ['daily-writers'] },
   {
     what: 'small files',
     toReach: 'cached reads <= 2 x bare; unpacking and removing <= 4 x',

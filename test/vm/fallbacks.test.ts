@@ -1,9 +1,7 @@
 /** Runs a mirror through what it does differently on Linux 6.1, as listed in docs/internals/kernel.md. */
 import assert from 'node:assert/strict';
-import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { builtFile } from '../../src/native/load.ts';
-import { packageRoot } from '../../src/system/version.ts';
 import { assertSameOutcomes } from '../support/replica/posix-outcomes.ts';
 import { GuestCluster } from './cluster.ts';
 import { assertEqualCopies, startLedger } from './ledger.ts';
@@ -39,19 +37,6 @@ describe('a mirror on Linux 6.1', () => {
       setpriv --reuid=nobody sh -ec 'head -c 1M /dev/urandom >a; cp a b; cmp a b; ln b c'
       stat -c '%s %h' c`);
     assert.equal(said, '1048576 2');
-    await assertEqualCopies(cluster);
-  });
-
-  test('writers of one file share flushes', async () => {
-    const { primary } = await cluster.inSync('ledger');
-    const program = '/opt/shared-writers.mjs';
-    await primary.copy(join(packageRoot, 'test/fixtures/replica/shared-writers.mjs'), program);
-    const node = '/usr/lib/holdfast/current/bin/node';
-    await primary.sh(`${node} ${program} /srv/data/shared 100 >/run/covered`);
-    const ask = `const engine = require('node:net').connect('/run/holdfast/replica/ledger.sock');
-      engine.on('data', (text) => process.stdout.write(text) && text.includes(10) && engine.destroy());
-      engine.write('status\\n');`;
-    assert.match(await primary.sh(node, ask), / shared_syncs=[1-9]/);
     await assertEqualCopies(cluster);
   });
 

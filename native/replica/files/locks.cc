@@ -74,13 +74,6 @@ SyncPoint Locks::sync_point(FileId id) {
   return point;
 }
 
-bool Locks::is_synced(FileId id, const SyncPoint& point, bool data_only) {
-  Stripe& stripe = stripes_[stripe_of(id)];
-  const std::lock_guard lock(stripe.mutex);
-  const State& s = state(stripe, id);
-  return (data_only ? s.synced_data : s.synced_all) >= point.changes;
-}
-
 bool Locks::synced(FileId id, const SyncPoint& point, bool data_only) {
   Stripe& stripe = stripes_[stripe_of(id)];
   const std::lock_guard lock(stripe.mutex);

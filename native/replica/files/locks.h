@@ -56,10 +56,8 @@ class Locks {
   uint64_t changes(FileId id);
   /** Forgets a file that is gone. The caller holds the stripe. */
   void forget(FileId id);
-  /** This function and those below lock the stripe themselves. */
+  /** This function and the two below lock the stripe themselves. */
   SyncPoint sync_point(FileId id);
-  /** Returns true if a sync that began at `point` or later has succeeded. */
-  bool is_synced(FileId id, const SyncPoint& point, bool data_only);
   /**
    * Notes that a sync that began at `point` succeeded. Returns false if another sync of the file
    * has failed meanwhile.

@@ -9,7 +9,6 @@
 #include "replica/files/orphanage.h"
 #include "replica/files/scan.h"
 #include "replica/serve/set_ids.h"
-#include "replica/wire/faults.h"
 
 namespace holdfast::replica {
 namespace {
@@ -338,19 +337,14 @@ void FileServer::check_failure(int error, const char* what) {
 }
 
 void FileServer::sync_and_answer(Call& call, FileId id, const FileRef& f, bool data_only,
-                                 Reply reply, const std::optional<SyncPoint>& called) {
-  const SyncPoint now = locks.sync_point(id);
-  if (now.failed) return fail(call, EIO);
-  const Faults* faults = planted_faults();
-  const bool trusts = faults != nullptr && faults->sync_trusts_flush;
-  const bool shares = called && (trusts || locks.is_synced(id, *called, data_only));
-  if (shares) shared_syncs.fetch_add(1, std::memory_order_relaxed);
-  const SyncPoint& point = shares ? *called : now;
+                                 Reply reply) {
+  const SyncPoint point = locks.sync_point(id);
+  if (point.failed) return fail(call, EIO);
   uint8_t flags = 0;
   flags_of(id, flags);
   const Lsn lsn = point.known ? point.lsn : log.last();
   const bool only_here = (flags & (id_local | id_unlinked)) != 0 && !log.strict();
-  const bool clean = shares || (data_only ? point.clean_data : point.clean_all);
+  const bool clean = data_only ? point.clean_data : point.clean_all;
   Waiting* kept =
       requests.wait(data_only ? Waiting::sync_data : Waiting::sync_all, call.session->volume(),
                     call.head.unique, lsn, id, reply.data, reply.size);
@@ -360,9 +354,6 @@ void FileServer::sync_and_answer(Call& call, FileId id, const FileRef& f, bool d
   int error = 0;
   if (!clean) {
     const int fd = f->fd.get();
-    if (call.head.opcode == FUSE_FSYNC) {
-      group_commit.look_at_writers(id, fd, call.session->mount_device, options.exported);
-    }
     const int64_t began = boot_ns();
     if ((data_only ? fdatasync(fd) : fsync(fd)) != 0) error = errno;
     disk_total_ns += boot_ns() - began;

@@ -13,7 +13,6 @@
 #include "replica/files/locks.h"
 #include "replica/files/skip.h"
 #include "replica/serve/disk_work.h"
-#include "replica/serve/group_commit.h"
 #include "replica/serve/intents.h"
 #include "replica/serve/listings.h"
 #include "replica/serve/requests.h"
@@ -157,12 +156,8 @@ class FileServer {
   bool put_off(Call& call, int error) const;
   /** Resumes an answer that was waiting when an earlier process died. */
   void wait_again(Session& session, Waiting& left);
-  /**
-   * Makes everything about the file durable on both servers, and answers. If the sync is known to
-   * have been called by the point `called`, a flush that has reached that point is enough.
-   */
-  void sync_and_answer(Call& call, FileId id, const FileRef& f, bool data_only, Reply reply,
-                       const std::optional<SyncPoint>& called = std::nullopt);
+  /** Makes everything about the file durable on both servers, and answers. */
+  void sync_and_answer(Call& call, FileId id, const FileRef& f, bool data_only, Reply reply);
   /** Makes a change of names or attributes durable on both servers, and answers. */
   void commit(const Call& call, Lsn lsn, Reply reply, Intent* intent);
 
@@ -307,7 +302,6 @@ class FileServer {
   Events& events;
   Requests requests;
   Locks locks;
-  GroupCommit group_commit{locks};
   SyncHabits habits;
   Rewrites rewrites;
   Locks positions;  // for the positions of directories that are being read
@@ -342,7 +336,7 @@ class FileServer {
 
   std::atomic<bool> stopping{false};
   std::atomic<uint64_t> requests_read{0}, changes{0}, again{0}, finished{0}, parked{0},
-      shared_syncs{0}, sync_failures{0}, waiting_answers{0};
+      sync_failures{0}, waiting_answers{0};
 };
 
 }  // namespace holdfast::replica

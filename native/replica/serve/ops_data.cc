@@ -182,7 +182,6 @@ Handled FileServer::op_write(Call& call) {
   if (in == nullptr || in->size > max_data || call.size - sizeof *in < in->size) {
     return fail(call, EINVAL), Handled::yes;
   }
-  if ((in->write_flags & FUSE_WRITE_CACHE) != 0) group_commit.written_back(call.file);
   // What an earlier attempt wrote is already in the log.
   const uint8_t* data = call.body + sizeof *in + call.written;
   const size_t size = in->size - call.written;
@@ -302,14 +301,12 @@ int FileServer::write_out(FileId id, int fd, uint64_t offset, size_t size) {
 }
 
 Handled FileServer::op_fsync(Call& call) {
-  const std::optional<SyncPoint> called = group_commit.syncs(call.head.pid, call.file);
   const auto* in = call.in<fuse_fsync_in>();
   FileRef f;
   if (in == nullptr) return fail(call, EINVAL), Handled::yes;
   if (const int error = file(call.file, f); error != 0) return fail(call, error), Handled::yes;
   habits.synced(call.file);
-  if (called) habits.forget(call.file);
-  sync_and_answer(call, call.file, f, (in->fsync_flags & FUSE_FSYNC_FDATASYNC) != 0, {}, called);
+  sync_and_answer(call, call.file, f, (in->fsync_flags & FUSE_FSYNC_FDATASYNC) != 0, {});
   return Handled::yes;
 }
 

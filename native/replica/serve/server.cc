@@ -201,8 +201,6 @@ void Server::Impl::handle(Session& session, Reader& self, const uint8_t* request
   if (is_change(call.head.opcode)) {
     turns.asked(call.head.nodeid, call.head.pid, is_sync(call.head.opcode), began);
   }
-  // Unlike `is_change`, this includes copy_file_range and excludes syncs.
-  if (takes_room(call.head.opcode)) file_server.group_commit.changes(call.head.pid, call.file);
   at_work->begin(session.device, began);
   Handled handled = file_server.handle(call);
   Requests::Kept kept{};
@@ -301,7 +299,6 @@ int Server::mount(uint8_t volume, const char* path, Fd& kept, const std::string&
   kept.reset(dup(fuse.value.get()));
   auto session = impl_->new_session(volume, std::move(fuse.value), path);
   int error = kept.valid() ? session->negotiate(impl_->file_server.shared) : errno;
-  if (error == 0) session->mount_device = device_of_mount(path);
   if (error == 0) error = impl_->add_session(std::move(session));
   if (error != 0) {
     umount2(path, MNT_DETACH);
@@ -359,8 +356,6 @@ int Server::start() {
   }
   impl.file_server.stopping = false;
   impl.turns.start();
-  // An earlier process may have seen a mapping written back (GroupCommit::written_back).
-  if (!impl.adopted) impl.file_server.group_commit.start();
   AtWork& parked = impl.disk_work.add();
   impl.threads.emplace_back([&impl, &parked] {
     at_work = &parked;
@@ -425,7 +420,6 @@ void Server::stop(bool unmount, int wait_ms) {
   }
   for (std::thread& thread : impl.threads) thread.join();
   impl.turns.stop();
-  impl.file_server.group_commit.stop();
   impl.threads.clear();
   impl.readers.clear();
   // The sessions stay, because answers that wait for the peer are sent through them when the log
@@ -470,7 +464,6 @@ ServerStatus Server::status() const {
   status.finished = file_server.finished.load();
   status.parked = file_server.parked.load();
   status.parked_now = file_server.parked_now.load();
-  status.shared_syncs = file_server.shared_syncs.load();
   status.sync_failures = file_server.sync_failures.load();
   status.mounts_gone = impl_->mounts_gone.load();
   status.disk_wait_ms = static_cast<uint64_t>(impl_->disk_work.wait_ns(boot_ns()) / ns_per_ms);

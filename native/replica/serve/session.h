@@ -74,9 +74,8 @@ class Session {
 
   std::atomic<bool> gone{false};  // unmounted
   std::atomic<bool> ending{
-      false};              // the server is unmounting it, or has reported that somebody did
-  dev_t device = 0;        // of the real directory; others below it are not served
-  dev_t mount_device = 0;  // of the mount; 0 if an earlier process has made it
+      false};        // the server is unmounting it, or has reported that somebody did
+  dev_t device = 0;  // of the real directory; others below it are not served
 
  private:
   uint8_t volume_;

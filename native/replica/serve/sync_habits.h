@@ -34,9 +34,6 @@ class SyncHabits {
       habit.streak.store(static_cast<uint8_t>(streak + 1), relaxed);
   }
 
-  /** Ends the habit, because syncs wait in a queue, and the next write may not be theirs. */
-  void forget(FileId id) { habit_of(id).streak.store(0, relaxed); }
-
  private:
   static constexpr uint8_t enough = 2;
   static constexpr auto relaxed = std::memory_order_relaxed;

@@ -24,11 +24,6 @@ struct Faults {
   bool marks_forget_distant = false;  // marks are removed though a distant copy still needs them
   bool distant_ends_early = false;    // a distant copy's resync ends while something is dirty
   bool changes_unseen = false;        // files changed while no engine ran are not looked for
-  bool sync_assumed = false;          // a writer counts as being in a sync without a look at it
-  bool sync_of_any_file = false;      // a sync of another file counts as one of the shared file
-  bool sync_ignores_mapping = false;  // a sync that was seen early omits what it writes back
-  bool sync_ignores_exec = false;  // a thread is trusted to keep its number while it is in a sync
-  bool sync_trusts_flush = false;  // a sync that was seen early never needs a flush of its own
 };
 
 /**

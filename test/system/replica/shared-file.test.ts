@@ -1,4 +1,4 @@
-/** Tests that syncs which share a flush still cover what any thread had written before them. */
+/** Tests that a sync covers what any thread had written before it. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -21,7 +21,7 @@ function assertCovered(side: Side, log: string): void {
   }
 }
 
-test('writers of one file share flushes, and a power cut of both servers loses nothing that was synced', {
+test('a power cut of both servers loses nothing that the writers of one file have synced', {
   skip: cannotRun,
   timeout: 120_000,
 }, async () => {
@@ -34,8 +34,8 @@ test('writers of one file share flushes, and a power cut of both servers loses n
   });
   const ended = once(writers, 'exit');
   try {
-    const shared = async () => Number((await prim.status()).all['shared_syncs']);
-    await until('syncs share flushes', async () => (await shared()) >= 200, 90_000);
+    await until('many syncs', async () => (await duo.figure(prim, 'syncs')) >= 200, 90_000);
+    assert.equal(await duo.figure(prim, 'shared_syncs'), 0);
     await second.pause();
     await duo.disk(second).pull();
     await duo.crash(prim, 'pull');
