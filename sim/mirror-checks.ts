@@ -7,6 +7,8 @@
  * I3 Two servers never answer for the virtual IP at the same time, except just after the clock of one stood still.
  * I4 When all faults are over, there are one primary and one secondary in sync, without an operator.
  * I5 If the application can run on only one server, and that one has the data or can get it, it serves in the end.
+ * I6 After a server was restored from a snapshot, the other one keeps every acknowledged change until an operator
+ *    gives them up. I1 and I2 begin anew then, because the restored server cannot know what it has lost.
  */
 import { shownOf } from '../src/core/mirror/status.ts';
 import { Violation } from './kit.ts';
@@ -19,6 +21,9 @@ export class MirrorChecks {
   /** The acknowledged changes, by LSN - 1. Changes that were never acknowledged are missing. */
   readonly #acked: (Entry | undefined)[] = [];
   acknowledgedCount = 0;
+  /** The changes that I6 protects, and the server that has them. */
+  #kept: { readonly node: MirrorNode; readonly acked: readonly (Entry | undefined)[] } | null =
+    null;
   /** The longest time for which no server answered for the virtual IP while clients asked for it. */
   silentMs = 0;
   /** The original could not reach the arbiter for longer than a copy waits for it. */
@@ -69,12 +74,28 @@ export class MirrorChecks {
       if (this.#needs(other)) this.#checkOne(other, lsn, entry);
   }
 
+  /** Notes that the peer of `intact` was restored from a snapshot. */
+  restored(intact: MirrorNode): void {
+    this.#kept = { node: intact, acked: this.#acked.splice(0) };
+  }
+
+  /** Notes that an operator has given up the changes that only this server has. */
+  discarded(node: MirrorNode): void {
+    if (node === this.#kept?.node) this.#kept = null;
+    else this.#acked.length = 0;
+  }
+
   recordChanged(): void {
     for (const node of this.#world.nodes) this.copyChanged(node);
   }
 
-  /** Checks I1 and I2 for everything that was ever acknowledged. */
+  /** Checks I1, I2 and I6 for everything that was ever acknowledged. */
   copyChanged(node: MirrorNode): void {
+    const kept = node === this.#kept?.node ? this.#kept.acked : [];
+    const gone = kept.find((entry, i) => entry !== undefined && entry.id !== node.copy.log[i]?.id);
+    if (gone !== undefined) {
+      throw new Violation('overwritten', `old data has replaced change ${gone.id} at n${node.id}`);
+    }
     if (!this.#needs(node)) return;
     for (const [i, entry] of this.#acked.entries()) {
       if (entry !== undefined) this.#checkOne(node, i + 1, entry);

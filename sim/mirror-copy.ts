@@ -18,6 +18,27 @@ export interface EpochStart {
   readonly alone: boolean;
 }
 
+/** The place of a change in the history. */
+export interface Position {
+  readonly epoch: number;
+  readonly lsn: number;
+}
+
+export const origin: Position = { epoch: 0, lsn: 0 };
+
+export function positionOf({ log }: CopyDisk, lsn: number): Position {
+  return { epoch: log[lsn - 1]?.epoch ?? 0, lsn };
+}
+
+const isAfter = (a: Position, b: Position): boolean => (a.epoch - b.epoch || a.lsn - b.lsn) > 0;
+
+export const later = (a: Position, b: Position): Position => (isAfter(a, b) ? a : b);
+
+/** Returns true if the target knows that the source once had more than now. */
+export function wentBack(source: CopyDisk, target: CopyDisk): boolean {
+  return isAfter(target.shared, later(source.shared, source.promoted));
+}
+
 /** What survives a loss of power. Of `log`, everything up to `durable` survives, and by chance more. */
 export interface CopyDisk {
   /** Every acknowledgement waits for the peer. */
@@ -35,6 +56,10 @@ export interface CopyDisk {
   anew: boolean;
   /** For an inconsistent copy: the whole state to which the undo log leads back. */
   base: readonly Entry[] | null;
+  /** A watermark: both servers had everything up to here. */
+  shared: Position;
+  /** A watermark: what this copy had when it last changed from secondary to primary. */
+  promoted: Position;
 }
 
 export function blankCopy(): CopyDisk {
@@ -49,6 +74,8 @@ export function blankCopy(): CopyDisk {
     left: true,
     anew: false,
     base: null,
+    shared: origin,
+    promoted: origin,
   };
 }
 

@@ -8,7 +8,22 @@
  */
 import type { MirrorRules } from '../src/core/mirror/rules.ts';
 import type { CopyState, EngineOrder, PeerCopy } from '../src/core/mirror/types.ts';
-import { addEpoch, commonEnd, type CopyDisk, type Entry, rejoin, takeBack } from './mirror-copy.ts';
+import {
+  addEpoch,
+  commonEnd,
+  type CopyDisk,
+  type Entry,
+  later,
+  origin,
+  type Position,
+  positionOf,
+  rejoin,
+  takeBack,
+  wentBack,
+} from './mirror-copy.ts';
+
+/** A primary's watermark is saved this long after the acknowledgement. */
+const watermarkMs = 100;
 
 interface OfStream {
   readonly session: number;
@@ -21,6 +36,7 @@ export type StreamMessage =
       readonly kind: 'records';
       readonly after: number;
       readonly entries: readonly Entry[];
+      readonly shared: Position;
     })
   | (OfStream & { readonly kind: 'state'; readonly run: number; readonly log: readonly Entry[] })
   | (OfStream & {
@@ -49,7 +65,7 @@ export type EngineNews =
 /** The rules of the machine that the engine implements. */
 export type EngineRules = Pick<
   MirrorRules,
-  'ackNeedsPeer' | 'syncMustBeNewest' | 'receiverChecksEpoch'
+  'ackNeedsPeer' | 'syncMustBeNewest' | 'receiverChecksEpoch' | 'newerCopyStays'
 >;
 
 export interface EngineHost {
@@ -149,6 +165,7 @@ export class SimEngine {
     if (!isWhole && !force) return done('this copy is not in sync');
     this.#save(() => {
       if (disk.state === 'inconsistent') takeBack(disk);
+      if (disk.role === 'second') disk.promoted = later(disk.promoted, positionOf(disk, this.last));
       disk.state = 'inSync';
       disk.role = 'prim';
       disk.clean = false;
@@ -167,6 +184,7 @@ export class SimEngine {
     this.#save(() => {
       if (disk.role !== 'prim' || disk.clean) disk.role = 'second';
       disk.anew = way !== 'plain';
+      if (disk.anew) disk.shared = disk.promoted = origin;
       if (disk.anew && disk.state === 'inSync') disk.state = 'stale';
       this.role = 'second';
       this.epoch = Math.max(this.epoch, floor);
@@ -285,14 +303,16 @@ export class SimEngine {
     if (!this.#streaming || this.session === 0 || (this.#sent >= this.last && !asks)) return;
     const { session, epoch } = this;
     const entries = this.disk.log.slice(this.#sent);
-    this.host.send({ kind: 'records', session, epoch, after: this.#sent, entries });
+    const { shared } = this.disk;
+    this.host.send({ kind: 'records', session, epoch, after: this.#sent, entries, shared });
     this.#sent = this.last;
   }
 
   /** Connects this engine, a primary, to that of a secondary. Returns false if the connection is refused. */
   connectedTo(target: SimEngine, session: number): boolean {
     const isOld = this.host.rules.receiverChecksEpoch && this.epoch < target.epoch;
-    const what = isOld ? null : rejoin(this.disk, target.disk);
+    const isRestored = this.host.rules.newerCopyStays && wentBack(this.disk, target.disk);
+    const what = isOld || isRestored ? null : rejoin(this.disk, target.disk);
     if (what === null) return false;
     this.session = target.session = session;
     target.epoch = Math.max(target.epoch, this.epoch);
@@ -390,12 +410,17 @@ export class SimEngine {
       case 'ack':
         if (this.role !== 'prim') return;
         this.#peerDurable = Math.max(this.#peerDurable, message.lsn);
+        if (this.#told === 'inSync') this.#saveWatermark(positionOf(this.disk, message.lsn));
         return this.#acknowledge();
       case 'whole':
         return this.#takeWhole(message);
       case 'leave':
         if (this.role === 'prim') this.host.news({ kind: 'enginePeer', peer: 'left' });
     }
+  }
+
+  #saveWatermark(at: Position): void {
+    this.host.after(watermarkMs, () => (this.disk.shared = later(this.disk.shared, at)));
   }
 
   get #takes(): boolean {
@@ -407,6 +432,7 @@ export class SimEngine {
     if (message.after !== this.last) return this.#gap(message);
     this.epoch = Math.max(this.epoch, message.epoch);
     this.disk.log.push(...message.entries);
+    if (this.disk.state === 'inSync') this.disk.shared = later(this.disk.shared, message.shared);
     this.#journal(message.session, message.epoch, this.last);
   }
 

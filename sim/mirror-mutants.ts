@@ -115,6 +115,7 @@ export const mirrorMutants: readonly MirrorMutant[] = [
     rule: 'olderCopyWaits',
     by: 'snapshots',
   },
+  { name: 'a restored primary overwrites the newer copy', rule: 'newerCopyStays', by: 'snapshots' },
   {
     name: 'the consent is withdrawn after the grace has begun',
     rule: 'consentEndsFirst',

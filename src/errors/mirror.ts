@@ -1,6 +1,9 @@
 /**
  * Errors of mirrors: of commands for them, and of the replication engine as reported to the agent.
  */
+const manualChoice =
+  'Neither copy is overwritten until you choose. First run `holdfast stop -m {module}` on both servers. To keep the data of {node}, run `holdfast second fullsync -m {module}` here, then `holdfast prim -m {module} --force` on {node}. To keep the data of this server, run `holdfast second fullsync -m {module}` on {node}, then `holdfast prim -m {module}` here.';
+
 export const mirrorErrors = {
   'HF-MIRROR-001': {
     sentence: 'the replication engine of {module} did not start: {reason}',
@@ -148,8 +151,8 @@ export const mirrorErrors = {
   },
   'HF-MIRROR-028': {
     sentence:
-      'the distant copy of {module} on {node} has a newer epoch than this server, because it was primary itself',
-    hint: 'Nothing was changed. To keep this server as the primary, run `holdfast stop -m {module}` and `holdfast prim -m {module}` here, which begins a newer epoch. Then `holdfast second discard -m {module}` there discards what the copy did.',
+      'the distant copy of {module} on {node} has a newer epoch than this server, because it was primary itself or this server was restored from a snapshot',
+    hint: 'Nothing was changed. To keep this server as the primary, run `holdfast stop -m {module}` and `holdfast prim -m {module}` here, which begins a newer epoch. Then `holdfast second discard -m {module}` there discards what only the copy has. To keep the copy instead, stop the module on all servers, and run `holdfast prim -m {module} --force` on {node}.',
     http: 409,
   },
   'HF-MIRROR-029': {
@@ -230,6 +233,30 @@ export const mirrorErrors = {
     sentence:
       'the copies of {module} cannot be compared while the secondary is being resynchronised',
     hint: 'Run the command again when `holdfast status {module}` shows PRIM.',
+    http: 409,
+  },
+  'HF-MIRROR-060': {
+    sentence:
+      '{node} has confirmed changes of {module} that this server has lost, probably because it was restored from a snapshot',
+    hint: 'Neither copy is overwritten until you choose. To keep the data of {node}, run `holdfast stop -m {module}` on both servers, `holdfast primforce -m {module}` on {node}, then `holdfast second fullsync -m {module}` here. To keep the data of this server, run `holdfast stop -m {module}` on {node}, then `holdfast second fullsync -m {module}` on {node}.',
+    http: 409,
+  },
+  'HF-MIRROR-061': {
+    sentence:
+      '{node} has confirmed changes of the manual mirror {module} that this server has lost, probably because it was restored from a snapshot',
+    hint: manualChoice,
+    http: 409,
+  },
+  'HF-MIRROR-062': {
+    sentence:
+      '{node} knows a newer epoch of {module} than this server, and may have confirmed changes that this server lacks',
+    hint: manualChoice,
+    http: 409,
+  },
+  'HF-MIRROR-063': {
+    sentence:
+      'the distant copy of {module} on {node} has changes that the primary has lost, probably because a server was restored from a snapshot',
+    hint: 'It is not overwritten until you choose. If the other server of the mirror has these changes too, keep its data, and the distant copy follows. To keep the data of {node}, run `holdfast stop -m {module}` on all servers, then `holdfast prim -m {module} --force` on {node}. To keep the data of this server, run `holdfast stop -m {module}` on {node}, then `holdfast second fullsync -m {module}` on {node}.',
     http: 409,
   },
 } as const;

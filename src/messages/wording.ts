@@ -136,6 +136,9 @@ const errors = () => ({
   'HF-MIRROR-018': mirrorErrors['HF-MIRROR-018'],
   'HF-MIRROR-031': mirrorErrors['HF-MIRROR-031'],
   'HF-MIRROR-044': mirrorErrors['HF-MIRROR-044'],
+  'HF-MIRROR-060': mirrorErrors['HF-MIRROR-060'],
+  'HF-MIRROR-061': mirrorErrors['HF-MIRROR-061'],
+  'HF-MIRROR-062': mirrorErrors['HF-MIRROR-062'],
   ...inspectionErrors,
 });
 

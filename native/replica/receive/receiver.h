@@ -32,6 +32,8 @@
  */
 namespace holdfast::replica {
 
+class WatermarkFile;
+
 struct ReceiverOptions {
   std::string listen;  // "ADDR:PORT"
   TlsFiles tls;
@@ -51,6 +53,7 @@ struct ReceiverOptions {
   int64_t send_timeout_ms = 30000;  // a primary that is silent for this long is disconnected
   int64_t group_ms = 5;             // records that no barrier asks for are written after this time
   FeedOptions feed;
+  WatermarkFile* watermarks = nullptr;  // null = none are kept
 };
 
 /** What `status` shows. */
@@ -178,6 +181,8 @@ class Receiver {
 
   // receiver_resync.cc
   void say_welcome(const Tail& tail);
+  void follow_primary();
+  bool take_watermark();
   void take_history(SuperState& state, Lsn before) const;
   void begin_reports();
   bool begin_records();

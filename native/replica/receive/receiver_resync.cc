@@ -4,6 +4,7 @@
 
 #include "common/clock.h"
 #include "replica/receive/receiver.h"
+#include "replica/state/watermark_file.h"
 #include "replica/wire/stream_versions.h"
 
 /**
@@ -60,11 +61,35 @@ void Receiver::say_welcome(const Tail& tail) {
   if (changed_ && !marks_lost_) welcome.flags |= welcome_marks_lost | welcome_changed;
   const uint32_t version = version_for(hello_);
   if (version != hello_.version) welcome.flags |= version << version_shift;
+  const bool asked = options_.watermarks != nullptr && (hello_.flags & hello_watermarks) != 0;
+  if (asked) welcome.flags |= welcome_watermarks;
   welcome.history = state.history_size;
   std::vector<uint8_t> body(sizeof welcome + welcome.history * sizeof(EpochStart));
   std::memcpy(body.data(), &welcome, sizeof welcome);
   std::memcpy(body.data() + sizeof welcome, state.history, body.size() - sizeof welcome);
+  if (asked) {
+    const Watermarks watermarks = options_.watermarks->latest();
+    const auto* bytes = reinterpret_cast<const uint8_t*>(&watermarks);
+    body.insert(body.end(), bytes, bytes + sizeof watermarks);
+  }
   channel_->post(Frame::welcome, body.data(), body.size());
+}
+
+/** Notes that this copy takes the records of the connected primary from here on. */
+void Receiver::follow_primary() {
+  begun_ = true;
+  if (options_.watermarks != nullptr && (hello_.flags & hello_watermarks) == 0)
+    options_.watermarks->forget_others();
+}
+
+/** Handles the frame `watermark`. Returns false if it is invalid or not expected. */
+bool Receiver::take_watermark() {
+  WatermarkBody body;
+  if (options_.watermarks == nullptr || !channel_->body(body)) return false;
+  // A copy that is still being brought back may lack some of what both servers once had.
+  const Position shared = state_ == DiskState::in_sync ? body.shared : Position();
+  options_.watermarks->receive({hello_.node, body.sent}, shared);
+  return true;
 }
 
 /** Adopts the epochs that the primary sent as this copy's history. */
@@ -109,7 +134,7 @@ bool Receiver::begin_records() {
     if (super_.save(next) != 0) return false;
     note(next);
   }
-  begun_ = true;
+  follow_primary();
   return true;
 }
 
@@ -160,7 +185,8 @@ bool Receiver::begin_catching_up() {
     note(next);
   }
   feed_.resume(PauseState::resync);
-  begun_ = catching_up_ = true;
+  follow_primary();
+  catching_up_ = true;
   told_applied_ = 0;
   channel_->post(Frame::ready, ReadyBody{asked_.run, asked_.lsn});
   events_.event("resync", {{"state", "started"}, {"run", asked_.run}, {"kind", "catch_up"}});
@@ -275,7 +301,7 @@ void Receiver::tell_touched() {
   channel_->post(Frame::ready, ReadyBody{asked_.run, asked_.lsn});
   touched_ = {};
   stage_ = Stage::none;
-  begun_ = true;
+  follow_primary();
 }
 
 void Receiver::report(Lsn lsn, Frame type, std::span<const uint8_t> body) {

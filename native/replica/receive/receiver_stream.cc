@@ -10,6 +10,7 @@
 
 #include "common/clock.h"
 #include "replica/receive/receiver.h"
+#include "replica/state/watermark_file.h"
 
 /** The receiving thread: socket, checks, journal, acknowledgements. */
 namespace holdfast::replica {
@@ -229,6 +230,9 @@ bool Receiver::take_frame(const FrameHead& head) {
       if (early()) acknowledge(body.lsn);
       return true;
     }
+    case Frame::watermark:
+      if (!take_watermark()) break;
+      return true;
     case Frame::leave:
       lose("left", 0);
       return false;
@@ -237,6 +241,8 @@ bool Receiver::take_frame(const FrameHead& head) {
       if (!channel_->body(body)) break;
       refusals_++;
       const auto reason = static_cast<Refusal>(body.reason);
+      if (reason == Refusal::older && options_.watermarks != nullptr)
+        options_.watermarks->refuse(hello_.epoch);
       const uint64_t told_now = told(reason);
       const bool is_news = std::exchange(refused_by_, told_now) != told_now;
       lose(is_news ? "refused" : nullptr, 0, name_of(reason));

@@ -8,6 +8,7 @@
 #include <cstring>
 
 #include "common/clock.h"
+#include "replica/state/watermark_file.h"
 
 // What the server's threads call, and saving the superblock.
 
@@ -31,6 +32,7 @@ Result<bool> Link::start(const LinkOptions& options) {
   if (!wake_.valid() || !abort_.valid() || !sender_.open()) {
     return Result<bool>::failure(errno, "eventfd");
   }
+  if (options.watermarks != nullptr) options.watermarks->subscribe(wake_.get());
   last_.store(ring_.last().lsn);
   standing_.restore(options);
   const Lsn freed = ring_.before_first().lsn;

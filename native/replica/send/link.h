@@ -201,6 +201,10 @@ class Link final : public Log {
   void is_whole();
   void ask_applied(int64_t now_ns);
 
+  // link_watermarks.cc
+  void raise_watermark();
+  void tell_watermarks();
+
   // link_distant.cc
   void settle_overrun();
   Tail empty_ring(bool forgives);
@@ -278,7 +282,9 @@ class Link final : public Log {
   bool save_failed_said_ = false;
   bool peer_failed_ = false;  // the peer failed and must not become primary; this is not saved yet
   bool alone_noticed_ = false;
-  int64_t progress_ns_ = 0;  // when the peer last made room in the ring
+  bool exchanges_watermarks_ = false;
+  uint64_t watermarks_told_ = 0;  // their version, on this connection
+  int64_t progress_ns_ = 0;       // when the peer last made room in the ring
 };
 
 }  // namespace holdfast::replica

@@ -5,6 +5,7 @@
 
 #include "common/clock.h"
 #include "replica/send/link.h"
+#include "replica/state/watermark_file.h"
 #include "replica/wire/stream_versions.h"
 
 // Connecting, and finding out what the peer needs.
@@ -18,6 +19,7 @@ constexpr int64_t attempt_time = 3 * ns_per_s;
 
 Refusal refusal_of(Rejoin what) {
   if (what == Rejoin::fork) return Refusal::fork;
+  if (what == Rejoin::older) return Refusal::older;
   return what == Rejoin::behind ? Refusal::behind : Refusal::unrelated;
 }
 
@@ -31,6 +33,12 @@ bool is_protocol(int error) {
 bool read_welcome(std::span<const uint8_t> body, WelcomeBody& welcome, Lineage& peer) {
   if (body.size() < sizeof welcome) return false;
   std::memcpy(&welcome, body.data(), sizeof welcome);
+  if ((welcome.flags & welcome_watermarks) != 0) {
+    constexpr size_t size = sizeof(Watermarks);
+    if (body.size() < size) return false;
+    std::memcpy(&peer.watermarks.emplace(), body.last(size).data(), size);
+    body = body.first(body.size() - size);
+  }
   if (welcome.history > max_history ||
       welcome.state > static_cast<uint32_t>(DiskState::inconsistent) ||
       body.size() != sizeof welcome + welcome.history * sizeof(EpochStart)) {
@@ -136,6 +144,7 @@ bool Link::greet(Channel& channel, Greeting& greeting, int64_t deadline_ns) {
   hello.last = last();
   hello.applied = applied_.load();
   hello.flags = options_.strict || options_.second ? uint32_t{hello_receipts} : 0;
+  if (options_.watermarks != nullptr) hello.flags |= hello_watermarks;
   hello.flags |= stream_versions.highest << version_shift;
   {
     const std::lock_guard lock(standing_.super_mutex());
@@ -189,6 +198,9 @@ bool Link::plan(Channel& channel, const Lineage& peer, Greeting& greeting) {
     const std::lock_guard lock(standing_.super_mutex());
     source = lineage_of(standing_.saved(lock), ring_.last());
   }
+  exchanges_watermarks_ = options_.watermarks != nullptr && peer.watermarks;
+  watermarks_told_ = 0;
+  if (exchanges_watermarks_) source.watermarks = options_.watermarks->latest();
   Decision& decision = greeting.decision;
   decision = options_.distant ? decide_distant(source, means, peer, faults_)
                               : decide(source, means, peer, faults_);
@@ -211,8 +223,11 @@ bool Link::plan(Channel& channel, const Lineage& peer, Greeting& greeting) {
     decision.what = Rejoin::dirty;
   const bool by_ring = decision.what == Rejoin::catch_up || decision.what == Rejoin::resume;
   const bool refuses = decision.what == Rejoin::fork || decision.what == Rejoin::behind ||
+                       decision.what == Rejoin::older ||
                        (decision.what == Rejoin::unrelated && rejoining != nullptr);
   if (refuses) {
+    if (decision.what == Rejoin::older && !options_.distant)
+      options_.watermarks->refuse(greeting.epoch);
     refused(channel, decision);
     return false;
   }

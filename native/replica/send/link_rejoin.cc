@@ -234,6 +234,8 @@ bool Link::take_whole(const ReadyBody& whole) {
 /** Ends the resync on this side: the peer's copy durably counts as in sync. */
 void Link::is_whole() {
   peer_whole_.store(true);
+  raise_watermark();
+  watermarks_told_ = 0;  // the copy takes `shared` only now
   const ResyncProgress& progress = options_.rejoining->progress();
   const uint64_t run = run_.finish();
   if (options_.distant) {

@@ -9,6 +9,7 @@
 #include "common/clock.h"
 #include "replica/files/verify.h"
 #include "replica/send/link.h"
+#include "replica/state/watermark_file.h"
 
 // The link's own thread, which connects, receives and calls back the waiters.
 
@@ -154,6 +155,7 @@ void Link::serve() {
     notice_alone();
     try_end(now);
     ask_applied(now);
+    tell_watermarks();
     if (run_.failed() || stalled(now) || distant_.overrun()) break;
     if (options_.distant) note(now);
     if (now >= next_beat) {
@@ -310,6 +312,7 @@ void Link::free_ring() {
     options_.peer_has(durable);
   }
   if (callers_.need_room()) callers_.wake_reservers();
+  raise_watermark();
 }
 
 void Link::take_leave(const LeaveBody& leave) {
@@ -334,6 +337,8 @@ void Link::take_leave(const LeaveBody& leave) {
  * it while the peer is still sending, data that the peer has not read yet would be lost.
  */
 void Link::farewell() {
+  if (exchanges_watermarks_) options_.watermarks->flush();
+  tell_watermarks();
   const LeaveBody leave{0, static_cast<uint32_t>(Leave::stop), callers_.durable()};
   const int64_t deadline = boot_ns() + farewell_time;
   sender_.channel()->post(Frame::leave, leave);

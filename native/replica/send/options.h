@@ -9,6 +9,8 @@
 
 namespace holdfast::replica {
 
+class WatermarkFile;
+
 /** The settings of a link (link.h). They do not change after its start. */
 struct LinkOptions {
   std::string peer;  // "ADDR:PORT"
@@ -57,6 +59,8 @@ struct LinkOptions {
    * `alone` this server never connects to the peer again.
    */
   Rejoining* rejoining = nullptr;
+  /** Shared by all links of a primary. If null, no watermarks are kept or compared. */
+  WatermarkFile* watermarks = nullptr;
 };
 
 }  // namespace holdfast::replica

@@ -138,6 +138,22 @@ Rejoin of_new(const SourceMeans& means, const Lineage& target) {
   return both_empty ? Rejoin::catch_up : Rejoin::first_copy;
 }
 
+/** Returns true if `other` knows that `copy`, which is or was primary, once had more than now. */
+bool went_back(const Lineage& copy, const Lineage& other) {
+  if (!copy.watermarks || !other.watermarks) return false;
+  const Watermarks& own = *copy.watermarks;
+  const Watermarks& known = *other.watermarks;
+  if (known.shared > std::max(own.promoted, own.shared)) return true;
+  return known.received.node == copy.node &&
+         known.received.at > std::max(own.promoted, own.sent_to(other.node));
+}
+
+/** Returns true if the source has its data from a primary that was too old for the target. */
+bool inherits_conflict(const Lineage& source, const Lineage& target) {
+  return source.watermarks && target.watermarks && target.watermarks->conflict != 0 &&
+         source.watermarks->promoted.epoch >= target.watermarks->conflict;
+}
+
 }  // namespace
 
 bool common_end(const Lineage& source, const Lineage& target, uint64_t& epoch, Lsn& lsn) {
@@ -189,6 +205,10 @@ Decision decide(const Lineage& source, const SourceMeans& means, const Lineage& 
     out.what = Rejoin::dirty;
     return out;
   }
+  if (went_back(source, target)) {
+    out.what = Rejoin::older;
+    return out;
+  }
   if (went_alone_after(target, out.common)) {
     out.what = went_alone_after(source, out.common) ? Rejoin::fork : Rejoin::behind;
     return out;
@@ -196,7 +216,10 @@ Decision decide(const Lineage& source, const SourceMeans& means, const Lineage& 
   const bool more = target.was_primary || place_of(target).lsn > out.common;
   const bool covered =
       (means.dirty_whole && means.dirty_since <= out.common) || means.ring_first.lsn <= out.common;
-  const bool unknown = target.state == DiskState::failed || target.marks_lost || !covered;
+  // The marks of a restored primary do not cover what it wrote after the snapshot.
+  const bool restored = target.was_primary && went_back(target, source);
+  const bool unknown =
+      target.state == DiskState::failed || target.marks_lost || !covered || restored;
   if (more) {
     const bool newer = began_after(source, target, out.common) || source.at.lsn > out.common;
     out.what = !newer ? Rejoin::behind : unknown ? Rejoin::compare : Rejoin::roll_back;
@@ -214,6 +237,10 @@ Decision decide_distant(const Lineage& source, const SourceMeans& means, const L
   if (out.what == Rejoin::resume || nothing_known(target)) return out;
   if (went_on(target)) {
     out.what = Rejoin::fork;
+    return out;
+  }
+  if (went_back(source, target) || inherits_conflict(source, target)) {
+    out.what = Rejoin::older;
     return out;
   }
   const bool by_numbers = out.what == Rejoin::dirty || out.what == Rejoin::roll_back;
@@ -259,6 +286,8 @@ const char* name_of(Rejoin what) {
       return "behind";
     case Rejoin::unrelated:
       return "unrelated";
+    case Rejoin::older:
+      return "older";
   }
   return "unknown";
 }

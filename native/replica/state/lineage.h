@@ -1,8 +1,10 @@
 #pragma once
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "replica/state/super.h"
+#include "replica/wire/watermarks.h"
 
 /**
  * Decides which of two copies is the source and what the other one needs. Only epochs and LSNs
@@ -35,6 +37,8 @@ struct Lineage {
   bool marks_lost = false;          // it is not known what else the copy may have
   bool changed = false;             // others changed its files, and it reports which
   uint64_t resync = 0;              // number of the resync under way on the copy, 0 = none
+  /** Absent if its engine keeps none. */
+  std::optional<Watermarks> watermarks;
 };
 
 /** What the source can provide without comparing. */
@@ -55,6 +59,7 @@ enum class Rejoin : uint32_t {
   fork = 7,        // both acknowledged alone: the operator must choose
   behind = 8,      // only the target has changes that the other one lacks
   unrelated = 9,   // no common history
+  older = 10,      // the source went back in time, and the target has what it lost
 };
 
 /** The decision, with details for the log and the operator. */
@@ -85,7 +90,8 @@ Decision decide(const Lineage& source, const SourceMeans& means, const Lineage& 
  * Does the same for a distant copy, which has a stream of its own. If the copy has another history
  * (that of another server, after a takeover) or more records than this one, it is compared, because
  * nobody needs what only a distant copy has. A copy that was itself a primary is left alone
- * (`fork`), unless it has given up what it did then (`discard`).
+ * (`fork`), unless it has given up what it did then (`discard`). So is one that has what a restored
+ * source has lost (`older`).
  */
 Decision decide_distant(const Lineage& source, const SourceMeans& means, const Lineage& target,
                         const Faults* faults = nullptr);

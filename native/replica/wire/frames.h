@@ -2,6 +2,7 @@
 #include <cstdint>
 
 #include "replica/wire/record.h"
+#include "replica/wire/watermarks.h"
 
 /**
  * The protocol between two replication engines, inside TLS 1.3. The primary connects, and both
@@ -30,8 +31,10 @@ enum class Frame : uint32_t {
   ready = 13,    // from the secondary, after touched: ReadyBody; it accepts statements from here on
   missing = 14,  // from the secondary: MissingBody; a record needs a file that it does not have
   whole = 15,    // from the secondary: ReadyBody; its copy durably counts as in sync
+  // From the primary, if both sides keep watermarks: WatermarkBody.
+  watermark = 18,
 };
-inline constexpr Frame last_frame = Frame::whole;
+inline constexpr Frame last_frame = Frame::watermark;
 
 struct FrameHead {
   uint32_t type;
@@ -60,6 +63,7 @@ enum HelloFlags : uint32_t {
   // Acknowledge receipt at once, before the journal is written; used for `strict` and
   // async="second". Without this flag there is one acknowledgement for each write of the journal.
   hello_receipts = 1,
+  hello_watermarks = 16,  // the primary keeps watermarks, and asks for those of the copy
 };
 
 struct WelcomeBody {
@@ -84,6 +88,7 @@ enum WelcomeFlags : uint32_t {
   // (`touched`). `marks_lost` is set too, so that a primary that does not know this flag compares
   // everything.
   welcome_changed = 4,
+  welcome_watermarks = 16,  // its Watermarks follow the history
 };
 
 /**
@@ -144,6 +149,12 @@ enum MissingFlags : uint32_t {
   missing_adopted = 1,  // a foreign file with this name and type was adopted, so compare it
 };
 
+/** Watermarks that are durable on the primary. */
+struct WatermarkBody {
+  Position sent;  // of the stream to this copy
+  Position shared;
+};
+
 struct RefuseBody {
   uint32_t reason;  // Refusal
   uint32_t reserved;
@@ -160,6 +171,7 @@ enum class Refusal : uint32_t {
   fork = 8,     // from the primary (lineage.h): both sides acknowledged alone
   behind = 9,   // only the other copy has later changes, so this server must not be the primary
   unrelated = 10,
+  older = 11,  // the primary has lost changes that it once had, and the other copy has them
 };
 
 /** Returns the name that events and `status` use. */
@@ -185,6 +197,8 @@ inline const char* name_of(Refusal refusal) {
       return "behind";
     case Refusal::unrelated:
       return "unrelated";
+    case Refusal::older:
+      return "older";
   }
   return "unknown";
 }

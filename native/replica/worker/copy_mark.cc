@@ -12,6 +12,7 @@
 #include "replica/files/scan.h"
 #include "replica/files/tree.h"
 #include "replica/state/marks.h"
+#include "replica/state/watermark_file.h"
 #include "replica/worker/attendance.h"
 #include "replica/worker/mounts.h"
 
@@ -165,6 +166,7 @@ int forget_copy(Super& super, const std::string& folder) {
   if (error == 0) error = remove_rest(folder);
   if (error == 0) error = Marks::remove(folder);
   if (error == 0) error = forget_attendance(folder);
+  if (error == 0) error = WatermarkFile::remove(folder);
   if (error == 0 && unlink((folder + "/ids").c_str()) != 0 && errno != ENOENT) error = errno;
   return error == 0 ? forget_marks(folder) : error;
 }

@@ -7,6 +7,7 @@
 #include "replica/files/scan.h"
 #include "replica/send/link.h"
 #include "replica/state/marks.h"
+#include "replica/state/watermark_file.h"
 #include "replica/worker/applying.h"
 #include "replica/worker/comparison.h"
 #include "replica/worker/copy_mark.h"
@@ -101,6 +102,7 @@ class PrimRole final : public Role {
   const OpenLine line_;
   Front front_;
   Returning returning_;
+  std::optional<WatermarkFile> watermarks_;
   DistantCopies distant_;
   Super super_;
   std::unique_ptr<Ring> ring_;
@@ -185,6 +187,7 @@ Failure PrimRole::apply_rest(Beginning& out) {
   }
   set_orphans_aside(front_.tree(), front_.ids(), super_, context_.events);
   out.tail = end.ok() ? end.value : super_.state().checkpoint.tail;
+  watermarks_->promote(Position::of(out.tail));
   if (Failure failure = returning_.keep_changes(out.tail.lsn); failure.failed()) return failure;
   // The server was once a primary and was never brought in line, or others changed its files.
   const auto marked = Marks::read(line_.state);
@@ -229,6 +232,8 @@ Failure PrimRole::find_beginning(Beginning& out) {
     out.since = out.tail.lsn;
     rejoiner_->compare_all();
   }
+  // The operator has chosen content that no history describes, whatever the other copies have.
+  if (line_.force && !is_whole(state.state)) watermarks_->promote({line_.epoch, 0});
   return out.scan ? give_ids() : Failure{};
 }
 
@@ -337,6 +342,7 @@ Failure PrimRole::start_link() {
   options.volumes = uint32_t(front_.volumes().count());
   options.epoch = line_.epoch;
   options.decided = line_.decided;
+  options.watermarks = &*watermarks_;
   link_ = std::make_unique<Link>(*ring_, super_, context_.events, planted_faults());
   comparison_ =
       std::make_unique<Comparison>(front_.tree(), front_.ids(), *link_, context_.events, line_.dirs,
@@ -388,6 +394,7 @@ Failure PrimRole::open() {
   if (Failure failure = front_.open_files(); failure.failed()) return failure;
   if (Failure failure = check(); failure.failed()) return failure;
   if (Failure failure = returning_.find_changes(); failure.failed()) return failure;
+  watermarks_.emplace(line_.state, context_.events, true);
   if (Failure failure = begin_history(); failure.failed()) return failure;
   if (Failure failure = returning_.begin(); failure.failed()) return failure;
   reserve_.start(front_.tree());

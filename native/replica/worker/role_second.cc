@@ -10,6 +10,7 @@
 #include "replica/apply/target.h"
 #include "replica/files/scan.h"
 #include "replica/receive/receiver.h"
+#include "replica/state/watermark_file.h"
 #include "replica/worker/applying.h"
 #include "replica/worker/copy_mark.h"
 #include "replica/worker/mirror.h"
@@ -82,6 +83,8 @@ class SecondRole final : public Role {
   Returning returning_;
   std::string listen_;  // changed with mutex_ held, and never while beginning_
   Super super_;
+  std::optional<WatermarkFile> watermarks_;
+  bool fullsync_ = line_.fullsync;
   bool fresh_ = false;
   Tail fresh_tail_;
   bool was_primary_ = false;  // it was primary and was not stopped in order
@@ -158,7 +161,7 @@ Failure SecondRole::begin_history() {
       const auto empty = is_empty(tree_, uint8_t(i));
       if (!empty.ok()) return Failure::of(empty.error, volumes_.dir(i));
       if (empty.value) continue;
-      if (!line_.fullsync)
+      if (!fullsync_)
         return Failure::of("CONTENT", volumes_.dir(i) +
                                           " is not empty: a new secondary begins "
                                           "with empty directories");
@@ -284,6 +287,7 @@ Failure SecondRole::start_receiving() {
   options.changed = changed_;
   options.folder = line_.state;
   options.resync = files_.get();
+  options.watermarks = &*watermarks_;
   const JournalPoint from = fresh_ ? JournalPoint{0, fresh_tail_} : super_.state().checkpoint;
   if (const int error = applying_->start(from); error != 0)
     return Failure::of(error, "starting to apply");
@@ -304,14 +308,20 @@ Failure SecondRole::open() {
     // primary's.
     if (!context_.resume || failure.code != "EPOCH") return failure;
   }
+  // After a restore, no marks say how the copies differ, and their FileIds may be ambiguous.
+  if (!context_.resume && line_.discard && WatermarkFile::read(line_.state).conflict != 0) {
+    if (Failure failure = look_at_directories(line_.state, line_.dirs, false); failure.failed())
+      return failure;
+    fullsync_ = true;
+  }
   // Only once: a worker that resumes with this line finds it done.
-  if (!context_.resume && line_.fullsync) {
+  if (!context_.resume && fullsync_) {
     if (const int error = forget_copy(super_, line_.state); error != 0)
       return Failure::of(error, "forgetting the copy in " + line_.state);
-  }
-  if (!context_.resume && line_.discard) {
+  } else if (!context_.resume && line_.discard) {
     if (Failure failure = discard(); failure.failed()) return failure;
   }
+  watermarks_.emplace(line_.state, context_.events, false);
   const auto ids = ids_.open(volumes_.state_path("ids"));
   if (!ids.ok()) return Failure::of(ids.error, volumes_.state_path("ids"));
   returning_.look_at_mounts();

@@ -38,6 +38,8 @@ export interface MirrorRules {
   readonly namesakeEndsService: boolean;
   /** Core: a server whose disk went back to an older state waits for the newer copy, whatever the record says. */
   readonly olderCopyWaits: boolean;
+  /** Engine: a primary that is behind the watermark of the other copy leaves that copy alone. */
+  readonly newerCopyStays: boolean;
   /** Driver: the heartbeats stop giving consent before the step from which a grace period counts, not after it. */
   readonly consentEndsFirst: boolean;
   /** Core: while the peer could claim, the lease of the primary depends on its consent. */
@@ -80,6 +82,7 @@ export const mirrorRules: MirrorRules = {
   callBeforeClaim: true,
   namesakeEndsService: true,
   olderCopyWaits: true,
+  newerCopyStays: true,
   consentEndsFirst: true,
   leaseNeedsConsent: true,
   heldServerFollows: true,

@@ -2,7 +2,7 @@
  * A separate file system for one server: an image behind a loop device, mounted only in the
  * server's namespace. It can be filled, and it can lose its power (`replica_tool pull`).
  */
-import { mkdir, open } from 'node:fs/promises';
+import { mkdir, open, rename } from 'node:fs/promises';
 import { type Namespace, run, tool } from './pair.ts';
 import { setTimeout as delay } from 'node:timers/promises';
 
@@ -81,6 +81,21 @@ export class Disk {
    */
   async again(): Promise<void> {
     await this.unmount();
+    await this.mount();
+  }
+
+  /** Copies the image block by block, as it is at one moment. */
+  async snapshot(): Promise<void> {
+    await runIn(this.#space, 'fsfreeze', ['-f', this.path]);
+    const { code, out } = await run('cp', ['--sparse=always', this.#image, `${this.#image}.saved`]);
+    await runIn(this.#space, 'fsfreeze', ['-u', this.path]);
+    if (code !== 0) throw new Error(out);
+  }
+
+  /** Goes back to the snapshot. */
+  async restore(): Promise<void> {
+    await this.unmount();
+    await rename(`${this.#image}.saved`, this.#image);
     await this.mount();
   }
 

@@ -11,6 +11,7 @@ import {
   without,
 } from '../../../src/core/mirror/machine.ts';
 import { wholeMirror } from '../../../sim/mirror-run.ts';
+import { runSnapshotSeed } from '../../../sim/mirror-snapshot.ts';
 
 /** Returns the number of changes that were on both servers, but are on neither at the end. */
 function lostBySnapshot(seed: number, rules: MirrorRules = mirrorRules): number {
@@ -41,6 +42,17 @@ describe('a server whose disks went back to a snapshot', () => {
   it('waits for the copy of the other one: nothing that both had is lost', () => {
     for (let seed = 1; seed <= 100; seed += 1)
       assert.equal(lostBySnapshot(seed), 0, `seed ${seed}`);
+  });
+
+  it('never overwrites the newer copy, and the operator can keep either one', () => {
+    const ends = Array.from({ length: 60 }, (_, seed) => runSnapshotSeed(seed + 1));
+    assert.deepEqual(new Set(ends), new Set(['healed', 'keptNewer', 'keptRestored']));
+  });
+
+  it('planted bug: the engines ignore their watermarks', () => {
+    assert.throws(() => {
+      for (let seed = 1; seed <= 60; seed += 1) runSnapshotSeed(seed, without('newerCopyStays'));
+    }, /^Violation: overwritten/);
   });
 
   it('planted bug: it takes its old copy for the newest', () => {

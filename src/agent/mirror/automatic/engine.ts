@@ -112,6 +112,7 @@ export class AutomaticEngine {
     this.#hooks = hooks;
     this.guard = new DirectoryGuard(config, ports);
     this.mirror = new MirrorEngine(config, record, ports, {
+      isAutomatic: true,
       changed: () => this.#look(),
       gone: () => this.#gone('its processes ended'),
       left: () => this.#tellPeer('left'),

@@ -75,7 +75,11 @@ export class DistantCopies {
    * if anything.
    */
   #whyRefused(node: string, reason: string): { readonly said: string; readonly hint: string } {
-    const codes = { fork: 'HF-MIRROR-027', epoch: 'HF-MIRROR-028' } as const;
+    const codes = {
+      fork: 'HF-MIRROR-027',
+      epoch: 'HF-MIRROR-028',
+      older: 'HF-MIRROR-063',
+    } as const;
     const code = codes[reason as keyof typeof codes];
     if (code === undefined) return { said: reasonText(reason), hint: '' };
     const error = new HoldfastError(code, { module: this.#config().name, node });
@@ -97,7 +101,9 @@ export class DistantCopies {
       }
       this.#told.set(index, reason);
       const { said, hint } = this.#whyRefused(node, reason);
-      this.#alert(node, 'refused', true, `is refused: ${said}${hint}`);
+      // In these cases, the clients may be working with old data.
+      const isCritical = reason === 'older' || reason === 'epoch';
+      this.#alert(node, 'refused', true, `is refused: ${said}${hint}`, isCritical);
     }
   }
 
@@ -119,10 +125,11 @@ export class DistantCopies {
     }
   }
 
-  #alert(node: string, what: string, on: boolean, message: string): void {
+  #alert(node: string, what: string, on: boolean, message: string, isCritical = false): void {
     const { name } = this.#config();
     const id = `module.${name}.distant.${node}.${what}`;
-    this.#ports.alert(id, on, 'warning', `${name}: distant copy ${node} ${message}`);
+    const severity = isCritical ? 'critical' : 'warning';
+    this.#ports.alert(id, on, severity, `${name}: distant copy ${node} ${message}`);
   }
 }
 

@@ -42,6 +42,8 @@ const reconnectMs = 2000;
 const retryMs = 20;
 
 export interface MirrorEngineHooks {
+  /** True if an arbiter decides the roles. The operator then needs other commands. */
+  readonly isAutomatic?: boolean;
   /** Called when the engine's status has been read again. */
   readonly changed: () => void;
   /** Called when the engine or one of its directories is gone, so that nothing can be served. */
@@ -424,7 +426,7 @@ export class MirrorEngine {
 
   #setApart(apart: HoldfastError | null): void {
     this.#apart = apart;
-    this.#alert('apart', apart !== null, apart?.line() ?? '');
+    this.#alert('apart', apart !== null, apart === null ? '' : `${apart.line()}. ${apart.hint}`);
   }
 
   #onEvent(name: string, values: EngineAnswer): void {
@@ -438,7 +440,8 @@ export class MirrorEngine {
         else this.#verification?.fail('the connection was lost');
         if (state === 'left') this.#hooks.left?.();
         const { peer } = this;
-        const apart = apartError(this.#config().name, peer, values);
+        const isManualPrimary = this.#role === 'prim' && this.#hooks.isAutomatic !== true;
+        const apart = apartError(this.#config().name, peer, values, isManualPrimary);
         if (apart !== null || state === 'connected') this.#setApart(apart);
         const said = apart?.line() ?? `${peer} ${peerText(values)}`;
         this.#ports.record('peer', `replication: ${said}`, values);

@@ -14,7 +14,12 @@ export function apartError(
   module: string,
   node: string,
   values: EngineAnswer,
+  isManualPrimary = false,
 ): HoldfastError | null {
+  // In an automatic mirror, the arbiter soon ends an old epoch.
+  if (isManualPrimary && values['reason'] === 'epoch') {
+    return new HoldfastError('HF-MIRROR-062', { module, node });
+  }
   // Only the primary compares and counts. The other server just receives the reason.
   if (values['state'] !== 'refused' || values['common'] === undefined) return null;
   const common = count(values, 'common');
@@ -25,6 +30,11 @@ export function apartError(
       return new HoldfastError('HF-MIRROR-016', { module, node, own, other, common });
     case 'behind':
       return new HoldfastError('HF-MIRROR-017', { module, node, other });
+    case 'older':
+      return new HoldfastError(isManualPrimary ? 'HF-MIRROR-061' : 'HF-MIRROR-060', {
+        module,
+        node,
+      });
     case 'unrelated':
       return new HoldfastError('HF-MIRROR-018', { module, node });
     default:
@@ -75,6 +85,7 @@ const reasons: Readonly<Record<string, string>> = {
   history: 'the copy lacks changes that the primary no longer keeps',
   fork: 'both servers accepted changes while they were disconnected',
   behind: 'the copy has changes that the primary lacks',
+  older: 'the copy has confirmed changes that the primary has lost',
   unrelated: 'the two copies have no common history',
   state: 'the copy has failed',
   volumes: 'it has a different number of directories',
