@@ -2,7 +2,8 @@
 // docs/decisions/mosquitto-saves-before-it-confirms.md.
 //
 // Each confirmation is held here, and so is all that follows it on its socket. The broker is asked
-// to save by SIGUSR1, and the bytes are sent when it has.
+// to save by SIGUSR1, and the bytes are sent when it has. Mosquitto 2.0 ignores most errors of a
+// save, so they are watched here too.
 
 #include <dlfcn.h>
 #include <signal.h>
@@ -16,8 +17,10 @@
 #include <cstdio>
 #include <cstring>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 #include <unordered_set>
+#include <utility>
 
 /** Returns the definition of a function that this library hides. */
 #define NEXT(name)                                      \
@@ -25,6 +28,11 @@
     static void* const found = dlsym(RTLD_NEXT, #name); \
     return reinterpret_cast<decltype(&name)>(found);    \
   }()
+
+/** The broker offers its log to plug-ins. Other programs do not have this function. */
+extern "C" [[gnu::weak, gnu::visibility("default")]] void mosquitto_log_printf(int level,
+                                                                               const char* format,
+                                                                               ...);
 
 namespace {
 
@@ -35,6 +43,10 @@ constexpr size_t most_held = 1u << 20;
 constexpr int most_turns = 64;
 /** The pause between two attempts to save, or to send to a full socket. */
 constexpr int retry_ms = 20;
+/** The first bytes of the store. They tell it from the files that plug-ins save in the same way. */
+constexpr std::string_view store_magic("\0\xb5\0mosquitto db", 15);
+/** MOSQ_LOG_ERR */
+constexpr int log_error = 8;
 
 /** Returns true if the bytes begin with PUBACK, PUBREC, PUBCOMP, SUBACK or UNSUBACK. */
 bool is_confirmation(const void* data, size_t size) {
@@ -46,6 +58,21 @@ bool is_confirmation(const void* data, size_t size) {
   return type == 4 || type == 5 || type == 7 || type == 9 || type == 11;
 }
 
+/** One attempt to write the store. */
+struct Save {
+  FILE* stream = nullptr;  // while it is open
+  bool is_closed = false;  // only the renaming is left
+  int error = 0;           // the first one
+
+  /**
+   * Notes the outcome of a call on the stream. The broker also leaves out whatever it finds no
+   * memory for, and the only trace of that is in errno.
+   */
+  void note(bool has_failed) {
+    if (error == 0 && (has_failed || errno == ENOMEM)) error = errno != 0 ? errno : EIO;
+  }
+};
+
 /** The state of the broker's event loop. */
 struct Loop {
   explicit Loop(int descriptor) : epoll(descriptor) {}
@@ -56,6 +83,7 @@ struct Loop {
   std::unordered_map<int, std::string> released;  // waits for room in its socket
   int turns = 0;                                  // since something has been held
   bool encrypts_one = false;                      // SSL_write is sending a confirmation
+  Save save;
 
   /** Returns true if this has taken the bytes or refused them, with the `result` of write(2). */
   bool takes(int fd, const void* data, size_t size, ssize_t& result) {
@@ -113,6 +141,10 @@ bool is_broker(const void* code) {
          caller.dli_fbase == program.dli_fbase;
 }
 
+bool is_store(const FILE* stream) {
+  return loop != nullptr && stream != nullptr && stream == loop->save.stream;
+}
+
 /** Returns true for the renaming of NAME.new to NAME, with which a save ends. */
 bool ends_save(const char* from, const char* to) {
   const size_t size = strlen(to);
@@ -149,10 +181,55 @@ int close(int fd) {
   return NEXT(close)(fd);
 }
 
-int rename(const char* from, const char* to) noexcept {
-  const int result = NEXT(rename)(from, to);
-  if (result == 0 && loop != nullptr && ends_save(from, to)) loop->saved();
+size_t fwrite(const void* data, size_t size, size_t count, FILE* stream) {
+  const std::string_view bytes(static_cast<const char*>(data), size * count);
+  if (loop != nullptr && loop->save.stream == nullptr && bytes == store_magic) {
+    loop->save = {.stream = stream};
+    errno = 0;
+  }
+  const size_t result = NEXT(fwrite)(data, size, count, stream);
+  if (is_store(stream)) loop->save.note(ferror(stream) != 0);
   return result;
+}
+
+int fsync(int fd) {
+  const int result = NEXT(fsync)(fd);
+  FILE* const stream = loop != nullptr ? loop->save.stream : nullptr;
+  if (stream != nullptr && fileno(stream) == fd) loop->save.note(result != 0);
+  return result;
+}
+
+int fclose(FILE* stream) {
+  if (!is_store(stream)) {
+    // The next renaming is that of this other file.
+    if (loop != nullptr) loop->save.is_closed = false;
+    return NEXT(fclose)(stream);
+  }
+  // A failed fflush discards its bytes, so fclose would not report it.
+  loop->save.note(ferror(stream) != 0);
+  const int result = NEXT(fclose)(stream);
+  loop->save.note(result != 0);
+  loop->save.stream = nullptr;
+  loop->save.is_closed = true;
+  return result;
+}
+
+int rename(const char* from, const char* to) noexcept {
+  if (loop == nullptr || !loop->save.is_closed || !ends_save(from, to))
+    return NEXT(rename)(from, to);
+  Save save = std::exchange(loop->save, {});
+  if (save.error == 0 && NEXT(rename)(from, to) != 0) save.error = errno;
+  if (save.error == 0) {
+    loop->saved();
+    return 0;
+  }
+  unlink(from);
+  if (mosquitto_log_printf != nullptr) {
+    mosquitto_log_printf(log_error, "Error saving %s: %s. Holdfast keeps the previous store.", to,
+                         strerror(save.error));
+  }
+  // If it were told of the failure, Mosquitto 2.0 would close the stream a second time, and crash.
+  return 0;
 }
 
 int epoll_ctl(int epoll, int op, int fd, epoll_event* event) noexcept {
@@ -167,6 +244,7 @@ int epoll_ctl(int epoll, int op, int fd, epoll_event* event) noexcept {
 int epoll_wait(int epoll, epoll_event* events, int most, int timeout_ms) {
   const auto wait = [&](int ms) { return NEXT(epoll_wait)(epoll, events, most, ms); };
   if (loop == nullptr || epoll != loop->epoll) return wait(timeout_ms);
+  loop->save = {};  // the broker may have given it up
   loop->send_released();
   if (loop->held.empty()) return wait(loop->released.empty() ? timeout_ms : retry_ms);
   // Beyond the last turn, a save has been asked for and has failed.

@@ -4,7 +4,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
 import { builtFile } from '../../src/native/load.ts';
@@ -14,6 +14,8 @@ export interface PlantedBug {
   readonly name: string;
   /** Replaces a text that occurs exactly once in a script or a compiled file. */
   readonly edit?: readonly [file: string, right: string, wrong: string];
+  /** A library of the build that is compiled again, because the edited file is its only source. */
+  readonly rebuilds?: string;
   /** A bug of holdfast-replica-faulty, for tests that start their engines themselves. */
   readonly engine?: string;
   /** The source of a library for LD_PRELOAD. */
@@ -25,7 +27,7 @@ export interface PlantedBug {
 }
 
 /** Writes the edited file into `layer`, and returns the variables that plant the other kinds of bugs. */
-function plant({ edit, engine, preload }: PlantedBug, layer: string): NodeJS.ProcessEnv {
+function plant({ edit, rebuilds, engine, preload }: PlantedBug, layer: string): NodeJS.ProcessEnv {
   if (edit !== undefined) {
     const [file, right, wrong] = edit;
     const parts = readFileSync(join(packageRoot, file), 'utf8').split(right);
@@ -33,6 +35,11 @@ function plant({ edit, engine, preload }: PlantedBug, layer: string): NodeJS.Pro
     // The copy has the mode of the original.
     cpSync(join(packageRoot, file), join(layer, file));
     writeFileSync(join(layer, file), parts.join(wrong));
+    if (rebuilds !== undefined) {
+      const library = join(layer, relative(packageRoot, builtFile(rebuilds)));
+      mkdirSync(dirname(library), { recursive: true });
+      execFileSync('g++', ['-std=c++20', '-shared', '-fPIC', '-o', library, join(layer, file)]);
+    }
   }
   if (preload !== undefined) {
     const library = join(layer, 'planted.so');

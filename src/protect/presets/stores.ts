@@ -37,6 +37,12 @@ export const mosquitto: Preset = {
       remedy: 'Set `persistence true` in /etc/mosquitto/conf.d/zz-holdfast.conf, and reload it.',
       needsCopy: true,
     },
+    {
+      check: `! cat /etc/mosquitto/mosquitto.conf /etc/mosquitto/conf.d/*.conf | grep -E '^\\s*memory_limit\\s' | tail -n 1 | grep -q '[1-9]'`,
+      problem: 'Mosquitto has a memory limit, at which it saves only a part of its store.',
+      remedy: 'Remove `memory_limit` from its configuration, and restart the module.',
+      needsCopy: true,
+    },
   ],
   notes: [
     'Mosquitto will save its whole store at each change and before each confirmation instead of every 30 minutes, so it will confirm far fewer messages a second.',

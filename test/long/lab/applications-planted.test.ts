@@ -62,6 +62,22 @@ const bugs: readonly PlantedBug[] = [
     test: ['unit/agent/inspection/inspection', 'a script that is killed'],
     seen: /"blocksSwap":true/,
   },
+  ...(
+    [
+      ['a full disk', 'error == 0 && (has_failed', 'error == 0 && (false'],
+      ['a failed sync', 'fileno(stream) == fd', 'false'],
+      ['a lack of memory', 'errno == ENOMEM', 'false'],
+      ['a plug-in that alone can save', '!loop->save.is_closed', 'false'],
+    ] as const
+  ).map(
+    ([fault, right, wrong]): PlantedBug => ({
+      name: `Mosquitto confirms a message despite ${fault}`,
+      edit: ['native/mosquitto/save_first.cc', right, wrong],
+      rebuilds: 'holdfast-mosquitto.so',
+      test: ['system/module/mosquitto', fault],
+      seen: /did not wait for a save/,
+    }),
+  ),
   {
     name: 'Redis starts empty beside a snapshot',
     edit: ['modules/redis/bin/common.sh', 'cp "$snapshot"', 'cp /dev/null'],

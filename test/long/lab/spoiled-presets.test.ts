@@ -47,6 +47,7 @@ const ways = {
   mosquitto: [
     ['no library', 'both', `mv ${dropIn} /var/backups; systemctl daemon-reload`, `mv /var/backups/holdfast.conf ${dropIn}; systemctl daemon-reload`, /lacks the library/],
     ['no persistence', 'both', ...added('/etc/mosquitto/conf.d/zz-holdfast.conf', 'persistence false'), /persistence turned off/],
+    ['a memory limit', 'both', ...added('/etc/mosquitto/conf.d/zz-holdfast.conf', 'memory_limit 900000000'), /has a memory limit/],
   ],
 } satisfies Record<string, readonly Way[]>;
 

@@ -1,9 +1,11 @@
 /** Tests that Mosquitto, with the library of its preset, confirms only what it has saved. */
 import assert from 'node:assert/strict';
+import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Host, HostProcess } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';
 import { builtFile } from '../../../src/native/load.ts';
+import { packageRoot } from '../../../src/system/version.ts';
 import { eventually, skip } from '../../support/lab/support.ts';
 
 const store = '/run/store';
@@ -41,6 +43,17 @@ const publishers = {
 };
 const subscriber = ['mosquitto_sub', '-c', '-i', 'reader', '-q', '1', '-t', 't'];
 
+/** Commands that make every save fail, each in its own way. */
+const spoilers = {
+  'a full disk': `cat /dev/zero >${store}/ballast; truncate -s -12K ${store}/ballast`,
+  'a failed flush': 'touch /run/fail-flush',
+  'a failed sync': 'touch /run/fail-sync',
+  'a failed close': 'touch /run/fail-close',
+  'a failed rename': 'touch /run/fail-rename',
+  'a lack of memory': 'touch /run/fail-malloc',
+  'a plug-in that alone can save': 'touch /run/fail-sync /run/fail-beside-plugin',
+};
+
 describe('Mosquitto', { skip, timeout: 180_000 }, () => {
   let lab: Lab;
   let host: Host;
@@ -50,11 +63,14 @@ describe('Mosquitto', { skip, timeout: 180_000 }, () => {
     host.writeFile('/run/broker.conf', config);
     const request = 'openssl req -x509 -nodes -newkey rsa:2048 -subj /CN=localhost';
     await host.exec([...request.split(' '), '-keyout', '/run/key.pem', '-out', '/run/cert.pem']);
+    const faults = join(packageRoot, 'test/fixtures/disk/failing-save.cc');
+    await host.exec(['g++', '-shared', '-fPIC', '-o', '/run/faults.so', faults]);
+    await host.exec(['sh', '-ec', `mkdir ${store}; mount -t tmpfs -o size=64m store ${store}`]);
   });
   after(() => lab?.down());
 
   async function start(hasLibrary: boolean): Promise<HostProcess> {
-    const preload = `LD_PRELOAD=${hasLibrary ? builtFile('holdfast-mosquitto.so') : ''}`;
+    const preload = `LD_PRELOAD=${hasLibrary ? builtFile('holdfast-mosquitto.so') : ''} /run/faults.so`;
     const broker = await host.spawn(['env', preload, 'mosquitto', '-c', '/run/broker.conf']);
     await eventually('the broker', async () => {
       const { code } = await host.exec(['mosquitto_pub', '-t', 'other', '-n'], { check: false });
@@ -70,7 +86,7 @@ describe('Mosquitto', { skip, timeout: 180_000 }, () => {
 
   /** Starts an empty broker with a subscriber that is connected, but hangs. Its messages stay in flight. */
   async function withSubscriber(hasLibrary: boolean): Promise<HostProcess[]> {
-    await host.exec(['sh', '-c', `rm -rf ${store} /run/broker.log; mkdir ${store}`]);
+    await host.exec(['sh', '-c', `rm -rf ${store}/* /run/broker.log /run/fail-*`]);
     const broker = await start(hasLibrary);
     const reader = await host.spawn(['stdbuf', '-oL', ...subscriber, '-d']);
     let said = '';
@@ -80,14 +96,51 @@ describe('Mosquitto', { skip, timeout: 180_000 }, () => {
     return [broker, reader];
   }
 
+  /** Asserts that the client gets no confirmation while several saves fail. */
+  async function assertWaits({ child }: HostProcess): Promise<void> {
+    const failures = () => host.readFile('/run/broker.log').match(/Error saving/g)?.length ?? 0;
+    const enough = failures() + 4;
+    await eventually(
+      'several attempts to save',
+      async () => failures() >= enough || child.exitCode,
+    );
+    assert.equal(child.exitCode, null, 'the client did not wait for a save');
+  }
+
+  for (const [name, spoil] of Object.entries(spoilers)) {
+    test(`${name}: the good store stays, and clients wait until a save succeeds`, async () => {
+      const running = await withSubscriber(true);
+      // Mosquitto checks the writing of messages, but not that of subscriptions, which come later.
+      await host.exec(['mosquitto_sub', '-c', '-i', 'wordy', '-E', '-t', 'x'.repeat(30_000)]);
+      const stalled = async (message: string) => {
+        await host.exec(['sh', '-c', spoil]);
+        const sender = await host.spawn([...publishers['QoS 1'], message]);
+        await assertWaits(sender);
+        return sender;
+      };
+      const mend = () => host.exec(['sh', '-c', `rm -f ${store}/ballast /run/fail-*`]);
+      const first = await stalled('plum');
+      await mend();
+      assert.equal(await first.ended, 0);
+      const second = await stalled('pear');
+      // The broker tries to save once more when it is stopped.
+      running[0]?.kill('SIGTERM');
+      assert.equal(await running[0]?.ended, 0);
+      await crash(second, ...running);
+      await mend();
+      const broker = await start(true);
+      await host.exec([...publishers['QoS 1'], 'fig']);
+      assert.equal((await host.exec([...subscriber, '-C', '2', '-W', '20'])).stdout, 'plum\nfig\n');
+      await crash(broker);
+    });
+  }
+
   for (const [name, publisher] of Object.entries(publishers)) {
     test(`${name}: nothing is confirmed while saving fails, and a crash loses nothing`, async () => {
       const running = await withSubscriber(true);
       await host.exec(['mkdir', `${store}/mosquitto.db.new`]);
       const sender = await host.spawn([...publisher, 'plum']);
-      const failures = () => host.readFile('/run/broker.log').match(/Error saving/g)?.length ?? 0;
-      await eventually('several attempts to save', async () => failures() >= 4 || null);
-      assert.equal(sender.child.exitCode, null);
+      await assertWaits(sender);
       await host.exec(['rmdir', `${store}/mosquitto.db.new`]);
       assert.equal(await sender.ended, 0);
       await crash(...running);
