@@ -42,7 +42,7 @@ replica_distant.threaded := *
 
 replica_lineage.tests := replica_lineage
 
-replica_link.tests := common_attention replica_link* replica_peer replica_ring
+replica_link.tests := common_attention replica_backlog replica_link* replica_peer replica_ring
 replica_link.threaded := *
 
 replica_marks.tests := replica_marks*
@@ -93,7 +93,8 @@ beat := $(wildcard $(patsubst %,beat/%.cc,control engine* notify sockets thread 
 link := $(patsubst %,link/%.cc,address announce engine frames monitor netlink notify sockets)
 filter := $(patsubst %,filter/%.cc,pins sessions sockets)
 witness := $(patsubst %,witness/%.cc,clusters connection store)
-fuzzed := $(patsubst %,replica/%.cc,receive/feed receive/intake state/disk state/journal wire/record)
+fuzzed := $(patsubst %,replica/%.cc,receive/feed receive/intake receive/takeover_time \
+  state/disk state/journal wire/record)
 
 # ---- Objects: one folder for each set of flags
 

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/stopwatch.h"
 #include "replica/apply/changes.h"
 #include "replica/apply/reserve.h"
 #include "replica/apply/undo.h"
@@ -80,6 +81,7 @@ struct Applier::Impl {
   Lsn at_lsn = 0;                                     // LSN of the record being applied
   Record synced;                                      // this batch's `synced` record; pad = none
   std::atomic<bool> skips_checks{false};              // set by stop_comparing, and never cleared
+  Stopwatch busy_time;
   std::thread thread;
 };
 
@@ -177,6 +179,10 @@ ApplierCounters Applier::counters() const {
   return impl_->counters;
 }
 
+int64_t Applier::busy_ns() const {
+  return impl_->busy_time.total_ns();
+}
+
 void Applier::stop() {
   {
     std::lock_guard lock(impl_->mutex);
@@ -198,7 +204,9 @@ void Applier::Impl::loop() {
       queue.pop_front();
       busy = true;
     }
+    busy_time.start();
     const int error = run(item);
+    busy_time.stop();
     {
       std::lock_guard lock(mutex);
       busy = false;
@@ -371,7 +379,11 @@ int Applier::Impl::run_record(const Record& record) {
     synced = record;
     return 0;
   }
-  return record.kind == Kind::check ? check(record) : change(record);
+  if (record.kind != Kind::check) return change(record);
+  busy_time.stop();
+  const int error = check(record);
+  busy_time.start();
+  return error;
 }
 
 int Applier::Impl::change(const Record& record) {

@@ -159,6 +159,8 @@ class Applier {
   Result<JournalPoint> checkpoint();
 
   ApplierCounters counters() const;
+  /** The time spent on applying so far, without comparisons, which a takeover skips. */
+  int64_t busy_ns() const;
   /** Ends the thread after its current batch. Drops the queue: its records are in the journal. */
   void stop();
 

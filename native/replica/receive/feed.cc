@@ -43,11 +43,17 @@ Feed::~Feed() {
 void Feed::start(const JournalPoint& checkpoint, const JournalPoint& end,
                  const FeedOptions& options) {
   options_ = options;
+  begin_at(checkpoint, end);
+  replay_end_ = end.cursor;
+  thread_ = std::thread([this] { run(); });
+}
+
+void Feed::begin_at(const JournalPoint& checkpoint, const JournalPoint& end) {
   position_ = checkpoint;
   end_ = end;
-  replay_end_ = end.cursor;
-  freed_ = checkpoint.cursor;
-  thread_ = std::thread([this] { run(); });
+  added_ = end.cursor;
+  freed_ = submitted_ = asked_ = checkpoint.cursor;
+  checkpointed_ = checkpoint.tail.lsn;
 }
 
 Feed::Buffer* Feed::take() {
@@ -76,6 +82,7 @@ void Feed::add(Buffer* buffer, size_t offset, size_t size, const JournalPoint& a
   {
     const std::lock_guard lock(mutex_);
     end_ = end;
+    added_ = end.cursor;
     gathered_ += size;
     if (pause_.ended && end.cursor - pause_at_ > pause_.backlog) end_pause(PauseState::journal);
     wake = pause_state_ != PauseState::held && (!gathering_ || gathered_ >= gather_bytes);
@@ -95,6 +102,24 @@ void Feed::urge() {
     end_pause(PauseState::journal);
   }
   wake_.notify_one();
+}
+
+void Feed::ask_checkpoint() {
+  {
+    const std::lock_guard lock(mutex_);
+    // An earlier request is served first, or constant writing could postpone it for ever.
+    if (asked_ <= freed_) asked_ = end_.cursor;
+    end_pause(PauseState::takeover);
+  }
+  wake_.notify_one();
+}
+
+TakeoverTime::Reading Feed::reading() const {
+  return {boot_ns(), target_.busy_ns(), hooks_.written ? hooks_.written() : std::nullopt};
+}
+
+std::optional<int64_t> Feed::takeover_ns() const {
+  return takeover_.estimate_ns(reading(), backlog(), unfreed(submitted_));
 }
 
 void Feed::fail(int error, const char* call) {
@@ -131,8 +156,7 @@ void Feed::restart(const JournalPoint& at) {
     const std::lock_guard lock(mutex_);
     for (const Chunk& chunk : queue_) drop(chunk.buffer);
     queue_.clear();
-    position_ = end_ = at;
-    freed_ = at.cursor;
+    begin_at(at, at);
     since_bytes_ = 0;
     gathered_ = 0;
     urged_ = false;
@@ -284,13 +308,15 @@ void Feed::wait_for_records(std::unique_lock<std::mutex>& lock) {
     return stopping_ || finishing_ || rest_wanted_ || error_ != 0 || at_pause() ||
            position_.cursor < end_.cursor || due();
   };
-  if (since_bytes_ == 0 && !urged_) {
-    wake_.wait(lock, [&] { return ready() || urged_; });
-    return;
+  const auto ready_or_urgent = [&] { return ready() || is_urgent(); };
+  if (is_urgent()) {
+    wake_.wait_for(lock, std::chrono::nanoseconds(urgent_ns), ready);
+  } else if (since_bytes_ == 0) {
+    wake_.wait(lock, ready_or_urgent);
+  } else {
+    const int64_t left = since_ns_ + options_.checkpoint_ms * ns_per_ms - boot_ns();
+    wake_.wait_for(lock, std::chrono::nanoseconds(std::max<int64_t>(left, 0)), ready_or_urgent);
   }
-  int64_t left = since_ns_ + options_.checkpoint_ms * ns_per_ms - boot_ns();
-  if (urged_) left = urgent_ns;
-  wake_.wait_for(lock, std::chrono::nanoseconds(std::max<int64_t>(left, 0)), ready);
 }
 
 /** Submits the next records if they are in memory. */
@@ -362,28 +388,37 @@ bool Feed::from_journal(uint64_t limit) {
 
 bool Feed::submit(Batch batch) {
   const JournalPoint end = batch.end;
-  const size_t size = batch.records.size();
+  const uint64_t size = end.cursor - position_.cursor;
   if (!target_.submit(std::move(batch))) {
     // The applier reports why through `fail`, before or after this.
     stopping_ = true;
     return false;
   }
   position_ = end;
+  submitted_ = end.cursor;
   if (since_bytes_ == 0) since_ns_ = boot_ns();
   since_bytes_ += size;
   return true;
 }
 
+/** Returns true if somebody waits for the next checkpoint. */
+bool Feed::is_urgent() const {
+  const uint64_t asked = asked_;
+  return urged_ || (asked > freed_ && asked <= position_.cursor);
+}
+
 /** Returns true if a checkpoint should be made now. */
 bool Feed::due() const {
   const int64_t now = boot_ns();
-  if (urged_ && now - checked_ns_ >= urgent_ns) return true;
+  if (is_urgent() && now - checked_ns_ >= urgent_ns) return true;
   return since_bytes_ >= options_.checkpoint_bytes ||
          (since_bytes_ > 0 && now - since_ns_ >= options_.checkpoint_ms * ns_per_ms);
 }
 
 bool Feed::checkpoint() {
+  takeover_.begin_checkpoint(reading());
   const Result<JournalPoint> point = target_.checkpoint();
+  takeover_.end_checkpoint(reading(), point.ok() ? unfreed(point.value.cursor) : 0);
   checked_ns_ = boot_ns();
   since_bytes_ = 0;
   if (!point.ok()) {
@@ -398,6 +433,7 @@ bool Feed::checkpoint() {
     }
     urged_ = false;
     freed_.store(point.value.cursor, std::memory_order_release);
+    checkpointed_ = point.value.tail.lsn;
     checkpoints_++;
     if (hooks_.moved) hooks_.moved();
   }
@@ -405,6 +441,8 @@ bool Feed::checkpoint() {
   if (point.value.cursor < position_.cursor) {
     since_bytes_ = 1;
     since_ns_ = checked_ns_;
+    // That much could keep the primary slowed down while the disk is idle.
+    if (unfreed(position_.cursor) >= options_.checkpoint_bytes) asked_ = position_.cursor;
   }
   return true;
 }

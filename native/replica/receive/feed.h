@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "replica/apply/applier.h"
+#include "replica/receive/takeover_time.h"
 #include "replica/state/journal.h"
 #include "replica/wire/pause.h"
 
@@ -28,6 +29,7 @@ class ApplyTarget {
   virtual bool drain() = 0;
   virtual void stop_comparing() = 0;
   virtual Result<JournalPoint> checkpoint() = 0;
+  virtual int64_t busy_ns() const { return 0; }
   /**
    * From `at` on, applies records by the rules of a resync. Nothing may be queued or under way.
    * Returns 0 or errno.
@@ -49,6 +51,8 @@ struct FeedOptions {
 struct FeedHooks {
   std::function<int(const JournalPoint&)> save;  // saves the checkpoint, durably if it returns 0
   std::function<void()> moved;                   // journal space was freed, or the feed failed
+  /** Returns the bytes written to the disks of the files. `takeover_ns` calls it too. */
+  std::function<std::optional<uint64_t>()> written = nullptr;
 };
 
 class Feed {
@@ -85,6 +89,8 @@ class Feed {
            const JournalPoint& end);
   /** Asks for a checkpoint as soon as one can free something, because the journal is full. */
   void urge();
+  /** Asks for a checkpoint that covers everything added so far, ahead of a planned takeover. */
+  void ask_checkpoint();
   /**
    * Reports that the applier stopped or that the journal cannot be read. Calls `moved`. May be
    * called from any thread.
@@ -113,6 +119,12 @@ class Feed {
 
   /** The cursor before which nothing in the journal is needed any more. */
   uint64_t freed() const { return freed_.load(std::memory_order_acquire); }
+  /** The LSN of the last record before that cursor. */
+  Lsn checkpointed() const { return checkpointed_; }
+  /** The bytes of the journal after that cursor, whether or not they are in the page cache. */
+  uint64_t backlog() const { return unfreed(added_); }
+  /** Estimates how long `finish` would take now. */
+  std::optional<int64_t> takeover_ns() const;
   uint64_t checkpoints() const { return checkpoints_.load(std::memory_order_relaxed); }
   /** How many bytes the applier got from the journal instead of from memory. */
   uint64_t read_back() const { return read_back_.load(std::memory_order_relaxed); }
@@ -151,6 +163,10 @@ class Feed {
   bool lend(Buffer* buffer);
   bool from_journal(uint64_t limit);
   bool submit(Batch batch);
+  void begin_at(const JournalPoint& checkpoint, const JournalPoint& end);
+  uint64_t unfreed(uint64_t cursor) const { return cursor - std::min(cursor, freed()); }
+  TakeoverTime::Reading reading() const;
+  bool is_urgent() const;
   bool due() const;
   bool checkpoint();
 
@@ -159,6 +175,7 @@ class Feed {
   const FeedHooks hooks_;
   FeedOptions options_;
   std::thread thread_;
+  TakeoverTime takeover_;
   std::shared_ptr<Pool> pool_ = std::make_shared<Pool>();
 
   std::mutex mutex_;  // locked before the pool's mutex
@@ -177,6 +194,9 @@ class Feed {
   std::atomic<bool> urged_{false};
   std::atomic<bool> resting_{false};
   std::atomic<uint64_t> freed_{0};
+  std::atomic<uint64_t> submitted_{0}, added_{0};  // the cursors of position_ and end_
+  std::atomic<uint64_t> asked_{0};                 // a checkpoint should reach this cursor soon
+  std::atomic<Lsn> checkpointed_{0};
   std::atomic<uint64_t> checkpoints_{0};
   std::atomic<uint64_t> read_back_{0};
   std::atomic<int> error_{0};
@@ -186,7 +206,7 @@ class Feed {
   JournalPoint position_;  // everything before it has been submitted
   uint64_t replay_end_ = 0;
   bool replaying_ = true;
-  uint64_t since_bytes_ = 0;  // bytes submitted since the last checkpoint
+  uint64_t since_bytes_ = 0;  // journal bytes submitted since the last checkpoint
   int64_t since_ns_ = 0;      // when the first of them was submitted
   int64_t checked_ns_ = 0;    // when the last checkpoint was made
   std::unique_ptr<JournalReader> reader_;

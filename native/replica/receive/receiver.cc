@@ -9,6 +9,7 @@
 #include <cstring>
 
 #include "common/clock.h"
+#include "replica/files/disk_counters.h"
 #include "replica/wire/stream_versions.h"
 
 namespace holdfast::replica {
@@ -42,7 +43,7 @@ Receiver::Receiver(Super& super, Events& events, ApplyTarget& target, const Faul
       journal_(faults),
       feed_(journal_, target,
             FeedHooks{[this](const JournalPoint& point) { return save_checkpoint(point); },
-                      [this] { wake(); }}),
+                      [this] { wake(); }, [this] { return written_to_disks(options_.volumes); }}),
       intake_(journal_, feed_) {}
 
 Receiver::~Receiver() {
@@ -78,7 +79,6 @@ Result<bool> Receiver::start(const ReceiverOptions& options) {
   received_ = durable_ = journal_.end().tail.lsn;
   applied_ = state.checkpoint.tail.lsn;
   replaying_ = true;
-  used_ = journal_.used();
   feed_.start(state.checkpoint, journal_.end(), options.feed);
   started_ = true;
   thread_ = std::thread([this] { run(); });
@@ -308,6 +308,14 @@ void Receiver::send(Frame type, const void* body, size_t size) {
   if (channel->post(type, body, size) != Io::done) wake();
 }
 
+BacklogBody Receiver::backlog() const {
+  // In this order, the other figures are at least as new as the checkpoint.
+  const Lsn checkpointed = feed_.checkpointed();
+  const std::optional<int64_t> ns = feed_.takeover_ns();
+  return {feed_.backlog(), journal_.size(), checkpointed,
+          ns ? uint64_t(*ns / ns_per_ms) : unknown_ms};
+}
+
 ReceiverStatus Receiver::status() const {
   ReceiverStatus status;
   status.state = state_;
@@ -325,8 +333,7 @@ ReceiverStatus Receiver::status() const {
   status.received = received_;
   status.durable = durable_;
   status.applied = applied_;
-  status.journal_used = used_;
-  status.journal_size = journal_.size();
+  status.backlog = backlog();
   status.journal_full = waits_;
   status.writes = writes_;
   status.written_bytes = written_bytes_;

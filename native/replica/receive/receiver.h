@@ -67,7 +67,8 @@ struct ReceiverStatus {
   uint32_t peer_node = 0;
   uint64_t epoch = 0;
   Lsn received = 0, durable = 0, applied = 0;
-  uint64_t journal_used = 0, journal_size = 0, journal_full = 0;  // journal_full: number of waits
+  BacklogBody backlog{};
+  uint64_t journal_full = 0;  // number of waits
   uint64_t writes = 0, written_bytes = 0, barriers = 0, acks = 0;
   uint64_t connects = 0, refusals = 0, protocol_errors = 0, checkpoints = 0, read_back_bytes = 0;
   int64_t write_last_ns = 0, write_most_ns = 0;  // the last journal write, and the longest one
@@ -105,6 +106,7 @@ class Receiver {
   int listen_at(const std::string& address);
   /** Drops the connection and accepts none for `ms`. */
   void cut(int64_t ms);
+  void ask_checkpoint() { feed_.ask_checkpoint(); }
   /** See Feed::pause. It ends at once if this copy is not in sync. */
   bool pause(Pause pause);
   PauseState pause_state() const { return feed_.pause_state(); }
@@ -158,6 +160,7 @@ class Receiver {
   void refuse(Channel& channel, Refusal reason);
   Result<Tail> end();
   void wake();
+  BacklogBody backlog() const;
   bool was_primary(const SuperState& state) const { return state.role == 1 && state.clean == 0; }
 
   // receiver_stream.cc: the receiving thread
@@ -173,6 +176,7 @@ class Receiver {
   /** A planted bug: a barrier is acknowledged at once and does not cause a write. */
   bool early() const { return faults_ != nullptr && faults_->ack_before_durable; }
   void acknowledge(Lsn durable);
+  void tell_backlog(bool always);
   void tick(int64_t now);
   void wait(int64_t now);
   void lose(const char* state, int error, const char* reason = "");
@@ -227,6 +231,7 @@ class Receiver {
   bool receipts_ = false;
   Lsn barrier_ = 0;  // the latest one received
   Lsn told_received_ = 0;
+  BacklogBody told_backlog_{};
   int64_t first_ns_ = 0;  // when the oldest waiting record arrived
   struct Batch {
     size_t size = 0;
@@ -264,7 +269,7 @@ class Receiver {
   std::atomic<uint32_t> peer_node_{0};
   std::atomic<uint64_t> epoch_{0};
   std::atomic<Lsn> received_{0}, durable_{0}, applied_{0};
-  std::atomic<uint64_t> used_{0}, waits_{0}, writes_{0}, written_bytes_{0}, barriers_{0}, acks_{0};
+  std::atomic<uint64_t> waits_{0}, writes_{0}, written_bytes_{0}, barriers_{0}, acks_{0};
   std::atomic<uint64_t> connects_{0}, refusals_{0}, protocol_errors_{0};
   std::atomic<int64_t> write_last_ns_{0}, write_most_ns_{0};
   std::atomic<int64_t> write_total_ns_{0};

@@ -261,7 +261,6 @@ int Receiver::begin_resync() {
   intake_.clear();
   received_ = durable_ = applied_ = asked_.lsn;
   told_received_ = told_applied_ = asked_.lsn;
-  used_ = journal_.used();
   begin_reports();
   feed_.restart(next.checkpoint);
   touched_ = was_primary(next) || changed_ ? options_.resync->touched() : Marked();

@@ -17,6 +17,8 @@ namespace holdfast::replica {
 namespace {
 
 constexpr int64_t tick_every_ns = ns_per_s;
+// A backlog that has grown by this much is reported before the next tick.
+constexpr uint64_t backlog_step = 512u << 10;
 // How long a peer has to read why this side leaves.
 constexpr int64_t farewell_ns = ns_per_s;
 
@@ -66,6 +68,7 @@ void Receiver::run() {
     if (write_is_due(boot_ns())) write_batch();
     go_on();
     tick(boot_ns());
+    tell_backlog(false);
     wait(boot_ns());
   }
   end_batch();
@@ -233,6 +236,11 @@ bool Receiver::take_frame(const FrameHead& head) {
     case Frame::watermark:
       if (!take_watermark()) break;
       return true;
+    case Frame::checkpoint:
+      if (head.size != 0) break;
+      feed_.ask_checkpoint();
+      tell_backlog(true);
+      return true;
     case Frame::leave:
       lose("left", 0);
       return false;
@@ -305,7 +313,6 @@ void Receiver::end_batch() {
   if (took > write_most_ns_) write_most_ns_ = took;
   writes_++;
   written_bytes_ += batch_.size;
-  used_ = journal_.used();
   if (batch_.sealed && state_ == DiskState::inconsistent) ended_ = true;
   acknowledge(durable);
   intake_.pass_on();
@@ -325,7 +332,17 @@ void Receiver::acknowledge(Lsn durable) {
   channel_->post(Frame::ack, AckBody{told_received_, durable, told_applied_});
 }
 
-/** Once a second, reports the free space and checks whether the primary is still alive. */
+/** Reports the backlog if it has changed enough to matter, or in any case with `always`. */
+void Receiver::tell_backlog(bool always) {
+  if (channel_ == nullptr || (hello_.flags & hello_backlog) == 0) return;
+  const bool is_news = feed_.checkpointed() != told_backlog_.checkpointed ||
+                       feed_.backlog() >= told_backlog_.bytes + backlog_step;
+  if (!always && !is_news) return;
+  told_backlog_ = backlog();
+  channel_->post(Frame::backlog, told_backlog_);
+}
+
+/** Once a second, reports free space and backlog, and checks whether the primary is still alive. */
 void Receiver::tick(int64_t now) {
   if (channel_ == nullptr || now - tick_ns_ < tick_every_ns) return;
   tick_ns_ = now;
@@ -343,7 +360,7 @@ void Receiver::tick(int64_t now) {
     said = true;
   }
   if (!said) channel_->post(Frame::ping);
-  used_ = journal_.used();
+  tell_backlog(true);
 }
 
 /** Waits for data, a caller, room in the journal, or the time of the next write. */

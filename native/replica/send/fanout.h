@@ -26,6 +26,7 @@ class Fanout final : public Log {
   Lsn append_noting(Kind kind, uint16_t flags, FileId file, std::span<const iovec> payload,
                     uint64_t* early) override;
   Lsn last() const override { return main_.last(); }
+  uint64_t allowed_rate() const override { return main_.allowed_rate(); }
   void push() override;
   bool sync(Lsn lsn, const Waiter& waiter) override { return main_.sync(lsn, waiter); }
   void expect_sync(Lsn lsn) override { main_.expect_sync(lsn); }

@@ -105,6 +105,11 @@ void Link::give_up(int64_t ms) {
   callers_.give_up(boot_ns() - ms * ns_per_ms);
 }
 
+void Link::ask_checkpoint() {
+  checkpoint_asked_.store(true);
+  wake();
+}
+
 void Link::readdress(const Route::Ends& ends) {
   if (!route_.set(ends)) return;
   at_once_.store(true);
@@ -177,6 +182,12 @@ bool Link::reserve(size_t bytes, const Waiter& ready) {
 void Link::release(size_t bytes) {
   ring_.release(bytes);
   if (callers_.offer_room()) wake();
+}
+
+uint64_t Link::allowed_rate() const {
+  // Only a peer that follows sets the pace. A resync has its own (resync_pace.h).
+  if (!connected_.load() || standing_.alone() || standing_.left() || standing_.held()) return 0;
+  return flow_.allowed_rate(ring_.used(), boot_ns());
 }
 
 Lsn Link::append_noting(Kind kind, uint16_t flags, FileId file, std::span<const iovec> payload,
@@ -301,6 +312,8 @@ LinkStatus Link::status() const {
   out.ring_used = ring_.used();
   out.ring_size = ring_.size();
   out.ring_full = ring_.turned_away();
+  out.backlog = flow_.backlog();
+  out.allowed_rate = allowed_rate();
   counters_.show(out);
   callers_.show(options_.second ? Level::received : Level::durable, out);
   out.refused = refused_now_.load();

@@ -11,6 +11,7 @@
 #include "replica/send/callers.h"
 #include "replica/send/counters.h"
 #include "replica/send/distant_copy.h"
+#include "replica/send/flow_control.h"
 #include "replica/send/options.h"
 #include "replica/send/peer_space.h"
 #include "replica/send/rejoin.h"
@@ -96,6 +97,8 @@ class Link final : public Log {
    * nothing.
    */
   void give_up(int64_t ms);
+  /** Asks the peer to work off its backlog now. `status` shows how far it has got. */
+  void ask_checkpoint();
 
   // For a distant copy only.
   /**
@@ -131,6 +134,7 @@ class Link final : public Log {
 
   bool reserve(size_t bytes, const Waiter& ready) override;
   void release(size_t bytes) override;
+  uint64_t allowed_rate() const override;
   Lsn append(Kind kind, uint16_t flags, FileId file, std::span<const iovec> payload) override {
     return append_noting(kind, flags, file, payload, nullptr);
   }
@@ -252,6 +256,7 @@ class Link final : public Log {
   ResyncRun run_;
   DistantCopy distant_{ring_, faults_};  // idle unless `options_.distant` is set
   PeerSpace space_;
+  FlowControl flow_;
 
   std::atomic<Lsn> last_{0};  // written with the append lock held
 
@@ -261,6 +266,7 @@ class Link final : public Log {
   std::atomic<int64_t> cut_until_ns_{0};
   std::atomic<bool> at_once_{false};  // the connection was closed on purpose, so reconnect at once
   std::atomic<bool> failed_said_{false};
+  std::atomic<bool> checkpoint_asked_{false};
 
   // Written only by the link's thread, and read by any.
   std::atomic<bool> connected_{false};

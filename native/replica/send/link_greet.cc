@@ -144,6 +144,7 @@ bool Link::greet(Channel& channel, Greeting& greeting, int64_t deadline_ns) {
   hello.last = last();
   hello.applied = applied_.load();
   hello.flags = options_.strict || options_.second ? uint32_t{hello_receipts} : 0;
+  if (!options_.distant) hello.flags |= hello_backlog;
   if (options_.watermarks != nullptr) hello.flags |= hello_watermarks;
   hello.flags |= stream_versions.highest << version_shift;
   {

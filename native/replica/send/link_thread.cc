@@ -111,6 +111,7 @@ void Link::drop() {
   interrupt();
   if (is_protocol(old->error())) counters_.protocol_errors.add();
   connected_.store(false);
+  flow_.reported(std::nullopt);
   lost_since_ns_ = boot_ns();
   lost_said_ = false;
 }
@@ -155,6 +156,10 @@ void Link::serve() {
     notice_alone();
     try_end(now);
     ask_applied(now);
+    // A peer that reports no backlog is too old to know this frame.
+    if (checkpoint_asked_.exchange(false) && flow_.backlog()) {
+      sender_.channel()->post(Frame::checkpoint);
+    }
     tell_watermarks();
     if (run_.failed() || stalled(now) || distant_.overrun()) break;
     if (options_.distant) note(now);
@@ -223,6 +228,12 @@ bool Link::take_frame(const FrameHead& head) {
       SpaceBody space{};
       good = sender_.channel()->body(space) && space.volume < options_.volumes;
       if (good) space_.set(space);
+      break;
+    }
+    case Frame::backlog: {
+      BacklogBody backlog{};
+      good = sender_.channel()->body(backlog) && backlog.journal_size > 0;
+      if (good) flow_.reported(backlog);
       break;
     }
     case Frame::leave: {
@@ -305,7 +316,8 @@ bool Link::take_ack(const AckBody& ack) {
 void Link::free_ring() {
   const Lsn durable = callers_.durable();
   progress_ns_ = boot_ns();
-  ring_.free_to(run_.keeps_unapplied() ? std::min(durable, applied_.load()) : durable);
+  const Lsn last_freed = run_.keeps_unapplied() ? std::min(durable, applied_.load()) : durable;
+  flow_.freed(ring_.free_to(last_freed), progress_ns_);
   if (options_.distant) {
     distant_.lag().had(durable);
   } else if (options_.peer_has && !standing_.left()) {

@@ -1,7 +1,9 @@
 #pragma once
 #include <cstdint>
+#include <optional>
 #include <string>
 
+#include "replica/wire/frames.h"
 #include "replica/wire/record.h"
 
 namespace holdfast::replica {
@@ -33,7 +35,9 @@ struct LinkStatus {
   uint64_t syncs = 0;
   int64_t sync_p50_ns = 0, sync_p99_ns = 0;
   uint64_t sync_total_us = 0;
-  std::string sync_counts;  // Histogram::text
+  std::string sync_counts;             // Histogram::text
+  std::optional<BacklogBody> backlog;  // as the connected peer last reported it
+  uint64_t allowed_rate = 0;           // see Log::allowed_rate
   // For a distant copy.
   const char* refused = "";  // why the last attempt was refused; "" if it was not
   uint64_t diverted = 0;     // records that the ring had no room for

@@ -14,6 +14,9 @@ namespace holdfast::replica {
 namespace {
 
 constexpr uint64_t day_s = 86400;
+// Roughly what a request takes in the secondary's journal, apart from its own bytes. A sync ends a
+// write of the journal, whose last block is then padded.
+constexpr size_t change_overhead = 256, sync_overhead = 4096;
 
 /** An answer that waits for the peer, and perhaps for the local sync too. */
 struct Pending {
@@ -56,6 +59,18 @@ Pending* new_pending(FileServer* file_server, const Call& call, Waiting* kept, I
   pending->left.store(parts);
   file_server->waiting_answers.fetch_add(1);
   return pending;
+}
+
+/** Makes an answer wait for the throttle too. Call this while another part is still open. */
+void add_delay(Pending* pending, FileId file, size_t bytes) {
+  pending->left.fetch_add(1);
+  pending->file_server->throttle.delay(file, bytes, Waiter{on_waiter, pending, 0});
+}
+
+/** Does the same for a request that syncs, if the throttle demands it. */
+void throttle_sync(Pending* pending, const Call& call) {
+  const size_t bytes = call.size + sync_overhead;
+  if (!pending->file_server->throttle.admits(bytes)) add_delay(pending, call.file, bytes);
 }
 
 bool writes_data(uint32_t opcode) {
@@ -208,8 +223,9 @@ void FileServer::room_again(void* context, uint64_t, int) {
 }
 
 bool FileServer::room_blocking(Room& r, size_t bytes) {
+  if (at_work != nullptr) at_work->end();
+  throttle.wait(bytes);
   while (!r.take(bytes, Waiter{room_again, this, 0})) {
-    if (at_work != nullptr) at_work->end();
     std::unique_lock lock(room_mutex);
     if (stopping) return false;
     room_changed.wait_for(lock, std::chrono::milliseconds(20));
@@ -262,11 +278,15 @@ void FileServer::finish(const Call& call, Lsn lsn, Reply reply, Intent* intent) 
 }
 
 void FileServer::acknowledge(const Call& call, Lsn lsn, Reply reply, Intent* intent) {
-  if (lsn != 0 && log.strict()) {
+  const size_t bytes = call.size + change_overhead;
+  const bool is_delayed = lsn != 0 && !throttle.admits(bytes);
+  const bool is_strict = lsn != 0 && log.strict();
+  if (is_delayed || is_strict) {
     Waiting* kept = requests.wait(Waiting::receipt, call.session->volume(), call.head.unique, lsn,
                                   0, reply.data, reply.size);
     Pending* pending = new_pending(this, call, kept, intent, 1);
-    if (log.receipt(lsn, Waiter{on_waiter, pending, 0})) part_over(pending, 0);
+    if (is_delayed) add_delay(pending, call.file, bytes);
+    if (!is_strict || log.receipt(lsn, Waiter{on_waiter, pending, 0})) part_over(pending, 0);
     return;
   }
   if (reply.size == 0) {
@@ -281,6 +301,7 @@ void FileServer::commit(const Call& call, Lsn lsn, Reply reply, Intent* intent) 
   Waiting* kept = requests.wait(Waiting::commit, call.session->volume(), call.head.unique, lsn,
                                 call.file, reply.data, reply.size);
   Pending* pending = new_pending(this, call, kept, intent, 2);
+  throttle_sync(pending, call);
   if (log.sync(lsn, Waiter{on_waiter, pending, 0})) part_over(pending, 0);
   part_over(pending, sync_change(call.file, intent));
 }
@@ -349,6 +370,7 @@ void FileServer::sync_and_answer(Call& call, FileId id, const FileRef& f, bool d
       requests.wait(data_only ? Waiting::sync_data : Waiting::sync_all, call.session->volume(),
                     call.head.unique, lsn, id, reply.data, reply.size);
   Pending* pending = new_pending(this, call, kept, nullptr, 2);
+  if (!clean && !only_here) throttle_sync(pending, call);
   // The request to the peer goes out first, so that both disks work at the same time.
   if (lsn == 0 || only_here || log.sync(lsn, Waiter{on_waiter, pending, 0})) part_over(pending, 0);
   int error = 0;

@@ -20,6 +20,7 @@
 #include "replica/serve/server.h"
 #include "replica/serve/session.h"
 #include "replica/serve/sync_habits.h"
+#include "replica/serve/throttle.h"
 #include "replica/state/marks.h"
 
 /** The internals of the file system server. The operations are in ops_*.cc. */
@@ -308,6 +309,7 @@ class FileServer {
   Listings listings;
   Intents intents;
   Skip skip;
+  Throttle throttle{log};
   std::atomic<int64_t> disk_total_ns{0};  // total time of local syncs
   std::mutex adopt_mutex;
 

@@ -356,6 +356,7 @@ int Server::start() {
   }
   impl.file_server.stopping = false;
   impl.turns.start();
+  impl.file_server.throttle.start();
   AtWork& parked = impl.disk_work.add();
   impl.threads.emplace_back([&impl, &parked] {
     at_work = &parked;
@@ -389,6 +390,7 @@ int Server::start() {
 void Server::stop(bool unmount, int wait_ms) {
   Impl& impl = *impl_;
   if (impl.threads.empty() && impl.sessions.empty()) return;
+  impl.file_server.throttle.stop();
   for (const auto& session : impl.sessions) {
     if (!unmount || session->gone) continue;
     session->ending = true;
@@ -464,6 +466,7 @@ ServerStatus Server::status() const {
   status.finished = file_server.finished.load();
   status.parked = file_server.parked.load();
   status.parked_now = file_server.parked_now.load();
+  status.throttled = file_server.throttle.delays();
   status.sync_failures = file_server.sync_failures.load();
   status.mounts_gone = impl_->mounts_gone.load();
   status.disk_wait_ms = static_cast<uint64_t>(impl_->disk_work.wait_ns(boot_ns()) / ns_per_ms);

@@ -51,6 +51,7 @@ struct ServerStatus {
   uint64_t finished = 0;  // changes that an earlier process had begun and this one finished
   uint64_t parked = 0;    // requests that have ever waited for room
   uint64_t parked_now = 0;
+  uint64_t throttled = 0;       // see Throttle::delays
   uint64_t sync_failures = 0;   // failed fsync, fdatasync, O_DSYNC writes
   uint64_t mounts_gone = 0;     // mounts that somebody else has unmounted
   uint64_t disk_wait_ms = 0;    // longest wait of a request (DiskWork)

@@ -305,7 +305,7 @@ std::span<const uint8_t> Ring::next(uint64_t& cursor, size_t limit, Lsn& end) co
   return {arena_ + start % size_, static_cast<size_t>(at - start)};
 }
 
-void Ring::free_to(Lsn lsn) {
+uint64_t Ring::free_to(Lsn lsn) {
   const std::lock_guard lock(mutex_);
   const uint64_t end = state_.head.load(std::memory_order_relaxed);
   uint64_t tail = state_.tail.load(std::memory_order_relaxed);
@@ -317,7 +317,9 @@ void Ring::free_to(Lsn lsn) {
     tail = at;
     before = tail_after(head);
   }
-  if (tail != state_.tail.load(std::memory_order_relaxed)) set_tail(tail, before);
+  const uint64_t freed = tail - state_.tail.load(std::memory_order_relaxed);
+  if (freed > 0) set_tail(tail, before);
+  return freed;
 }
 
 uint64_t Ring::used() const {

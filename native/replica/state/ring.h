@@ -105,8 +105,8 @@ class Ring {
   std::span<const uint8_t> next(uint64_t& cursor, size_t limit, Lsn& end) const;
   /** Returns the number of bytes in use after `cursor`. Takes no lock. */
   uint64_t after(uint64_t cursor) const;
-  /** Frees all records up to and including this LSN. */
-  void free_to(Lsn lsn);
+  /** Frees all records up to and including this LSN. Returns the number of bytes freed. */
+  uint64_t free_to(Lsn lsn);
 
   uint64_t used() const;
   uint64_t size() const { return size_; }

@@ -31,6 +31,8 @@ enum class Frame : uint32_t {
   ready = 13,    // from the secondary, after touched: ReadyBody; it accepts statements from here on
   missing = 14,  // from the secondary: MissingBody; a record needs a file that it does not have
   whole = 15,    // from the secondary: ReadyBody; its copy durably counts as in sync
+  backlog = 16,  // from the secondary, if `hello` has asked for it: BacklogBody
+  checkpoint = 17,  // from a primary that has got `backlog`: asks for a checkpoint; no body
   // From the primary, if both sides keep watermarks: WatermarkBody.
   watermark = 18,
 };
@@ -63,6 +65,7 @@ enum HelloFlags : uint32_t {
   // Acknowledge receipt at once, before the journal is written; used for `strict` and
   // async="second". Without this flag there is one acknowledgement for each write of the journal.
   hello_receipts = 1,
+  hello_backlog = 2,      // the primary understands `backlog`; an older secondary ignores this
   hello_watermarks = 16,  // the primary keeps watermarks, and asks for those of the copy
 };
 
@@ -217,6 +220,16 @@ struct SpaceBody {
   uint64_t blocks, free_blocks, files, free_files;
   uint32_t block_size;
   uint32_t volume;
+};
+
+inline constexpr uint64_t unknown_ms = ~uint64_t{0};
+
+/** What a secondary has in its journal, but not yet durably in its files. */
+struct BacklogBody {
+  uint64_t bytes;
+  uint64_t journal_size;
+  Lsn checkpointed;      // the backlog begins after this record
+  uint64_t takeover_ms;  // the estimated time to apply and sync it, or unknown_ms
 };
 
 struct LeaveBody {

@@ -55,6 +55,9 @@ class Log {
     return lsn;
   }
 
+  /** The bytes per second to which changes should be slowed down at present, or 0 for no limit. */
+  virtual uint64_t allowed_rate() const { return 0; }
+
   /** The LSN of the last record. */
   virtual Lsn last() const = 0;
 

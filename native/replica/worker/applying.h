@@ -46,6 +46,7 @@ class Applying final : public ApplyTarget, public ApplierSink {
   bool drain() override { return applier_.drain(); }
   void stop_comparing() override { applier_.stop_comparing(); }
   Result<JournalPoint> checkpoint() override { return applier_.checkpoint(); }
+  int64_t busy_ns() const override { return applier_.busy_ns(); }
   int begin_resync(const JournalPoint& at) override { return applier_.begin_resync(at); }
 
   void applied(Lsn lsn) override { call(hooks_.applied, lsn); }

@@ -226,6 +226,7 @@ void Front::status(Line& line) const {
   line.add("resend", uint64_t(now.resend)).add("fuse_features", features_of(now.flags));
   line.add("requests", now.requests).add("changes", now.changes).add("again", now.again);
   line.add("finished", now.finished).add("parked", now.parked).add("parked_now", now.parked_now);
+  line.add("throttled", now.throttled);
   line.add("shared_syncs", uint64_t{0});  // deprecated
   line.add("sync_failures", now.sync_failures).add("mounts_gone", now.mounts_gone);
   line.add("disk_wait_ms", now.disk_wait_ms);

@@ -22,6 +22,13 @@ void show(const LinkStatus& now, Line& line) {
   line.add("syncs", now.syncs).add("sync_p50_us", uint64_t(now.sync_p50_ns / 1000));
   line.add("sync_p99_us", uint64_t(now.sync_p99_ns / 1000));
   line.add("sync_total_us", now.sync_total_us).add("sync_counts", now.sync_counts);
+  line.add("allowed_rate", now.allowed_rate);
+  if (now.backlog) show(*now.backlog, line);
+}
+
+void show(const BacklogBody& backlog, Line& line) {
+  line.add("backlog_bytes", backlog.bytes).add("checkpointed", backlog.checkpointed);
+  if (backlog.takeover_ms != unknown_ms) line.add("takeover_ms", backlog.takeover_ms);
 }
 
 }  // namespace holdfast::replica

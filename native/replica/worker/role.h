@@ -116,6 +116,8 @@ class Role {
   /** Uses other addresses from now on. After a failure it keeps the present ones. */
   virtual Failure readdress(const Addresses& addresses);
   virtual Failure cut(uint32_t ms);
+  /** Has the secondary work off its backlog now, and does not wait for that. */
+  virtual void ask_checkpoint() {}
   virtual Failure give_up(uint32_t ms);
 };
 

@@ -62,6 +62,7 @@ class PrimRole final : public Role {
     distant_.readdress(addresses);
     return {};
   }
+  void ask_checkpoint() override { link_->ask_checkpoint(); }
   Failure cut(uint32_t ms) override {
     link_->cut(ms);
     return {};

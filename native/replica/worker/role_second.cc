@@ -13,6 +13,7 @@
 #include "replica/state/watermark_file.h"
 #include "replica/worker/applying.h"
 #include "replica/worker/copy_mark.h"
+#include "replica/worker/link_status.h"
 #include "replica/worker/mirror.h"
 #include "replica/worker/pausing.h"
 #include "replica/worker/returning.h"
@@ -49,6 +50,10 @@ class SecondRole final : public Role {
   Failure close(Leaving how) override;
   void status(Line& line) const override;
   Failure readdress(const Addresses& addresses) override;
+  void ask_checkpoint() override {
+    const std::lock_guard lock(mutex_);
+    if (receiver_ && !beginning_) receiver_->ask_checkpoint();
+  }
   Failure cut(uint32_t ms) override {
     const std::lock_guard lock(mutex_);
     if (receiver_ && !beginning_) receiver_->cut(ms);
@@ -280,6 +285,8 @@ Failure SecondRole::start_receiving() {
     options.volumes.push_back(tree_.root_fd(uint8_t(i)));
   options.journal = volumes_.state_path("journal");
   options.journal_bytes = line_.journal;
+  // Checkpoints must begin well before the primary slows down, at half of the journal.
+  options.feed.checkpoint_bytes = std::min(options.feed.checkpoint_bytes, line_.journal / 4);
   options.fresh = fresh_ ? &fresh_tail_ : nullptr;
   options.send_timeout_ms = line_.sendtimeout_ms;
   options.unfit = unfit;
@@ -485,7 +492,8 @@ void SecondRole::show(Line& line) const {
   line.add("quarantined", files_->quarantined());
   line.add("last", now.received).add("received", now.received).add("durable", now.durable);
   line.add("applied", now.applied).add("pause", name_of(receiver_->pause_state()));
-  line.add("journal_used", now.journal_used).add("journal_size", now.journal_size);
+  line.add("journal_used", now.backlog.bytes).add("journal_size", now.backlog.journal_size);
+  replica::show(now.backlog, line);
   line.add("journal_full", now.journal_full).add("writes", now.writes);
   line.add("written_bytes", now.written_bytes).add("barriers", now.barriers);
   line.add("acks", now.acks).add("connects", now.connects).add("refusals", now.refusals);

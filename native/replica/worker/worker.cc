@@ -88,7 +88,7 @@ bool lock_shared() {
  * `close follows=1`, version 3 `readdress` and `open from=`, version 4 `close guard=1` and
  * `open watch=1`, and version 5 `pause`.
  */
-constexpr Versions control_versions{1, 6};
+constexpr Versions control_versions{1, 7};
 
 Leaving leaving_of(const Request& close) {
   if (close.get("follows") == "1") return Leaving::to_next_role;
@@ -359,6 +359,7 @@ Failure Worker::for_role(const Request& request) {
   if (!role_) return Failure::of("ROLE", "no role is open");
   if (request.verb == "readdress") return readdress(request);
   if (request.verb == "speed") return role_->set_speed(request.get("speed", ""));
+  if (request.verb == "checkpoint") return role_->ask_checkpoint(), Failure{};
   if (request.verb == "pause") {
     if (line_.role != RoleKind::second) return Failure::of("ROLE", "only a secondary pauses");
     Pause pause;
