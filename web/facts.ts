@@ -90,6 +90,12 @@ function mirrorFacts({ pair, replica }: ModuleStatus): readonly Fact[] {
       replica.directories.length === 1 ? 'Directory' : 'Directories',
       list(replica.directories),
     ]);
+    if (replica.backlog !== undefined) {
+      const { bytes: size, takeoverMs } = replica.backlog;
+      const time =
+        takeoverMs === null ? '' : `, delays a takeover by about ${duration(takeoverMs)}`;
+      facts.push(['Backlog of the secondary', size === 0 ? 'none' : `${bytes(size)}${time}`]);
+    }
     for (const { node, lagBytes, lagMs, inSync, resync } of replica.distant) {
       const left = resync === null ? '' : `, ${bytes(resync.leftBytes)} left`;
       const state = inSync

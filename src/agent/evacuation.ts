@@ -28,6 +28,8 @@ async function move(hosted: Hosted, byMs: number): Promise<void> {
     await farm.drained(byMs);
   }
   // Without the other server, the state is ALONE.
-  if (hosted instanceof AutomaticMirror && hosted.status().state === 'PRIM')
-    await hosted.swap(true);
+  const isPrimary = (): boolean => hosted.status().state === 'PRIM';
+  if (!(hosted instanceof AutomaticMirror) || !isPrimary()) return;
+  await hosted.awaitBacklog('stop');
+  if (isPrimary()) await hosted.swap(true);
 }

@@ -165,6 +165,7 @@ export class HostNode implements Agent {
     const hosted = this.#table.hosted(module);
     this.#context.record(module, 'command', verb, { event: 'order', order: verb, verb });
     if (verb === 'start') await this.#mirrors.checkStart(hosted);
+    if (verb === 'stop' || verb === 'stopstart') await this.#mirrors.prepareStop(hosted);
     // This is stored first, so that a reboot during the command continues with what was ordered.
     const isStart = verb === 'start' || verb === 'stopstart' || verb === 'restart';
     await this.#lifecycle.want(module, isStart);
@@ -181,6 +182,7 @@ export class HostNode implements Agent {
   readonly swap: Agent['swap'] = (module, sync, force = false) =>
     this.#groups.swap(module, sync, force, {
       check: (name) => this.protection.checkSwap(name),
+      prepare: (name) => this.#mirrors.prepareSwap(name),
       swap: async (name) => this.#farms.swap(name) ?? this.#mirrors.swap(name, sync),
       status: (name) => this.protection.added(this.#lifecycle.status(name)),
     });

@@ -273,6 +273,7 @@ const moduleRows: readonly Row[] = [
   [217, 'epoch', 'The state of a manual mirror cannot be stored.', disk],
   [218, 'pair', 'The decisions of a mirror cannot be stored.', disk],
   [275, 'bypassed', 'Files were changed past the replication, and have not been compared yet.', 'End the process or container that had the directory before the module started.'],
+  [277, 'backlog', 'The disk of a secondary is too slow for the changes, so a takeover would take long.', 'Find out what slows that disk down, or write less. `holdfast status {module}` shows the backlog.'],
   [221, 'lease', 'The virtual IPs of a module are silent on this server.', why, { follows: 'joins' }],
   [222, 'vip', 'A virtual IP cannot be set up.', why],
   [223, 'network', 'The network of a farm cannot be used yet.', 'Check the network card that leads to the clients.'],

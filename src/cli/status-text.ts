@@ -286,6 +286,17 @@ function apartRows(engine: ReplicaStatus['engine']): readonly (readonly [string,
   return rows;
 }
 
+function backlogRows({ backlog, engine }: ReplicaStatus): readonly (readonly [string, string])[] {
+  if (backlog === undefined) return [];
+  const { bytes, takeoverMs } = backlog;
+  const time =
+    takeoverMs === null ? 'a time that is still being measured' : `about ${duration(takeoverMs)}`;
+  const text =
+    bytes === 0 ? 'none' : `${bytesText(bytes)}, which would delay a takeover by ${time}`;
+  const rate = Number(engine['allowed_rate'] ?? 0);
+  return [['backlog', rate === 0 ? text : `${text}; writes are limited to ${bytesText(rate)}/s`]];
+}
+
 /**
  * Returns the figures of the replication engine that operators need first, or all of them with
  * `detail`.
@@ -312,6 +323,7 @@ function replicaRows(
         ? `last ${lsn('last')}, durable on ${replica.peer} ${lsn('durable')}, applied ${lsn('applied')}`
         : `durable ${lsn('durable')}, applied ${lsn('applied')}`,
     ],
+    ...backlogRows(replica),
     ...apartRows(engine),
     ...(replica.behind === null ? [] : [['distant copy', behindText(replica.behind)] as const]),
     ...replica.distant.flatMap(distantRows),

@@ -125,6 +125,13 @@ export interface BehindStatus {
   readonly ageMs: number;
 }
 
+/** What a secondary has acknowledged, but must still write to its files and sync before it can serve. */
+export interface BacklogStatus {
+  readonly bytes: number;
+  /** The estimated time that this adds to a takeover now; null until the disk's rate has been measured. */
+  readonly takeoverMs: number | null;
+}
+
 /** The replication engine of a mirror on this node. */
 export interface ReplicaStatus {
   readonly role: 'prim' | 'second' | 'none';
@@ -147,6 +154,8 @@ export interface ReplicaStatus {
    * nothing.
    */
   readonly behind: BehindStatus | null;
+  /** Shown on both servers. Absent unless the secondary is in sync, and with engines before 0.3.0. */
+  readonly backlog?: BacklogStatus;
   /** The complete status of the engine under its own names; empty while it does not answer. */
   readonly engine: Readonly<Record<string, string>>;
   /** The last comparison since the module was started, or null. */

@@ -235,6 +235,12 @@ export const mirrorErrors = {
     hint: 'Run the command again when `holdfast status {module}` shows PRIM.',
     http: 409,
   },
+  'HF-MIRROR-055': {
+    sentence:
+      '{module} is not moved, because its clients would have to wait for the secondary: {reason}',
+    hint: 'The application still serves. Try again when `holdfast status {module}` shows a smaller backlog, or accept the outage with `holdfast swap --force {module}`.',
+    http: 409,
+  },
   'HF-MIRROR-060': {
     sentence:
       '{node} has confirmed changes of {module} that this server has lost, probably because it was restored from a snapshot',

@@ -19,6 +19,8 @@ type Ports = Pick<NodeContext, 'module' | 'modules' | 'nowMs' | 'record'>;
 export interface SingleSwap {
   /** Rejects if it needs force. */
   check(module: string): Promise<void>;
+  /** Waits for the secondary's backlog, or rejects. */
+  prepare(module: string): Promise<void>;
   swap(module: string): Promise<ModuleStatus>;
   /** Includes the verdict. */
   status(module: string): ModuleStatus;
@@ -75,9 +77,9 @@ export class Groups {
     if (other !== module && !sync) throw new HoldfastError('HF-TOGETHER-003', { module, other });
     const followers = this.#followersOf(other).filter(isServed);
     if (!force) {
-      await Promise.all(
-        [other, ...followers.map(({ name }) => name)].map((name) => single.check(name)),
-      );
+      const names = [other, ...followers.map(({ name }) => name)];
+      await Promise.all(names.map((name) => single.check(name)));
+      await Promise.all(names.map((name) => single.prepare(name)));
       for (const follower of followers) {
         const reason = isInSync(follower)
           ? followerObstacle(single.status(follower.name))
@@ -132,7 +134,7 @@ export class Groups {
 
   #lead(leader: AutomaticMirror): void {
     const followers = this.#followersOf(leader.name);
-    leader.stay(followers.some(wouldStrand));
+    leader.stay(followers.some((one) => wouldStrand(one) || one.hasLongBacklog));
     if (leader.state.phase !== 'prim') this.#absentMs.set(leader, this.#ports.nowMs());
     const cause = causeToMove(leader, followers, this.#absentMs.get(leader) ?? 0);
     if (cause === null || this.#moving.has(leader)) return;

@@ -228,6 +228,18 @@ function writeReplica(page: MetricsPage, module: string, replica: ReplicaStatus)
   gauge('ring_size_bytes', 'Size of that memory.', 'ring_size');
   gauge('journal_bytes', 'Changes in the journal that are not in the directories.', 'journal_used');
   gauge(
+    'backlog_bytes',
+    'What the secondary must apply and sync before a takeover.',
+    'backlog_bytes',
+  );
+  gauge(
+    'takeover_seconds',
+    'Estimated time that this backlog adds to a takeover.',
+    'takeover_ms',
+    1e-3,
+  );
+  counter('throttled', 'Requests that were delayed because the secondary was behind.', 'throttled');
+  gauge(
     'sync_p50_seconds',
     'Median time that synchronous writes wait for the secondary.',
     'sync_p50_us',

@@ -8,6 +8,8 @@ import { ManualMirror } from './manual/runner.ts';
 import { MirrorPorts, type MirrorPortsOptions } from './ports.ts';
 import { MirrorRecord } from './state.ts';
 import type { PeerTable } from '../peers/peers.ts';
+import { serves } from '../protection/condition.ts';
+import { isPlannedSwap } from '../protection/swap.ts';
 import type { RecordFile } from '../state/module-record.ts';
 import { AutomaticMirror } from './automatic/runner.ts';
 import { peerOf } from './automatic/ports.ts';
@@ -127,6 +129,23 @@ export class Mirrors {
 
   /** Floating addresses share the lists of connections with the mirrors. */
   readonly clients: AutomaticMirrors['clients'] = (ports) => this.#automatic.clients(ports);
+
+  /** Waits until the secondary could take over quickly. Rejects with HF-MIRROR-055 if that takes too long. */
+  async prepareSwap(module: string): Promise<void> {
+    const hosted = this.#options.hosted(module);
+    if (!(hosted instanceof AutomaticMirror) || !isPlannedSwap(hosted.status())) return;
+    const reason = await hosted.awaitBacklog('swap');
+    if (reason === null) return;
+    const refusal = new HoldfastError('HF-MIRROR-055', { module, reason });
+    this.#options.record(module, 'refusal', refusal.message, {});
+    throw refusal;
+  }
+
+  /** Does the same before a primary stops, which is how a manual mirror hands over. A stop is never refused. */
+  async prepareStop(hosted: Hosted): Promise<void> {
+    const isMirror = hosted instanceof AutomaticMirror || hosted instanceof ManualMirror;
+    if (isMirror && serves(hosted.status())) await hosted.awaitBacklog('stop');
+  }
 
   async swap(module: string, sync: boolean): Promise<ModuleStatus> {
     const verb = sync ? 'swap' : 'swap nosync';

@@ -81,7 +81,10 @@ function swapCommand(program: Command, run: Run): void {
     )
     .argument('[module]', 'the module; optional if the server has only one')
     .option('-m, --module <module>', 'the same as the argument')
-    .option('--force', 'move it even if an inspection shows that it would fail there');
+    .option(
+      '--force',
+      'move it even if an inspection shows that it would fail there, and do not wait for a backlog',
+    );
   act(run, swap, async (options: SwapOptions, first, second) => {
     const sync = first !== 'nosync';
     if (sync && second !== undefined) {

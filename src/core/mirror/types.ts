@@ -27,7 +27,7 @@ export interface MirrorConfig extends LadderLimit {
   readonly hasData: boolean;
   readonly timing: MirrorTiming;
   readonly defaultPrim: DefaultPrim;
-  /** While a mirror that runs with this one could not follow, `defaultPrim` causes no swap. */
+  /** While the secondary has a long backlog, or a mirror that runs with this one could not follow, `defaultPrim` causes no swap. */
   readonly stays?: boolean;
   /** If false, the application counts as healthy once start_prim has succeeded. */
   readonly hasHealth: boolean;

@@ -8,7 +8,7 @@ export const downCode = 'HF-RISK-001';
 export const endangering: readonly string[] = [
   ...['local', 'disk', 'engine', 'differs', 'apart', 'namesake', 'held', 'bypassed', 'pair'],
   ...['vip', 'link', 'duplicate', 'delivery', 'dns', 'hook', 'cluster', 'fence', 'different'],
-  'reach',
+  ...['reach', 'backlog'],
 ];
 
 const failures = [

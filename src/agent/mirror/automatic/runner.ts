@@ -26,6 +26,7 @@ import type {
   SecondWay,
   VerifyStatus,
 } from '../../../contract/agent.ts';
+import type { Handover } from '../engine/backlog-wait.ts';
 import { Followers } from '../hooks/hooks.ts';
 import { checkStopped, type Hosted } from '../../hosted-module.ts';
 import type { MirrorRecord } from '../state.ts';
@@ -75,6 +76,8 @@ export class AutomaticMirror implements Hosted {
   readonly pair = this;
   readonly supervisor: Supervisor;
   inMaintenance = false;
+  /** @see MirrorEngine.hasLongBacklog */
+  hasLongBacklog = false;
   readonly #ports: AutomaticPorts;
   readonly #peer: number;
   readonly #record: AutomaticRecord;
@@ -112,6 +115,7 @@ export class AutomaticMirror implements Hosted {
       changed: () => {
         const { phase } = this.#loop.state;
         this.#engine.mirror.checkAlerts(phase === 'prim' || phase === 'second');
+        this.#followBacklog();
         this.#changed();
       },
       mayWait: () => followsPrimary(this.#loop.state),
@@ -310,6 +314,11 @@ export class AutomaticMirror implements Hosted {
     await this.#untilRests();
   }
 
+  /** @see MirrorEngine.awaitBacklog */
+  awaitBacklog(handover: Handover): Promise<string | null> {
+    return this.#engine.mirror.awaitBacklog(handover);
+  }
+
   /** @see Agent.swap */
   async swap(sync: boolean): Promise<void> {
     const nowMs = () => this.#ports.mirror.nowMs();
@@ -418,10 +427,16 @@ export class AutomaticMirror implements Hosted {
     this.#waiter.end();
   }
 
+  #followBacklog(): void {
+    if (this.hasLongBacklog === this.#engine.mirror.hasLongBacklog) return;
+    this.hasLongBacklog = !this.hasLongBacklog;
+    if (this.#former === null) this.#loop.reconfigure(this.#coreConfig());
+  }
+
   #coreConfig(): MirrorState['config'] {
     const config = this.supervisor.inForce;
     const core = coreConfig(config, this.#ports.me, this.#peer, this.#ports.names());
-    return { ...core, stays: this.#stays };
+    return { ...core, stays: this.#stays || this.hasLongBacklog };
   }
 
   /** Orders the mirror to take a role, after checking whether its data is there. */

@@ -7,7 +7,10 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ModuleConfig } from '../../../config/model.ts';
 import { HoldfastError, messageOf } from '../../../errors.ts';
-import type { ReplicaStatus, ResyncSpeed, VerifyStatus } from '../../../contract/agent.ts';
+import type { Alert, ReplicaStatus, ResyncSpeed, VerifyStatus } from '../../../contract/agent.ts';
+import { within } from '../../../system/time-limit.ts';
+import { BacklogAlert, backlogOf } from './backlog.ts';
+import { awaitBacklog, type BacklogPorts, type Handover } from './backlog-wait.ts';
 import { DistantCopies } from './distant-copies.ts';
 import { apartError, errnoText, eventText, peerText, toldText } from './events.ts';
 import { untilListening } from '../../network/late-addresses.ts';
@@ -40,6 +43,10 @@ const noRoom: ReadonlySet<number> = new Set([constants.errno.ENOSPC, constants.e
 /** The engines reconnect when a secondary gets in sync. Requests that need both wait for that. */
 const reconnectMs = 2000;
 const retryMs = 20;
+/** An engine that does not answer within this time must not hold up a handover. */
+const answerMs = 5000;
+/** A move that can happen at any time is put off while the backlog would take longer than this. */
+const shortBacklogMs = 2000;
 
 export interface MirrorEngineHooks {
   /** True if an arbiter decides the roles. The operator then needs other commands. */
@@ -75,6 +82,7 @@ export class MirrorEngine {
   /** The last change that the peer has confirmed, and since when writes have waited for the next one. */
   #progress = { durable: '', sinceMs: 0, isStuck: false };
   #peerReason = '';
+  #backlogAlert = new BacklogAlert();
 
   constructor(
     config: () => ModuleConfig,
@@ -161,6 +169,12 @@ export class MirrorEngine {
     if (this.#role !== 'prim' || this.alone) return false;
     const node = Number(this.values['peer_node']);
     return this.#progress.isStuck || (node > 0 && this.#ports.isSilent(this.#config(), node));
+  }
+
+  /** True if clients would, or might, have to wait for the secondary's backlog after a move. */
+  get hasLongBacklog(): boolean {
+    const ms = backlogOf(this.values)?.takeoverMs;
+    return ms === null || (ms ?? 0) > shortBacklogMs;
   }
 
   /** The engine's latest status under its own names; empty while it does not answer. */
@@ -307,10 +321,37 @@ export class MirrorEngine {
     this.#replica = null;
     this.#verification?.fail('the module was stopped');
     await this.#ports.unmountLeft(this.#config(), guard ? 'served' : 'both');
-    for (const what of ['peer', 'alone', 'bypassed']) this.#alert(what, false, '');
+    for (const what of ['peer', 'alone', 'bypassed', 'backlog']) this.#alert(what, false, '');
+    this.#backlogAlert = new BacklogAlert();
     this.#setApart(null);
     this.#distant.forget();
     return reason;
+  }
+
+  /** @see awaitBacklog */
+  awaitBacklog(handover: Handover): Promise<string | null> {
+    const peer = Number(this.values['peer_node'] ?? 0);
+    const ask = async (verb: string): Promise<EngineAnswer> => {
+      if (this.#replica === null || this.#ports.isSilent(this.#config(), peer)) return {};
+      return within(
+        answerMs,
+        this.#replica.step(verb, []).catch(() => ({})),
+        () => ({}),
+      );
+    };
+    const ports: BacklogPorts = {
+      nowMs: () => performance.now(),
+      sleep: delay,
+      own: () => ask('status'),
+      secondary: async () => {
+        const others = await this.#ports.askOthers(this.#config()).catch(() => []);
+        return others.find(({ id }) => id === peer - 1)?.replica.engine ?? {};
+      },
+      askCheckpoint: () => ask('checkpoint'),
+      onWait: (why) =>
+        this.#ports.record('check', `the ${handover} waits for the secondary: ${why}`, {}),
+    };
+    return awaitBacklog(ports, handover);
   }
 
   /** @see Agent.resync */
@@ -350,6 +391,7 @@ export class MirrorEngine {
 
   status(): ReplicaStatus {
     const config = this.#config();
+    const backlog = backlogOf(this.values);
     return {
       role: this.#role,
       peer: this.peer,
@@ -361,6 +403,7 @@ export class MirrorEngine {
       directories: rfsOf(config).directories.map(({ dir }) => dir),
       distant: this.#role === 'prim' ? this.#distant.status(this.values) : [],
       behind: this.#role === 'prim' ? null : this.lag.status,
+      ...(backlog && { backlog }),
       engine: this.values,
       verify: this.#verification?.statusBeside(this.values) ?? null,
     };
@@ -372,6 +415,9 @@ export class MirrorEngine {
       this.#alert('local', true, 'its copy on this server has failed');
     const bypassed = 'files were changed past the replication, and the copies may differ';
     this.#alert('bypassed', this.values['bypassed'] === '1', bypassed);
+    const backlog = this.#role === 'second' ? backlogOf(this.values) : null;
+    const slow = this.#backlogAlert.look(backlog, this.#ports.nowMs());
+    this.#alert('backlog', slow !== null, slow ?? '', 'warning');
     const { peer } = this;
     if (this.#role === 'prim') this.#distant.checkAlerts(this.values, serving);
     const what =
@@ -531,9 +577,14 @@ export class MirrorEngine {
     throw new HoldfastError('HF-MIRROR-002', { module: this.#config().name });
   }
 
-  #alert(what: string, on: boolean, message: string): void {
+  #alert(
+    what: string,
+    on: boolean,
+    message: string,
+    severity: Alert['severity'] = 'critical',
+  ): void {
     const { name } = this.#config();
-    this.#ports.alert(`module.${name}.${what}`, on, 'critical', `${name}: ${message}`);
+    this.#ports.alert(`module.${name}.${what}`, on, severity, `${name}: ${message}`);
   }
 }
 

@@ -131,6 +131,9 @@ export class ManualMirror implements Hosted {
   /** @see MirrorEngine.refuseHeld */
   readonly refuseHeld = (): Promise<void> => this.#engine.refuseHeld();
 
+  readonly awaitBacklog: MirrorEngine['awaitBacklog'] = (handover) =>
+    this.#engine.awaitBacklog(handover);
+
   /** @see Agent.prim */
   prim(alone: boolean, force = false): Promise<void> {
     return this.#order({ verb: 'prim', alone, force, lacks: this.#engine.lag.text });
