@@ -81,6 +81,19 @@ TEST_CASE("lineage: resume goes on in the same resync, and only in that one") {
   CHECK(what(alone_source(), means, target) == "compare");
 }
 
+TEST_CASE("lineage: a target that went back within its resync is compared") {
+  Lineage source = alone_source();
+  source.watermarks.emplace().sent[0] = {b, {2, 200}};
+  SourceMeans means = means_of(250, 100);
+  Lineage target = copy_of(b, {200, 2, 0}, {{1, 0, a, 0}});
+  target.state = DiskState::inconsistent;
+  target.base = {100, 1, 0};
+  target.resync = means.resync = 7;
+  CHECK(what(source, means, target) == "dirty");
+  target.at.lsn = 199;
+  CHECK(what(source, means, target) == "compare");
+}
+
 TEST_CASE("lineage: dirty when the dirty set reaches back so far") {
   const Lineage target = copy_of(b, {100, 1, 0}, {{1, 0, a, 0}});
   CHECK(what(alone_source(), means_of(250, 100), target) == "dirty");

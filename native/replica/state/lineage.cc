@@ -190,6 +190,10 @@ Decision decide(const Lineage& source, const SourceMeans& means, const Lineage& 
   if (resumes) {
     // The target lacks only what is still dirty and what has left the ring since.
     out.what = in_ring ? Rejoin::resume : Rejoin::dirty;
+    // If it was restored within this run, it has also lost statements that it had acknowledged.
+    if (!in_ring && source.watermarks &&
+        source.watermarks->sent_to(target.node) > Position::of(target.at))
+      out.what = Rejoin::compare;
     return out;
   }
   if (nothing_known(target)) {
