@@ -24,7 +24,7 @@ const lookMs = 50;
 const negligible = { bytes: 1024 * 1024, ms: 500 };
 /** This long after a checkpoint was asked for, the estimate reflects the present speed of the disk. */
 const measuredMs = 3000;
-/** An application that keeps writing always leaves a backlog. This much of it is accepted after a while. */
+/** An application that keeps writing always leaves a backlog. This much of it is accepted if waiting does not help. */
 const steady = { afterMs: 10_000, ms: 5000 };
 
 /** Resolves with why clients would have to wait for the secondary, or with null if there is nothing to wait for. */
@@ -34,6 +34,7 @@ export async function awaitBacklog(
 ): Promise<string | null> {
   const beganMs = ports.nowMs();
   let target: number | undefined;
+  let steadySinceMs: number | undefined;
   for (let isTold = false; ; await ports.sleep(lookMs)) {
     const own = await ports.own();
     if (own['peer'] !== 'connected' || !isInSync(own)) return null;
@@ -45,6 +46,10 @@ export async function awaitBacklog(
     const backlog = backlogOf(values);
     const waitedMs = ports.nowMs() - beganMs;
     if (isWorkedOff(values, backlog, target, waitedMs)) return null;
+    if (Number(values['checkpointed']) >= target && Number(values['takeover_ms']) <= steady.ms) {
+      steadySinceMs ??= waitedMs;
+      if (waitedMs - steadySinceMs >= steady.afterMs) return null;
+    }
 
     const leftMs = limitMs[handover] - waitedMs;
     const isMeasured = waitedMs >= measuredMs;
@@ -70,8 +75,8 @@ function isWorkedOff(
   const lacks = (position: string): boolean => Number(values[position]) < target;
   if (backlog === null) return !lacks('applied');
   const ms = backlog.takeoverMs ?? Number.POSITIVE_INFINITY;
-  if (!lacks('checkpointed')) return ms <= (waitedMs < steady.afterMs ? negligible : steady).ms;
   if (ms > negligible.ms || lacks('last')) return false;
+  if (!lacks('checkpointed')) return true;
   if (backlog.bytes + Number(values['ring_used'] ?? 0) <= negligible.bytes) return true;
   // Until the disk has been measured, a low estimate may date from when it was fast. After that, the checkpoint
   // only waits for a comparison, which a takeover skips.

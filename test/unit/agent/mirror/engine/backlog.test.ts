@@ -75,6 +75,11 @@ const swaps: readonly (readonly [string, Course, string])[] = [
     () => ({ ...done, checkpointed: 1, durable: 1, ring_used: 4e6 }),
     'gives up after 60 s',
   ],
+  [
+    'changes made during the wait',
+    (ms) => ({ ...takes(30_000)(ms), checkpointed: 9 }),
+    'ready after 29.5 s',
+  ],
   ['a busy application', () => ({ ...behind(2000), checkpointed: 9 }), 'ready after 10 s'],
   ['an overloaded disk', () => ({ ...behind(20_000), checkpointed: 9 }), 'gives up after 40.05 s'],
 ];
