@@ -4,9 +4,13 @@
 
 namespace holdfast {
 
+inline void log_broken_invariant(const char* condition, const char* file, int line) {
+  std::fprintf(stderr, "holdfast: internal error at %s:%d: expected %s\n", file, line, condition);
+}
+
 [[noreturn, gnu::cold]] inline void invariant_broken(const char* condition, const char* file,
                                                      int line) {
-  std::fprintf(stderr, "holdfast: internal error at %s:%d: expected %s\n", file, line, condition);
+  log_broken_invariant(condition, file, line);
   std::abort();
 }
 

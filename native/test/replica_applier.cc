@@ -306,3 +306,28 @@ TEST_CASE("applier: whoever submits waits while too much is queued, and is let g
   stopper.join();
   CHECK(applier.applied().tail.lsn == 2);
 }
+
+TEST_CASE("applier: nothing is applied after a record that is missing or repeated" *
+          needs(Privilege::files)) {
+  World world;
+  Script script, next;
+  script.create(id_a, 1, "a", S_IFREG | 0644);
+  next.tail = script.tail;
+  SUBCASE("missing between batches") {
+    next.tail.lsn++;
+  }
+  SUBCASE("missing at the end of a batch") {
+    script.tail.lsn++;
+  }
+  SUBCASE("repeated") {
+    next.tail.lsn--;
+  }
+  next.create(id_b, 1, "b", S_IFREG | 0644);
+  REQUIRE(world.applier.start({}, ApplyMode::normal) == 0);
+  world.applier.submit(script.batch());
+  world.applier.submit(next.batch());
+  CHECK_FALSE(world.applier.drain());
+  CHECK(world.sink.failure.error == ENOTRECOVERABLE);
+  CHECK(world.applier.applied().tail.lsn <= 1);
+  CHECK(faccessat(world.root.get(), "b", F_OK, 0) != 0);
+}

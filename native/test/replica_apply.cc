@@ -179,7 +179,7 @@ TEST_CASE("applier: killed at any moment, also in the replay, it converges in th
 
 TEST_CASE("applier: bugs that are planted are found" * needs(Privilege::files)) {
   Faults reordered, lost, careless, stays;
-  reordered.reorder_apply = true;
+  reordered.reorder_apply = reordered.unchecked = true;
   lost.lose_mtime = true;
   careless.skip_displacement = true;
   stays.folder_stays = true;

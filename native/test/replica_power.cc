@@ -166,7 +166,7 @@ TEST_CASE("power: all that was acknowledged is found, and nothing that was never
 
 TEST_CASE("power: a recovery that does not check what follows is caught") {
   Faults faults;
-  faults.skip_journal_check = true;
+  faults.skip_journal_check = faults.unchecked = true;
   int caught = 0;
   for (uint32_t seed = 1; seed <= 5; seed++) {
     World world(seed, &faults);

@@ -173,7 +173,7 @@ TEST_CASE("receiver: the journal is full until the applier has a checkpoint") {
 TEST_CASE("receiver: nothing is acknowledged before it is durable, and the planted bug is caught") {
   CHECK(acknowledged_too_early(nullptr) == 0);
   Faults faults;
-  faults.ack_before_durable = true;
+  faults.ack_before_durable = faults.unchecked = true;
   CHECK(acknowledged_too_early(&faults) > 0);
 }
 

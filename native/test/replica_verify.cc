@@ -17,7 +17,7 @@ namespace {
 
 /** Keeps the appended records, and has room for a limited number. */
 struct Collector final : Log {
-  explicit Collector(const Tail& after) : tail(after) {}
+  explicit Collector(const Tail& after) : start{0, after}, tail(after) {}
 
   bool reserve(size_t size, const Waiter& ready) override {
     if (room == 0) {
@@ -52,6 +52,7 @@ struct Collector final : Log {
   void local_failed(int, const char*) override {}
 
   std::vector<uint8_t> bytes;
+  JournalPoint start;
   Tail tail;
   size_t reserved = 0;
   size_t room = SIZE_MAX;
@@ -75,9 +76,10 @@ struct Pair {
   std::vector<CheckResult> answer(const Collector& log) {
     Sink sink;
     Applier applier(there.tree, there.ids, {}, sink);
-    REQUIRE(applier.start({}, ApplyMode::normal) == 0);
+    REQUIRE(applier.start(log.start, ApplyMode::normal) == 0);
     Batch batch;
     batch.records = log.bytes;
+    batch.end.tail = log.tail;
     applier.submit(batch);
     CHECK(applier.drain());
     applier.stop();
@@ -247,10 +249,11 @@ TEST_CASE("verify: an abandoned comparison has no end, and the changes after it 
   }
   Sink sink;
   Applier applier(pair.there.tree, pair.there.ids, {}, sink);
-  REQUIRE(applier.start({}, mode) == 0);
+  REQUIRE(applier.start(log.start, mode) == 0);
   applier.stop_comparing();
   Batch batch;
   batch.records = log.bytes;
+  batch.end.tail = log.tail;
   applier.submit(batch);
   CHECK(applier.drain());
   applier.stop();

@@ -16,7 +16,7 @@
 #include "replica/apply/changes.h"
 #include "replica/apply/reserve.h"
 #include "replica/apply/undo.h"
-#include "replica/wire/faults.h"
+#include "replica/wire/upheld.h"
 
 namespace holdfast::replica {
 namespace {
@@ -95,6 +95,7 @@ Applier::~Applier() {
 int Applier::start(const JournalPoint& from, ApplyMode mode) {
   Impl& in = *impl_;
   in.applied = in.settled = from;
+  in.at_lsn = from.tail.lsn;
   in.replaying = mode != ApplyMode::normal;
   in.changes.on_missing([&in](const Missing& what) { in.sink.missing(what, in.at_lsn); });
   if (const int error = in.changes.begin(mode); error != 0) return error;
@@ -110,6 +111,7 @@ int Applier::begin_resync(const JournalPoint& from) {
   if (in.busy || !in.queue.empty() || in.failed || in.stopping) return EBUSY;
   if (const int error = in.changes.begin(ApplyMode::resync); error != 0) return error;
   in.applied = in.settled = from;
+  in.at_lsn = from.tail.lsn;
   in.last_point = 0;
   in.saved = 0;
   in.no_way_back = false;
@@ -162,6 +164,8 @@ Result<JournalPoint> Applier::checkpoint() {
     std::lock_guard lock(impl_->mutex);
     point = impl_->settled;
   }
+  const Faults* faults = impl_->options.faults;
+  if (faults != nullptr && faults->checkpoint_ahead) point.cursor += journal_block;
   impl_->saved = impl_->last_point;
   // Changes applied from here on may or may not be included in the sync. A replay can handle both.
   if (const int error = impl_->tree.sync_all(); error != 0) {
@@ -363,13 +367,21 @@ int Applier::Impl::run_batch(const Batch& batch) {
     holding = false;
     for (const Record* each : order) {
       if (each == nullptr) continue;
+      if (!UPHELD(options.faults, each->head.lsn == at_lsn + 1)) {
+        report(*each, invariant_error, "order of records");
+        return -invariant_error;
+      }
       if (const int error = run_record(*each); error != 0) {
         report(*each, error, changes.call());
         return -error;
       }
     }
   }
-  return 0;
+  // The end of the batch counts as applied from now on, and a checkpoint frees the journal up to
+  // it.
+  if (UPHELD(options.faults, at_lsn == batch.end.tail.lsn)) return 0;
+  report(record, invariant_error, "end of a batch");
+  return -invariant_error;
 }
 
 int Applier::Impl::run_record(const Record& record) {

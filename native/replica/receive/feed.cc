@@ -5,6 +5,7 @@
 #include <chrono>
 
 #include "common/clock.h"
+#include "replica/wire/upheld.h"
 
 namespace holdfast::replica {
 namespace {
@@ -423,6 +424,10 @@ bool Feed::checkpoint() {
   since_bytes_ = 0;
   if (!point.ok()) {
     fail(point.error, point.call);
+    return false;
+  }
+  if (!UPHELD(journal_.faults(), point.value.cursor <= position_.cursor)) {
+    fail(invariant_error, "checkpoint");
     return false;
   }
   if (point.value.cursor > freed_) {

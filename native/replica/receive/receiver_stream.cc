@@ -11,6 +11,7 @@
 #include "common/clock.h"
 #include "replica/receive/receiver.h"
 #include "replica/state/watermark_file.h"
+#include "replica/wire/upheld.h"
 
 /** The receiving thread: socket, checks, journal, acknowledgements. */
 namespace holdfast::replica {
@@ -327,6 +328,11 @@ void Receiver::acknowledge(Lsn durable) {
   acks_++;
   // Records count as applied only after the reports about them have been sent.
   const Lsn applied = applied_.load(std::memory_order_acquire);
+  const Lsn written = journal_.end().tail.lsn;
+  if (!UPHELD(faults_, durable <= written && applied <= written && written <= told_received_)) {
+    // The callers still use the connection, so `run` ends it.
+    return feed_.fail(invariant_error, "acknowledgement");
+  }
   if (tell_reports()) told_applied_ = applied;
   // If the connection is over, the next read will notice.
   channel_->post(Frame::ack, AckBody{told_received_, durable, told_applied_});

@@ -4,6 +4,8 @@
 #include <cerrno>
 #include <cstring>
 
+#include "replica/wire/upheld.h"
+
 namespace holdfast::replica {
 namespace {
 
@@ -18,6 +20,16 @@ constexpr uint64_t max_cursor = 1ull << 62;
 
 constexpr uint64_t block_up(uint64_t bytes) {
   return (bytes + journal_block - 1) & ~uint64_t{journal_block - 1};
+}
+
+/** Returns true if the records lead from one tail to the other, without a gap or a remainder. */
+bool leads(std::span<const uint8_t> records, Tail from, const Tail& to) {
+  for (RecordHead head; records.size() >= sizeof head; records = records.subspan(head.size)) {
+    std::memcpy(&head, records.data(), sizeof head);
+    if (!follows(from, head) || head.size > records.size()) return false;
+    from = tail_after(head);
+  }
+  return records.empty() && from.lsn == to.lsn && from.chain == to.chain;
 }
 
 }  // namespace
@@ -78,6 +90,13 @@ int Journal::write(uint8_t* buffer, size_t size, const Tail& tail) {
 int Journal::begin_write(uint8_t* buffer, size_t size, const Tail& tail, int bell) {
   const uint64_t whole = block_up(size);
   if (whole > room()) return ENOSPC;
+  if (faults_ != nullptr && faults_->journal_skips_record) {
+    std::memset(buffer, 0, sizeof(RecordHead));
+  }
+  // A recovery stops at the first record that does not follow, and loses all that come after it.
+  if (!UPHELD(faults_, !writing() && leads({buffer, size}, end_.tail, tail))) {
+    return invariant_error;
+  }
   std::memset(buffer + size, 0, static_cast<size_t>(whole - size));
   const uint64_t position = end_.cursor % size_;
   const auto before_end = static_cast<size_t>(std::min(whole, size_ - position));

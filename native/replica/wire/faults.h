@@ -24,6 +24,11 @@ struct Faults {
   bool marks_forget_distant = false;  // marks are removed though a distant copy still needs them
   bool distant_ends_early = false;    // a distant copy's resync ends while something is dirty
   bool changes_unseen = false;        // files changed while no engine ran are not looked for
+  bool sync_skips_disk = false;       // the primary confirms a sync without flushing its own disk
+  bool allocate_unsynced = false;     // fallocate ignores O_SYNC
+  bool journal_skips_record = false;  // the first record of a batch is left out of the journal
+  bool checkpoint_ahead = false;      // a checkpoint frees records that have not been applied
+  bool unchecked = false;             // invariants do not stop the other bugs (upheld.h)
 };
 
 /**

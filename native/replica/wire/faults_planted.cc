@@ -34,6 +34,11 @@ Faults read_environment() {
                {"marks_forget_distant", &Faults::marks_forget_distant},
                {"distant_ends_early", &Faults::distant_ends_early},
                {"changes_unseen", &Faults::changes_unseen},
+               {"sync_skips_disk", &Faults::sync_skips_disk},
+               {"allocate_unsynced", &Faults::allocate_unsynced},
+               {"journal_skips_record", &Faults::journal_skips_record},
+               {"checkpoint_ahead", &Faults::checkpoint_ahead},
+               {"unchecked", &Faults::unchecked},
                {"undo_skipped", &Faults::undo_skipped}};
   Faults faults;
   const char* text = getenv("HOLDFAST_FAULTS");

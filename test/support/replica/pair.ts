@@ -146,16 +146,18 @@ export class Side {
     return this.space.seen(this.dir);
   }
 
-  async launch(): Promise<void> {
+  /** `through` is the beginning of a command line that runs the engine, such as `env NAME=VALUE`. */
+  async launch(through: readonly string[] = [], fault = this.#fault): Promise<void> {
+    const before = [...this.space.enter, ...through];
     await mkdir(this.seen, { recursive: true });
     await startReplica({
       control: this.#control,
       name: this.name,
       log: this.log,
-      ...(this.#fault === null
-        ? { before: this.space.enter, program }
+      ...(fault === null
+        ? { before, program }
         : {
-            before: [...this.space.enter, 'env', `HOLDFAST_FAULTS=${this.#fault}`],
+            before: [...before, 'env', `HOLDFAST_FAULTS=${fault}`],
             program: faultyProgram,
           }),
     });

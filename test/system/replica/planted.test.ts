@@ -95,8 +95,10 @@ describe('planted bugs', { skip: cannotRun }, () => {
     test(`${bug.fault} is seen`, async (t) => {
       let problem: string | null = null;
       let seed = 1;
+      // The engine's own invariants would stop some of these bugs before the check sees them.
+      const options = { ...bug, fault: `${bug.fault},unchecked` };
       for (; seed <= bug.runs && problem === null; seed++) {
-        problem = (await prefixRun(ground, seed, bug)).problem;
+        problem = (await prefixRun(ground, seed, options)).problem;
       }
       t.diagnostic(`after ${seed - 1} runs: ${(problem ?? '').slice(0, 200)}`);
       assert.match(problem ?? 'nothing was seen', bug.seen);

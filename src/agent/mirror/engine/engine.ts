@@ -12,7 +12,7 @@ import { within } from '../../../system/time-limit.ts';
 import { BacklogAlert, backlogOf } from './backlog.ts';
 import { awaitBacklog, type BacklogPorts, type Handover } from './backlog-wait.ts';
 import { DistantCopies } from './distant-copies.ts';
-import { apartError, errnoText, eventText, peerText, toldText } from './events.ts';
+import { apartError, errnoText, eventText, invariantErrno, peerText, toldText } from './events.ts';
 import { untilListening } from '../../network/late-addresses.ts';
 import { MirrorHolders } from './directory-holders.ts';
 import { MirrorLag } from './distant-lag.ts';
@@ -500,7 +500,9 @@ export class MirrorEngine {
         this.#alert(
           'local',
           true,
-          `a file could not be written on this server (${error}): ${next}`,
+          Number(values['errno']) === invariantErrno
+            ? `${error}: report that with \`holdfast doctor --bundle\`, then stop and start the module on this server`
+            : `a file could not be written on this server (${error}): ${next}`,
         );
         this.#ports.record('alert', `the local copy failed: ${error}`, values);
         return;

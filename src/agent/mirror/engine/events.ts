@@ -95,6 +95,9 @@ const reasons: Readonly<Record<string, string>> = {
   protocol: 'the two engines did not understand each other',
 };
 
+/** ENOTRECOVERABLE, which Node.js does not name. A copy fails with it if it has broken an invariant. */
+export const invariantErrno = 131;
+
 export function reasonText(reason: string): string {
   return reasons[reason] ?? reason;
 }
@@ -105,6 +108,9 @@ export function reasonText(reason: string): string {
  */
 export function errnoText({ errno = '0', call }: EngineAnswer): string {
   if (errno === '0') return '';
+  if (Number(errno) === invariantErrno) {
+    return `an internal check has failed${call === undefined ? '' : ` (${call})`}`;
+  }
   const text = getSystemErrorMap().get(-Number(errno))?.[1] ?? systemErrorText(Number(errno));
   return call === undefined ? text : `${call}: ${text}`;
 }
