@@ -1,9 +1,12 @@
 #include "replica/worker/front.h"
 
+#include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/utsname.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <cstring>
 #include <string>
 #include <vector>
 
@@ -17,6 +20,18 @@ namespace holdfast::replica {
 namespace {
 
 constexpr int unmount_wait_ms = 2000;
+
+/**
+ * With silent opens, some kernels can evict an inode that still has a read under way, and wait for
+ * that read. If the thread that reclaims it is the one that serves the read, it waits for ever. An
+ * I/O flusher never reclaims inodes, and Linux 6.18.3 has the fix (bd5603eaae0a). The fault and the
+ * fix were both backported, so an older version says nothing.
+ */
+bool is_safe_from_reclaim() {
+  utsname system{};
+  return prctl(PR_GET_IO_FLUSHER, 0, 0, 0, 0) == 1 ||
+         (uname(&system) == 0 && strverscmp(system.release, "6.18.3") >= 0);
+}
 
 /** Returns the features of the kernel's FUSE, as `status` names them. */
 std::string features_of(uint64_t flags) {
@@ -81,7 +96,7 @@ Failure Front::make_server(Log& log, Marks* marks, bool anew) {
   options.skip = line_.skip;
   options.marks = marks;
   options.exported = line_.exported;
-  options.silent_opens = tree_.protection().has_none();
+  options.silent_opens = tree_.protection().has_none() && is_safe_from_reclaim();
   options.keep = [this](FileId id, int fd) {
     if (context_.store.keep(StoreKind::open_file, id, fd) != 0) not_kept_.fetch_add(1);
   };

@@ -27,6 +27,18 @@ describe('opens without a request', { skip: cannotRun, timeout: 240_000 }, () =>
     assert.ok((await figure('requests')) - requests < 10);
   });
 
+  test('opens need a request if the kernel may be old and the engine is no I/O flusher', async (t) => {
+    const old = await Duo.make(ground);
+    t.after(() => old.end());
+    await old.prim.launch(['setpriv', '--bounding-set=-sys_resource', 'setarch', '--uname-2.6']);
+    await old.secondReturns();
+    await old.openPrim();
+    await old.sh(old.prim, 'echo plum >cached; cat cached');
+    const requests = await old.figure(old.prim, 'requests');
+    for (let count = 0; count < 200; count++) readFileSync(`${old.prim.seen}/cached`);
+    assert.ok((await old.figure(old.prim, 'requests')) - requests >= 200);
+  });
+
   test('an open file without a name survives the worker, and is released at its last close', async () => {
     const path = `${duo.prim.seen}/removed`;
     await duo.sh(duo.prim, 'echo plum >removed');
