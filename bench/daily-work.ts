@@ -80,7 +80,7 @@ function tableOf(sides: readonly Contestant[]): Table {
     columns: sides.map(({ title }) => ({ name: title, digits: 1 })),
     rows: [
       ...jobNames.map((name) => row(name, jobs[name].title)),
-      row('copies', 'copies of a file in the page cache'),
+      row('copies', 'copies in the page cache of a file that was read'),
     ],
   };
 }

@@ -75,7 +75,9 @@ Handled FileServer::handle(Call& call) {
       return op_lseek(call);
     case FUSE_COPY_FILE_RANGE:
     case fuse_op_copy_file_range_64:
-      return op_copy_file_range(call);
+      // These do not say whether the target was opened with O_SYNC. After ENOSYS, the kernel copies
+      // by reads and writes, which do.
+      return fail(call, ENOSYS), Handled::yes;
     case FUSE_INIT:
       call.session->answer_init(call.body - sizeof call.head, call.head.len, shared);
       return Handled::yes;

@@ -9,6 +9,7 @@
 #include "replica/files/orphanage.h"
 #include "replica/files/scan.h"
 #include "replica/serve/set_ids.h"
+#include "replica/wire/faults.h"
 
 namespace holdfast::replica {
 namespace {
@@ -71,11 +72,6 @@ void add_delay(Pending* pending, FileId file, size_t bytes) {
 void throttle_sync(Pending* pending, const Call& call) {
   const size_t bytes = call.size + sync_overhead;
   if (!pending->file_server->throttle.admits(bytes)) add_delay(pending, call.file, bytes);
-}
-
-bool writes_data(uint32_t opcode) {
-  return opcode == FUSE_WRITE || opcode == FUSE_COPY_FILE_RANGE ||
-         opcode == fuse_op_copy_file_range_64;
 }
 
 }  // namespace
@@ -272,7 +268,7 @@ Lsn FileServer::append_xattr(Room& r, FileId id, std::string_view name,
 void FileServer::finish(const Call& call, Lsn lsn, Reply reply, Intent* intent) {
   if (options.exported) {
     if (intent != nullptr) list_new_name(*intent);
-    if (lsn != 0 && !writes_data(call.head.opcode)) return commit(call, lsn, reply, intent);
+    if (lsn != 0 && call.head.opcode != FUSE_WRITE) return commit(call, lsn, reply, intent);
   }
   acknowledge(call, lsn, reply, intent);
 }
@@ -364,8 +360,12 @@ void FileServer::sync_and_answer(Call& call, FileId id, const FileRef& f, bool d
   uint8_t flags = 0;
   flags_of(id, flags);
   const Lsn lsn = point.known ? point.lsn : log.last();
-  const bool only_here = (flags & (id_local | id_unlinked)) != 0 && !log.strict();
-  const bool clean = data_only ? point.clean_data : point.clean_all;
+  // A file that has left the replicated names would come back with older content, unless the peer
+  // has the record of its leaving.
+  const bool only_here = (flags & id_local) != 0 && !point.known && !log.strict();
+  const Faults* faults = planted_faults();
+  const bool skips = faults != nullptr && faults->sync_skips_disk;
+  const bool clean = skips || (data_only ? point.clean_data : point.clean_all);
   Waiting* kept =
       requests.wait(data_only ? Waiting::sync_data : Waiting::sync_all, call.session->volume(),
                     call.head.unique, lsn, id, reply.data, reply.size);

@@ -236,7 +236,6 @@ class FileServer {
   Handled op_readdir(Call& call);
   Handled op_fallocate(Call& call);
   Handled op_lseek(Call& call);
-  Handled op_copy_file_range(Call& call);
 
   // --- exported directories (exported.cc) ---
   /** Finds "." or ".." of the request's file, which need not be a directory. Returns 0 or errno. */

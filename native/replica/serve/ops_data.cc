@@ -1,4 +1,4 @@
-// Open files and their data: OPEN, READ, WRITE, RELEASE, FSYNC, FALLOCATE, LSEEK, COPY_FILE_RANGE.
+// Open files and their data: OPEN, READ, WRITE, RELEASE, FSYNC, FALLOCATE, LSEEK.
 
 #include <fcntl.h>
 #include <linux/falloc.h>
@@ -320,21 +320,20 @@ Handled FileServer::op_fallocate(Call& call) {
     return fail(call, error), Handled::yes;
   }
   Room r(log);
-  const Locks::Hold hold(locks, call.file);
+  Locks::Hold hold(locks, call.file);
   uint8_t flags = 0;
   if (!flags_of(call.file, flags)) return fail(call, ESTALE), Handled::yes;
   const bool silent = (flags & (id_local | id_unlinked)) != 0;
   const size_t bytes = std::max(record_size(sizeof(AllocateBody)), attributes_room);
   if (!silent && !room(r, call, bytes)) return Handled::no_room;
   const int fd = f->fd.get();
+  const bool zeroes = (in->mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) != 0;
   Marks::Guard held;
   if ((flags & id_local) == 0) {
     MarkSet touched;
     touched.inode(call.file);
     // Blocks that are only allocated do not change what is read.
-    if ((in->mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) != 0) {
-      touched.data(call.file, in->offset, in->offset + in->length);
-    }
+    if (zeroes) touched.data(call.file, in->offset, in->offset + in->length);
     if (const int error = guard(touched, held); error != 0) return fail(call, error), Handled::yes;
   }
   struct stat was {};
@@ -347,7 +346,6 @@ Handled FileServer::op_fallocate(Call& call) {
     const bool is_longer = fstat(fd, &now) == 0 && now.st_size > was.st_size;
     if (is_longer && ftruncate(fd, was.st_size) != 0) log.local_failed(errno, "ftruncate");
     check_failure(error, "fallocate");
-    const bool zeroes = (in->mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) != 0;
     if (zeroes && !silent && !put_off(call, error) &&
         !record_zeros(call.file, fd, in->offset, in->length)) {
       log.local_failed(EIO, "fallocate");
@@ -372,7 +370,19 @@ Handled FileServer::op_fallocate(Call& call) {
   }
   locks.changed(call.file, lsn);
   changes.fetch_add(1, std::memory_order_relaxed);
-  finish(call, lsn, {});
+  held.release();
+  hold.unlock();
+  // Without a request for the open, the descriptor may or may not have O_SYNC, so whatever changes
+  // the content or the size is synced. An earlier process may have extended the file already.
+  const bool extends = (in->mode & FALLOC_FL_KEEP_SIZE) == 0 &&
+                       (call.again || in->offset + in->length > static_cast<uint64_t>(was.st_size));
+  const bool syncs = opens_silently() ? zeroes || extends : (in->fh & O_DSYNC) != 0;
+  const Faults* faults = planted_faults();
+  if (syncs && (faults == nullptr || !faults->allocate_unsynced)) {
+    sync_and_answer(call, call.file, f, false, {});
+  } else {
+    finish(call, lsn, {});
+  }
   return Handled::yes;
 }
 
@@ -388,72 +398,6 @@ Handled FileServer::op_lseek(Call& call) {
   if (at < 0) return fail(call, errno), Handled::yes;
   out.offset = static_cast<uint64_t>(at);
   finish(call, 0, {&out, sizeof out});
-  return Handled::yes;
-}
-
-Handled FileServer::op_copy_file_range(Call& call) {
-  const auto* in = call.in<fuse_copy_file_range_in>();
-  if (in == nullptr) return fail(call, EINVAL), Handled::yes;
-  if (in->flags != 0) return fail(call, EINVAL), Handled::yes;
-  const FileId target = call.session->file_of(in->nodeid_out);
-  FileRef from;
-  FileRef to;
-  int error = file(call.file, from);
-  if (error == 0) error = file(target, to, true);
-  if (error != 0) return fail(call, error), Handled::yes;
-  // Copies at most as much as fits into one record. The caller continues from there.
-  const size_t length = std::min<uint64_t>(in->len, max_data);
-  Room r(log);
-  const Locks::Hold hold(locks, target);
-  uint8_t flags = 0;
-  if (!flags_of(target, flags)) return fail(call, ESTALE), Handled::yes;
-  const bool silent = (flags & (id_local | id_unlinked)) != 0;
-  const size_t bytes = record_size(sizeof(WriteBody) + length) + attributes_room;
-  if (!silent && !room(r, call, bytes)) return Handled::no_room;
-  Marks::Guard held;
-  if ((flags & id_local) == 0) {
-    MarkSet touched;
-    touched.inode(target);
-    touched.data(target, in->off_out, in->off_out + length);
-    if (error = guard(touched, held); error != 0) return fail(call, error), Handled::yes;
-  }
-  off_t from_at = static_cast<off_t>(in->off_in);
-  off_t to_at = static_cast<off_t>(in->off_out);
-  const ssize_t copied = copy_file_range(from->fd.get(), &from_at, to->fd.get(), &to_at, length, 0);
-  if (copied < 0) {
-    error = errno;
-    check_failure(error, "copy_file_range");
-    if (!silent) record_mtime(r, target, to->fd.get());
-    return fail(call, error), Handled::yes;
-  }
-  Lsn lsn = 0;
-  if (!silent && copied > 0) {
-    // The record contains what the target holds now, whatever the source holds.
-    uint8_t* buffer = data_buffer();
-    // The caller did not read the target, so its access time must not change.
-    const Fd quiet = quiet_reader(*to);
-    const ssize_t got = pread(quiet.valid() ? quiet.get() : to->fd.get(), buffer,
-                              static_cast<size_t>(copied), static_cast<off_t>(in->off_out));
-    if (got != copied) {
-      log.local_failed(got < 0 ? errno : EIO, "pread");
-      return fail(call, EIO), Handled::yes;
-    }
-    struct stat now {};
-    fstat(to->fd.get(), &now);
-    WriteBody body{in->off_out, to_time(now.st_mtim)};
-    const iovec parts[] = {{&body, sizeof body}, {buffer, static_cast<size_t>(copied)}};
-    lsn = append(r, Kind::write, 0, target, parts);
-  }
-  locks.changed(target, lsn);
-  changes.fetch_add(1, std::memory_order_relaxed);
-  if (call.head.opcode == fuse_op_copy_file_range_64) {
-    FuseCopyFileRangeOut out{static_cast<uint64_t>(copied)};
-    finish(call, lsn, {&out, sizeof out});
-  } else {
-    fuse_write_out out{};
-    out.size = static_cast<uint32_t>(copied);
-    finish(call, lsn, {&out, sizeof out});
-  }
   return Handled::yes;
 }
 

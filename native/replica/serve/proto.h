@@ -62,9 +62,4 @@ struct FuseStatxOut {
   FuseStatx stat;
 };
 
-/** Answer to FUSE_COPY_FILE_RANGE_64 (7.45). */
-struct FuseCopyFileRangeOut {
-  uint64_t bytes_copied;
-};
-
 }  // namespace holdfast::replica

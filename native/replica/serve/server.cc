@@ -78,8 +78,7 @@ bool is_sync(uint32_t opcode) {
 
 /** Returns true for requests that may need disk space. */
 bool takes_room(uint32_t opcode) {
-  return (is_change(opcode) && !is_sync(opcode)) || opcode == fuse_op_tmpfile ||
-         opcode == FUSE_COPY_FILE_RANGE || opcode == fuse_op_copy_file_range_64;
+  return (is_change(opcode) && !is_sync(opcode)) || opcode == fuse_op_tmpfile;
 }
 
 void on_wake(int) {}
