@@ -5,6 +5,7 @@
  *
  *   --mirror       an automatic mirror with plain files as its application (test/support/lab/pair-nemesis.ts)
  *   --postgresql   the same with PostgreSQL
+ *   --durability   generated programs, whose confirmed changes must be on both servers (test/support/durability)
  *   --calm         loads that must not cause a takeover (test/long/lab/pair-calm.test.ts), each for that
  *                  long
  *
@@ -19,6 +20,7 @@ const mirror = 'dist/test/long/lab/pair-nemesis.test.js';
 const switches = {
   '--mirror': { file: mirror, workload: 'files' },
   '--postgresql': { file: mirror, workload: 'postgresql' },
+  '--durability': { file: 'dist/test/long/replica/durability.test.js' },
   '--calm': { file: 'dist/test/long/lab/pair-calm.test.js' },
 };
 

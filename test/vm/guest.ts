@@ -213,6 +213,11 @@ export class Guest {
     return (await this.host.exec(argv, { input, timeoutMs: limitMs })).stdout.trim();
   }
 
+  /** Starts a command as root, with pipes for its input and output. */
+  spawn(command: string): Promise<HostProcess> {
+    return this.host.spawn([...this.#ssh(), command], { stdio: 'pipe' });
+  }
+
   /** Copies a file of this machine to the guest, and makes it executable. */
   async copy(file: string, to: string): Promise<void> {
     const argv = ['sh', '-c', '"$@" <"$0"', file, ...this.#ssh(), `cat >${to} && chmod 755 ${to}`];

@@ -19,6 +19,8 @@ int run_check_prefix(const Args& args);
 int run_compare(const Args& args);
 int run_tree(const Args& args);
 int run_pull(const Args& args);
+int run_steps(const Args& args);
+int run_survey(const Args& args);
 
 /** Prints "replica_tool: what: strerror" and exits with code 2. */
 [[noreturn]] void die(const std::string& what, int error = 0);
