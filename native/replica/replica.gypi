@@ -127,6 +127,7 @@
         'worker/link_status.cc',
         'worker/mirror.cc',
         'worker/mounts.cc',
+        'worker/outside_links.cc',
         'worker/pausing.cc',
         'worker/rejoining.cc',
         'worker/returning.cc',

@@ -4,6 +4,7 @@
 
 #include <csignal>
 #include <cstdlib>
+#include <filesystem>
 #include <functional>
 #include <optional>
 
@@ -44,6 +45,18 @@ void add_foreign(Life& life, const History& history, std::mt19937_64& random) {
       if (node.names.contains(name) || random() % 2 == 0) continue;
       add_one(folder.value->fd.get(), name, random);
     }
+  }
+}
+
+/** Gives each file a hard link in the folder `outside`, and these flags. */
+void link_outside(const Copy& copy, Life& life, const History& history, uint8_t flags) {
+  const Fd outside = copy.scratch.folder("outside");
+  for (const auto& [id, node] : history.nodes) {
+    const Result<FileRef> file = life.tree.open(id);
+    if (node.is_folder() || !file.ok()) continue;
+    const std::string name = std::to_string(id);
+    REQUIRE(linkat(file.value->fd.get(), "", outside.get(), name.c_str(), AT_EMPTY_PATH) == 0);
+    life.ids.set_flags(id, flags, 0);
   }
 }
 
@@ -100,9 +113,10 @@ void take_back_and_be_killed(const Copy& copy, const char* table, unsigned after
 
 /**
  * Resyncs a tree up to some point, with processes that are stopped in between, and then undoes the
- * resync.
+ * resync. With `linked`, the files have outside links and these flags.
  */
-std::string there_and_back(uint64_t seed, const CutShort& cut_short) {
+std::string there_and_back(uint64_t seed, const CutShort& cut_short,
+                           std::optional<uint8_t> linked = {}) {
   std::mt19937_64 random(seed);
   const auto below = [&](size_t n) { return static_cast<size_t>(random() % n); };
   History::Options options;
@@ -121,6 +135,7 @@ std::string there_and_back(uint64_t seed, const CutShort& cut_short) {
     if (!error.empty()) return "before the resync: " + error;
     if (below(2) == 0) add_foreign(life, history, random);
     first.emplace(life);
+    if (linked) link_outside(copy, life, history, *linked);
     copy.keep_ids("ids.old");
   }
   ResyncStream stream;
@@ -171,6 +186,19 @@ TEST_CASE("undo: the way back from anywhere in a resync ends where it began" *
     }
   };
   for_seeds(600, [&](uint64_t seed) { return there_and_back(seed, killed); });
+}
+
+TEST_CASE("undo: no file is lost if its outside link is removed during the resync" *
+          needs(Privilege::files)) {
+  const auto remove = [](const Copy& copy, const char*, std::mt19937_64&) {
+    std::filesystem::remove_all(copy.file("outside"));
+  };
+  for_seeds(200, [&](uint64_t seed) { return there_and_back(seed, remove, id_linked_outside); });
+  // The planted bug: the files lack their flag.
+  bool is_found = false;
+  for (uint64_t seed = 1; seed <= 50 && !is_found; seed++)
+    is_found = !there_and_back(seed, remove, 0).empty();
+  CHECK(is_found);
 }
 
 TEST_CASE("undo: a way back that finds the disk full, again and again, is gone to its end" *

@@ -241,6 +241,11 @@ export const mirrorErrors = {
     hint: 'The application still serves. Try again when `holdfast status {module}` shows a smaller backlog, or accept the outage with `holdfast swap --force {module}`.',
     http: 409,
   },
+  'HF-MIRROR-056': {
+    sentence: '{module} cannot replicate its directories: {reason}',
+    hint: 'Replace one of the two names with a copy, or replicate one directory that contains both. `find DIR -type f -links +1` lists such files.',
+    http: 409,
+  },
   'HF-MIRROR-060': {
     sentence:
       '{node} has confirmed changes of {module} that this server has lost, probably because it was restored from a snapshot',

@@ -177,6 +177,11 @@ export const refusalErrors = {
     hint: 'Mount its file system; the start then continues automatically. If the data was moved to another disk or restored, run `holdfast second fullsync -m {module}` here: it compares the data with the other server and fetches what differs. If no other server has the data, `holdfast primforce -m {module}` accepts the data that is there.',
     http: 409,
   },
+  'HF-MIRROR-198': {
+    sentence: 'waiting: two replicated directories share a file: {reason}',
+    hint: 'Replace one of the two names with a copy, then run `holdfast prim -m {module}` on the server with the right data. `find DIR -type f -links +1` lists such files.',
+    http: 409,
+  },
   'HF-MIRROR-176': {
     sentence: 'waiting: the file system of {dir} does not support {reason}',
     hint: 'Put the directory on a suitable file system (see docs/operate/install.md#platforms); the start then continues automatically.',

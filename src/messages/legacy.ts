@@ -183,6 +183,7 @@ export const readDirectoryFault = (text: string): Why =>
   readSentence(text, [
     ['otherDirectory', patternOf('{dir} is not the directory that this copy was in')],
     ['unsuitableDirectory', patternOf('the file system of {dir} does not support {reason}')],
+    ['linkedDirectories', patternOf('two replicated directories share a file: {reason}')],
   ]);
 
 /** Returns the reasons in the status of a module, in the order of `why`. */

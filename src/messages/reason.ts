@@ -91,7 +91,11 @@ const codeOf = (name: Name): string => byName.get(name) ?? name;
 /** For these causes, a reason has a code of its own, because the operator has something else to do. */
 const specific: Partial<Record<Name, Partial<Record<string, keyof Wording>>>> = {
   awaitsOperator: { 'HF-MIRROR-031': 'HF-MIRROR-181' },
-  waiting: { otherDirectory: 'HF-MIRROR-129', unsuitableDirectory: 'HF-MIRROR-176' },
+  waiting: {
+    otherDirectory: 'HF-MIRROR-129',
+    unsuitableDirectory: 'HF-MIRROR-176',
+    linkedDirectories: 'HF-MIRROR-198',
+  },
   awaitsArbiter: {
     registerEmpty: 'HF-MIRROR-112',
     registerAbandoned: 'HF-MIRROR-113',

@@ -68,6 +68,7 @@ const phrases = {
   forceDiscards: '{reason}; `primforce` would discard changes that only the other server has',
   otherDirectory: '{dir} is not the directory that this copy was in',
   unsuitableDirectory: 'the file system of {dir} does not support {reason}',
+  linkedDirectories: 'two replicated directories share a file: {reason}',
   // The other server of a mirror.
   peerState: '{node} is {state}',
   peerSilent: '{node} is silent on all networks',
@@ -136,6 +137,7 @@ const errors = () => ({
   'HF-MIRROR-018': mirrorErrors['HF-MIRROR-018'],
   'HF-MIRROR-031': mirrorErrors['HF-MIRROR-031'],
   'HF-MIRROR-044': mirrorErrors['HF-MIRROR-044'],
+  'HF-MIRROR-056': mirrorErrors['HF-MIRROR-056'],
   'HF-MIRROR-060': mirrorErrors['HF-MIRROR-060'],
   'HF-MIRROR-061': mirrorErrors['HF-MIRROR-061'],
   'HF-MIRROR-062': mirrorErrors['HF-MIRROR-062'],

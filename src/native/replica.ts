@@ -122,6 +122,7 @@ const refusals: Readonly<Record<string, ErrorCode>> = {
   CONTENT: 'HF-MIRROR-031',
   EMEDIUMTYPE: 'HF-MIRROR-043',
   FILESYSTEM: 'HF-MIRROR-044',
+  LINKS: 'HF-MIRROR-056',
 };
 
 /** Returns true if the engine itself has answered with this error. After any other, it may have carried out the request. */

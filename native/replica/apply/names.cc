@@ -87,11 +87,12 @@ int Changes::vacate(const Name& name, const Occupant& occupant) {
     if (last && occupant.id != 0) forget(occupant.id);
     return 0;
   }
-  if (lose || !last) {
+  // An outside link cannot be relied on to keep the file, because its owner may remove it.
+  if (lose || (!last && !ids_.has_flags(occupant.id, id_linked_outside))) {
     if (unlinkat(name.fd, name.text, folder ? AT_REMOVEDIR : 0) == 0) return 0;
     if (!lose) return fail(errno, "unlinkat");
   }
-  if (goes_for_good(occupant)) {
+  if (last && goes_for_good(occupant)) {
     if (unlinkat(name.fd, name.text, 0) != 0) return fail(errno, "unlinkat");
     forget(occupant.id);
     return 0;

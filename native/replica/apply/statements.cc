@@ -221,6 +221,11 @@ int Changes::inode(const Record& record) {
   // A file never changes its type, so this file belongs to another history and loses the id.
   if (file != nullptr && file->type != (body.mode & S_IFMT)) file.reset();
   if (file != nullptr && removed(id, *file)) file.reset();
+  // A removed file that lives on in an outside link belongs to the owner of that link.
+  if (file != nullptr && ids_.has_flags(id, id_unlinked | id_linked_outside) &&
+      !orphanages_[file->volume].has(id, *file)) {
+    file.reset();
+  }
   const bool made = file == nullptr;
   if (made) {
     if (const int error = make_nameless(record, file); error != 0) return error;

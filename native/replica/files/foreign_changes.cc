@@ -61,6 +61,7 @@ struct Found {
   std::vector<IdEntry> changed;
   std::vector<FileId> seen;  // in a survey: all files with an id
   bool met_protected = false;
+  bool met_linked = false;
 };
 
 class Walk {
@@ -71,11 +72,13 @@ class Walk {
   /** Returns false if something cannot be read, or if too many files were changed. */
   bool run(Found& out);
 
+  std::unordered_map<FileId, LinkedFile> linked;  // filled by a survey
+
  private:
   void work();
-  int look_into(const IdEntry& folder, std::vector<IdEntry>& inside, Found& found) const;
+  int look_into(const IdEntry& folder, std::vector<IdEntry>& inside, Found& found);
   int look_at(const IdEntry& folder, int fd, const std::string& name, dev_t device,
-              std::vector<IdEntry>& inside, Found& found) const;
+              std::vector<IdEntry>& inside, Found& found);
   bool is_changed(const timespec& ctime, uint8_t volume) const {
     return ctime.tv_sec * ns_per_s + ctime.tv_nsec >= since_[volume];
   }
@@ -97,13 +100,16 @@ bool is_root(const IdEntry& folder) {
 }
 
 int Walk::look_at(const IdEntry& folder, int fd, const std::string& name, dev_t device,
-                  std::vector<IdEntry>& inside, Found& found) const {
+                  std::vector<IdEntry>& inside, Found& found) {
   struct statx file;
-  if (statx(fd, name.c_str(), AT_SYMLINK_NOFOLLOW, STATX_TYPE | STATX_CTIME, &file) != 0)
+  if (statx(fd, name.c_str(), AT_SYMLINK_NOFOLLOW, STATX_TYPE | STATX_CTIME | STATX_NLINK, &file) !=
+      0)
     return errno;
   if (makedev(file.stx_dev_major, file.stx_dev_minor) != device) return 0;
   if ((file.stx_attributes & (STATX_ATTR_APPEND | STATX_ATTR_IMMUTABLE)) != 0)
     found.met_protected = true;
+  const bool is_linked = !S_ISDIR(file.stx_mode) && file.stx_nlink > 1;
+  if (is_linked) found.met_linked = true;
   const bool changed =
       !survey_ && is_changed({file.stx_ctime.tv_sec, file.stx_ctime.tv_nsec}, folder.volume);
   if (!survey_ && !changed && !S_ISDIR(file.stx_mode)) return 0;
@@ -114,19 +120,32 @@ int Walk::look_at(const IdEntry& folder, int fd, const std::string& name, dev_t 
   }
   entry.type = now.st_mode & S_IFMT;
   entry.volume = folder.volume;
+  entry.flags = folder.flags & id_local;
   // A new file has no id, but its directory counts as changed. A new directory is searched anyway,
   // because a file with an id may have been moved into it.
   const FileId id = ids_.find(folder.volume, entry.handle);
   if (id != 0 && ids_.get(id, entry)) {
     if (survey_) found.seen.push_back(id);
-    if (changed && (entry.flags & id_local) == 0) found.changed.push_back(entry);
+    const bool is_local = (entry.flags & id_local) != 0;
+    const bool is_in_local = (folder.flags & id_local) != 0;
+    if (changed && !is_local) found.changed.push_back(entry);
+    // A new link may make the file replicated, and this name with it (scan.h).
+    if (changed && is_local && is_linked && !is_in_local && folder.id != 0)
+      found.changed.push_back(folder);
+    if (survey_ && is_linked) {
+      const std::lock_guard lock(mutex_);
+      LinkCount& count =
+          linked.try_emplace(id, LinkedFile{{}, file.stx_nlink, name}).first->second.count;
+      count.inside++;
+      if (is_in_local && !is_local) count.local++;
+    }
   }
   if (S_ISDIR(now.st_mode)) inside.push_back(entry);
   return 0;
 }
 
 /** Looks at everything in a directory. Returns 0 or errno. */
-int Walk::look_into(const IdEntry& folder, std::vector<IdEntry>& inside, Found& found) const {
+int Walk::look_into(const IdEntry& folder, std::vector<IdEntry>& inside, Found& found) {
   const auto opened = tree_.open_entry(folder);
   if (!opened.ok()) return opened.error == ESTALE ? 0 : opened.error;
   const int fd = opened.value->fd.get();
@@ -169,6 +188,7 @@ void Walk::work() {
   }
   found_.changed.insert(found_.changed.end(), found.changed.begin(), found.changed.end());
   found_.met_protected = found_.met_protected || found.met_protected;
+  found_.met_linked = found_.met_linked || found.met_linked;
   found_.seen.insert(found_.seen.end(), found.seen.begin(), found.seen.end());
 }
 
@@ -184,34 +204,27 @@ bool Walk::run(Found& out) {
   return !failed_;
 }
 
-/**
- * Removes the ids of files that were moved out of all replicated directories. Returns false if they
- * cannot be determined.
- */
-bool forget_moved(Tree& tree, Ids& ids) {
+}  // namespace
+
+std::optional<FileSurvey> survey_files(const Tree& tree, const Ids& ids) {
   Found found;
-  if (!Walk(tree, ids, {}, true).run(found)) return false;
+  Walk walk(tree, ids, {}, true);
+  if (!walk.run(found)) return {};
   std::ranges::sort(found.seen);
   struct Gone {
     const std::vector<FileId>& seen;
-    std::vector<FileId> files;
+    std::vector<IdEntry> files;
   } gone{found.seen, {}};
   ids.for_each(
       [](void* context, const IdEntry& entry) {
         auto& all = *static_cast<Gone*>(context);
         const bool there = entry.id <= max_root || std::ranges::binary_search(all.seen, entry.id);
-        if (!there) all.files.push_back(entry.id);
+        if (!there) all.files.push_back(entry);
         return true;
       },
       &gone);
-  for (const FileId id : gone.files) {
-    tree.drop(id);
-    ids.erase(id);
-  }
-  return true;
+  return FileSurvey{std::move(gone.files), std::move(walk.linked)};
 }
-
-}  // namespace
 
 void ForeignChanges::add(const IdEntry& entry) {
   const auto mark = [&](uint32_t region, MarkWhat what) {
@@ -231,6 +244,7 @@ ForeignChanges find_foreign_changes(const Tree& tree, const Ids& ids,
   Found found;
   out.marked.everything = !Walk(tree, ids, std::move(times), false).run(found);
   out.met_protected = found.met_protected || out.marked.everything;
+  out.met_linked = found.met_linked || out.marked.everything;
   // A file with several names was found once for each name.
   std::ranges::sort(found.changed, {}, &IdEntry::id);
   const auto same = [](const IdEntry& a, const IdEntry& b) { return a.id == b.id; };
@@ -245,7 +259,14 @@ bool may_have_protected(const Tree& tree, const Ids& ids) {
 }
 
 void forget_moved_files(Tree& tree, Ids& ids, ForeignChanges& changes) {
-  if ((changes.folders == 0 && !changes.marked.everything) || forget_moved(tree, ids)) return;
+  if (changes.folders == 0 && !changes.marked.everything) return;
+  if (const auto survey = survey_files(tree, ids)) {
+    for (const IdEntry& entry : survey->absent) {
+      tree.drop(entry.id);
+      ids.erase(entry.id);
+    }
+    return;
+  }
   changes.marked.everything = true;
   changes.marked.marks.clear();
 }

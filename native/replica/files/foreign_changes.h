@@ -1,8 +1,12 @@
 #pragma once
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
+#include <unordered_map>
+#include <vector>
 
+#include "replica/files/link_counts.h"
 #include "replica/files/tree.h"
 #include "replica/state/marks.h"
 
@@ -22,6 +26,7 @@ struct ForeignChanges {
   uint64_t files = 0;          // including links, devices and so on
   uint64_t folders = 0;        // directories whose names or attributes were changed
   bool met_protected = false;  // some file is or may be append-only or immutable
+  bool met_linked = false;     // some file has or may have several names
 
   bool any() const { return marked.everything || files + folders > 0; }
   /** Adds a file that is not among the changes yet. */
@@ -38,6 +43,22 @@ ForeignChanges find_foreign_changes(const Tree& tree, const Ids& ids,
 
 /** Searches only for append-only and immutable files. */
 bool may_have_protected(const Tree& tree, const Ids& ids);
+
+/** A file with several names. */
+struct LinkedFile {
+  LinkCount count;
+  nlink_t links = 0;  // st_nlink
+  std::string name;   // one of them, without its folder
+};
+
+/** Where the files that have an id are. */
+struct FileSurvey {
+  std::vector<IdEntry> absent;  // these have no name in the directories
+  std::unordered_map<FileId, LinkedFile> linked;
+};
+
+/** Returns nothing if something cannot be read. */
+std::optional<FileSurvey> survey_files(const Tree& tree, const Ids& ids);
 
 /**
  * Takes the id from each file that the changes have moved out of the directories: it now belongs to

@@ -54,7 +54,8 @@ bool Purge::must_stay(int directory, const char* name) const {
   IdEntry entry;
   const FileId id = ids.find(volume, handle);
   if (id == 0 || !ids.get(id, entry) || (entry.flags & (id_local | id_unlinked)) != 0) return false;
-  return spare == Spare::known || S_ISDIR(attributes.st_mode) || attributes.st_nlink == 1;
+  const bool may_lose_one = spare == Spare::last || (entry.flags & id_linked_outside) != 0;
+  return !may_lose_one || S_ISDIR(attributes.st_mode) || attributes.st_nlink == 1;
 }
 
 /**

@@ -91,6 +91,8 @@ class Orphanage {
    * null. Adds the ids of all these files to `gone`.
    */
   int empty(const KeepOrphan& keep, std::vector<FileId>& gone);
+  /** Returns true if the file is here under the name of its id. */
+  bool has(FileId id, const OpenFile& file) const;
 
  private:
   int make();
@@ -99,7 +101,6 @@ class Orphanage {
   int keep_rest_in(int directory, Ids& ids, std::vector<FileId>& gone);
   int drop_files_in(int directory, FileId own_from, std::vector<FileId>& gone);
   int offer(const KeepOrphan& keep, int directory, const std::string& name, bool& kept);
-  bool has(FileId id, const OpenFile& file) const;
   bool has_no_name_yet(const char* name) const;
 
   const Tree& tree_;

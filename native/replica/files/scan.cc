@@ -8,6 +8,7 @@
 #include <deque>
 #include <memory>
 #include <string>
+#include <unordered_set>
 
 #include "common/fd.h"
 
@@ -67,6 +68,7 @@ struct Scan {
   uint64_t epoch;
   std::deque<Place> directories;
   uint64_t made = 0;
+  std::unordered_set<FileId> replicated{};  // files with several names, of which one is replicated
 };
 
 /**
@@ -84,8 +86,9 @@ int visit(Scan& scan, const Place& in, uint8_t volume, dev_t device, int directo
   const bool is_directory = S_ISDIR(attributes.st_mode);
   const std::string path = in.path + name;
   const bool fsck = in.path.empty() && is_lost_found(name, is_directory);
-  const bool local = in.local || fsck || scan.skip.matches(path, is_directory);
   FileId id = scan.ids.find(volume, entry.handle);
+  if (scan.replicated.contains(id)) return 0;
+  const bool local = in.local || fsck || scan.skip.matches(path, is_directory);
   if (id != 0) {
     // A server may have been killed after it gave the file this name and before it set the flags.
     constexpr uint8_t none = id_local | id_unlinked;
@@ -99,6 +102,7 @@ int visit(Scan& scan, const Place& in, uint8_t volume, dev_t device, int directo
     if (const int full = scan.ids.put(entry); full != 0) return full;
     scan.made++;
   }
+  if (!local && !is_directory && attributes.st_nlink > 1) scan.replicated.insert(id);
   if (is_directory) scan.directories.push_back({id, path + "/", local});
   return 0;
 }

@@ -45,8 +45,9 @@ Result<bool> is_empty(const Tree& tree, uint8_t volume);
 /**
  * Searches all volumes and gives an id to every file that has none. The name of a file decides
  * whether it is replicated (`skip`), even if the file already has an id: a server may have been
- * killed after it gave the file that name and before it set the flags. Does not follow mounts or
- * symbolic links. Returns the number of new files.
+ * killed after it gave the file that name and before it set the flags. If it has several names, one
+ * that is replicated is enough. Does not follow mounts or symbolic links. Returns the number of new
+ * files.
  */
 Result<uint64_t> scan_ids(Tree& tree, Ids& ids, uint64_t epoch, const Skip& skip);
 

@@ -199,6 +199,8 @@ class FileServer {
    */
   int hold_unlinked(FileId id, int dirfd, const char* name, bool is_directory);
   void reappear(FileId id);
+  /** Sets the flags of a file that has lost a name. `kind` has the IntentFlags of that change. */
+  void name_lost(FileId id, uint64_t kind);
   void forget(const Session& session, FileId id);
   /** Makes up for FORGET requests that an earlier process had read. Requests must be served
    * meanwhile. */

@@ -104,7 +104,7 @@ void FileServer::finish_name(Room& r, Intent& intent) {
   }
   if (directory(p.plan.new_parent, new_dir) != 0) return intents.end(&intent);
   if (stands(new_dir, p.new_name) != id) return intents.end(&intent);
-  if ((kind & intent_last_name) != 0) ids.set_flags(intent.before[before_replaced], id_unlinked, 0);
+  name_lost(intent.before[before_replaced], kind);
   // Once its name is in the log, the file is published, and its changes are logged from then on.
   // Until then, it is published when the request is handled again.
   if ((kind & intent_publish) != 0 && intent.lsn == 0) return;

@@ -39,7 +39,12 @@ enum IntentFlags : uint64_t {
   intent_publish = 32,   // rename, link: the file becomes replicated
   intent_withdraw = 64,  // rename: the file stops being replicated
   intent_replaced_local = 128,
+  intent_turns_local =
+      256,  // the removed or replaced file keeps only names that are not replicated
 };
+
+/** With either of these, the peer is told that the file has lost its last name. */
+inline constexpr uint64_t intent_last_for_peer = intent_last_name | intent_turns_local;
 
 /**
  * Slots in shared memory for changes that must not be made twice. A change has a slot from before

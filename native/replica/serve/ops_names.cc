@@ -11,6 +11,7 @@
 #include <cstdio>
 
 #include "replica/serve/file_server.h"
+#include "replica/wire/faults.h"
 
 namespace holdfast::replica {
 namespace {
@@ -28,6 +29,24 @@ Lsn append_unlink(FileServer& file_server, Room& r, FileId parent, const FileRef
   return file_server.append(r, Kind::unlink, last ? flag_last_name : uint16_t{0}, id, parts, early);
 }
 
+/** Returns true if an existing name is not replicated. The file may have others that are. */
+bool is_local_name(const Ids& ids, FileId parent, FileId id) {
+  return ids.has_flags(id, id_local) || ids.has_flags(parent, id_local);
+}
+
+/** Returns what the loss of a name means for its file, as IntentFlags. */
+uint64_t loss_of(LinkCount count, bool is_local) {
+  if (count.inside == 1) return intent_last_name;
+  return !is_local && count.inside - count.local == 1 ? uint64_t{intent_turns_local} : 0;
+}
+
+/** Adds the marks for a file that loses a replicated name. */
+void touch_loser(MarkSet& touched, FileId id, uint64_t kind) {
+  if ((kind & intent_last_name) == 0) touched.inode(id);
+  // Its writes will set no marks, and a crash may bring the name back.
+  if ((kind & intent_turns_local) != 0) touched.whole(id);
+}
+
 /** The two names of a rename, and the files that were found there. */
 struct Move {
   FileId from = 0, to = 0;  // directories
@@ -40,6 +59,11 @@ struct Move {
   struct stat file_now {};
   struct stat replaced_now {};
   uint64_t kind = 0;  // IntentFlags
+
+  bool removes_replicated() const {
+    return replaced != 0 && (kind & (intent_replaced_local | intent_exchange)) == 0;
+  }
+  bool has_records() const { return (kind & intent_local) == 0 || removes_replicated(); }
 };
 
 Lsn append_rename(FileServer& file_server, Room& r, const Move& m, Intent* intent) {
@@ -59,7 +83,7 @@ Lsn append_rename(FileServer& file_server, Room& r, const Move& m, Intent* inten
   const iovec parts[] = {{&body, sizeof body},
                          {const_cast<char*>(m.name), body.name_size},
                          {const_cast<char*>(m.new_name), body.new_name_size}};
-  const bool last = (m.kind & intent_last_name) != 0 && body.replaced != 0;
+  const bool last = (m.kind & intent_last_for_peer) != 0 && body.replaced != 0;
   return file_server.append(r, Kind::rename, last ? flag_last_name : uint16_t{0}, m.file, parts,
                             &intent->lsn);
 }
@@ -72,21 +96,21 @@ int classify(const FileServer& file_server, Move& m) {
   const bool was_local = (flags & id_local) != 0;
   const bool is_local = file_server.is_local(m.to, m.to_dir, m.new_name, directory);
   const bool exchange = (m.flags & RENAME_EXCHANGE) != 0;
-  bool other_local = false;
-  if (m.replaced != 0) {
-    file_server.flags_of(m.replaced, flags);
-    other_local = (flags & id_local) != 0;
-  }
+  const Ids& ids = file_server.ids;
+  const LinkCounts& counts = *file_server.options.link_counts;
+  const bool other_local = m.replaced != 0 && is_local_name(ids, m.to, m.replaced);
+  // No record could move a name that the peer does not have.
+  if (was_local != is_local_name(ids, m.from, m.file)) return EXDEV;
   if (exchange) {
     m.kind |= intent_exchange;
-    if (was_local != other_local || was_local != is_local) return EXDEV;
+    if (was_local != ids.has_flags(m.replaced, id_local) || was_local != is_local) return EXDEV;
   } else if (m.replaced != 0) {
-    if (S_ISDIR(m.replaced_now.st_mode) || m.replaced_now.st_nlink == 1) m.kind |= intent_last_name;
+    m.kind |= loss_of(counts.of(m.replaced, m.replaced_now), other_local);
     if (other_local) m.kind |= intent_replaced_local;
   }
   if (was_local != is_local) {
     // A file can start or stop being replicated only if it has no other name.
-    if (directory || m.file_now.st_nlink > 1) return EXDEV;
+    if (directory || counts.of(m.file, m.file_now).inside > 1) return EXDEV;
     m.kind |= is_local ? intent_withdraw : intent_publish;
   } else if (was_local) {
     m.kind |= intent_local;
@@ -141,7 +165,7 @@ MarkSet touched_by(const Move& m) {
   if ((m.kind & intent_local) != 0 && !other) return touched;
   touched.names(m.from);
   touched.names(m.to);
-  if (other && (m.kind & intent_last_name) == 0) touched.inode(m.replaced);
+  if (other) touch_loser(touched, m.replaced, m.kind);
   if ((m.kind & (intent_publish | intent_withdraw)) != 0) {
     // While the file is not replicated, writes to it are not marked.
     touched.inode(m.file);
@@ -165,6 +189,13 @@ Intent* begin_move(FileServer& file_server, const Call& call, const Move& m) {
 
 }  // namespace
 
+void FileServer::name_lost(FileId id, uint64_t kind) {
+  if ((kind & intent_turns_local) != 0) ids.set_flags(id, id_local, 0);
+  if ((kind & intent_last_name) == 0) return;
+  ids.set_flags(id, id_unlinked, 0);
+  tree.drop(id);
+}
+
 Handled FileServer::op_unlink(Call& call) {
   const char* name = call.text(0);
   const bool is_directory = call.head.opcode == FUSE_RMDIR;
@@ -183,25 +214,23 @@ Handled FileServer::op_unlink(Call& call) {
   if (id == 0) return fail(call, ENOSPC), Handled::yes;
   Room r(log);
   const Locks::Hold hold(locks, call.file, id);
-  uint8_t flags = 0;
-  flags_of(id, flags);
-  const bool local = (flags & id_local) != 0;
+  const bool local = is_local_name(ids, call.file, id);
   if (!local && !room(r, call, record_size(sizeof(UnlinkBody) + std::strlen(name)))) {
     return Handled::no_room;
   }
-  const bool last = is_directory || now.st_nlink == 1;
+  const uint64_t loss = loss_of(options.link_counts->of(id, now), local);
+  const bool last = loss == intent_last_name;
   Marks::Guard held;
   if (!local) {
     MarkSet touched;
     touched.names(call.file);
-    if (!last) touched.inode(id);
+    touch_loser(touched, id, loss);
     if (error = guard(touched, held); error != 0) return fail(call, error), Handled::yes;
   }
   Intent* intent = intents.begin(call.head.opcode, call.session->volume(), call.unique);
   intent->before[before_file] = id;
-  intent->before[before_flags] = (local ? uint64_t{intent_local} : 0) |
-                                 (last ? uint64_t{intent_last_name} : 0) |
-                                 (is_directory ? uint64_t{intent_directory} : 0);
+  intent->before[before_flags] =
+      (local ? uint64_t{intent_local} : 0) | loss | (is_directory ? uint64_t{intent_directory} : 0);
   IntentPlan plan{};
   plan.parent = call.file;
   Intents::plan(intent, plan, name, {});
@@ -212,13 +241,11 @@ Handled FileServer::op_unlink(Call& call) {
     check_failure(error, "unlink");
     return fail(call, error, intent), Handled::yes;
   }
-  if (last) {
-    ids.set_flags(id, id_unlinked, 0);
-    tree.drop(id);
-  }
+  options.link_counts->removed(id, local);
+  name_lost(id, loss);
   Lsn lsn = 0;
   if (!local) {
-    lsn = append_unlink(*this, r, call.file, dir, name, id, last, is_directory, &intent->lsn);
+    lsn = append_unlink(*this, r, call.file, dir, name, id, loss != 0, is_directory, &intent->lsn);
   }
   Intents::done(intent, lsn);
   locks.changed(id, lsn);
@@ -264,7 +291,7 @@ Handled FileServer::op_rename(Call& call) {
   const size_t bytes = record_size(sizeof(RenameBody) + names) +
                        record_size(sizeof(UnlinkBody) + names) +
                        record_size(sizeof(CreateBody) + names);
-  if ((m.kind & intent_local) == 0 && !room(r, call, bytes)) return Handled::no_room;
+  if (m.has_records() && !room(r, call, bytes)) return Handled::no_room;
   Marks::Guard held;
   if (error = guard(touched_by(m), held); error != 0) return fail(call, error), Handled::yes;
   Intent* intent = begin_move(*this, call, m);
@@ -278,9 +305,9 @@ Handled FileServer::op_rename(Call& call) {
     check_failure(error, "rename");
     return fail(call, error, intent), Handled::yes;
   }
-  if (last) {
-    ids.set_flags(m.replaced, id_unlinked, 0);
-    tree.drop(m.replaced);
+  if (m.replaced != 0 && (m.kind & intent_exchange) == 0) {
+    options.link_counts->removed(m.replaced, !m.removes_replicated());
+    name_lost(m.replaced, m.kind);
   }
   const Lsn lsn = rename_records(r, intent, m.file);
   if (lsn == no_lsn) return not_published(call, intent);
@@ -308,13 +335,13 @@ Lsn FileServer::rename_records(Room& r, Intent* intent, FileId id) {
   m.file = id;
   m.replaced = intent->before[before_replaced];
   m.kind = intent->before[before_flags];
-  if ((m.kind & intent_local) != 0) return 0;
+  if (!m.has_records()) return 0;
   if (directory(m.from, m.from_dir) != 0 || directory(m.to, m.to_dir) != 0) return 0;
-  if ((m.kind & (intent_publish | intent_withdraw)) == 0) {
+  if ((m.kind & (intent_publish | intent_withdraw | intent_local)) == 0) {
     return intent->lsn != 0 ? intent->lsn : append_rename(*this, r, m, intent);
   }
-  const bool replaced = m.replaced != 0 && (m.kind & intent_replaced_local) == 0;
-  const bool last = (m.kind & intent_last_name) != 0;
+  const bool replaced = m.removes_replicated();
+  const bool last = (m.kind & intent_last_for_peer) != 0;
   if ((m.kind & intent_publish) != 0) {
     FileRef f;
     if (const int error = file(id, f); error != 0) {
@@ -327,6 +354,7 @@ Lsn FileServer::rename_records(Room& r, Intent* intent, FileId id) {
     append_unlink(*this, r, m.to, m.to_dir, m.new_name, m.replaced, last,
                   (m.kind & intent_directory) != 0, &intent->before[before_unlinked]);
   }
+  if ((m.kind & intent_local) != 0) return intent->before[before_unlinked];
   ids.set_flags(id, id_local, 0);
   if (intent->lsn != 0) return intent->lsn;
   return append_unlink(*this, r, m.from, m.from_dir, m.name, id, true, false, &intent->lsn);
@@ -363,6 +391,8 @@ Handled FileServer::op_link(Call& call) {
   }
   Intent* intent = call.left;
   if (intent == nullptr) {
+    // A removed file cannot come back, even if an outside link has kept it alive.
+    if (unnamed && (flags & id_linked_outside) != 0) return fail(call, ENOENT), Handled::yes;
     intent = intents.begin(FUSE_LINK, call.session->volume(), call.unique);
     intent->before[before_file] = id;
     intent->before[before_flags] =
@@ -375,6 +405,8 @@ Handled FileServer::op_link(Call& call) {
       check_failure(error, "link");
       return fail(call, error, intent), Handled::yes;
     }
+    const Faults* planted = planted_faults();
+    if (planted == nullptr || !planted->new_link_uncounted) options.link_counts->added(id);
   }
   const Lsn lsn = link_records(r, intent, id, f, call.file, dir, name);
   if (lsn == no_lsn) return not_published(call, intent);
@@ -422,8 +454,8 @@ void FileServer::finish_unlink(Room& r, Intent& intent, const FileRef& dir, File
                                const char* name) {
   const uint64_t kind = intent.before[before_flags];
   const FileId id = intent.before[before_file];
-  const bool last = (kind & intent_last_name) != 0;
-  if (last) ids.set_flags(id, id_unlinked, 0);
+  const bool last = (kind & intent_last_for_peer) != 0;
+  name_lost(id, kind);
   if ((kind & intent_local) != 0 || intent.lsn != 0) return;
   append_unlink(*this, r, parent, dir, name, id, last, (kind & intent_directory) != 0, &intent.lsn);
 }

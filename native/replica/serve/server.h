@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "common/fd.h"
+#include "replica/files/link_counts.h"
 #include "replica/files/tree.h"
 #include "replica/state/ids.h"
 #include "replica/state/shared.h"
@@ -38,6 +39,7 @@ struct ServerOptions {
   std::function<void(FileId)> drop;
   /** Returns false if the topmost mount at the path is not this server's any more. May be empty. */
   std::function<bool(uint8_t volume)> is_mounted;
+  std::shared_ptr<LinkCounts> link_counts = std::make_shared<LinkCounts>();
 };
 
 struct ServerStatus {

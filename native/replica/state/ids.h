@@ -30,9 +30,10 @@ struct Handle {
 };
 
 enum IdFlags : uint8_t {
-  id_local = 1,     // not replicated: never appears in a record
-  id_unlinked = 2,  // has no name left; kept while it is open
-  id_nameless = 4,  // with id_unlinked, on a secondary: a later record will give it a name
+  id_local = 1,           // not replicated: never appears in a record
+  id_unlinked = 2,        // has no name left; kept while it is open
+  id_nameless = 4,        // with id_unlinked, on a secondary: a later record will give it a name
+  id_linked_outside = 8,  // may have hard links that only this server has (outside_links.h)
 };
 
 struct IdEntry {
@@ -65,6 +66,10 @@ class Ids {
   /** Adds or replaces an entry. Returns ENOSPC if the table cannot grow. */
   int put(const IdEntry& entry);
   bool get(FileId id, IdEntry& out) const;
+  bool has_flags(FileId id, uint8_t flags) const {
+    IdEntry entry;
+    return get(id, entry) && (entry.flags & flags) == flags;
+  }
   /** Returns 0 if the file is not known. */
   FileId find(uint8_t volume, const Handle& handle) const;
   void erase(FileId id);

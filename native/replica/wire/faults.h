@@ -12,6 +12,8 @@ struct Faults {
   bool skip_journal_check = false;    // recovery accepts records that do not follow the last one
   bool reorder_apply = false;         // two changes to one file are applied in reverse order
   bool skip_displacement = false;     // a replay deletes a displaced file instead of keeping it
+  bool outside_links_unseen = false;  // st_nlink is taken for the number of replicated names
+  bool new_link_uncounted = false;    // a file with outside links gains a name that is not counted
   bool folder_stays = false;          // a replay does not defer a move of a folder into itself
   bool lose_mtime = false;            // mtimes are not set at the end of a batch
   bool source_by_mtime = false;       // after a fork, the primary's copy is taken as the source

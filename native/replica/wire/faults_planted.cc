@@ -25,6 +25,8 @@ Faults read_environment() {
                {"skip_displacement", &Faults::skip_displacement},
                {"source_by_mtime", &Faults::source_by_mtime},
                {"bitmap_cleared_early", &Faults::bitmap_cleared_early},
+               {"outside_links_unseen", &Faults::outside_links_unseen},
+               {"new_link_uncounted", &Faults::new_link_uncounted},
                {"folder_stays", &Faults::folder_stays},
                {"lose_mtime", &Faults::lose_mtime},
                {"lose_append_offset", &Faults::lose_append_offset},

@@ -6,6 +6,7 @@
 
 #include <cerrno>
 
+#include "common/clock.h"
 #include "common/fd.h"
 #include "replica/apply/target.h"
 #include "replica/files/abilities.h"
@@ -15,6 +16,7 @@
 #include "replica/state/watermark_file.h"
 #include "replica/worker/attendance.h"
 #include "replica/worker/mounts.h"
+#include "replica/worker/outside_links.h"
 
 namespace holdfast::replica {
 
@@ -137,7 +139,8 @@ Failure look_at_directories(const std::string& state, const std::vector<std::str
     if (!empty.ok()) return Failure::of(empty.error, dir);
     if (!force || empty.value) return older ? older_directory(dir) : other_directory(dir);
   }
-  return {};
+  // The caller does not wait long, and `open` searches to the end.
+  return probe ? refuse_links_between(state, dirs, boot_ns() + 3 * ns_per_s) : Failure{};
 }
 
 /** Deletes the notes, so that whatever is there counts as the copy's directory. */

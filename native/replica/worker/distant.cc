@@ -11,6 +11,7 @@
 
 #include "common/clock.h"
 #include "replica/state/lineage.h"
+#include "replica/worker/outside_links.h"
 
 namespace holdfast::replica {
 namespace {
@@ -276,6 +277,7 @@ BypassHooks DistantCopies::bypass_hooks(Front& front, Rejoiner& peer, Link& link
   hooks.compare = [this, &front, &peer](const ForeignChanges& changes, const auto& stop) {
     const bool names = changes.folders > 0 || changes.marked.everything;
     if (names && front.server().identify_all(stop) != 0) return false;
+    if (names && !count_links_again(front.tree(), front.ids(), front.link_counts())) return false;
     for (const Mark& mark : changes.marked.marks) {
       // What the server remembers about the content of the file is outdated (rewrites.h).
       const Locks::Hold hold(front.locks(), mark.file);

@@ -93,6 +93,7 @@ Failure Front::make_server(Log& log, Marks* marks, bool anew) {
   options.requests = requests_.get();
   options.threads = line_.threads;
   options.epoch = id_epoch();
+  options.link_counts = link_counts_;
   options.skip = line_.skip;
   options.marks = marks;
   options.exported = line_.exported;

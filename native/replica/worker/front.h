@@ -37,6 +37,7 @@ class Front {
   /** The epoch for new ids. */
   uint64_t id_epoch() const { return line_.epoch == 0 ? 1 : line_.epoch; }
   Tree& tree() { return tree_; }
+  LinkCounts& link_counts() { return *link_counts_; }
   Volumes& volumes() { return volumes_; }
   /** See Server. Returns 0 while nothing is served. May be called from any thread. */
   int64_t change_p99_ns() const;
@@ -68,6 +69,7 @@ class Front {
   const std::shared_ptr<Ids> own_ids_ = context_.take_ids();
   Ids& ids_ = *own_ids_;
   Tree tree_;
+  const std::shared_ptr<LinkCounts> link_counts_ = std::make_shared<LinkCounts>();
   Fd requests_;  // memory for requests (requests.h), mapped by the server
   std::unique_ptr<Server> server_;
   std::atomic<Server*> serving_{nullptr};

@@ -4,6 +4,7 @@
 #include <cerrno>
 
 #include "replica/wire/faults.h"
+#include "replica/worker/outside_links.h"
 
 namespace holdfast::replica {
 
@@ -18,6 +19,8 @@ Failure Returning::find_changes() {
   if (protected_) return {};
   bypass_.look();
   search();
+  // A primary does this later, when its files have their ids and their final names.
+  if (line_.role != RoleKind::prim) find_outside_links(context_, line_, tree_, ids_, nullptr);
   // The probe comes second, because the search would take it for somebody else's change.
   for (size_t i = 0; i < volumes_.count(); i++)
     if (Failure failure = volumes_.probe(i, tree_.root_fd(uint8_t(i))); failure.failed())
@@ -29,6 +32,7 @@ void Returning::search() {
   const Faults* planted = planted_faults();
   if (planted != nullptr && planted->changes_unseen) return;
   const auto note = read_attendance(line_.state);
+  if (!note.ok()) suspect_outside_links(line_.state);
   // Nothing is known about a new copy, or about one that an older version left.
   if (note.error == ENOENT) return tree_.protection().searched(may_have_protected(tree_, ids_));
   if (!note.ok()) {
@@ -47,6 +51,8 @@ void Returning::search() {
 
 void Returning::take(const ForeignChanges& changes) {
   changes_ = changes;
+  // The watch does not look at the links of the files that it reports.
+  if (changes_.met_linked || begun_) suspect_outside_links(line_.state);
   forget_moved_files(tree_, ids_, changes_);
 }
 

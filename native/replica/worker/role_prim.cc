@@ -15,6 +15,7 @@
 #include "replica/worker/front.h"
 #include "replica/worker/link_status.h"
 #include "replica/worker/mirror.h"
+#include "replica/worker/outside_links.h"
 #include "replica/worker/rejoining.h"
 #include "replica/worker/returning.h"
 
@@ -388,6 +389,8 @@ Failure PrimRole::open() {
   if (Failure failure = front_.volumes().lock_state(); failure.failed()) return failure;
   const auto opened = super_.open(front_.volumes().state_path("super"));
   if (!opened.ok()) return Failure::of(opened.error, front_.volumes().state_path("super"));
+  if (Failure failure = refuse_links_between(line_.state, line_.dirs); failure.failed())
+    return failure;
   if (line_.force && !context_.resume) {
     if (Failure failure = take_content(); failure.failed()) return failure;
   }
@@ -397,6 +400,7 @@ Failure PrimRole::open() {
   if (Failure failure = returning_.find_changes(); failure.failed()) return failure;
   watermarks_.emplace(line_.state, context_.events, true);
   if (Failure failure = begin_history(); failure.failed()) return failure;
+  find_outside_links(context_, line_, front_.tree(), front_.ids(), &front_.link_counts());
   if (Failure failure = returning_.begin(); failure.failed()) return failure;
   reserve_.start(front_.tree());
   if (Failure failure = start_link(); failure.failed()) return failure;

@@ -19,6 +19,18 @@ const bugs: readonly PlantedBug[] = [
     seen: /it did not come to: new\/file on b/,
   },
   {
+    name: 'a hard link outside the directory counts as a name in it',
+    engine: 'outside_links_unseen',
+    test: ['system/replica/outside-links', 'before the first start'],
+    seen: /the copies differ/,
+  },
+  {
+    name: 'a new name of a file with outside links is not counted',
+    engine: 'new_link_uncounted',
+    test: ['system/replica/outside-links', 'before the first start'],
+    seen: /a write is missing|the copies differ/,
+  },
+  {
     name: 'a check counts a busy application as dead',
     edit: ['dist/src/checkers/poll.js', 'instanceof Unsure', 'instanceof Unsure && !error.kind'],
     test: ['unit/checkers/poll', 'an application that is alive is never down'],

@@ -34,6 +34,8 @@ const program = process.env['HOLDFAST_REPLICA'] ?? replicaProgram;
 /** The reason why these tests cannot run here, or false if they can. */
 export const cannotRun: string | false = lacks('namespaces', 'FUSE');
 
+type Values = Record<string, string | number | readonly string[]>;
+
 export interface World {
   readonly folder: string;
   readonly set: string;
@@ -131,10 +133,7 @@ export class Engine {
     return this.#client;
   }
 
-  async request(
-    verb: string,
-    values: Record<string, string | number> = {},
-  ): Promise<ReplicaAnswer> {
+  async request(verb: string, values: Values = {}): Promise<ReplicaAnswer> {
     return await (this.#client ?? (await this.connect())).request(verb, values);
   }
 
@@ -143,7 +142,7 @@ export class Engine {
   }
 
   /** Sends `open`, and adds the values that are the same for all roles. */
-  async open(values: Record<string, string | number>): Promise<void> {
+  async open(values: Values): Promise<void> {
     const { folder, set, port } = this.world;
     const address = `127.0.0.1:${port}`;
     const role = values['role'];
