@@ -21,7 +21,9 @@ constexpr uint64_t magic = 0x3130'4d54'5746'4448;  // "HDFWTM01"
 // Within these limits, a pause is 50 times as long as the save before it, to spare a slow disk.
 constexpr int64_t pause_factor = 50;
 constexpr int64_t shortest_pause_ns = 100 * ns_per_ms;
-constexpr int64_t longest_pause_ns = ns_per_s;
+constexpr int64_t longest_pause_ns = 250 * ns_per_ms;
+// Pauses are left out up to this total, so that occasional changes are saved at once.
+constexpr int64_t burst_ns = 5 * ns_per_s;
 
 struct Sector {
   uint64_t magic = 0;
@@ -166,6 +168,7 @@ void WatermarkFile::flush() {
 void WatermarkFile::run() {
   pthread_setname_np(pthread_self(), "hf-watermarks");
   std::unique_lock lock(mutex_);
+  int64_t due_ns = 0;  // when the next save would be due if no pause had been left out
   for (;;) {
     idle_ = true;
     changed_.wait(lock, [this] { return stopping_ || latest_ != saved_; });
@@ -177,8 +180,10 @@ void WatermarkFile::run() {
     flush();
     lock.lock();
     if (!paced_ && version() != before) continue;
-    const std::chrono::nanoseconds pause(
-        std::clamp((boot_ns() - began) * pause_factor, shortest_pause_ns, longest_pause_ns));
+    const int64_t now = boot_ns();
+    due_ns = std::max(due_ns, now) +
+             std::clamp((now - began) * pause_factor, shortest_pause_ns, longest_pause_ns);
+    const std::chrono::nanoseconds pause(std::max<int64_t>(due_ns - burst_ns - now, 0));
     changed_.wait_for(lock, pause, [this] { return stopping_; });
   }
 }

@@ -10,6 +10,7 @@ import { describe, test } from 'node:test';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';
+import { ReplicaClient } from '../../../src/native/replica.ts';
 import { dir, module, Pair } from '../../support/lab/pair-support.ts';
 import { assertSame } from '../../support/lab/replica-support.ts';
 import { eventually, skip } from '../../support/lab/support.ts';
@@ -53,7 +54,9 @@ async function goBack(pair: Pair, host: Host, between?: () => Promise<void>): Pr
   }
   await between?.();
   await write(pair.a, 'new');
-  const last = Number((await pair.status(pair.a)).replica?.engine['last']);
+  // The agent's copy of the status may be a second old.
+  const engine = await ReplicaClient.connect(pair.a.path(`/run/holdfast/replica/${module}.sock`));
+  const { last } = await engine.status().finally(() => engine.close());
   await eventually('the watermark to arrive', async () =>
     watermarksIn(pair.b.path(`/var/lib/holdfast/modules/${module}/replica`)).shared >= last
       ? true
