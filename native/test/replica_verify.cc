@@ -180,6 +180,7 @@ TEST_CASE("verify: what a comparison without an end found does not count for the
   set_mode(pair.there, 0640);
   CHECK(pair.verify(log, 1) == 0);
   log.bytes.resize(log.bytes.size() - record_size(sizeof(CheckBody)));  // without the end record
+  log.tail.lsn--;
   CHECK(pair.verify(log, 2) == 0);
   const std::vector<CheckResult> results = pair.answer(log);
   REQUIRE(results.size() == 3);
