@@ -95,8 +95,7 @@ bool Link::take_ready(const ReadyBody& ready) {
 void Link::ask_applied(int64_t now_ns) {
   if (!run_.stating() || applied_.load() >= sender_.sent()) return;
   if (!run_.may_ask(now_ns, applied_poll)) return;
-  if (!sender_.channel()->sending())
-    sender_.channel()->post(Frame::barrier, BarrierBody{callers_.durable()});
+  if (!sender_.channel()->sending()) sender_.post(Frame::barrier, BarrierBody{callers_.durable()});
 }
 
 /** Begins to state what is dirty. */

@@ -158,15 +158,14 @@ void Link::serve() {
     ask_applied(now);
     // A peer that reports no backlog is too old to know this frame.
     if (checkpoint_asked_.exchange(false) && flow_.backlog()) {
-      sender_.channel()->post(Frame::checkpoint);
+      sender_.post(Frame::checkpoint);
     }
     tell_watermarks();
     if (run_.failed() || stalled(now) || distant_.overrun()) break;
     if (options_.distant) note(now);
     if (now >= next_beat) {
       const uint64_t sends = counters_.sends.value();
-      if (sends == sends_seen_ && !sender_.channel()->sending())
-        sender_.channel()->post(Frame::ping);
+      if (sends == sends_seen_ && !sender_.channel()->sending()) sender_.post(Frame::ping);
       sends_seen_ = sends;
       next_beat = now + beat;
       backoff_ns_ = 0;  // the connection has lasted, so the next retry is quick again

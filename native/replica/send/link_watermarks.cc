@@ -22,8 +22,7 @@ void Link::tell_watermarks() {
   if (version == watermarks_told_) return;
   watermarks_told_ = version;
   const Watermarks saved = options_.watermarks->saved();
-  sender_.channel()->post(Frame::watermark,
-                          WatermarkBody{saved.sent_to(peer_node_.load()), saved.shared});
+  sender_.post(Frame::watermark, WatermarkBody{saved.sent_to(peer_node_.load()), saved.shared});
 }
 
 }  // namespace holdfast::replica

@@ -54,6 +54,15 @@ class Sender {
   /** Returns the connection, or null if there is none. */
   Channel* channel() const { return channel_.get(); }
   bool streaming() const { return streaming_; }
+  /**
+   * Sends a control frame, and then the records that wait. The frame may flush what a full socket
+   * had left over, and nobody would then wait for that socket in order to continue.
+   */
+  template <typename... Body>
+  void post(Frame type, const Body&... body) {
+    channel_->post(type, body...);
+    send();
+  }
   /** Takes a new connection. No records are sent on it until `begin_stream`. */
   void attach(const Turn&, std::unique_ptr<Channel> channel);
   /** Makes records continue at `cursor`. The peer has everything up to `has`. */
