@@ -246,6 +246,12 @@ export const mirrorErrors = {
     hint: 'Replace one of the two names with a copy, or replicate one directory that contains both. `find DIR -type f -links +1` lists such files.',
     http: 409,
   },
+  'HF-MIRROR-057': {
+    sentence:
+      'the {verb} of {module} was cancelled, because a {later} was ordered while it waited for the secondary',
+    hint: '`holdfast events {module}` shows both commands. Repeat yours if it is still wanted.',
+    http: 409,
+  },
   'HF-MIRROR-060': {
     sentence:
       '{node} has confirmed changes of {module} that this server has lost, probably because it was restored from a snapshot',
@@ -268,6 +274,12 @@ export const mirrorErrors = {
     sentence:
       'the distant copy of {module} on {node} has changes that the primary has lost, probably because a server was restored from a snapshot',
     hint: 'It is not overwritten until you choose. If the other server of the mirror has these changes too, keep its data, and the distant copy follows. To keep the data of {node}, run `holdfast stop -m {module}` on all servers, then `holdfast prim -m {module} --force` on {node}. To keep the data of this server, run `holdfast stop -m {module}` on {node}, then `holdfast second fullsync -m {module}` on {node}.',
+    http: 409,
+  },
+  'HF-MIRROR-064': {
+    sentence:
+      'this copy of {module} has confirmed changes that the primary has lost, probably because a server was restored from a snapshot',
+    hint: 'It is not overwritten, and waiting does not help. `holdfast status` on the primary gives the commands for keeping either copy.',
     http: 409,
   },
 } as const;

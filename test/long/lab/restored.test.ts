@@ -78,6 +78,11 @@ async function choose(pair: Pair, restored: Host, kept: Host, code: string): Pro
   const { severity, message } = await eventually('the alert', () => alertOf(restored));
   assert.equal(severity, 'critical');
   assert.ok(message.includes(code), message);
+  // A server that refuses an old epoch learns nothing about the other's data.
+  if (code !== 'HF-MIRROR-062') {
+    const other = await eventually('the alert of the other server', () => alertOf(intact));
+    assert.match(other.message, /HF-MIRROR-064/);
+  }
   await has(intact, 'new');
   await has(restored, 'since');
 

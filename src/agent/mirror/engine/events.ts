@@ -21,7 +21,10 @@ export function apartError(
     return new HoldfastError('HF-MIRROR-062', { module, node });
   }
   // Only the primary compares and counts. The other server just receives the reason.
-  if (values['state'] !== 'refused' || values['common'] === undefined) return null;
+  if (values['state'] !== 'refused') return null;
+  if (values['common'] === undefined) {
+    return values['reason'] === 'older' ? new HoldfastError('HF-MIRROR-064', { module }) : null;
+  }
   const common = count(values, 'common');
   const own = count(values, 'source_more');
   const other = count(values, 'target_more');
