@@ -165,7 +165,7 @@ export class HostNode implements Agent {
     const hosted = this.#table.hosted(module);
     this.#context.record(module, 'command', verb, { event: 'order', order: verb, verb });
     if (verb === 'start') await this.#mirrors.checkStart(hosted);
-    if (verb === 'stop' || verb === 'stopstart') await this.#mirrors.prepareStop(hosted);
+    await this.#mirrors.prepareCommand(hosted, verb);
     // This is stored first, so that a reboot during the command continues with what was ordered.
     const isStart = verb === 'start' || verb === 'stopstart' || verb === 'restart';
     await this.#lifecycle.want(module, isStart);

@@ -2,7 +2,13 @@
 import { HoldfastError } from '../../errors.ts';
 import type { ClusterConfig, ModuleConfig } from '../../config/model.ts';
 import { moduleDirs } from '../../module/name.ts';
-import type { ModuleStatus, ResyncSpeed, SecondWay, VerifyStatus } from '../../contract/agent.ts';
+import type {
+  ModuleStatus,
+  ModuleVerb,
+  ResyncSpeed,
+  SecondWay,
+  VerifyStatus,
+} from '../../contract/agent.ts';
 import type { Hosted } from '../hosted-module.ts';
 import { ManualMirror } from './manual/runner.ts';
 import { MirrorPorts, type MirrorPortsOptions } from './ports.ts';
@@ -33,6 +39,7 @@ export interface MirrorsOptions
 }
 
 export class Mirrors {
+  readonly #lastVerbs = new WeakMap<Hosted, ModuleVerb>();
   readonly #options: MirrorsOptions;
   readonly #automatic: AutomaticMirrors;
 
@@ -141,10 +148,18 @@ export class Mirrors {
     throw refusal;
   }
 
-  /** Does the same before a primary stops, which is how a manual mirror hands over. A stop is never refused. */
-  async prepareStop(hosted: Hosted): Promise<void> {
-    const isMirror = hosted instanceof AutomaticMirror || hosted instanceof ManualMirror;
-    if (isMirror && serves(hosted.status())) await hosted.awaitBacklog('stop');
+  /**
+   * Does the same before a primary stops, which is how a manual mirror hands over. The backlog never refuses a stop,
+   * but the last command counts: this rejects with HF-MIRROR-057 if a different one has been given meanwhile.
+   */
+  async prepareCommand(hosted: Hosted, verb: ModuleVerb): Promise<void> {
+    if (!(hosted instanceof AutomaticMirror || hosted instanceof ManualMirror)) return;
+    this.#lastVerbs.set(hosted, verb);
+    if ((verb !== 'stop' && verb !== 'stopstart') || !serves(hosted.status())) return;
+    await hosted.awaitBacklog('stop');
+    const later = this.#lastVerbs.get(hosted) ?? verb;
+    if (later === verb || (verb === 'stop' && later === 'forcestop')) return;
+    throw new HoldfastError('HF-MIRROR-057', { module: hosted.name, verb, later });
   }
 
   async swap(module: string, sync: boolean): Promise<ModuleStatus> {

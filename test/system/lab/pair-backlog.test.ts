@@ -43,43 +43,62 @@ async function withBacklog(
   }
 }
 
+async function untilWaiting(pair: Pair, host: Host, order: string): Promise<void> {
+  const waits = async () => (await pair.story(host)).includes(`the ${order} waits`) || null;
+  await eventually(`the ${order} to wait`, waits);
+}
+
 /** Asserts that the primary serves while an order waits, and that the order ends once the disk works again. */
 async function assertWaits(pair: Pair, host: Host, order: 'swap' | 'stop'): Promise<void> {
   let ordered: Promise<string> | undefined;
   await withBacklog(pair.a, pair.b, 3, async () => {
     ordered = pair.cluster.cli(host, [order, module]);
-    const waits = async () => (await pair.story(host)).includes(`the ${order} waits`) || null;
-    await eventually(`the ${order} to wait`, waits);
+    await untilWaiting(pair, host, order);
     assert.equal(await pair.shown(pair.a), 'PRIM Ready');
     await pair.a.exec(['sh', '-ec', `echo served >${dir}/note; sync ${dir}/note`]);
   });
   await ordered;
 }
 
-test('a swap waits for a short backlog; a long one refuses it, and is a risk', live, async (t) => {
-  const pair = await Pair.up({ arbiter: 'directory', mount });
-  t.after(() => pair.down());
-  const { a, b, cluster } = pair;
-  await pair.ready();
-  await assertWaits(pair, b, 'swap');
-  await pair.becomes(b, 'PRIM Ready');
-  await pair.becomes(a, 'SECOND Ready');
+test(
+  'a short backlog delays a swap or a stop, which a start cancels; a long one refuses a swap, and is a risk',
+  live,
+  async (t) => {
+    const pair = await Pair.up({ arbiter: 'directory', mount });
+    t.after(() => pair.down());
+    const { a, b, cluster } = pair;
+    await pair.ready();
+    await assertWaits(pair, b, 'swap');
+    await pair.becomes(b, 'PRIM Ready');
+    await pair.becomes(a, 'SECOND Ready');
 
-  await withBacklog(b, a, 48, async () => {
-    await assert.rejects(cluster.client(b).swap(module, true), { code: 'HF-MIRROR-055' });
+    let cancelled: Promise<void> | undefined;
+    await withBacklog(b, a, 3, async () => {
+      cancelled = assert.rejects(cluster.client(b).command(module, 'stop'), {
+        code: 'HF-MIRROR-057',
+      });
+      await untilWaiting(pair, b, 'stop');
+      await cluster.client(b).command(module, 'start');
+    });
+    await cancelled;
     assert.equal(await pair.shown(b), 'PRIM Ready');
-    await eventually('the risk', async () => {
-      const { protection } = await cluster.client(b).module(module);
-      return (
-        protection?.risks.find(({ text }) => /s1 has an alert.*would be slow/.test(text)) ?? null
+
+    await withBacklog(b, a, 48, async () => {
+      await assert.rejects(cluster.client(b).swap(module, true), { code: 'HF-MIRROR-055' });
+      assert.equal(await pair.shown(b), 'PRIM Ready');
+      await eventually('the risk', async () => {
+        const { protection } = await cluster.client(b).module(module);
+        return (
+          protection?.risks.find(({ text }) => /s1 has an alert.*would be slow/.test(text)) ?? null
+        );
+      });
+      assert.match(
+        await cluster.cli(b, ['status', module]),
+        /backlog +48.* delay a takeover by about/,
       );
     });
-    assert.match(
-      await cluster.cli(b, ['status', module]),
-      /backlog +48.* delay a takeover by about/,
-    );
-  });
-});
+  },
+);
 
 test(
   'the primary of a manual mirror serves until the backlog is gone, and then stops',
