@@ -10,6 +10,7 @@ import { testPackages } from './lib/test-packages.mjs';
 import { checkPatterns, compiled, testFiles } from './lib/tiers.mjs';
 
 const isVerifier = (file) => file.endsWith('/verifier.test.ts');
+const needsPackage = (file) => !isVerifier(file) && !file.endsWith('/durability.test.ts');
 
 await runMain(async () => {
   if (process.getuid() !== 0)
@@ -21,10 +22,8 @@ await runMain(async () => {
   const needsServers = !files.every(isVerifier);
   await build(['build', 'kernels', ...(needsServers ? ['package', 'vm'] : [])]);
   if (files.some(isVerifier)) debianKernels();
-  if (needsServers) {
-    guestImage();
-    testPackages();
-  }
+  if (needsServers) guestImage();
+  if (files.some(needsPackage)) testPackages();
   // Two guests keep two processors busy, and some files take longer than the usual runner allows.
   const runner = ['--enable-source-maps', '--test', '--test-concurrency=1', '--test-reporter=spec'];
   return inForeground(process.execPath, [...runner, ...files.map(compiled)]);

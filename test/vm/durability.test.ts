@@ -1,69 +1,103 @@
 /**
  * Runs generated programs (test/support/durability) on Linux 6.1, and cuts the power of both servers, whose disks forget
- * everything that was not flushed. The programs run for ten minutes in all, or for HOLDFAST_SOAK_MINUTES.
+ * everything that was not flushed. The programs run for ten minutes in all, or for HOLDFAST_SOAK_MINUTES. The engines
+ * run without agents, which would take most of an emulated processor; power-cuts.test.ts covers those.
  */
 import assert from 'node:assert/strict';
+import { basename, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { builtFile } from '../../src/native/load.ts';
+import { Lab } from '../../src/lab/lab.ts';
+import { ReplicaClient, replicaProgram } from '../../src/native/replica.ts';
 import { type Rig, Tally, Trial } from '../support/durability/trial.ts';
 import { firstSeed } from '../support/random.ts';
-import { GuestCluster, type Roles } from './cluster.ts';
-import { assertEqualCopies, serveLedger } from './ledger.ts';
+import { Ground, type Options, tool } from '../support/replica/pair.ts';
+import { Guest, limitMs, until } from './guest.ts';
 
 const minutes = Number(process.env['HOLDFAST_SOAK_MINUTES'] ?? 10);
-/** A secondary that returns first becomes the primary, so this order examines each role on ext4 and on XFS. */
-const survivors = ['primary', 'secondary', 'primary', 'secondary'] as const;
+const cuts = 4;
+const control = '/run/engine.sock';
 
-describe('generated programs on disks that forget', () => {
-  let cluster: GuestCluster;
+const launch = (guest: Guest) =>
+  guest.sh(`setsid -f /opt/holdfast-replica --control ${control} --name trial --log /dev/console
+    until [ -S ${control} ]; do sleep 0.1; done`);
 
-  before(async () => {
-    cluster = await GuestCluster.up();
-    await cluster.onBoth((guest) => guest.copy(builtFile('replica_tool'), '/usr/bin/replica_tool'));
-    // A primary that gave up on a held secondary would be right to confirm changes alone.
-    await serveLedger(cluster, (xml) => xml.replace('<rfs ', '<rfs sendtimeout="5m" '));
-  });
-  after(() => cluster?.lab.down());
+async function ask(guest: Guest, verb: string, values: Options = {}) {
+  const engine = await ReplicaClient.connect(guest.socket);
+  return engine.request(verb, values).finally(() => engine.close());
+}
 
-  async function rigOf(roles: Roles, survivor: keyof Roles, folder: string): Promise<Rig> {
-    const { primary, secondary } = roles;
-    await primary.sh(`mkdir ${folder}; sync /srv/data`);
-    const pids = await secondary.sh("pgrep -d ' ' '^holdfast-repl'");
-    const threads = pids.replaceAll(/\d+/g, '/proc/$&/task/*/stat');
-    return {
-      application: (await primary.spawn(`replica_tool steps ${folder}`)).child,
-      quietMs: 300,
-      hold: () => secondary.sh(`kill -STOP ${pids}; while grep -qv ') T ' ${threads}; do :; done`),
-      release: () => secondary.sh(`kill -CONT ${pids}`),
-      async cutPower() {
-        const first = roles[survivor];
-        await cluster.onBoth((guest) => guest.cutPower());
-        await cluster.lab.cutAll((first === primary ? secondary : primary).name);
-        await cluster.onBoth((guest) => guest.boot());
-        await cluster.until(`${first.name} to serve alone`, async () => {
-          const { state, readiness } = await first.agent.module('ledger');
-          return state === 'ALONE' && readiness === 'Ready';
-        });
-        const survey = await first.sh(`replica_tool survey ${folder}`);
-        await cluster.lab.heal();
-        return { [survivor]: survey };
-      },
-    };
+/** Starts a new mirror, and the application on its primary. */
+async function rigOf(primary: Guest, secondary: Guest, name: string): Promise<Rig> {
+  const both = [primary, secondary];
+  const dir = `/srv/${name}`;
+  const address = `${secondary.host.address(1)}:5600`;
+  const open = (guest: Guest, values: Options) =>
+    ask(guest, 'open', {
+      ...{ set: 'ab'.repeat(16), node: 1 + both.indexOf(guest), dir },
+      ...{ state: `/var/lib/holdfast/${name}`, journal: 32 << 20, sendtimeout: limitMs },
+      ...{ cert: '/opt/cert.pem', key: '/opt/key.pem', ca: '/opt/ca.pem', ...values },
+    });
+  async function surveyAlone(guest: Guest): Promise<string> {
+    await guest.boot();
+    await launch(guest);
+    await open(guest, { role: 'prim', epoch: 2, peer: address });
+    return guest.sh(`/opt/replica_tool survey ${dir}`).finally(() => ask(guest, 'close'));
   }
 
-  for (const [n, survivor] of survivors.entries()) {
-    test(`cut ${n + 1}: the ${survivor} alone has everything that was confirmed`, async (t) => {
-      const roles = await cluster.inSync('ledger');
+  for (const guest of both) await guest.sh(`mkdir ${dir}; sync`);
+  await open(secondary, { role: 'second', epoch: 1, listen: address });
+  await open(primary, { role: 'prim', epoch: 1, peer: address });
+  await until('the copy', async () => (await ask(primary, 'status'))['peer_copy'] === 'in_sync');
+  const { worker } = await ask(secondary, 'status');
+  const runs = `grep -qv ') T ' /proc/${worker}/task/*/stat`;
+  return {
+    application: (await primary.spawn(`/opt/replica_tool steps ${dir}`)).child,
+    quietMs: 300,
+    hold: () => secondary.sh(`kill -STOP ${worker}; while ${runs}; do :; done`),
+    release: () => secondary.sh(`kill -CONT ${worker}`),
+    async cutPower() {
+      await Promise.all(both.map((guest) => guest.cutPower()));
+      const surveys = await Promise.all([surveyAlone(primary), surveyAlone(secondary)]);
+      return { primary: surveys[0], secondary: surveys[1] };
+    },
+  };
+}
+
+describe('generated programs on disks that forget', () => {
+  let lab: Lab;
+  let ground: Ground;
+  let ext4: Guest;
+  let xfs: Guest;
+
+  async function boot(name: string, fileSystem: Guest['fileSystem']): Promise<Guest> {
+    const guest = new Guest(lab.host(name), fileSystem, control);
+    await guest.create();
+    const keys = ['cert.pem', 'key.pem', 'ca.pem'].map((file) => join(ground.folder, file));
+    for (const file of [replicaProgram, tool, ...keys]) {
+      await guest.copy(file, `/opt/${basename(file)}`);
+    }
+    await launch(guest);
+    return guest;
+  }
+
+  before(async () => {
+    ground = await Ground.make();
+    lab = await Lab.up({ hosts: ['s1', 's2'], lans: 2, xdpPass: false });
+    [ext4, xfs] = await Promise.all([boot('s1', 'ext4'), boot('s2', 'xfs')]);
+  });
+  after(() => Promise.all([lab?.down(), ground?.end()]));
+
+  for (let n = 0; n < cuts; n++) {
+    test(`cut ${n + 1}: each server alone has everything that was confirmed`, async (t) => {
+      const [primary, secondary] = n % 2 === 0 ? [ext4, xfs] : [xfs, ext4];
       const tally = new Tally();
-      const rig = await rigOf(roles, survivor, `/srv/data/trial${n}`);
-      const trial = new Trial(rig, firstSeed + n, tally);
-      const end = performance.now() + (minutes * 60_000) / survivors.length;
+      const trial = new Trial(await rigOf(primary, secondary, `trial${n}`), firstSeed + n, tally);
+      const end = performance.now() + (minutes * 60_000) / cuts;
       while (performance.now() < end) await trial.runPrograms();
       await trial.cutPower();
-      t.diagnostic(`on ${roles[survivor].fileSystem}: ${tally.toString()}`);
+      const system = `${await primary.sh('uname -r')}, primary on ${primary.fileSystem}`;
+      t.diagnostic(`${system}: ${tally.toString()}`);
       assert.equal(tally.problems.length, 0, tally.problems.join('\n'));
     });
   }
-
-  test('the copies are equal afterwards', () => assertEqualCopies(cluster));
 });

@@ -43,7 +43,7 @@ describe('a mirror on Linux 6.1', () => {
   test('a synchronous writer sees no error when the worker is killed', async () => {
     await onPrimary(`dd if=/dev/urandom of=synced bs=4k count=500 oflag=dsync &
       until [ -s synced ]; do sleep 0.1; done
-      pkill -KILL --newest '^holdfast-repl'
+      pkill -KILL --exact replica-worker
       kill -0 $! && wait $!`);
     await assertEqualCopies(cluster);
     assert.deepEqual(await writer.lost(), []);

@@ -58,17 +58,22 @@ export class Guest {
   readonly name: string;
   readonly fileSystem: 'ext4' | 'xfs';
   readonly agent: AgentClient;
+  /** A socket of this machine that leads to one in the guest, by default the agent's. */
+  readonly socket: string;
+  readonly #target: string;
   readonly #folder: string;
   /** The servers of the disks, and qemu. */
   readonly #processes: HostProcess[] = [];
   #login: HostProcess | null = null;
 
-  constructor(host: Host, fileSystem: Guest['fileSystem']) {
+  constructor(host: Host, fileSystem: Guest['fileSystem'], target = '/run/holdfast/agent.sock') {
     this.host = host;
     this.name = host.name;
     this.fileSystem = fileSystem;
     this.#folder = join(host.lab.dir, `${host.name}.guest`);
-    this.agent = connectAgent({ socketPath: this.#path('agent') });
+    this.socket = this.#path('agent');
+    this.#target = target;
+    this.agent = connectAgent({ socketPath: this.socket });
   }
 
   #path(name: string): string {
@@ -182,7 +187,7 @@ export class Guest {
     this.#login?.kill('SIGKILL');
     this.#login = null;
     for (const socket of ['ssh', 'agent']) rmSync(this.#path(socket), { force: true });
-    const forward = `${this.#path('agent')}:/run/holdfast/agent.sock`;
+    const forward = `${this.socket}:${this.#target}`;
     await until(`${this.name} to boot`, async () => {
       if (this.#login?.child.exitCode !== null) {
         this.#login = await this.#start(this.#ssh('-M', '-N', '-L', forward));

@@ -10,10 +10,11 @@ WorkingDirectory=/srv/data
 ExecStart=/usr/lib/holdfast/current/bin/node /opt/ledger.mjs
 `;
 
-type Edit = (xml: string) => string;
-
-/** Starts the module `ledger` with s1 as its primary. Returns its virtual IP. */
-export async function serveLedger(cluster: GuestCluster, edit?: Edit): Promise<string> {
+/** Starts the module `ledger` with s1 as its primary, and a client that writes to it. */
+export async function startLedger(
+  cluster: GuestCluster,
+  edit?: (xml: string) => string,
+): Promise<Writer> {
   const vip = cluster.lab.vip();
   await cluster.onBoth(async (guest) => {
     await guest.copy(join(packageRoot, 'test/fixtures/vm/ledger.mjs'), '/opt/ledger.mjs');
@@ -28,12 +29,6 @@ export async function serveLedger(cluster: GuestCluster, edit?: Edit): Promise<s
   await cluster.onBoth(({ agent }) => agent.command('ledger', 'start'));
   await cluster.guests[0].agent.prim('ledger', false);
   await cluster.inSync('ledger');
-  return vip;
-}
-
-/** Starts the module, and a client that writes to it. */
-export async function startLedger(cluster: GuestCluster, edit?: Edit): Promise<Writer> {
-  const vip = await serveLedger(cluster, edit);
   const curl = `curl -qsSf --noproxy '*' http://${vip}:8080/`;
   return Writer.start(cluster, { write: `${curl}$n -X PUT -m 5`, read: curl });
 }

@@ -24,7 +24,7 @@ export interface Rig {
   release(): Promise<unknown>;
   /** Does something during a hold that must not let a confirmation through. */
   disturb?(): Promise<void>;
-  /** Cuts the power of both servers. Returns `replica_tool survey` for each that it then lets serve alone, by name. */
+  /** Cuts the power of both servers. Returns `replica_tool survey` of each, once it serves alone, by its former role. */
   cutPower(): Promise<Record<string, string>>;
 }
 
