@@ -71,7 +71,7 @@ class Numbers final : public Rejoining {
     const std::lock_guard lock(mutex_);
     for (FileId file = 1; file < files; file++) dirty_.insert(file);
   }
-  void first_copy() override { compare_all(); }
+  void first_copy(bool) override { compare_all(); }
   void clear() override {
     const std::lock_guard lock(mutex_);
     dirty_.clear();

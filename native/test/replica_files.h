@@ -21,7 +21,7 @@ class Files : public Rejoining {
   }
   void own_marks() override { own_++; }
   void compare_all() override { compares_++; }
-  void first_copy() override { first_copies_++; }
+  void first_copy(bool) override { first_copies_++; }
   void clear() override {
     const std::lock_guard lock(mutex_);
     dirty_.clear();

@@ -79,6 +79,7 @@ struct Resync::Impl {
   bool work(const WorkItem& item);
   bool piece(const WorkItem& item);
   bool walk_on();
+  bool state_names(std::vector<FileId> folders);
   bool compare_everything(uint64_t from);
   bool compare_one(const IdEntry& entry);
   bool one_was_wrong(int error);
@@ -211,6 +212,27 @@ bool Resync::Impl::walk_on() {
   return true;
 }
 
+/**
+ * States all names below the folders, from the top. A target adopts a file of its own only if it
+ * hears of the name before the inode; otherwise, it needs room for a second copy. Nothing else
+ * depends on this, so it is not continued after an interruption.
+ */
+bool Resync::Impl::state_names(std::vector<FileId> folders) {
+  while (!folders.empty()) {
+    ListingWalk names;
+    names.directory = folders.back();
+    folders.pop_back();
+    while (!names.done) {
+      if (!await_turn()) return false;
+      const int error = stater.listing(names);
+      account();
+      if (error != 0) return one_was_wrong(error);
+    }
+    folders.insert(folders.end(), names.folders.begin(), names.folders.end());
+  }
+  return true;
+}
+
 /** Sends or compares one piece of a range, and puts the rest back. */
 bool Resync::Impl::piece(const WorkItem& item) {
   uint64_t done = item.to;
@@ -328,6 +350,7 @@ void Resync::Impl::run() {
   p99_at_ns = now_ns();
   p99_ns = stream.change_p99_ns();
   pace.emplace(options, p99_at_ns, p99_ns);
+  state_names(options.names_first);
   bool done = false;
   std::chrono::nanoseconds pause = poll;
   while (!stopping && !done) {

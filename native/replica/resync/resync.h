@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <thread>
+#include <vector>
 
 #include "replica/files/locks.h"
 #include "replica/files/tree.h"
@@ -43,6 +44,8 @@ struct ResyncOptions {
   double floor = 0.05;            // … but this share of the bandwidth is always used
   size_t piece = 256u << 10;      // bytes of a file read at once
   uint64_t ring_share = 0;        // bytes of the ring that statements may fill; 0 = a quarter of it
+  /** All names below these directories are stated before anything else. */
+  std::vector<FileId> names_first;
 };
 
 struct ResyncProgress {

@@ -190,12 +190,10 @@ int Stater::look(const OpenFile& directory, FileId parent, const std::string& na
 
 /** States one name of a directory. The caller holds the directory's lock. */
 int Stater::entry_within(const OpenFile& directory, FileId parent, const std::string& name,
-                         Time mtime, Reserved& room, bool& listed) {
-  Found found;
+                         Time mtime, Reserved& room, Found& found) {
   if (const int error = look(directory, parent, name, found); error != 0) {
     return fail(error, "name_to_handle_at");
   }
-  listed = found.listed;
   if (!found.stated) return 0;
   EntryBody body{};
   body.parent = parent;
@@ -225,13 +223,13 @@ int Stater::entry(FileId parent, const std::string& name) {
   const Locks::Hold hold(locks_, parent);
   FileRef directory;
   Time mtime;
-  bool listed = false;
+  Found found;
   int error = open(parent, directory);
   if (error == ESTALE) return 0;
   if (error != 0) return fail(error, "open_by_handle_at");
   if (directory->type != S_IFDIR) return 0;
   if (error = mtime_of(directory->fd.get(), mtime); error != 0) return fail(error, "fstat");
-  return entry_within(*directory, parent, name, mtime, room, listed);
+  return entry_within(*directory, parent, name, mtime, room, found);
 }
 
 int Stater::read_names(ListingWalk& walk, const OpenFile& directory) {
@@ -275,10 +273,11 @@ int Stater::range_within(ListingWalk& walk, const OpenFile& directory, Reserved&
   body.mtime = mtime;
   body.after_size = static_cast<uint32_t>(walk.after.size());
   for (; at != last; ++at) {
-    bool listed = false;
-    const int error = entry_within(directory, walk.directory, *at, mtime, room, listed);
+    Found found;
+    const int error = entry_within(directory, walk.directory, *at, mtime, room, found);
     if (error != 0) return error;
-    if (!listed) continue;
+    if (!found.listed) continue;
+    if (found.type == S_IFDIR) walk.folders.push_back(found.id);
     const auto size = static_cast<uint16_t>(at->size());
     const auto* bytes = reinterpret_cast<const uint8_t*>(&size);
     texts.insert(texts.end(), bytes, bytes + sizeof size);

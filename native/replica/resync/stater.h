@@ -28,6 +28,7 @@ struct ListingWalk {
   uint64_t changes = 0;            // Locks::changes when the names were read; 0 = not read yet
   bool busy = false;               // the names had to be read under the directory's lock
   bool done = false;
+  std::vector<FileId> folders;  // the directories among the names stated so far
 };
 
 struct Stated {
@@ -86,7 +87,7 @@ class Stater {
   int values(FileId id);
   int look(const OpenFile& directory, FileId parent, const std::string& name, Found& out) const;
   int entry_within(const OpenFile& directory, FileId parent, const std::string& name, Time mtime,
-                   Reserved& room, bool& listed);
+                   Reserved& room, Found& found);
   int read_names(ListingWalk& walk, const OpenFile& directory);
   int read_names_unlocked(ListingWalk& walk);
   int range_within(ListingWalk& walk, const OpenFile& directory, Reserved& room);

@@ -280,7 +280,7 @@ bool Link::announce(Channel& channel, const Lineage& peer, Greeting& greeting) {
   } else {
     rejoining.take_doubts();
     if (decision.what == Rejoin::compare) rejoining.compare_all();
-    if (decision.what == Rejoin::first_copy) rejoining.first_copy();
+    if (decision.what == Rejoin::first_copy) rejoining.first_copy(peer.marks_lost);
     greeting.tail = options_.distant
                         ? empty_ring(true)
                         : ring_.skip_to_end(same ? 0 : decision.common,

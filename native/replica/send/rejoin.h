@@ -25,8 +25,8 @@ class Rejoining {
   /** Makes dirty what this server's own marks cover, or everything if they cannot be read. */
   virtual void own_marks() = 0;
   virtual void compare_all() = 0;
-  /** Makes all roots dirty, with everything in them. */
-  virtual void first_copy() = 0;
+  /** Makes all roots dirty, with everything in them. The copy may have files of its own. */
+  virtual void first_copy(bool has_files) = 0;
   /** Returns true if files were changed without a record, so that the ring does not suffice. */
   virtual bool has_doubts() const { return false; }
   /** Makes those files dirty, for a resync that is being announced. */

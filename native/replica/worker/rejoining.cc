@@ -128,10 +128,12 @@ void Rejoiner::clear() {
   if (doubts_.taken) doubts_ = {};
 }
 
-void Rejoiner::first_copy() {
+void Rejoiner::first_copy(bool has_files) {
+  names_first_.clear();
   for (FileId root = 1; root <= volumes_; root++) {
     dirty_.touch_inode(root);
     dirty_.touch_listing(root);
+    if (has_files) names_first_.push_back(root);
   }
 }
 
@@ -160,6 +162,7 @@ void Rejoiner::start(uint64_t run, std::function<void()> whole,
   ResyncOptions options;
   options.run = run;
   options.bytes_per_second = rate_;
+  options.names_first.swap(names_first_);
   resync_->start(options, std::move(whole), std::move(failed));
 }
 

@@ -76,7 +76,7 @@ class Rejoiner final : public Rejoining {
   void touched(const Marked& marked) override { add(marked); }
   void own_marks() override;
   void compare_all() override { dirty_.compare_all(); }
-  void first_copy() override;
+  void first_copy(bool has_files) override;
   bool has_doubts() const override;
   void take_doubts() override;
   void clear() override;
@@ -109,6 +109,7 @@ class Rejoiner final : public Rejoining {
   std::atomic<bool> follows_{true};
   std::atomic<Speed> speed_{Speed::normal};
   Dirty dirty_;
+  std::vector<FileId> names_first_;  // for the next start
   struct Doubts {
     std::set<Mark> marks;
     bool everything = false;

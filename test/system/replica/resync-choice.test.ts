@@ -103,6 +103,22 @@ describe('a copy that does not simply follow', { skip: cannotRun, timeout: 600_0
     }
   });
 
+  test('fullsync: files that are dirty on the primary are reused, and need no room twice', async () => {
+    await withDuo(ground, { disksMib: [64, 64], statesApart: true }, async (duo) => {
+      await fill(join(duo.prim.seen, 'deep/tree'), 36);
+      await duo.settled();
+      await duo.second.request('close');
+      await duo.alone();
+      await duo.sh(duo.prim, 'for file in deep/tree/*; do echo changed 1<>$file; done');
+      const sent = await duo.figure(duo.prim, 'bytes_sent');
+      await duo.openSecond({ fullsync: 1 });
+      await duo.inSync();
+      const more = (await duo.figure(duo.prim, 'bytes_sent')) - sent;
+      assert.ok(more < 9 * mib, `${more} bytes sent`);
+      await closedAndEqual(duo);
+    });
+  });
+
   test('fullsync: a copy that follows is made anew from what it has', async () => {
     await withDuo(ground, { open: { ring } }, async (duo) => {
       await fill(join(duo.prim.seen, 'tree'), treeMib);

@@ -83,6 +83,8 @@ export class MirrorEngine {
   #progress = { durable: '', sinceMs: 0, isStuck: false };
   #peerReason = '';
   #backlogAlert = new BacklogAlert();
+  /** How many changes a resync had left out for lack of disk space at the last look. */
+  #leftOut = 0;
 
   constructor(
     config: () => ModuleConfig,
@@ -413,6 +415,12 @@ export class MirrorEngine {
   checkAlerts(serving: boolean): void {
     if (this.failed || this.values['own_failed'] === '1')
       this.#alert('local', true, 'its copy on this server has failed');
+    const leftOut = Number(this.values['left_out'] ?? 0);
+    if (leftOut > this.#leftOut && this.values['state'] === 'inconsistent') {
+      const full = 'the disk of this server is too full for the resynchronisation';
+      this.#alert('local', true, `${full}: free up space; it then continues`);
+    }
+    this.#leftOut = leftOut;
     const bypassed = 'files were changed past the replication, and the copies may differ';
     this.#alert('bypassed', this.values['bypassed'] === '1', bypassed);
     const backlog = this.#role === 'second' ? backlogOf(this.values) : null;
