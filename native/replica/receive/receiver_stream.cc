@@ -340,7 +340,8 @@ void Receiver::acknowledge(Lsn durable) {
 
 /** Reports the backlog if it has changed enough to matter, or in any case with `always`. */
 void Receiver::tell_backlog(bool always) {
-  if (channel_ == nullptr || (hello_.flags & hello_backlog) == 0) return;
+  // A primary that refuses this copy closes the connection, and a failed write would hide why.
+  if (channel_ == nullptr || !begun_ || (hello_.flags & hello_backlog) == 0) return;
   const bool is_news = feed_.checkpointed() != told_backlog_.checkpointed ||
                        feed_.backlog() >= told_backlog_.bytes + backlog_step;
   if (!always && !is_news) return;
