@@ -1,8 +1,9 @@
 /**
  * Errors of mirrors: of commands for them, and of the replication engine as reported to the agent.
  */
+/** Other servers repeat these alerts, so a choice between copies never says "here". */
 const manualChoice =
-  'Neither copy is overwritten until you choose. First run `holdfast stop -m {module}` on both servers. To keep the data of {node}, run `holdfast second fullsync -m {module}` here, then `holdfast prim -m {module} --force` on {node}. To keep the data of this server, run `holdfast second fullsync -m {module}` on {node}, then `holdfast prim -m {module}` here.';
+  'Neither copy is overwritten until you choose. First run `holdfast stop -m {module}` on both servers. To keep the data of {node}, run `holdfast second fullsync -m {module}` on {self}, then `holdfast prim -m {module} --force` on {node}. To keep the data of {self}, run `holdfast second fullsync -m {module}` on {node}, then `holdfast prim -m {module}` on {self}.';
 
 export const mirrorErrors = {
   'HF-MIRROR-001': {
@@ -254,31 +255,31 @@ export const mirrorErrors = {
   },
   'HF-MIRROR-060': {
     sentence:
-      '{node} has confirmed changes of {module} that this server has lost, probably because it was restored from a snapshot',
-    hint: 'Neither copy is overwritten until you choose. To keep the data of {node}, run `holdfast stop -m {module}` on both servers, `holdfast primforce -m {module}` on {node}, then `holdfast second fullsync -m {module}` here. To keep the data of this server, run `holdfast stop -m {module}` on {node}, then `holdfast second fullsync -m {module}` on {node}.',
+      '{node} has confirmed changes of {module} that {self} has lost, probably because {self} was restored from a snapshot',
+    hint: 'Neither copy is overwritten until you choose. To keep the data of {node}, run `holdfast stop -m {module}` on both servers, `holdfast primforce -m {module}` on {node}, then `holdfast second fullsync -m {module}` on {self}. To keep the data of {self}, run `holdfast stop -m {module}` on {node}, then `holdfast second fullsync -m {module}` on {node}.',
     http: 409,
   },
   'HF-MIRROR-061': {
     sentence:
-      '{node} has confirmed changes of the manual mirror {module} that this server has lost, probably because it was restored from a snapshot',
+      '{node} has confirmed changes of the manual mirror {module} that {self} has lost, probably because {self} was restored from a snapshot',
     hint: manualChoice,
     http: 409,
   },
   'HF-MIRROR-062': {
     sentence:
-      '{node} knows a newer epoch of {module} than this server, and may have confirmed changes that this server lacks',
+      '{node} knows a newer epoch of {module} than {self}, and may have confirmed changes that {self} lacks',
     hint: manualChoice,
     http: 409,
   },
   'HF-MIRROR-063': {
     sentence:
       'the distant copy of {module} on {node} has changes that the primary has lost, probably because a server was restored from a snapshot',
-    hint: 'It is not overwritten until you choose. If the other server of the mirror has these changes too, keep its data, and the distant copy follows. To keep the data of {node}, run `holdfast stop -m {module}` on all servers, then `holdfast prim -m {module} --force` on {node}. To keep the data of this server, run `holdfast stop -m {module}` on {node}, then `holdfast second fullsync -m {module}` on {node}.',
+    hint: 'It is not overwritten until you choose. If the other server of the mirror has these changes too, keep its data, and the distant copy follows. To keep the data of {node}, run `holdfast stop -m {module}` on all servers, then `holdfast prim -m {module} --force` on {node}. To keep the data of {self}, run `holdfast stop -m {module}` on {node}, then `holdfast second fullsync -m {module}` on {node}.',
     http: 409,
   },
   'HF-MIRROR-064': {
     sentence:
-      'this copy of {module} has confirmed changes that the primary has lost, probably because a server was restored from a snapshot',
+      'the copy of {module} on {self} has confirmed changes that the primary has lost, probably because a server was restored from a snapshot',
     hint: 'It is not overwritten, and waiting does not help. `holdfast status` on the primary gives the commands for keeping either copy.',
     http: 409,
   },

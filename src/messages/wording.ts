@@ -141,6 +141,7 @@ const errors = () => ({
   'HF-MIRROR-060': mirrorErrors['HF-MIRROR-060'],
   'HF-MIRROR-061': mirrorErrors['HF-MIRROR-061'],
   'HF-MIRROR-062': mirrorErrors['HF-MIRROR-062'],
+  'HF-MIRROR-064': mirrorErrors['HF-MIRROR-064'],
   ...inspectionErrors,
 });
 

@@ -78,6 +78,8 @@ async function choose(pair: Pair, restored: Host, kept: Host, code: string): Pro
   const { severity, message } = await eventually('the alert', () => alertOf(restored));
   assert.equal(severity, 'critical');
   assert.ok(message.includes(code), message);
+  // The other server repeats it.
+  assert.doesNotMatch(message, /\bhere\b|this server/);
   // A server that refuses an old epoch learns nothing about the other's data.
   if (code !== 'HF-MIRROR-062') {
     const other = await eventually('the alert of the other server', () => alertOf(intact));
@@ -88,8 +90,8 @@ async function choose(pair: Pair, restored: Host, kept: Host, code: string): Pro
 
   const [common = '', newer = '', older = ''] = message.split('To keep the data of ');
   const advice = common + (kept === intact ? newer : older);
-  for (const [, command = '', name] of advice.matchAll(/`holdfast ([^`]+)` (?:here|on (\w+))/g)) {
-    const hosts = name === 'both' ? [restored, intact] : [pair.lab.host(name ?? restored.name)];
+  for (const [, command = '', name = ''] of advice.matchAll(/`holdfast ([^`]+)` on (\w+)/g)) {
+    const hosts = name === 'both' ? [restored, intact] : [pair.lab.host(name)];
     const words = command.replace('primforce', 'primforce --yes').split(' ');
     for (const host of hosts) await pair.cluster.cli(host, words);
   }

@@ -82,7 +82,11 @@ export class DistantCopies {
     } as const;
     const code = codes[reason as keyof typeof codes];
     if (code === undefined) return { said: reasonText(reason), hint: '' };
-    const error = new HoldfastError(code, { module: this.#config().name, node });
+    const error = new HoldfastError(code, {
+      module: this.#config().name,
+      node,
+      self: this.#ports.node,
+    });
     return { said: error.line(), hint: `. ${error.hint}` };
   }
 

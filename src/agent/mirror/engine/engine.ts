@@ -495,7 +495,13 @@ export class MirrorEngine {
         if (state === 'left') this.#hooks.left?.();
         const { peer } = this;
         const isManualPrimary = this.#role === 'prim' && this.#hooks.isAutomatic !== true;
-        const apart = apartError(this.#config().name, peer, values, isManualPrimary);
+        const apart = apartError(
+          this.#config().name,
+          peer,
+          values,
+          isManualPrimary,
+          this.#ports.node,
+        );
         if (apart !== null || state === 'connected') this.#setApart(apart);
         const said = apart?.line() ?? `${peer} ${peerText(values)}`;
         this.#ports.record('peer', `replication: ${said}`, values);

@@ -15,15 +15,18 @@ export function apartError(
   node: string,
   values: EngineAnswer,
   isManualPrimary = false,
+  self = 'this server',
 ): HoldfastError | null {
   // In an automatic mirror, the arbiter soon ends an old epoch.
   if (isManualPrimary && values['reason'] === 'epoch') {
-    return new HoldfastError('HF-MIRROR-062', { module, node });
+    return new HoldfastError('HF-MIRROR-062', { module, node, self });
   }
   // Only the primary compares and counts. The other server just receives the reason.
   if (values['state'] !== 'refused') return null;
   if (values['common'] === undefined) {
-    return values['reason'] === 'older' ? new HoldfastError('HF-MIRROR-064', { module }) : null;
+    return values['reason'] === 'older'
+      ? new HoldfastError('HF-MIRROR-064', { module, self })
+      : null;
   }
   const common = count(values, 'common');
   const own = count(values, 'source_more');
@@ -37,6 +40,7 @@ export function apartError(
       return new HoldfastError(isManualPrimary ? 'HF-MIRROR-061' : 'HF-MIRROR-060', {
         module,
         node,
+        self,
       });
     case 'unrelated':
       return new HoldfastError('HF-MIRROR-018', { module, node });
