@@ -255,19 +255,19 @@ export const mirrorErrors = {
   },
   'HF-MIRROR-060': {
     sentence:
-      '{node} has confirmed changes of {module} that {self} has lost, probably because {self} was restored from a snapshot',
+      '{node} has confirmed changes of {module} that {self} has lost, probably by being restored from a snapshot',
     hint: 'Neither copy is overwritten until you choose. To keep the data of {node}, run `holdfast stop -m {module}` on both servers, `holdfast primforce -m {module}` on {node}, then `holdfast second fullsync -m {module}` on {self}. To keep the data of {self}, run `holdfast stop -m {module}` on {node}, then `holdfast second fullsync -m {module}` on {node}.',
     http: 409,
   },
   'HF-MIRROR-061': {
     sentence:
-      '{node} has confirmed changes of the manual mirror {module} that {self} has lost, probably because {self} was restored from a snapshot',
+      '{node} has confirmed changes of the manual mirror {module} that {self} has lost, probably by being restored from a snapshot',
     hint: manualChoice,
     http: 409,
   },
   'HF-MIRROR-062': {
     sentence:
-      '{node} knows a newer epoch of {module} than {self}, and may have confirmed changes that {self} lacks',
+      '{node} knows a newer epoch of {module}, and may have confirmed changes that {self} lacks',
     hint: manualChoice,
     http: 409,
   },

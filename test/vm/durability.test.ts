@@ -41,7 +41,9 @@ async function rigOf(primary: Guest, secondary: Guest, name: string): Promise<Ri
     await guest.boot();
     await launch(guest);
     await open(guest, { role: 'prim', epoch: 2, peer: address });
-    return guest.sh(`/opt/replica_tool survey ${dir}`).finally(() => ask(guest, 'close'));
+    const survey = await guest.sh(`/opt/replica_tool survey ${dir}`);
+    await ask(guest, 'close');
+    return survey;
   }
 
   for (const guest of both) await guest.sh(`mkdir ${dir}; sync`);
