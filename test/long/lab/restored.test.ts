@@ -23,6 +23,8 @@ async function mountImage(host: Host): Promise<void> {
   if (!existsSync(image)) execFileSync('mkfs.ext4', ['-q', image, '64M']);
   await host.exec(['mkdir', '-p', dir]);
   await host.exec(['mount', '-o', 'loop', image, dir]);
+  // It is not replicated, so its time would differ.
+  await host.exec(['rm', '-df', `${dir}/lost+found`]);
 }
 
 async function boot(pair: Pair, host: Host): Promise<void> {
