@@ -43,7 +43,8 @@ class Thread {
  private:
   Task next() {
     std::unique_lock lock(mutex_);
-    added_.wait(lock, [this] { return !tasks_.empty(); });
+    // `wait` would require the C++ library of GCC 12.
+    while (tasks_.empty()) added_.wait_for(lock, std::chrono::hours(1));
     Task task = std::move(tasks_.front());
     tasks_.pop_front();
     return task;
