@@ -7,7 +7,7 @@ import { availableParallelism } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Host } from '../src/lab/host.ts';
 import { hostsMax } from '../src/lab/plan.ts';
-import { runJointStart } from '../sim/run.ts';
+import { runJointStart } from '../src/sim/run.ts';
 import { gapsOf, isOver, servedBy } from './failover/figures.ts';
 import { HoldfastRig } from './failover/holdfast.ts';
 import { port } from './failover/rig.ts';

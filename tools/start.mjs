@@ -14,5 +14,5 @@ await runMain(async () => {
   await build(['build']);
   // Without privileges, the demo is a simulation, which needs no further packages.
   if ((await missingPrivileges()).length === 0) needPackages(['lab', 'demo']);
-  return inForeground(process.execPath, ['dist/demo/main.js', ...process.argv.slice(2)]);
+  return inForeground(process.execPath, ['dist/src/demo/main.js', ...process.argv.slice(2)]);
 });

@@ -20,7 +20,7 @@ import { buildTable, type Weight } from '../../src/core/farm/bucket-table.ts';
 import { parseFarmMessage } from '../../src/system/codec.ts';
 import { bucketFlag } from '../../src/native/filter.ts';
 import { packConfig } from '../../src/native/filter-abi.ts';
-import { runSeed } from '../../sim/run.ts';
+import { runSeed } from '../../src/sim/run.ts';
 import { packageRoot } from '../../src/system/version.ts';
 import { configWith } from '../filter/frames.ts';
 

@@ -1,8 +1,8 @@
 /** Two servers and a witness that were installed from a released version, with a farm, a database and their clients. */
 import assert from 'node:assert/strict';
 import { basename, join as joinPath } from 'node:path';
-import { Committer } from '../../demo/client.ts';
-import { account, makeTable } from '../../demo/mirror.ts';
+import { Committer } from '../../src/demo/client.ts';
+import { account, makeTable } from '../../src/demo/mirror.ts';
 import type { ModuleStatus, NodeStatus } from '../../src/contract/agent.ts';
 import type { LoadGenerator } from '../../src/lab/clients.ts';
 import type { Host } from '../../src/lab/host.ts';

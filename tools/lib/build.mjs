@@ -18,7 +18,7 @@ import {
 } from 'node:fs';
 import os from 'node:os';
 import { dirname, join, relative } from 'node:path';
-import { forwarders, writeForwarders } from './former-paths.mjs';
+import { formerFolders, forwarders, writeForwarders } from './former-paths.mjs';
 import { lackPackages, needNode, needPackages, nodeFloor } from './machine.mjs';
 import { buildPage, pageSources } from './page.mjs';
 import { writeModuleScripts } from './shell.mjs';
@@ -176,15 +176,19 @@ function sourceOf(output) {
 function tidyDist() {
   const dist = join(root, 'dist');
   const record = join(dist, '.tsbuildinfo');
-  const folders = ['src', 'sim', 'demo', 'compat', 'examples', 'test', 'bench'];
+  const folders = ['src', 'examples', 'test', 'bench'];
+  const outputs = [...folders, ...formerFolders].flatMap((folder) =>
+    filesBelow(join(dist, folder)),
+  );
   const former = forwarders();
-  for (const output of folders.flatMap((folder) => filesBelow(join(dist, folder)))) {
+  for (const output of outputs) {
     if (!existsSync(sourceOf(output)) && !former.has(output)) rmSync(output);
   }
   removeEmptyFolders(dist);
   const complete = folders
     .flatMap((folder) => filesBelow(join(root, folder)))
     .filter((file) => file.endsWith('.ts') && !file.endsWith('.d.ts'))
+    .filter((file) => !file.startsWith(`${pageSources}/`))
     .every((file) => existsSync(join(dist, relative(root, file).replace(/\.ts$/, '.js'))));
   if (!complete) rmSync(record, { force: true });
 }

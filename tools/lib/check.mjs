@@ -1,6 +1,5 @@
 /** Checks lint rules and format, for `npm run check` and at the start of `npm test`. */
 import { spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { filesBelow } from './build.mjs';
 import { quietly, root, say } from './step.mjs';
@@ -13,9 +12,7 @@ function bin(name) {
 
 /** Throws a StepError at the first finding, after printing the report of the tool. */
 export function lintAndFormat() {
-  const folders = ['src', 'sim', 'demo', 'compat', 'examples', 'test', 'bench', 'tools'].filter(
-    (name) => existsSync(join(root, name)),
-  );
+  const folders = ['src', 'examples', 'test', 'bench', 'tools'];
   quietly('lint', bin('oxlint'), ['--type-aware', '--deny-warnings', ...folders]);
   quietly('format', bin('biome'), ['format', '.']);
   const native = filesBelow(join(root, 'native')).filter((file) => /\.(cc|c|h|hpp)$/.test(file));

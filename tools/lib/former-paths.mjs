@@ -1,14 +1,20 @@
 /**
- * Keeps programs working that import a file of dist/src/ by a path that it once had. tools/former-paths.json maps each
- * such path to the files that now have its exports:
+ * Keeps programs working that import a compiled file by a path that it once had.
+ * tools/former-paths.json maps each such path to the files that now have its exports. All paths
+ * are relative to src/.
  *
- * - "FILE" forwards all its exports, and "FILE: NAME as FORMER_NAME, …" also gives some of them their former names.
- * - "FILE in sentences" also wraps its declared functions, so that they take and return sentences instead of reasons.
- * - "../compat/FILE: NAME, …" replaces these exports with adapters.
+ * - "FILE" forwards all its exports.
+ * - "FILE: NAME as FORMER_NAME, type NAME as FORMER_NAME, …" also gives some their former names.
+ * - "FILE in sentences" also wraps its declared functions, so that they take and return sentences
+ *   instead of reasons. Such paths never had declarations.
+ * - "compat/FILE: NAME, type NAME, …" takes only these exports from a file of adapters.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { root } from './step.mjs';
+
+/** The folders of dist/ that contain nothing but forwarding files. */
+export const formerFolders = ['compat', 'demo', 'sim'];
 
 const compiled = (name) => join(root, 'dist/src', `${name}.js`);
 
@@ -22,25 +28,28 @@ function* linesOf(file, targets) {
   const listed = targets.flatMap((target) => target.split(/[:,] /).slice(1));
   for (const target of targets) {
     const [, name, names, wraps] = /^([^: ]+)(?:: (.+)|( in sentences))?$/.exec(target);
-    if (!name.startsWith('../compat/')) yield `export * ${from(name)}`;
-    if (names !== undefined) yield `export { ${names} } ${from(name)}`;
+    if (names === undefined || !name.startsWith('compat/')) yield `export * ${from(name)}`;
+    for (const one of names?.split(', ') ?? []) yield `export { ${one} } ${from(name)}`;
     if (wraps === undefined) continue;
     yield `import * as present ${from(name)}`;
-    yield `import { inSentences } ${from('../compat/sentences')}`;
+    yield `import { inSentences } ${from('compat/sentences')}`;
     for (const one of functionsOf(name))
       if (!listed.includes(one)) yield `export const ${one} = inSentences(present.${one});\n`;
   }
 }
 
-/** Returns the text of each forwarding file by its path. */
+/** Returns the text of each forwarding file, and of its declarations, by their paths. */
 export function forwarders() {
   const table = JSON.parse(readFileSync(join(root, 'tools/former-paths.json'), 'utf8'));
-  return new Map(
-    Object.entries(table).map(([name, targets]) => [
-      compiled(name),
-      [...linesOf(compiled(name), targets)].join(''),
-    ]),
-  );
+  const texts = new Map();
+  for (const [name, targets] of Object.entries(table)) {
+    const file = compiled(name);
+    const lines = [...linesOf(file, targets)];
+    texts.set(file, lines.filter((line) => !line.startsWith('export { type ')).join(''));
+    if (!targets.some((target) => target.endsWith(' in sentences')))
+      texts.set(file.replace(/js$/, 'd.ts'), lines.join(''));
+  }
+  return texts;
 }
 
 /** Writes those that have changed, so that a built checkout need not be writable. */

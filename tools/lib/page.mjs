@@ -11,7 +11,7 @@ import { quietly, root } from './step.mjs';
 const folder = join(root, 'dist/page');
 
 /** The source files of the page; its build depends on nothing else but the packages. */
-export const pageSources = join(root, 'web');
+export const pageSources = join(root, 'src/web');
 
 function compress(name, content) {
   const params = { [constants.BROTLI_PARAM_QUALITY]: constants.BROTLI_MAX_QUALITY };
@@ -20,12 +20,21 @@ function compress(name, content) {
 }
 
 export function buildPage() {
-  quietly('types of the page', process.execPath, ['node_modules/typescript/bin/tsc', '-p', 'web']);
+  quietly('types of the page', process.execPath, [
+    'node_modules/typescript/bin/tsc',
+    '-p',
+    'src/web',
+  ]);
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
   const record = join(root, 'dist/.page.json');
   quietly('page', join(root, 'node_modules/.bin/esbuild'), [
-    ...['page=web/main.tsx', 'icon=web/icon.svg', '--outdir=dist/page', `--metafile=${record}`],
+    ...[
+      'page=src/web/main.tsx',
+      'icon=src/web/icon.svg',
+      '--outdir=dist/page',
+      `--metafile=${record}`,
+    ],
     ...['--bundle', '--splitting', '--minify', '--format=esm', '--legal-comments=none'],
     ...['--target=chrome111,firefox113,safari16.4', '--log-level=warning'],
     ...['--jsx=automatic', '--jsx-import-source=preact', '--loader:.svg=copy'],
@@ -35,10 +44,10 @@ export function buildPage() {
   for (const name of readdirSync(folder)) compress(name, readFileSync(join(folder, name)));
   const outputs = Object.entries(metafile.outputs);
   const [script, { cssBundle }] = outputs.find(
-    ([, { entryPoint }]) => entryPoint === 'web/main.tsx',
+    ([, { entryPoint }]) => entryPoint === 'src/web/main.tsx',
   );
   const [icon] = outputs.find(([path]) => path.endsWith('.svg'));
-  const page = readFileSync(join(root, 'web/index.html'), 'utf8')
+  const page = readFileSync(join(root, 'src/web/index.html'), 'utf8')
     .replace('%SCRIPT%', basename(script))
     .replace('%STYLE%', basename(cssBundle))
     .replace('%ICON%', basename(icon));

@@ -31,7 +31,6 @@ export function testPackages() {
     'modules',
     'packaging',
     'schema',
-    'sim',
     'test/fixtures/modules',
     'tools',
   ];

@@ -1,7 +1,7 @@
 /**
  * The guards of the farm. Each one keeps two servers from answering the same client, or a connection from being
  * reset. They are an argument of the machine so that the simulator can replace one at a time by its opposite, and
- * must then find the damage (sim/mutants.ts).
+ * must then find the damage (src/sim/mutants.ts).
  */
 import {
   type FarmState,

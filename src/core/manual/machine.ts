@@ -1,6 +1,6 @@
 /**
  * One manual mirror on one server, as a pure state machine. Only an operator decides which server
- * is primary. src/agent/mirror/manual/runner.ts performs its effects on a server, sim/manual-agent.ts in the
+ * is primary. src/agent/mirror/manual/runner.ts performs its effects on a server, src/sim/manual-agent.ts in the
  * simulator.
  *
  *   stopped ──▶ prestart ──▶ opening ──▶ waiting ──▶ starting ──▶ serving

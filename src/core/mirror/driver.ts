@@ -1,7 +1,7 @@
 /**
  * Drives the machine of a mirror. It takes events one at a time, and has their effects performed strictly in
  * order. An effect that takes time delays the effects behind it, but no event. The driver has no clock and no
- * I/O of its own: src/agent/mirror/automatic/loop.ts supplies those of a server, sim/mirror-node.ts simulated ones.
+ * I/O of its own: src/agent/mirror/automatic/loop.ts supplies those of a server, src/sim/mirror-node.ts simulated ones.
  */
 import { mirrorDeadline, mirrorStep } from './machine.ts';
 import { mirrorRules, type MirrorRules } from './rules.ts';

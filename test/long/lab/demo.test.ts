@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { promisify } from 'node:util';
-import { latenessText, lossVerdict } from '../../../demo/farm.ts';
+import { latenessText, lossVerdict } from '../../../src/demo/farm.ts';
 import {
   account,
   gapVerdict,
@@ -12,7 +12,7 @@ import {
   mirrorLines,
   showMirror,
   takeoverText,
-} from '../../../demo/mirror.ts';
+} from '../../../src/demo/mirror.ts';
 import type { EventRecord } from '../../../src/contract/agent.ts';
 import { Lab } from '../../../src/lab/lab.ts';
 import { packageRoot } from '../../../src/system/version.ts';

@@ -1,7 +1,7 @@
 /** Explores all states of the abstract protocols, within bounds. These models do not use the real state machine. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { explore } from '../../../sim/explore.ts';
+import { explore } from '../../../src/sim/explore.ts';
 import { copiesOf, modelOf } from '../../support/sim/explorations.ts';
 
 describe('the abstract protocol', () => {

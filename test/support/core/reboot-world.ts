@@ -15,7 +15,7 @@ import {
   type RebootState,
   stepReboots,
 } from '../../../src/core/recovery/reboot.ts';
-import { Chance, Trace, Violation } from '../../../sim/kit.ts';
+import { Chance, Trace, Violation } from '../../../src/sim/kit.ts';
 
 const second = 1000;
 const minute = 60 * second;

@@ -2,7 +2,7 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { Chance } from '../../../sim/kit.ts';
+import { Chance } from '../../../src/sim/kit.ts';
 import { packageRoot } from '../../../src/system/version.ts';
 import { runIn } from '../replica/disk.ts';
 import { Duo, type DuoOptions } from '../replica/duo.ts';

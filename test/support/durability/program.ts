@@ -4,7 +4,7 @@
  * far more often than if every program did everything.
  */
 import { constants } from 'node:fs';
-import type { Chance } from '../../../sim/kit.ts';
+import type { Chance } from '../../../src/sim/kit.ts';
 import { type Call, type Cell, nameValue, type Step } from './step.ts';
 
 const vectored = ['write', 'aio_write', 'uring_write'];

@@ -7,7 +7,7 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
-import { Chance } from '../../../sim/kit.ts';
+import { Chance } from '../../../src/sim/kit.ts';
 import { until } from '../replica/pair.ts';
 import { Oracle } from './oracle.ts';
 import { maxThreads, Program } from './program.ts';

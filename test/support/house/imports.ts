@@ -11,7 +11,7 @@ const belowApi = ['cluster', 'client', 'agent', ...belowAgent];
 /**
  * Maps each part of src/ to the other parts that it may import. A part is a folder, or a top-level
  * file such as errors.ts; errors.ts and errors/ are one part. A part that is not listed (agent.ts)
- * is a program: it may import everything, and no file may import it.
+ * is a program: it may import everything but compat, and no file may import it.
  */
 export const directions: Readonly<Record<string, readonly string[]>> = {
   core: ['messages'],
@@ -39,6 +39,8 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   float: belowApi,
   cli: ['float', 'doctor', 'lab', 'api', ...belowApi],
   demo: ['sim', 'lab', 'api', ...belowApi],
+  web: ['api', 'agent', 'client', 'config', 'contract', 'core', 'errors', 'messages'],
+  compat: ['cli', 'float', 'protect', 'doctor', 'sim', 'lab', 'api', ...belowApi],
 };
 
 /**
@@ -92,9 +94,10 @@ function problemOf(path: string, own: string, target: string): string | null {
     return pure ? `${own} imports nothing but core, not ${target}` : null;
   }
   const resolved = posix.join(posix.dirname(path), target);
-  if (!/^(src|sim|demo)\//.test(resolved)) return `${target} is outside src/`;
+  if (!resolved.startsWith('src/')) return `${target} is outside src/`;
   const other = partOf(resolved);
   if (directions[other] === undefined) return `nobody imports the program ${resolved}`;
+  if (other === 'compat' && own !== other) return `only former paths lead to ${resolved}`;
   if (allowed === undefined || other === own || allowed.includes(other)) return null;
   return `${own} must not import ${other} (${target})`;
 }

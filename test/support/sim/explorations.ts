@@ -1,8 +1,8 @@
 /** Sets up the explorer for the real state machine of a mirror, and for the models of its protocols. */
 import assert from 'node:assert/strict';
 import { mirrorRules, type MirrorRules } from '../../../src/core/mirror/machine.ts';
-import { type Exploration, walk } from '../../../sim/explore.ts';
-import { Chance } from '../../../sim/kit.ts';
+import { type Exploration, walk } from '../../../src/sim/explore.ts';
+import { Chance } from '../../../src/sim/kit.ts';
 import {
   callHarm,
   callMoves,
@@ -10,8 +10,8 @@ import {
   callStart,
   type CallState,
   callText,
-} from '../../../sim/mirror-call-model.ts';
-import { PairWorld } from '../../../sim/mirror-explore.ts';
+} from '../../../src/sim/mirror-call-model.ts';
+import { PairWorld } from '../../../src/sim/mirror-explore.ts';
 import {
   type ModelBounds,
   modelHarm,
@@ -20,8 +20,8 @@ import {
   modelStart,
   type ModelState,
   modelText,
-} from '../../../sim/mirror-model.ts';
-import type { PairBounds, PairState } from '../../../sim/mirror-pair.ts';
+} from '../../../src/sim/mirror-model.ts';
+import type { PairBounds, PairState } from '../../../src/sim/mirror-pair.ts';
 
 export const statesMax = 400_000;
 

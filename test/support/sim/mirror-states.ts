@@ -1,6 +1,6 @@
 /** Collects what the state machines of simulated mirrors go through. */
-import { runMirrorSeed } from '../../../sim/mirror-run.ts';
-import { MirrorWorld } from '../../../sim/mirror-world.ts';
+import { runMirrorSeed } from '../../../src/sim/mirror-run.ts';
+import { MirrorWorld } from '../../../src/sim/mirror-world.ts';
 import { mirrorReasons, type MirrorState } from '../../../src/core/mirror/machine.ts';
 import { withCauses } from '../../../src/messages/reason.ts';
 

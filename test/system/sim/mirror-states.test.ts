@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { explore, walk } from '../../../sim/explore.ts';
-import { Chance } from '../../../sim/kit.ts';
-import { type ModelBounds, modelStart } from '../../../sim/mirror-model.ts';
-import { pairWeights } from '../../../sim/mirror-pair.ts';
+import { explore, walk } from '../../../src/sim/explore.ts';
+import { Chance } from '../../../src/sim/kit.ts';
+import { type ModelBounds, modelStart } from '../../../src/sim/mirror-model.ts';
+import { pairWeights } from '../../../src/sim/mirror-pair.ts';
 import { modelOf, type Pair, pairOf, statesMax } from '../../support/sim/explorations.ts';
 
 const wanted = (process.env['MIRROR_BOUNDS'] ?? '').split(',').map(Number);

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type * as agent from '../../../compat/agent.ts';
-import type * as core from '../../../compat/core.ts';
-import type * as mirror from '../../../compat/mirror.ts';
-import type { Former } from '../../../compat/sentences.ts';
+import type * as agent from '../../../src/compat/agent.ts';
+import type * as core from '../../../src/compat/core.ts';
+import type * as mirror from '../../../src/compat/mirror.ts';
+import type { Former } from '../../../src/compat/sentences.ts';
 import { MirrorRecord } from '../../../src/agent/mirror/state.ts';
 import type { MirrorEffect, MirrorState } from '../../../src/core/mirror/types.ts';
 import { moduleDirs } from '../../../src/module/name.ts';

@@ -9,7 +9,7 @@ const load = (name: string) =>
 
 test('every former path can be imported', async () => {
   // Importing one of these would run it.
-  const programs = ['aside-child', 'demo'];
+  const programs = ['aside-child', 'demo', '../demo/main'];
   for (const name of Object.keys(JSON.parse(read('tools/former-paths.json')) as object)) {
     if (!programs.includes(name)) await assert.doesNotReject(load(name), name);
   }

@@ -26,7 +26,7 @@ import {
 
 const typeScript = ['.ts'];
 const native = ['.cc', '.h', '.hpp', '.c'];
-const product = sources(['src', 'sim', 'demo'], typeScript);
+const product = sources(['src'], typeScript);
 const engines = sources(['native'], native);
 const packageJson = JSON.parse(read('package.json')) as PackageJson;
 
@@ -90,9 +90,6 @@ describe('files', () => {
   test('nothing is left over', () => {
     const folders = [
       'src',
-      'sim',
-      'demo',
-      'compat',
       'examples',
       'native',
       'test',

@@ -12,7 +12,7 @@ test('nothing that runs in a lab names a file in the home directories of the mac
     'test/long/lab',
     'test/support/lab',
     'src/lab',
-    'demo',
+    'src/demo',
   ].flatMap((folder) =>
     readdirSync(join(packageRoot, folder), { recursive: true, encoding: 'utf8' })
       .filter((name) => name.endsWith('.ts'))

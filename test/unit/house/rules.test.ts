@@ -24,7 +24,7 @@ describe('wrongImports', () => {
     ['src/core/farm.ts', "import { readFileSync } from 'node:fs';"],
     ['src/core/farm.ts', "import { HoldfastError } from '../errors.ts';"],
     ['src/core/farm.ts', "import type { ClusterConfig } from '../config/model.ts';"],
-    ['sim/run.ts', "import * as z from 'zod';"],
+    ['src/sim/run.ts', "import * as z from 'zod';"],
     ['src/config/cluster.ts', "import { Host } from '../agent/agent.ts';"],
     ['src/native/beat.ts', "const { x } = await import('../agent/x.ts');"],
     ['src/agent/agent.ts', "import { serve } from '../api/server.ts';"],
@@ -34,6 +34,8 @@ describe('wrongImports', () => {
     ['src/errors/agent.ts', "import { paths } from '../system/paths.ts';"],
     ['src/module/package.ts', "import {\n  type A,\n  b,\n} from '../agent/face.ts';"],
     ['src/cli/program.ts', "import '../agent.ts';"],
+    ['src/agent.ts', "import { Farm } from './compat/agent.ts';"],
+    ['src/console/main.ts', "import { words } from '../web/words.ts';"],
     ['src/cli/program.ts', "import { none } from '../../test/support/house/tidy.ts';"],
   ];
   for (const [path, text] of bad) {
@@ -45,7 +47,7 @@ describe('wrongImports', () => {
   const good: readonly (readonly [string, string])[] = [
     ['src/core/farm.ts', "import { bucketCount } from './farm-types.ts';"],
     ['src/core/farm.ts', "// import { x } from '../agent/x.ts'\n/* from 'node:fs' */"],
-    ['sim/run.ts', "import { step } from '../src/core/farm.ts';"],
+    ['src/sim/run.ts', "import { step } from '../core/farm.ts';"],
     ['src/agent/agent.ts', "import { step } from '../core/farm.ts';\nimport * as z from 'zod';"],
     ['src/errors.ts', "import { agentErrors } from './errors/agent.ts';"],
     ['src/cli/program.ts', "const { labCommands } = await import('../lab/cli.ts');"],

@@ -12,7 +12,7 @@ const node = (...args: readonly string[]) =>
   });
 
 test('without privileges, the demo says what is missing and plays a labelled simulation', () => {
-  const { status, stdout, stderr } = node('dist/demo/main.js');
+  const { status, stdout, stderr } = node('dist/src/demo/main.js');
   assert.equal(status, 0, stdout + stderr);
   assert.match(stdout, /^The real demo needs namespaces and FUSE,/);
   for (const line of stdout.split('\n').slice(3)) assert.match(line, /^$|^\[simulation\] /);
@@ -24,7 +24,7 @@ test('the simulated demo fails with planted bugs', () => {
   const script = `
     import { farmRules } from './dist/src/core/farm/rules.js';
     import { without } from './dist/src/core/mirror/machine.js';
-    import { showSimulation } from './dist/demo/simulated.js';
+    import { showSimulation } from './dist/src/demo/simulated.js';
     console.log(showSimulation({ ...farmRules, isQuiet: () => false }, without('ackNeedsPeer')));`;
   const { stdout } = node('--input-type=module', '-e', script);
   assert.match(stdout, /FAIL reset of a live connection.*FAIL lost.*\nfalse\n$/s);

@@ -1,7 +1,7 @@
 /** Counts the messages and views with which a farm starts. `npm run bench -- farm-scale` has larger farms. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runJointStart } from '../../../sim/run.ts';
+import { runJointStart } from '../../../src/sim/run.ts';
 
 for (const count of [8, 16, 24]) {
   test(`${count} servers that start together need two views, and at most 4 messages for each pair`, () => {

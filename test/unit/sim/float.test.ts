@@ -1,7 +1,7 @@
 /** Tests who holds floating addresses after single events. sim.test.ts tries random series of faults. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { calmFarm, startClients } from '../../../sim/run.ts';
+import { calmFarm, startClients } from '../../../src/sim/run.ts';
 import { swapPower } from '../../../src/core/farm/float.ts';
 import { farmRules } from '../../../src/core/farm/rules.ts';
 

@@ -4,8 +4,14 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
-import { type LightPlan, lightRules, type LightResult, runLight } from '../../../sim/light.ts';
-import { calmDay, drawnDay, hourMs, lightMutants, someModules } from '../../../sim/light-plans.ts';
+import { type LightPlan, lightRules, type LightResult, runLight } from '../../../src/sim/light.ts';
+import {
+  calmDay,
+  drawnDay,
+  hourMs,
+  lightMutants,
+  someModules,
+} from '../../../src/sim/light-plans.ts';
 import { seedSetting } from '../../support/seeds.ts';
 
 const replay = seedSetting('SIM_SEED');

@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { ManualPromise } from '../../../sim/manual-checks.ts';
-import { type ManualResult, runManualSeed } from '../../../sim/manual-run.ts';
-import { type ManualSimRules, manualSimRules } from '../../../sim/manual-world.ts';
+import type { ManualPromise } from '../../../src/sim/manual-checks.ts';
+import { type ManualResult, runManualSeed } from '../../../src/sim/manual-run.ts';
+import { type ManualSimRules, manualSimRules } from '../../../src/sim/manual-world.ts';
 import { seedSetting } from '../../support/seeds.ts';
 
 const replay = seedSetting('MANUAL_SEED');

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { mirrorProfiles, mirrorRules, without } from '../../../src/core/mirror/machine.ts';
-import { mirrorFaults, pullCable } from '../../../sim/mirror-faults.ts';
-import { runMirrorSeed, wholeMirror } from '../../../sim/mirror-run.ts';
-import type { MirrorWorld, Plane } from '../../../sim/mirror-world.ts';
+import { mirrorFaults, pullCable } from '../../../src/sim/mirror-faults.ts';
+import { runMirrorSeed, wholeMirror } from '../../../src/sim/mirror-run.ts';
+import type { MirrorWorld, Plane } from '../../../src/sim/mirror-world.ts';
 import { seedSetting } from '../../support/seeds.ts';
 
 const seeds = [1, 2, 3];

@@ -11,8 +11,8 @@ import {
   mirrorRules,
   without,
 } from '../../../src/core/mirror/machine.ts';
-import { Violation } from '../../../sim/kit.ts';
-import { calmNetwork, wholeMirror } from '../../../sim/mirror-run.ts';
+import { Violation } from '../../../src/sim/kit.ts';
+import { calmNetwork, wholeMirror } from '../../../src/sim/mirror-run.ts';
 
 const seeds = 40;
 

@@ -10,10 +10,10 @@ import {
   mirrorRules,
   without,
 } from '../../../src/core/mirror/machine.ts';
-import { explore } from '../../../sim/explore.ts';
-import { callMutants } from '../../../sim/mirror-call-model.ts';
-import { copyFaults, runMirrorSeed, wholeMirror } from '../../../sim/mirror-run.ts';
-import type { MirrorWorld } from '../../../sim/mirror-world.ts';
+import { explore } from '../../../src/sim/explore.ts';
+import { callMutants } from '../../../src/sim/mirror-call-model.ts';
+import { copyFaults, runMirrorSeed, wholeMirror } from '../../../src/sim/mirror-run.ts';
+import type { MirrorWorld } from '../../../src/sim/mirror-world.ts';
 import { copiesOf } from '../../support/sim/explorations.ts';
 import { seedSetting } from '../../support/seeds.ts';
 

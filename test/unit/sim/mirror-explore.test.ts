@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { without } from '../../../src/core/mirror/machine.ts';
-import { follow, walk } from '../../../sim/explore.ts';
-import { Chance } from '../../../sim/kit.ts';
-import { modelMutants } from '../../../sim/mirror-model.ts';
-import { mirrorMutants } from '../../../sim/mirror-mutants.ts';
-import { pairWeights } from '../../../sim/mirror-pair.ts';
+import { follow, walk } from '../../../src/sim/explore.ts';
+import { Chance } from '../../../src/sim/kit.ts';
+import { modelMutants } from '../../../src/sim/mirror-model.ts';
+import { mirrorMutants } from '../../../src/sim/mirror-mutants.ts';
+import { pairWeights } from '../../../src/sim/mirror-pair.ts';
 import { modelOf, pairOf } from '../../support/sim/explorations.ts';
 
 describe('the abstract protocol', () => {

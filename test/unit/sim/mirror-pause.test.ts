@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { mirrorProfiles, mirrorRules, without } from '../../../src/core/mirror/machine.ts';
-import { mirrorFaults, pauseGuest } from '../../../sim/mirror-faults.ts';
-import { calmMs, runMirrorSeed, wholeMirror } from '../../../sim/mirror-run.ts';
+import { mirrorFaults, pauseGuest } from '../../../src/sim/mirror-faults.ts';
+import { calmMs, runMirrorSeed, wholeMirror } from '../../../src/sim/mirror-run.ts';
 
 const pace = mirrorProfiles.vm;
 

@@ -7,7 +7,7 @@ import {
   mirrorRules,
   without,
 } from '../../../src/core/mirror/machine.ts';
-import { wholeMirror } from '../../../sim/mirror-run.ts';
+import { wholeMirror } from '../../../src/sim/mirror-run.ts';
 
 /** The former primary keeps its copy as it was, while the new one serves and then stops. */
 function stopAfterWrites(rules: MirrorRules): void {

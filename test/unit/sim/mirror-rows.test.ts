@@ -7,9 +7,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type MirrorPace, mirrorProfiles } from '../../../src/core/mirror/timing.ts';
 import { shownOf } from '../../../src/core/mirror/machine.ts';
-import { slowDisk } from '../../../sim/mirror-faults.ts';
-import { wholeMirror } from '../../../sim/mirror-run.ts';
-import { arbiter, type MirrorWorld, planes } from '../../../sim/mirror-world.ts';
+import { slowDisk } from '../../../src/sim/mirror-faults.ts';
+import { wholeMirror } from '../../../src/sim/mirror-run.ts';
+import { arbiter, type MirrorWorld, planes } from '../../../src/sim/mirror-world.ts';
 import { sentenceOf } from '../../../src/messages/wording.ts';
 
 const seeds = 20;

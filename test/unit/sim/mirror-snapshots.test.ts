@@ -10,8 +10,8 @@ import {
   mirrorRules,
   without,
 } from '../../../src/core/mirror/machine.ts';
-import { wholeMirror } from '../../../sim/mirror-run.ts';
-import { runSnapshotSeed } from '../../../sim/mirror-snapshot.ts';
+import { wholeMirror } from '../../../src/sim/mirror-run.ts';
+import { runSnapshotSeed } from '../../../src/sim/mirror-snapshot.ts';
 
 /** Returns the number of changes that were on both servers, but are on neither at the end. */
 function lostBySnapshot(seed: number, rules: MirrorRules = mirrorRules): number {

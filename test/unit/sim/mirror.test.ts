@@ -8,13 +8,13 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import { mirrorRules } from '../../../src/core/mirror/machine.ts';
-import type { MirrorFault } from '../../../sim/mirror-faults.ts';
-import { mirrorMutants, seedOptions } from '../../../sim/mirror-mutants.ts';
+import type { MirrorFault } from '../../../src/sim/mirror-faults.ts';
+import { mirrorMutants, seedOptions } from '../../../src/sim/mirror-mutants.ts';
 import {
   type MirrorResult,
   type MirrorSimOptions,
   runMirrorSeed,
-} from '../../../sim/mirror-run.ts';
+} from '../../../src/sim/mirror-run.ts';
 import { seedSetting } from '../../support/seeds.ts';
 
 const replay = seedSetting('MIRROR_SEED');

@@ -1,13 +1,13 @@
 /**
  * Tests the farm under faults. SIM_SEED=n replays one seed and prints its last transitions, and
  * SIM_SEEDS=n sets the number of seeds (200). SIM_VARIANT applies both to one of the
- * `variants` in sim/run.ts. A seed that has ever failed is added to regressions.json with what it found.
+ * `variants` in src/sim/run.ts. A seed that has ever failed is added to regressions.json with what it found.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
-import { mutants } from '../../../sim/mutants.ts';
-import { runSeed, type SimResult, variants } from '../../../sim/run.ts';
+import { mutants } from '../../../src/sim/mutants.ts';
+import { runSeed, type SimResult, variants } from '../../../src/sim/run.ts';
 import { seedSetting } from '../../support/seeds.ts';
 
 type Variant = keyof typeof variants;

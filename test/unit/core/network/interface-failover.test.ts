@@ -9,7 +9,7 @@ import {
   settledMs,
   stepCards,
 } from '../../../../src/core/network/interface-failover.ts';
-import { Chance } from '../../../../sim/kit.ts';
+import { Chance } from '../../../../src/sim/kit.ts';
 import { firstSeed } from '../../../support/random.ts';
 
 const names = ['eth0', 'eth1', 'eth2'];

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type RebootRules, rebootRules } from '../../../../src/core/recovery/reboot.ts';
-import { Violation } from '../../../../sim/kit.ts';
+import { Violation } from '../../../../src/sim/kit.ts';
 import { RebootWorld } from '../../../support/core/reboot-world.ts';
 
 const month = 30 * 86_400_000;
