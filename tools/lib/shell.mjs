@@ -1,9 +1,15 @@
-/** Writes bin/common.sh of each ready-made module. shell/library.sh describes the sources. */
+/** Writes bin/common.sh of each ready-made module. src/module/shell/library.sh describes the sources. */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { root, StepError } from './step.mjs';
 
 const read = (path) => readFileSync(join(root, path), 'utf8');
+
+/** Returns the name and the text of each function in a file, with the comment above it. */
+function functionsIn(path) {
+  const found = read(path).matchAll(/^(?:#.*\n)*(\w+)\(\) [{(]\n[^]*?^[})]\n/gm);
+  return new Map(Array.from(found, ([text, name]) => [name, text]));
+}
 
 function expand(path, functions) {
   const values = new Map();
@@ -17,7 +23,10 @@ function expand(path, functions) {
       values.set(`@${words[0]}@`, words.slice(1).join(' '));
       return '';
     }
-    if (directive !== 'use') throw new StepError(`${path}: "${directive}" is neither use nor set`);
+    if (directive === 'preset') {
+      return [...functionsIn(`presets/${words[0]}/functions.sh`).values()].join('\n');
+    }
+    if (directive !== 'use') throw new StepError(`${path}: "${directive}" is no directive`);
     const text = words.map((name) => known(functions, name)).join('\n');
     return text.replace(/@\w+@/g, (name) => known(values, name));
   });
@@ -25,12 +34,12 @@ function expand(path, functions) {
 
 /** Writes the files that have changed, so that a built checkout need not be writable. */
 export function writeModuleScripts() {
-  const found = read('shell/library.sh').matchAll(/^(?:#.*\n)*(\w+)\(\) \{\n[^]*?^\}\n/gm);
-  const functions = new Map(Array.from(found, ([text, name]) => [name, text]));
-  for (const source of readdirSync(join(root, 'shell/modules'))) {
+  const libraries = ['presets/common.sh', 'src/module/shell/library.sh'];
+  const functions = new Map(libraries.flatMap((path) => [...functionsIn(path)]));
+  for (const source of readdirSync(join(root, 'src/module/shell/modules'))) {
     if (!source.endsWith('.sh')) continue;
     const file = join(root, 'modules', basename(source, '.sh'), 'bin/common.sh');
-    const text = expand(`shell/modules/${source}`, functions);
+    const text = expand(`src/module/shell/modules/${source}`, functions);
     if (!existsSync(file) || readFileSync(file, 'utf8') !== text) writeFileSync(file, text);
   }
 }

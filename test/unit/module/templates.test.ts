@@ -70,8 +70,17 @@ test('light: a service that does not start leaves its own messages in the log', 
   );
 });
 
+test('commas separate the units in SERVICES, as blanks do', (t) => {
+  const { bin, run } = setup(t, 'mirror', {});
+  writeFileSync(join(bin, 'systemctl'), '#!/bin/sh\n[ "$1" != is-failed ]\n', { mode: 0o755 });
+  assert.equal(
+    run('SERVICES="a,b, c,"; start_services; end_services no').replaceAll('\n', ' '),
+    'starting a starting b starting c stopping c stopping b stopping a',
+  );
+});
+
 test('the functions of each module are complete, and need no other file', () => {
-  for (const source of readdirSync(join(packageRoot, 'shell/modules'))) {
+  for (const source of readdirSync(join(packageRoot, 'src/module/shell/modules'))) {
     const common = join(packageRoot, 'modules', basename(source, '.sh'), 'bin/common.sh');
     assert.doesNotMatch(readFileSync(common, 'utf8'), /^#:|@\w+@|^\s*\. /m, source);
     execFileSync('/bin/sh', ['-n', common]);

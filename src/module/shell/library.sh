@@ -1,8 +1,9 @@
 # The functions that ready-made modules share.
 #
 # A module must work wherever it is copied, so it never loads this file. Instead, the build writes
-# modules/NAME/bin/common.sh from shell/modules/NAME.sh, in which two kinds of lines have a meaning:
-#   #: use FUNCTION...    is replaced by these functions
+# bin/common.sh of each module from modules/NAME.sh in this folder, in which these lines have a meaning:
+#   #: use FUNCTION...    is replaced by these functions, of this file or of presets/common.sh
+#   #: preset NAME        is replaced by all functions of presets/NAME/functions.sh
 #   #: set NAME TEXT      makes TEXT the value of @NAME@ in the functions that follow
 # shellcheck shell=sh
 
@@ -90,8 +91,16 @@ order() {
     esac
 }
 
-start_services() {
+# Prints the units in SERVICES, which blanks or commas separate.
+listed_services() (
+    IFS="$IFS,"
     for service in $SERVICES; do
+        printf '%s\n' "$service"
+    done
+)
+
+start_services() {
+    for service in $(listed_services); do
         echo "starting $service"
         # systemd refuses to start a unit that has failed too often, until this is forgotten.
         # shellcheck disable=SC2046 # several units
@@ -126,7 +135,7 @@ start_services() {
 # end_services yes|no: the last one first; "yes" gives an application that hangs no more time.
 end_services() {
     reversed=
-    for service in $SERVICES; do
+    for service in $(listed_services); do
         reversed="$service $reversed"
     done
     for service in $reversed; do
