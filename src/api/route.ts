@@ -34,10 +34,10 @@ export interface Caller extends Orderer {
  * What a route handler receives. Everything except `archive` has been checked against the route's
  * schemas.
  */
-export interface RouteRequest {
+export interface RouteRequest<Query = unknown, Body = unknown> {
   readonly params: Readonly<Record<string, string>>;
-  readonly query: unknown;
-  readonly body: unknown;
+  readonly query: Query;
+  readonly body: Body;
   /** The body if the route has `archive`, otherwise empty. */
   readonly archive: Uint8Array;
   /** Address of the caller; empty for the unix socket. */
@@ -55,7 +55,7 @@ export interface RouteAnswer<T = unknown> {
   readonly type?: string;
 }
 
-interface RouteOf<Name extends AnswerName> {
+interface RouteOf<Name extends AnswerName, Query = unknown, Body = unknown> {
   readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
   /** Path below /api/v1, with :name for parameters. */
   readonly path: string;
@@ -72,7 +72,7 @@ interface RouteOf<Name extends AnswerName> {
    * The role that a request with this body needs, if some need more than `role`: for instance, an
    * order that discards data.
    */
-  readonly roleFor?: (body: unknown) => Role;
+  readonly roleFor?: (body: Body) => Role;
   /**
    * Which requests the audit lists. By default, these are all except those with GET. `console`: only those from a
    * browser, because programs send them all the time.
@@ -80,19 +80,30 @@ interface RouteOf<Name extends AnswerName> {
   readonly audit?: 'never' | 'console';
   /** The fields of the body that the audit shows. Never name a secret here. */
   readonly shown?: readonly string[];
-  readonly query?: z.ZodType;
-  readonly body?: z.ZodType;
+  readonly query?: z.ZodType<Query>;
+  readonly body?: z.ZodType<Body>;
   /** If true, the body is a module archive (application/octet-stream). */
   readonly archive?: boolean;
   /** Maximum size of the body in bytes; maxJsonBytes by default. */
   readonly limit?: number;
   readonly handle: (
-    request: RouteRequest,
+    request: RouteRequest<Query, Body>,
   ) => Promise<RouteAnswer<Answers[Name]>> | RouteAnswer<Answers[Name]>;
 }
 
 /** A route, whose handler must return the type that `answer` names. */
 export type Route = { readonly [Name in AnswerName]: RouteOf<Name> }[AnswerName];
+
+/**
+ * Declares a route that takes a query or a body. Its functions receive the types that its schemas
+ * produce, and `shown` can only name fields of the body.
+ */
+export function route<Name extends AnswerName, Query = null, Body = null>(
+  declared: RouteOf<Name, Query, Body> & { readonly shown?: readonly NoInfer<keyof Body>[] },
+): Route {
+  // The table can forget these types, because the server passes a route only what its schemas return.
+  return declared as Route;
+}
 
 export interface RouteContext {
   readonly agent: Agent;

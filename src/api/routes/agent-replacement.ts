@@ -1,6 +1,6 @@
 /** The route that replaces the agent with the installed one. */
 import * as z from 'zod';
-import { json, type Route, type RouteContext } from '../route.ts';
+import { json, type Route, route, type RouteContext } from '../route.ts';
 
 const Order = z.strictObject({
   now: z.boolean().default(false).describe('Does not wait for scripts and changes of roles to end'),
@@ -9,7 +9,7 @@ const Order = z.strictObject({
 export function successionRoutes({ replacement, views }: RouteContext): Route[] {
   const isOrdered = (): boolean => views.operations.list().some(({ state }) => state === 'running');
   return [
-    {
+    route({
       method: 'POST',
       path: '/agent/replace',
       summary:
@@ -17,10 +17,8 @@ export function successionRoutes({ replacement, views }: RouteContext): Route[] 
       answer: 'AgentReplacement',
       body: Order,
       shown: ['now'],
-      handle: async ({ body }) => {
-        const { now } = body as z.infer<typeof Order>;
-        return json({ replaces: (await replacement?.order({ now, isOrdered })) ?? false });
-      },
-    },
+      handle: async ({ body: { now } }) =>
+        json({ replaces: (await replacement?.order({ now, isOrdered })) ?? false }),
+    }),
   ];
 }

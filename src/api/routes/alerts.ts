@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { secretChars, silenceMaxMs } from '../../alerts/limits.ts';
 import { channelSettings, removeChannel, setChannel } from '../channel-form.ts';
-import { attributes, count, json, name, type Route, type RouteContext } from '../route.ts';
+import { attributes, count, json, name, type Route, route, type RouteContext } from '../route.ts';
 
 const line = (most: number) =>
   z
@@ -61,7 +61,7 @@ function channelRoutes(context: RouteContext): Route[] {
       answer: 'ChannelSettings',
       handle: () => json(channelSettings(context)),
     },
-    {
+    route({
       method: 'PUT',
       path: '/alerts/channels/:channel',
       summary:
@@ -69,11 +69,9 @@ function channelRoutes(context: RouteContext): Route[] {
       answer: 'ClusterStatus',
       body: ChannelBody,
       shown: ['kind', 'severity'],
-      handle: async ({ params, body, caller }) => {
-        const order = body as z.infer<typeof ChannelBody>;
-        return json(await setChannel(context, nameIn(params), order, caller.person ?? ''));
-      },
-    },
+      handle: async ({ params, body: order, caller }) =>
+        json(await setChannel(context, nameIn(params), order, caller.person ?? '')),
+    }),
     {
       method: 'DELETE',
       path: '/alerts/channels/:channel',
@@ -94,16 +92,16 @@ function deliveryRoutes({ alertDesk: commands }: RouteContext): Route[] {
       answer: 'AlertList',
       handle: () => json(commands.list()),
     },
-    {
+    route({
       method: 'GET',
       path: '/alerts/log',
       role: 'monitor',
       summary: 'The newest attempts of this server to deliver messages, with the answers',
       answer: 'Attempt[]',
       query: LogQuery,
-      handle: ({ query }) => json(commands.log((query as z.infer<typeof LogQuery>).limit)),
-    },
-    {
+      handle: ({ query }) => json(commands.log(query.limit)),
+    }),
+    route({
       method: 'POST',
       path: '/alerts/channels/test',
       role: 'control',
@@ -111,12 +109,10 @@ function deliveryRoutes({ alertDesk: commands }: RouteContext): Route[] {
       answer: 'ChannelTest[]',
       body: TestBody,
       shown: ['channel'],
-      handle: async ({ body, caller }) => {
-        const { channel } = body as z.infer<typeof TestBody>;
-        return json(await commands.test(channel ?? null, caller.person ?? ''));
-      },
-    },
-    {
+      handle: async ({ body: { channel }, caller }) =>
+        json(await commands.test(channel ?? null, caller.person ?? '')),
+    }),
+    route({
       method: 'PUT',
       path: '/alerts/silence',
       role: 'control',
@@ -124,22 +120,18 @@ function deliveryRoutes({ alertDesk: commands }: RouteContext): Route[] {
       answer: 'SettingChanged',
       body: SilenceBody,
       shown: ['pattern', 'forMs', 'reason'],
-      handle: async ({ body, caller }) => {
-        const { pattern, forMs, reason } = body as z.infer<typeof SilenceBody>;
-        return json(await commands.silence(pattern, forMs, reason, caller.person ?? ''));
-      },
-    },
-    {
+      handle: async ({ body: { pattern, forMs, reason }, caller }) =>
+        json(await commands.silence(pattern, forMs, reason, caller.person ?? '')),
+    }),
+    route({
       method: 'PUT',
       path: '/alerts/secret',
       summary: 'Stores the secret of a channel on all servers, or removes it',
       answer: 'SettingChanged',
       body: SecretBody,
       shown: ['name'],
-      handle: async ({ body, caller }) => {
-        const secret = body as z.infer<typeof SecretBody>;
-        return json(await commands.setSecret(secret.name, secret.value, caller.person ?? ''));
-      },
-    },
+      handle: async ({ body: secret, caller }) =>
+        json(await commands.setSecret(secret.name, secret.value, caller.person ?? '')),
+    }),
   ];
 }

@@ -8,7 +8,7 @@ import {
   installTogether,
 } from '../../cluster/modules/cluster-modules.ts';
 import { nextStep } from '../overview/next-step.ts';
-import { attributes, json, name, of, type Route, type RouteContext, xml } from '../route.ts';
+import { attributes, json, name, of, type Route, route, type RouteContext, xml } from '../route.ts';
 
 const nodes = z.array(name).min(1).max(64).nullable().default(null);
 const InstallBody = z.strictObject({ template: name, xml: xml.nullable().default(null), nodes });
@@ -27,7 +27,7 @@ export function togetherRoutes({ agent, cluster, views: { turns } }: RouteContex
   const inTurn = async (module: string, order: () => Promise<TogetherAnswer>) =>
     json(await turns.take(module, order));
   return [
-    {
+    route({
       method: 'POST',
       path: '/cluster/modules/:module/check',
       summary:
@@ -35,10 +35,9 @@ export function togetherRoutes({ agent, cluster, views: { turns } }: RouteContex
       answer: 'PrerequisitesAnswer',
       body: CheckBody,
       audit: 'never',
-      handle: async ({ params, body }) =>
-        json(await checkTogether(servers, of(params), body as z.infer<typeof CheckBody>)),
-    },
-    {
+      handle: async ({ params, body }) => json(await checkTogether(servers, of(params), body)),
+    }),
+    route({
       method: 'POST',
       path: '/cluster/modules/:module',
       summary:
@@ -47,11 +46,9 @@ export function togetherRoutes({ agent, cluster, views: { turns } }: RouteContex
       body: InstallBody,
       shown: ['template', 'nodes'],
       handle: async ({ params, body }) =>
-        inTurn(of(params), () =>
-          installTogether(servers, of(params), body as z.infer<typeof InstallBody>),
-        ),
-    },
-    {
+        inTurn(of(params), () => installTogether(servers, of(params), body)),
+    }),
+    route({
       method: 'PUT',
       path: '/cluster/modules/:module/config',
       summary:
@@ -60,10 +57,8 @@ export function togetherRoutes({ agent, cluster, views: { turns } }: RouteContex
       body: ConfigBody,
       shown: ['nodes', 'force'],
       handle: async ({ params, body }) =>
-        inTurn(of(params), () =>
-          configureTogether(servers, of(params), body as z.infer<typeof ConfigBody>),
-        ),
-    },
+        inTurn(of(params), () => configureTogether(servers, of(params), body)),
+    }),
     {
       method: 'GET',
       path: '/cluster/modules/:module/next',
@@ -79,19 +74,16 @@ export function togetherRoutes({ agent, cluster, views: { turns } }: RouteContex
       answer: 'ArbiterAnswer',
       handle: () => json(arbiterForm(servers)),
     },
-    {
+    route({
       method: 'PUT',
       path: '/cluster/arbiter',
       summary: 'Sets the arbiter in the cluster.xml of all servers; operator: none',
       answer: 'ChangedCluster',
       body: ArbiterBody,
       shown: ['type'],
-      handle: async ({ body }) => {
-        const { type, values } = body as z.infer<typeof ArbiterBody>;
-        return json(await setArbiter(servers, type, values));
-      },
-    },
-    {
+      handle: async ({ body: { type, values } }) => json(await setArbiter(servers, type, values)),
+    }),
+    route({
       method: 'POST',
       path: '/cluster/witness/test',
       summary:
@@ -99,8 +91,7 @@ export function togetherRoutes({ agent, cluster, views: { turns } }: RouteContex
       answer: 'WitnessTest',
       body: WitnessBody,
       audit: 'never',
-      handle: async ({ body }) =>
-        json(await testWitness(servers, (body as z.infer<typeof WitnessBody>).values)),
-    },
+      handle: async ({ body }) => json(await testWitness(servers, body.values)),
+    }),
   ];
 }

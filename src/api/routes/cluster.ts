@@ -1,7 +1,7 @@
 /** Routes of the cluster as a whole. */
 import * as z from 'zod';
 import { JoinRequest } from '../../cluster/membership/node-allocation.ts';
-import { json, name, type Route, type RouteContext, text, xml } from '../route.ts';
+import { json, name, type Route, route, type RouteContext, text, xml } from '../route.ts';
 import { WitnessRequest } from '../../cluster/membership/witness-join.ts';
 
 const ClusterCheckBody = z.strictObject({
@@ -38,7 +38,7 @@ export function clusterRoutes({ agent, cluster, limitJoin }: RouteContext): Rout
       answer: 'xml',
       handle: () => text(agent.cluster().xml, 'application/xml; charset=utf-8'),
     },
-    {
+    route({
       method: 'POST',
       path: '/cluster/config/check',
       summary:
@@ -46,12 +46,9 @@ export function clusterRoutes({ agent, cluster, limitJoin }: RouteContext): Rout
       answer: 'ClusterCheck',
       body: ClusterCheckBody,
       audit: 'never',
-      handle: async ({ body }) => {
-        const { xml, scope } = body as z.infer<typeof ClusterCheckBody>;
-        return json(await cluster.check(xml, scope));
-      },
-    },
-    {
+      handle: async ({ body: { xml, scope } }) => json(await cluster.check(xml, scope)),
+    }),
+    route({
       method: 'PUT',
       path: '/cluster/config',
       summary:
@@ -59,8 +56,7 @@ export function clusterRoutes({ agent, cluster, limitJoin }: RouteContext): Rout
       answer: 'ChangedCluster',
       body: ClusterBody,
       shown: ['scope', 'force'],
-      handle: async ({ body, from }) => {
-        const { xml, scope, force, setMs } = body as z.infer<typeof ClusterBody>;
+      handle: async ({ body: { xml, scope, force, setMs }, from }) => {
         // A caller on the unix socket is an operator of this server.
         const atMs = setMs ?? (from === '' ? cluster.nextMs : null);
         const before = cluster.status();
@@ -73,20 +69,17 @@ export function clusterRoutes({ agent, cluster, limitJoin }: RouteContext): Rout
           before.nodes.every(({ sameConfig }) => sameConfig !== false);
         return json({ ...after, changed: !isSame });
       },
-    },
-    {
+    }),
+    route({
       method: 'POST',
       path: '/cluster/tokens',
       summary: 'Issues a join token; only on the server with the key of the cluster CA',
       answer: 'IssuedToken',
       body: TokenBody,
       shown: ['ttlMs', 'replaces'],
-      handle: ({ body }) => {
-        const { ttlMs, replaces } = body as z.infer<typeof TokenBody>;
-        return json(cluster.issueToken(ttlMs, replaces ?? null));
-      },
-    },
-    {
+      handle: ({ body: { ttlMs, replaces } }) => json(cluster.issueToken(ttlMs, replaces ?? null)),
+    }),
+    route({
       method: 'POST',
       path: '/cluster/join',
       summary: 'Admits a server that presents a join token',
@@ -97,10 +90,10 @@ export function clusterRoutes({ agent, cluster, limitJoin }: RouteContext): Rout
       limit: 16 * 1024,
       handle: async ({ body, from }) => {
         limitJoin(from);
-        return json(await cluster.join(body as JoinRequest));
+        return json(await cluster.join(body));
       },
-    },
-    {
+    }),
+    route({
       method: 'POST',
       path: '/cluster/witness',
       summary: 'Issues the certificate of a witness to a machine that presents a join token',
@@ -110,8 +103,8 @@ export function clusterRoutes({ agent, cluster, limitJoin }: RouteContext): Rout
       limit: 16 * 1024,
       handle: async ({ body, from }) => {
         limitJoin(from);
-        return json(await cluster.admitWitness(body as WitnessRequest));
+        return json(await cluster.admitWitness(body));
       },
-    },
+    }),
   ];
 }

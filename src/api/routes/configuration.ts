@@ -3,7 +3,7 @@ import * as z from 'zod';
 import type { Agent } from '../../contract/agent.ts';
 import { always, differing, withChanged } from '../changed.ts';
 import { fillForm, formerConfiguration, moduleConfiguration } from '../../cluster/modules/forms.ts';
-import { Empty, json, maxArchiveBytes, name, of, type Route, xml } from '../route.ts';
+import { Empty, json, maxArchiveBytes, name, of, type Route, route, xml } from '../route.ts';
 
 const ConfigBody = z.strictObject({ xml: xml.nullable() });
 const ReviewBody = ConfigBody.extend({ isDraft: z.boolean().default(false) });
@@ -41,7 +41,7 @@ export function configurationRoutes(agent: Agent): Route[] {
       handle: async ({ params }) =>
         json(await formerConfiguration(agent, of(params), params['id'] ?? '')),
     },
-    {
+    route({
       method: 'POST',
       path: '/modules/:module/config/form',
       summary:
@@ -49,41 +49,35 @@ export function configurationRoutes(agent: Agent): Route[] {
       answer: 'FilledForm',
       body: FormBody,
       audit: 'never',
-      handle: async ({ params, body }) => {
-        const { xml, values } = body as z.infer<typeof FormBody>;
-        return json(await fillForm(agent, of(params), xml, values));
-      },
-    },
+      handle: async ({ params, body: { xml, values } }) =>
+        json(await fillForm(agent, of(params), xml, values)),
+    }),
     ...packageRoutes(agent),
-    {
+    route({
       method: 'POST',
       path: '/modules/:module/config/check',
       summary: 'Checks a userconfig.xml (the installed one if xml is null) without applying it',
       answer: 'ErrorRecord[]',
       body: ConfigBody,
       audit: 'never',
-      handle: async ({ params, body }) => {
-        const { xml } = body as z.infer<typeof ConfigBody>;
-        return json((await agent.reviewConfig(of(params), xml)).errors);
-      },
-    },
-    {
+      handle: async ({ params, body: { xml } }) =>
+        json((await agent.reviewConfig(of(params), xml)).errors),
+    }),
+    route({
       method: 'POST',
       path: '/modules/:module/config/review',
       summary: 'The same, and returns warnings as well; isDraft: the module need not be installed',
       answer: 'ConfigReview',
       body: ReviewBody,
       audit: 'never',
-      handle: async ({ params, body }) => {
-        const { xml, isDraft } = body as z.infer<typeof ReviewBody>;
-        return json(
+      handle: async ({ params, body: { xml, isDraft } }) =>
+        json(
           await (isDraft
             ? agent.reviewConfig(of(params), xml, true)
             : agent.reviewConfig(of(params), xml)),
-        );
-      },
-    },
-    {
+        ),
+    }),
+    route({
       method: 'POST',
       path: '/modules/:module/prerequisites',
       summary:
@@ -91,24 +85,21 @@ export function configurationRoutes(agent: Agent): Route[] {
       answer: 'Prepared',
       body: PrerequisitesBody,
       shown: ['doIt'],
-      handle: async ({ params, body }) => {
-        const { doIt, ...draft } = body as z.infer<typeof PrerequisitesBody>;
-        return json(await agent.prerequisites(of(params), draft, doIt));
-      },
-    },
-    {
+      handle: async ({ params, body: { doIt, ...draft } }) =>
+        json(await agent.prerequisites(of(params), draft, doIt)),
+    }),
+    route({
       method: 'PUT',
       path: '/modules/:module/config',
       summary: 'Checks and applies a userconfig.xml (the installed one if xml is null)',
       answer: 'ChangedModule',
       body: ConfigBody,
-      handle: async ({ params, body }) => {
-        const { xml } = body as z.infer<typeof ConfigBody>;
+      handle: async ({ params, body: { xml } }) => {
         const order = () => agent.applyConfig(of(params), xml);
         const judge = differing((status) => status?.signature);
         return json(await withChanged(agent, of(params), order, judge));
       },
-    },
+    }),
   ];
 }
 
@@ -124,7 +115,7 @@ function packageRoutes(agent: Agent): Route[] {
         type: 'application/octet-stream',
       }),
     },
-    {
+    route({
       method: 'PUT',
       path: '/modules/:module/package',
       summary: 'Installs a .safe archive as this module',
@@ -132,12 +123,11 @@ function packageRoutes(agent: Agent): Route[] {
       query: PackageQuery,
       archive: true,
       limit: maxArchiveBytes,
-      handle: async ({ params, query, archive }) => {
-        const { replace } = query as z.infer<typeof PackageQuery>;
+      handle: async ({ params, query: { replace }, archive }) => {
         const order = () => agent.installModule(of(params), archive, replace === 'true');
         return json(await withChanged(agent, of(params), order, always));
       },
-    },
+    }),
     {
       method: 'GET',
       path: '/modules/:module/update',
@@ -145,14 +135,14 @@ function packageRoutes(agent: Agent): Route[] {
       answer: 'ModuleUpdate',
       handle: async ({ params }) => json(await agent.updateModule(of(params), true)),
     },
-    {
+    route({
       method: 'POST',
       path: '/modules/:module/update',
       summary: 'Updates the module from its template without stopping it; changes of the user stay',
       answer: 'ModuleUpdate',
       body: Empty,
       handle: async ({ params }) => json(await agent.updateModule(of(params), false)),
-    },
+    }),
     {
       method: 'DELETE',
       path: '/modules/:module',

@@ -1,6 +1,6 @@
 /** Routes that only the console's process can use. They are not for people. */
 import * as z from 'zod';
-import { json, type Route, type RouteContext } from '../route.ts';
+import { json, type Route, route, type RouteContext } from '../route.ts';
 
 const AccessQuery = z.strictObject({ after: z.string().max(64).optional() });
 const PasswordBody = z.strictObject({
@@ -12,7 +12,7 @@ const PasswordBody = z.strictObject({
 
 export function consoleRoutes({ people: { people, access } }: RouteContext): Route[] {
   return [
-    {
+    route({
       method: 'GET',
       path: '/console/access',
       console: true,
@@ -20,12 +20,9 @@ export function consoleRoutes({ people: { people, access } }: RouteContext): Rou
         'Whom to let in, with which certificate and keys; with after=REVISION, waits up to 20 s for a change',
       answer: 'ConsoleAccess | null',
       query: AccessQuery,
-      handle: async ({ query }) => {
-        const { after } = query as z.infer<typeof AccessQuery>;
-        return json(await access.next(after));
-      },
-    },
-    {
+      handle: async ({ query: { after } }) => json(await access.next(after)),
+    }),
+    route({
       method: 'PUT',
       path: '/console/password',
       console: true,
@@ -33,11 +30,10 @@ export function consoleRoutes({ people: { people, access } }: RouteContext): Rou
       answer: 'null',
       body: PasswordBody,
       shown: ['name'],
-      handle: async ({ body }) => {
-        const { name, password, invitation } = body as z.infer<typeof PasswordBody>;
+      handle: async ({ body: { name, password, invitation } }) => {
         await people.setPassword(name, password, invitation);
         return json(null);
       },
-    },
+    }),
   ];
 }

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { runCollection, sharedCheckup } from '../../doctor/service.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { Paths } from '../../system/paths.ts';
-import { Empty, json, type Route, type RouteContext } from '../route.ts';
+import { Empty, json, type Route, route, type RouteContext } from '../route.ts';
 
 const BundleBody = z.strictObject({
   report: z
@@ -18,7 +18,7 @@ export function doctorRoutes({ agent, serverPaths }: RouteContext): Route[] {
     throw new HoldfastError('HF-DOCTOR-001', { reason: 'this API belongs to no server' });
   };
   return [
-    {
+    route({
       method: 'POST',
       path: '/doctor',
       role: 'control',
@@ -28,16 +28,15 @@ export function doctorRoutes({ agent, serverPaths }: RouteContext): Route[] {
       body: Empty,
       audit: 'never',
       handle: async () => json(await sharedCheckup(paths(), agent.status())),
-    },
-    {
+    }),
+    route({
       method: 'POST',
       path: '/doctor/bundle',
       summary:
         'Collects the configuration, the state and the logs of this server for a bug report, without secrets',
       answer: 'BundlePart',
       body: BundleBody,
-      handle: async ({ body }) => {
-        const { report } = body as z.infer<typeof BundleBody>;
+      handle: async ({ body: { report } }) => {
         const own = {
           'status.json': JSON.stringify(agent.status()),
           'metrics.txt': agent.metrics(),
@@ -51,6 +50,6 @@ export function doctorRoutes({ agent, serverPaths }: RouteContext): Route[] {
           }),
         );
       },
-    },
+    }),
   ];
 }

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import type { Agent } from '../../contract/agent.ts';
 import { always, differing, withChanged } from '../changed.ts';
-import { json, name, of, type Route } from '../route.ts';
+import { json, name, of, type Route, route } from '../route.ts';
 
 const DrainBody = z.strictObject({ node: name, on: z.boolean() });
 const PowerBody = z.strictObject({
@@ -16,7 +16,7 @@ const PowerBody = z.strictObject({
 
 export function farmRoutes(agent: Agent): Route[] {
   return [
-    {
+    route({
       method: 'POST',
       path: '/modules/:module/drain',
       role: 'control',
@@ -25,14 +25,13 @@ export function farmRoutes(agent: Agent): Route[] {
       answer: 'ChangedDrain',
       body: DrainBody,
       shown: ['node', 'on'],
-      handle: async ({ params, body }) => {
-        const { node, on } = body as z.infer<typeof DrainBody>;
+      handle: async ({ params, body: { node, on } }) => {
         const order = () => agent.drain(of(params), node, on);
         const judge = node === agent.node ? differing((status) => status?.farm?.draining) : always;
         return json(await withChanged(agent, of(params), order, judge));
       },
-    },
-    {
+    }),
+    route({
       method: 'POST',
       path: '/modules/:module/power',
       role: 'control',
@@ -40,13 +39,12 @@ export function farmRoutes(agent: Agent): Route[] {
       answer: 'ChangedModule',
       body: PowerBody,
       shown: ['node', 'group', 'power'],
-      handle: async ({ params, body }) => {
-        const { node, group, power } = body as z.infer<typeof PowerBody>;
+      handle: async ({ params, body: { node, group, power } }) => {
         const order = () => agent.power(of(params), node, group, power);
         const powers = differing((status) => status?.farm?.groups.map((one) => one.power));
         const judge = node === agent.node ? powers : always;
         return json(await withChanged(agent, of(params), order, judge));
       },
-    },
+    }),
   ];
 }

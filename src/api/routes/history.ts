@@ -1,9 +1,8 @@
 /** Routes for what happened in the past: takeovers, runs of scripts, figures, and quarantined files. */
 import * as z from 'zod';
 import { slotsKept } from '../../core/network/idle-address.ts';
-import type { Span } from '../../agent/history/time-series.ts';
 import { lastChange } from '../overview/last-change.ts';
-import { count, json, of, type Route, type RouteContext } from '../route.ts';
+import { count, json, of, type Route, route, type RouteContext } from '../route.ts';
 
 const HistoryQuery = z.strictObject({
   span: z.enum(['1h', '7d']).default('1h').describe('The last hour by 5 s, or 7 days by 5 min'),
@@ -28,12 +27,10 @@ const RestoreBody = z.strictObject({
   paths: z.array(z.string().min(1).max(12_288)).max(1000).default([]),
 });
 
-const spanOf = (query: unknown): Span => (query as z.infer<typeof HistoryQuery>).span;
-
 export function historyRoutes(context: RouteContext): Route[] {
   const { past } = context;
   return [
-    {
+    route({
       method: 'GET',
       path: '/history',
       role: 'monitor',
@@ -41,9 +38,9 @@ export function historyRoutes(context: RouteContext): Route[] {
         'Figures of this server over time: processor, memory, disks, lost heartbeats; span: 1h (by 5 s) or 7d (by 5 min)',
       answer: 'History',
       query: HistoryQuery,
-      handle: ({ query }) => json(past.history(null, spanOf(query))),
-    },
-    {
+      handle: ({ query }) => json(past.history(null, query.span)),
+    }),
+    route({
       method: 'GET',
       path: '/traffic',
       role: 'monitor',
@@ -51,8 +48,8 @@ export function historyRoutes(context: RouteContext): Route[] {
         'When client packets reached the virtual IPs, by 5 min; the servers of a module learn this from each other',
       answer: 'AddressTraffic[]',
       query: TrafficQuery,
-      handle: ({ query }) => json(past.traffic.list((query as z.infer<typeof TrafficQuery>).slots)),
-    },
+      handle: ({ query }) => json(past.traffic.list(query.slots)),
+    }),
     {
       method: 'GET',
       path: '/modules/:module/takeovers',
@@ -62,7 +59,7 @@ export function historyRoutes(context: RouteContext): Route[] {
       answer: 'Takeover[]',
       handle: ({ params }) => json(past.takeovers(of(params))),
     },
-    {
+    route({
       method: 'GET',
       path: '/modules/:module/last-change',
       role: 'monitor',
@@ -71,10 +68,10 @@ export function historyRoutes(context: RouteContext): Route[] {
       answer: 'RoleChange | null',
       query: ChangeQuery,
       handle: async ({ params, query }) => {
-        const isOwn = (query as z.infer<typeof ChangeQuery>).from === 'own';
+        const isOwn = query.from === 'own';
         return json(isOwn ? past.lastChange(of(params)) : await lastChange(context, of(params)));
       },
-    },
+    }),
     {
       method: 'GET',
       path: '/modules/:module/runs',
@@ -91,16 +88,16 @@ export function historyRoutes(context: RouteContext): Route[] {
       answer: 'ScriptRun',
       handle: async ({ params }) => json(await past.run(of(params), params['id'] ?? '')),
     },
-    {
+    route({
       method: 'GET',
       path: '/modules/:module/history',
       role: 'monitor',
       summary: 'Figures of a module over time on this server; span: 1h (by 5 s) or 7d (by 5 min)',
       answer: 'History',
       query: HistoryQuery,
-      handle: ({ params, query }) => json(past.history(of(params), spanOf(query))),
-    },
-    {
+      handle: ({ params, query }) => json(past.history(of(params), query.span)),
+    }),
+    route({
       method: 'GET',
       path: '/modules/:module/quarantine',
       role: 'monitor',
@@ -108,12 +105,10 @@ export function historyRoutes(context: RouteContext): Route[] {
         'What resynchronisations removed from this server; folder: also the files in this folder',
       answer: 'QuarantineView[]',
       query: QuarantineQuery,
-      handle: async ({ params, query }) => {
-        const { folder: named } = query as z.infer<typeof QuarantineQuery>;
-        return json(await past.quarantine(of(params), named ?? null));
-      },
-    },
-    {
+      handle: async ({ params, query: { folder: named } }) =>
+        json(await past.quarantine(of(params), named ?? null)),
+    }),
+    route({
       method: 'POST',
       path: '/modules/:module/quarantine/restore',
       role: 'admin',
@@ -121,10 +116,8 @@ export function historyRoutes(context: RouteContext): Route[] {
         'Copies files from a folder of the quarantine back to where they were; paths: names from its list, or none for all',
       answer: 'RestoredFiles',
       body: RestoreBody,
-      handle: async ({ params, body }) => {
-        const { folder: named, paths } = body as z.infer<typeof RestoreBody>;
-        return json({ restored: await past.restore(of(params), named, paths) });
-      },
-    },
+      handle: async ({ params, body: { folder: named, paths } }) =>
+        json({ restored: await past.restore(of(params), named, paths) }),
+    }),
   ];
 }

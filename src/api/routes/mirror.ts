@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { type Agent, resyncSpeeds, secondWays } from '../../contract/agent.ts';
 import { always, differing, withChanged } from '../changed.ts';
-import { Empty, json, of, type Route } from '../route.ts';
+import { Empty, json, of, type Route, route } from '../route.ts';
 
 const ResourceBody = z.strictObject({
   resource: z.string().min(1).max(128),
@@ -20,7 +20,7 @@ const FailoverBody = z.strictObject({ on: z.boolean() });
 
 export function mirrorRoutes(agent: Agent): Route[] {
   return [
-    {
+    route({
       method: 'POST',
       path: '/modules/:module/prim',
       role: 'control',
@@ -30,14 +30,13 @@ export function mirrorRoutes(agent: Agent): Route[] {
       body: PrimBody,
       shown: ['alone', 'force'],
       // It discards changes that only the other server has.
-      roleFor: (body) => ((body as z.infer<typeof PrimBody>).force ? 'admin' : 'control'),
-      handle: async ({ params, body }) => {
-        const { alone, force } = body as z.infer<typeof PrimBody>;
+      roleFor: (body) => (body.force ? 'admin' : 'control'),
+      handle: async ({ params, body: { alone, force } }) => {
         const order = () => agent.prim(of(params), alone, force);
         return json(await withChanged(agent, of(params), order));
       },
-    },
-    {
+    }),
+    route({
       method: 'POST',
       path: '/modules/:module/second',
       role: 'control',
@@ -47,14 +46,11 @@ export function mirrorRoutes(agent: Agent): Route[] {
       body: SecondBody,
       shown: ['way'],
       // The other ways discard data of this server.
-      roleFor: (body) =>
-        (body as z.infer<typeof SecondBody>).way === 'plain' ? 'control' : 'admin',
-      handle: async ({ params, body }) => {
-        const { way } = body as z.infer<typeof SecondBody>;
-        return json(await withChanged(agent, of(params), () => agent.second(of(params), way)));
-      },
-    },
-    {
+      roleFor: (body) => (body.way === 'plain' ? 'control' : 'admin'),
+      handle: async ({ params, body: { way } }) =>
+        json(await withChanged(agent, of(params), () => agent.second(of(params), way))),
+    }),
+    route({
       method: 'POST',
       path: '/modules/:module/swap',
       role: 'control',
@@ -63,13 +59,12 @@ export function mirrorRoutes(agent: Agent): Route[] {
       answer: 'ChangedModule',
       body: SwapBody,
       shown: ['sync', 'force'],
-      handle: async ({ params, body }) => {
-        const { sync, force } = body as z.infer<typeof SwapBody>;
+      handle: async ({ params, body: { sync, force } }) => {
         const order = () => agent.swap(of(params), sync, force);
         return json(await withChanged(agent, of(params), order, always));
       },
-    },
-    {
+    }),
+    route({
       method: 'POST',
       path: '/modules/:module/failover',
       role: 'control',
@@ -77,14 +72,13 @@ export function mirrorRoutes(agent: Agent): Route[] {
       answer: 'ChangedModule',
       body: FailoverBody,
       shown: ['on'],
-      handle: async ({ params, body }) => {
-        const { on } = body as z.infer<typeof FailoverBody>;
+      handle: async ({ params, body: { on } }) => {
         const order = () => agent.failover(of(params), on);
         const judge = differing((status) => status?.pair?.failover);
         return json(await withChanged(agent, of(params), order, judge));
       },
-    },
-    {
+    }),
+    route({
       method: 'POST',
       path: '/modules/:module/resource',
       role: 'control',
@@ -93,14 +87,13 @@ export function mirrorRoutes(agent: Agent): Route[] {
       body: ResourceBody,
       audit: 'console',
       shown: ['resource', 'state', 'reason'],
-      handle: async ({ params, body }) => {
-        const { resource, state, reason } = body as z.infer<typeof ResourceBody>;
+      handle: async ({ params, body: { resource, state, reason } }) => {
         const order = () => agent.setResource(of(params), resource, state, reason);
         const judge = differing((status) => status?.resources[resource]);
         return json(await withChanged(agent, of(params), order, judge));
       },
-    },
-    {
+    }),
+    route({
       method: 'POST',
       path: '/modules/:module/resync',
       role: 'control',
@@ -109,14 +102,13 @@ export function mirrorRoutes(agent: Agent): Route[] {
       answer: 'ChangedModule',
       body: ResyncBody,
       shown: ['speed'],
-      handle: async ({ params, body }) => {
-        const { speed } = body as z.infer<typeof ResyncBody>;
+      handle: async ({ params, body: { speed } }) => {
         const order = () => agent.resync(of(params), speed);
         const judge = differing((status) => status?.replica?.engine['resync_speed']);
         return json(await withChanged(agent, of(params), order, judge));
       },
-    },
-    {
+    }),
+    route({
       method: 'POST',
       path: '/modules/:module/verify',
       role: 'control',
@@ -124,6 +116,6 @@ export function mirrorRoutes(agent: Agent): Route[] {
       answer: 'VerifyStatus',
       body: Empty,
       handle: async ({ params }) => json(await agent.verify(of(params))),
-    },
+    }),
   ];
 }

@@ -4,7 +4,7 @@ import { HoldfastError } from '../../errors.ts';
 import { maintenanceMaxMs, maintenancePresetMs } from '../../core/checks/maintenance.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
 import { always, differing, withChanged } from '../changed.ts';
-import { Empty, json, of, type Route, type RouteContext } from '../route.ts';
+import { Empty, json, of, type Route, route, type RouteContext } from '../route.ts';
 import { configurationRoutes } from './configuration.ts';
 import { farmRoutes } from './farm.ts';
 import { mirrorRoutes } from './mirror.ts';
@@ -54,7 +54,7 @@ export function moduleRoutes({ agent }: RouteContext): Route[] {
         },
       }),
     ),
-    {
+    route({
       method: 'POST',
       path: '/modules/:module/checker',
       role: 'control',
@@ -63,14 +63,13 @@ export function moduleRoutes({ agent }: RouteContext): Route[] {
       answer: 'ChangedModule',
       body: CheckerBody,
       shown: ['on', 'forMs', 'reason'],
-      handle: async ({ params, body }) => {
-        const { on, forMs, reason } = body as z.infer<typeof CheckerBody>;
+      handle: async ({ params, body: { on, forMs, reason } }) => {
         const order = on ? null : { forMs, reason };
         const judge = on ? differing((status) => status?.maintenance ?? null) : always;
         const maintain = () => agent.maintain(of(params), order);
         return json(await withChanged(agent, of(params), maintain, judge));
       },
-    },
+    }),
     ...mirrorRoutes(agent),
     {
       method: 'GET',

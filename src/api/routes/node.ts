@@ -10,6 +10,7 @@ import {
   metricsType,
   name,
   type Route,
+  route,
   type RouteContext,
   text,
 } from '../route.ts';
@@ -75,7 +76,7 @@ export function nodeRoutes(context: RouteContext): Route[] {
       handle: async () => json(await agent.processes()),
     },
     ...reportRoutes(context),
-    {
+    route({
       method: 'GET',
       path: '/timing',
       role: 'monitor',
@@ -83,11 +84,9 @@ export function nodeRoutes(context: RouteContext): Route[] {
         'The deadlines in force for the cluster or a mirror, or those that a profile would set',
       answer: 'TimingRow[]',
       query: TimingQuery,
-      handle: ({ query }) => {
-        const { module, profile } = query as z.infer<typeof TimingQuery>;
-        return json(agent.timing({ module: module ?? null, profile: profile ?? null }));
-      },
-    },
+      handle: ({ query: { module, profile } }) =>
+        json(agent.timing({ module: module ?? null, profile: profile ?? null })),
+    }),
     {
       method: 'GET',
       path: '/detection',
@@ -105,7 +104,7 @@ export function nodeRoutes(context: RouteContext): Route[] {
       answer: 'metrics',
       handle: () => text(agent.metrics(), metricsType),
     },
-    {
+    route({
       method: 'POST',
       path: '/shutdown',
       summary: 'Closes the virtual IPs and stops the agent',
@@ -115,37 +114,32 @@ export function nodeRoutes(context: RouteContext): Route[] {
         await agent.shutdown();
         return json(null);
       },
-    },
+    }),
   ];
 }
 
 /** Routes for what this server reports: events, orders, alerts and logs. */
 function reportRoutes({ agent, alerts, audit }: RouteContext): Route[] {
   return [
-    {
+    route({
       method: 'GET',
       path: '/events',
       role: 'monitor',
       summary: 'The newest records of the event journal',
       answer: 'EventRecord[]',
       query: EventsQuery,
-      handle: ({ query }) => {
-        const { after, limit, module } = query as z.infer<typeof EventsQuery>;
-        return json(agent.events({ after, limit, module: module ?? null }));
-      },
-    },
-    {
+      handle: ({ query: { after, limit, module } }) =>
+        json(agent.events({ after, limit, module: module ?? null })),
+    }),
+    route({
       method: 'GET',
       path: '/audit',
       summary: 'The newest orders that this server received, with who gave them and from where',
       answer: 'AuditRecord[]',
       query: AuditQuery,
-      handle: ({ query }) => {
-        const { after, limit } = query as z.infer<typeof AuditQuery>;
-        return json(readAudit(audit, after, limit));
-      },
-    },
-    {
+      handle: ({ query: { after, limit } }) => json(readAudit(audit, after, limit)),
+    }),
+    route({
       method: 'POST',
       path: '/alerts/test',
       role: 'control',
@@ -154,18 +148,15 @@ function reportRoutes({ agent, alerts, audit }: RouteContext): Route[] {
       answer: 'Alert',
       body: Empty,
       handle: ({ caller }) => json(raiseTestAlert(alerts, caller.person ?? '')),
-    },
-    {
+    }),
+    route({
       method: 'GET',
       path: '/log',
       role: 'monitor',
       summary: 'The last lines of the user log of a module, or of the log of the agent',
       answer: 'string[]',
       query: LogQuery,
-      handle: async ({ query }) => {
-        const { module, lines } = query as z.infer<typeof LogQuery>;
-        return json(await agent.log(module ?? null, lines));
-      },
-    },
+      handle: async ({ query: { module, lines } }) => json(await agent.log(module ?? null, lines)),
+    }),
   ];
 }

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { readPreview } from '../preview/read.ts';
 import { previewVerbs } from '../preview/situation.ts';
-import { count, json, of, type Route, type RouteContext } from '../route.ts';
+import { count, json, of, type Route, route, type RouteContext } from '../route.ts';
 
 const PreviewQuery = z.strictObject({
   verb: z.enum(previewVerbs).describe('The order, named as on the command line'),
@@ -30,7 +30,7 @@ export function overviewRoutes({ agent, views }: RouteContext): Route[] {
       answer: 'Overview',
       handle: async () => json(await views.overview.read()),
     },
-    {
+    route({
       method: 'GET',
       path: '/modules/:module/preview',
       role: 'monitor',
@@ -38,11 +38,9 @@ export function overviewRoutes({ agent, views }: RouteContext): Route[] {
         'What an order (verb) would do on this server, how dangerous it is, and why it would be refused',
       answer: 'Preview',
       query: PreviewQuery,
-      handle: async ({ params, query }) => {
-        const { verb } = query as z.infer<typeof PreviewQuery>;
-        return json(await readPreview(agent, views.overview, of(params), verb));
-      },
-    },
+      handle: async ({ params, query: { verb } }) =>
+        json(await readPreview(agent, views.overview, of(params), verb)),
+    }),
     {
       method: 'GET',
       path: '/operations',
@@ -52,19 +50,15 @@ export function overviewRoutes({ agent, views }: RouteContext): Route[] {
       answer: 'Operation[]',
       handle: () => json(views.operations.list()),
     },
-    {
+    route({
       method: 'GET',
       path: '/operations/:id',
       role: 'monitor',
       summary: 'One of them, with its result; waitMs: waits that long for its end',
       answer: 'Operation',
       query: WaitQuery,
-      handle: async ({ params, query, caller }) => {
-        const { waitMs } = query as z.infer<typeof WaitQuery>;
-        return json(
-          await views.operations.read(params['id'] ?? '', waitMs, caller.role ?? 'monitor'),
-        );
-      },
-    },
+      handle: async ({ params, query: { waitMs }, caller }) =>
+        json(await views.operations.read(params['id'] ?? '', waitMs, caller.role ?? 'monitor')),
+    }),
   ];
 }

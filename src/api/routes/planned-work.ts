@@ -1,7 +1,7 @@
 /** Routes for drills, and for the evacuation of this server. */
 import * as z from 'zod';
 import { HoldfastError } from '../../errors.ts';
-import { Empty, json, name, of, type Route, type RouteContext } from '../route.ts';
+import { Empty, json, name, of, type Route, route, type RouteContext } from '../route.ts';
 
 const DrillBody = z.strictObject({
   live: z.boolean().default(false),
@@ -29,7 +29,7 @@ function missing({ agent }: RouteContext): never {
 export function drillRoutes(context: RouteContext): Route[] {
   const drills = () => context.drills ?? missing(context);
   return [
-    {
+    route({
       method: 'POST',
       path: '/modules/:module/drill',
       role: 'control',
@@ -38,11 +38,9 @@ export function drillRoutes(context: RouteContext): Route[] {
       answer: 'ExplainedDrill',
       body: DrillBody,
       shown: ['live'],
-      handle: async ({ params, body }) => {
-        const { live, here } = body as z.infer<typeof DrillBody>;
-        return json(await drills().run(of(params), live, here));
-      },
-    },
+      handle: async ({ params, body: { live, here } }) =>
+        json(await drills().run(of(params), live, here)),
+    }),
     {
       method: 'GET',
       path: '/modules/:module/drill/preview',
@@ -51,18 +49,16 @@ export function drillRoutes(context: RouteContext): Route[] {
       answer: 'Preview',
       handle: async ({ params }) => json(await drills().preview(of(params))),
     },
-    {
+    route({
       method: 'GET',
       path: '/modules/:module/drills',
       role: 'monitor',
       summary: 'The reports of the drills, newest first',
       answer: 'ExplainedDrill[]',
       query: ReportsQuery,
-      handle: async ({ params, query }) => {
-        const { from, node = null } = query as z.infer<typeof ReportsQuery>;
-        return json(await drills().reports(of(params), from === 'own' ? context.agent.node : node));
-      },
-    },
+      handle: async ({ params, query: { from, node = null } }) =>
+        json(await drills().reports(of(params), from === 'own' ? context.agent.node : node)),
+    }),
   ];
 }
 
@@ -77,7 +73,7 @@ export function evacuationRoutes(context: RouteContext): Route[] {
       answer: 'EvacuationPlan',
       handle: async () => json(await evacuation().plan()),
     },
-    {
+    route({
       method: 'POST',
       path: '/evacuate',
       role: 'control',
@@ -86,12 +82,10 @@ export function evacuationRoutes(context: RouteContext): Route[] {
       answer: 'EvacuationPlan',
       body: EvacuateBody,
       shown: ['force', 'offline'],
-      handle: async ({ body }) => {
-        const { force, offline } = body as z.infer<typeof EvacuateBody>;
-        return json(await evacuation().leave(force, offline));
-      },
-    },
-    {
+      handle: async ({ body: { force, offline } }) =>
+        json(await evacuation().leave(force, offline)),
+    }),
+    route({
       method: 'POST',
       path: '/evacuate/undo',
       role: 'control',
@@ -99,6 +93,6 @@ export function evacuationRoutes(context: RouteContext): Route[] {
       answer: 'string[]',
       body: Empty,
       handle: async () => json(await evacuation().undo()),
-    },
+    }),
   ];
 }

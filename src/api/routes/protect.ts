@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { HoldfastError } from '../../errors.ts';
 import type { Protector } from '../../protect/protector.ts';
 import { Step } from '../../protect/steps.ts';
-import { json, name, type Route, type RouteContext } from '../route.ts';
+import { json, name, type Route, route, type RouteContext } from '../route.ts';
 import { checked } from '../validation.ts';
 
 const texts = z.array(z.string().min(1).max(4096)).max(64);
@@ -30,16 +30,16 @@ export function protectRoutes({ protector }: RouteContext): Route[] {
     return protector;
   };
   return [
-    {
+    route({
       method: 'POST',
       path: '/protect/plan',
       summary: 'How services of this server would be protected, and what stands in the way',
       answer: 'ProtectPlan',
       body: Order,
       audit: 'never',
-      handle: async ({ body }) => json(await service().plan(body as z.infer<typeof Order>)),
-    },
-    {
+      handle: async ({ body }) => json(await service().plan(body)),
+    }),
+    route({
       method: 'POST',
       path: '/protect',
       summary:
@@ -47,8 +47,8 @@ export function protectRoutes({ protector }: RouteContext): Route[] {
       answer: 'Protected',
       body: Order,
       shown: ['units', 'vips', 'dirs', 'servers'],
-      handle: async ({ body }) => json(await service().protect(body as z.infer<typeof Order>)),
-    },
+      handle: async ({ body }) => json(await service().protect(body)),
+    }),
     {
       method: 'GET',
       path: '/protect',
@@ -57,7 +57,7 @@ export function protectRoutes({ protector }: RouteContext): Route[] {
       answer: 'ProtectProgress[]',
       handle: () => json(protector?.progress() ?? []),
     },
-    {
+    route({
       method: 'POST',
       path: '/unprotect',
       summary:
@@ -65,9 +65,9 @@ export function protectRoutes({ protector }: RouteContext): Route[] {
       answer: 'Unprotected',
       body: Undo,
       shown: ['name', 'force'],
-      handle: async ({ body }) => json(await service().unprotect(body as z.infer<typeof Undo>)),
-    },
-    {
+      handle: async ({ body }) => json(await service().unprotect(body)),
+    }),
+    route({
       method: 'POST',
       path: '/protect/step',
       summary: 'One step of `protect` or `unprotect`, which the servers ask of each other',
@@ -77,6 +77,6 @@ export function protectRoutes({ protector }: RouteContext): Route[] {
       shown: ['step', 'module'],
       handle: async ({ body }) =>
         json({ ...(await service().step(checked(Step, body, 'body') as Step)) }),
-    },
+    }),
   ];
 }

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import type { ProtectionCommands } from '../../contract/protection.ts';
 import { HoldfastError } from '../../errors.ts';
-import { Empty, json, of, type Route, type RouteContext } from '../route.ts';
+import { Empty, json, of, type Route, route, type RouteContext } from '../route.ts';
 
 const DecisionBody = z.strictObject({
   risk: z.string().min(1).max(64),
@@ -16,7 +16,7 @@ export function protectionRoutes({ agent }: RouteContext): Route[] {
     return agent.protection;
   };
   return [
-    {
+    route({
       method: 'POST',
       path: '/modules/:module/inspect',
       role: 'control',
@@ -25,7 +25,7 @@ export function protectionRoutes({ agent }: RouteContext): Route[] {
       body: Empty,
       audit: 'console',
       handle: async ({ params }) => json(await commands().inspect(of(params))),
-    },
+    }),
     {
       method: 'GET',
       path: '/modules/:module/risks',
@@ -34,7 +34,7 @@ export function protectionRoutes({ agent }: RouteContext): Route[] {
       answer: 'RiskList',
       handle: ({ params }) => json(commands().risks(of(params))),
     },
-    {
+    route({
       method: 'POST',
       path: '/modules/:module/risks',
       summary:
@@ -42,12 +42,8 @@ export function protectionRoutes({ agent }: RouteContext): Route[] {
       answer: 'RiskList',
       body: DecisionBody,
       shown: ['risk', 'accepted', 'reason'],
-      handle: async ({ params, body, caller }) => {
-        const { risk, accepted, reason: comment } = body as z.infer<typeof DecisionBody>;
-        return json(
-          await commands().decide(of(params), { risk, accepted, comment, by: caller.person }),
-        );
-      },
-    },
+      handle: async ({ params, body: { risk, accepted, reason: comment }, caller }) =>
+        json(await commands().decide(of(params), { risk, accepted, comment, by: caller.person })),
+    }),
   ];
 }

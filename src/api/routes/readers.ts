@@ -1,6 +1,6 @@
 /** Routes for the certificates that may only read. */
 import * as z from 'zod';
-import { json, type Route, type RouteContext } from '../route.ts';
+import { json, type Route, route, type RouteContext } from '../route.ts';
 
 const ReaderBody = z.strictObject({
   name: z.string().max(80),
@@ -19,7 +19,7 @@ export function readerRoutes({ cluster, people: { readers } }: RouteContext): Ro
       answer: 'Reader[]',
       handle: () => json(readers.list()),
     },
-    {
+    route({
       method: 'POST',
       path: '/cluster/readers',
       summary:
@@ -27,11 +27,9 @@ export function readerRoutes({ cluster, people: { readers } }: RouteContext): Ro
       answer: 'IssuedReader',
       body: ReaderBody,
       shown: ['name'],
-      handle: async ({ body }) => {
-        const { name, request } = body as z.infer<typeof ReaderBody>;
-        return json(await readers.issue(cluster.authority(), name, request));
-      },
-    },
+      handle: async ({ body: { name, request } }) =>
+        json(await readers.issue(cluster.authority(), name, request)),
+    }),
     {
       method: 'DELETE',
       path: '/cluster/readers/:name',

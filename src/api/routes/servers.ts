@@ -1,6 +1,6 @@
 /** Routes that remove and rename servers, and that move the key of the cluster CA. */
 import * as z from 'zod';
-import { json, name, type Route, type RouteContext } from '../route.ts';
+import { json, name, type Route, route, type RouteContext } from '../route.ts';
 import { RenameStep } from '../../cluster/membership/rename.ts';
 
 const isTrial = z.boolean().default(false).describe('Only check it, and change nothing');
@@ -30,7 +30,7 @@ export function serverRoutes(context: RouteContext): Route[] {
 
 function changeRoutes({ servers }: RouteContext): Route[] {
   return [
-    {
+    route({
       method: 'POST',
       path: '/cluster/remove',
       summary:
@@ -38,9 +38,9 @@ function changeRoutes({ servers }: RouteContext): Route[] {
       answer: 'Removal',
       body: RemoveBody,
       shown: ['node', 'force', 'isTrial'],
-      handle: async ({ body }) => json(await servers.remove(body as z.infer<typeof RemoveBody>)),
-    },
-    {
+      handle: async ({ body }) => json(await servers.remove(body)),
+    }),
+    route({
       method: 'POST',
       path: '/cluster/leave',
       summary:
@@ -49,11 +49,11 @@ function changeRoutes({ servers }: RouteContext): Route[] {
       body: LeaveBody,
       shown: ['force'],
       handle: async ({ body }) => {
-        await servers.leave((body as z.infer<typeof LeaveBody>).force);
+        await servers.leave(body.force);
         return json(null);
       },
-    },
-    {
+    }),
+    route({
       method: 'POST',
       path: '/cluster/rename',
       summary:
@@ -61,12 +61,10 @@ function changeRoutes({ servers }: RouteContext): Route[] {
       answer: 'Renaming',
       body: RenameBody,
       shown: ['from', 'to', 'isTrial'],
-      handle: async ({ body }) => {
-        const order = body as z.infer<typeof RenameBody>;
-        return json(await servers.renamer.advance(order.from, order.to, order.isTrial));
-      },
-    },
-    {
+      handle: async ({ body: order }) =>
+        json(await servers.renamer.advance(order.from, order.to, order.isTrial)),
+    }),
+    route({
       method: 'PUT',
       path: '/cluster/rename/step',
       summary: 'Carries out the part of a renaming that another server asks of this one',
@@ -74,8 +72,8 @@ function changeRoutes({ servers }: RouteContext): Route[] {
       body: RenameStep,
       audit: 'console',
       shown: ['from', 'to', 'step'],
-      handle: async ({ body }) => json(await servers.renamer.step(body as RenameStep)),
-    },
+      handle: async ({ body }) => json(await servers.renamer.step(body)),
+    }),
   ];
 }
 
@@ -89,7 +87,7 @@ function authorityRoutes({ servers }: RouteContext): Route[] {
       answer: 'AuthorityStatus',
       handle: () => json(servers.authority()),
     },
-    {
+    route({
       method: 'PUT',
       path: '/cluster/authority',
       summary:
@@ -97,13 +95,12 @@ function authorityRoutes({ servers }: RouteContext): Route[] {
       answer: 'AuthorityStatus',
       body: KeyBody,
       shown: ['force'],
-      handle: async ({ body }) => {
-        const { key, sinceMs, force } = body as z.infer<typeof KeyBody>;
+      handle: async ({ body: { key, sinceMs, force } }) => {
         await servers.takeAuthority(key, sinceMs, force);
         return json(servers.authority());
       },
-    },
-    {
+    }),
+    route({
       method: 'POST',
       path: '/cluster/authority/move',
       summary: 'Hands the key of the cluster CA from this server to another one',
@@ -111,9 +108,9 @@ function authorityRoutes({ servers }: RouteContext): Route[] {
       body: HeirBody,
       shown: ['node'],
       handle: async ({ body }) => {
-        await servers.handOver((body as z.infer<typeof HeirBody>).node);
+        await servers.handOver(body.node);
         return json(servers.authority());
       },
-    },
+    }),
   ];
 }

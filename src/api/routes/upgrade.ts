@@ -1,6 +1,6 @@
 /** Routes for the restart with which a server changes to the installed release. */
 import * as z from 'zod';
-import { json, type Route, type RouteContext } from '../route.ts';
+import { json, type Route, route, type RouteContext } from '../route.ts';
 
 const UpgradeBody = z.strictObject({ force: z.boolean().default(false) });
 
@@ -14,7 +14,7 @@ export function upgradeRoutes({ upgrade }: RouteContext): Route[] {
       answer: 'UpgradeStatus',
       handle: async () => json(await upgrade.status()),
     },
-    {
+    route({
       method: 'POST',
       path: '/upgrade',
       summary:
@@ -22,10 +22,8 @@ export function upgradeRoutes({ upgrade }: RouteContext): Route[] {
       answer: 'UpgradeStatus',
       body: UpgradeBody,
       shown: ['force'],
-      handle: async ({ body, caller }) => {
-        const { force } = body as z.infer<typeof UpgradeBody>;
-        return json(await upgrade.begin(force, caller.person ?? ''));
-      },
-    },
+      handle: async ({ body: { force }, caller }) =>
+        json(await upgrade.begin(force, caller.person ?? '')),
+    }),
   ];
 }

@@ -1,10 +1,9 @@
 /** Routes for the people who may use the console. */
 import * as z from 'zod';
 import { HoldfastError } from '../../errors.ts';
-import type { ConsoleState } from '../../cluster/users/merge.ts';
 import { spreadPath } from '../../cluster/users/replication.ts';
 import { Oidc, StateSchema } from '../../cluster/users/store.ts';
-import { Empty, json, type Route, type RouteContext, roles } from '../route.ts';
+import { Empty, json, type Route, route, type RouteContext, roles } from '../route.ts';
 
 const role = z.enum(roles);
 const RoleBody = z.strictObject({ role });
@@ -24,7 +23,7 @@ export function peopleRoutes({ people: { people, store } }: RouteContext): Route
       answer: 'Person[]',
       handle: () => json(people.list()),
     },
-    {
+    route({
       method: 'POST',
       path: '/people/:name/invitation',
       summary:
@@ -32,23 +31,19 @@ export function peopleRoutes({ people: { people, store } }: RouteContext): Route
       answer: 'Invitation',
       body: InviteBody,
       shown: ['role'],
-      handle: async ({ params, body }) => {
-        const { role: wanted } = body as z.infer<typeof InviteBody>;
-        return json(await people.invite(named(params), wanted));
-      },
-    },
-    {
+      handle: async ({ params, body: { role: wanted } }) =>
+        json(await people.invite(named(params), wanted)),
+    }),
+    route({
       method: 'PUT',
       path: '/people/:name',
       summary: 'Gives somebody another role, and ends their sessions',
       answer: 'Spread',
       body: RoleBody,
       shown: ['role'],
-      handle: async ({ params, body }) => {
-        const { role: wanted } = body as z.infer<typeof RoleBody>;
-        return order(await people.setRole(named(params), wanted));
-      },
-    },
+      handle: async ({ params, body: { role: wanted } }) =>
+        order(await people.setRole(named(params), wanted)),
+    }),
     {
       method: 'DELETE',
       path: '/people/:name',
@@ -56,14 +51,14 @@ export function peopleRoutes({ people: { people, store } }: RouteContext): Route
       answer: 'Spread',
       handle: async ({ params }) => order(await people.remove(named(params))),
     },
-    {
+    route({
       method: 'POST',
       path: '/people/:name/logout',
       summary: 'Ends all sessions of somebody',
       answer: 'Spread',
       body: Empty,
       handle: async ({ params }) => order(await people.logout(named(params))),
-    },
+    }),
     {
       method: 'GET',
       path: '/cluster/console/certificate',
@@ -71,7 +66,7 @@ export function peopleRoutes({ people: { people, store } }: RouteContext): Route
       answer: 'ConsoleCertificate',
       handle: () => json(people.certificate()),
     },
-    {
+    route({
       method: 'POST',
       path: '/cluster/console/certificate',
       summary: "Replaces the console's certificate on all servers",
@@ -81,7 +76,7 @@ export function peopleRoutes({ people: { people, store } }: RouteContext): Route
         const pending = await people.renewCertificate();
         return json({ ...people.certificate(), pending });
       },
-    },
+    }),
     {
       method: 'GET',
       path: '/cluster/console/oidc',
@@ -89,18 +84,15 @@ export function peopleRoutes({ people: { people, store } }: RouteContext): Route
       answer: 'OidcAccess | null',
       handle: () => json(people.oidc === null ? null : { ...people.oidc, clientSecret: '' }),
     },
-    {
+    route({
       method: 'PUT',
       path: '/cluster/console/oidc',
       summary: 'Lets an OpenID Connect provider vouch for people, or ends that',
       answer: 'Spread',
       body: OidcBody,
-      handle: async ({ body }) => {
-        const { provider } = body as z.infer<typeof OidcBody>;
-        return order(await people.setOidc(provider));
-      },
-    },
-    {
+      handle: async ({ body: { provider } }) => order(await people.setOidc(provider)),
+    }),
+    route({
       method: 'PUT',
       path: spreadPath,
       summary: 'Exchanges with another server what both remember about the console',
@@ -111,9 +103,9 @@ export function peopleRoutes({ people: { people, store } }: RouteContext): Route
         // The answer contains keys and hashes, which no person needs to see.
         if (caller.person !== '') throw new HoldfastError('HF-API-002');
         // It applies even if it cannot be stored.
-        await store.take(body as ConsoleState).catch(() => null);
+        await store.take(body).catch(() => null);
         return json(store.state);
       },
-    },
+    }),
   ];
 }

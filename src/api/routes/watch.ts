@@ -8,22 +8,21 @@ import { checkText, moduleName, moduleXml } from '../../agent/watch/service-modu
 import { packageFolder } from '../../module/package.ts';
 import { packageRoot } from '../../system/version.ts';
 import type { WatchedService } from '../../contract/answers/watched.ts';
-import { json, type Route, type RouteContext } from '../route.ts';
+import { json, type Route, route, type RouteContext } from '../route.ts';
 
 const WatchBody = z.strictObject({ unit: z.string().min(1).max(256) });
 
 export function watchRoutes({ agent }: Pick<RouteContext, 'agent'>): Route[] {
   return [
-    {
+    route({
       method: 'POST',
       path: '/watch',
       summary:
         'Makes a module that watches a running systemd service and its ports, as `holdfast watch` does',
       answer: 'WatchedService',
       body: WatchBody,
-      handle: async ({ body }) =>
-        json(await watch(agent, (body as z.infer<typeof WatchBody>).unit)),
-    },
+      handle: async ({ body }) => json(await watch(agent, body.unit)),
+    }),
   ];
 }
 
