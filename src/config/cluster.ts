@@ -11,7 +11,8 @@ import type { ArbiterConfig, ClusterConfig, ClusterNode, Lan, LanNode } from './
 import { Problems } from './problems.ts';
 import { schemaOf } from './schema.ts';
 import { defaultLeaseMs, shortestSuspectMs } from './silence.ts';
-import { decodeText, escapeXml } from './text.ts';
+import { decodeText } from './text.ts';
+import * as writer from './xml-writer.ts';
 import { type Family, formatDuration, isLoopback } from './values.ts';
 import { type Element, plainValues, withXml } from './xml.ts';
 
@@ -421,56 +422,35 @@ export function renderClusterXml(source: ClusterSource): string {
   const names = new Map(source.nodes.map((node) => [node.id, node.name]));
   const mentioned = new Set(source.lans.flatMap((lan) => lan.nodes.map((at) => at.node)));
   const isNumbered = [...mentioned].some((id, index) => id !== index);
-  const timing = attributes([
-    ['port', source.port],
-    ['pulse', source.heartbeatMs === undefined ? undefined : formatDuration(source.heartbeatMs)],
-    ['slost_count', source.lostCount],
-    ['ask', source.askMs === undefined ? undefined : formatDuration(source.askMs)],
-    ['lease', leaseText(source)],
-    [
-      'agent_deadline',
-      source.agentDeadlineMs === undefined ? undefined : formatDuration(source.agentDeadlineMs),
-    ],
-  ]);
-  const lines = ['<?xml version="1.0" encoding="UTF-8"?>', '<cluster>', `  <lans${timing}>`];
-  for (const lan of source.lans) {
-    lines.push(
-      `    <lan${attributes([
-        ['name', lan.name],
-        ['command', lan.command ? 'on' : undefined],
-      ])}>`,
+  const { element, clusterFile } = writer;
+  const time = (ms: number | undefined) => (ms === undefined ? null : formatDuration(ms));
+  const timing = {
+    port: source.port,
+    pulse: time(source.heartbeatMs),
+    slost_count: source.lostCount,
+    ask: time(source.askMs),
+    lease: leaseText(source),
+    agent_deadline: time(source.agentDeadlineMs),
+  };
+  const lans = source.lans.map((lan) => {
+    const nodes = lan.nodes.map(({ node, addr, laddr }) =>
+      element('node', {
+        name: names.get(node),
+        addr,
+        laddr: laddr === addr ? null : laddr,
+        id: isNumbered && mentioned.delete(node) ? node : null,
+      }),
     );
-    for (const node of lan.nodes) {
-      const laddr = node.laddr === node.addr ? undefined : node.laddr;
-      const written = attributes([
-        ['name', names.get(node.node)],
-        ['addr', node.addr],
-        ['laddr', laddr],
-        ['id', isNumbered && mentioned.delete(node.node) ? node.node : undefined],
-      ]);
-      lines.push(`      <node${written}/>`);
-    }
-    lines.push('    </lan>');
-  }
-  lines.push('  </lans>');
-  if (source.arbiter) {
-    lines.push(`  <arbiter${attributes(arbiterAttributes(source.arbiter, source.nodes))}/>`);
-  }
-  if (source.console) lines.push(`  <console${attributes(consoleAttributes(source.console))}/>`);
-  if (source.alerts) {
-    lines.push(`  <alerts${attributes(alertsAttributes(source.alerts))}>`);
-    for (const [name, pairs] of alertsChildren(source.alerts)) {
-      lines.push(`    <${name}${attributes(pairs)}/>`);
-    }
-    lines.push('  </alerts>');
-  }
-  lines.push('</cluster>', '');
-  return lines.join('\n');
-}
-
-function attributes(pairs: readonly (readonly [string, string | number | undefined])[]): string {
-  return pairs
-    .filter(([, value]) => value !== undefined)
-    .map(([name, value]) => ` ${name}="${escapeXml(String(value))}"`)
-    .join('');
+    return element('lan', { name: lan.name, command: lan.command ? 'on' : null }, ...nodes);
+  });
+  const { arbiter, console, alerts } = source;
+  const entries = (alerts ? alertsChildren(alerts) : []).map(([name, pairs]) =>
+    element(name, Object.fromEntries(pairs)),
+  );
+  return clusterFile(
+    element('lans', timing, ...lans),
+    arbiter ? element('arbiter', Object.fromEntries(arbiterAttributes(arbiter, source.nodes))) : [],
+    console ? element('console', Object.fromEntries(consoleAttributes(console))) : [],
+    alerts ? element('alerts', Object.fromEntries(alertsAttributes(alerts)), ...entries) : [],
+  );
 }

@@ -1,6 +1,6 @@
 /** Edits single elements in the text of a cluster.xml, and leaves everything else as its author wrote it. */
 import { Problems } from './problems.ts';
-import { escapeXml } from './text.ts';
+import * as writer from './xml-writer.ts';
 import { type Element, type Span, withXml } from './xml.ts';
 
 export type Values = Readonly<Record<string, string>>;
@@ -14,10 +14,8 @@ export const valuesOf = ({ attributes }: Element): Values =>
 
 /** Returns an element without children. Empty values are left out. */
 export function elementText(name: string, values: Values): string {
-  const attributes = Object.entries(values)
-    .filter(([, value]) => value !== '')
-    .map(([key, value]) => ` ${key}="${escapeXml(value)}"`);
-  return `<${name}${attributes.join('')}/>`;
+  const given = Object.entries(values).filter(([, value]) => value !== '');
+  return writer.element(name, Object.fromEntries(given)).join('');
 }
 
 /** Returns where an element is, including its end tag. It must contain no element of its own name. */

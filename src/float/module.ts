@@ -1,7 +1,7 @@
 /** Writes the files of a module with floating addresses. */
 import type { TrackConfig } from '../config/float-model.ts';
-import { escapeXml } from '../config/text.ts';
 import { formatDuration, parseAddress, parseNetmask } from '../config/values.ts';
+import { element, userconfigFile } from '../config/xml-writer.ts';
 
 export interface FloatAddress {
   readonly addr: string;
@@ -51,7 +51,7 @@ export function freeName(text: string, taken: Set<string>): string {
   return name;
 }
 
-/** `origin` becomes the first comment, so it must not contain a user's text. */
+/** `origin` becomes the first comment. */
 export function floatFiles(float: Float, origin: string): ModuleFiles {
   const units = float.tracks.filter(({ kind }) => kind === 'unit').map(({ target }) => target);
   const commands = float.tracks.filter(({ kind }) => kind === 'exec').map(({ target }) => target);
@@ -66,12 +66,6 @@ export function floatFiles(float: Float, origin: string): ModuleFiles {
     ...element('vip', {}, element('interface_list', {}, interfaces(float.addresses))),
     ...element('user', {}, variables),
   ]);
-  const xml = [
-    '<?xml version="1.0" encoding="UTF-8"?>',
-    `<!-- ${origin} -->`,
-    ...element('safe', {}, service),
-    '',
-  ];
   const script = [
     '#!/bin/sh',
     '# Runs with the argument MASTER, BACKUP, FAULT or STOP.',
@@ -79,7 +73,7 @@ export function floatFiles(float: Float, origin: string): ModuleFiles {
     '',
   ];
   return {
-    [userconfig]: xml.join('\n'),
+    [userconfig]: userconfigFile(origin, service),
     ...(float.notify.length === 0 ? {} : { 'bin/notify': script.join('\n') }),
   };
 }
@@ -117,18 +111,4 @@ function interfaces(addresses: readonly FloatAddress[]): readonly string[] {
     );
     return element('interface', { name: own[0]?.device }, element('real_interface', {}, lines));
   });
-}
-
-/** Percent signs are doubled, because they would otherwise name macros. */
-function element(
-  name: string,
-  values: Readonly<Record<string, string | number | null | undefined>>,
-  children: readonly string[] = [],
-): readonly string[] {
-  const attributes = Object.entries(values)
-    .filter(([, value]) => value !== undefined && value !== null)
-    .map(([key, value]) => ` ${key}="${escapeXml(String(value)).replaceAll('%', '%%')}"`);
-  const tag = name + attributes.join('');
-  if (children.length === 0) return [`<${tag}/>`];
-  return [`<${tag}>`, ...children.map((line) => `  ${line}`), `</${name}>`];
 }

@@ -1,6 +1,6 @@
 /** Writes the module for an application: the generic mirror or farm, with its own userconfig.xml. */
 import { moduleName } from '../agent/watch/service-module.ts';
-import { escapeXml } from '../config/text.ts';
+import { element, type Lines, unlessEmpty, userconfigFile } from '../config/xml-writer.ts';
 import type { ServicePort } from '../core/checks/services.ts';
 import { folderEntries } from '../module/package.ts';
 import { templateFolder } from '../module/templates.ts';
@@ -26,23 +26,6 @@ export interface Design {
   readonly served: readonly ServicePort[];
 }
 
-type Lines = readonly string[];
-
-function element(
-  name: string,
-  attributes: Readonly<Record<string, string | number>>,
-  ...children: readonly Lines[]
-): Lines {
-  // A single percent sign would begin a macro.
-  const pairs = Object.entries(attributes).map(
-    ([key, value]) => ` ${key}="${escapeXml(String(value)).replaceAll('%', '%%')}"`,
-  );
-  const inner = children.flat().map((line) => `  ${line}`);
-  const start = `<${name}${pairs.join('')}`;
-  return inner.length === 0 ? [`${start}/>`] : [`${start}>`, ...inner, `</${name}>`];
-}
-
-const unlessEmpty = (lines: Lines): Lines => (lines.length > 1 ? lines : []);
 const paths = (name: string, all: Lines): Lines => all.flatMap((path) => element(name, { path }));
 
 function readyXml(ready: Ready | null): Lines {
@@ -123,10 +106,10 @@ export function moduleXml(design: Design): string {
       ...Object.entries(vars).map(([name, value]) => element('var', { name, value })),
     ),
   );
-  return `<?xml version="1.0" encoding="UTF-8"?>
-<!-- Written by \`holdfast protect\`. To change it, edit this file and run \`holdfast config\`. -->
-${element('safe', {}, service).join('\n')}
-`;
+  return userconfigFile(
+    'Written by `holdfast protect`. To change it, edit this file and run `holdfast config`.',
+    service,
+  );
 }
 
 function scriptsOf({ app, ready }: Design): Readonly<Record<string, Lines>> {

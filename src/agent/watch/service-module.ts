@@ -1,6 +1,6 @@
 /** The module that `holdfast watch` makes for a service: its name, its checks and its userconfig.xml. */
-import { escapeXml } from '../../config/text.ts';
 import type { GreetingProtocol } from '../../config/model.ts';
+import { element, type Lines, userconfigFile } from '../../config/xml-writer.ts';
 
 /** How a port of a service is checked. `addr` is null if it answers at 127.0.0.1. */
 export type PortCheck = { readonly port: number; readonly addr: string | null } & (
@@ -45,50 +45,39 @@ export function checkText(check: PortCheck): string {
 /** Returns the userconfig.xml of a light module that watches a unit and its ports. */
 export function moduleXml(unit: string, checks: readonly PortCheck[]): string {
   const name = unit.replace(/\.service$/, '');
-  const lines = [
-    element('unit', { ident: moduleName(unit, []), name: unit, action: 'restart' }),
-    ...checks.map(checkXml),
-  ];
-  return `<?xml version="1.0" encoding="UTF-8"?>
-<!--
-  Written by \`holdfast watch ${name.replaceAll('--', '- -')}\`. To change it, edit this file and run \`holdfast config\`.
-  docs/reference/monitors.md lists the checks.
--->
-<safe>
-  <service mode="light" boot="auto">
-    <check>
-${lines.map((line) => `      ${line}\n`).join('')}    </check>
-    <user nicestoptimeout="300s" forcestoptimeout="300s" logging="userlog" userlogsize="2048">
-      ${element('var', { name: 'SERVICES', value: unit })}
-    </user>
-  </service>
-</safe>
-`;
+  const comment = `Written by \`holdfast watch ${name}\`. To change it, edit this file and run \`holdfast config\`.
+     docs/reference/monitors.md lists the checks.`;
+  const monitor = element('unit', { ident: moduleName(unit, []), name: unit, action: 'restart' });
+  const service = element(
+    'service',
+    { mode: 'light', boot: 'auto' },
+    element('check', {}, monitor, ...checks.map(checkXml)),
+    element(
+      'user',
+      { nicestoptimeout: '300s', forcestoptimeout: '300s', logging: 'userlog', userlogsize: 2048 },
+      element('var', { name: 'SERVICES', value: unit }),
+    ),
+  );
+  return userconfigFile(comment, service);
 }
 
-function checkXml(check: PortCheck): string {
-  const ident = `port${check.port}`;
-  const addr = check.addr === null ? {} : { addr: check.addr };
-  const port = String(check.port);
+function checkXml(check: PortCheck): Lines {
+  const { addr, port } = check;
+  const ident = `port${port}`;
   switch (check.kind) {
     case 'tcp':
       // A single lost attempt does not mean anything.
-      return `<tcp ident="${ident}" failures="2">${element('to', { ...addr, port })}</tcp>`;
+      return element('tcp', { ident, failures: 2 }, element('to', { addr, port }));
     case 'greeting':
-      return element('greeting', { ident, protocol: check.protocol, ...addr, port });
+      return element('greeting', { ident, protocol: check.protocol, addr, port });
     case 'http':
       return element('http', {
         ident,
-        ...addr,
+        addr,
         port,
-        ...(check.tls ? { tls: 'on' } : {}),
-        ...(check.path === '/' ? {} : { path: check.path }),
-        ...(check.status === null ? {} : { status: check.status }),
+        tls: check.tls ? 'on' : null,
+        path: check.path === '/' ? null : check.path,
+        status: check.status,
       });
   }
-}
-
-function element(name: string, attributes: Readonly<Record<string, string>>): string {
-  const all = Object.entries(attributes).map(([key, value]) => ` ${key}="${escapeXml(value)}"`);
-  return `<${name}${all.join('')}/>`;
 }

@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
 import { ManyErrors } from '../../cluster/modules/all-or-none.ts';
 import type { ClusterConfig } from '../../config/model.ts';
+import { clusterFile, element } from '../../config/xml-writer.ts';
 import { type ErrorRecord, HoldfastError } from '../../errors.ts';
 import type { Finding } from '../../float/keepalived/ledger.ts';
 import { importKeepalived, type Source } from '../../float/keepalived/merge.ts';
@@ -127,9 +128,11 @@ function ownName(io: Io): Promise<string> {
 /** Returns a cluster against which modules can be checked before the real one exists. */
 async function standIn(sources: readonly Source[]): Promise<ClusterConfig> {
   const { parseClusterConfig } = await import('../../config/index.ts');
-  const nodes = sources.map(({ server }, at) => `<node name="${server}" addr="100::${at + 1}"/>`);
+  const nodes = sources.map(({ server }, at) =>
+    element('node', { name: server, addr: `100::${at + 1}` }),
+  );
   const { config, errors } = parseClusterConfig(
-    `<cluster><lans><lan name="default">${nodes.join('')}</lan></lans></cluster>`,
+    clusterFile(element('lans', {}, element('lan', { name: 'default' }, ...nodes))),
   );
   if (config === null) throw new ManyErrors(recordsOf(errors));
   return config;

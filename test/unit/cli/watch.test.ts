@@ -74,6 +74,14 @@ test('its configuration is valid, and watches the unit', () => {
   assert.equal(found?.module, 'web');
 });
 
+test('paths and the names of units stay the text that they were', () => {
+  for (const path of ['/caf%C3%A9', '/%PATH%', '/100%%', '/a?b&c']) {
+    const check = { kind: 'http', port: 80, addr: null, path, tls: false, status: null } as const;
+    const { checks } = configOf('web', moduleXml('a---b.service', [check]));
+    assert.equal(checks.find((one) => one.kind === 'http')?.path, path);
+  }
+});
+
 async function listening(t: TestContext, server: Server): Promise<number> {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   t.after(() => server.close());
