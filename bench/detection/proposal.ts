@@ -168,3 +168,6 @@ export async function proposals(
     plots: [plot],
   };
 }
+
+/** @deprecated Import from ./timeouts.ts. */
+export { shipped } from './timeouts.ts';

@@ -48,3 +48,9 @@ export function routes(context: RouteContext): Route[] {
     ...upgradeRoutes(context),
   ];
 }
+
+/** @deprecated Import from ./routes/node.ts. */
+export { EventsQuery, StreamQuery } from './routes/node.ts';
+
+/** @deprecated Import from ./route.ts. */
+export { maxArchiveBytes, maxJsonBytes, metricsType } from './route.ts';

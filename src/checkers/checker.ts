@@ -434,3 +434,6 @@ function custom(
     },
   };
 }
+
+/** @deprecated Import from ./procs.ts. */
+export { procResource, startProc } from './procs.ts';

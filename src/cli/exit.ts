@@ -111,3 +111,6 @@ export function reportError(io: Io, error: unknown, json: boolean): void {
   }
   io.err(json ? `${JSON.stringify(jsonOf(error))}\n` : recordsOf(error).map(errorLines).join(''));
 }
+
+/** @deprecated Import from ../cluster/modules/all-or-none.ts. */
+export { ManyErrors } from '../cluster/modules/all-or-none.ts';

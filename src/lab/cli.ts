@@ -155,3 +155,6 @@ function powerCommands(lab: Command): void {
       await host.ensureAgent();
     });
 }
+
+/** @deprecated Import from ./cli-options.ts. */
+export { countOf, onLab, openLab, write } from './cli-options.ts';

@@ -3,11 +3,13 @@
  * tests check that these pages are correct.
  */
 
+type Sections = Readonly<Record<string, readonly string[]>>;
+
 /**
  * Returns names by section of a page: the first cell of each table row below the nearest heading,
  * or the first two cells in a table of routes.
  */
-export function namesIn(page: string): Readonly<Record<string, readonly string[]>> {
+function namesIn(page: string): Sections {
   const sections: Record<string, string[]> = {};
   let section = '';
   for (const line of page.split('\n')) {
@@ -32,3 +34,37 @@ export function fieldsIn(source: string): readonly string[] {
   }
   return fields;
 }
+
+/** Returns the paths of all properties within a JSON schema, without following references. */
+function propertiesOf(schema: unknown): string[] {
+  if (typeof schema !== 'object' || schema === null) return [];
+  const { properties = {}, ...rest } = schema as { properties?: object };
+  const own = Object.entries(properties).flatMap(([name, inner]) => [
+    name,
+    ...propertiesOf(inner).map((path) => `${name}.${path}`),
+  ]);
+  return [...own, ...Object.values(rest).flatMap(propertiesOf)];
+}
+
+function answerFieldsIn(text: string): Sections {
+  const { schemas } = JSON.parse(text) as { schemas: object };
+  return Object.fromEntries(
+    Object.entries(schemas).map(([name, one]) => [name, propertiesOf(one)]),
+  );
+}
+
+/** The files that make promises, each with the function that finds them. */
+export const references: Readonly<Record<string, (text: string) => Sections>> = {
+  'docs/reference/api.md': (page) => ({ Routes: namesIn(page)['Routes'] ?? [] }),
+  'docs/reference/cli.md': (page) => ({
+    ...namesIn(page),
+    Commands: page.match(/(?<=^### ).+/gm) ?? [],
+    'Exit codes': page.match(/(?<=^\| )\d+(?= \|)/gm) ?? [],
+  }),
+  'docs/reference/cluster.xml.md': namesIn,
+  'docs/reference/userconfig.xml.md': namesIn,
+  'docs/reference/scripts.md': (page) => ({
+    Environment: page.match(/\b(SAFE|HOLDFAST_)[A-Z_]*\b/g) ?? [],
+  }),
+  'schema/answers.json': answerFieldsIn,
+};

@@ -124,7 +124,7 @@ describe('packages of the machine', () => {
 
 test('the tools import nothing that is not there before npm ci', () => {
   const tools = sources(['tools'], ['.mjs']).filter(
-    ({ path }) => !/^tools\/(docs|manuals|template-history)/.test(path),
+    ({ path }) => !/^tools\/(docs|manuals|promises|template-history)/.test(path),
   );
   assert.ok(tools.length > 5);
   for (const { path, text } of tools) {
