@@ -91,3 +91,59 @@ inspect_preset() {
     echo "the preset $1 printed nothing" >&2
     return 1
 }
+
+# unit_variable UNIT NAME: prints a variable of the unit's environment.
+unit_variable() {
+    {
+        unit_property Environment "$1" | xargs -r printf '%s\n'
+        unit_property EnvironmentFiles "$1" | sed 's/ (ignore_errors=.*//' |
+            xargs -rd '\n' grep -hs =
+    } | sed -n "s/^\s*$2\s*=\s*//p" | tail -n 1 | tr -d "\"'\r"
+}
+
+# unit_words UNIT: prints each word of the unit's command on a line, with its variables expanded.
+unit_words() {
+    unit_property ExecStart "$1" | sed 's/.* argv\[\]=//; s/ ; ignore_errors=.*//' | tr ' ' '\n' |
+        while read -r word; do
+            for name in $(printf '%s\n' "$word" | grep -oE '^\$\w+$|\$\{\w+\}'); do
+                value=$(unit_variable "$1" "$(echo "$name" | tr -d '{$}')")
+                word=${word%%"$name"*}$value${word#*"$name"}
+            done
+            printf '%s\n' "$word"
+        done | tr -s ' \t' '\n'
+}
+
+# option_value UNIT 'SHORT|LONG' DEFAULT: prints the value that the unit gives to an option.
+option_value() {
+    unit_words "$1" | awk -v option="^($2)=?" -v value="$3" '
+        follows { value = $0; follows = 0; next }
+        sub(option, "") { value = $0; follows = $0 == "" }
+        END { print value }'
+}
+
+# data_lines: like `data`, for one directory on each line of the input. A path ends before its first
+# variable, such as %u. Twenty directories with one parent are reported as that parent.
+data_lines() {
+    sed 's|/[^/]*%.*||; s|\(.\)/*$|\1|' | sort -u | awk '
+        { parent = $0; sub("/[^/]*$", "", parent); parents[$0] = parent; children[parent]++ }
+        END { for (path in parents) print (children[parents[path]] < 20 ? path : parents[path]) }' |
+        sort -u | while IFS= read -r path; do data "$path"; done
+}
+
+# compare_accounts: reads the names of users, who need the same number on each server.
+compare_accounts() {
+    numbers=$(sort -u | grep . | while read -r name; do
+        printf '%s\n' "$name=$(id -u -- "$name" 2>/dev/null || echo none)"
+    done)
+    # The names come from the data, of which the other server has no copy yet.
+    is_planning || say alike "the numbers of the application's users:" "$numbers"
+}
+
+# compare_outside DIRECTORY FILE: compares a file between the servers, unless it lies in the
+# directory that preset.json already compares.
+compare_outside() {
+    case $2 in
+        "$1"/*) ;;
+        *) say alike "the checksum of $2:" "$(cksum 2>/dev/null <"$2" || echo none)" ;;
+    esac
+}

@@ -3,6 +3,7 @@
  * needs no account. The check says goodbye as the protocol demands, so that the server does not log an error.
  */
 import { connect } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 import type { GreetingProtocol } from '../config/model.ts';
 import { errnoOf } from '../system/durable.ts';
 import { isHangUp, judgeHangUp } from './crowd.ts';
@@ -22,6 +23,7 @@ interface Talk {
   readonly hello?: Buffer;
   readonly judge: (received: Buffer) => Reply;
   readonly goodbye: Buffer | string;
+  readonly usesTls?: true;
 }
 
 /** A server that has sent this much without a valid answer speaks another protocol. */
@@ -52,7 +54,7 @@ function byLine(good: RegExp, others = limited): Talk['judge'] {
   };
 }
 
-const talks: Readonly<Record<GreetingProtocol, Talk>> = {
+const plainTalks = {
   smtp: { judge: byLine(/^220[ -]/), goodbye: 'QUIT\r\n' },
   imap: { judge: byLine(/^\* (OK|PREAUTH)\b/i), goodbye: 'a LOGOUT\r\n' },
   pop3: { judge: byLine(/^\+OK\b/i), goodbye: 'QUIT\r\n' },
@@ -77,7 +79,25 @@ const talks: Readonly<Record<GreetingProtocol, Talk>> = {
     goodbye: Buffer.from([0x58, 0, 0, 0, 4]),
   },
   mysql: { judge: judgeMysql, goodbye: Buffer.from([1, 0, 0, 0, 1]) },
+  mqtt: {
+    // CONNECT of MQTT 3.1.1, with a clean session and no client id, so that it displaces nobody.
+    hello: Buffer.from([0x10, 12, 0, 4, ...Buffer.from('MQTT'), 4, 2, 0, 10, 0, 0]),
+    judge: judgeMqtt,
+    goodbye: Buffer.from([0xe0, 0]),
+  },
+  smb: { hello: smbNegotiate(), judge: judgeSmb, goodbye: '' },
+} satisfies Record<string, Talk>;
+
+const talks: Readonly<Record<GreetingProtocol, Talk>> = {
+  ...plainTalks,
+  smtps: { ...plainTalks.smtp, usesTls: true },
+  imaps: { ...plainTalks.imap, usesTls: true },
+  pop3s: { ...plainTalks.pop3, usesTls: true },
+  mqtts: { ...plainTalks.mqtt, usesTls: true },
 };
+
+/** The alerts with which a server demands a client's certificate or key, in TLS 1.3 and before. */
+const demandsIdentity = /_ALERT_(CERTIFICATE_REQUIRED|HANDSHAKE_FAILURE)$/;
 
 /**
  * Returns null if the server answers as its protocol demands, otherwise the reason. Rejects with `Alive` while the server
@@ -92,10 +112,12 @@ export function probeGreeting(
   }: { readonly addr: string; readonly port: number; readonly from?: string | undefined },
   signal: AbortSignal,
 ): Promise<string | null> {
-  const { hello, judge, goodbye } = talks[protocol];
+  const { hello, judge, goodbye, usesTls } = talks[protocol];
   const where = `${addr}:${port}`;
   return new Promise((resolve, reject) => {
-    const socket = connect({ host: addr, port, ...(from && { localAddress: from }) });
+    const target = { host: addr, port, ...(from && { localAddress: from }) };
+    // The check sends no secret, and a restart would not mend a certificate.
+    const socket = usesTls ? connectTls({ ...target, rejectUnauthorized: false }) : connect(target);
     const onAbort = (): void => void socket.destroy(new Error('given up'));
     signal.addEventListener('abort', onAbort, { once: true });
     if (signal.aborted) onAbort();
@@ -119,7 +141,8 @@ export function probeGreeting(
       timer.unref();
       socket.once('close', () => clearTimeout(timer));
     };
-    socket.once('connect', () => hello !== undefined && socket.write(hello));
+    const opened = usesTls ? 'secureConnect' : 'connect';
+    socket.once(opened, () => hello !== undefined && socket.write(hello));
     socket.on('data', (chunk: Buffer) => {
       received = Buffer.concat([received, chunk]);
       const reply = judge(received);
@@ -135,7 +158,9 @@ export function probeGreeting(
     // This handler stays, because the server may reset the connection after the goodbye.
     socket.on('error', (error) => {
       const errno = errnoOf(error);
-      settle(errno, isHangUp(errno) ? 'hangUp' : undefined);
+      if (demandsIdentity.test(errno)) settle(null);
+      else settle(errno, isHangUp(errno) ? 'hangUp' : undefined);
+      socket.destroy();
     });
   });
 }
@@ -216,6 +241,38 @@ function mysqlLogin(): Buffer {
   frame.writeUIntLE(body.length, 0, 3);
   frame[3] = 1;
   return Buffer.concat([frame, body]);
+}
+
+/** A broker that refuses the client works, unless its CONNACK says "server unavailable". */
+function judgeMqtt(received: Buffer): Reply {
+  if (received[0] !== 0x20) return { why: 'does not speak mqtt' };
+  if (received.length < 4) return null;
+  return received[3] === 3 ? { why: 'answers "server unavailable"', alive: 'unready' } : works;
+}
+
+/** The request NEGOTIATE of SMB 2 and 3, which precedes the login. */
+function smbNegotiate(): Buffer {
+  const header = Buffer.alloc(64);
+  header.write('\xfeSMB', 'latin1');
+  header.writeUInt16LE(header.length, 4);
+  // 2.0.2, 2.1, 3.0 and 3.0.2
+  const dialects = Buffer.from([0x02, 2, 0x10, 2, 0x00, 3, 0x02, 3]);
+  const signingEnabled = 1;
+  const request = Buffer.alloc(36);
+  request.writeUInt16LE(request.length, 0);
+  request.writeUInt16LE(dialects.length / 2, 2);
+  request.writeUInt16LE(signingEnabled, 4);
+  const frame = Buffer.alloc(4);
+  frame.writeUInt32BE(header.length + request.length + dialects.length);
+  return Buffer.concat([frame, header, request, dialects]);
+}
+
+/** A server that demands another dialect works, and so does one that does not admit this host. */
+function judgeSmb(received: Buffer): Reply {
+  const sessionRefused = 0x83;
+  if (received[0] === sessionRefused) return works;
+  if (received.length < 8) return null;
+  return received.toString('latin1', 5, 8) === 'SMB' ? works : { why: 'does not speak smb' };
 }
 
 /** The printable part of an answer, short enough for a message. */

@@ -273,6 +273,12 @@ export const greetingPorts = {
   redis: 6379,
   postgresql: 5432,
   mysql: 3306,
+  mqtt: 1883,
+  smb: 445,
+  smtps: 465,
+  imaps: 993,
+  pop3s: 995,
+  mqtts: 8883,
 } as const;
 export type GreetingProtocol = keyof typeof greetingPorts;
 
