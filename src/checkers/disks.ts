@@ -1,10 +1,10 @@
 /** The monitors of disks, of file systems, and of user space as a whole. Processes of their own do the work. */
 import { createHash } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { getSystemErrorName } from 'node:util';
 import type { ServerCheckConfig } from '../config/server-checks.ts';
-import { type Space, spaceAlert, wasMadeReadOnly } from '../core/checks/filesystem.ts';
+import { type Space, spaceAlert, mountAt } from '../core/checks/filesystem.ts';
+import { readMounts } from '../system/mounts.ts';
 import type { Checker, CheckerDeps } from './checker.ts';
 import { type Access, type Answer, systemHelpers } from './helpers.ts';
 import { type Probe, startPolling } from './poll.ts';
@@ -116,7 +116,7 @@ export function startFilesystem(
   const isClosed = async ({ readOnly }: Space): Promise<boolean> => {
     if (!readOnly) wasWritable = true;
     else if (wasWritable) return true;
-    return wasMadeReadOnly(await readFile('/proc/self/mountinfo', 'utf8'), dir);
+    return mountAt(readMounts(), dir)?.wasMadeReadOnly ?? false;
   };
   const probe: Probe = async (signal) => {
     const answer = await access.ask('s', signal).catch(() => null);

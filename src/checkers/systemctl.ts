@@ -2,7 +2,12 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { UnitEnd, UnitState } from '../core/checks/systemd-unit.ts';
+import { fieldsIn } from '../core/checks/unit-properties.ts';
+import type { NoAnswer } from '../system/answer.ts';
 import { execute } from '../system/spawn.ts';
+import { readUnits, type Unit } from '../system/units.ts';
+
+export { fieldsIn };
 
 /** How to reach systemd. Tests run one of their own. */
 export interface Systemd {
@@ -18,8 +23,18 @@ export const hostSystemd: Systemd = { command: ['systemctl'], journal: ['journal
 
 /** Where cgroup2 is mounted: alone, or beside the older version. */
 const groupFolders = ['sys/fs/cgroup', 'sys/fs/cgroup/unified'];
-const properties =
-  'Id,Type,ConsistsOf,LoadState,ActiveState,SubState,Result,Job,NRestarts,ActiveEnterTimestampMonotonic,ControlGroup';
+const properties = [
+  'Type',
+  'ConsistsOf',
+  'LoadState',
+  'ActiveState',
+  'SubState',
+  'Result',
+  'Job',
+  'NRestarts',
+  'ActiveEnterTimestampMonotonic',
+  'ControlGroup',
+];
 /** Both clocks count the time since the server started, but that of this process begins with it. */
 const processBegunMs = Number(process.hrtime.bigint()) / 1e6 - performance.now();
 const answerMs = 10_000;
@@ -34,9 +49,6 @@ interface Question {
   readonly resolve: (state: UnitState) => void;
   readonly reject: (error: Error) => void;
 }
-
-/** systemctl has ended with an error, which may be about one of several units. */
-class Refused extends Error {}
 
 /** The questions that wait for each systemd. One call runs at a time and answers all that arrived before it. */
 const waiting = new Map<string, Question[]>();
@@ -70,51 +82,26 @@ async function answerAll(key: string, systemd: Systemd): Promise<void> {
 /** Returns false if the questions must be asked one by one. */
 async function answer(questions: readonly Question[], systemd: Systemd): Promise<boolean> {
   const units = questions.map(({ unit }) => unit);
-  const found = await show(units, systemd).catch((error: Error) => error);
+  const query = { properties, command: systemd.command, timeoutMs: answerMs };
+  const found = await readUnits(units, query).catch((error: NoAnswer) => error);
   if (found instanceof Error) {
-    if (questions.length > 1 && found instanceof Refused) return false;
-    for (const { reject } of questions) reject(found);
+    if (questions.length > 1 && !found.isCutShort) return false;
+    const why = found.isCutShort ? `no answer within ${answerMs} ms` : found.reason;
+    for (const { reject } of questions) reject(new Error(why));
     return true;
   }
-  // Systemd answers in the order of the names, with an empty line between two units.
-  for (const [at, { resolve }] of questions.entries()) resolve(stateIn(found[at] ?? ''));
+  for (const [at, unit] of found.entries()) questions[at]?.resolve(stateOf(unit));
   return true;
 }
 
-async function show(units: readonly string[], systemd: Systemd): Promise<readonly string[]> {
-  const [file, ...before] = systemd.command;
-  const args = [...before, 'show', `--property=${properties}`, '--', ...units];
-  const env = { ...process.env, LC_ALL: 'C' };
-  const { error, stdout, stderr } = await execute(file, args, { env, timeout: answerMs });
-  if (error === null && stdout === '') throw new Error('an empty answer');
-  if (error === null) return stdout.split('\n\n');
-  if (error.killed === true) throw new Error(`no answer within ${answerMs} ms`);
-  const said = stderr.trim().split('\n')[0] ?? '';
-  throw new Refused(said === '' ? String(error.code) : said);
-}
-
-/** Reads lines of the form `NAME=VALUE`. */
-export function fieldsIn(lines: string): (name: string) => string {
-  const values = new Map(
-    lines.split('\n').map((line) => {
-      const at = line.indexOf('=');
-      return [line.slice(0, at), line.slice(at + 1)];
-    }),
-  );
-  return (name) => values.get(name) ?? '';
-}
-
-function stateIn(lines: string): UnitState {
-  const text = fieldsIn(lines);
+function stateOf({ field: text, words }: Unit): UnitState {
   const startedUs = Number(text('ActiveEnterTimestampMonotonic')) || 0;
   const isOneshot = text('Type') === 'oneshot';
   const isStandIn = isOneshot || text('Id').endsWith('.target');
-  // A name with a backslash is printed as for a shell.
-  const parts = text('ConsistsOf').replaceAll('"', '').replaceAll('\\\\', '\\');
   return {
     id: text('Id'),
     isOneshot,
-    workers: isStandIn && parts !== '' ? parts.split(' ') : [],
+    workers: isStandIn ? words('ConsistsOf') : [],
     load: text('LoadState'),
     active: text('ActiveState'),
     sub: text('SubState'),

@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import { writeDurable } from '../system/durable.ts';
 import { HoldfastError } from '../errors.ts';
 import { type Paths, pathsBelow } from '../system/paths.ts';
+import { readProperty } from '../system/units.ts';
 import { packageRoot } from '../system/version.ts';
 import type { Io } from './io.ts';
 
@@ -57,7 +58,7 @@ export async function isAgentRunning(io: Io): Promise<boolean> {
  */
 export async function isStartedByHand(paths: Paths): Promise<boolean> {
   if (!isManaged(paths)) return false;
-  const state = systemctl('show', '--value', '--property=UnitFileState', unit);
+  const state = readProperty(unit, 'UnitFileState', startMs);
   return (await state.catch(() => '')) === 'disabled';
 }
 
@@ -78,7 +79,7 @@ export async function provideWitnessUnit(paths: Paths): Promise<void> {
 
 /** Writes a unit unless systemd has one of that name. Returns the state in which systemd had it before. */
 async function provideUnit(name: string): Promise<string> {
-  const state = await systemctl('show', '--value', '--property=LoadState', name);
+  const state = await readProperty(name, 'LoadState', startMs);
   const file = join('/etc/systemd/system', name);
   if (state !== 'not-found' || existsSync(file)) return state;
   const shipped = readFileSync(join(packageRoot, 'packaging', name), 'utf8');

@@ -1,7 +1,6 @@
 /** Checks the ports of this server, and its paths to the others. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { readFile } from 'node:fs/promises';
 import { connect, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { missingRules, readRulesets } from '../agent/firewall/check.ts';
@@ -10,7 +9,8 @@ import type { DoctorFinding } from '../contract/doctor.ts';
 import { messageOf } from '../errors.ts';
 import { type LinkDevice, openLink } from '../native/link.ts';
 import { errnoOf } from '../system/durable.ts';
-import { found, passed } from './finding.ts';
+import { listeningSockets } from '../system/sockets.ts';
+import { found, passed, unchecked } from './finding.ts';
 
 export interface Peer {
   readonly addr: string;
@@ -31,19 +31,16 @@ export async function checkFreePort(
   number: number,
   use: string,
 ): Promise<DoctorFinding> {
-  const table = `/proc/net/${protocol}`;
-  const text =
-    (await readFile(table, 'utf8')) + (await readFile(`${table}6`, 'utf8').catch(() => ''));
-  const hex = number.toString(16).padStart(4, '0');
-  const listening = new RegExp(`^ *\\d+: \\w+:${hex} \\S+ ${protocol === 'tcp' ? '0A' : ''}`, 'im');
+  const isTaken = (await listeningSockets([protocol])).some(({ port }) => port === number);
   const port = `${number}/${protocol}`;
-  if (listening.test(text)) return found('ports', 'critical', 'HF-DOCTOR-020', { port, use });
+  if (isTaken) return found('ports', 'critical', 'HF-DOCTOR-020', { port, use });
   return passed('ports', `port ${port} is free`);
 }
 
 /** Reads the rules for IPv4, since no other server can try the ports yet. A rule that may admit them counts. */
 export async function checkFirewall(ports: readonly number[]): Promise<readonly DoctorFinding[]> {
   const rulesets = await readRulesets();
+  if (rulesets.failure !== undefined) return [unchecked('ports', rulesets.failure)];
   const own = Object.values(networkInterfaces())
     .flatMap((list) => list ?? [])
     .filter(({ family, internal }) => family === 'IPv4' && !internal);

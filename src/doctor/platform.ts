@@ -15,7 +15,7 @@ import { checkNativeParts } from '../agent/upgrade/self-check.ts';
 import type { DoctorFinding } from '../contract/doctor.ts';
 import { messageOf } from '../errors.ts';
 import { filterObjectPath, loadFilterAddon } from '../native/filter.ts';
-import { lookAtDirectories } from '../native/replica.ts';
+import { probeDirectory } from '../native/replica.ts';
 import { errnoOf } from '../system/durable.ts';
 import { fuseProbe } from '../system/fuse-probe.ts';
 import { execute } from '../system/spawn.ts';
@@ -110,7 +110,7 @@ export async function checkFileSystem(
     trial = await mkdtemp(join(real, '.holdfast-doctor-'));
     const [state, data] = [join(trial, 'state'), join(trial, 'data')];
     await Promise.all([mkdir(state), mkdir(data)]);
-    const refusal = await lookAtDirectories(state, [data], false, true);
+    const refusal = await probeDirectory(state, data);
     if (refusal !== null) throw new Error(refusal.text.replaceAll(data, dir));
     return passed('filesystem', `${dir} can hold a mirror`);
   } catch (error) {

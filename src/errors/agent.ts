@@ -223,4 +223,9 @@ export const agentErrors = {
     hint: 'Neighbouring versions of Holdfast work together. Update the older side one version at a time, or return the newer side to its former version.',
     http: 409,
   },
+  'HF-AGENT-110': {
+    sentence: '`{command}` gave no answer: {reason}',
+    hint: 'Run that command as root on each server to find the cause, and then try again.',
+    http: 409,
+  },
 } as const;

@@ -39,6 +39,10 @@ export const inspectionErrors = {
     sentence: 'the file system of {dir} is read-only, so no change of roles can be stored',
     hint: 'Look for disk errors in `journalctl -k` on that server, repair the file system, and mount it for writing.',
   },
+  'HF-RISK-059': {
+    sentence: 'the firewall could not be inspected: {reason}',
+    hint: 'Run that command as root on that server to find the cause. `holdfast doctor` inspects again.',
+  },
   'HF-RISK-060': {
     sentence: 'a prerequisite is not met: {text}',
     hint: 'Correct this on that server. `holdfast doctor` then checks it again.',

@@ -11,8 +11,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { mountPointOf } from '../core/checks/filesystem.ts';
 import { HoldfastError } from '../errors.ts';
+import { readMounts } from '../system/mounts.ts';
 import type { Fault } from './faults.ts';
 import { alone, attempt, isDeserted, lockFile } from './locks.ts';
 import type { End } from './plan.ts';
@@ -135,7 +135,7 @@ function removeGone(path: string): void {
 /** Returns a mount point at or below a path. It does not touch the mount, whose server may be dead. */
 function mountIn(path: string): string | undefined {
   const real = join(realpathSync(dirname(path)), basename(path));
-  const points = readFileSync('/proc/self/mountinfo', 'utf8').split('\n').map(mountPointOf);
+  const points = readMounts().map(({ point }) => point);
   return points.find((point) => `${point}/`.startsWith(`${real}/`));
 }
 

@@ -7,6 +7,7 @@ import { type Socket, connect } from 'node:net';
 import { basename } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type ErrorCode, HoldfastError } from '../errors.ts';
+import { answerOf } from '../system/answer.ts';
 import { execute, start } from '../system/spawn.ts';
 import { builtFile } from './load.ts';
 
@@ -352,9 +353,18 @@ export async function lookAtDirectories(
     ...dirs,
   ];
   const { error, stdout } = await execute(replicaProgram, args, { cwd: '/' });
-  const [, code, text] = /^(\S+) (.*)\n$/s.exec(stdout) ?? [];
-  const isRefused = error?.code === lookRefused && code !== undefined && text !== undefined;
-  return isRefused ? { code, text } : null;
+  return error?.code === lookRefused ? refusalIn(stdout) : null;
+}
+
+/** Tries whether a directory can hold a mirror. Rejects with `NoAnswer` if the trial breaks off. */
+export async function probeDirectory(state: string, dir: string): Promise<LookRefusal | null> {
+  const options = { cwd: '/', timeout: 0, notFound: lookRefused };
+  return refusalIn(await answerOf(replicaProgram, ['--look', state, '--probe', dir], options));
+}
+
+function refusalIn(output: string): LookRefusal | null {
+  const [, code, text] = /^(\S+) (.*)\n$/s.exec(output) ?? [];
+  return code === undefined || text === undefined ? null : { code, text };
 }
 
 /**
@@ -391,9 +401,14 @@ const holdersMs = 10_000;
 /**
  * Returns the processes that had these directories before they were mounted. Empty if that cannot be determined.
  */
-export async function findHolders(dirs: readonly string[]): Promise<readonly Holder[]> {
+export function findHolders(dirs: readonly string[]): Promise<readonly Holder[]> {
+  return searchHolders(dirs).catch(() => []);
+}
+
+/** Does the same for callers that can refuse: it rejects with `NoAnswer` if the search fails. */
+export async function searchHolders(dirs: readonly string[]): Promise<readonly Holder[]> {
   const args = ['--holders', ...dirs];
-  const { stdout } = await execute(replicaProgram, args, { cwd: '/', timeout: holdersMs });
+  const stdout = await answerOf(replicaProgram, args, { cwd: '/', timeout: holdersMs });
   return stdout
     .split('\n')
     .filter((line) => line.startsWith('holder '))

@@ -1,7 +1,10 @@
 /** Runs the programs with which `protect` looks at a server and changes it. */
-import { fieldsIn } from '../checkers/systemctl.ts';
 import { HoldfastError } from '../errors.ts';
+import { answerOf, isCutShort, NoAnswer } from '../system/answer.ts';
 import { execute } from '../system/spawn.ts';
+import { readUnit, readUnits as readEach, type Unit } from '../system/units.ts';
+
+export { readUnit, type Unit };
 
 const env = { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', HOME: '/root' };
 const options = { env, cwd: '/', timeout: 20_000, maxBuffer: 16 << 20 };
@@ -14,9 +17,36 @@ const linesIn = (text: string): string[] => text.split('\n').filter((line) => li
 export const quoted = (word: string): string =>
   /^[\w/.@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 
-/** Returns the lines that a program prints, whether or not it succeeds. */
+/** With these exit statuses, programs say that they do not know one of the names. */
+const notFound: Readonly<Record<string, number>> = { getent: 2, 'dpkg-query': 1 };
+
+/** Returns the lines that a program prints. Rejects with `NoAnswer` if it fails. */
 export async function linesOf(program: string, ...args: readonly string[]): Promise<string[]> {
-  return linesIn((await execute(program, args, options)).stdout);
+  return linesIn(await answerOf(program, args, { ...options, notFound: notFound[program] }));
+}
+
+/**
+ * Runs a program such as `du`, which goes through any number of things that change meanwhile. At
+ * its limit, it is ended and `isWhole` is false. Rejects with `NoAnswer` after any other failure.
+ */
+export async function scan(program: string, args: readonly string[], timeout = options.timeout) {
+  const { error, stdout, stderr } = await execute(program, args, { ...options, timeout });
+  const lines = linesIn(stdout.slice(0, stdout.lastIndexOf('\n') + 1));
+  if (error !== null && isCutShort(error)) return { lines, isWhole: false };
+  const fault = linesIn(stderr).find((line) => !line.endsWith(': No such file or directory'));
+  const haveVanished = error?.code === 1 && stderr !== '' && fault === undefined;
+  if (lines.length > 0 && (error === null || haveVanished)) return { lines, isWhole: true };
+  throw new NoAnswer([program, ...args], error ?? 'it printed nothing', fault ?? stderr);
+}
+
+/** Unlike the property UnitFileState, this also knows about init scripts. */
+export async function isEnabled({ id, field }: Unit): Promise<boolean> {
+  if (field('FragmentPath') === '') return false;
+  const args = ['is-enabled', '--', id];
+  // The exit status is the same for a disabled unit and for an error.
+  const { error, stdout, stderr } = await execute('systemctl', args, options);
+  if (stdout !== '') return linesIn(stdout)[0] === 'enabled';
+  throw new NoAnswer(['systemctl', ...args], error ?? 'it printed nothing', stderr);
 }
 
 /** Throws HF-PROTECT-022 if the program fails. */
@@ -43,25 +73,4 @@ export async function shell(
   return { ok: error === null, lines: linesIn(stdout) };
 }
 
-export interface Unit {
-  readonly id: string;
-  readonly isActive: boolean;
-  readonly field: (property: string) => string;
-  /** The words of properties, each of which may have several lines. */
-  readonly words: (...properties: readonly string[]) => string[];
-}
-
-export async function readUnit(name: string): Promise<Unit> {
-  const lines = await linesOf('systemctl', 'show', '--', name);
-  const field = fieldsIn(lines.join('\n'));
-  const words = (...properties: readonly string[]): string[] =>
-    lines
-      .filter((line) => properties.some((property) => line.startsWith(`${property}=`)))
-      .flatMap((line) => line.slice(line.indexOf('=') + 1).match(/[^\s"]+/g) ?? [])
-      .map((word) => word.replaceAll('\\\\', '\\'));
-  const isActive = ['active', 'activating', 'reloading'].includes(field('ActiveState'));
-  return { id: field('Id') || name, isActive, field, words };
-}
-
-export const readUnits = (names: readonly string[]): Promise<Unit[]> =>
-  Promise.all(unique(names).map(readUnit));
+export const readUnits = (names: readonly string[]): Promise<Unit[]> => readEach(unique(names));

@@ -1,5 +1,5 @@
 /** Finds the directories in which an application keeps its state. */
-import { realpathSync, statSync } from 'node:fs';
+import { existsSync, realpathSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { isDisposable, isWithin, orNull } from '../agent/inspection/places.ts';
 import { findWrites } from '../agent/inspection/writes.ts';
@@ -44,11 +44,12 @@ const writtenBy = (unit: string): string[] =>
 
 async function packagedWith({ field }: Unit): Promise<string[]> {
   const file = field('FragmentPath').replace(/^\/usr/, '');
-  if (!file.startsWith('/lib/')) return [];
-  const [owner] = await linesOf('dpkg-query', '--search', file, `/usr${file}`);
+  if (!file.startsWith('/lib/') || !existsSync('/var/lib/dpkg')) return [];
+  const found = await linesOf('dpkg-query', '--search', file, `/usr${file}`);
+  const owner = found.find((line) => !/^(?:local )?diversion /.test(line));
   return owner === undefined
     ? []
-    : linesOf('dpkg-query', '--listfiles', owner.split(': ')[0] ?? '');
+    : linesOf('dpkg-query', '--listfiles', owner.split(/[:,] /)[0] ?? '');
 }
 
 async function guessesFor(unit: Unit, users: readonly string[]): Promise<FoundDirectory[]> {

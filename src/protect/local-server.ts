@@ -8,15 +8,16 @@ import { removeOnly } from '../agent/watch/remove.ts';
 import { virtualAddrsOf } from '../config/conflicts.ts';
 import { parseModuleConfig } from '../config/module.ts';
 import type { Agent, ModuleStatus } from '../contract/agent.ts';
+import { fullUnitName } from '../core/checks/unit-properties.ts';
 import { HoldfastError } from '../errors.ts';
 import { checkModuleName } from '../module/name.ts';
-import { findHolders } from '../native/replica.ts';
+import { searchHolders } from '../native/replica.ts';
 import { ifMissing, replaceFile, syncDirectory } from '../system/durable.ts';
 import { Turns } from '../system/keyed-queue.ts';
 import type { Paths } from '../system/paths.ts';
 import { DurableFile } from '../system/store.ts';
 import { inSubprocess } from '../system/subprocess.ts';
-import { linesOf, readUnits, run, systemctl, unique } from './commands.ts';
+import { isEnabled, readUnits, run, systemctl, unique } from './commands.ts';
 import { filledIn } from './preset-files.ts';
 import { type ProtectRecord, recordKind, type UnitStates } from './record.ts';
 import {
@@ -45,8 +46,6 @@ export interface ServerState {
 export const surveyMs = 180_000;
 
 const dirsOf = ({ plan }: ProtectRecord): string[] => plan.directories.map(({ path }) => path);
-const fullName = (unit: string): string =>
-  /\.(?:socket|timer|path|target|mount)$/.test(unit) ? unit : `${unit}.service`;
 
 /** Adds the workers of these units, and whatever would start them on this server. */
 async function withHelpers(names: readonly string[]): Promise<string[]> {
@@ -57,12 +56,9 @@ async function withHelpers(names: readonly string[]): Promise<string[]> {
 
 export async function statesOf(names: readonly string[]): Promise<UnitStates> {
   const units = await readUnits(await withHelpers(names));
-  // Unlike the property UnitFileState, this also knows about init scripts.
-  const answers = await Promise.all(
-    units.map(({ id }) => linesOf('systemctl', 'is-enabled', '--', id)),
-  );
+  const enabled = await Promise.all(units.map(isEnabled));
   return {
-    enabled: units.filter((_, at) => answers[at]?.[0] === 'enabled').map(({ id }) => id),
+    enabled: units.filter((_, at) => enabled[at]).map(({ id }) => id),
     active: units.filter(({ isActive }) => isActive).map(({ id }) => id),
   };
 }
@@ -97,7 +93,7 @@ export class LocalServer {
     const all = this.#agent.status().modules.map(async ({ name, mode }) => {
       const xml = (await this.#agent.storedConfig(name)).inForce ?? '';
       const { config } = parseModuleConfig(xml, { name, cluster });
-      const units = config === null ? [] : listedUnits(config).map(fullName);
+      const units = config === null ? [] : listedUnits(config).map(fullUnitName);
       return {
         name,
         units,
@@ -209,7 +205,7 @@ export class LocalServer {
   async #start(record: ProtectRecord): Promise<void> {
     const { module, mode, servers, units } = record.plan;
     await systemctl('stop', await withHelpers(units));
-    if (dirsOf(record).length > 0) refuseHolders(module, await findHolders(dirsOf(record)));
+    if (dirsOf(record).length > 0) refuseHolders(module, await searchHolders(dirsOf(record)));
     if (mode === 'farm') await this.#agent.command(module, 'start');
     else if (servers[0] === this.#agent.node) await this.#lead(module);
     else await this.#follow(record);

@@ -60,7 +60,7 @@ function placeObstacles(
     if (real !== path)
       return [new HoldfastError('HF-PROTECT-012', { dir: given, path, other: real, node })];
     const sizes = { needed: bytesText(bytes), free: bytesText(freeBytes) };
-    return bytes > freeBytes
+    return bytes > freeBytes && here.contents?.[at]?.isMeasured !== false
       ? [new HoldfastError('HF-PROTECT-013', { dir: path, node, ...sizes })]
       : [];
   });
@@ -129,4 +129,25 @@ export function differences(here: ServerSurvey, there: ServerSurvey): string[] {
   return [
     `${there.node} differs in ${names.slice(0, namedMax).join(', ')}${more}. Configuration is not copied, and the module is at risk until it is equal.`,
   ];
+}
+
+/** Returns a note for each check that remains open, because a directory has too many files. */
+export function doubts(
+  { contents = [] }: Pick<ServerSurvey, 'contents'>,
+  { node, places }: Pick<ServerSurvey, 'node' | 'places'>,
+): string[] {
+  const notes = [];
+  for (const [at, { path, bytes, isMeasured, isSearched }] of contents.entries()) {
+    const { freeBytes = 0 } = places[at] ?? {};
+    if (!isMeasured) {
+      const sizes = `It holds at most ${bytesText(bytes)}, and ${node} has ${bytesText(freeBytes)} free.`;
+      const risk = bytes > freeBytes ? ' The copy may not fit: check with `du -sxh` first.' : '';
+      notes.push(`${path} could not be measured in time. ${sizes}${risk}`);
+    }
+    if (!isSearched) {
+      const advice = `Check that all of them have the same numbers on ${node}.`;
+      notes.push(`${path} has too many files to find every owner. ${advice}`);
+    }
+  }
+  return notes;
 }

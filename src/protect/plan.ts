@@ -17,7 +17,7 @@ import { unique } from './commands.ts';
 import { type Application, type discover, wrongValue } from './discover.ts';
 import { type ServerSurvey, surveyMs } from './local-server.ts';
 import { type Design, moduleXml, type Ready } from './module-files.ts';
-import { differences, obstaclesOn } from './obstacles.ts';
+import { differences, doubts, obstaclesOn } from './obstacles.ts';
 import { isFixed, isLoopback, isWildcard, mayAnswerAt, ownAddresses, placesText } from './ports.ts';
 import { filesOf } from './preset-files.ts';
 import type { Folder, ProtectRecord } from './record.ts';
@@ -330,6 +330,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     notes: [
       ...notesOf(design),
       ...surveys.flatMap((one) => differences(here, one)),
+      ...surveys.slice(1).flatMap((one) => doubts(here, one)),
       ...reviews.flatMap((one) => one.notes),
     ],
     obstacles: [...new Map(obstacles.map((one) => [one.message, one])).values()],

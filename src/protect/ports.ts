@@ -4,7 +4,8 @@ import { networkInterfaces } from 'node:os';
 import type { OwnAddress } from '../config/reach.ts';
 import type { RunningService } from '../contract/agent.ts';
 import type { ServicePort } from '../core/checks/services.ts';
-import { linesOf, type Unit, unique } from './commands.ts';
+import { listeningSockets, socketInodes } from '../system/sockets.ts';
+import { type Unit, unique } from './commands.ts';
 
 /** From this port on, the kernel chooses ports; they differ after each start. */
 const chosenFrom = 32_768;
@@ -49,9 +50,10 @@ function portAt(place: string, isTcp: boolean): ServicePort[] {
 /** Returns the ports of these processes, or of all. */
 export async function openPorts(pids: readonly string[] | null): Promise<ServicePort[]> {
   if (pids?.length === 0) return [];
-  return (await linesOf('ss', pids === null ? '-Hltun' : '-Hltunp'))
-    .filter((line) => pids?.some((pid) => line.includes(`pid=${pid},`)) ?? true)
-    .flatMap((line) => portAt(line.split(/\s+/)[4] ?? '', line.startsWith('tcp')));
+  const inodes = pids?.flatMap((pid) => socketInodes(pid));
+  return (await listeningSockets())
+    .filter(({ inode }) => inodes?.includes(inode) ?? true)
+    .map(({ protocol, port, addr }) => ({ protocol, port, addrs: [addr] }));
 }
 
 /** Returns the ports of units and of further processes, in ascending order. */

@@ -5,7 +5,8 @@ import * as z from 'zod';
 import { traitsOfPath } from '../agent/inspection/checksums.ts';
 import { inspectUnits } from '../agent/inspection/units.ts';
 import { checkFileSystem, checkFuse } from '../doctor/platform.ts';
-import { linesOf, readUnits, shell, unique } from './commands.ts';
+import { linesOf, readUnits, scan, shell, unique } from './commands.ts';
+import { contentsOf } from './contents.ts';
 import { realOf } from './directories.ts';
 import { presets } from './presets.ts';
 
@@ -31,8 +32,8 @@ const isDynamic = (number: number): boolean => number >= 61_184 && number <= 65_
 /** Returns the numbers of all users or groups. A directory service may tell only those that are asked for. */
 async function accountsIn(database: string, names: readonly string[]) {
   const lines = [
-    ...(await linesOf('getent', database)),
-    ...(await linesOf('getent', '--', database, ...names)),
+    ...(await scan('getent', [database])).lines,
+    ...(names.length === 0 ? [] : await linesOf('getent', '--', database, ...names)),
   ];
   return unique(lines)
     .map((line) => line.split(':'))
@@ -40,36 +41,18 @@ async function accountsIn(database: string, names: readonly string[]) {
     .filter(({ number }) => !isDynamic(number));
 }
 
-async function ownersIn(dirs: readonly string[]) {
-  const search = [
-    '-xdev',
-    '-maxdepth',
-    '4',
-    '-name',
-    '.holdfast*',
-    '-prune',
-    '-o',
-    '-printf',
-    '%u:%g\\n',
-  ];
-  const pairs = dirs.length === 0 ? [] : unique(await linesOf('find', ...dirs, ...search));
-  const column = (at: number): string[] => unique(pairs.map((pair) => pair.split(':')[at] ?? ''));
-  return { user: column(0), group: column(1) };
-}
-
 const above = (path: string): string[] => (path === '/' ? [] : [...above(dirname(path)), path]);
 /** Resolves the links in a path whose end may not exist yet. */
 const leadsTo = (path: string): string =>
   realOf(path) ?? join(leadsTo(dirname(path)), basename(path));
 
-async function placeOf({ path, given }: SurveyOrder['directories'][number], isSource: boolean) {
+function placeOf({ path, given }: SurveyOrder['directories'][number], bytes = 0) {
   const existing = above(path).filter((one) => existsSync(one));
   const { bavail, bsize } = statfsSync(existing.at(-1) ?? '/');
-  const [size = '0'] = isSource ? await linesOf('du', '-sxB1', '--exclude=.holdfast*', path) : [];
   return {
     // systemd makes the link of DynamicUser= at the first start.
     real: leadsTo(path.startsWith('/var/lib/private/') ? path : given),
-    bytes: Number.parseInt(size, 10),
+    bytes,
     freeBytes: bavail * bsize,
     folders: existing.map((one) => {
       const { mode, uid, gid } = statSync(one);
@@ -102,7 +85,12 @@ async function problemsOf(
 export async function survey(order: SurveyOrder & { readonly replicated: readonly string[] }) {
   const { directories, key } = order;
   const dirs = directories.map(({ path }) => path);
-  const owners = order.owners ?? (await ownersIn(dirs));
+  const contents =
+    order.owners === null ? await Promise.all(dirs.map((dir) => contentsOf(dir))) : [];
+  const owners = order.owners ?? {
+    user: unique(contents.flatMap(({ users }) => users)),
+    group: unique(contents.flatMap(({ groups }) => groups)),
+  };
   const { names, traits, lacks } = await inspectUnits(order.units, dirs, key);
   const files = order.compared.flatMap(
     (path) => traitsOfPath(path, path, [...order.ignored, ...dirs], key) ?? [],
@@ -124,7 +112,8 @@ export async function survey(order: SurveyOrder & { readonly replicated: readonl
       user: await accountsIn('passwd', owners.user),
       group: await accountsIn('group', owners.group),
     },
-    places: await Promise.all(directories.map((one) => placeOf(one, order.owners === null))),
+    places: directories.map((one, at) => placeOf(one, contents[at]?.bytes)),
+    ...(contents.length > 0 && { contents }),
     problems: await problemsOf(order, order.replicated),
   };
 }

@@ -1,7 +1,10 @@
 /** Looks at the directories that a mirror will replicate, in a process of its own (system/subprocess.ts). */
 import { mkdir, readdir, readFile } from 'node:fs/promises';
-import { errnoOf } from '../../system/durable.ts';
+import { resolve } from 'node:path';
+import { unescapePath } from '../../core/checks/filesystem.ts';
+import { errnoOf, ifMissing } from '../../system/durable.ts';
 import type { Prerequisite } from '../../contract/configuration.ts';
+import { readMounts } from '../../system/mounts.ts';
 
 export interface Place {
   readonly prerequisite: Prerequisite;
@@ -53,13 +56,11 @@ async function lookAt(dir: string, doIt: boolean): Promise<Place> {
 
 /** Returns the mount point above a directory at which a file system of /etc/fstab is missing, or null. */
 async function unmountedAbove(dir: string): Promise<string | null> {
-  const pointsIn = async (file: string): Promise<readonly string[]> => {
-    const text = await readFile(file, 'utf8').catch(() => '');
-    const lines = text.split('\n').filter((line) => !line.trimStart().startsWith('#'));
-    return lines.map((line) => line.trim().split(/\s+/)[1] ?? '');
-  };
-  const mounted = await pointsIn('/proc/self/mounts');
-  const wanted = (await pointsIn('/etc/fstab')).filter((point) => point.length > 1);
+  const mounted = readMounts().map(({ point }) => point);
+  const fstab = await ifMissing(readFile('/etc/fstab', 'utf8'), '');
+  const wanted = Array.from(fstab.matchAll(/^[ \t]*[^#\s]\S*[ \t]+(\/\S+)/gm), ([, point = '']) =>
+    resolve(unescapePath(point)),
+  );
   const isAbove = (point: string): boolean => dir === point || dir.startsWith(`${point}/`);
   return wanted.find((point) => isAbove(point) && !mounted.includes(point)) ?? null;
 }

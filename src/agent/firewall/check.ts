@@ -7,13 +7,15 @@ import { isIPv4 } from 'node:net';
 import { hasArbiter } from '../../config/heart.ts';
 import type { ClusterConfig, ModuleConfig } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
-import { execute } from '../../system/spawn.ts';
+import { answerOf, type NoAnswer } from '../../system/answer.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
 import { isDropped, type Stray } from './firewall.ts';
 import { readIptables } from './iptables.ts';
 import { readNft } from './nftables.ts';
 
 const looseFile = '/proc/sys/net/netfilter/nf_conntrack_tcp_loose';
+/** Without the program, or without support in the kernel, there are no rules of that kind. */
+const absent = /not installed|not supported|(?:generation id|initialization failed): Invalid arg/;
 
 /** The current rules of the firewall; empty if there are none of that kind. */
 export interface Rulesets {
@@ -25,6 +27,8 @@ export interface Rulesets {
    * is `new`, otherwise `invalid`.
    */
   readonly isLoose: boolean;
+  /** Why some of the rules could not be read. */
+  readonly failure?: string;
 }
 
 /** A virtual IP with the TCP ports of its rules. An empty list means all ports. */
@@ -88,6 +92,14 @@ function missingFor(
 }
 
 export async function readRulesets(): Promise<Rulesets> {
+  const unread: { failure?: string } = {};
+  const output = (program: string, args: readonly string[]): Promise<string> =>
+    answerOf(program, args, { maxBuffer: 64 << 20, env: { ...process.env, LC_ALL: 'C' } }).catch(
+      ({ reason, message }: NoAnswer) => {
+        if (!absent.test(reason)) unread.failure ??= message;
+        return '';
+      },
+    );
   const [nft, iptables, ip6tables, loose] = await Promise.all([
     // Leaves out the members of sets, because a list of blocked addresses may have a million.
     output('nft', ['-j', '-t', 'list', 'ruleset']),
@@ -95,17 +107,7 @@ export async function readRulesets(): Promise<Rulesets> {
     output('ip6tables-save', []),
     readFile(looseFile, 'utf8').catch(() => '1'),
   ]);
-  return { nft, iptables, ip6tables, isLoose: loose.trim() !== '0' };
-}
-
-/**
- * Returns an empty text if the program is missing or fails, because there is nothing to warn about
- * then.
- */
-async function output(program: string, args: readonly string[]): Promise<string> {
-  const options = { timeout: 10_000, maxBuffer: 64 << 20 };
-  const { error, stdout } = await execute(program, args, options);
-  return error === null ? stdout : '';
+  return { nft, iptables, ip6tables, isLoose: loose.trim() !== '0', ...unread };
 }
 
 /**
@@ -130,6 +132,8 @@ export async function checkFirewall(
   const rulesets = all.some(({ services }) => services.length > 0) ? await read() : null;
   for (const { id, services } of all) {
     const missing = rulesets === null ? [] : missingRules(services, rulesets);
+    // Rules that could not be read are no reason to end an alert.
+    if (rulesets?.failure !== undefined && services.length > 0 && missing.length === 0) continue;
     const rules = missing.map((rule) => `\`${rule}\``).join(', ');
     const text =
       missing.length === 0 ? '' : new HoldfastError('HF-AGENT-025', { rules }).line('warning');

@@ -191,7 +191,7 @@ async function lookAtNetwork({ ports, hosted, role }: Look): Promise<Part> {
   const { config, name, pair } = hosted;
   // The operator manages the address of a manual mirror or of a distant copy.
   if (config.service.mode === 'mirror' && pair === null) return nothing;
-  const { findings, traits } = await inspectFirewall(config, role);
+  const { findings, ...firewall } = await inspectFirewall(config, role);
   // With one of these scripts, or without data, the application may well run on the secondary too.
   const { bin } = moduleDirs(ports.paths, name);
   const mayRun = ['start_second', 'start_sec', 'start_both'].some((one) =>
@@ -200,5 +200,5 @@ async function lookAtNetwork({ ports, hosted, role }: Look): Promise<Part> {
   const port =
     role === 'standby' && config.rfs !== null && !mayRun ? await inspectPort(config) : [];
   const devices = inspectDevices(config, ports.fabric.link, role);
-  return { findings: [...devices, ...port, ...findings], traits };
+  return { ...firewall, findings: [...devices, ...port, ...findings] };
 }

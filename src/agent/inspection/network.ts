@@ -5,7 +5,7 @@ import { nearest } from '../../config/reach.ts';
 import type { RiskFinding, Trait } from '../../contract/protection.ts';
 import { reason } from '../../messages/reason.ts';
 import type { Link } from '../../native/link.ts';
-import { execute } from '../../system/spawn.ts';
+import { listeningSockets } from '../../system/sockets.ts';
 import { missingRules, readRulesets, servicesOf } from '../firewall/check.ts';
 import type { Role } from './files.ts';
 
@@ -47,6 +47,11 @@ export async function inspectFirewall(config: ModuleConfig, role: Role, read = r
   });
   if (wanted.length === 0) return { findings, traits };
   const rulesets = await read();
+  if (rulesets.failure !== undefined) {
+    const why = reason('HF-RISK-059', { reason: rulesets.failure });
+    findings.push({ reason: why, blocksSwap: false });
+    return { findings, traits, isPartial: true };
+  }
   for (const { addr, port, isPublic } of wanted) {
     const command = missingRules([{ addr, ports: [[port, port]] }], rulesets, true).join('; ');
     const isClosed = command !== '';
@@ -67,9 +72,9 @@ export async function inspectFirewall(config: ModuleConfig, role: Role, read = r
 export async function inspectPort({ ready }: ModuleConfig): Promise<readonly RiskFinding[]> {
   if (ready === null || ready.kind === 'script') return [];
   const { addr, port } = ready;
-  const { stdout } = await execute('ss', ['-Hltn', `sport = :${port}`], { timeout: 10_000 });
-  const hosts = ['*', '0.0.0.0', '[::]', addr, `[${addr}]`];
-  const isTaken = hosts.some((host) => stdout.includes(` ${host}:${port} `));
+  const hosts = ['0.0.0.0', '::', addr];
+  const sockets = await listeningSockets(['tcp']);
+  const isTaken = sockets.some((one) => one.port === port && hosts.includes(one.addr));
   // It may be the application's own service, which a takeover stops first.
   return isTaken ? [{ reason: reason('HF-RISK-056', { port }), blocksSwap: false }] : [];
 }

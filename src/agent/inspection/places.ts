@@ -1,14 +1,9 @@
 /** Tells from a path and from the table of mounts whether data in that place would survive a takeover. */
 import { readFileSync } from 'node:fs';
-import { mountPointOf } from '../../core/checks/filesystem.ts';
+import { type Mount, mountAt } from '../../core/checks/filesystem.ts';
+import { readMounts as readTable } from '../../system/mounts.ts';
 
-export interface Mount {
-  readonly id: string;
-  readonly parent: string;
-  readonly point: string;
-  readonly type: string;
-  readonly isWritable: boolean;
-}
+export type { Mount };
 
 export const replicatedType = 'fuse.holdfast';
 
@@ -26,19 +21,13 @@ export const textOf = (file: string): string => orNull(() => readFileSync(file, 
 export const isWithin = (path: string, folders: readonly string[]): boolean =>
   folders.some((folder) => folder === '/' || path === folder || path.startsWith(`${folder}/`));
 
-export function readMounts(pid = 'self'): readonly Mount[] {
-  const lines = textOf(`/proc/${pid}/mountinfo`).split('\n').slice(0, -1);
-  return lines.map((line) => {
-    const [id = '', parent = '', , , , options = ''] = line.split(' ');
-    const type = line.split(' - ')[1]?.split(' ')[0] ?? '';
-    return { id, parent, point: mountPointOf(line), type, isWritable: options.startsWith('rw') };
-  });
-}
+/** Like the reader in system/mounts.ts, but another process may have ended, and then has none. */
+export const readMounts = (pid = 'self'): readonly Mount[] =>
+  pid === 'self' ? readTable() : (orNull(() => readTable(pid)) ?? []);
 
 /** Returns the type of the file system that contains a path, without touching it. */
 export function typeAt(mounts: readonly Mount[], path: string): string {
-  const above = mounts.filter(({ point }) => isWithin(path, [point]));
-  return above.toSorted((a, b) => a.point.length - b.point.length).at(-1)?.type ?? '';
+  return mountAt(mounts, path)?.type ?? '';
 }
 
 /** Returns true for file systems whose files the other server has too, and for those of the kernel. */

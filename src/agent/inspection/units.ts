@@ -1,19 +1,27 @@
 /** Inspects the systemd units that a module starts. */
 import { existsSync } from 'node:fs';
-import { fieldsIn, hostSystemd, showUnit, whyNoSystemd } from '../../checkers/systemctl.ts';
+import { hostSystemd, showUnit, whyNoSystemd } from '../../checkers/systemctl.ts';
 import type { Trait } from '../../contract/protection.ts';
 import { type Reason, reason } from '../../messages/reason.ts';
-import { execute } from '../../system/spawn.ts';
+import { answerOf } from '../../system/answer.ts';
+import { readUnit } from '../../system/units.ts';
 import { checksumOf } from './checksums.ts';
 import { isWithin } from './places.ts';
 
-const properties = 'User,DynamicUser,ExecStart,RootDirectory,RootImage,Wants';
-const options = { timeout: 10_000 };
+const properties = [
+  'User',
+  'DynamicUser',
+  'ExecStart',
+  'RootDirectory',
+  'RootImage',
+  'Wants',
+  'FragmentPath',
+];
 
 /** A unit such as postgresql.service starts even if its instance is masked, which then does not count as its worker. */
-async function unusableInstances(umbrella: string, wants: string): Promise<Reason[]> {
+async function unusableInstances(umbrella: string, wants: readonly string[]): Promise<Reason[]> {
   const prefix = umbrella.replace(/\.service$/, '@');
-  const instances = wants.split(' ').filter((unit) => unit.startsWith(prefix));
+  const instances = wants.filter((unit) => unit.startsWith(prefix));
   const shown = await Promise.all(
     instances.map((unit) => showUnit(unit, hostSystemd, new AbortController().signal)),
   );
@@ -42,13 +50,13 @@ export async function inspectUnits(
       lacks.push(reason('HF-RISK-062', { unit, state: load }));
       continue;
     }
-    const files = await execute('systemctl', ['cat', '--', unit], options);
-    const settings = files.stdout.split('\n').filter((line) => !/^\s*(?:[#;]|$)/.test(line));
+    const { field, words } = await readUnit(unit, { properties });
+    const files =
+      field('FragmentPath') === '' ? '' : await answerOf('systemctl', ['cat', '--', unit]);
+    const settings = files.split('\n').filter((line) => !/^\s*(?:[#;]|$)/.test(line));
     const value = checksumOf(key, settings.join('\n'));
     traits.push({ name: `the unit ${unit}`, value, blocksSwap: false });
-    const shown = await execute('systemctl', ['show', '-p', properties, '--', unit], options);
-    const field = fieldsIn(shown.stdout);
-    lacks.push(...(await unusableInstances(unit, field('Wants'))));
+    lacks.push(...(await unusableInstances(unit, words('Wants'))));
     if (field('RootDirectory') !== '' || field('RootImage') !== '') continue;
     const path = /^\{ path=(\/.*?) ; .*ignore_errors=no/.exec(field('ExecStart'))?.[1];
     if (path !== undefined && !isWithin(path, dirs) && !existsSync(path)) {
@@ -56,12 +64,11 @@ export async function inspectUnits(
     }
     const user = field('User');
     if (/^\d*$/.test(user) || field('DynamicUser') === 'yes') continue;
-    const { error, stdout } = await execute('getent', ['passwd', user], options);
-    // With this status, getent says that there is no such entry.
-    if (error?.code === 2) lacks.push(reason('HF-RISK-064', { unit, user }));
+    const entry = await answerOf('getent', ['passwd', user], { notFound: 2 });
+    if (entry === '') lacks.push(reason('HF-RISK-064', { unit, user }));
     // The numbers matter only as the owners of replicated files.
-    if (error !== null || dirs.length === 0) continue;
-    const numbers = stdout.split(':').slice(2, 4).join(':');
+    if (entry === '' || dirs.length === 0) continue;
+    const numbers = entry.split(':').slice(2, 4).join(':');
     traits.push({
       name: `the user and group number of ${user}`,
       value: numbers,

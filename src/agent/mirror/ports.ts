@@ -10,7 +10,9 @@ import { join } from 'node:path';
 import type { ClusterConfig, ModuleConfig, SkipPattern } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
 import { moduleDirs } from '../../module/name.ts';
+import { readMounts } from '../../system/mounts.ts';
 import type { Paths } from '../../system/paths.ts';
+import type { Mount } from '../../core/checks/filesystem.ts';
 import { execute } from '../../system/spawn.ts';
 import type {
   Alert,
@@ -219,7 +221,7 @@ export class MirrorPorts {
     const boot = readText('/proc/sys/kernel/random/boot_id').trim();
     const state = engineFolder(this.paths, config.name);
     for (const [index, { dir }] of (config.rfs?.directories ?? []).entries()) {
-      const top = () => mountedNow().findLast((mount) => mount.point === dir);
+      const top = () => topMount(dir);
       if (which !== 'guards' && top()?.type === 'fuse.holdfast' && (await this.#unmount(dir))) {
         this.record('alert', `${dir} was still mounted, and has been detached`, { dir });
       }
@@ -227,7 +229,7 @@ export class MirrorPorts {
       const note = join(state, `mounted${index}`);
       // A read-only mount belongs to the engine only if it was recorded during this boot, because
       // the kernel reuses mount ids.
-      if (mount?.readOnly !== true || readText(note).trim() !== `${boot} ${mount.id}`) continue;
+      if (mount?.isWritable !== false || readText(note).trim() !== `${boot} ${mount.id}`) continue;
       if (await this.#unmount(dir)) await unlink(note).catch(() => undefined);
     }
   }
@@ -254,36 +256,17 @@ function readText(path: string): string {
   }
 }
 
-interface Mounted {
-  readonly id: string;
-  readonly point: string;
-  readonly type: string;
-  readonly readOnly: boolean;
-}
-
-/**
- * Reads /proc/self/mountinfo (see proc(5)), which lists mounts in the order in which they were
- * made.
- */
-function mountedNow(): Mounted[] {
-  return readText('/proc/self/mountinfo')
-    .split('\n')
-    .map((line) => {
-      const [id = '', , , , point = '', options = ''] = line.split(' ');
-      const type = / - (\S+) /.exec(line)?.[1] ?? '';
-      return { id, point: unescaped(point), type, readOnly: /^ro(,|$)/.test(options) };
-    });
+/** A mirror must be able to stop even if the agent has no descriptor left. */
+function topMount(dir: string): Mount | undefined {
+  try {
+    return readMounts().findLast(({ point }) => point === dir);
+  } catch {
+    return undefined;
+  }
 }
 
 export function hostPort(addr: string, port: number): string {
   return isIPv6(addr) ? `[${addr}]:${port}` : `${addr}:${port}`;
-}
-
-/** Decodes the octal escapes of mountinfo, which stand for spaces and similar characters. */
-function unescaped(text: string): string {
-  return text.replace(/\\([0-7]{3})/g, (_, digits: string) =>
-    String.fromCharCode(Number.parseInt(digits, 8)),
-  );
 }
 
 /** Returns a rule in the engine's format (see native/replica/files/skip.h). */

@@ -9,21 +9,20 @@ import * as z from 'zod';
 import { hostSystemd, showUnit, whyNoSystemd } from '../../checkers/systemctl.ts';
 import { writeDurable } from '../../system/durable.ts';
 import { execute } from '../../system/spawn.ts';
+import { readProperty } from '../../system/units.ts';
 import { Kept } from '../state/runtime.ts';
 
+const answerMs = 120_000;
 const noteSchema = z.array(z.object({ unit: z.string(), wasEnabled: z.boolean() }));
 
 async function systemctl(...words: readonly string[]): Promise<string> {
-  const { error, stdout, stderr } = await execute('systemctl', [...words], { timeout: 120_000 });
+  const { error, stdout, stderr } = await execute('systemctl', [...words], { timeout: answerMs });
   if (error === null) return stdout.trim();
   throw new Error(`\`systemctl ${words.join(' ')}\` has failed: ${stderr.trim() || error.message}`);
 }
 
-const property = (unit: string, name: string): Promise<string> =>
-  systemctl('show', '--value', `--property=${name}`, '--', unit);
-
 const isEnabled = async (unit: string): Promise<boolean> =>
-  (await property(unit, 'UnitFileState')) === 'enabled';
+  (await readProperty(unit, 'UnitFileState', answerMs)) === 'enabled';
 
 export class UnitBlock {
   readonly #module: string;

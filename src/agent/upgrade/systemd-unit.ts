@@ -1,6 +1,7 @@
 /** Has systemd restart the unit in which this agent runs, and no other. */
 import { existsSync } from 'node:fs';
 import { execute } from '../../system/spawn.ts';
+import { readProperty } from '../../system/units.ts';
 import { daemonPid } from './running-release.ts';
 
 const unit = 'holdfast.service';
@@ -14,19 +15,18 @@ export interface OwnUnit {
 }
 
 export function ownUnit(): OwnUnit {
-  const systemctl = (...words: readonly string[]) =>
-    execute('systemctl', [...words, unit], { timeout: answerMs });
   let known: number | null = null;
   return {
     async daemon() {
       if (known !== null || !existsSync('/run/systemd/system')) return known;
       const pid = await daemonPid();
-      const { stdout } = await systemctl('show', '--value', '--property=MainPID');
-      if (stdout.trim() === String(pid)) known = pid;
+      const main = await readProperty(unit, 'MainPID', answerMs).catch(() => '');
+      if (main === String(pid)) known = pid;
       return known;
     },
     async restart() {
-      const { error, stderr } = await systemctl('restart', '--no-block');
+      const args = ['restart', '--no-block', unit];
+      const { error, stderr } = await execute('systemctl', args, { timeout: answerMs });
       if (error !== null) throw new Error(`systemctl failed: ${stderr.trim() || error.message}`);
     },
   };

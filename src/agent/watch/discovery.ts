@@ -1,7 +1,6 @@
 /** Finds out what runs on this server: its services, their ports, and the modules that watch them. */
-import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { endianness } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import type { ModuleConfig } from '../../config/model.ts';
@@ -9,16 +8,18 @@ import {
   groupServices,
   type Member,
   parseCgroup,
-  parseSockets,
   parseStatus,
-  parseUnits,
   type Service,
   type Socket,
   type UnitFacts,
+  unitFacts,
   withoutOwn,
 } from '../../core/checks/services.ts';
-import { execute } from '../../system/spawn.ts';
 import type { RunningService } from '../../contract/agent.ts';
+import { fullUnitName } from '../../core/checks/unit-properties.ts';
+import { listeningSockets, socketInodes } from '../../system/sockets.ts';
+import { readUnits } from '../../system/units.ts';
+import { listedUnits } from '../app/listed-units.ts';
 
 export interface ServicesOptions {
   /** The root directory of the server. */
@@ -30,8 +31,6 @@ export interface ServicesOptions {
 /** Reading goes on for this long at a time, after which other work of this process has its turn. */
 const sliceMs = 5;
 const systemctlMs = 5000;
-/** An application opens its listening sockets before those of its clients. */
-const descriptorsMax = 1000;
 
 /**
  * Returns the services of this server. Only files that never wait for a process are read, so one that hangs does not
@@ -57,7 +56,8 @@ export async function runningServices(options: ServicesOptions = {}): Promise<re
   // The search ends with the last socket. Most listeners are the first process of their service, with the lowest pid.
   for (const { pid } of [...own, ...kept]) {
     if (sockets.size === 0) break;
-    const open = take(sockets, join(root, 'proc', String(pid), 'fd'));
+    const open = socketInodes(pid, root).flatMap((inode) => sockets.get(inode) ?? []);
+    for (const { inode } of open) sockets.delete(inode);
     if (open.length > 0) found.set(pid, open);
     await pause();
   }
@@ -82,16 +82,16 @@ export function withModules(
 }
 
 /** Returns the units that a module checks or starts, and the programs for which `<errd>` looks. */
-function watchedBy({ checks, errd, user }: ModuleConfig) {
+function watchedBy(config: ModuleConfig) {
+  const { checks, errd } = config;
   const procs = errd?.procs ?? [];
   const units = [
     ...checks.flatMap((check) => (check.kind === 'unit' ? [check.unit] : [])),
     ...procs.flatMap(({ service, name }) => (service ? [name] : [])),
-    ...(user?.vars['SERVICES'] ?? '').split(/\s+/),
-  ].filter((name) => name !== '');
+    ...listedUnits(config),
+  ];
   const programs = procs.flatMap(({ service, name }) => (service ? [] : [name.slice(0, 15)]));
-  const whole = units.map((name) => (name.includes('.') ? name : `${name}.service`));
-  return { units: new Set(whole), programs: new Set(programs) };
+  return { units: new Set(units.map(fullUnitName)), programs: new Set(programs) };
 }
 
 /** Returns a function that lets other work have its turn when a slice of time is over. */
@@ -126,34 +126,12 @@ function hasTerminal(folder: string): boolean {
 
 /** Returns the sockets that wait for anyone, by inode. */
 async function socketsOf(root: string): Promise<Map<number, Socket>> {
-  const files = ['tcp', 'tcp6', 'udp', 'udp6'];
-  const lists = files.map(async (file) => {
-    const text = await readOr(join(root, 'proc/net', file), '');
-    return parseSockets(text, file.startsWith('tcp') ? 'tcp' : 'udp', endianness() === 'BE');
-  });
-  const all = (await Promise.all(lists)).flat();
+  const all = await listeningSockets(['tcp', 'udp'], root);
   // Programs also use such UDP sockets to ask others, from ports that the kernel chooses.
   const range = await readOr(join(root, 'proc/sys/net/ipv4/ip_local_port_range'), '32768');
   const chosen = Number.parseInt(range, 10);
   const kept = all.filter(({ protocol, port }) => protocol === 'tcp' || port < chosen);
   return new Map(kept.map((socket) => [socket.inode, socket]));
-}
-
-/** Removes the sockets that a process has open from `sockets`, and returns them. */
-function take(sockets: Map<number, Socket>, folder: string): readonly Socket[] {
-  const own: Socket[] = [];
-  try {
-    for (const fd of readdirSync(folder).slice(0, descriptorsMax)) {
-      const inode = Number(/^socket:\[(\d+)\]$/.exec(readlinkSync(join(folder, fd)))?.[1]);
-      const socket = sockets.get(inode);
-      if (socket === undefined) continue;
-      own.push(socket);
-      sockets.delete(inode);
-    }
-  } catch {
-    // The process has ended, or closed a descriptor in the meantime.
-  }
-  return own;
 }
 
 function readOr(path: string, preset: string): Promise<string> {
@@ -162,8 +140,6 @@ function readOr(path: string, preset: string): Promise<string> {
 
 /** Asks systemd for the descriptions. Without an answer, there are none. */
 async function factsOf(units: readonly string[]): Promise<ReadonlyMap<string, UnitFacts>> {
-  if (units.length === 0) return new Map();
-  const args = ['show', '--property=Id,Names,Description,MainPID', '--', ...units];
-  const { stdout } = await execute('systemctl', args, { timeout: systemctlMs });
-  return parseUnits(stdout);
+  const query = { properties: ['Names', 'Description', 'MainPID'], timeoutMs: systemctlMs };
+  return unitFacts(await readUnits(units, query).catch(() => []));
 }

@@ -35,31 +35,48 @@ export function spaceAlert(space: Space, warnPercent: number, isWarning: boolean
   return full.map(({ what, percent }) => `${percent} % of its ${what} is used`).join(', ');
 }
 
-/**
- * Whether the kernel has made a file system read-only that was mounted for writing, as it does after errors. The mount
- * is then still writable, while its file system is not. The mount is the one that contains `folder`.
- * @param mountinfo the text of /proc/self/mountinfo
- */
-export function wasMadeReadOnly(mountinfo: string, folder: string): boolean {
-  let found: { readonly point: string; readonly made: boolean } | null = null;
-  for (const line of mountinfo.split('\n')) {
-    // Format of proc(5): "36 35 98:0 /mnt1 /mnt2 rw,noatime master:1 - ext3 /dev/root rw,errors=continue".
-    const [own = '', ofSystem = ''] = line.split(' - ');
-    const options = own.split(' ')[5] ?? '';
-    const point = mountPointOf(line);
-    const isAbove = point === '/' || folder === point || folder.startsWith(`${point}/`);
-    // Of several mounts on the same directory, the last one is visible.
-    if (point === '' || !isAbove || (found !== null && point.length < found.point.length)) continue;
-    const system = (ofSystem.split(' ')[2] ?? '').split(',');
-    const isClosed = ['ro', 'emergency_ro', 'shutdown'].some((option) => system.includes(option));
-    found = { point, made: isClosed && options.split(',').includes('rw') };
-  }
-  return found?.made ?? false;
+export interface Mount {
+  readonly id: string;
+  readonly parent: string;
+  readonly point: string;
+  readonly type: string;
+  readonly isWritable: boolean;
 }
 
-/** Returns the mount point in a line of /proc/PID/mountinfo. */
-export function mountPointOf(line: string): string {
-  return (line.split(' ')[4] ?? '').replace(/\\(\d{3})/g, (_, code: string) =>
+export interface MountEntry extends Mount {
+  /** It was mounted for writing, but the kernel has closed its file system, as after errors. */
+  readonly wasMadeReadOnly: boolean;
+}
+
+/** Parses /proc/PID/mountinfo. */
+export function parseMounts(mountinfo: string): MountEntry[] {
+  return (mountinfo.match(/[^\n]+/g) ?? []).map((line) => {
+    // As in proc(5): "36 35 98:0 /mnt1 /mnt2 rw,noatime master:1 - ext3 /dev/root rw,errors=continue".
+    const words = line.split(' ');
+    const [id = '', parent = '', , , point = '', options = ''] = words;
+    const [type = '', , ofSystem = ''] = words.slice(words.indexOf('-') + 1);
+    const isWritable = options.startsWith('rw');
+    const wasMadeReadOnly = isWritable && /,(?:ro|emergency_ro|shutdown),/.test(`,${ofSystem},`);
+    return { id, parent, point: unescapePath(point), type, isWritable, wasMadeReadOnly };
+  });
+}
+
+/** Returns the mount that contains a path. Of several on one directory, the last is visible. */
+export function mountAt<T extends Mount>(mounts: readonly T[], path: string): T | undefined {
+  const above = mounts.filter(({ point }) => point === '/' || `${path}/`.startsWith(`${point}/`));
+  return above.toSorted((a, b) => a.point.length - b.point.length).at(-1);
+}
+
+/** @deprecated Use `mountAt`. */
+export const wasMadeReadOnly = (mountinfo: string, folder: string): boolean =>
+  mountAt(parseMounts(mountinfo), folder)?.wasMadeReadOnly ?? false;
+
+/** @deprecated Use `parseMounts`. */
+export const mountPointOf = (line: string): string => parseMounts(line)[0]?.point ?? '';
+
+/** Decodes the octal escapes with which the mount table and fstab write blanks. */
+export function unescapePath(path: string): string {
+  return path.replace(/\\([0-7]{3})/g, (_, code: string) =>
     String.fromCharCode(Number.parseInt(code, 8)),
   );
 }

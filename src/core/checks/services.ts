@@ -1,4 +1,5 @@
 /** What runs on a server: parses files of /proc, and groups the processes by systemd unit or by program. */
+import { parseUnit, type Unit } from './unit-properties.ts';
 
 /** A process that can belong to a service. */
 export interface ServiceProcess {
@@ -123,22 +124,18 @@ export interface UnitFacts {
   readonly mainPid: number;
 }
 
-/** Reads the output of `systemctl show --property=Id,Names,Description,MainPID UNIT…`. */
-export function parseUnits(text: string): ReadonlyMap<string, UnitFacts> {
-  const units = new Map<string, UnitFacts>();
-  for (const block of text.split(/\n\n+/)) {
-    const value = (name: string): string =>
-      new RegExp(`^${name}=(.*)$`, 'm').exec(block)?.[1]?.trim() ?? '';
-    const id = value('Id');
-    if (id === '') continue;
-    const aliases = value('Names')
-      .split(' ')
-      .filter((name) => name !== '' && name !== id);
-    const mainPid = Number(value('MainPID')) || 0;
-    units.set(id, { aliases, description: value('Description'), mainPid });
-  }
-  return units;
+/** Needs the properties `Names`, `Description` and `MainPID`. */
+export function unitFacts(units: readonly Unit[]): ReadonlyMap<string, UnitFacts> {
+  const factsOf = ({ id, field, words }: Unit): UnitFacts => ({
+    aliases: words('Names').filter((name) => name !== id),
+    description: field('Description'),
+    mainPid: Number(field('MainPID')) || 0,
+  });
+  return new Map(units.filter(({ id }) => id !== '').map((unit) => [unit.id, factsOf(unit)]));
 }
+
+/** @deprecated Use `unitFacts`. */
+export const parseUnits = (text: string) => unitFacts(text.split('\n\n').map(parseUnit));
 
 /** A process and the unit to which it belongs. */
 export interface Member extends ServiceProcess {
