@@ -147,3 +147,92 @@ compare_outside() {
         *) say alike "the checksum of $2:" "$(cksum 2>/dev/null <"$2" || echo none)" ;;
     esac
 }
+
+# unit_command UNIT PATTERN: prints the command with which the unit will start this program, even
+# from within `sh -c`. Fails if it names no such program. Words that contain blanks fall apart.
+unit_command() {
+    unit_property ExecStart "$1" | grep -qE "$2" || return
+    unit_words "$1" | paste -sd ' ' |
+        sed -nE "s,^(.* exec |.*sh -c )?(([^ ]*/)?($2)( |$)),\2,p" | grep .
+}
+
+# unit_process UNIT PATTERN: prints the unit's oldest process with such a name, or fails.
+unit_process() (
+    pid=$(unit_property MainPID "$1")
+    grep -sqxE "$2" "/proc/$pid/comm" && echo "$pid" && exit
+    group=$(unit_property ControlGroup "$1")
+    [ -n "$group" ] || exit 1
+    all=$(grep -sh . "/sys/fs/cgroup$group/cgroup.procs" \
+        "/sys/fs/cgroup/systemd$group/cgroup.procs" | paste -sd ,)
+    ps -o pid=,comm= --sort=start_time,pid -p "$all" 2>/dev/null |
+        sed -nE "s/^ *([0-9]+) ($2)$/\1/p" | grep -m 1 .
+)
+
+# Prints the units of the module, and their parts that run or that they start, such as the clusters
+# of postgresql.service.
+units_with_parts() {
+    for whole in $(printf %s "$SERVICES" | tr ',;' '  '); do
+        printf '%s\n' "$whole"
+        for part in $(unit_property ConsistsOf "$whole"); do
+            systemctl is-active --quiet -- "$part" ||
+                unit_property Wants,Requires "$whole" | grep -qwF -- "$part" || continue
+            printf '%s\n' "$part"
+        done
+    done | sed 's/\.service$//' | sort -u
+}
+
+# sockets_of PID: prints where a process listens: first the paths of its Unix sockets, and then
+# ADDRESS:PORT for TCP, each in the order in which it has opened them.
+sockets_of() {
+    {
+        sed -nE 's,^(\S+ +){3}00010000 +(\S+ +){2}([0-9]+) /,\3 /,p' /proc/net/unix
+        ss -Hltne | sed -nE 's/^(\S+ +){3}(\S+) .* ino:([0-9]+).*/\3 \2/p'
+        find "/proc/$1/fd" -lname 'socket:*' -printf '%l\n' 2>/dev/null | tr -cd '0-9\n'
+    } | awk 'NF > 1 { places[$1] = substr($0, length($1) + 2); next }
+        places[$1] ~ /^\// { print places[$1]; next }
+        places[$1] != "" { tcp = tcp places[$1] "\n" }
+        END { printf "%s", tcp }'
+}
+
+# run_as USER COMMAND...: unlike runuser, this writes nothing to the system's log.
+run_as() (
+    account=${1:-root}
+    shift
+    cd / && exec setpriv --reuid="$account" --regid="$(id -g "$account")" --init-groups \
+        --reset-env -- "$@"
+)
+
+# value_of NAME TEXT: prints the rest of each line of the text that begins with this word.
+value_of() {
+    printf '%s\n' "$2" | sed -n "s/^$1\s\s*//p"
+}
+
+# expect_port APPLICATION PORTS: reports that the module's port is not among these.
+expect_port() {
+    [ -z "$PORT" ] || printf '%s\n' "$2" | grep -qwE "$PORT|unknown" ||
+        problem "At its next start, $1 will not listen on the port that the module checks." \
+            "Set its port to $PORT again, or change the port in the module's userconfig.xml."
+}
+
+# all_answer PATTERN FUNCTION: for `ready`, calls the function with the process of each instance.
+# One that does not run is left to the monitor of its unit.
+all_answer() (
+    found='' alive=''
+    for unit in $(units_with_parts); do
+        pid=$(unit_process "$unit" "$1") || continue
+        found=yes
+        said=$("$2" "$pid" 2>&1)
+        case $?:$said in
+            0:holdfast-alive:*) alive=$said ;;
+            0:*) ;;
+            *:holdfast-alive:*) say "$said" && exit 1 ;;
+            *) say "$unit does not answer. $said" && exit 1 ;;
+        esac
+    done
+    [ -n "$found" ] || { say "No process of $SERVICES has the name $1." && exit 1; }
+    if [ -n "$PORT" ] && [ -z "$(ss -Hltn "sport = :$PORT")" ]; then
+        echo "Nothing listens on port $PORT."
+        exit 1
+    fi
+    [ -z "$alive" ] || say "$alive"
+)
