@@ -216,7 +216,7 @@ expect_port() {
 
 # all_answer PATTERN FUNCTION: for `ready`, calls the function with the process of each instance.
 # One that does not run is left to the monitor of its unit.
-all_answer() (
+all_answer() {
     found='' alive=''
     for unit in $(units_with_parts); do
         pid=$(unit_process "$unit" "$1") || continue
@@ -225,14 +225,14 @@ all_answer() (
         case $?:$said in
             0:holdfast-alive:*) alive=$said ;;
             0:*) ;;
-            *:holdfast-alive:*) say "$said" && exit 1 ;;
-            *) say "$unit does not answer. $said" && exit 1 ;;
+            *:holdfast-alive:*) say "$said" && return 1 ;;
+            *) say "$unit does not answer. $said" && return 1 ;;
         esac
     done
-    [ -n "$found" ] || { say "No process of $SERVICES has the name $1." && exit 1; }
+    [ -n "$found" ] || { say "No process of $SERVICES has the name $1." && return 1; }
     if [ -n "$PORT" ] && [ -z "$(ss -Hltn "sport = :$PORT")" ]; then
         echo "Nothing listens on port $PORT."
-        exit 1
+        return 1
     fi
     [ -z "$alive" ] || say "$alive"
-)
+}
