@@ -4,6 +4,7 @@
  */
 import './system/heap.ts';
 import { join } from 'node:path';
+import { alertId } from './messages/alert-ids.ts';
 import type { AgentClient } from './client/client.ts';
 import { ClusterAge } from './cluster/membership/config-age.ts';
 import {
@@ -81,7 +82,7 @@ async function openJournal(
     node: by.name,
     wallMs: () => Date.now(),
     bootMs: () => by.beat.nowMs(),
-    onTrouble: (message) => alerts.set(what, message !== null, 'critical', message ?? ''),
+    onTrouble: (message) => alerts.set(alertId(what), message !== null, 'critical', message ?? ''),
   });
   journals.push(journal);
   return journal;
@@ -122,7 +123,7 @@ function openReports(paths: Paths, beat: Beat): Reports {
     journald: process.env['JOURNAL_STREAM'] !== undefined,
     wallMs: () => Date.now(),
     nowMs: () => beat.nowMs(),
-    onTrouble: (message) => alerts.set('log', message !== null, 'warning', message ?? ''),
+    onTrouble: (message) => alerts.set(alertId('log'), message !== null, 'warning', message ?? ''),
   });
   const alerts: Alerts = new Alerts(
     () => Date.now(),
@@ -335,7 +336,8 @@ function consoleSocket(paths: Paths, cluster: () => ClusterConfig, alerts: Alert
     path: paths.consoleSocket,
     user: consoleAccount(),
     maxRole: () => consoleOf(cluster()).maxRole,
-    onTrouble: (error) => alerts.set('console.socket', true, 'warning', error.line()),
+    onTrouble: (error) =>
+      alerts.set(alertId('consolePart', { part: 'socket' }), true, 'warning', error.line()),
   };
 }
 
@@ -362,7 +364,7 @@ function remoteAgent(nodes: readonly NodeAddress[], name: string, keys: NodeKeys
  */
 function tellConflict(alerts: Alerts, conflict: HoldfastError | null): void {
   const text = conflict === null ? '' : `${conflict.line()}. ${conflict.hint}`;
-  alerts.set('cluster.conflict', conflict !== null, 'critical', text);
+  alerts.set(alertId('clusterConflict'), conflict !== null, 'critical', text);
 }
 
 /**

@@ -3,6 +3,7 @@
  * ends when its standard input closes, so it never outlives the agent. The agent never waits for it.
  */
 import type { ChildProcess } from 'node:child_process';
+import { alertId } from '../messages/alert-ids.ts';
 import type { Alerts } from './alerts/active-alerts.ts';
 import type { Account } from '../system/accounts.ts';
 import type { Logger } from '../system/logger.ts';
@@ -26,7 +27,6 @@ const pauses: readonly number[] = [1000, 2000, 5000, 15_000, 60_000];
 const steadyMs = 10_000;
 /** Time to end after the standard input has closed. */
 const endMs = 3000;
-const alertId = 'console';
 const maxSaidChars = 2000;
 
 export class ConsoleProcess {
@@ -81,7 +81,7 @@ export class ConsoleProcess {
 
   #succeed(): void {
     this.#failures = 0;
-    this.#options.alerts.set(alertId, false, 'warning', '');
+    this.#options.alerts.set(alertId('console'), false, 'warning', '');
   }
 
   #ended(why: string): void {
@@ -91,7 +91,7 @@ export class ConsoleProcess {
     this.#failures += 1;
     logger.warn('the console has ended', { why });
     // The process of a former agent may take a moment to leave the port.
-    if (this.#failures > 1) alerts.set(alertId, true, 'warning', advice(why, port()));
+    if (this.#failures > 1) alerts.set(alertId('console'), true, 'warning', advice(why, port()));
     this.#again = setTimeout(() => this.#start(), pauseMs).unref();
   }
 

@@ -1,3 +1,4 @@
+import { alertId } from '../messages/alert-ids.ts';
 import type { ModuleConfig } from '../config/model.ts';
 import type { Message } from '../core/mirror/types.ts';
 import { failureOf, type Setback } from '../core/recovery/backoff.ts';
@@ -75,7 +76,7 @@ export function triesStatus(
 /** Returns the alert about an application that a check with the action `wait` keeps stopped. Without a hold, it ends. */
 export function heldAlert(module: string, hold: Why | null) {
   const text = `the application of ${module} is stopped, and waits: ${sentenceOf(hold ?? '')}`;
-  return [`module.${module}.ended`, hold !== null, 'critical', text] as const;
+  return [alertId('ended', { module }), hold !== null, 'critical', text] as const;
 }
 
 /** Returns true if a module that was ordered to start has stopped, or waits after a failure. */

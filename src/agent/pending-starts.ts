@@ -4,6 +4,7 @@
  * failure may have a cause that disappears soon, such as a mount that is late, so the start is repeated for ten minutes.
  * A module that keeps trying has no such limit, and is also started again here if `prestart` fails during its recovery.
  */
+import { alertId } from '../messages/alert-ids.ts';
 import type { ClusterConfig } from '../config/model.ts';
 import { longestPauseMs } from '../core/recovery/backoff.ts';
 import { HoldfastError } from '../errors.ts';
@@ -189,7 +190,7 @@ export class Starts {
       const isFailing = (this.#waiting.get(name) ?? 0) > 0;
       const text = `${name} does not start, and Holdfast will try again: ${sentenceOf(hosted.why()[0] ?? '')}`;
       this.#ports.alert(
-        `module.${name}.start`,
+        alertId('start', { module: name }),
         isFailing,
         hosted.config.service.keepsTrying ? 'critical' : 'warning',
         text,
@@ -205,11 +206,21 @@ export class Starts {
     const wait = reason('awaitsOperator', { reason: failure?.reason ?? why });
     const remedy = needsOperator === true ? errorOf(wait, name)?.hint : '';
     const refusal = `${name} is ${sentenceOf(wait).replace(/\.$/, '')}. ${remedy}`;
-    this.#ports.alert(`module.${name}.operator`, needsOperator === true, 'critical', refusal);
+    this.#ports.alert(
+      alertId('operator', { module: name }),
+      needsOperator === true,
+      'critical',
+      refusal,
+    );
     const next =
       state === 'SECOND' ? 'so a takeover would probably fail' : 'and Holdfast will try again';
     const text = `the application of ${name} has failed on this server, ${next}: ${why}`;
-    this.#ports.alert(`module.${name}.failing`, needsOperator === false, 'critical', text);
+    this.#ports.alert(
+      alertId('failing', { module: name }),
+      needsOperator === false,
+      'critical',
+      text,
+    );
   }
 
   /** The module has stopped again, although nobody has ordered that. */

@@ -2,6 +2,7 @@
  * Decides which messages are due: hold-down, calm, flapping, repeats, silences, which of several servers speaks, and
  * one message for all that follows from a lost server. It has no clock and does no I/O.
  */
+import { isAlert } from '../messages/alert-ids.ts';
 import type { AlertsConfig } from '../config/alerts-model.ts';
 import { duration } from '../config/values.ts';
 import { kindOf } from './catalogue.ts';
@@ -333,7 +334,7 @@ function urgencyOf({ id }: Fact): number {
   return isNotice === true ? 1000 : number;
 }
 
-const isStory = ({ id }: Fact): boolean => /^peer\.\d+\.(?:silent|hung)$/.test(id);
+const isStory = ({ id }: Fact): boolean => isAlert(id, 'peerSilent', 'peerHung');
 
 const sentIn = (word: Word, key: string): Sent | undefined =>
   word.sent.find(({ fact }) => fact.key === key);

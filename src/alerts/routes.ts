@@ -1,20 +1,21 @@
 /** Decides which channels get a message, and which alerts a silence covers. */
+import { alertId, isAlert } from '../messages/alert-ids.ts';
 import type { AlertsConfig } from '../config/alerts-model.ts';
 import { codeOf } from './catalogue.ts';
 import type { Fact } from './forms.ts';
-import { kinds } from './kinds.ts';
+import { kinds } from '../messages/alert-kinds.ts';
 import type { Severity } from './message.ts';
 
 export const severities: readonly Severity[] = ['info', 'warning', 'critical'];
 
-export const failingAlert = (channel: string): string => `channel.${channel}.failing`;
+export const failingAlert = (channel: string): string => alertId('channelFailing', { channel });
 
 /** Returns the channels that want at least one of these facts. */
 export function channelsFor({ channels, routes }: AlertsConfig, facts: readonly Fact[]): string[] {
   const wants = (name: string, { id, severity, module }: Fact): boolean => {
     if (id === failingAlert(name)) return false;
     // Whoever can still be reached must hear that another channel has failed.
-    if (routes.length === 0 || id === 'test' || id.startsWith('channel.')) return true;
+    if (routes.length === 0 || isAlert(id, 'test', 'channelFailing', 'channelLost')) return true;
     return routes.some(
       (route) =>
         route.to.includes(name) &&

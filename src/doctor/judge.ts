@@ -1,4 +1,5 @@
 /** Turns the answers of the servers into findings, and those into a report. */
+import { isAlert } from '../messages/alert-ids.ts';
 import { failingAlert } from '../alerts/routes.ts';
 import type { ClusterConfig } from '../config/model.ts';
 import type { NodeStatus } from '../contract/agent.ts';
@@ -111,12 +112,12 @@ function judgeChannels(list: AlertList): Findings {
 
 export function judgeAlerts(list: AlertList): Findings {
   // The fresh verdicts replace the alerts about former ones.
-  const open = list.alerts.filter(({ id }) => !/^module\..*\.risk$/.test(id));
+  const open = list.alerts.filter(({ id }) => !isAlert(id, 'risk'));
   return [
     ...judgeChannels(list),
     ...open.map(
       ({ id, code, severity, message, hint, delivery }): DoctorFinding => ({
-        ...passed(id.startsWith('channel.') ? 'channels' : 'alerts', message),
+        ...passed(isAlert(id, 'channelFailing', 'channelLost') ? 'channels' : 'alerts', message),
         level: delivery === 'silenced' ? 'note' : severity,
         reason: { code, values: { id } },
         remedy: hint,

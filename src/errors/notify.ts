@@ -1,4 +1,4 @@
-/** Errors of the commands for alerts. The alerts themselves are in src/alerts/kinds.ts. */
+/** Errors of the commands for alerts. The alerts themselves are in src/messages/alert-kinds.ts. */
 export const notifyErrors = {
   'HF-NOTIFY-001': {
     sentence: 'no channel for alerts is configured',

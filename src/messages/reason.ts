@@ -75,7 +75,7 @@ const codes = {
 } as const;
 
 type Name = keyof typeof codes | keyof Wording;
-type Placeholders<Text> = Text extends `${string}{${infer One}}${infer Rest}`
+export type Placeholders<Text> = Text extends `${string}{${infer One}}${infer Rest}`
   ? One | Placeholders<Rest>
   : never;
 type Needed<N> = Placeholders<

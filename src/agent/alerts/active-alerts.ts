@@ -1,3 +1,4 @@
+import { isUnderModule } from '../../messages/alert-ids.ts';
 import type { Alert } from '../../contract/agent.ts';
 
 /** An alert that was raised or has ended. */
@@ -73,9 +74,9 @@ export class Alerts {
    */
   clearModule(name: string, others: Iterable<string>): void {
     const longer = [...others].filter((other) => other.startsWith(`${name}.`));
-    const isOf = (id: string, module: string) => id.startsWith(`module.${module}.`);
     for (const id of [...this.#open.keys()]) {
-      if (isOf(id, name) && !longer.some((other) => isOf(id, other))) this.clear(id);
+      if (isUnderModule(id, name) && !longer.some((other) => isUnderModule(id, other)))
+        this.clear(id);
     }
   }
 

@@ -6,6 +6,7 @@
 import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { alertId } from '../../messages/alert-ids.ts';
 import type { Alerts } from './active-alerts.ts';
 import type { Alert } from '../../contract/agent.ts';
 import type { MetricsPage } from '../metrics/prometheus-format.ts';
@@ -76,7 +77,7 @@ export class CertificateWatch {
 
   #tell(which: Which, pem: string): void {
     const { alerts, wallMs } = this.#ports;
-    const id = `certificate.${which}`;
+    const id = alertId('certificate', { which });
     const validity = validityOf(pem);
     const nowMs = wallMs();
     const severity = validity === null ? null : urgency(validity, nowMs);

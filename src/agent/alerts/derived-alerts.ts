@@ -1,4 +1,5 @@
 /** Finds what people want to hear of, but no part of the agent reports: takeovers, refused ones, finished resyncs. */
+import { alertId, isAlert, type ModuleAlertName, parseAlertId } from '../../messages/alert-ids.ts';
 import type { Severity } from '../../alerts/message.ts';
 import { type Takeover, takeoversOf } from '../../core/history/takeover-timing.ts';
 import type { Alerts } from './active-alerts.ts';
@@ -29,7 +30,7 @@ const allRecords = 100_000;
 const newsMs = 10 * 60_000;
 /** A mirror also runs alone for a moment in every swap. */
 const aloneMs = 10_000;
-const noticeIds = /^module\..+\.(?:takeover|rebalanced|handover|restarted)$/;
+const moves = ['takeover', 'rebalanced', 'handover', 'restarted'] as const;
 const refusals = [
   'noFailover',
   'noTakeover',
@@ -66,10 +67,10 @@ export class Noteworthy {
     if (module !== null && (kind === 'transition' || kind === 'view')) this.#unread?.add(module);
     if (module !== null && fact?.event === 'action') this.#onAction(module, fact);
     if (fact?.event !== 'alert') return;
-    const [, alone] = /^module\.(.+)\.alone$/.exec(fact.id) ?? [];
-    if (alone === undefined) return;
-    if (fact.raised) this.#aloneSince.delete(alone);
-    else this.#aloneSince.set(alone, fact.sinceWallMs);
+    const { name, values } = parseAlertId(fact.id);
+    if (name !== 'alone' || values.module === undefined) return;
+    if (fact.raised) this.#aloneSince.delete(values.module);
+    else this.#aloneSince.set(values.module, fact.sinceWallMs);
   }
 
   /** Returns the other server of a mirror, or null. */
@@ -88,7 +89,7 @@ export class Noteworthy {
       const isLeft = pair !== null && state !== 'STOP' && this.#ports.isLost(pair.peer.node);
       const refusal = this.#refusalOf(status, isLeft);
       this.#ports.alerts.set(
-        `module.${name}.refused`,
+        alertId('refused', { module: name }),
         refusal !== null,
         'critical',
         `${name} may be down, and is not taken over: ${refusal}`,
@@ -109,7 +110,7 @@ export class Noteworthy {
     return (
       state === 'ALONE' &&
       replica?.alone === true &&
-      !this.#ports.alerts.get(`module.${name}.alone`)
+      !this.#ports.alerts.get(alertId('alone', { module: name }))
     );
   }
 
@@ -118,7 +119,12 @@ export class Noteworthy {
     const isPrimary = this.#modules.find(({ name }) => name === module)?.pair?.role === 'primary';
     if (!isPrimary || action === 'restart' || !this.#ports.isHeard()) return;
     const text = `${module}: ${this.#ports.agent.node} gives up the service after a failure (${by})`;
-    this.#found.push({ id: `module.${module}.failed`, severity: 'critical', text, cause: null });
+    this.#found.push({
+      id: alertId('failed', { module }),
+      severity: 'critical',
+      text,
+      cause: null,
+    });
   }
 
   /** Returns why a mirror without a primary does not get one here, or null. */
@@ -139,7 +145,7 @@ export class Noteworthy {
     const all = agent.events({ after: 0, limit: allRecords, module: null });
     // The journal itself shows what has been told, also to the next agent.
     const told = all.findLastIndex(
-      (one) => one.module === module && noticeIds.test(String(one.data['id'])),
+      (one) => one.module === module && isAlert(String(one.data['id']), ...moves),
     );
     const clock = (wallMs: number): string => new Date(wallMs).toTimeString().slice(0, 8);
     const context = { module, mode, node: agent.node, clock, speaksForFarm: mode === 'farm' };
@@ -155,7 +161,12 @@ export class Noteworthy {
     this.#aloneSince.delete(name);
     if (state !== 'PRIM' || Date.now() - sinceMs < aloneMs) return;
     const text = `${name}: the copy on ${replica?.peer ?? 'the other server'} is up to date again`;
-    this.#ports.notice({ id: `module.${name}.resynced`, severity: 'info', text, cause: null });
+    this.#ports.notice({
+      id: alertId('resynced', { module: name }),
+      severity: 'info',
+      text,
+      cause: null,
+    });
   }
 }
 
@@ -164,8 +175,8 @@ function noticeOf(
   module: string,
   mode: ModuleStatus['mode'],
 ): Notice {
-  const notice = (what: string, severity: Severity, cause: string | null): Notice => ({
-    ...{ id: `module.${module}.${what}`, text: `${module}: ${text}` },
+  const notice = (what: ModuleAlertName, severity: Severity, cause: string | null): Notice => ({
+    ...{ id: alertId(what, { module }), text: `${module}: ${text}` },
     ...{ severity, cause },
   });
   if (kind === 'handover') return notice('handover', 'info', null);

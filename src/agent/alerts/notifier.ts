@@ -4,6 +4,7 @@
  * waits for it.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { alertId, isAlert } from '../../messages/alert-ids.ts';
 import { describe, kindOf } from '../../alerts/catalogue.ts';
 import { Composer, type Other, sentMax } from '../../alerts/compose.ts';
 import type { Envelope, Word } from '../../alerts/forms.ts';
@@ -119,7 +120,12 @@ export class Notifier {
   /** Call this when the modules have been loaded, and have raised their alerts again. */
   static async open(ports: NotifierPorts): Promise<Notifier> {
     const trouble = (file: string) => (error: HoldfastError | null) =>
-      ports.alerts.set(`alerts.${file}`, error !== null, 'warning', error?.line() ?? '');
+      ports.alerts.set(
+        alertId('alertsFile', { file }),
+        error !== null,
+        'warning',
+        error?.line() ?? '',
+      );
     const notifier = new Notifier(
       ports,
       await AlertSettings.open(ports.paths.state, trouble('settings')),
@@ -318,7 +324,7 @@ export class Notifier {
     for (const [name, left] of this.outbox.setChannels(names)) this.#pass(name, left, added);
     const kept = [...names.map(failingAlert), ...(beat === null ? [] : [beatAlert])];
     for (const { id } of alerts.list()) {
-      if (id.startsWith('channel.') && !kept.includes(id)) alerts.clear(id);
+      if (isAlert(id, 'channelFailing') && !kept.includes(id)) alerts.clear(id);
     }
     clearInterval(this.#beating);
     if (beat !== null)
@@ -356,7 +362,8 @@ export class Notifier {
       for (const id of ids.filter((one) => alerts.get(one) === undefined)) {
         // After a boot, a server that has not been heard yet is given a minute before it counts as silent.
         const { peer } = describe(id, this.around);
-        if (id.endsWith('.silent') && peer !== null && this.#reachOf(peer) === 'silent') continue;
+        if (isAlert(id, 'peerSilent') && peer !== null && this.#reachOf(peer) === 'silent')
+          continue;
         const severity = fact.severity === 'critical' ? 'critical' : 'warning';
         const alert = { id, severity, message: fact.text, sinceWallMs: fact.sinceWallMs } as const;
         journal.append(changeEntry({ raised: false, alert }, true));
@@ -429,7 +436,12 @@ export class Notifier {
     const text = `the channel ${channel} has not delivered everything: ${why}`;
     // This may be called for a record of the journal, which all its listeners must see first.
     setImmediate(() =>
-      this.#notice({ id: `channel.${channel}.lost`, severity: 'warning', text, cause: null }),
+      this.#notice({
+        id: alertId('channelLost', { channel }),
+        severity: 'warning',
+        text,
+        cause: null,
+      }),
     );
   }
 
@@ -446,8 +458,8 @@ export class Notifier {
   }
 
   #isLost(node: number): boolean {
-    return ['silent', 'hung'].some(
-      (how) => this.#ports.alerts.get(`peer.${node}.${how}`) !== undefined,
+    return (['peerSilent', 'peerHung'] as const).some(
+      (how) => this.#ports.alerts.get(alertId(how, { peer: node })) !== undefined,
     );
   }
 

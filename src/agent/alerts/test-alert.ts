@@ -1,8 +1,9 @@
 /** An alert that people raise to see where alerts arrive. It ends by itself. */
+import { alertId } from '../../messages/alert-ids.ts';
 import type { Alerts } from './active-alerts.ts';
 import type { Alert } from '../../contract/agent.ts';
 
-const id = 'test';
+const id = alertId('test');
 const lastsMs = 60_000;
 
 /** Raises the alert, or lets it last for another minute. `by` is empty if the person is unknown. */

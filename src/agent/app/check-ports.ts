@@ -1,5 +1,6 @@
 /** What the checks of all modules share: one list of processes, one socket for pings, one view of the devices. */
 import { readFileSync } from 'node:fs';
+import { alertId } from '../../messages/alert-ids.ts';
 import { Pinger } from '../../checkers/ping.ts';
 import { systemLoad } from '../../checkers/load.ts';
 import { systemTimers } from '../../checkers/poll.ts';
@@ -14,7 +15,7 @@ export function openCheckPorts(
   { paths, fabric, keyFiles, alerts }: Pick<NodeParts, 'paths' | 'fabric' | 'keyFiles' | 'alerts'>,
   reboot: CheckPorts['reboot'],
 ): CheckPorts {
-  systemLoad.onChange((on) => alerts.set('server.overloaded', on, 'critical', overloadText));
+  systemLoad.onChange((on) => alerts.set(alertId('overloaded'), on, 'critical', overloadText));
   return {
     paths,
     timers: systemTimers,

@@ -2,6 +2,7 @@
  * Runs the checks of one module: `<check>`, `<errd>` and the rules of `<failover>`. The state of the module
  * determines which of them run, and core/checks what follows from their results.
  */
+import { alertId } from '../../messages/alert-ids.ts';
 import {
   type Checker,
   type CheckerDeps,
@@ -295,11 +296,11 @@ export class ModuleChecks {
     return { name, node: this.#acts.node, vars: user?.vars ?? {} };
   }
 
-  /** The last part of an alert's id must not contain a dot; see Alerts.clearAll. */
   #warn(resource: string, text: string | null): void {
     if (this.#ended) return;
     const { name } = this.#config;
-    const id = `module.${name}.${resource.replaceAll('.', ':')}`;
+    const [monitor = '', ...ident] = resource.split('.');
+    const id = alertId('monitor', { module: name, monitor, name: ident.join('.') });
     this.#ports.alert(id, text !== null, `${name}: ${resource}: ${text ?? ''}`);
   }
 
@@ -337,7 +338,7 @@ export class ModuleChecks {
     const { name } = this.#config;
     const found = down.map(({ resource, reason }) => `${resource} (${reason})`).join(', ');
     this.#ports.alert(
-      `module.${name}.untried`,
+      alertId('untried', { module: name }),
       down.length > 0,
       `${name}: no action follows from ${found}, which has not succeeded since it was configured; check userconfig.xml`,
     );

@@ -2,6 +2,7 @@
  * The health gate of a module, which runs while its application does. During maintenance, clients are kept away from an
  * application that does not answer, but nothing else follows.
  */
+import { alertId } from '../../messages/alert-ids.ts';
 import { startReadyGate, type GateDeps } from '../../checkers/checker.ts';
 import type { LastStart } from '../../checkers/last-start.ts';
 import { systemTimers, type Timers } from '../../checkers/poll.ts';
@@ -42,7 +43,7 @@ export function aliveAlert(
   reason: string | null,
 ): Parameters<SetAlert> {
   const text = `${module}: the application is alive but not ready, and is not restarted (${resource}: ${reason})`;
-  return [`module.${module}.busy:${resource.replaceAll('.', ':')}`, reason !== null, text];
+  return [alertId('busy', { module, name: resource }), reason !== null, text];
 }
 
 /** Returns the virtual IPs of a module that other servers have as well. */

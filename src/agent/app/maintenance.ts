@@ -3,6 +3,7 @@
  * it outlives the agent and the server.
  */
 import { readFileSync } from 'node:fs';
+import { alertId } from '../../messages/alert-ids.ts';
 import {
   type Maintenance,
   maintenanceAt,
@@ -90,7 +91,7 @@ export class MaintenanceOrders {
       return;
     }
     const text = `${name}: ${this.#text(maintenance)}; \`holdfast checker on -m ${name}\` ends it`;
-    this.#ports.alerts.set(alertId(name), true, 'warning', text);
+    this.#ports.alerts.set(alertId('maintenance', { module: name }), true, 'warning', text);
     const again = (): void => {
       const now = entry.record.value.maintenance;
       const isInstalled = this.#ports.modules.get(name) === entry;
@@ -114,11 +115,9 @@ export class MaintenanceOrders {
     await stored;
     // Until then, a new agent would continue the maintenance.
     if (entry.record.value.maintenance === null)
-      this.#ports.alerts.set(alertId(name), false, 'warning', '');
+      this.#ports.alerts.set(alertId('maintenance', { module: name }), false, 'warning', '');
   }
 }
-
-const alertId = (module: string): string => `module.${module}.maintenance`;
 
 /** Returns the local time as `2026-03-04 05:06`. */
 function minute(wallMs: number): string {

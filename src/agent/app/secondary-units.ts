@@ -2,6 +2,7 @@
  * Finds services of a mirror that run on its secondary. Such a service keeps what it has read at its start. After a
  * takeover, `systemctl start` would leave it running, and it would serve that data and save it over the current data.
  */
+import { alertId, type ModuleAlertName } from '../../messages/alert-ids.ts';
 import { hostSystemd, orderUnits, showUnit, whyNoSystemd } from '../../checkers/systemctl.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import { hasEnded, type UnitState } from '../../core/checks/systemd-unit.ts';
@@ -74,13 +75,13 @@ export class MirrorUnits {
   #tell(units: readonly string[]): void {
     if (this.#role === null) return;
     const { name } = this.#config();
-    const [id, text] =
+    const [kind, text]: [ModuleAlertName, string] =
       this.#role === 'second'
         ? ['running', 'runs on the secondary, where it may answer with outdated data']
         : ['ended', 'does not run, and a distant copy restarts nothing'];
     const severity = this.#role === 'second' ? 'warning' : 'critical';
     this.#ports.alert(
-      `module.${name}.${id}`,
+      alertId(kind, { module: name }),
       units.length > 0,
       severity,
       `${name}: ${units.join(', ')} ${text}`,

@@ -1,11 +1,12 @@
 /** The cluster.xml that is in force on this server. */
+import { alertId } from '../../messages/alert-ids.ts';
 import { parseClusterConfig } from '../../config/cluster.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { NodeParts } from '../node-parts.ts';
 import { type LoadedCluster, storeCluster } from './cluster-file.ts';
 
-const refusedAlert = 'cluster.refused';
+const refusedAlert = alertId('clusterRefused');
 
 export class ActiveCluster {
   readonly #parts: NodeParts;

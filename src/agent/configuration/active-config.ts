@@ -4,6 +4,7 @@
  * current cluster, or would require a stop, the module continues with the previous pair, even across restarts of
  * the agent.
  */
+import { alertId } from '../../messages/alert-ids.ts';
 import { type Parsed, parseClusterConfig } from '../../config/cluster.ts';
 import { broughtBy, sharedHealth } from '../../config/conflicts.ts';
 import type { ClusterConfig, ModuleConfig } from '../../config/model.ts';
@@ -268,8 +269,8 @@ export class Configured {
     const isKept = entry.hosted !== null;
     const kept = `${name} continues with its previous configuration: ${reason}`;
     const none = `${name} has no valid configuration, and what still runs of it is not monitored: ${reason}`;
-    alerts.set(`module.${name}.cluster`, why !== null && isKept, 'warning', kept);
-    alerts.set(`module.${name}.config`, why !== null && !isKept, 'critical', none);
+    alerts.set(alertId('cluster', { module: name }), why !== null && isKept, 'warning', kept);
+    alerts.set(alertId('config', { module: name }), why !== null && !isKept, 'critical', none);
     if (why !== null) record(name, 'refusal', isKept ? kept : none);
   }
 }

@@ -1,6 +1,7 @@
 /** Installs, updates, configures and removes the modules of this server. */
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { alertId } from '../../messages/alert-ids.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
 import { errnoOf } from '../../system/durable.ts';
@@ -61,7 +62,12 @@ export class Installer {
     const { paths, alerts, modules, me, peerTable } = this.#ports;
     const path = join(moduleDirs(paths, name).state, 'active.json');
     const record = await RecordFile.open(path, (error) =>
-      alerts.set(`module.${name}.record`, error !== null, 'critical', error?.line() ?? ''),
+      alerts.set(
+        alertId('record', { module: name }),
+        error !== null,
+        'critical',
+        error?.line() ?? '',
+      ),
     );
     const installed = await readUserconfig(paths, name).catch(() => '');
     const entry: Entry = { record, hosted: null, installed };

@@ -5,6 +5,7 @@
  * as the packets of clients do.
  */
 import { isIPv4 } from 'node:net';
+import { alertId } from '../../messages/alert-ids.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { Link } from '../../native/link.ts';
@@ -76,7 +77,7 @@ export class Delivery {
       if ((await this.#ports.link.ask(name, own, addr, askMs, farmMac)) !== null) continue;
       const now = device.answerers(module, own).find((later) => later.addr === addr);
       if (now?.node !== node) continue;
-      const id = `module.${module}.delivery.${addr}`;
+      const id = alertId('delivery', { module, address: addr });
       const rounds = (this.#missed.get(id) ?? 0) + 1;
       missed.set(id, rounds);
       // oxlint-disable-next-line no-await-in-loop

@@ -7,6 +7,7 @@
  * switch would close the farm on all networks.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { alertId } from '../../messages/alert-ids.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
 import type { Farm } from './runner.ts';
@@ -67,7 +68,7 @@ export class FarmLinks {
       if (looks >= looksMin) this.#warn(module, down);
     }
     for (const module of this.#missed.keys()) {
-      if (!missed.has(module)) this.#ports.alerts.clear(alertOf(module));
+      if (!missed.has(module)) this.#ports.alerts.clear(alertId('link', { module }));
     }
     const reported = this.linkless;
     this.#missed = missed;
@@ -76,10 +77,10 @@ export class FarmLinks {
 
   #warn(module: string, devices: readonly string[]): void {
     const error = new HoldfastError('HF-AGENT-028', { module, devices: devices.join(', ') });
-    this.#ports.alerts.raise(alertOf(module), 'critical', `${error.line()}. ${error.hint}`);
+    this.#ports.alerts.raise(
+      alertId('link', { module }),
+      'critical',
+      `${error.line()}. ${error.hint}`,
+    );
   }
-}
-
-function alertOf(module: string): string {
-  return `module.${module}.link`;
 }

@@ -4,6 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { isIPv4 } from 'node:net';
+import { alertId } from '../../messages/alert-ids.ts';
 import { hasArbiter } from '../../config/heart.ts';
 import type { ClusterConfig, ModuleConfig } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
@@ -126,7 +127,7 @@ export async function checkFirewall(
   const isOurs = ({ service }: ModuleConfig): boolean =>
     service.mode !== 'mirror' || hasArbiter(cluster);
   const all = [...modules].map(([name, { config, stopped }]) => ({
-    id: `module.${name}.firewall`,
+    id: alertId('firewall', { module: name }),
     services: !stopped && isOurs(config) ? servicesOf(config) : [],
   }));
   const rulesets = all.some(({ services }) => services.length > 0) ? await read() : null;

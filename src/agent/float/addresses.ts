@@ -1,4 +1,5 @@
 /** Puts floating addresses on this server and takes them away, in the same way as those of a mirror. */
+import { alertId } from '../../messages/alert-ids.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import type { Link } from '../../native/link.ts';
 import { clearAddresses, MirrorVip, type MirrorVipPorts } from '../mirror/vip/primary.ts';
@@ -37,7 +38,7 @@ export class FloatingAddresses {
   }
 
   get #alertId(): string {
-    return `module.${this.#config.name}.vip`;
+    return alertId('vip', { module: this.#config.name });
   }
 
   get isOpen(): boolean {

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
+import { alertId } from '../../messages/alert-ids.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import { messageOf } from '../../errors.ts';
 import { moduleDirs } from '../../module/name.ts';
@@ -59,7 +60,12 @@ export class Notify {
       const outcome = failure === null ? 'has succeeded' : `has failed: ${failure}`;
       const text = `the script "${config.float?.notify} ${word}" of ${config.name} ${outcome}`;
       record('script', text, { notify: word, failure });
-      alert(`module.${config.name}.notify`, failure !== null && word !== 'STOP', 'warning', text);
+      alert(
+        alertId('notify', { module: config.name }),
+        failure !== null && word !== 'STOP',
+        'warning',
+        text,
+      );
       this.#due.shift();
     }
   }

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
+import { alertId } from '../../messages/alert-ids.ts';
 import type { TrackConfig } from '../../config/float-model.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import type { TrackStatus } from '../../contract/float.ts';
@@ -141,7 +142,7 @@ export class Tracks {
   #alert(name: string): void {
     const { state, why } = this.#of(name);
     const module = this.#config.name;
-    const id = `module.${module}.track:${name.replaceAll('.', ':')}`;
+    const id = alertId('track', { module, name });
     this.#ports.alert(id, state === 'down', 'warning', trackError(module, { name, why }).message);
   }
 }

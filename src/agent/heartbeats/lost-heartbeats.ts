@@ -3,6 +3,7 @@
  * it is visible. A server may have none of its addresses from cluster.xml and no connection to any other agent.
  * It then closes its farms, because the others take it for dead and answer its clients.
  */
+import { alertId } from '../../messages/alert-ids.ts';
 import { bitOf, maskHas, nodesOf } from '../../core/farm/bits.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
@@ -52,7 +53,8 @@ export class LostHeartbeats {
   setSpoken(nodes: bigint): void {
     const before = this.#spoken;
     this.#spoken = nodes;
-    for (const node of nodesOf(before & ~nodes)) this.#ports.alerts.clear(alertOf(node));
+    for (const node of nodesOf(before & ~nodes))
+      this.#ports.alerts.clear(alertId('peerHeartbeats', { peer: node }));
     for (const node of nodesOf(nodes & ~before)) {
       const warn = () => maskHas(this.#spoken, node) && this.#warn(node, 'HF-AGENT-017');
       setTimeout(warn, lastingMs / 2).unref();
@@ -69,7 +71,7 @@ export class LostHeartbeats {
     if (maskHas(this.#hearers, node) === hears) return;
     this.#hearers ^= bitOf(node);
     if (!hears) {
-      this.#ports.alerts.clear(alertOf(node));
+      this.#ports.alerts.clear(alertId('peerHeartbeats', { peer: node }));
       return;
     }
     const warn = () => maskHas(this.#hearers, node) && this.#warn(node, 'HF-AGENT-024');
@@ -82,7 +84,11 @@ export class LostHeartbeats {
       node: nodeName(node),
       cause: this.#causeOf(node),
     });
-    alerts.raise(alertOf(node), 'critical', `${error.line()}. ${error.hint}`);
+    alerts.raise(
+      alertId('peerHeartbeats', { peer: node }),
+      'critical',
+      `${error.line()}. ${error.hint}`,
+    );
   }
 
   #causeOf(node: number): string {
@@ -121,18 +127,14 @@ export class LostHeartbeats {
     for (const lan of this.#missing.keys()) {
       if (lans.some((one) => one.lan === lan)) continue;
       this.#missing.delete(lan);
-      alerts.clear(`lan.${lan}.address`);
+      alerts.clear(alertId('lanAddress', { lan }));
     }
     for (const { lan, addr } of lans) {
       const sinceMs = this.#missing.get(lan) ?? nowMs;
       this.#missing.set(lan, sinceMs);
       if (nowMs - sinceMs < lastingMs) continue;
       const error = new HoldfastError('HF-AGENT-018', { addr, lan });
-      alerts.raise(`lan.${lan}.address`, 'critical', `${error.line()}. ${error.hint}`);
+      alerts.raise(alertId('lanAddress', { lan }), 'critical', `${error.line()}. ${error.hint}`);
     }
   }
-}
-
-function alertOf(node: number): string {
-  return `peer.${node}.heartbeats`;
 }

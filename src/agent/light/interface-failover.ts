@@ -2,6 +2,7 @@
  * The virtual IPs of one `<interface>` of a light module. They are on this server while the module runs, on the card
  * that core/cards chooses.
  */
+import { alertId } from '../../messages/alert-ids.ts';
 import type { LinkView } from '../../checkers/address.ts';
 import type { VipInterface } from '../../config/model.ts';
 import {
@@ -56,6 +57,7 @@ export class MovingAddresses {
   readonly #addrs: readonly string[];
   /** Distinguishes the alerts and uses of several interfaces. */
   readonly #id: string;
+  readonly #alertId: (what: string) => string;
   #running: Running | null = null;
   #state: CardsState = initialCards([], [], null, 0);
   /** The kernel's numbers of the cards. A card that is created again has another one. */
@@ -76,6 +78,7 @@ export class MovingAddresses {
     this.#ports = ports;
     this.#addrs = (iface.virtualInterface?.addrs ?? []).map(({ addr }) => addr);
     this.#id = `module.${ports.module}.card${table}`;
+    this.#alertId = (what) => alertId('card', { module: ports.module, number: table, what });
   }
 
   /**
@@ -108,7 +111,7 @@ export class MovingAddresses {
       for (const name of names) settings.release(name, this.#id);
     });
     for (const id of ['place', 'routes', 'link', 'moved', 'spare'])
-      alert(`${this.#id}.${id}`, false, 'warning', '');
+      alert(this.#alertId(id), false, 'warning', '');
   }
 
   /** Leaves the addresses where they are, for the next agent. */
@@ -216,7 +219,7 @@ export class MovingAddresses {
       this.#follow(this.#running, lost);
       return true;
     });
-    if (isDone === true) this.#ports.alert(`${this.#id}.place`, false, 'critical', '');
+    if (isDone === true) this.#ports.alert(this.#alertId('place'), false, 'critical', '');
   }
 
   #follow({ names, place }: Running, lost: string | null): void {
@@ -270,16 +273,16 @@ export class MovingAddresses {
 
   #warnRoutes(wrong: string): void {
     const text = `${this.#ports.module} may not reach all of its clients: ${wrong}`;
-    this.#ports.alert(`${this.#id}.routes`, wrong !== '', 'warning', text);
+    this.#ports.alert(this.#alertId('routes'), wrong !== '', 'warning', text);
   }
 
   #warn(): void {
     const { alert, module } = this.#ports;
     const { cards, at } = this.#state;
     const dark = this.#whyDark();
-    alert(`${this.#id}.link`, dark !== '', 'critical', `${module}: ${dark}`);
+    alert(this.#alertId('link'), dark !== '', 'critical', `${module}: ${dark}`);
     const why = this.#whyMoved();
-    alert(`${this.#id}.moved`, why !== '', 'warning', `${module}: ${why}`);
+    alert(this.#alertId('moved'), why !== '', 'warning', `${module}: ${why}`);
     const others = cards.filter((_, n) => n !== at);
     const nowMs = this.#ports.nowMs();
     const isAlone =
@@ -288,8 +291,8 @@ export class MovingAddresses {
     const isSafe = others.some(({ link, linkMs }) => link && nowMs - linkMs >= returnMs);
     const names = others.map(({ name }) => name).join(' and ');
     const text = `${module}: no link on ${names}, so ${this.#addrs.join(' and ')} could not move there`;
-    if (isAlone && why === '' && dark === '') alert(`${this.#id}.spare`, true, 'warning', text);
-    else if (isSafe || why !== '') alert(`${this.#id}.spare`, false, 'warning', '');
+    if (isAlone && why === '' && dark === '') alert(this.#alertId('spare'), true, 'warning', text);
+    else if (isSafe || why !== '') alert(this.#alertId('spare'), false, 'warning', '');
   }
 
   /** Tells the neighbours at once, and again and again, in case some have missed it. */
@@ -339,7 +342,7 @@ export class MovingAddresses {
     } catch (error) {
       const reason = messageOf(error);
       const text = `${this.#addrs.join(' and ')} of ${this.#ports.module}: ${reason}`;
-      if (this.#isOn) this.#ports.alert(`${this.#id}.place`, true, 'critical', text);
+      if (this.#isOn) this.#ports.alert(this.#alertId('place'), true, 'critical', text);
       else this.#ports.record(text, {});
       return null;
     }

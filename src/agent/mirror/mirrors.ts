@@ -1,4 +1,5 @@
 /** Creates the mirrors of a node from its parts, and carries out the orders that only mirrors accept. */
+import { alertId } from '../../messages/alert-ids.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { ClusterConfig, ModuleConfig } from '../../config/model.ts';
 import { moduleDirs } from '../../module/name.ts';
@@ -52,7 +53,7 @@ export class Mirrors {
     const { paths, alert, record, cluster, me, checks } = this.#options;
     const { name } = config;
     const epochs = await MirrorRecord.open(moduleDirs(paths, name).state, (error) =>
-      alert(`module.${name}.epoch`, error !== null, 'critical', error?.line() ?? ''),
+      alert(alertId('epoch', { module: name }), error !== null, 'critical', error?.line() ?? ''),
     );
     const ports = new MirrorPorts({
       ...this.#options,

@@ -3,6 +3,7 @@
  * (scripts, gate, health check, farm), and stores what the next agent needs to take the module
  * over.
  */
+import { alertId } from '../../messages/alert-ids.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import type { Snapshot } from '../../core/farm/types.ts';
 import { checkedModule } from '../../core/module/check-state.ts';
@@ -368,7 +369,7 @@ export class HostedModule implements Hosted {
    * a power failure, a switch starts later than the servers.
    */
   #tryFarm(): Farm | null {
-    const id = `module.${this.name}.network`;
+    const id = alertId('network', { module: this.name });
     try {
       const farm = this.#newFarm();
       this.#ports.alert(id, false, 'warning', '');
@@ -427,7 +428,7 @@ export class HostedModule implements Hosted {
     clearTimeout(this.#joining);
     if (this.#snapshot !== null) this.#orders = ordersOf(this.#snapshot);
     this.#snapshot = null;
-    this.#ports.alert(`module.${this.name}.network`, false, 'warning', '');
+    this.#ports.alert(alertId('network', { module: this.name }), false, 'warning', '');
     const farm = this.#farm;
     if (farm === null) return;
     farm.dispatch({ kind: 'stop' });

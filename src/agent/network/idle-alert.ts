@@ -6,6 +6,7 @@
  * when an address is most likely to be unreachable. And a server of a farm knows of the clients that it does not see.
  */
 import { setImmediate as breathe } from 'node:timers/promises';
+import { alertId } from '../../messages/alert-ids.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import {
   type Idleness,
@@ -137,7 +138,7 @@ export class IdleWatch {
     if (idle.length === 0) this.#raised.delete(module);
     else this.#raised.add(module);
     const text = idle.length === 0 ? '' : sentence(module, idle, limit === 'auto');
-    alerts.set(`module.${module}.idle`, idle.length > 0, 'warning', text);
+    alerts.set(alertId('idle', { module }), idle.length > 0, 'warning', text);
   }
 
   #limitOf(module: string): number | 'auto' | 'off' {

@@ -1,3 +1,4 @@
+import { alertId } from '../../messages/alert-ids.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { checkReach, type OwnAddress } from '../../config/reach.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
@@ -52,7 +53,7 @@ export class Strays {
       const looks = stray === undefined ? 0 : (this.#found.get(name) ?? 0) + 1;
       if (looks > 0) found.set(name, looks);
       const text = `${name}: ${stray?.message} [${stray?.code}]`;
-      alerts.set(`module.${name}.reach`, looks >= looksMin, 'warning', text);
+      alerts.set(alertId('reach', { module: name }), looks >= looksMin, 'warning', text);
     }
     this.#found = found;
   }

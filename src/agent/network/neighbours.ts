@@ -4,6 +4,7 @@
  * thread until it is answered. The findings are recorded and reported as alerts, and the address is defended.
  * This file makes no decisions.
  */
+import { alertId } from '../../messages/alert-ids.ts';
 import type { FilterClaim } from '../../native/filter.ts';
 import type { Link } from '../../native/link.ts';
 import type { Alert } from '../../contract/agent.ts';
@@ -119,11 +120,11 @@ export class NeighbourWatch {
   }
 
   #duplicateId(addr: string): string {
-    return `module.${this.#module}.duplicate.${addr}`;
+    return alertId('duplicate', { module: this.#module, address: addr });
   }
 
   #gatewayId(addr: string): string {
-    return `module.${this.#module}.gateway.${addr}`;
+    return alertId('gateway', { module: this.#module, address: addr });
   }
 
   #later(delayMs: number, work: () => Promise<void>): NodeJS.Timeout {

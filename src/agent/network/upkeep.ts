@@ -2,6 +2,7 @@
  * Restores what other programs may remove from the devices of this server, and limits the logs of
  * daemons.
  */
+import { alertId } from '../../messages/alert-ids.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
 import { moduleDirs } from '../../module/name.ts';
@@ -118,10 +119,11 @@ class DeviceCare {
       if (failed === '') continue;
       broken.add(device);
       const error = new HoldfastError('HF-NATIVE-014', { device, reason: failed });
-      alerts.set(alertId(device), true, 'critical', error.line());
+      alerts.set(alertId('deviceFilter', { device }), true, 'critical', error.line());
     }
     for (const device of this.#broken) {
-      if (!broken.has(device)) alerts.set(alertId(device), false, 'critical', '');
+      if (!broken.has(device))
+        alerts.set(alertId('deviceFilter', { device }), false, 'critical', '');
     }
     this.#broken = broken;
     this.#lookAtHooks();
@@ -134,7 +136,7 @@ class DeviceCare {
   #lookAtHooks(): void {
     const { fabric, alerts, record } = this.#ports;
     const alert = (device: string, text: string): void =>
-      alerts.set(`device.${device}.hook`, text !== '', 'warning', text);
+      alerts.set(alertId('deviceHook', { device }), text !== '', 'warning', text);
     const hooks = new Map<string, string>();
     for (const one of fabric.devices()) {
       const { device, hook, reasons } = one.info();
@@ -156,10 +158,6 @@ class DeviceCare {
       return this.#macs ?? '';
     }
   }
-}
-
-function alertId(device: string): string {
-  return `device.${device}.filter`;
 }
 
 /**

@@ -2,6 +2,7 @@
  * Stops the modules of a server that the others have removed from the cluster, and starts them when it is in the
  * cluster again.
  */
+import { alertKinds } from '../../messages/alert-kinds.ts';
 import {
   type Answers,
   admissionRules,
@@ -29,7 +30,7 @@ export interface AdmissionPorts {
 
 const returnMs = 2000;
 /** The alert that is open as long as this server is not in the cluster. */
-export const removedAlert = 'cluster.removed';
+export const removedAlert = alertKinds.clusterRemoved.id;
 
 export class Admission {
   readonly #ports: AdmissionPorts;

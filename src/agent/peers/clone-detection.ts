@@ -6,6 +6,7 @@
  * the same, so everything starts automatically as soon as an address exists.
  */
 import { getSystemErrorName } from 'node:util';
+import { alertId } from '../../messages/alert-ids.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { Link } from '../../native/link.ts';
@@ -64,7 +65,7 @@ export class Presence {
       const text = why === null ? '' : `${why.line()}. ${why.hint}`;
       this.#absent = why === null ? 0 : this.#absent + 1;
       const mayMove = this.#ports.cluster().nodes.length === 1 && this.#absent < movedMin;
-      this.#ports.alert('node.absent', why !== null && !mayMove, 'critical', text);
+      this.#ports.alert(alertId('nodeAbsent'), why !== null && !mayMove, 'critical', text);
       if (why !== null || this.#hasEntered) return;
       this.#hasEntered = true;
       entered();

@@ -2,6 +2,7 @@
  * Exchanges information between the modules of this node and the other nodes: it receives heartbeat events and
  * peer messages, and sends announcements and messages.
  */
+import { alertId } from '../../messages/alert-ids.ts';
 import type { ClusterConfig, ModuleConfig } from '../../config/model.ts';
 import type { FarmNews } from '../../core/farm/types.ts';
 import { systemErrorText } from '../../errors/words.ts';
@@ -153,7 +154,12 @@ export class Exchange {
         rulesOf: (node) => this.#ports.peerTable.rulesOf(node, config.name),
         alertRules: (error) => {
           const text = error === null ? '' : `${error.line()}. ${error.hint}`;
-          this.#ports.alerts.set(`module.${config.name}.rules`, error !== null, 'critical', text);
+          this.#ports.alerts.set(
+            alertId('rules', { module: config.name }),
+            error !== null,
+            'critical',
+            text,
+          );
         },
         nowMs: () => beat.nowMs(),
         devices,
@@ -215,7 +221,7 @@ export class Exchange {
   silence(module: string): void {
     this.#ports.fabric.silence(module);
     this.#lapsed.delete(moduleKey(module));
-    this.#ports.alerts.clear(`module.${module}.lease`);
+    this.#ports.alerts.clear(alertId('lease', { module }));
   }
 
   /** Closes the devices of a farm that no other module uses. */
@@ -380,7 +386,7 @@ export class Exchange {
         },
       );
       this.#ports.alerts.set(
-        `module.${name}.lease`,
+        alertId('lease', { module: name }),
         !event.renewing,
         'critical',
         silentText(name, event.why),
@@ -397,7 +403,7 @@ export class Exchange {
     const lans = lansOf(this.#ports.cluster(), this.#ports.me);
     const lan = lans[event.lan]?.name ?? String(event.lan);
     this.#ports.alerts.set(
-      `beat.${event.what}.${event.lan}`,
+      alertId('beatFault', { call: event.what, lan: String(event.lan) }),
       event.errno !== 0,
       'critical',
       event.what === 'lease_map'

@@ -2,6 +2,7 @@
  * What this node knows about the others: their reachability from the heartbeats, and what they report over the
  * peer channel. Modules, status and alerts all use this one source, so they agree.
  */
+import { alertId, isAlert, parseAlertId } from '../../messages/alert-ids.ts';
 import { type HoldfastError, messageOf } from '../../errors.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import type { BalancingRule } from '../../core/farm/balancing.ts';
@@ -139,7 +140,7 @@ export class PeerTable {
       for (const name of lansDown) if (!names.includes(name)) lansDown.delete(name);
     }
     for (const { id } of this.#alerts.list()) {
-      if (lanAlertId.test(id) && !shared.has(id)) this.#alerts.clear(id);
+      if (isAlert(id, 'lanDown') && !shared.has(id)) this.#alerts.clear(id);
     }
   }
 
@@ -163,7 +164,7 @@ export class PeerTable {
         peer.asks = event.asks === true;
         peer.heardMs = event.heardMs;
         this.#alerts.set(
-          `peer.${event.node}.hung`,
+          alertId('peerHung', { peer: event.node }),
           event.hung && event.reach !== 'silent',
           'critical',
           `the agent of ${this.#name(event.node)} does not respond; its leases are withheld`,
@@ -196,7 +197,7 @@ export class PeerTable {
     }
     peer.boot = boot;
     if (!isBack) return;
-    const id = `peer.${node}.twin`;
+    const id = alertId('peerTwin', { peer: node });
     const name = this.#name(node);
     const text = `two servers use the name ${name}, and are heard in turn: one is a copy of the other; switch the copy off`;
     this.#alerts.set(id, true, 'critical', text);
@@ -220,7 +221,7 @@ export class PeerTable {
     const rules = hello.rules && { ...peer.hello?.rules, ...hello.rules };
     peer.hello = { ...hello, rules };
     const text = `${this.#name(node)} runs version ${hello.version} of Holdfast, but this server runs ${version}`;
-    const id = `peer.${node}.version`;
+    const id = alertId('peerVersion', { peer: node });
     const apart = whyApart(this.#name(node), hello, heartbeats);
     const severity = apart === null ? 'warning' : 'critical';
     if (this.#alerts.get(id)?.severity !== severity) this.#alerts.clear(id);
@@ -286,7 +287,7 @@ export class PeerTable {
       const differing = new Map<string, string>();
       for (const [node, { hello }] of this.#peers) {
         for (const [module, own] of Object.entries(this.#modules)) {
-          const id = `peer.${node}.module.${module}`;
+          const id = alertId('different', { peer: node, module });
           const apart = this.#portsDiffer(node, module);
           if (apart !== null) differing.set(id, `${apart.line()}. ${apart.hint}`);
           if (apart !== null || (hello?.modules[module] ?? own) === own) continue;
@@ -295,7 +296,7 @@ export class PeerTable {
         }
       }
       for (const { id } of this.#alerts.list())
-        if (/^peer\.\d+\.module\./.test(id) && !differing.has(id)) this.#alerts.clear(id);
+        if (isAlert(id, 'different') && !differing.has(id)) this.#alerts.clear(id);
       for (const [id, text] of differing) this.#alerts.raise(id, 'warning', text);
     }, modulesMs).unref();
   }
@@ -310,7 +311,7 @@ export class PeerTable {
       reason = messageOf(error);
     }
     const message = `cannot save in /run what other servers reported about their devices: ${reason}`;
-    this.#alerts.set('peers.runtime', reason !== '', 'critical', message);
+    this.#alerts.set(alertId('peersRuntime'), reason !== '', 'critical', message);
   }
 
   /** True once the heartbeats have reported on every peer. */
@@ -401,7 +402,7 @@ export class PeerTable {
     const name = this.#name(node);
     if (peer.badReach !== null) clearTimeout(peer.badReach);
     peer.badReach = null;
-    const id = `peer.${node}.oneway`;
+    const id = alertId('peerOneWay', { peer: node });
     if (peer.reach === 'heard') {
       const text = `${name} is heard but does not hear this server: one direction of the network fails`;
       // A server that is starting is heard a moment before it hears the others, so only a lasting
@@ -409,7 +410,7 @@ export class PeerTable {
       peer.badReach = setTimeout(() => this.#alerts.raise(id, 'critical', text), oneWayMs);
       peer.badReach.unref();
     } else this.#alerts.clear(id);
-    const silent = `peer.${node}.silent`;
+    const silent = alertId('peerSilent', { peer: node });
     if (peer.reach === 'silent') {
       const raise = () =>
         this.#alerts.raise(silent, 'critical', `${name} is silent on all networks`);
@@ -441,7 +442,7 @@ export class PeerTable {
   #checkConfig(node: number): void {
     const peer = this.#peers.get(node);
     if (peer === undefined) return;
-    const id = `peer.${node}.config`;
+    const id = alertId('peerConfig', { peer: node });
     const compared = `${peer.signature} ${this.#cluster.signature}`;
     if (compared === peer.compared) return;
     peer.compared = compared;
@@ -462,9 +463,7 @@ export class PeerTable {
 
   #clearAlerts(node: number): void {
     for (const { id } of this.#alerts.list()) {
-      if (id.startsWith(`peer.${node}.`) || (id.startsWith('lan.') && id.endsWith(`.${node}`))) {
-        this.#alerts.clear(id);
-      }
+      if (parseAlertId(id).values.peer === String(node)) this.#alerts.clear(id);
     }
   }
 
@@ -473,8 +472,7 @@ export class PeerTable {
   }
 }
 
-const lanAlert = (lan: string, node: number): string => `lan.${lan}.${node}`;
-const lanAlertId = /^lan\..*\.\d+$/;
+const lanAlert = (lan: string, node: number): string => alertId('lanDown', { lan, peer: node });
 
 function newPeer(): Peer {
   return {

@@ -1,4 +1,5 @@
 /** Raises and ends the one alert of a module that is not protected. */
+import { alertId } from '../../messages/alert-ids.ts';
 import { holdMs, type LastingRisk, lastingRisks } from '../../core/protection/alert.ts';
 import { downCode } from '../../core/protection/risks.ts';
 import type { Judgement } from '../../core/protection/types.ts';
@@ -25,7 +26,7 @@ export class RiskAlert {
 
   constructor(module: string, ports: RiskAlertPorts) {
     this.#module = module;
-    this.#id = `module.${module}.risk`;
+    this.#id = alertId('risk', { module });
     this.#ports = ports;
   }
 

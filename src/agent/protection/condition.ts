@@ -1,4 +1,5 @@
 /** Reduces the status and the alerts of a module on this server to what the verdict needs. */
+import { fill, parseAlertId, type ParsedAlertId, topicOf } from '../../messages/alert-ids.ts';
 import type { Alert, ModuleStatus } from '../../contract/agent.ts';
 import type { Condition } from '../../core/protection/types.ts';
 import { asReason, isReason, type Why } from '../../messages/reason.ts';
@@ -31,8 +32,10 @@ export function conditionOf(status: ModuleStatus, around: Surroundings): Conditi
     arbiterFault: hasFault ? pair.arbiter.why : around.probeFault,
     probeFailed: around.probeFault !== null,
     alerts: around.alerts.flatMap(({ id, message }) => {
-      const topic = topicOf(id, status, around.modules);
-      return topic === null || topic === 'risk' ? [] : { topic, message };
+      const alert = parseAlertId(id, around.modules);
+      if (!concerns(alert, status)) return [];
+      const { kind, values } = alert;
+      return { topic: fill(topicOf(kind), values), message, endangers: kind.endangers === 'yes' };
     }),
   };
 }
@@ -53,18 +56,13 @@ export function serves({
   return state === 'UP' && readiness === 'Ready' && farm?.serving !== false && hasLinks;
 }
 
-/** Returns null if an alert does not concern the module. */
-function topicOf(
-  id: string,
-  { name, pair }: ModuleStatus,
-  modules: readonly string[],
-): string | null {
-  if (id === 'arbiter.fence') return pair === null ? null : 'fence';
-  if (/^peer\.\d+\.module\.(.+)$/.exec(id)?.[1] === name) return 'different';
-  const isOf = (module: string): boolean => id.startsWith(`module.${module}.`);
-  // Names may contain dots, so the alert belongs to the module with the longest name that fits.
-  if (!isOf(name) || modules.some((other) => other.length > name.length && isOf(other)))
-    return null;
-  // The alerts of monitors keep their colon, because `disk:` is not `disk`.
-  return /^[^.:]*:?/.exec(id.slice(`module.${name}.`.length))?.[0] ?? null;
+function concerns({ name, kind, values }: ParsedAlertId, status: ModuleStatus): boolean {
+  const { farm, pair } = status;
+  // This alert follows from the verdict, so it is no evidence for it.
+  if (name === 'risk') return false;
+  if (values.module !== undefined) return values.module === status.name;
+  if (kind.endangers !== 'yes') return false;
+  if (values.device !== undefined) return values.device === (farm ?? pair?.vip)?.device;
+  // Only automatic mirrors use a power switch.
+  return name !== 'fence' || pair !== null;
 }

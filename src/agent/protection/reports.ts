@@ -32,7 +32,7 @@ const condition = z.object({
   obstacle: reason.nullable(),
   arbiterFault: text.nullable(),
   probeFailed: flag.default(false),
-  alerts: z.array(z.object({ topic: text, message: text })),
+  alerts: z.array(z.object({ topic: text, message: text, endangers: flag.optional() })),
 });
 const inspection = z.object({
   wallMs: number,

@@ -2,6 +2,7 @@
  * Keeps the verdict on each module. Every server inspects itself and tells the others, so all of them judge the same
  * evidence. It only observes: no state machine knows of it, and only an operator's swap waits for it.
  */
+import { alertId, isUnderModule } from '../../messages/alert-ids.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { hasArbiter } from '../../config/index.ts';
 import type { ModuleStatus, NewEvent } from '../../contract/agent.ts';
@@ -90,8 +91,9 @@ export class ProtectionService implements ProtectionCommands {
     const { alerts, paths } = (this.#ports = ports);
     const onChange = (): void => this.#changed();
     this.#acceptances = new Acceptances(paths.state, onChange, (error) => {
-      if (error === null) alerts.clear('alerts.risks');
-      else alerts.raise('alerts.risks', 'warning', error.line());
+      const id = alertId('alertsFile', { file: 'risks' });
+      if (error === null) alerts.clear(id);
+      else alerts.raise(id, 'warning', error.line());
     });
     this.#reports = new Reports({
       ...ports,
@@ -119,8 +121,7 @@ export class ProtectionService implements ProtectionCommands {
       for (const [name, { inspector }] of this.#watched) {
         const concerns = kind === 'config' ? (module ?? name) : kind === 'transition' && module;
         // The end of an alert may be the end of a finding too.
-        const hasEnded =
-          data['raised'] === false && String(data['id']).startsWith(`module.${name}.`);
+        const hasEnded = data['raised'] === false && isUnderModule(String(data['id']), name);
         if (concerns === name || (hasEnded && inspector.hasFindings)) inspector.makeDue();
       }
       for (const timer of this.#timers) timer.refresh();

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as z from 'zod';
+import { alertId } from '../../messages/alert-ids.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import {
   beginReboots,
@@ -152,8 +153,8 @@ export class Reboots {
 
   /** An operator has given an order for a module, so that its reboots no longer count. */
   order(module: string): void {
-    this.#ports.alerts.clear(alertOf(module));
-    this.#ports.alerts.clear('reboot.failed');
+    this.#ports.alerts.clear(alertId('reboot', { module }));
+    this.#ports.alerts.clear(alertId('rebootFailed'));
     this.#take({ kind: 'order', module });
     this.#tell();
   }
@@ -188,7 +189,7 @@ export class Reboots {
 
   #tell(): void {
     const [text] = this.why();
-    this.#ports.alerts.set('reboot', text !== undefined, 'warning', text ?? '');
+    this.#ports.alerts.set(alertId('rebooted'), text !== undefined, 'warning', text ?? '');
   }
 
   #take(event: Untimed<RebootEvent>): void {
@@ -207,7 +208,7 @@ export class Reboots {
         case 'tell': {
           const { module, cause } = effect.reboot;
           const text = `this server reboots: ${cause}`;
-          this.#ports.alerts.set('reboot.now', true, 'critical', text);
+          this.#ports.alerts.set(alertId('rebooting'), true, 'critical', text);
           this.#ports.record(module, text);
           break;
         }
@@ -220,13 +221,13 @@ export class Reboots {
           break;
         }
         case 'refuse':
-          this.#ports.alerts.clear('reboot.now');
+          this.#ports.alerts.clear(alertId('rebooting'));
           this.#refuse(effect.module, effect.cause, effect.why);
           break;
         case 'failed': {
           const error = new HoldfastError('HF-AGENT-051', { cause: effect.reboot.cause });
-          this.#ports.alerts.clear('reboot.now');
-          this.#ports.alerts.set('reboot.failed', true, 'critical', textOfError(error));
+          this.#ports.alerts.clear(alertId('rebooting'));
+          this.#ports.alerts.set(alertId('rebootFailed'), true, 'critical', textOfError(error));
           break;
         }
       }
@@ -269,7 +270,7 @@ export class Reboots {
 
   #refuse(module: string, cause: string, why: string): void {
     const error = new HoldfastError('HF-AGENT-050', { module, why, cause });
-    this.#ports.alerts.set(alertOf(module), true, 'critical', textOfError(error));
+    this.#ports.alerts.set(alertId('reboot', { module }), true, 'critical', textOfError(error));
     this.#ports.record(module, error.line());
   }
 
@@ -283,8 +284,6 @@ export class Reboots {
 }
 
 const textOfError = (error: HoldfastError): string => `${error.line()}. ${error.hint}`;
-
-const alertOf = (module: string): string => `module.${module}.reboot`;
 
 function textOf({ wallMs, cause }: Reboot): string {
   const at = new Date(wallMs);

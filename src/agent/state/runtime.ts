@@ -6,6 +6,7 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
+import { alertId } from '../../messages/alert-ids.ts';
 import type { Snapshot } from '../../core/farm/types.ts';
 import { type Ladder, noLadder } from '../../core/recovery/ladder.ts';
 import type { After, ModulePhase } from '../../core/module/machine.ts';
@@ -180,7 +181,7 @@ export function keepForNext(
   alert: (id: string, on: boolean, severity: Alert['severity'], message: string) => void,
   write: () => void,
 ): void {
-  const id = `module.${module}.runtime`;
+  const id = alertId('runtime', { module });
   try {
     write();
     alert(id, false, 'warning', '');

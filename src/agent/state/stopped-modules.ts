@@ -5,6 +5,7 @@
  */
 import { join } from 'node:path';
 import * as z from 'zod';
+import { alertId } from '../../messages/alert-ids.ts';
 import type { Paths } from '../../system/paths.ts';
 import type { Alert } from '../../contract/agent.ts';
 import type { Hosted } from '../hosted-module.ts';
@@ -81,7 +82,7 @@ export class GivenUp {
       else if (!hosted.stopped) this.forget(name);
       const why = this.#why.get(name);
       const text = `${name} is stopped until you run \`holdfast start -m ${name}\`: ${why}`;
-      this.#ports.alert(`module.${name}.stopped`, why !== undefined, 'critical', text);
+      this.#ports.alert(alertId('stopped', { module: name }), why !== undefined, 'critical', text);
     }
   }
 

@@ -1,6 +1,7 @@
 /** Ends this agent without stopping anything, so that holdfastd starts the installed one, which adopts everything. */
 import { basename } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { alertKinds } from '../../messages/alert-kinds.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { Paths } from '../../system/paths.ts';
 import { packageBase, packageRoot, version } from '../../system/version.ts';
@@ -10,7 +11,7 @@ import { busyWith, objectionOf } from './replacement-readiness.ts';
 import { markWorked, nextAgent } from './release-links.ts';
 
 /** The alert of an agent that runs although another one is installed. */
-export const updateAlert = 'agent.update';
+export const updateAlert = alertKinds.agentUpdate.id;
 /** An agent that has been ready for this long counts as one that has worked. */
 export const workedMs = 2000;
 /** With this exit code, holdfastd starts the agent of the current release. */

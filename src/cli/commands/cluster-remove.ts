@@ -1,5 +1,6 @@
 /** cluster remove: takes a server out of the cluster without disturbing the clients. */
 import type { Command } from 'commander';
+import { isAlert } from '../../messages/alert-ids.ts';
 import type { AuthorityStatus, Removal } from '../../contract/answers/servers.ts';
 import type { AgentClient } from '../../client/client.ts';
 import { HoldfastError } from '../../errors.ts';
@@ -54,7 +55,7 @@ async function remove(
     return { ...removal, hasLeft: true };
   };
   if (isSelf) {
-    const isOut = (await client.status()).alerts.some(({ id }) => id === 'cluster.removed');
+    const isOut = (await client.status()).alerts.some(({ id }) => isAlert(id, 'clusterRemoved'));
     const isOnly = status.nodes.length === 1;
     if (isOnly && !force) throw new HoldfastError('HF-CLUSTER-057', { node });
     if (isOut || isOnly)

@@ -1,5 +1,6 @@
 /** Connects the parts that know who may use the console, and starts the console when somebody may. */
 import { join } from 'node:path';
+import { alertId } from '../../messages/alert-ids.ts';
 import { consoleOf } from '../../config/console.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
@@ -65,7 +66,7 @@ export class PeopleService {
   static async open(options: PeopleServiceOptions): Promise<PeopleService> {
     const { clusterId } = clusterKeys(options.keys.secret);
     const store = await ConsoleStore.open(options.paths.state, clusterId);
-    tell(options.alerts, 'console.file', store.damage);
+    tell(options.alerts, 'file', store.damage);
     return new PeopleService(store, options);
   }
 
@@ -105,21 +106,20 @@ export class PeopleService {
 
 /** The files are read each time, so that a program which renews them need not tell anybody. */
 function readOperators(folder: string, alerts: Pick<Alerts, 'set'>): KeyPair | null {
-  const id = 'console.certificate';
   try {
     const pair = operatorsCertificate(folder);
-    tell(alerts, id, null);
+    tell(alerts, 'certificate', null);
     return pair;
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
-    tell(alerts, id, error);
+    tell(alerts, 'certificate', error);
     return null;
   }
 }
 
-function tell(alerts: Pick<Alerts, 'set'>, id: string, error: HoldfastError | null): void {
+function tell(alerts: Pick<Alerts, 'set'>, part: string, error: HoldfastError | null): void {
   alerts.set(
-    id,
+    alertId('consolePart', { part }),
     error !== null,
     'warning',
     error === null ? '' : `${error.message}. ${error.hint}`,

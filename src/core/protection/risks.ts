@@ -1,38 +1,42 @@
 /** The identity of risks, and how they relate to the other alerts of a module. */
+import { topicOf } from '../../messages/alert-ids.ts';
+import { alertKinds, type AlertName, kinds } from '../../messages/alert-kinds.ts';
 import type { CodedReason } from '../../messages/reason.ts';
 import type { JudgedRisk } from './types.ts';
 
 export const downCode = 'HF-RISK-001';
 
 /** The topics of the alerts under which a failure might not be survived, whatever the states say. */
-export const endangering: readonly string[] = [
-  ...['local', 'disk', 'engine', 'differs', 'apart', 'namesake', 'held', 'bypassed', 'pair'],
-  ...['vip', 'link', 'duplicate', 'delivery', 'dns', 'hook', 'cluster', 'fence', 'different'],
-  ...['reach', 'backlog'],
-];
+export const endangering: readonly string[] = kinds
+  .filter(({ endangers }) => endangers === 'yes')
+  .map(topicOf);
+
+const topics = (...names: readonly AlertName[]): string[] =>
+  names.map((name) => topicOf(alertKinds[name]));
 
 const failures = [
-  ...['stopped', 'failing', 'operator', 'start', 'config', 'ended', 'unfit', 'link', 'network'],
-  ...['rules', 'lease', 'vip', 'local', 'engine', 'apart', 'peer', 'refused', 'track:'],
+  ...topics('stopped', 'failing', 'operator', 'start', 'config', 'ended', 'unfit', 'link'),
+  ...topics('network', 'rules', 'lease', 'vip', 'local', 'engine', 'apart', 'peer', 'refused'),
+  ...topics('track'),
 ];
 
 /** The topics of the alerts that already tell people about a risk, by its code. */
 export const reportedBy: Readonly<Record<string, readonly string[]>> = {
   [downCode]: failures,
-  'HF-RISK-004': ['alone'],
+  'HF-RISK-004': topics('alone'),
   'HF-RISK-006': failures,
   'HF-RISK-007': failures,
-  'HF-RISK-008': ['alone', ...failures],
-  'HF-RISK-009': ['alone', ...failures],
-  'HF-RISK-010': ['alone', ...failures],
-  'HF-RISK-011': ['alone', ...failures],
-  'HF-RISK-014': ['arbiter'],
-  'HF-RISK-022': ['different'],
-  'HF-RISK-051': ['filesystem:'],
-  'HF-RISK-052': ['filesystem:'],
-  'HF-RISK-053': ['reach', 'vip'],
-  'HF-RISK-054': ['link', 'vip'],
-  'HF-RISK-056': ['running'],
+  'HF-RISK-008': [...topics('alone'), ...failures],
+  'HF-RISK-009': [...topics('alone'), ...failures],
+  'HF-RISK-010': [...topics('alone'), ...failures],
+  'HF-RISK-011': [...topics('alone'), ...failures],
+  'HF-RISK-014': topics('arbiter'),
+  'HF-RISK-022': topics('different'),
+  'HF-RISK-051': topics('filesystem'),
+  'HF-RISK-052': topics('filesystem'),
+  'HF-RISK-053': topics('reach', 'vip'),
+  'HF-RISK-054': topics('link', 'vip'),
+  'HF-RISK-056': topics('running'),
 };
 
 /** The values that may change while a risk stays the same. The server is one, because the roles of a mirror change. */

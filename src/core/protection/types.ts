@@ -35,8 +35,13 @@ export interface Condition {
   readonly arbiterFault: string | null;
   /** True if the last probe of the arbiter has failed. Otherwise, that fault may just have ended. */
   readonly probeFailed: boolean;
-  /** Its open alerts about the module. A topic is the word of the alert's id that follows the module's name. */
-  readonly alerts: readonly { readonly topic: string; readonly message: string }[];
+  /** Its open alerts that concern the module. */
+  readonly alerts: readonly {
+    readonly topic: string;
+    readonly message: string;
+    /** The sender says so, because it may know more kinds. For 0.2.0, the topic decides. */
+    readonly endangers?: boolean | undefined;
+  }[];
 }
 
 export interface InspectionResult {

@@ -130,7 +130,8 @@ function conditionRisks(server: ReportingServer, all: readonly ReportingServer[]
   }
   if (!failover && !serves) risks.push(risk('HF-RISK-016', node));
   if (maintenance) risks.push(risk('HF-RISK-017', node, {}, { alerts: 'never' }));
-  for (const { topic, message } of alerts.filter((one) => endangering.includes(one.topic))) {
+  for (const { topic, message, endangers = endangering.includes(topic) } of alerts) {
+    if (!endangers) continue;
     risks.push(risk('HF-RISK-018', node, { name: topic, reason: message }, { alerts: 'never' }));
   }
   return risks;

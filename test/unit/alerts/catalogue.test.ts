@@ -1,33 +1,43 @@
 /** Every alert that the source raises has a code and a next step. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { describe, kindOf } from '../../../src/alerts/catalogue.ts';
-import { kinds, otherKind } from '../../../src/alerts/kinds.ts';
+import { describe } from '../../../src/alerts/catalogue.ts';
+import { alertId, parseAlertId } from '../../../src/messages/alert-ids.ts';
+import { kinds } from '../../../src/messages/alert-kinds.ts';
 import { sources } from '../../support/house/source.ts';
 
 const names = { node: 'db1', nameOf: (id: number) => `db${id + 1}` };
 
-/** Returns the ids that a source file spells out, with 7 for everything that is computed. */
+/** Returns the ids that a source file spells out. The compiler cannot check those. */
 function idsIn(text: string): string[] {
-  const spelled = /`((?:module|peer|lan|device|beat|channel|certificate)\.\$\{[^`]*)`/g;
-  const plain =
-    /(?:alerts?\??\.(?:set|raise)|[.\s]alert)\(\s*'([^']+)'|(?:[aA]lert|[aA]lertId) = '([^']+)'/g;
-  return [...text.matchAll(spelled), ...text.matchAll(plain)]
-    .map(([, one, other]) => (one ?? other ?? '').replace(/\$\{[^}]*\}/g, '7'))
-    .filter((id) => !/^module\.7(?:\.7|\.card7|\.distant\.7\.7)$|^peer\.7\.7$|\.$/.test(id));
+  const joined =
+    /`(?:module|peer|lan|device|beat|channel|certificate)\.\$\{(?![^`]*\.card\$)[^`]*`/g;
+  const plain = /(?:\balerts\.(?:set|raise|clear)|\.alert)\(\s*(?:'[\w.]+'|`\w+\.[^`]*`)/g;
+  return [...text.matchAll(joined), ...text.matchAll(plain)].map(([found]) => found);
 }
 
-test('the catalogue knows every id in the source', () => {
+test('the source names kinds, and spells out no id', () => {
   const raising = sources(['src/agent.ts', 'src/agent', 'src/cluster', 'src/api'], ['.ts']);
-  const ids = raising.flatMap(({ text }) => idsIn(text));
-  const engine = raising.find(({ path }) => path.endsWith('/mirror-engine.ts'))?.text ?? '';
-  for (const [, what] of engine.matchAll(/#alert\(\s*'(\w+)'/g)) ids.push(`module.7.${what}`);
-  assert.ok(ids.length > 50, ids.join());
   assert.deepEqual(
-    ids.filter((id) => kindOf(id) === otherKind),
+    raising.flatMap(({ path, text }) => idsIn(text).map((id) => `${path}: ${id}`)),
     [],
   );
-  assert.deepEqual(idsIn('alerts.set(`module.${name}.unheard`, true)').map(kindOf), [otherKind]);
+  assert.equal(idsIn("const id = `module.${name}.unheard`; alerts.set('new', true)").length, 2);
+});
+
+test('an id needs the values of its kind', () => {
+  assert.equal(alertId('busy', { module: 'db', name: 'tcp.a.b' }), 'module.db.busy:tcp:a:b');
+  assert.equal(alertId('lanDown', { lan: 'a.b', peer: 0 }), 'lan.a.b.0');
+  // @ts-expect-error The address is missing.
+  alertId('duplicate', { module: 'db' });
+});
+
+test('a card without a link belongs to its module, and installed names resolve a doubt', () => {
+  const id = alertId('card', { module: 'web', number: 0, what: 'link' });
+  const { code, module } = describe(id, names);
+  assert.deepEqual([code, module], ['HF-ALERT-231', 'web']);
+  assert.equal(parseAlertId(id, ['web.card0']).name, 'link');
+  assert.equal(parseAlertId('module.mail.gateway.reach', ['mail.gateway']).name, 'reach');
 });
 
 test('each kind has a number of its own, whole sentences, and is not hidden by another', () => {

@@ -3,6 +3,7 @@
  * engine's control socket, and the engine's status becomes events for the core. This file makes no
  * decisions.
  */
+import { alertId } from '../../../messages/alert-ids.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
 import type {
   CopyState,
@@ -314,7 +315,12 @@ export class AutomaticEngine {
     this.#isStalled = isStalled;
     const { name, rfs } = this.#config();
     const why = reason('diskStalled', { seconds: Math.round((rfs?.diskTimeoutMs ?? 0) / 1000) });
-    this.#ports.alert(`module.${name}.disk`, isStalled, 'critical', `${name}: ${sentenceOf(why)}`);
+    this.#ports.alert(
+      alertId('disk', { module: name }),
+      isStalled,
+      'critical',
+      `${name}: ${sentenceOf(why)}`,
+    );
     this.#hooks.news({ kind: 'stall', why: isStalled ? why : null });
   }
 

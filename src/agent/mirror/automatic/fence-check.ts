@@ -2,12 +2,11 @@
  * Warns about a fencing file that cannot be used. Otherwise, the problem would appear only when a server fails
  * and the other one cannot take over.
  */
+import { alertId } from '../../../messages/alert-ids.ts';
 import { isInstalled, switchesOf } from '../../../arbiter/fence-agent.ts';
 import type { ClusterConfig } from '../../../config/model.ts';
 import { HoldfastError, messageOf } from '../../../errors.ts';
 import type { Alerts } from '../../alerts/active-alerts.ts';
-
-const alertId = 'arbiter.fence';
 
 /**
  * Checks the file that this server needs to fence the other one. Does not contact any power switch.
@@ -22,11 +21,11 @@ export function checkFencing(
   const isFenced = arbiter?.type === 'fence' && own !== undefined && other !== undefined;
   const reason = isFenced ? whyNot(arbiter.path, other.name, own.name) : null;
   if (reason === null) {
-    alerts.set(alertId, false, 'critical', '');
+    alerts.set(alertId('fence'), false, 'critical', '');
     return;
   }
   const error = new HoldfastError('HF-ARBITER-003', { node: other?.name ?? '', reason });
-  alerts.set(alertId, true, 'critical', `${error.line()}. ${error.hint}`);
+  alerts.set(alertId('fence'), true, 'critical', `${error.line()}. ${error.hint}`);
 }
 
 function whyNot(folder: string, node: string, user: string): string | null {

@@ -1,4 +1,5 @@
 /** The automatic mirrors of a server: what they share, and the part that each of them receives. */
+import { alertId } from '../../../messages/alert-ids.ts';
 import { openRegister, type Register } from '../../../arbiter/register.ts';
 import { hasArbiter } from '../../../config/index.ts';
 import type { ClusterConfig, ModuleConfig } from '../../../config/model.ts';
@@ -88,7 +89,8 @@ export class AutomaticMirrors {
     const record = await AutomaticRecord.open(
       moduleDirs(paths, name).state,
       config.service.failover,
-      (error) => alert(`module.${name}.pair`, error !== null, 'critical', error?.line() ?? ''),
+      (error) =>
+        alert(alertId('pair', { module: name }), error !== null, 'critical', error?.line() ?? ''),
     );
     const runtime = new MemoryFile(paths.run, name).read();
     const leaseSlot = fabric.takeSlot(name, runtime?.leaseSlot ?? null);
@@ -231,7 +233,12 @@ export class AutomaticMirrors {
             nameOf,
             staysOff: (node, why) => {
               const message = `${nameOf(node)} was fenced, and could not be switched on again: ${why}`;
-              this.#options.alert(`peer.${node}.off`, why !== null, 'critical', message);
+              this.#options.alert(
+                alertId('peerOff', { peer: node }),
+                why !== null,
+                'critical',
+                message,
+              );
             },
           });
     return this.#register;
@@ -266,7 +273,7 @@ class Voice {
     } as const;
     // An address that is not supposed to answer needs no alert about its lease.
     if (lease === 'off') {
-      this.#options.alert(`module.${this.#name}.lease`, false, 'critical', '');
+      this.#options.alert(alertId('lease', { module: this.#name }), false, 'critical', '');
     }
     this.#say({
       key: moduleKey(this.#name),

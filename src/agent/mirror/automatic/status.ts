@@ -1,4 +1,5 @@
 /** Translates the state of an automatic mirror's machine for the status output. */
+import { alertId } from '../../../messages/alert-ids.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
 import {
   type MirrorEffect,
@@ -165,17 +166,27 @@ export function tellAlerts(
   const { arbiterBad, arbiterWhy } = state;
   const why = isStopped ? null : (arbiterBad ?? arbiterWhy);
   const text = `${name}: the arbiter cannot be used, so a failure would not be survived: ${sentenceOf(why ?? '')}`;
-  alert(`module.${name}.arbiter`, why !== null, 'critical', text);
+  alert(alertId('arbiter', { module: name }), why !== null, 'critical', text);
   const link = linkWhy(state);
-  alert(`module.${name}.link`, link !== null, 'critical', `${name}: ${sentenceOf(link ?? '')}`);
+  alert(
+    alertId('link', { module: name }),
+    link !== null,
+    'critical',
+    `${name}: ${sentenceOf(link ?? '')}`,
+  );
   // It is normal that a mirror on which this one depends runs on the other server, or is moving.
   const hold = [dependencyLabel, afterLabel].includes(labelOf(state.hold ?? ''))
     ? null
     : holdWhy(state);
-  alert(`module.${name}.unfit`, hold !== null, 'warning', `${name}: ${sentenceOf(hold ?? '')}`);
+  alert(
+    alertId('unfit', { module: name }),
+    hold !== null,
+    'warning',
+    `${name}: ${sentenceOf(hold ?? '')}`,
+  );
   const namesake = isStopped ? null : namesakeOf(state);
   alert(
-    `module.${name}.namesake`,
+    alertId('namesake', { module: name }),
     namesake !== null,
     'critical',
     `${name}: ${sentenceOf(namesake ?? '')}`,

@@ -5,6 +5,7 @@
  * A server that takes over, or that starts at boot, serves anyway, and shows an alert until these processes have
  * ended.
  */
+import { alertId } from '../../../messages/alert-ids.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
 import { HoldfastError } from '../../../errors.ts';
 import type { Holder } from '../../../native/replica.ts';
@@ -82,7 +83,12 @@ export class MirrorHolders {
     const { name } = this.#config();
     const who = held.length === 0 ? '' : whoText(held);
     const text = `${who}: what is written that way exists only on this server until the copies have been compared; stop or restart the process`;
-    this.#ports.alert(`module.${name}.held`, who !== '', 'critical', `${name}: ${text}`);
+    this.#ports.alert(
+      alertId('held', { module: name }),
+      who !== '',
+      'critical',
+      `${name}: ${text}`,
+    );
     if (who !== '' && who !== this.#told) {
       this.#ports.record('alert', `bypassing the mirror: ${who}`, { held });
     }

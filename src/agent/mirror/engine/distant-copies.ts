@@ -2,6 +2,7 @@
  * Reports the distant copies of a primary, according to its engine. Nothing waits for the copies, or for this
  * report.
  */
+import { alertId } from '../../../messages/alert-ids.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
 import { HoldfastError } from '../../../errors.ts';
 import type { DistantStatus } from '../../../contract/agent.ts';
@@ -98,7 +99,7 @@ export class DistantCopies {
       this.#checkLost(index, node, serving && state === 'lost');
       const reason = state === 'refused' ? (values[`distant${index}_reason`] ?? '') : null;
       // An alert gives a single reason, so a different reason needs a new alert.
-      if (this.#told.get(index) !== reason) this.#alert(node, 'refused', false, '');
+      if (this.#told.get(index) !== reason) this.#alert(node, 'distantRefused', false, '');
       if (reason === null) {
         this.#told.delete(index);
         continue;
@@ -107,7 +108,7 @@ export class DistantCopies {
       const { said, hint } = this.#whyRefused(node, reason);
       // In these cases, the clients may be working with old data.
       const isCritical = reason === 'older' || reason === 'epoch';
-      this.#alert(node, 'refused', true, `is refused: ${said}${hint}`, isCritical);
+      this.#alert(node, 'distantRefused', true, `is refused: ${said}${hint}`, isCritical);
     }
   }
 
@@ -117,7 +118,7 @@ export class DistantCopies {
     if (isLost) this.#lostSinceMs.set(index, sinceMs);
     else this.#lostSinceMs.delete(index);
     const isLong = isLost && nowMs - sinceMs >= graceMs;
-    this.#alert(node, 'lost', isLong, 'is not connected, and lacks more and more changes');
+    this.#alert(node, 'distantLost', isLong, 'is not connected, and lacks more and more changes');
   }
 
   /** Clears what was reported about the copies, because a role begins or ends. */
@@ -125,13 +126,20 @@ export class DistantCopies {
     this.#told.clear();
     this.#lostSinceMs.clear();
     for (const node of this.#ports.distantNames(this.#config())) {
-      for (const what of ['lost', 'refused']) this.#alert(node, what, false, '');
+      for (const what of ['distantLost', 'distantRefused'] as const)
+        this.#alert(node, what, false, '');
     }
   }
 
-  #alert(node: string, what: string, on: boolean, message: string, isCritical = false): void {
+  #alert(
+    node: string,
+    what: 'distantLost' | 'distantRefused',
+    on: boolean,
+    message: string,
+    isCritical = false,
+  ): void {
     const { name } = this.#config();
-    const id = `module.${name}.distant.${node}.${what}`;
+    const id = alertId(what, { module: name, node });
     const severity = isCritical ? 'critical' : 'warning';
     this.#ports.alert(id, on, severity, `${name}: distant copy ${node} ${message}`);
   }

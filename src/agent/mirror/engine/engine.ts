@@ -5,6 +5,7 @@
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { alertId, type ModuleAlertName } from '../../../messages/alert-ids.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
 import { HoldfastError, messageOf } from '../../../errors.ts';
 import type { Alert, ReplicaStatus, ResyncSpeed, VerifyStatus } from '../../../contract/agent.ts';
@@ -229,7 +230,7 @@ export class MirrorEngine {
     this.#peerReason = '';
     this.#verification?.fail('the role of this server has changed');
     this.#verification = null;
-    for (const what of ['engine', 'local', 'differs']) this.#alert(what, false, '');
+    for (const what of ['engine', 'local', 'differs'] as const) this.#alert(what, false, '');
     this.#setApart(null);
     this.#distant.forget();
     await checkPaths(rfsOf(this.#config()));
@@ -323,7 +324,8 @@ export class MirrorEngine {
     this.#replica = null;
     this.#verification?.fail('the module was stopped');
     await this.#ports.unmountLeft(this.#config(), guard ? 'served' : 'both');
-    for (const what of ['peer', 'alone', 'bypassed', 'backlog']) this.#alert(what, false, '');
+    for (const what of ['peer', 'alone', 'bypassed', 'backlog'] as const)
+      this.#alert(what, false, '');
     this.#backlogAlert = new BacklogAlert();
     this.#setApart(null);
     this.#distant.forget();
@@ -594,13 +596,13 @@ export class MirrorEngine {
   }
 
   #alert(
-    what: string,
+    what: ModuleAlertName,
     on: boolean,
     message: string,
     severity: Alert['severity'] = 'critical',
   ): void {
     const { name } = this.#config();
-    this.#ports.alert(`module.${name}.${what}`, on, severity, `${name}: ${message}`);
+    this.#ports.alert(alertId(what, { module: name }), on, severity, `${name}: ${message}`);
   }
 }
 

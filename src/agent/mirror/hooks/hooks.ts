@@ -2,6 +2,7 @@
  * Everything that follows a mirror, and for which the mirror never waits: the scripts `transition` and
  * `move_clients`, and the names in DNS. Automatic and manual mirrors both report to it.
  */
+import { alertId, type ModuleAlertName } from '../../../messages/alert-ids.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
 import type { Term } from '../../../dns/claim.ts';
 import { scriptTimeoutMs, settleBeside } from '../../../module/scripts.ts';
@@ -56,7 +57,8 @@ export class Followers {
     const { paths } = ports;
     const memory = this.#remember(name);
     this.#memory = memory;
-    const alert = (id: string, text: string | null, severity: Alert['severity']): void => {
+    const alert = (kind: ModuleAlertName, text: string | null, severity: Alert['severity']) => {
+      const id = alertId(kind, { module: name });
       if (!this.#abandoned) ports.alert(id, text !== null, severity, `${name}: ${text ?? ''}`);
     };
     this.#transitions = new Transitions({
@@ -64,7 +66,7 @@ export class Followers {
       pauses: timing.scripts,
       settle: () => settleBeside(paths, name, 'transition', scriptTimeoutMs(config().user, false)),
       run: (change) => this.#run('transition', change.from, change, {}),
-      alert: (text) => alert(`module.${name}.transition`, text, 'warning'),
+      alert: (text) => alert('transition', text, 'warning'),
     });
     this.#hook = new MoveHook({
       memory,
@@ -72,13 +74,13 @@ export class Followers {
       slowMs: timing.slowHookMs,
       endLeft: () => settleBeside(paths, name, 'move_clients', 0, hookGraceMs),
       run: (term, signal) => this.#move(term, signal),
-      alert: (text) => alert(`module.${name}.hook`, text, 'critical'),
+      alert: (text) => alert('hook', text, 'critical'),
     });
     this.#names = new FollowingNames({
       pauses: timing.names,
       recheckMs: timing.recheckMs,
       record: (text, data) => ports.record('peer', text, data),
-      alert: (text, severity) => alert(`module.${name}.dns`, text, severity),
+      alert: (text, severity) => alert('dns', text, severity),
     });
   }
 

@@ -4,6 +4,7 @@
  * automatic until the disaster know no other address.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { alertId } from '../../../messages/alert-ids.ts';
 import { virtualAddrsOf } from '../../../config/conflicts.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
 import { nearest, type OwnAddress } from '../../../config/reach.ts';
@@ -164,6 +165,6 @@ export class DistantVip {
 
   #alert(reason: string | null): void {
     const text = `the virtual IP of ${this.#name} is not on this server: ${reason ?? ''}`;
-    this.#ports.alert(`module.${this.#name}.vip`, reason !== null, 'warning', text);
+    this.#ports.alert(alertId('vip', { module: this.#name }), reason !== null, 'warning', text);
   }
 }

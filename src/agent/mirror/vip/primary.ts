@@ -4,6 +4,7 @@
  * When the lease expires, the kernel silences them, whatever this process does. While they are removed, the
  * filter still knows them, so that no packet leaves with their address. See docs/internals/mirror-address.md.
  */
+import { alertId } from '../../../messages/alert-ids.ts';
 import { virtualAddrsOf } from '../../../config/conflicts.ts';
 import type { ModuleConfig, VipInterface } from '../../../config/model.ts';
 import { bucketCount, nobody, tableFlag } from '../../../core/farm/types.ts';
@@ -266,7 +267,7 @@ export class MirrorVip {
 
   /** Runs `work`. If it fails, tries again until there is another order. */
   #try(work: () => void, order: Exclude<VipOrder, 'probe'>, what: string = done[order]): boolean {
-    const id = `module.${this.#config.name}.vip`;
+    const id = alertId('vip', { module: this.#config.name });
     try {
       work();
       this.#ports.alert(id, false, 'critical', '');

@@ -24,6 +24,11 @@ const drill = {
 const live = { ...drill, kind: 'live', node: 's1' } as const;
 const passed = { outcome: 'passed', endedWallMs: 3, reason: null } as const;
 
+function loseFilter(server: Server, device: string): void {
+  server.set({ farm: farmStatus({ device: 'eth7' }) });
+  server.alerts.raise(`device.${device}.filter`, 'critical', 'so');
+}
+
 async function until(world: World, isSo: () => boolean): Promise<void> {
   while (!isSo()) await Promise.all([world.pass(5), delay(2)]);
 }
@@ -62,6 +67,8 @@ const rows: Readonly<Record<'mirror' | 'farm', readonly Row[]>> = {
     ['it is in maintenance', ({ a }) => a.set({ maintenance: { untilWallMs: 0, leftMs: 0, reason: '' } }), 'atRisk 017', false],
     ['the copies differ', ({ a }) => raise(a, 'differs'), 'atRisk 018', false],
     ['the address is on a device of another network', ({ a }) => raise(a, 'reach'), 'atRisk 018', false],
+    ['the epoch cannot be stored', ({ b }) => raise(b, 'epoch'), 'atRisk 018', false],
+    ['a power switch cannot be used', ({ b }) => b.alerts.raise('arbiter.fence', 'critical', 'so'), 'atRisk 018', false],
     ['a monitor only warns', ({ a }) => raise(a, 'disk:data'), 'protected', false],
     ['an inspection fails', ({ b }) => (b.during = fail), 'atRisk 021', true],
     ['the versions differ', ({ a, b }) => ([a.found, b.found] = [version('15'), version('16')]), 'atRisk 022', true],
@@ -77,6 +84,10 @@ const rows: Readonly<Record<'mirror' | 'farm', readonly Row[]>> = {
     ['the others are lost', ({ b, c }) => (b.isLost = c.isLost = true), 'atRisk 006', false],
     ['the other one drains', ({ b, c }) => [b.set({ farm: farmStatus({ draining: true }) }), c.set(stopped)], 'atRisk 006', false],
     ['only one has power', ({ b, c }) => [b.set({ farm: farmStatus({ groups: [] }) }), c.set(stopped)], 'atRisk 007', true],
+    ['the addresses of a member are silent', ({ c }) => raise(c, 'lease'), 'atRisk 018', false],
+    ['its card has lost the filter', ({ c }) => loseFilter(c, 'eth7'), 'atRisk 018', false],
+    ['another card has lost the filter', ({ c }) => loseFilter(c, 'eth8'), 'protected', false],
+    ['a power switch cannot be used', ({ b }) => b.alerts.raise('arbiter.fence', 'critical', 'so'), 'protected', false],
     ['a member is older', ({ c }) => (c.isOlder = true), 'atRisk 003', false],
   ],
 };
