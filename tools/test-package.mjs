@@ -16,6 +16,7 @@ import {
   mentions,
   needsFirstVersion,
   needsSecondVersion,
+  needsTrixieApplications,
   testFiles,
 } from './lib/tiers.mjs';
 
@@ -56,7 +57,8 @@ await runMain(async () => {
   const withFirst = files.filter(needsFirstVersion);
   const withSecond = files.filter(needsSecondVersion);
   const withTrixie = files.filter((file) => mentions(file, /trixie: true/));
-  const late = [...new Set([...withFirst, ...withSecond, ...withTrixie])];
+  const withPresets = files.filter(needsTrixieApplications);
+  const late = [...new Set([...withFirst, ...withSecond, ...withTrixie, ...withPresets])];
   const early = files.filter((file) => !late.includes(file));
   const needsServers = files.some((file) => mentions(file, /\/servers\.ts'/));
   const release = async (name, tests) =>
@@ -68,7 +70,10 @@ await runMain(async () => {
   const packages =
     (!needsServers && checks.length === 0) || job(0, 'test-packages.mjs', 'testPackages');
   if (!(await packages) || !(await roots)) process.exit(1);
-  const trixie = withTrixie.length === 0 || job(10, 'debian-roots.mjs', 'trixieRoot');
+  const trixie =
+    withPresets.length > 0
+      ? job(10, 'debian-roots.mjs', 'trixieApplicationsRoot')
+      : withTrixie.length === 0 || job(10, 'debian-roots.mjs', 'trixieRoot');
 
   // One check after the other, and only when the released versions are built: the tests need processor time, too.
   const checked = (async () => {

@@ -5,17 +5,19 @@
 
 # Prints the configuration directory of each instance of Postfix that the module runs.
 postfix_instances() {
-    units=" $(printf %s "$SERVICES" | tr ',;' '  ' | sed 's/\.service//g') "
-    case $units in
-        *' postfix '*) units="$units postfix@- $(unit_property ConsistsOf postfix.service) " ;;
-        *' postfix@'*) ;;
-        *) return 0 ;;
-    esac
-    postmulti -l | while read -r name _ _ directory; do
-        case $units in
-            *" postfix@$name "* | *" postfix@$name.service "*) echo "$directory" ;;
+    for unit in $(printf %s "$SERVICES" | tr ',;' '  '); do
+        case $unit in
+            postfix | postfix.service | postfix@*) ;;
+            *) continue ;;
         esac
-    done | grep .
+        # Debian 13 names the directory in the unit.
+        unit_variable "$unit" MAIL_CONFIG | grep . && continue
+        # In Debian 12, postfix.service consists of the instances, and postmulti starts them.
+        listed=$(for worker in "$unit" $(unit_property ConsistsOf "$unit"); do
+            postmulti -i "$(option_value "$worker" -i -)" -l || exit
+        done) || return
+        echo "$listed" | awk '!seen[$4]++ { print $4 }' | grep . || return
+    done
 }
 
 # Prints the directories that have a mailbox for each account.

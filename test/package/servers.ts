@@ -4,13 +4,14 @@
  */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { setMacros } from '../../src/lab/cluster.ts';
 import type { ExecOptions, Host, HostProcess } from '../../src/lab/host.ts';
 import { Lab, type LabOptions } from '../../src/lab/lab.ts';
 import type { Output, SpawnOptions } from '../../src/lab/tool.ts';
 import { packageRoot, version } from '../../src/system/version.ts';
 import { type Root, SystemdHost } from '../support/lab/systemd-host.ts';
+import { roots } from './roots.ts';
 
 export { skip } from '../support/lab/support.ts';
 
@@ -26,9 +27,6 @@ export type PackageName = 'holdfast' | 'holdfast-witness';
 
 /** The folder of this machine that the servers see as /packages. */
 export const packagesFolder = join(packageRoot, 'build/test-packages');
-const roots = resolve(
-  process.env['HOLDFAST_DEBIAN_ROOTS'] || join(packageRoot, 'build/debian-roots'),
-);
 
 /** Returns the path of a package on the servers. */
 export const deb = (of = thisVersion, name: PackageName = 'holdfast'): string =>

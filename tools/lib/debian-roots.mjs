@@ -1,7 +1,7 @@
 /**
  * Makes the root directories of the servers on which the packages are tested, from the apt sources of this machine.
  * `bare` is the smallest Debian 12 that boots with systemd; `applications` also has nginx, PostgreSQL and needrestart.
- * `trixie` is the smallest Debian 13 with nginx.
+ * `trixie` is the smallest Debian 13 with nginx; `trixie-applications` also has those of all presets.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -68,6 +68,22 @@ rm "$applications/etc/apt/apt.conf.d/99needrestart"
 rm "$bare/etc/dpkg/dpkg.cfg.d/unsafe" "$applications/etc/dpkg/dpkg.cfg.d/unsafe"
 `;
 
+const trixieApplications = `${prelude}${chrootFunctions}
+applications=$1/trixie-applications
+rm -rf "$applications"
+cp -a "$1/trixie" "$applications"
+echo force-unsafe-io > "$applications/etc/dpkg/dpkg.cfg.d/unsafe"
+apt=$applications/tmp/apt
+mkdir -p "$apt/partial"
+echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $(mirror) trixie main" > "$apt.list"
+set -- -o "Dir::Etc::SourceList=$apt.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$apt"
+apt-get update -qq "$@" -o APT::Sandbox::User=root -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache=
+add_packages "$applications" "$@" apache2 busybox-static conntrackd dovecot-imapd haproxy libbpf1 \\
+  mariadb-server mosquitto mosquitto-clients nfs-kernel-server nftables podman postfix postgresql \\
+  redis-server samba smbclient valkey-server
+rm -r "$apt" "$apt.list" "$applications/etc/dpkg/dpkg.cfg.d/unsafe"
+`;
+
 export const rootsFolder = resolve(
   process.env['HOLDFAST_DEBIAN_ROOTS'] || join(root, 'build/debian-roots'),
 );
@@ -97,3 +113,8 @@ export function makeOnce(system, script, stampName, folder = rootsFolder) {
 
 export const debianRoots = () => makeOnce('Debian 12', bookworm, 'made');
 export const trixieRoot = () => makeOnce('Debian 13', trixie, 'made-trixie');
+
+export function trixieApplicationsRoot() {
+  trixieRoot();
+  makeOnce("Debian 13's applications", trixieApplications, 'made-trixie-applications');
+}

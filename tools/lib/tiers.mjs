@@ -54,6 +54,7 @@ export function mentions(file, pattern, seen = new Set()) {
 
 export const needsFirstVersion = (file) => mentions(file, /\.firstVersion\(/);
 export const needsSecondVersion = (file) => mentions(file, /\.secondVersion\(/);
+export const needsTrixieApplications = (file) => mentions(file, /\bTrixieHost\b/);
 /** Returns the variant of the native build that a test file needs, if it needs one with a sanitizer. */
 export const sanitizerOf = (file) => /\/sanitized-(\w+)\.test\.ts$/.exec(file)?.[1];
 
@@ -66,7 +67,9 @@ export function shares() {
   // Its installation from git compiles the engines once more.
   const library = testFiles(['package'], ['library']);
   const second = testFiles(['package']).filter(needsSecondVersion);
-  const packaged = testFiles(['package']).filter((file) => ![...library, ...second].includes(file));
+  const presets = testFiles(['package']).filter(needsTrixieApplications);
+  const apart = [...library, ...second, ...presets];
+  const packaged = testFiles(['package']).filter((file) => !apart.includes(file));
   const plain = long.filter((file) => !sanitizerOf(file));
   const tenths = Array.from({ length: 10 }, (_, part) => plain.filter((_, at) => at % 10 === part));
   return [
@@ -77,5 +80,6 @@ export function shares() {
     ['test-package.mjs', 'lintian', 'reproducible'],
     ['test-package.mjs', ...library],
     ['test-package.mjs', ...second],
+    ['test-package.mjs', ...presets],
   ];
 }

@@ -58,6 +58,9 @@ export interface Root {
   readonly mounts: readonly (readonly [outside: string, inside: string, mode: 'rw' | 'ro'])[];
 }
 
+/** What boots a server: `SystemdHost`, or a class with another root directory. */
+export type System = Pick<typeof SystemdHost, 'boot'>;
+
 export class SystemdHost extends Host {
   private readonly group: string;
   private init: ProcessId | null = null;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { sh, World } from '../spoiled/world.ts';
-import { lacksForSystemd, type SystemdHost } from '../systemd-host.ts';
+import { lacksForSystemd, type System, SystemdHost } from '../systemd-host.ts';
 import { Client } from './client.ts';
 import { clientAddresses, preparation, type Row, vip } from './row.ts';
 
@@ -154,8 +154,8 @@ class Contract {
   }
 }
 
-async function build(world: World): Promise<void> {
-  await world.up({ hosts: 4, front: true });
+async function build(world: World, system: System): Promise<void> {
+  await world.up({ hosts: 4, front: true, system });
   await world.onBoth('echo "127.0.1.1 $(hostname)" >>/etc/hosts');
   await sh(world.witness, `for one in ${clientAddresses}; do ip addr add $one/16 dev eth0; done`);
   // Ready-made modules have the default timing, which stretches to this, so that a busy machine causes no takeover.
@@ -167,13 +167,17 @@ async function build(world: World): Promise<void> {
 }
 
 /** Defines a test for each row. They share one lab, which is built again after a failure. */
-export function contract(kind: 'preset' | 'module', rows: Readonly<Record<string, Row>>): void {
+export function contract(
+  kind: 'preset' | 'module',
+  rows: Readonly<Record<string, Row>>,
+  system: System = SystemdHost,
+): void {
   let world: World | undefined;
   after(() => world?.down());
   for (const [name, row] of Object.entries(rows)) {
     const options = { skip: lacksForSystemd(...row.packages), timeout: 600_000 };
     test(`the ${kind} ${name} keeps the contract`, options, async (t) => {
-      if (world === undefined) await build((world = new World()));
+      if (world === undefined) await build((world = new World()), system);
       const steps = new Contract(world, name, row);
       try {
         for (const step of ['setUp', 'powerCut', 'comeBack', 'swap', 'kill', 'remove'] as const) {

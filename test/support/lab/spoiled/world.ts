@@ -8,7 +8,7 @@ import { LabCluster, setMacros } from '../../../../src/lab/cluster.ts';
 import type { Host } from '../../../../src/lab/host.ts';
 import { Lab } from '../../../../src/lab/lab.ts';
 import { packageRoot } from '../../../../src/system/version.ts';
-import { SystemdHost } from '../systemd-host.ts';
+import { type System, SystemdHost } from '../systemd-host.ts';
 
 export const dir = '/srv/disk/db';
 export const moduleFolder = '/etc/holdfast/modules/db';
@@ -54,10 +54,10 @@ export class World {
   #stored = 0;
 
   /** Builds the cluster, without a module. Further hosts stay outside it. With `front`, it also uses the clients' network. */
-  async up({ hosts = 3, front = false } = {}): Promise<void> {
+  async up({ hosts = 3, front = false, system = SystemdHost as System } = {}): Promise<void> {
     const lab = (this.lab = await Lab.up({ hosts, lans: 2, clients: 0 }));
-    const s1 = (this.primary = await SystemdHost.boot(lab.host('s1')));
-    const s2 = (this.standby = await SystemdHost.boot(lab.host('s2')));
+    const s1 = (this.primary = await system.boot(lab.host('s1')));
+    const s2 = (this.standby = await system.boot(lab.host('s2')));
     this.witness = lab.host('s3');
     const token = async () => /hf1\.\S+/.exec(await sh(s1, 'holdfast cluster token'))?.[0];
     const first = s1.address(front ? 0 : 1);

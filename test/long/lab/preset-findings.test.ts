@@ -1,0 +1,5 @@
+/** What the presets find out from the applications of Debian 12. */
+import { findings } from '../../support/presets/findings.ts';
+import { serviceSubjects } from '../../support/presets/services.ts';
+
+findings(serviceSubjects(12));
