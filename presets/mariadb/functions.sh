@@ -109,6 +109,18 @@ mariadb_inspect_running() {
     say 'needs the database plug-in:' "$(value_of plugin "$facts")"
 }
 
+# Prints the plug-ins of the running server. Without one, it prints those after which an option in
+# $given is named.
+mariadb_plugins() {
+    [ -z "$folder" ] || { value_of plugin "$facts" && return; }
+    usual=$(run_as "$starter" "$server" --no-defaults --datadir=/nonexistent --verbose --help 2>&1)
+    for file in "$(value_of plugin-dir "$usual")"/*.so; do
+        file=${file##*/}
+        prefix=$(echo "$file" | sed -E 's/^(ha|auth)_|\.so$//g; s/_/./g')
+        if printf '%s\n' "$given" | grep -q "^--$prefix"; then echo "$file"; fi
+    done
+}
+
 # mariadb_inspect_next OPTION...: reports what would go wrong at a start with these options, and
 # sets next_port.
 # shellcheck disable=SC2034 # for the caller
@@ -126,11 +138,7 @@ mariadb_inspect_next() {
     # INSTALL PLUGIN has added are unknown, so a second attempt loads those by name.
     set -- "$@" --datadir=/nonexistent --verbose --help
     if ! help=$(run_as "$starter" timeout 6 "$server" "$@" 2>/dev/null); then
-        plugins=$({
-            value_of plugin "$facts"
-            LC_ALL=C grep -sahoE '\w+\.so' "${next_folder:-/var/lib/mysql}"/mysql/plugin.M?D
-        } | sort -u | paste -sd ';')
-        set -- "$@" --plugin-load-add="$plugins"
+        set -- "$@" --plugin-load-add="$(mariadb_plugins | paste -sd ';')"
         help=$(run_as "$starter" timeout 6 "$server" "$@" 2>/dev/null) ||
             rejected "$server ${files:+$files }--datadir=/nonexistent --verbose --help >/dev/null"
     fi
