@@ -48,14 +48,17 @@ constexpr std::string_view store_magic("\0\xb5\0mosquitto db", 15);
 /** MOSQ_LOG_ERR */
 constexpr int log_error = 8;
 
-/** Returns true if the bytes begin with PUBACK, PUBREC, PUBCOMP, SUBACK or UNSUBACK. */
+/**
+ * Returns true if the bytes begin with PUBACK, PUBREC, PUBREL, PUBCOMP, SUBACK or UNSUBACK. After
+ * PUBREL, a subscriber forgets the message's id, and would take a repetition for a new message.
+ */
 bool is_confirmation(const void* data, size_t size) {
   const auto* bytes = static_cast<const uint8_t*>(data);
   size_t at = 0;
   // The header of a binary WebSocket frame has 2 bytes, or 4 from a length of 126 on.
   if (size > 2 && bytes[0] == 0x82) at = bytes[1] < 126 ? 2 : 4;
   const int type = at < size ? bytes[at] >> 4 : 0;
-  return type == 4 || type == 5 || type == 7 || type == 9 || type == 11;
+  return (type >= 4 && type <= 7) || type == 9 || type == 11;
 }
 
 /** One attempt to write the store. */

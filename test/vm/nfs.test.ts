@@ -72,12 +72,14 @@ describe('the preset nfs keeps the contract', () => {
     const vip = cluster.lab.vip(1);
     await first.sh(`echo before >${share}/old`);
     t.diagnostic(
-      await first.sh(`holdfast protect nfs-server --vip ${vip} --timing vm -m ${module}`),
+      await first.sh(`holdfast protect nfs-server --vip ${vip},${cluster.lab.vip(2)} --timing vm -m ${module}`),
     );
     // The client sends its copies all the time, instead of every half a minute.
     await client.sh('sysctl vm.dirty_expire_centisecs=100 vm.dirty_writeback_centisecs=100');
     for (const version of versions) {
-      await client.sh(`mount --mkdir -o vers=${version} ${vip}:${share} /mnt/${version}`);
+      // A client of NFSv3 reclaims its lock only if the address that it has mounted tells it to.
+      const addr = version === '3' ? cluster.lab.vip(2) : vip;
+      await client.sh(`mount --mkdir -o vers=${version} ${addr}:${share} /mnt/${version}`);
       assert.equal(await client.sh(`cat /mnt/${version}/old`), 'before');
       await client.sh(work(version));
     }
@@ -104,6 +106,15 @@ describe('the preset nfs keeps the contract', () => {
   test('they outlast the end of all threads of the server', async () => {
     const { primary } = await cluster.inSync(module);
     await primary.sh('echo 0 >/proc/fs/nfsd/threads');
+    await assertServedBy(primary);
+  });
+
+  test('a frozen mountd is replaced, and they outlast that', async () => {
+    const { primary } = await cluster.inSync(module);
+    const mountd = () => primary.sh('systemctl show --value -p MainPID nfs-mountd');
+    const frozen = await mountd();
+    await primary.sh(`kill -STOP ${frozen}`);
+    await cluster.until('another mountd', async () => ![frozen, '0'].includes(await mountd()));
     await assertServedBy(primary);
   });
 

@@ -85,10 +85,10 @@ describe('Mosquitto', { skip, timeout: 180_000 }, () => {
   }
 
   /** Starts an empty broker with a subscriber that is connected, but hangs. Its messages stay in flight. */
-  async function withSubscriber(hasLibrary: boolean): Promise<HostProcess[]> {
+  async function withSubscriber(hasLibrary: boolean, ...options: string[]): Promise<HostProcess[]> {
     await host.exec(['sh', '-c', `rm -rf ${store}/* /run/broker.log /run/fail-*`]);
     const broker = await start(hasLibrary);
-    const reader = await host.spawn(['stdbuf', '-oL', ...subscriber, '-d']);
+    const reader = await host.spawn(['stdbuf', '-oL', ...subscriber, '-d', ...options]);
     let said = '';
     reader.child.stdout?.on('data', (text) => (said += text));
     await eventually('the subscription', async () => said.includes('SUBACK') || null);
@@ -149,6 +149,22 @@ describe('Mosquitto', { skip, timeout: 180_000 }, () => {
       await crash(broker);
     });
   }
+
+  test('a message with QoS 2 is released only after a save, so a crash does not repeat it', async () => {
+    const [first, reader] = await withSubscriber(true, '-q', '2', '-C', '1');
+    assert.ok(first && reader);
+    await host.exec([...publishers['QoS 2'], 'plum']);
+    await host.exec(['mkdir', `${store}/mosquitto.db.new`]);
+    reader.kill('SIGCONT');
+    await assertWaits(reader);
+    await host.exec(['rmdir', `${store}/mosquitto.db.new`]);
+    assert.equal(await reader.ended, 0);
+    await crash(first);
+    const broker = await start(true);
+    await host.exec([...publishers['QoS 2'], 'fig']);
+    assert.equal((await host.exec([...subscriber, '-C', '1', '-W', '20'])).stdout, 'fig\n');
+    await crash(broker);
+  });
 
   test('a new subscriber gets all retained messages, even more than the library holds', async () => {
     const running = await withSubscriber(true);
