@@ -53,7 +53,7 @@ describe('a server that is alone at first', { skip, timeout: 300_000 }, () => {
 
   test('follows its host name when its agent starts, and its address at any time', async () => {
     assert.equal(await place(), `s1,${a.address()}`);
-    const process = await sh(a, 'cat /var/lib/holdfast/modules/app/var/pid');
+    const process = await sh(a, 'cat /run/app.pid');
     await sh(a, 'hostname shop.example.org');
     assert.equal(a.kill(agentCommand), 1);
     await eventually('the new name', async () =>
@@ -71,7 +71,7 @@ describe('a server that is alone at first', { skip, timeout: 300_000 }, () => {
       (await place()) === 'shop,10.50.0.77' ? true : null,
     );
     // Nothing of this concerns the application.
-    assert.equal(await sh(a, 'cat /var/lib/holdfast/modules/app/var/pid'), process);
+    assert.equal(await sh(a, 'cat /run/app.pid'), process);
     await becomes(a, 'UP Ready');
   });
 

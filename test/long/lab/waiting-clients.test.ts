@@ -133,7 +133,7 @@ describe('waiting clients', { skip, concurrency: 2, timeout: 400_000 }, () => {
     // Without this file, the stop script does not find the application.
     await sh(
       host,
-      'find /var/lib/holdfast /run/holdfast -name serve.pid -print -delete | grep -q .',
+      'find /var/lib/holdfast /run/holdfast -name "serve.*.pid" -print -delete | grep -q .',
     );
     await farm.members(['s2']);
     assert.ok(await clients.told(), 'clients are still waiting');

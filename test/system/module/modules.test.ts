@@ -245,7 +245,8 @@ for family, vip in ((socket.AF_INET, '10.77.0.100'), (socket.AF_INET6, 'fd77::10
     f.write('a\\nb\\n'); f.flush(); print(f.readline().strip(), f.readline().strip(), f.readline().strip())`;
   const lines = host.exec('python3', ['-c', client]).trim().split('\n');
   assert.deepEqual(lines, Array(4).fill(['node1 ping', 'node1 node1 a node1 b']).flat());
-  const pid = Number(readFileSync(join(host.dirs.userVar, 'echo.pid'), 'utf8'));
+  const boot = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
+  const pid = Number(readFileSync(join(host.dirs.userVar, `echo.${boot}.pid`), 'utf8'));
   await host.run('start_both');
   assert.notEqual(startTicks(pid), null);
   await host.run('stop_both');
