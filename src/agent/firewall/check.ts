@@ -10,7 +10,7 @@ import type { ClusterConfig, ModuleConfig } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
 import { answerOf, type NoAnswer } from '../../system/answer.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
-import { isDropped, type Stray } from './firewall.ts';
+import { isDropped, mayTranslate, type Stray } from './firewall.ts';
 import { readIptables } from './iptables.ts';
 import { readNft } from './nftables.ts';
 
@@ -69,20 +69,29 @@ function missingFor(
 ): readonly string[] {
   const family = isIPv4(addr) ? 4 : 6;
   const state = isSyn || rulesets.isLoose ? 'new' : 'invalid';
+  const tool = family === 4 ? 'iptables' : 'ip6tables';
   const tries = ports.length === 0 ? [null] : ports.map(([low]) => low);
   return tries.flatMap((port, at) => {
-    const stray: Stray = { addr, family, port, state, isSyn };
+    const sent: Stray = { addr, family, port, state, isSyn };
+    const mayBeTranslated =
+      mayTranslate(readIptables(rulesets[tool], sent, 'nat')) ||
+      readNft(rulesets.nft || '{}', sent).some(({ chains }) => mayTranslate(chains));
+    const stray = { ...sent, mayBeTranslated };
     const range = ports[at]?.[0] === ports[at]?.[1] ? [ports[at]?.[0]] : (ports[at] ?? []);
     const found: string[] = [];
     for (const { table, chains, bases } of readNft(rulesets.nft || '{}', stray)) {
       for (const base of bases.filter((name) => isDropped(chains, name))) {
+        // firewalld may forbid others to change its table.
+        if (table === 'inet firewalld' && state === 'new' && port !== null) {
+          found.push(`firewall-cmd --add-port=${range.join('-')}/tcp`);
+          continue;
+        }
         const to = port === null ? '' : ` tcp dport ${range.join('-')}`;
         const ip = family === 4 ? 'ip' : 'ip6';
         const only = isSyn ? 'accept' : 'tcp flags & (syn | ack) == ack accept';
         found.push(`nft 'insert rule ${table} ${base} ${ip} daddr ${addr}${to} ${only}'`);
       }
     }
-    const tool = family === 4 ? 'iptables' : 'ip6tables';
     if (isDropped(readIptables(rulesets[tool], stray), 'INPUT')) {
       const to = port === null ? '' : ` --dport ${range.join(':')}`;
       const only = isSyn ? '' : ' --tcp-flags SYN,ACK ACK';

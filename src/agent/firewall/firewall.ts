@@ -4,6 +4,7 @@
  * the client reconnects at once. If a rule tests something that is unknown here, the packet counts as accepted,
  * to avoid false alarms.
  */
+import { BlockList, isIP } from 'node:net';
 
 export interface Stray {
   readonly addr: string;
@@ -17,17 +18,25 @@ export interface Stray {
   readonly state: 'new' | 'invalid';
   /** Asks about the first packet of a new connection instead. */
   readonly isSyn?: boolean;
+  /** A rule may change its destination, as for the published port of a container. */
+  readonly mayBeTranslated?: boolean;
 }
 
 /** Whether a condition holds for the packet; null if that is unknown. */
 export type Answer = boolean | null;
 
-export type Verdict = 'accept' | 'drop' | 'return' | { readonly jump: string };
+export type Verdict =
+  | 'accept'
+  | 'drop'
+  | 'return'
+  | { readonly jump: string; readonly isGoto?: boolean };
 
 export interface Rule {
   readonly answers: readonly Answer[];
   /** Null if the packet continues with the next rule. */
   readonly verdict: Verdict | null;
+  /** It changes the destination of the packet. */
+  readonly translates?: boolean;
 }
 
 export interface Chain {
@@ -65,9 +74,35 @@ function walk(
     const end = typeof verdict === 'object' ? walk(chains, verdict.jump, depth + 1) : verdict;
     if (end === 'accept') return end;
     if (end === 'drop' && isSure) return mayHaveLeft ? null : end;
+    if (typeof verdict === 'object' && verdict.isGoto === true && end === null) {
+      if (isSure) return null;
+      mayHaveLeft = true;
+    }
   }
   return null;
 }
+
+/** Returns whether some rule may send the packet to another address or port. */
+export const mayTranslate = (chains: ReadonlyMap<string, Chain>): boolean =>
+  [...chains.values()]
+    .flatMap(({ rules }) => rules)
+    .some(({ translates, answers }) => translates === true && !answers.includes(false));
+
+export const anyOf = (answers: readonly Answer[]): Answer =>
+  answers.includes(true) ? true : answers.includes(null) ? null : false;
+
+/** Compares the destination with an address, or with a network such as 10.0.0.0/8. */
+export function isSentTo(network: string, { addr, family, mayBeTranslated }: Stray): Answer {
+  const [base = '', bits = family === 4 ? '32' : '128'] = network.split('/');
+  if (isIP(base) !== family || !/^\d+$/.test(bits)) return null;
+  const list = new BlockList();
+  list.addSubnet(base, Number(bits), `ipv${family}`);
+  return list.check(addr, `ipv${family}`) || (mayBeTranslated === true ? null : false);
+}
+
+/** A client may have any address, except one of the loopback. */
+export const isSentFrom = (network: string): Answer =>
+  /^(?:127\.|::1(?:\/128)?$)/.test(network) ? false : null;
 
 const flagBits: Readonly<Record<string, number>> = {
   fin: 1,

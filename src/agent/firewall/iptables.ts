@@ -1,5 +1,5 @@
 /**
- * Evaluates the table `filter` of iptables, as printed by `iptables-save` and `ip6tables-save`, for a single
+ * Evaluates a table of iptables, as printed by `iptables-save` and `ip6tables-save`, for a single
  * packet.
  */
 import {
@@ -7,17 +7,23 @@ import {
   bitsOf,
   type Chain,
   flagsOf,
+  isSentFrom,
+  isSentTo,
   type Rule,
   type Stray,
   type Verdict,
 } from './firewall.ts';
 
-export function readIptables(text: string, stray: Stray): ReadonlyMap<string, Chain> {
+export function readIptables(
+  text: string,
+  stray: Stray,
+  table = 'filter',
+): ReadonlyMap<string, Chain> {
   const chains = new Map<string, { policy: Chain['policy']; rules: Rule[] }>();
-  let isFilter = false;
+  let isWanted = false;
   for (const line of text.split('\n')) {
-    if (line.startsWith('*')) isFilter = line === '*filter';
-    if (!isFilter) continue;
+    if (line.startsWith('*')) isWanted = line === `*${table}`;
+    if (!isWanted) continue;
     const [, name, policy] = /^:(\S+) (\S+)/.exec(line) ?? [];
     if (name !== undefined) {
       chains.set(name, { policy: policy === 'DROP' ? 'drop' : 'accept', rules: [] });
@@ -36,7 +42,9 @@ function readRule(text: string, stray: Stray): Rule {
     if (isNot) at++;
     const option = words[at] ?? '';
     if (option === '-j' || option === '-g') {
-      return { answers, verdict: verdictOf(words[at + 1] ?? '') };
+      const target = words[at + 1] ?? '';
+      const verdict = option === '-g' ? { jump: target, isGoto: true } : verdictOf(target);
+      return { answers, verdict, translates: ['DNAT', 'REDIRECT', 'NETMAP'].includes(target) };
     }
     const values: string[] = [];
     while (words[at + 1] !== undefined && !/^(!|-.*)$/.test(words[at + 1] ?? '')) {
@@ -63,14 +71,24 @@ function answerOf(option: string, values: readonly string[], stray: Stray): Answ
   const list = first.split(',');
   switch (option) {
     case '-p':
-      return first === 'tcp' || first === 'all';
+      return ['tcp', '6', 'all'].includes(first);
     case '-i':
       return first === 'lo' ? false : null;
     case '-d':
-      return first === `${stray.addr}/${stray.family === 4 ? 32 : 128}` ? true : null;
+      return isSentTo(first, stray);
+    case '-s':
+      return isSentFrom(first);
+    case '--dst-type':
+      return list.includes('LOCAL');
+    case '--pkt-type':
+      return first === 'unicast';
+    case '-f':
+    case '--helper':
+      return false;
     case '--state':
     case '--ctstate':
-      return list.includes(stray.state.toUpperCase());
+      if (list.includes(stray.state.toUpperCase())) return true;
+      return list.includes('DNAT') && stray.mayBeTranslated === true ? null : false;
     case '--dport':
     case '--dports':
       return stray.port === null ? null : list.some((range) => isWithin(range, stray.port ?? 0));

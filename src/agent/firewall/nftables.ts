@@ -4,9 +4,12 @@
  */
 import {
   type Answer,
+  anyOf,
   bitsOf,
   type Chain,
   flagsOf,
+  isSentFrom,
+  isSentTo,
   type Rule,
   type Stray,
   type Verdict,
@@ -39,7 +42,10 @@ export function readNft(text: string, stray: Stray): readonly NftChains[] {
     const read = chains.map((chain): [string, Chain] => {
       const own = rules.filter((rule) => rule['chain'] === chain['name']);
       const policy = chain['policy'] === 'drop' ? 'drop' : 'accept';
-      return [String(chain['name']), { policy, rules: own.map((rule) => readRule(rule, stray)) }];
+      return [
+        String(chain['name']),
+        { policy, rules: own.flatMap((rule) => readRules(rule, stray)) },
+      ];
     });
     const bases = chains.filter(({ hook }) => hook === 'input' || hook === 'prerouting');
     return [
@@ -52,19 +58,20 @@ export function readNft(text: string, stray: Stray): readonly NftChains[] {
   });
 }
 
-function readRule(rule: Json, stray: Stray): Rule {
+/** A rule with a verdict map stands for one rule per entry. */
+function readRules(rule: Json, stray: Stray): Rule[] {
   const answers: Answer[] = [];
-  let verdict: Verdict | null = null;
   for (const statement of listOf(rule['expr']).map(objectOf)) {
     const [[kind, value] = ['', null]] = Object.entries(statement);
+    const verdict = verdictOf(statement);
+    if (verdict !== null) return [{ answers, verdict }];
+    if (kind === 'dnat' || kind === 'redirect') return [{ answers, verdict, translates: true }];
+    if (kind === 'vmap') return mapped(objectOf(value), answers, stray);
     if (kind === 'match') answers.push(answerOf(objectOf(value), stray));
-    else if (kind === 'vmap') verdict = mapped(objectOf(value), stray);
-    else if (['counter', 'log', 'comment'].includes(kind)) continue;
-    else verdict = verdictOf(statement) ?? verdict;
     // For any other statement, such as a rate limit or a change to a set, the result is unknown.
-    if (verdict === null && kind !== 'match' && kind !== 'vmap') answers.push(null);
+    else if (!['counter', 'log', 'comment'].includes(kind)) answers.push(null);
   }
-  return { answers, verdict };
+  return [];
 }
 
 function verdictOf(statement: Json): Verdict | null {
@@ -72,43 +79,89 @@ function verdictOf(statement: Json): Verdict | null {
   if ('drop' in statement || 'reject' in statement) return 'drop';
   if ('return' in statement) return 'return';
   const target = objectOf(statement['jump'] ?? statement['goto'])['target'];
-  return typeof target === 'string' ? { jump: target } : null;
+  return typeof target === 'string' ? { jump: target, isGoto: 'goto' in statement } : null;
 }
 
-/** Evaluates `ct state vmap { … }`. Any other map counts as accepting the packet. */
-function mapped({ key, data }: Json, { state }: Stray): Verdict | null {
-  if (objectOf(objectOf(key)['ct'])['key'] !== 'state') return 'accept';
-  const entry = listOf(objectOf(data)['set'])
+/** A named map counts as accepting the packet, because its entries are not shown. */
+function mapped({ key, data }: Json, answers: readonly Answer[], stray: Stray): Rule[] {
+  if (typeof data === 'string') return [{ answers, verdict: 'accept' }];
+  return listOf(objectOf(data)['set'])
     .map(listOf)
-    .find(([name]) => name === state);
-  return entry === undefined ? null : verdictOf(objectOf(entry[1]));
+    .map(([right, verdict]) => ({
+      answers: [...answers, answerOf({ op: '==', left: key, right }, stray)],
+      verdict: verdictOf(objectOf(verdict)),
+    }));
 }
 
 function answerOf({ op, left, right }: Json, stray: Stray): Answer {
+  const [operand = left, mask] = listOf(objectOf(left)['&']);
+  const { payload, meta, ct, fib } = objectOf(operand);
+  const { protocol, field } = objectOf(payload);
+  // A test of a header that the packet lacks fails even if it is negated.
+  const headers = ['ether', 'vlan', stray.family === 4 ? 'ip' : 'ip6', 'tcp', 'th'];
+  if (typeof protocol === 'string' && !headers.includes(protocol)) return false;
+  const { flags, result } = objectOf(fib);
+  const words = [protocol, field, ct && 'ct', objectOf(meta ?? ct)['key'], flags, result];
+  const name = words
+    .flat()
+    .filter((word) => typeof word === 'string')
+    .join(' ');
   // `in` tests whether one of these bits is set, `!` whether none of them is.
   const isAnyBit = op === 'in' || op === '!';
-  const answer = equals(objectOf(left), right, isAnyBit, stray);
+  let answer: Answer = null;
+  if (name === 'tcp flags') answer = hasFlags(flagsOf(stray), right, mask, isAnyBit);
+  else if (mask === undefined) answer = equals(name, rangeOf(String(op), right) ?? right, stray);
   return answer === null || (op !== '!=' && op !== '!') ? answer : !answer;
 }
 
-function equals(left: Json, right: unknown, isAnyBit: boolean, stray: Stray): Answer {
-  const meta = objectOf(left['meta'])['key'];
-  if (objectOf(left['ct'])['key'] === 'state') return isAmong(right, stray.state);
-  if (meta === 'l4proto') return isAmong(right, 'tcp');
-  if (meta === 'nfproto') return isAmong(right, `ipv${stray.family}`);
-  if (meta === 'iif' || meta === 'iifname') return right === 'lo' ? false : null;
-  const [masked, mask] = listOf(left['&']);
-  const { protocol, field } = objectOf(objectOf(masked ?? left)['payload']);
-  if (field === 'flags' && protocol === 'tcp')
-    return hasFlags(flagsOf(stray), right, mask, isAnyBit);
-  if (field === 'dport' && (protocol === 'tcp' || protocol === 'th')) {
-    return stray.port === null ? null : isAmong(right, stray.port);
+/** Turns a comparison such as `> 1023` into a range. */
+function rangeOf(op: string, limit: unknown): Json | null {
+  if (!/^[<>]/.test(op)) return null;
+  if (typeof limit !== 'number') return {};
+  const gap = op.endsWith('=') ? 0 : 1;
+  return { range: op.startsWith('<') ? [0, limit - gap] : [limit + gap, Infinity] };
+}
+
+function equals(name: string, right: unknown, stray: Stray): Answer {
+  const some = (test: (member: string) => Answer): Answer =>
+    anyOf(membersOf(right).map(textOf).map(test));
+  switch (name) {
+    case 'ct state':
+      return isAmong(right, stray.state);
+    case 'ct status':
+      return stray.mayBeTranslated === true ? null : false;
+    case 'ct helper':
+      return false;
+    // Without /etc/protocols, nft prints the number.
+    case 'l4proto':
+    case 'ip protocol':
+    case 'ip6 nexthdr':
+      return anyOf([isAmong(right, 'tcp'), isAmong(right, 6)]);
+    case 'nfproto':
+      return isAmong(right, `ipv${stray.family}`);
+    case 'protocol':
+    case 'ether type':
+      return isAmong(right, stray.family === 4 ? 'ip' : 'ip6');
+    case 'pkttype':
+      return isAmong(right, 'host');
+    case 'daddr type':
+      return isAmong(right, 'local');
+    case 'iif':
+    case 'iifname':
+    case 'iiftype':
+      return some((device) => (device === 'lo' || device === 'loopback' ? false : null));
+    case 'ip saddr':
+    case 'ip6 saddr':
+      return some(isSentFrom);
+    case 'ip daddr':
+    case 'ip6 daddr':
+      return some((network) => isSentTo(network, stray));
+    case 'tcp dport':
+    case 'th dport':
+      return stray.port === null ? null : isAmong(right, stray.port);
+    default:
+      return null;
   }
-  if (protocol === 'ip' || protocol === 'ip6') {
-    if ((protocol === 'ip') !== (stray.family === 4)) return false;
-    return field === 'daddr' && isAmong(right, stray.addr) === true ? true : null;
-  }
-  return typeof protocol === 'string' && protocol !== 'tcp' && protocol !== 'th' ? false : null;
 }
 
 function hasFlags(flags: number, right: unknown, mask: unknown, isAnyBit: boolean): Answer {
@@ -134,15 +187,25 @@ function numberOf(value: unknown): number | null {
  */
 function isAmong(right: unknown, value: string | number): Answer {
   if (typeof right === 'string' && right.startsWith('@')) return null;
-  const members = Array.isArray(right) ? right : listOf(objectOf(right)['set'] ?? [right]);
-  const answers = members.map((member): Answer => {
+  const answers = membersOf(right).map((member): Answer => {
     const [low, high] = listOf(objectOf(member)['range']);
     if (typeof low === 'number' && typeof high === 'number') {
       return low <= Number(value) && Number(value) <= high;
     }
     return typeof member === 'object' ? null : member === value;
   });
-  return answers.includes(true) ? true : answers.includes(null) ? null : false;
+  return anyOf(answers);
+}
+
+function membersOf(right: unknown): readonly unknown[] {
+  return [objectOf(right)['set'] ?? right].flat();
+}
+
+/** Returns a name, an address or a network as text, and anything else as an empty one. */
+function textOf(member: unknown): string {
+  const { addr, len } = objectOf(objectOf(member)['prefix']);
+  if (typeof addr === 'string') return `${addr}/${Number(len)}`;
+  return typeof member === 'string' ? member : '';
 }
 
 function objectOf(value: unknown): Json {

@@ -149,3 +149,63 @@ it('the firewall of a mirror counts where the mirror has its address from us', a
   );
   assert.equal(await alertOf(mirror), false);
 });
+
+describe('a port counts as closed if a real client cannot connect', { skip }, () => {
+  const client = `import socket, subprocess, sys
+server = socket.create_server(('', 80), family=socket.AF_INET6, dualstack_ipv6=True)
+subprocess.run(['unshare', '-n', 'bash', '-ec', """
+ip link add out type veth peer name in netns $PPID
+end() { echo "addr add 10.0.0.$2/24 dev $1\\naddr add fd00::$2/64 dev $1 nodad\\nlink set $1 up"; }
+end in 100 | nsenter -t $PPID -n ip -batch -
+end out 1 | ip -batch -
+if (: </dev/tcp/$0/80); then echo open; else echo closed; fi""", sys.argv[1]], check=True)`;
+  const nft = (rule: string, others = '') =>
+    chain(
+      `${rule}\nmeta l4proto tcp reject with tcp reset`,
+      'accept',
+      `chain empty { }\n${others}`,
+    );
+  const iptables = (rule: string) =>
+    `iptables -N empty; iptables -A INPUT ${rule}; iptables -A INPUT -p tcp -j REJECT --reject-with tcp-reset`;
+  const check = (name: string, script: string, addr = '10.0.0.100'): void =>
+    void it(name, () => {
+      const words = ['-n', 'sh', '-ec', `${script}\npython3 -c "$0" ${addr}`, client];
+      const seen = execFileSync('unshare', words, { stdio: 'pipe' }).toString().trim();
+      const missing = missingRules([{ addr, ports: [[80, 80]] }], rulesetsOf(script), true);
+      assert.equal(missing.length === 0 ? 'open' : 'closed', seen);
+    });
+
+  for (const rule of [
+    'ct status dnat accept',
+    'ip protocol icmp accept',
+    'ip protocol { tcp, udp } accept',
+    'ip daddr 224.0.0.0/4 accept',
+    'ip daddr { 10.0.0.0/24, 192.0.2.1 } accept',
+    'ip saddr 127.0.0.0/8 accept',
+    'meta pkttype { broadcast, multicast } accept',
+    'meta pkttype host accept',
+    'meta protocol ip6 accept',
+    'udp dport != 53 accept',
+    'tcp dport > 80 accept',
+    'tcp dport < 1024 accept',
+    'tcp dport vmap { 22 : accept }',
+    'tcp dport vmap { 22 : drop, 80 : accept }',
+    'iifname vmap { lo : accept }',
+    'goto empty',
+  ])
+    check(rule, nft(rule));
+  for (const rule of ['ip6 nexthdr icmpv6 accept', 'ip6 daddr fd00::/64 accept'])
+    check(rule, nft(rule), 'fd00::100');
+  for (const rule of [
+    '-d 224.0.0.0/4 -j ACCEPT',
+    '-d 10.0.0.0/8 -j ACCEPT',
+    '-s 127.0.0.1 -j ACCEPT',
+    '-g empty',
+  ])
+    check(rule, iptables(rule));
+  for (const port of [80, 81]) {
+    const nat = `chain pre { type nat hook prerouting priority -100; tcp dport ${port} dnat ip to 10.9.9.9; }`;
+    const target = 'ip link set lo up; ip addr add 10.9.9.9 dev lo';
+    check(`port ${port} is translated`, `${target}\n${nft('ct status dnat accept', nat)}`);
+  }
+});
