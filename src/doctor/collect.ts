@@ -1,6 +1,7 @@
 /**
  * Collects the files of one server for a bug report, in a process of its own (system/subprocess.ts). Only what is named
- * here gets into the archive: no keys, no scripts, no settings of applications and none of their data.
+ * here gets into the archive: no keys, no scripts, no settings of applications and none of their data. That rules out the user
+ * logs, in which databases quote statements and rows in more ways than a filter could know.
  */
 import { lstat, open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -46,7 +47,14 @@ const commands: Readonly<Record<string, readonly [string, ...string[]]>> = {
   ports: ['ss', '-tulpn'],
   nftables: ['nft', '--terse', 'list', 'ruleset'],
   iptables: ['iptables-save'],
-  unit: ['journalctl', '--unit=holdfast', '--lines=500', '--no-pager', '--output=short-iso'],
+  // What scripts start belongs to the same unit, and may write to syslog.
+  unit: [
+    'journalctl',
+    '--lines=500',
+    '--no-pager',
+    '--output=short-iso',
+    ...['_SYSTEMD_UNIT=holdfast.service', '_TRANSPORT=stdout', '+', 'UNIT=holdfast.service'],
+  ],
 };
 
 /** Rejects with HF-DOCTOR-051. */
@@ -104,14 +112,11 @@ async function logs(paths: Paths, modules: readonly InstalledModule[]): Promise<
       to,
       form: /^events-\d+\.log$/,
     })),
-    ...modules.flatMap(({ name }) => [
-      {
-        from: moduleDirs(paths, name).state,
-        to: `modules/${name}`,
-        form: /^((pair|mirror)\.json|runs\.jsonl)$/,
-      },
-      { from: moduleDirs(paths, name).log, to: `modules/${name}/log`, form: /^userlog_.*\.ulog$/ },
-    ]),
+    ...modules.map(({ name }) => ({
+      from: moduleDirs(paths, name).state,
+      to: `modules/${name}`,
+      form: /^((pair|mirror)\.json|runs\.jsonl)$/,
+    })),
   ];
   const lists = await Promise.all(
     folders.map(async ({ from, to, form }) =>

@@ -26,6 +26,9 @@ export const isFreeText = (name: string, value: string): boolean =>
 
 const secretField = new RegExp(`${secretWord}$`, 'i');
 const labelled = new RegExp(`(${secretLabel})[^\\n]+`, 'gi');
+/** A message about a script ends with its last output, which may quote an application's data. */
+const scriptOutput =
+  /(\b(?:exit status \d+|signal (?:SIG\w+|\?)|and was stopped|it was interrupted)(?::| \|) |(?<![\w/])bin\/[^\s:]{1,255}: )[^\n]+/g;
 /** What secrets look like. The group at the beginning of a pattern is kept. */
 const shapes: readonly RegExp[] = [
   /-----BEGIN [A-Z ]*PRIVATE KEY-----(?:[^]{0,8192}?-----END [A-Z ]*-----|[\w+/=\s]*)/g,
@@ -80,7 +83,7 @@ export class Redactor {
     return lines.map((line) => this.#json(line, 0) ?? this.#text(line)).join('\n');
   }
 
-  #text(text: string, rules: readonly RegExp[] = [...shapes, labelled]): string {
+  #text(text: string, rules: readonly RegExp[] = [...shapes, labelled, scriptOutput]): string {
     // All patterns see the original text, since what one removes may be the label that another looks for.
     const hidden = new Uint8Array(text.length);
     for (const form of [this.#known, ...rules]) {
@@ -100,6 +103,8 @@ export class Redactor {
   #json(text: string, indent: number): string | null {
     const clean = (key: string, value: unknown): unknown => {
       if (typeof value === 'string') return secretField.test(key) ? mark : this.#text(value);
+      // The log of a drill contains the output of the application.
+      if (key === 'log' && Array.isArray(value)) return [mark];
       if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
       return Object.fromEntries(
         Object.entries(value).map(([name, one]) => [this.#text(name), one]),

@@ -173,7 +173,7 @@ describe('holdfast doctor', { skip, timeout: 900_000 }, () => {
       b.readFile('/etc/holdfast/pki/cluster.secret').trim(),
     ];
     b.writeFile(
-      `/var/log/holdfast/modules/${module}/userlog_planted.ulog`,
+      '/var/log/holdfast/replica-planted.log',
       `it printed ${secrets.join(' ')} ${link[0]}\n${b.readFile('/etc/holdfast/pki/node.key')}`,
     );
     const { code, said } = await doctor(a, '--bundle', '/run/report.zip');
@@ -186,7 +186,7 @@ describe('holdfast doctor', { skip, timeout: 900_000 }, () => {
     );
     assert.match(
       text,
-      /== doctor.json[^]*== s1\/log\/holdfast.log[^]*== s2\/.*planted.ulog\nit printed \[removed\]/,
+      /== doctor.json[^]*== s1\/log\/holdfast.log[^]*== s2\/.*planted.log\nit printed \[removed\]/,
     );
     assert.equal(statSync(a.path('/run/report.zip')).mode & 0o777, 0o600);
   });

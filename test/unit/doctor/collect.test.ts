@@ -9,6 +9,7 @@ import { escapeXml } from '../../../src/config/text.ts';
 import { collectFiles } from '../../../src/doctor/collect.ts';
 import { cleanXml, Redactor } from '../../../src/doctor/redact.ts';
 import { moduleDirs } from '../../../src/module/name.ts';
+import { failure, type ScriptResult } from '../../../src/module/scripts.ts';
 import { readZip } from '../../../src/module/zip.ts';
 import { coded, TestCluster } from '../../support/api/fixture.ts';
 import { cli } from '../../support/cli/fake.ts';
@@ -147,7 +148,7 @@ test('no planted secret is in the files of a server', async (t) => {
   for (const log of [
     join(paths.log, 'holdfast.log'),
     join(paths.log, 'replica-db.log'),
-    join(dirs.log, 'userlog_1_start.ulog'),
+    join(paths.log, 'holdfast.log.1'),
   ]) {
     put(log, lines.join('\n'));
   }
@@ -156,7 +157,7 @@ test('no planted secret is in the files of a server', async (t) => {
     lines.map((text) => `0badcafe ${JSON.stringify({ text })}`).join('\n'),
   );
   put(join(paths.run, 'data'), 'linked-data');
-  symlinkSync(join(paths.run, 'data'), join(dirs.log, 'userlog_2_start.ulog'));
+  symlinkSync(join(paths.run, 'data'), join(paths.log, 'replica-link.log'));
 
   const { zip } = await collectFiles({
     paths,
@@ -205,4 +206,28 @@ test('a secret that is also a label does not hide that label', () => {
 test('a secret that was cut off is removed, even if it begins like a path', () => {
   const secret = '/k3Jd+9sLq0/ZxT4mWb7yHc2';
   assert.equal(new Redactor([secret]).file('log', `key ${secret.slice(0, 20)}`), 'key [removed]');
+});
+
+test('what an application prints is not collected, even where a message quotes it', async (t) => {
+  const paths = temporaryPaths(t);
+  const dirs = moduleDirs(paths, 'db');
+  const log = [
+    'ERROR:  invalid input syntax for type integer: "asthma"',
+    "[ERROR] Slave SQL: Duplicate entry 'asthma' for key 'note'",
+    'argv[2]: "asthma"',
+  ];
+  put(dirs.userconfig, '<safe><service mode="light"/></safe>');
+  put(join(dirs.log, 'userlog_1_start_prim.ulog'), log.join('\n'));
+  const ends = [{ exit: 1 }, { signal: 'SIGSEGV' }, { timedOut: true }, { cancelled: true }];
+  const why = ends
+    .map((end) => failure({ refused: null, exit: null, ...end } as unknown as ScriptResult))
+    .flatMap((end) => [`${end}: ${log[0]}`, [end, ...log].join(' | '), `bin/check: ${log[1]}`]);
+  put(join(paths.log, 'holdfast.log'), why.join('\n'));
+  process.env['PATH'] = paths.run;
+  const own = { 'status.json': JSON.stringify({ why, lastDrill: { log } }) };
+  const { zip } = await collectFiles({ paths, node: 'a', own, others: {} });
+  const files = readZip(Buffer.from(zip, 'base64'), { entries: 100, bytes: 1 << 24 });
+  const all = Buffer.concat(files.map(({ data }) => data)).toString();
+  assert.doesNotMatch(all, /asthma/);
+  assert.match(all, /signal SIGSEGV/);
 });
