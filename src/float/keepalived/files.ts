@@ -12,6 +12,7 @@ export const limits = {
   'levels of nesting': 16,
   files: 256,
   'directory entries to search': 20_000,
+  'characters of paths to search': 4_000_000,
   'asterisks in a file name': 3,
 } as const;
 
@@ -63,33 +64,49 @@ export function matching(
   at: ErrorPlace,
 ): string[] {
   budget.spend('directory entries to search', 1, at);
+  const charged = (path: string): string => {
+    budget.spend('characters of paths to search', path.length, at);
+    return path;
+  };
   const choice = /\{([^{}]*)\}/.exec(pattern);
   if (choice !== null) {
     const patterns = (choice[1] ?? '')
       .split(',')
-      .map((one) => pattern.replace(choice[0], () => one));
+      .map((one) => charged(pattern.replace(choice[0], () => one)));
     return [...new Set(patterns.flatMap((one) => matching(folder, one, budget, at)))];
   }
-  let paths = [pattern.startsWith('/') ? '/' : folder];
+  let paths = [pattern.startsWith('/') ? '/' : folder || '.'];
   for (const part of pattern.split('/')) {
     budget.check('asterisks in a file name', part.split('*').length - 1, at);
+    if (!/[*?[]/.test(part)) {
+      paths = paths.map((path) => join(charged(`${path}/${part}`)));
+      continue;
+    }
+    const form = paths.length === 0 ? null : orElse(() => formOf(part), null);
     paths = paths.flatMap((path) => {
-      if (!/[*?[]/.test(part)) return [join(path, part)];
       const names = orElse(() => readdirSync(path).sort(), []);
       budget.spend('directory entries to search', names.length, at);
-      const form = orElse(() => formOf(part), null);
-      return names.filter((name) => form?.test(name)).map((name) => join(path, name));
+      return names
+        .filter((name) => form?.test(charged(name)))
+        .map((name) => charged(join(path, name)));
     });
   }
   return paths.filter((path) => orElse(() => statSync(path).isFile(), false));
 }
 
 function formOf(part: string): RegExp {
-  const form = part
-    .replace(/[.+$(){}|\\]/g, '\\$&')
-    .replaceAll('?', '.')
-    .replaceAll('*', '.*')
-    .replaceAll('[!', '[^');
+  const [first = '', ...others] = part
+    .replace(/\[[^[\]]+\]|\W/g, (token) => {
+      if (token.length > 1) return token.replaceAll('\\', '\\\\').replace('[!', '[^');
+      // No name contains a slash, so it can stand for an asterisk outside brackets.
+      return { '*': '/', '?': '.' }[token] ?? `\\${token}`;
+    })
+    .split('/');
+  // The first place where a piece fits is as good as any, and a lookahead never tries another.
+  const pieces = others.map((piece, at) =>
+    at === others.length - 1 ? `.*${piece}` : `(?=(.*?${piece}))\\${at + 1}`,
+  );
+  const form = first + pieces.join('');
   return new RegExp(`^${part.startsWith('.') ? '' : '(?!\\.)'}${form}$`);
 }
 
