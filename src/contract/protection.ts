@@ -73,6 +73,8 @@ export interface DrillReport {
   readonly node: string;
   readonly beganWallMs: number;
   readonly endedWallMs: number;
+  /** Its place among the reports, if a wrong clock has given an earlier one a later date. */
+  readonly orderMs?: number | undefined;
   /** An `interrupted` drill gave way to something more important, and proves nothing. */
   readonly outcome: 'passed' | 'failed' | 'interrupted';
   /** How long the application took to answer, or null if it never did. */

@@ -25,6 +25,7 @@ const reportSchema: z.ZodType<DrillReport> = z.object({
   node: z.string(),
   beganWallMs: z.number(),
   endedWallMs: z.number(),
+  orderMs: z.number().optional(),
   outcome: z.enum(['passed', 'failed', 'interrupted']),
   recoveryMs: z.number().nullable(),
   reason: reasonSchema.nullable(),
@@ -43,6 +44,12 @@ const storeKind: StoreKind<readonly DrillReport[]> = {
 
 const keyOf = ({ node, kind, beganWallMs }: DrillReport): string =>
   `${node} ${kind} ${beganWallMs}`;
+
+const orderOf = ({ orderMs, endedWallMs }: DrillReport): number => orderMs ?? endedWallMs;
+
+/** Sorts the newest report first. */
+export const byRecency = (one: DrillReport, other: DrillReport): number =>
+  orderOf(other) - orderOf(one);
 
 export class DrillReports {
   readonly #file: DurableFile<readonly DrillReport[]>;
@@ -73,19 +80,28 @@ export class DrillReports {
       .filter((one, _, all) => one === all.find(({ kind }) => kind === one.kind));
   }
 
-  /** Adds reports at once. Resolves when they are stored, or with the reason why they are not. */
-  async add(reports: readonly unknown[]): Promise<HoldfastError | null> {
+  /** Adds the reports of drills that have just ended. They are the newest, whatever the clock says. */
+  add(reports: readonly unknown[]): Promise<HoldfastError | null> {
+    const nextMs = Math.max(0, ...this.#all.map(orderOf)) + 1;
+    if (nextMs <= Date.now()) return this.merge(reports);
+    const known = new Set(this.#all.map(keyOf));
+    const fresh = understood(reports).filter((one) => !known.has(keyOf(one)));
+    return this.merge(fresh.map((one, at) => ({ ...one, orderMs: nextMs + at })));
+  }
+
+  /** Adds reports of any age at once. Resolves when they are stored, or with the reason why not. */
+  async merge(reports: readonly unknown[]): Promise<HoldfastError | null> {
     const before = this.#all;
-    const unique = new Map([...understood(reports), ...before].map((one) => [keyOf(one), one]));
+    // An older server passes a report on without `orderMs`, so the copy with it must win.
+    const copies = [...understood(reports), ...before].sort((one, other) => byRecency(other, one));
+    const unique = new Map(copies.map((one) => [keyOf(one), one]));
     const counts = new Map<string, number>();
-    this.#all = [...unique.values()]
-      .sort((one, other) => other.endedWallMs - one.endedWallMs)
-      .filter(({ node, kind, outcome }) => {
-        const group = `${node} ${kind} ${outcome}`;
-        const count = counts.get(group) ?? 0;
-        counts.set(group, count + 1);
-        return count < keptMax;
-      });
+    this.#all = [...unique.values()].sort(byRecency).filter(({ node, kind, outcome }) => {
+      const group = `${node} ${kind} ${outcome}`;
+      const count = counts.get(group) ?? 0;
+      counts.set(group, count + 1);
+      return count < keptMax;
+    });
     if (this.#all.every((one) => before.includes(one))) return null;
     const written = await this.#file.write(this.#all);
     return written.ok ? null : written.error;

@@ -112,6 +112,8 @@ export class Drills implements DrillCommands {
 
   /** Has one server after the other give its clients away, until one of them does not pass. */
   async #lead(module: string): Promise<DrillReport> {
+    // The new report must come after those that this server has missed, too.
+    await this.reports(module, null);
     await checkNoUpgrade(this.#ports);
     const others = await this.#checkTurn(module, true);
     let all = await new LiveDrill(this.#ports, module).run();
@@ -174,7 +176,7 @@ export class Drills implements DrillCommands {
   async #keep(report: DrillReport): Promise<ExplainedDrill> {
     const shown = explained(report);
     const { module, kind, outcome, text } = shown;
-    await this.#add(module, [report]);
+    await this.#add(module, [report], true);
     this.#ports.record(
       module,
       `${kind === 'live' ? 'live drill' : kind} ${outcome}${text && `: ${text}`}`,
@@ -185,9 +187,13 @@ export class Drills implements DrillCommands {
   }
 
   /** Returns all reports of the module, including the added ones. */
-  async #add(module: string, reports: readonly DrillReport[]): Promise<readonly DrillReport[]> {
+  async #add(
+    module: string,
+    reports: readonly DrillReport[],
+    areNew = false,
+  ): Promise<readonly DrillReport[]> {
     const store = await this.#store(module);
-    const written = store.add(reports);
+    const written = areNew ? store.add(reports) : store.merge(reports);
     const { table, agent } = this.#ports;
     table.entry(module).lastDrills = store.lastOf(agent.node);
     const trouble = await within(spreadMs, written, () => null);

@@ -22,6 +22,7 @@ import type { Logger } from '../../system/logger.ts';
 import type { Paths } from '../../system/paths.ts';
 import { within } from '../../system/time-limit.ts';
 import { unordered } from '../history/order-context.ts';
+import { byRecency } from '../planned/drill-reports.ts';
 import { Acceptances } from './acceptances.ts';
 import { RiskAlert, type RiskAlertPorts } from './alert.ts';
 import { conditionOf } from './condition.ts';
@@ -312,7 +313,7 @@ export class ProtectionService implements ProtectionCommands {
     if (watched.cached?.key === key) return watched.cached;
 
     const drills = reports.flatMap(drillsOf);
-    const [lastDrill = null] = drills.sort((a, b) => b.endedWallMs - a.endedWallMs);
+    const [lastDrill = null] = drills.sort(byRecency);
     const reporting = reports.map((one) => ({
       ...one,
       ...drillFailure(one, drills),

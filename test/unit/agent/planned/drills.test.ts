@@ -74,3 +74,20 @@ test('a live drill leaves out drained servers, and needs two others', () => {
     code: 'HF-DRILL-052',
   });
 });
+
+test('a report from the future hides no later one, on any server', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'holdfast-drills-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const own = await DrillReports.open(folder);
+  const other = await DrillReports.open(mkdtempSync(join(folder, 'other')));
+  const [ahead, failed] = [report(Date.now() + 3e10, 'passed'), report(Date.now(), 'failed')];
+  await own.add([ahead]);
+  await own.add([failed]);
+  // These come from a server that does not know `orderMs`.
+  for (const store of [own, other]) await store.merge([ahead, failed, report(1, 'passed')]);
+  await other.merge(own.all);
+  for (const store of [own, other, await DrillReports.open(folder)])
+    assert.equal(store.lastOf('n2')[0]?.outcome, 'failed');
+  await own.add([report(2, 'passed')]);
+  assert.equal(own.lastOf('n2')[0]?.endedWallMs, 2);
+});
