@@ -8,6 +8,7 @@ import { alertId } from '../messages/alert-ids.ts';
 import type { ClusterConfig } from '../config/model.ts';
 import { longestPauseMs } from '../core/recovery/backoff.ts';
 import { HoldfastError } from '../errors.ts';
+import { after } from '../system/timers.ts';
 import type { Entry } from './configuration/active-config.ts';
 import { GivenUp, type GivenUpPorts, StoppedByOrder } from './state/stopped-modules.ts';
 import type { Hosted } from './hosted-module.ts';
@@ -241,7 +242,7 @@ export class Starts {
   }
 
   #again(name: string, told: string, afterMs: number): void {
-    setTimeout(() => void this.#try(name, told), afterMs);
+    after(afterMs, () => void this.#try(name, told));
   }
 
   /** Tries to start a module. `told` is the reason for the previous failure. */

@@ -1,4 +1,5 @@
 /** Waits until a module reaches a state. */
+import { after } from '../system/timers.ts';
 
 export class StateWaiter {
   readonly #nowMs: () => number;
@@ -27,14 +28,13 @@ export class StateWaiter {
   /** Resolves when `isSo` returns true, which is checked after each change and at `atMs`. */
   until(isSo: () => boolean, atMs = Infinity): Promise<void> {
     return new Promise((resolve) => {
-      let timer: NodeJS.Timeout | null = null;
       const look = (): void => {
         if (!this.#ended && !isSo()) return;
-        if (timer !== null) clearTimeout(timer);
+        cancel?.();
         this.#waiters.delete(look);
         resolve();
       };
-      if (atMs < Infinity) timer = setTimeout(look, atMs - this.#nowMs() + 1);
+      const cancel = atMs < Infinity ? after(atMs - this.#nowMs() + 1, look) : null;
       this.#waiters.add(look);
       look();
     });

@@ -4,9 +4,11 @@ import {
   type LookEffect,
   type LookEvent,
   type LookSettings,
+  type LooksState,
   stepLooks,
 } from '../core/checks/polling.ts';
 import { errnoOf } from '../system/durable.ts';
+import { after } from '../system/timers.ts';
 
 /** The clock, timers and random numbers of the checkers. Tests supply their own. */
 export interface Timers {
@@ -24,11 +26,7 @@ export interface Timers {
 /** The process's own clock. Its timers do not keep the process alive. */
 export const systemTimers: Timers = {
   nowMs: () => performance.now(),
-  after: (ms, call) => {
-    const timer = setTimeout(call, ms);
-    timer.unref();
-    return () => clearTimeout(timer);
-  },
+  after: (ms, call) => after(ms, call, { ref: false }),
   random: () => Math.random(),
 };
 
@@ -75,6 +73,10 @@ export interface PollOptions {
   readonly timeoutMs: number;
   /** The number of consecutive failures after which the state is `down`. */
   readonly failures: number;
+  /** @see LookSettings */
+  readonly successes?: number;
+  /** The state and the number of failures with which to begin. */
+  readonly initial?: Pick<LooksState, 'state' | 'failed'>;
   /**
    * The interval while the state is not `up`, for a resource whose recovery must be noticed
    * quickly.
@@ -112,9 +114,10 @@ export interface Poll {
  */
 export function startPolling(options: PollOptions): Poll {
   const { timers, load = null, eagerMs = null, onTimeout = 'fail', promptly = false } = options;
-  const { intervalMs, timeoutMs, failures } = options;
-  const settings = { intervalMs, timeoutMs, failures, eagerMs, onTimeout };
-  let looks = initialLooks(settings, { nowMs: timers.nowMs(), chance: timers.random(), promptly });
+  const { intervalMs, timeoutMs, failures, successes = 1 } = options;
+  const settings = { intervalMs, timeoutMs, failures, successes, eagerMs, onTimeout };
+  const start = { nowMs: timers.nowMs(), chance: timers.random(), promptly };
+  let looks: LooksState = { ...initialLooks(settings, start), ...options.initial };
   let stopped = false;
   let isWarning = false;
   let round: Promise<void> | null = null;

@@ -33,6 +33,7 @@ import type {
 import { paths } from '../system/paths.ts';
 import type { ModuleUpdate } from '../contract/module-update.ts';
 import { ordererHeaders, type Orderer } from '../contract/caller-headers.ts';
+import { after } from '../system/timers.ts';
 import { readEventStream, type StreamEvent } from './event-stream.ts';
 import { readBody, send } from './transport.ts';
 
@@ -347,7 +348,7 @@ export async function exchange(target: AgentTarget, call: Call): Promise<Buffer>
   if (bytes !== undefined) headers['content-type'] = 'application/octet-stream';
   const content = bytes === undefined ? { json } : { body: bytes };
   const late = new AbortController();
-  const timer = setTimeout(() => late.abort(), ms);
+  const cancel = after(ms, () => late.abort());
   try {
     const answer = await send(to, { method, path, headers, signal: late.signal, ...content });
     const body = await readAll(answer);
@@ -358,7 +359,7 @@ export async function exchange(target: AgentTarget, call: Call): Promise<Buffer>
       throw asHoldfastError(cause, target);
     throw new HoldfastError('HF-API-011', { where: targetName(target), ms });
   } finally {
-    clearTimeout(timer);
+    cancel();
   }
 }
 

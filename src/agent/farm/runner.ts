@@ -20,6 +20,7 @@ import { silentTables } from '../../core/farm/filter-table.ts';
 import { snapshotOf, speakerOf } from '../../core/farm/member.ts';
 import { farmDeadline, farmInit, farmStep, type FarmState } from '../../core/farm/machine.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
+import { timerMs } from '../../system/timers.ts';
 import { resetAddrsOf, resetClients, type ResetPorts } from '../connections/reset.ts';
 import type { FarmDevice, PartRule, PartVip } from '../network/device.ts';
 import type { DrainResult, FarmStatus, NewEvent } from '../../contract/agent.ts';
@@ -406,7 +407,7 @@ export class Farm {
     this.#timer = null;
     const at = farmDeadline(this.#state);
     if (at === null) return;
-    const delayMs = Math.max(0, Math.ceil(at - this.#ports.nowMs()));
+    const delayMs = timerMs(at - this.#ports.nowMs());
     this.#timer = setTimeout(() => this.dispatch({ kind: 'tick' }), delayMs);
   }
 

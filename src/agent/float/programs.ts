@@ -8,7 +8,7 @@ import { within } from '../../system/time-limit.ts';
 import type { ScriptPorts } from '../app/scripts.ts';
 
 /** After a pause of the agent, the end of a program may be reported only just after its time limit. */
-const lateMs = 50;
+export const lateMs = 50;
 
 export function startProgram(
   { name, user }: ModuleConfig,

@@ -1,18 +1,20 @@
 /** Runs the tracks of a module, and keeps their states for the next agent. */
+import { once } from 'node:events';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
+import { type LoadMonitor, type Poll, startPolling, systemTimers } from '../../checkers/poll.ts';
 import { alertId } from '../../messages/alert-ids.ts';
 import type { TrackConfig } from '../../config/float-model.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import type { TrackStatus } from '../../contract/float.ts';
-import { stepTrack, type Track, untried } from '../../core/farm/tracks.ts';
+import { type Track, untried } from '../../core/farm/tracks.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { type Group, signalGroup } from '../../module/process.ts';
 import type { ScriptPorts } from '../app/scripts.ts';
 import type { Links } from '../network/interfaces.ts';
 import { keepForNext, Kept } from '../state/runtime.ts';
-import { endOf, failureOf, startProgram } from './programs.ts';
+import { failureOf, lateMs, startProgram } from './programs.ts';
 
 export interface TrackPorts extends ScriptPorts {
   readonly links: Pick<Links, 'devices' | 'subscribe'>;
@@ -31,6 +33,11 @@ const shellOf = {
   user: `exec setpriv --reuid="$1" --regid="$(id -g -- "$1")" --init-groups /bin/sh -c '${evaluate}'`,
 };
 
+/** Overload is no excuse for a track, but an end that has not been reported yet is awaited. */
+const lastChance: LoadMonitor = { answered() {}, late: () => delay(lateMs, 'failed'), stop() {} };
+
+type TrackState = Pick<Track, 'state' | 'why'>;
+
 export const trackError = (module: string, { name, why }: Pick<TrackStatus, 'name' | 'why'>) =>
   new HoldfastError('HF-FLOATING-010', { module, name, reason: why });
 
@@ -40,9 +47,9 @@ export class Tracks {
   readonly #changed: () => void;
   readonly #all: readonly TrackConfig[];
   readonly #kept: Kept<z.infer<typeof keptSchema>>;
-  readonly #states = new Map<string, Track>();
+  readonly #states = new Map<string, TrackState>();
   readonly #running = new Map<string, Group>();
-  #isOver = false;
+  #polls: readonly Poll[] = [];
 
   constructor(config: ModuleConfig, ports: TrackPorts, changed: () => void) {
     this.#config = config;
@@ -57,11 +64,11 @@ export class Tracks {
     const former = this.#kept.read() ?? [];
     for (const { name } of resumes ? this.#all : []) {
       const { state = 'up', why = '' } = former.find((one) => one.name === name) ?? {};
-      this.#states.set(name, { state, why, against: 0 });
+      this.#states.set(name, { state, why });
     }
     for (const { name } of [...former, ...this.#all]) this.#alert(name);
     this.#keep();
-    for (const track of this.#all) void this.#watch(track);
+    this.#polls = this.#all.map((track) => this.#watch(track));
   }
 
   status(): readonly TrackStatus[] {
@@ -72,8 +79,7 @@ export class Tracks {
   }
 
   abandon(): void {
-    this.#isOver = true;
-    for (const { pid } of this.#running.values()) if (pid !== null) signalGroup(pid, 'SIGKILL');
+    for (const poll of this.#polls) void poll.stop();
   }
 
   /** Ends the alerts of a module that has stopped. */
@@ -83,24 +89,42 @@ export class Tracks {
     keepForNext(this.#config.name, this.#ports.alert, () => this.#kept.remove());
   }
 
-  #of(name: string): Track {
+  #of(name: string): TrackState {
     return this.#states.get(name) ?? untried;
   }
 
-  async #watch(track: TrackConfig): Promise<void> {
-    while (!this.#isOver) {
-      const next = delay(track.intervalMs, null, { ref: false });
-      try {
-        this.#take(track, await this.#look(track));
-      } catch (error) {
-        if (this.#of(track.name).state === 'init') this.#take(track, messageOf(error));
-      }
-      await next;
-    }
+  #watch(track: TrackConfig): Poll {
+    const { name, kind, intervalMs, timeoutMs, rise, fall } = track;
+    const { state } = this.#of(name);
+    // A check that cannot tell leaves the state as it is, but the election waits for a first one.
+    const isUntried = (): boolean => this.#of(name).state === 'init';
+    return startPolling({
+      intervalMs,
+      timeoutMs,
+      failures: fall,
+      successes: rise,
+      // The first result decides by itself.
+      initial: { state, failed: isUntried() ? fall - 1 : 0 },
+      promptly: true,
+      onTimeout: kind === 'unit' ? 'nothing' : 'fail',
+      load: lastChance,
+      timers: systemTimers,
+      probe: (signal) =>
+        this.#look(track, signal).catch((error: unknown) =>
+          isUntried() ? messageOf(error) : undefined,
+        ),
+      onState: (now, why) => this.#take(name, { state: now, why: now === 'up' ? '' : why }),
+      onWarn: (why) => {
+        if (why !== null && isUntried()) this.#take(name, { state: 'down', why });
+      },
+    });
   }
 
-  /** Resolves with null or the reason of a failure. Rejects if it cannot tell, which leaves the state as it is. */
-  async #look({ name, kind, target, user, timeoutMs }: TrackConfig): Promise<string | null> {
+  /** Resolves with null or the reason of a failure. Rejects if it cannot tell. */
+  async #look(
+    { name, kind, target, user }: TrackConfig,
+    signal: AbortSignal,
+  ): Promise<string | null> {
     if (kind === 'interface') {
       const isUp = this.#ports.links.devices().some((one) => one.up && one.name === target);
       return isUp ? null : `${target} has no link`;
@@ -114,22 +138,22 @@ export class Tracks {
       this.#running.set(name, group);
       void group.ended.then(() => this.#running.delete(name));
     }
-    const end = await endOf(group, timeoutMs);
+    const { pid } = group;
+    const kill = (): void => void (pid !== null && signalGroup(pid, 'SIGKILL'));
+    signal.addEventListener('abort', kill);
+    const end = await Promise.race([group.ended, once(signal, 'abort').then(() => null)]);
+    signal.removeEventListener('abort', kill);
     if (end?.error) throw new Error(end.error);
     if (kind === 'exec' || end?.exit === 0) return failureOf(end);
     if (end?.exit === 3 || end?.exit === 4) return `${target} is not active`;
     throw new Error(`systemd does not tell the state of ${target}`);
   }
 
-  #take(track: TrackConfig, failure: string | null): void {
-    if (this.#isOver) return;
-    const { name } = track;
-    const before = this.#of(name);
-    const now = stepTrack(before, failure, track);
+  #take(name: string, now: TrackState): void {
+    if (now.state === this.#of(name).state) return;
     this.#states.set(name, now);
-    if (now.state === before.state) return;
     this.#keep();
-    const text = `the track ${name} is ${now.state}${failure === null ? '' : `: ${failure}`}`;
+    const text = `the track ${name} is ${now.state}${now.why && `: ${now.why}`}`;
     this.#ports.record('check', text, { track: name, state: now.state });
     this.#changed();
     this.#alert(name);

@@ -22,6 +22,7 @@ import {
 } from '../../core/module/machine.ts';
 import { isLasting } from '../../core/recovery/backoff.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
+import { timerMs } from '../../system/timers.ts';
 import { type AppEvent, Supervisor } from '../app/supervisor.ts';
 import { atMost } from '../connections/reset.ts';
 import type { ModuleStatus, Readiness } from '../../contract/agent.ts';
@@ -471,7 +472,7 @@ export class HostedModule implements Hosted {
     if (at === null) return;
     this.#timer = setTimeout(
       () => this.#dispatch({ kind: 'tick' }),
-      Math.max(0, Math.ceil(at - this.#ports.nowMs())),
+      timerMs(at - this.#ports.nowMs()),
     );
   }
 }

@@ -18,6 +18,7 @@ import {
 } from '../../core/recovery/reboot.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import type { Paths } from '../../system/paths.ts';
+import { timerMs } from '../../system/timers.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
 import type { Hosted } from '../hosted-module.ts';
 import { leaveServer } from '../evacuation.ts';
@@ -78,7 +79,6 @@ const lookMs = 1000;
 const endMs = 2000;
 /** How long a reboot waits for its own alert to be delivered. */
 const sendMs = 5000;
-const timerMaxMs = 0x7fffffff;
 
 type Untimed<E> = E extends RebootEvent ? Omit<E, 'nowMs'> : never;
 
@@ -278,7 +278,7 @@ export class Reboots {
     clearTimeout(this.#timer);
     const at = rebootDeadline(this.#state);
     if (at === null) return;
-    const waitMs = Math.min(timerMaxMs, Math.max(0, Math.ceil(at - this.#ports.nowMs())));
+    const waitMs = timerMs(at - this.#ports.nowMs());
     this.#timer = setTimeout(() => this.#take({ kind: 'tick' }), waitMs);
   }
 }

@@ -1,13 +1,13 @@
 /** detection: shows how reliable the heartbeats were, what each timeout costs, and which one to set. */
 import { spawn } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { withLostCount } from '../../config/retime.ts';
 import { parseDuration } from '../../config/values.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { DetectionStatus } from '../../contract/agent.ts';
 import { adviceOf, since } from '../../agent/heartbeats/timeout-advice.ts';
+import { after } from '../../system/timers.ts';
 import { adviceText, lossesText } from '../advice-text.ts';
 import { cannotWrite } from '../files.ts';
 import {
@@ -58,7 +58,10 @@ export function detectionCommand(program: Command, run: Run): void {
     const before = options.for === undefined ? [] : await look(run, nodes);
     if (options.for !== undefined) {
       const busy = wholeNumber('detection', options.load ?? '0', 0, busyMax);
-      await underLoad(busy, () => delay(durationOf(options.for ?? '')));
+      await underLoad(
+        busy,
+        () => new Promise<void>((end) => void after(durationOf(options.for ?? ''), end)),
+      );
     }
     const seen = since(await look(run, nodes), before);
     const advice = adviceOf(seen, yearly);

@@ -18,6 +18,8 @@ export interface LookSettings {
   readonly timeoutMs: number;
   /** The number of consecutive failures after which the state is `down`. */
   readonly failures: number;
+  /** The number of consecutive successes that end the state `down`; 1 by default. */
+  readonly successes?: number;
   /** The interval while the state is not `up`, for a resource whose recovery must be noticed quickly. */
   readonly eagerMs: number | null;
   /**
@@ -33,6 +35,8 @@ export interface LooksState {
   readonly state: 'init' | 'up' | 'down';
   /** Consecutive failures. */
   readonly failed: number;
+  /** Consecutive successes. */
+  readonly passed?: number;
   /** The last check had no clear result yet, and the reason has been reported. */
   readonly isUnsure: boolean;
   /** Why the application is alive but not ready, or null. It stays until a look succeeds or the state is `down`. */
@@ -214,8 +218,10 @@ function onUnsure(
 function count(looks: LooksState, why: string | null): Step {
   const failed = why === null ? 0 : looks.failed + 1;
   const isDown = failed >= looks.settings.failures;
-  const state = why === null ? 'up' : isDown ? 'down' : looks.state;
-  const next: LooksState = { ...looks, failed, state, isUnsure: false };
+  const passed = why === null ? (looks.passed ?? 0) + 1 : 0;
+  const isUp = passed >= (looks.state === 'down' ? (looks.settings.successes ?? 1) : 1);
+  const state = isUp ? 'up' : isDown ? 'down' : looks.state;
+  const next: LooksState = { ...looks, failed, passed, state, isUnsure: false };
   if (state === looks.state || state === 'init') return [next, []];
   return [next, [{ kind: 'state', state, reason: why ?? 'answers' }]];
 }

@@ -10,7 +10,7 @@ export interface Track {
 
 export const untried: Track = { state: 'init', why: '', against: 0 };
 
-/** Takes in one result, which is null or the reason of a failure. The first one decides by itself. */
+/** @deprecated Tracks are counted by core/checks/polling.ts, like all monitors. */
 export function stepTrack(
   track: Track,
   failure: string | null,

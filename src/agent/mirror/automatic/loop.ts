@@ -1,6 +1,7 @@
 /** Drives an automatic mirror (core/mirror/driver) with the clock and the I/O of a server. */
 import { type DriverActs, MirrorDriver } from '../../../core/mirror/driver.ts';
 import type { Durable, MirrorEffect, MirrorState } from '../../../core/mirror/machine.ts';
+import { timerMs } from '../../../system/timers.ts';
 import type { DirectoryGuard } from './read-only-guard.ts';
 import { forWire } from './wire.ts';
 
@@ -36,9 +37,6 @@ export interface AutomaticActs extends Pick<DriverActs, 'nowMs' | 'consent'> {
   readonly changed: () => void;
 }
 
-/** The longest delay that setTimeout supports. */
-const waitMaxMs = 0x7fffffff;
-
 export function automaticLoop(state: MirrorState, acts: AutomaticActs): MirrorDriver {
   const { nowMs, consent, keep } = acts;
   let timer: NodeJS.Timeout | undefined;
@@ -57,7 +55,7 @@ export function automaticLoop(state: MirrorState, acts: AutomaticActs): MirrorDr
     wake: (atMs) => {
       clearTimeout(timer);
       if (atMs === null) return;
-      const ms = Math.min(waitMaxMs, Math.max(0, Math.ceil(atMs - nowMs())));
+      const ms = timerMs(atMs - nowMs());
       timer = setTimeout(() => {
         acts.poll();
         loop.take({ kind: 'tick' });

@@ -22,6 +22,7 @@ import {
 } from '../../../core/manual/machine.ts';
 import { countingLoops } from '../../../core/recovery/loops.ts';
 import { HoldfastError } from '../../../errors.ts';
+import { timerMs } from '../../../system/timers.ts';
 import type { MirrorClients } from '../../connections/tickle.ts';
 import type { DistantVip } from '../vip/distant.ts';
 import type {
@@ -267,7 +268,7 @@ export class ManualMirror implements Hosted {
     clearTimeout(this.#timer);
     const atMs = manualDeadline(this.#state, beforeMs);
     if (atMs === null || this.#state.isAbandoned) return;
-    this.#timer = setTimeout(() => this.#take({ kind: 'tick' }), atMs - beforeMs + 1);
+    this.#timer = setTimeout(() => this.#take({ kind: 'tick' }), timerMs(atMs - beforeMs + 1));
   }
 
   /** Returns the configuration without `<splitbrain>`, which must not overrule an operator. */
