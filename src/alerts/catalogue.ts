@@ -1,5 +1,6 @@
 /** Finds the code, the key and the next step of an alert by its id. */
-import { fill, parseAlertId } from '../messages/alert-ids.ts';
+import { fill } from '../messages/placeholders.ts';
+import { parseAlertId } from '../messages/alert-ids.ts';
 import type { AlertKind } from '../messages/alert-kinds.ts';
 
 export interface Described {

@@ -3,7 +3,7 @@
  * servers hold them. Everywhere else, the source names a kind and its values.
  */
 import { alertKinds, type AlertName, type DeclaredKind, otherKind } from './alert-kinds.ts';
-import type { Placeholders } from './reason.ts';
+import { fill, placeholder, type Placeholders } from './placeholders.ts';
 
 type Needed<Name extends AlertName> = Placeholders<(typeof alertKinds)[Name]['id']>;
 type Values<Name extends AlertName> = [Needed<Name>] extends [never]
@@ -20,13 +20,6 @@ export interface ParsedAlertId {
   readonly name: AlertName | null;
   readonly kind: DeclaredKind;
   readonly values: Readonly<Partial<Record<Needed<AlertName>, string>>>;
-}
-
-const placeholder = /\{(\w+)\}/g;
-
-/** Replaces the placeholders in a text of the table of kinds. */
-export function fill(text: string, values: Readonly<Record<string, string | number>>): string {
-  return text.replace(placeholder, (_all, key: string) => String(values[key] ?? ''));
 }
 
 export function alertId<Name extends AlertName>(name: Name, ...values: Values<Name>): string;

@@ -1,4 +1,5 @@
 /** A reason is a code with values. Programs decide by the code, and wording.ts turns it into a sentence for people. */
+import type { Placeholders } from './placeholders.ts';
 import type { Wording } from './wording.ts';
 
 /** Why something is as it is. `code` is that of an error, or the name of a phrase. Later versions may add codes. */
@@ -75,9 +76,6 @@ const codes = {
 } as const;
 
 type Name = keyof typeof codes | keyof Wording;
-export type Placeholders<Text> = Text extends `${string}{${infer One}}${infer Rest}`
-  ? One | Placeholders<Rest>
-  : never;
 type Needed<N> = Placeholders<
   Wording[(N extends keyof typeof codes ? (typeof codes)[N] : N) & keyof Wording]
 >;

@@ -31,6 +31,11 @@ const phrases = {
   swapsHome: 'Transition SWAP from defaultprim',
   // Risks.
   absent: 'absent',
+  unitTrait: 'the unit {unit}',
+  accountTrait: 'the user and group number of {user}',
+  fileTrait: 'the file {path}',
+  directoryTrait: 'the directory {path}',
+  firewallTrait: 'the firewall for port {port} of {addr}',
   stoppedEverywhere: 'the module is stopped',
   nobodyReady: 'the application is not ready anywhere',
   // Checks and rules.

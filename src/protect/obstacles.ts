@@ -1,9 +1,10 @@
 /** Judges the surveys of the servers: what forbids protecting an application, and what merely differs. */
+import { traitText } from '../core/protection/traits.ts';
 import { bytesText } from '../config/values.ts';
 import { nameOf } from '../core/checks/services.ts';
 import { HoldfastError } from '../errors.ts';
 import { sentenceOf } from '../messages/wording.ts';
-import { quoted, unique } from './commands.ts';
+import { quoted } from './commands.ts';
 import type { Application } from './discover.ts';
 import type { ServerSurvey } from './local-server.ts';
 import { isWildcard, portText } from './ports.ts';
@@ -121,9 +122,10 @@ export function obstaclesOn(
 export function differences(here: ServerSurvey, there: ServerSurvey): string[] {
   const valueOn = ({ traits }: ServerSurvey, name: string) =>
     traits.find((one) => one.name === name)?.value;
-  const names = unique([...here.traits, ...there.traits].map(({ name }) => name)).filter(
-    (name) => valueOn(here, name) !== valueOn(there, name),
-  );
+  const all = new Map([...here.traits, ...there.traits].map((one) => [one.name, one]));
+  const names = [...all.values()]
+    .filter(({ name }) => valueOn(here, name) !== valueOn(there, name))
+    .map(traitText);
   if (names.length === 0 || there.unusable.length > 0) return [];
   const more = names.length > namedMax ? ` and ${names.length - namedMax} more` : '';
   return [

@@ -2,6 +2,7 @@
 import { createHmac } from 'node:crypto';
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { trait } from '../../core/protection/traits.ts';
 import type { Trait } from '../../contract/protection.ts';
 import { isWithin, orNull } from './places.ts';
 
@@ -54,14 +55,11 @@ export function traitsOfPath(
       bytesLeft -= content?.length ?? 0;
       const what = content === null ? `${stat.size} bytes` : checksumOf(key, content);
       const value = (stat.mode & 0o100) === 0 ? what : `${what} (executable)`;
-      traits.push({
-        name: `the file ${label}${path.slice(root.length)}`,
-        value,
-        blocksSwap: false,
-      });
+      traits.push(trait('fileTrait', { path: label + path.slice(root.length) }, value));
     }
   }
   if (traits.length <= namedMax) return traits;
-  const value = checksumOf(key, JSON.stringify(traits));
-  return [{ name: `the directory ${label}`, value, blocksSwap: false }];
+  // Every version must arrive at the same checksum, so it covers only these fields.
+  const value = checksumOf(key, JSON.stringify(traits, ['name', 'value', 'blocksSwap']));
+  return [trait('directoryTrait', { path: label }, value)];
 }

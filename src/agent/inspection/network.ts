@@ -1,4 +1,5 @@
 /** Inspects whether clients could reach a module on this server: its devices, its port and the firewall. */
+import { trait } from '../../core/protection/traits.ts';
 import { virtualAddrsOf } from '../../config/conflicts.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import { nearest } from '../../config/reach.ts';
@@ -59,11 +60,8 @@ export async function inspectFirewall(config: ModuleConfig, role: Role, read = r
       findings.push({ reason: reason('HF-RISK-055', { addr, port, command }), blocksSwap: false });
     }
     if (config.service.mode !== 'mirror') continue;
-    traits.push({
-      name: `the firewall for port ${port} of ${addr}`,
-      value: isClosed ? 'closed' : 'open',
-      blocksSwap: isClosed && role === 'standby',
-    });
+    const value = isClosed ? 'closed' : 'open';
+    traits.push(trait('firewallTrait', { port, addr }, value, isClosed && role === 'standby'));
   }
   return { findings, traits };
 }

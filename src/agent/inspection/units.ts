@@ -1,5 +1,6 @@
 /** Inspects the systemd units that a module starts. */
 import { existsSync } from 'node:fs';
+import { trait } from '../../core/protection/traits.ts';
 import { hostSystemd, showUnit, whyNoSystemd } from '../../checkers/systemctl.ts';
 import type { Trait } from '../../contract/protection.ts';
 import { type Reason, reason } from '../../messages/reason.ts';
@@ -55,7 +56,7 @@ export async function inspectUnits(
       field('FragmentPath') === '' ? '' : await answerOf('systemctl', ['cat', '--', unit]);
     const settings = files.split('\n').filter((line) => !/^\s*(?:[#;]|$)/.test(line));
     const value = checksumOf(key, settings.join('\n'));
-    traits.push({ name: `the unit ${unit}`, value, blocksSwap: false });
+    traits.push(trait('unitTrait', { unit }, value));
     lacks.push(...(await unusableInstances(unit, words('Wants'))));
     if (field('RootDirectory') !== '' || field('RootImage') !== '') continue;
     const path = /^\{ path=(\/.*?) ; .*ignore_errors=no/.exec(field('ExecStart'))?.[1];
@@ -69,11 +70,7 @@ export async function inspectUnits(
     // The numbers matter only as the owners of replicated files.
     if (entry === '' || dirs.length === 0) continue;
     const numbers = entry.split(':').slice(2, 4).join(':');
-    traits.push({
-      name: `the user and group number of ${user}`,
-      value: numbers,
-      blocksSwap: false,
-    });
+    traits.push(trait('accountTrait', { user }, numbers));
   }
   return { names, lacks, traits };
 }

@@ -1,5 +1,6 @@
 /** Reduces the status and the alerts of a module on this server to what the verdict needs. */
-import { fill, parseAlertId, type ParsedAlertId, topicOf } from '../../messages/alert-ids.ts';
+import { fill } from '../../messages/placeholders.ts';
+import { parseAlertId, type ParsedAlertId, topicOf } from '../../messages/alert-ids.ts';
 import type { Alert, ModuleStatus } from '../../contract/agent.ts';
 import type { Condition } from '../../core/protection/types.ts';
 import { asReason, isReason, type Why } from '../../messages/reason.ts';

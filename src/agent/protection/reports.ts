@@ -37,7 +37,7 @@ const condition = z.object({
 const inspection = z.object({
   wallMs: number,
   findings: z.array(z.object({ reason, blocksSwap: flag })),
-  traits: z.array(z.object({ name: text, value: text, blocksSwap: flag })),
+  traits: z.array(z.object({ key: reason.optional(), name: text, value: text, blocksSwap: flag })),
   isPartial: flag.optional(),
   failure: text.nullable(),
 });

@@ -13,7 +13,11 @@ export interface RiskFinding {
 
 /** Something that should be the same on all servers of a module, such as a version or the checksum of a file. */
 export interface Trait {
+  /** Its kind and subject. The traits that scripts print, and those of 0.2.0, have only a name. */
+  readonly key?: CodedReason | undefined;
+  /** The key as text that never changes, or the name that a script has printed. See traits.ts. */
   readonly name: string;
+  /** Servers of different versions compare it, so its form must not change either. */
   readonly value: string;
   /** True if a difference would make the service fail after a move. */
   readonly blocksSwap: boolean;

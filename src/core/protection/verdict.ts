@@ -1,4 +1,5 @@
 /** Decides whether a module would survive the failure of a server. */
+import { traitText } from './traits.ts';
 import { reason } from '../../messages/reason.ts';
 import { downCode, endangering, reportedBy, risk } from './risks.ts';
 import type { Evidence, JudgedRisk, Judgement, ReportingServer, UnknownServer } from './types.ts';
@@ -178,6 +179,9 @@ function traitRisks(servers: readonly ReportingServer[]): JudgedRisk[] {
     // A server that lacks something essential says so in a finding. It must remain possible to leave that server.
     const isComparable = first.value !== undefined && other.value !== undefined;
     const blocksSwap = isComparable && (first.blocksSwap === true || other.blocksSwap === true);
-    return risk('HF-RISK-022', null, values, { blocksSwap, isInspected: true });
+    const found = risk('HF-RISK-022', null, values, { blocksSwap, isInspected: true });
+    // The wording is added only now, so that it has no part in the id.
+    const text = traitText({ name, key: first.key ?? other.key });
+    return { ...found, reason: { ...found.reason, values: { ...values, name: text } } };
   });
 }

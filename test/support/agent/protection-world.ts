@@ -45,6 +45,8 @@ export class Server {
   isLost = false;
   isOlder = false;
   isInstalled = true;
+  /** The code that its next agent runs. */
+  release = { ProtectionService };
   readonly journal: EventRecord[] = [];
   alerts!: Alerts;
   service!: ProtectionService;
@@ -98,7 +100,7 @@ export class World {
     });
     const isCurrent = (): boolean => server.alerts === alerts;
     server.alerts = alerts;
-    server.service = new ProtectionService({
+    server.service = new server.release.ProtectionService({
       me,
       alerts,
       paths: { state: join(this.#folder, String(me)) },
