@@ -1,7 +1,7 @@
 // `node tools/docs.mjs`, after `npm run build`: writes
 // docs/reference/{cluster.xml,userconfig.xml,errors,refusals,alerts,faults,performance}.md from the
 // annotations of the schemas, the error registry, the fault table and the results of the
-// benchmarks, bench/results.md from those results, and schema/answers.json from the types of the API.
+// benchmarks, bench/results.md and a chart from those results, and schema/answers.json from the types of the API.
 // A test checks that the files are up to date.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -10,6 +10,7 @@ import { configFiles, occurrence } from '../dist/src/cli/manual/file-texts.js';
 import { errorRegistry } from '../dist/src/errors.js';
 import { refusalErrors } from '../dist/src/errors/refusal.js';
 import { schemaOf } from '../dist/src/config/schema.js';
+import { failoverChart } from '../dist/bench/report/failover-chart.js';
 import { performanceText } from '../dist/bench/report/performance.js';
 import { resultsText } from '../dist/bench/report/targets.js';
 import { parseResults } from '../dist/bench/suite/form.js';
@@ -162,6 +163,7 @@ export function renderDocs() {
     ['packaging/HOLDFAST-MIB.txt', mibText()],
     ['schema/answers.json', answerSchemas()],
     ['docs/reference/performance.md', performanceText(measured(), note)],
+    ['docs/reference/failover.svg', failoverChart(measured(), note)],
     ['bench/results.md', resultsText(measured(), note)],
   ]);
 }

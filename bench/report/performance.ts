@@ -2,6 +2,7 @@
  * Generates docs/reference/performance.md, which shows Holdfast beside its peers to somebody who
  * chooses a product. Every measured figure comes from the stored results.
  */
+import { yearlySuspicions } from '../detection/loss-model.ts';
 import { profileTimeouts, shipped } from '../detection/timeouts.ts';
 import type { Result, Table } from '../suite/form.ts';
 import { cellText, textOf } from '../suite/print.ts';
@@ -13,8 +14,8 @@ const missing = 'not measured';
 /** Maps the names of stored rows or columns to what the page calls them. */
 type Labels = Readonly<Record<string, string>>;
 
-const tableIn = (result: Result, title: string) =>
-  result.tables.find((table) => table.title.startsWith(title));
+const tableIn = (result: Result | undefined, title: string) =>
+  result?.tables.find((table) => table.title.startsWith(title));
 
 function cellIn(table: Table | undefined, row: string | undefined, column: string): string {
   const at = table?.columns.findIndex(({ name }) => name === column) ?? -1;
@@ -23,8 +24,8 @@ function cellIn(table: Table | undefined, row: string | undefined, column: strin
   return cell === undefined || format === undefined ? missing : cellText(cell, format);
 }
 
-function figureIn({ targets }: Result, id: string): string {
-  const target = targets.find((one) => one.id === id);
+function figureIn(result: Result | undefined, id: string): string {
+  const target = result?.targets.find((one) => one.id === id);
   return target === undefined ? missing : textOf(target.figure, target.digits, true);
 }
 
@@ -113,7 +114,8 @@ ${grid(['a write of 4 KiB with fdatasync', ...head], latencies)}
 
 ${grid(['throughput', ...head], rates)}
 
-Whenever the disk is the limit, large writes are [slower than with GlusterFS](../decisions/the-secondary-writes-data-twice.md). A database can also be faster with its own replication:
+The secondary [writes all data twice](../decisions/the-secondary-writes-data-twice.md). Where the disk alone sets the speed, expect large writes to compare less well with GlusterFS than here.
+A database can also be faster with its own replication:
 
 ${grid(['PostgreSQL, pgbench TPC-B (per s)', ...head, 'its own synchronous replication'], transactions)}`;
 }
@@ -135,7 +137,10 @@ const firstCommit = (result: Result) => `## PostgreSQL after a power failure
 
 A client that was connected before the failure waits this long for its next commit (${result.title}). Holdfast's module is as shipped, and Patroni is synchronous, with its shortest supported timeouts.
 
-${whole(result, 'product')}`;
+${whole(result, 'product')}
+
+Take this as an example rather than a limit. PostgreSQL first replays its log since the last checkpoint, and the ready-made module gives a **new** database
+\`checkpoint_timeout = 30s\`. An existing database keeps its setting, 5 minutes by default, and can then need much longer.`;
 
 const treeScale = (result: Result) => `## Many files
 
@@ -170,6 +175,28 @@ ${excerpt(tableIn(result, 'ns per packet'), 'filter', { p50: 'median, ns', 'x ba
 
 Activating a new table of buckets takes ${figureIn(result, 'filter-flip')} µs (99th percentile).`;
 
+/** The calculation needs no more than two digits. */
+const roughly = (count: number): string =>
+  count < 0.001 ? '< 0.001' : count.toLocaleString('en', { maximumSignificantDigits: 2 });
+
+/** Formats the calculated suspicions, given the chance that a loss is followed by another. */
+function calculated(againAt: (rate: number) => number): string {
+  const rows = [1, 2].flatMap((networks) =>
+    [0.01, 0.1, 1].map((percent) => {
+      const losses = { rate: percent / 100, again: againAt(percent / 100), networks };
+      return [
+        `${percent} % on ${networks === 1 ? 'the only network' : 'each of two networks'}`,
+        ...profileTimeouts.map(({ suspectMs }) => roughly(yearlySuspicions(losses, suspectMs))),
+      ];
+    }),
+  );
+  const timeouts = profileTimeouts.map(({ profile, suspectMs }) => {
+    const isFarm = suspectMs === shipped.heartbeatMs * shipped.lostCount;
+    return `${isFarm ? 'farm and ' : ''}\`${profile}\`, ${suspectMs} ms`;
+  });
+  return grid(['heartbeats lost', ...timeouts], rows);
+}
+
 function detection(result: Result): string {
   const { heartbeatMs, lostCount } = shipped;
   const stress = (column: string) =>
@@ -186,6 +213,9 @@ function detection(result: Result): string {
       name,
       timeout,
       ...['two networks', 'one network'].map((by) => cellIn(yearly, row?.name, by)),
+      ...[2, 1].map((networks) =>
+        roughly(yearlySuspicions({ rate: 0.5, again: 0.5, networks }, suspectMs)),
+      ),
     ];
   });
   return `## Detection
@@ -193,10 +223,28 @@ function detection(result: Result): string {
 A short timeout can take a running server for dead. With all processors overloaded and no loss, the shipped timeout of ${farm.suspectMs} ms caused ${stress(`slost_count ${lostCount}`)} false
 suspicions. The longest silence was ${stress('longest silence, ms')} ms, and the heartbeat timer was at most ${stress('timer late, most, ms')} ms late.
 
-The table forecasts the false suspicions a year between two servers whose networks each **lose half of all heartbeats**, far more than any acceptable network.
-Heartbeats are sent every ${heartbeatMs} ms, as shipped, which stretches the timeout of \`fast\`. [\`holdfast detection\`](../operate/timeouts.md) makes this forecast for your own networks.
+### False suspicions a year
 
-${grid(['setting', 'suspect after, ms', 'two networks', 'one network'], forecasts)}`;
+**These two tables are calculated, not measured.** They are for two servers that send heartbeats every ${heartbeatMs} ms, as shipped, and count only lost heartbeats. Pauses of a server and outages
+that exceed the timeout come on top. [\`holdfast detection\`](../operate/timeouts.md) measures all of these in your own cluster.
+
+If **each loss is independent** of the others, as with bit errors, a suspicion needs a rare run of bad luck:
+
+${calculated((rate) => rate)}
+
+Congested links lose packets **in bursts**. The same losses are far worse if, for example, every lost heartbeat is followed by another half of the time, so that a burst lasts ${2 * heartbeatMs} ms on average:
+
+${calculated(() => 0.5)}
+
+So choose a timeout that outlasts your bursts, and add a second network. Two networks that share a switch or a hypervisor may lose their packets together, and then count as one.
+
+### The calculation beside a measurement
+
+With *n* networks, a loss rate *p*, a chance *r* that a loss is followed by another, and a timeout of *k* heartbeats, each heartbeat begins a suspicion with the probability
+*pⁿ* (1 − *rⁿ*) (*rⁿ*)ᵏ⁻¹. For independent losses, *r* equals *p*. The benchmark drops half of all heartbeats independently, and \`holdfast detection\` extrapolates
+the suspicions a year from that sample. Bursts were not measured.
+
+${grid(['setting', 'suspect after, ms', 'sampled, two networks', 'sampled, one', 'calculated, two', 'calculated, one'], forecasts)}`;
 }
 
 const sections = {
@@ -213,11 +261,38 @@ const sections = {
   detection,
 };
 
-const head = `# Performance
+function summary(results: readonly Result[]): string {
+  const of = (name: keyof typeof sections) => results.find(({ bench }) => bench === name);
+  /** Returns a function that finds the figure of a row in one column. */
+  const column = (bench: keyof typeof sections, title: string, name: string) => (row: string) =>
+    cellIn(tableIn(of(bench), title), row, name);
+  const farm = column('farm-failover', 'longest wait', 'p50');
+  const float = column('float-failover', 'longest wait', 'p50');
+  const mirror = column('mirror-failover', 'longest wait', 'p50');
+  const commit = column('first-commit', '', 'first commit after, s');
+  const write = column('write-latency', `ext4: ${writeJobs[0][0]}`, 'p50 us');
+  const pgbench = column('write-latency', 'ext4: PostgreSQL, pgbench TPC-B, 8 clients', 'per s');
+  const unpack = (side: string) => column('daily-work', '', side)('unpack the small files, ms');
+  const sent = column('resync', 'the way back,', 'sent x');
+  const cost = (id: string) => figureIn(of('farm-failover'), id);
+  return `- After a power failure, [a farm](#farm-failover) answers again in ${farm('Holdfast 50 ms x 4')} ms, and keepalived in ${farm('keepalived 70 ms')} ms. Times are medians.
+- [A floating address](#floating-addresses) moves in ${float('Holdfast 32 ms x 4')} ms with shortened heartbeats, and that of keepalived in ${float('keepalived 50 ms')} ms.
+- [A mirror](#mirror-failover) takes over in ${mirror('power: Holdfast default')} ms, plus your application's start. keepalived moves only an address in ${mirror('power: keepalived 350 ms')} ms.
+- A planned swap takes ${mirror('swap: Holdfast default')} ms, plus your application's stop and start.
+- In one trial, [a busy PostgreSQL](#postgresql-after-a-power-failure) with checkpoints every 30 s committed again after ${commit('Holdfast')} s. Patroni needed ${commit('Patroni')} s.
+- [A synced write](#writes) of 4 KiB takes ${write('fsync')} µs instead of ${write('bare')} µs, plus your network's round trip. GlusterFS takes ${write('GlusterFS')} µs.
+- PostgreSQL with 8 clients commits ${pgbench('fsync')} transactions a second instead of ${pgbench('bare')}, and ${pgbench('PostgreSQL')} with its own replication.
+- Unpacking [many small files](#small-files-and-many-writers) takes ${unpack('fsync')} ms instead of ${unpack('bare')} ms.
+- [A returning secondary](#resynchronisation) that lacks a tenth of the data is sent ${sent('10.0 %')} times that amount.
+- At rest, the agent needs ${cost('agent-memory')} MiB of memory, and the heartbeats ${cost('agent-heartbeats')} % of a core.
 
-This page compares Holdfast with keepalived, ucarp, Pacemaker, Patroni, GlusterFS, PostgreSQL's own replication and the packet filters of Linux. All servers of a run were network
-namespaces on one machine, and shared its processors and its disk; nothing was measured on separate physical servers. Compare figures within a table, whose products
-took turns in the same run. Each section has [a run of its own](#machines-and-commits). Brackets contain the 95 % confidence interval.`;
+![Failover times of Holdfast and its peers; the tables below have the same figures](failover.svg)
+
+keepalived is tuned to tolerate about the same stalls as Holdfast, and the tables name the settings of each product.`;
+}
+
+const method = `All servers of a run were network namespaces on one machine, and shared its processors and its disk; nothing was measured on separate physical servers.
+Compare figures within a table, whose products took turns in the same run. Each section has [a run of its own](#machines-and-commits). Brackets contain the 95 % confidence interval.`;
 
 function runs(results: readonly Result[]): string {
   const facts = ['holdfast', 'machine', 'kernel', 'load', 'peers'];
@@ -240,7 +315,9 @@ export function performanceText(results: readonly Result[], note: string): strin
   );
   const used = shown.map(({ result }) => result);
   return [
-    `${note}\n${head}`,
+    `${note}\n# Performance`,
+    summary(used),
+    method,
     ...doubtsOf(used, []),
     ...shown.map(({ result, section }) => section(result)),
     runs(used),
