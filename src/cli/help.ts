@@ -1,4 +1,4 @@
-/** The first page of `holdfast --help`: the commands in groups, and where to begin. */
+/** The first page of `holdfast --help`: where to begin, and the commands in groups. */
 import { type Command, Help } from 'commander';
 
 /** The headings in their order, each with its commands in their order. */
@@ -36,10 +36,11 @@ const others = 'Other commands';
 
 /** The commands with which a newcomer begins, each with what it does. */
 export const firstSteps: readonly (readonly [string, string])[] = [
-  ['holdfast cluster init', 'on the first server; it prints the command for the others'],
-  ['holdfast module list --templates', 'the ready-made farms and mirrors'],
-  ['holdfast status', 'what runs where'],
-  ['holdfast why', 'what happened last, and what a module waits for'],
+  ['holdfast cluster init', 'create a cluster; prints the command for other servers'],
+  ['holdfast protect UNIT --vip ADDRESS', 'let a running service survive the loss of its server'],
+  ['holdfast watch UNIT', 'only restart it when it fails; one server is enough'],
+  ['holdfast status', 'see what runs where, and whether it is protected'],
+  ['holdfast doctor', 'find out what is missing or wrong'],
 ];
 
 /** Returns the visible subcommands of the program below their headings. */
@@ -74,8 +75,9 @@ export function arrangeHelp(program: Command): void {
   });
   const width = Math.max(...firstSteps.map(([line]) => line.length));
   const steps = firstSteps.map(([line, text]) => `  ${line.padEnd(width)}  ${text}\n`).join('');
+  program.addHelpText('before', `Where to begin:\n${steps}`);
   program.addHelpText(
     'after',
-    `\nWhere to begin:\n${steps}\n\`holdfast COMMAND --help\` explains a command, and \`man holdfast\` all of them.`,
+    '\n`holdfast COMMAND --help` explains a command, and `man holdfast` all of them.',
   );
 }

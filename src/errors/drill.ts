@@ -34,7 +34,7 @@ export const drillErrors = {
     http: 409,
   },
   'HF-DRILL-051': {
-    sentence: '{module} is a farm, which has no standby to rehearse on',
+    sentence: '{module} is a farm, which has no secondary to rehearse on',
     hint: '`holdfast drill --live {module}` drains each of its servers in turn.',
     http: 409,
   },
@@ -44,7 +44,7 @@ export const drillErrors = {
     http: 409,
   },
   'HF-DRILL-053': {
-    sentence: '{module} has no standby that answers and is up to date',
+    sentence: '{module} has no secondary that answers and is up to date',
     hint: 'Start it on both servers, and wait until `holdfast status` shows one of them as SECOND (Ready).',
     http: 409,
   },

@@ -34,7 +34,7 @@ export function drillRoutes(context: RouteContext): Route[] {
       path: '/modules/:module/drill',
       role: 'control',
       summary:
-        'Rehearses a takeover on the standby, and returns the report; live: really swaps and returns, or drains each server of a farm',
+        'Rehearses a takeover on the secondary, and returns the report; live: really swaps and returns, or drains each server of a farm',
       answer: 'ExplainedDrill',
       body: DrillBody,
       shown: ['live'],

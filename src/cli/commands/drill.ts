@@ -20,7 +20,7 @@ const timeoutMs = 24 * 3600_000;
 
 export function drillCommand(program: Command, run: Run): void {
   const command = withJson(program.command('drill'))
-    .description('rehearse a takeover on the standby, without clients noticing')
+    .description('rehearse a takeover on the secondary, without clients noticing')
     .argument('[module]', 'the module; optional if the server has only one')
     .option('-m, --module <module>', 'the same as the argument')
     .option('--live', 'really swap a mirror and return, or drain each server of a farm in turn')

@@ -67,7 +67,7 @@ export function Drills({ name }: { readonly name: string }) {
         <p class="muted">
           There has been no drill yet.{' '}
           {own.mode === 'mirror'
-            ? 'A rehearsal starts the application on the standby without clients noticing, whereas a live drill really moves it there and back.'
+            ? 'A rehearsal starts the application on the secondary without clients noticing, whereas a live drill really moves it there and back.'
             : own.float
               ? 'A live drill moves the addresses to a standby and back.'
               : 'A live drill drains one server after the other.'}

@@ -51,7 +51,8 @@ test('--help names farms and mirrors, and puts the commands into groups', async 
   let text = '';
   assert.equal(await main(['--help'], { ...fake.io, out: (more) => (text += more) }), 0);
   assert.match(text, /farms that balance in the kernel, and\s+mirrors/);
-  assert.match(text, /\nSet up:\n {2}cluster [^]*\nMirrors:\n {2}swap [^]*\nWhere to begin:\n/);
+  assert.match(text, /\nSet up:\n {2}cluster [^]*\nMirrors:\n {2}swap /);
+  assert.match(text, /^Where to begin:\n(.+\n)* {2}holdfast protect (.+\n)+ {2}holdfast doctor /);
   assert.doesNotMatch(text, /^ {2}names /m);
 });
 
