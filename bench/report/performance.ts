@@ -225,7 +225,7 @@ suspicions. The longest silence was ${stress('longest silence, ms')} ms, and the
 
 ### False suspicions a year
 
-**These two tables are calculated, not measured.** They are for two servers that send heartbeats every ${heartbeatMs} ms, as shipped, and count only lost heartbeats. Pauses of a server and outages
+**These two tables are a calculation, not a measurement.** They are for two servers that send heartbeats every ${heartbeatMs} ms, as shipped, and count only lost heartbeats. Pauses of a server and outages
 that exceed the timeout come on top. [\`holdfast detection\`](../operate/timeouts.md) measures all of these in your own cluster.
 
 If **each loss is independent** of the others, as with bit errors, a suspicion needs a rare run of bad luck:
@@ -242,7 +242,7 @@ So choose a timeout that outlasts your bursts, and add a second network. Two net
 
 With *n* networks, a loss rate *p*, a chance *r* that a loss is followed by another, and a timeout of *k* heartbeats, each heartbeat begins a suspicion with the probability
 *pⁿ* (1 − *rⁿ*) (*rⁿ*)ᵏ⁻¹. For independent losses, *r* equals *p*. The benchmark drops half of all heartbeats independently, and \`holdfast detection\` extrapolates
-the suspicions a year from that sample. Bursts were not measured.
+the suspicions a year from that sample. No benchmark covers bursts.
 
 ${grid(['setting', 'suspect after, ms', 'sampled, two networks', 'sampled, one', 'calculated, two', 'calculated, one'], forecasts)}`;
 }
