@@ -37,7 +37,7 @@ const contents = ['words', 'lib/orders', 'lib/events']
   .map((file) => `export * from './${file}.ts';`)
   .join('');
 const [bundle] = buildSync({
-  stdin: { contents, resolveDir: 'web' },
+  stdin: { contents, resolveDir: 'src/web' },
   bundle: true,
   format: 'esm',
   write: false,
