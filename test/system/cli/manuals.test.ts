@@ -86,7 +86,7 @@ test('Tab completes commands, options, choices and files without an agent', asyn
     'holdfast help clu': 'ster ',
     'holdfast cluster reader a': 'dd ',
     'holdfast status --det': 'ail ',
-    'holdfast watch --greeting smt': 'p ',
+    'holdfast watch --greeting red': 'is ',
     'holdfast watch --greeting=re': 'dis ',
     'holdfast failover -H n1 of': 'f ',
     'holdfast failover --host=n1 of': 'f ',
