@@ -72,24 +72,19 @@ units_running() {
     done
 }
 
-# unit_options UNIT OPTION...: prints these options of the unit's command, each with its value.
-unit_options() {
-    command_line=$(unit_property ExecStart "$1" | sed 's/.* argv\[\]=//; s/ ; ignore_errors=.*//')
-    shift
-    for option in "$@"; do
-        printf '%s\n' "$command_line" | grep -oE -e " $option [^ ]+"
-    done | tr -d '\n'
-}
-
-# inspect_preset NAME: runs the inspection of a preset, and fails if it fails or prints nothing.
-inspect_preset() {
-    lines=$("$SAFEUSERBIN/presets/$1/inspect")
-    code=$?
-    printf '%s\n' "$lines"
-    [ "$code" = 0 ] || return "$code"
-    [ -z "$lines" ] || return 0
-    echo "the preset $1 printed nothing" >&2
-    return 1
+# inspect_presets NAME...: runs their inspections, and fails if one fails or prints nothing.
+inspect_presets() {
+    code=0
+    for preset in "$@"; do
+        if ! lines=$("$SAFEUSERBIN/presets/$preset/inspect"); then
+            code=1
+        elif [ -z "$lines" ]; then
+            echo "the preset $preset printed nothing" >&2
+            code=1
+        fi
+        printf '%s\n' "$lines"
+    done
+    return "$code"
 }
 
 # unit_variable UNIT NAME: prints a variable of the unit's environment.
@@ -111,6 +106,11 @@ unit_words() {
             done
             printf '%s\n' "$word"
         done | tr -s ' \t' '\n'
+}
+
+# unit_options UNIT 'OPTION|OPTION': prints these options of the unit's command with their values.
+unit_options() {
+    unit_words "$1" | grep -A 1 --no-group-separator -xE -e "$2" | paste -sd ' '
 }
 
 # option_value UNIT 'SHORT|LONG' DEFAULT: prints the value that the unit gives to an option.

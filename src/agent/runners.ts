@@ -15,6 +15,7 @@ import type { RecordFile } from './state/module-record.ts';
 import { RuntimeFile } from './state/runtime.ts';
 import type { Lifecycle } from './lifecycle.ts';
 import { Groups } from './dependencies/groups.ts';
+import { servingMembers } from './farm/serving-members.ts';
 import { ModuleWhereabouts } from './dependencies/whereabouts.ts';
 
 interface RunnerPorts extends NodeContext, Pick<Configured, 'clusterOf'> {
@@ -32,6 +33,7 @@ export class Runners {
     this.groups = new Groups(ports);
     this.#checks = {
       ...openCheckPorts(ports, (module, by) => lifecycle.reboots?.want(module, by)),
+      otherServers: (config) => servingMembers(ports, config),
       whereabouts: new ModuleWhereabouts(ports),
       untilFollowersStop: (module, signal) => this.groups.untilFollowersStop(module, signal),
     };

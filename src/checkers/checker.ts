@@ -7,6 +7,7 @@ import type { ScriptModule, ScriptState } from '../module/environment.ts';
 import type { Paths } from '../system/paths.ts';
 import { type LinkView, whyNoAddress, whyNoDevice } from './address.ts';
 import { startCustom } from './custom.ts';
+import { type FailOpen, failingOpen } from './fail-open.ts';
 import { probeGreeting } from './greetings.ts';
 import { type Load, systemLoad } from './load.ts';
 import { type Names, probeHost, systemNames, unresolved } from './names.ts';
@@ -44,6 +45,8 @@ export interface GateDeps {
    * missing answer is always a failure.
    */
   readonly load?: Load | null;
+  /** Without it, a health gate never fails open. */
+  readonly failOpen?: Pick<FailOpen, 'others' | 'report'>;
   /** Resolves host names; by default with the resolver of this server. */
   readonly names?: Names;
   /**
@@ -218,12 +221,16 @@ function beginChecker(config: CheckConfig, deps: CheckerDeps): Checker {
  * consecutive failures, and `init` while the application asks its clients to wait.
  */
 export function startReadyGate(config: ReadyConfig, deps: GateDeps): Checker {
-  const { kind, addr, port, path } = config;
+  const { kind, addr, port, path, protocol, timeoutMs } = config;
+  const failOpen = config.failOpen === true ? deps.failOpen : undefined;
   const { names = systemNames, sharedAddrs = [], load = systemLoad } = deps;
   const ask = (one: string, signal: AbortSignal): Promise<string | null> => {
     const from = sourceFor(deps, one);
     if (kind === 'tcp') return probeTcp(one, port, signal, from);
-    return probeHttp({ addr: one, port, path, ca: null, from }, signal);
+    if (protocol !== undefined) return probeGreeting(protocol, { addr: one, port, from }, signal);
+    const target = { ...config, addr: one, ca: null, site: config.host ?? null, from };
+    if (failOpen === undefined) return probeHttp(target, signal);
+    return failingOpen({ ...failOpen, target, timeoutMs }, signal);
   };
   const askHost: Probe = async (signal) => {
     const found = await probeHost(names, addr, (one) => ask(one, signal));
@@ -241,7 +248,8 @@ export function startReadyGate(config: ReadyConfig, deps: GateDeps): Checker {
         : askHost;
   const poll = startPolling({
     intervalMs: config.intervalMs,
-    timeoutMs: config.timeoutMs,
+    // That probe keeps its own limits, one for this server and one for the others.
+    timeoutMs: failOpen === undefined ? timeoutMs : 3 * timeoutMs,
     failures: config.failures,
     eagerMs,
     promptly: true,

@@ -62,6 +62,8 @@ export interface HttpTarget {
   readonly status?: readonly (readonly [number, number])[];
   /** What the first 64 KiB of the body must contain. Without it, the body is not read. */
   readonly text?: string | null;
+  /** Called when the server has sent a status, whichever it is. */
+  readonly onAnswer?: () => void;
 }
 
 const bodyMaxBytes = 65_536;
@@ -102,6 +104,7 @@ export function probeHttp(target: HttpTarget, signal: AbortSignal): Promise<stri
           httpsGet({ ...options, ca, checkServerIdentity: () => undefined });
     request.once('response', (response) => {
       hasAnswered = true;
+      target.onAnswer?.();
       const status = response.statusCode ?? 0;
       const isGood = good.some(([low, high]) => status >= low && status <= high);
       if (isGood && text !== null) {

@@ -344,12 +344,20 @@ export type CheckConfig =
  * start script has succeeded.
  */
 export interface ReadyConfig {
-  readonly kind: 'tcp' | 'http' | 'script';
-  /** For tcp and http: address (127.0.0.1 by default) and port. */
+  readonly kind: 'tcp' | 'http' | 'greeting' | 'script';
+  /** Except for script: address (127.0.0.1 by default) and port. */
   readonly addr: string;
   readonly port: number;
   /** The URL path for http, or a file in bin/ for script. */
   readonly path: string;
+  /** For http, as in the monitor. They are only there if they were given. */
+  readonly tls?: boolean;
+  readonly host?: string | null;
+  readonly status?: readonly (readonly [number, number])[];
+  /** For http in a farm: the virtual IP stays open while no other server answers any better. */
+  readonly failOpen?: boolean;
+  /** For greeting. */
+  readonly protocol?: GreetingProtocol;
   readonly intervalMs: number;
   readonly timeoutMs: number;
   /** The number of consecutive failures after which the virtual IP closes. */

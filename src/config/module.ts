@@ -5,6 +5,7 @@ import type { Parsed } from './cluster.ts';
 import { readDns } from './dns.ts';
 import { readDrill } from './drill.ts';
 import { readErrd, readFailover } from './errd.ts';
+import { readProtocol, readStatus } from './monitors.ts';
 import { actions, belowBin, childOf, childrenOf, Fields, signatureOf } from './fields.ts';
 import { readFloat } from './float.ts';
 import { hasArbiter, readDefaultPrim, readHeart } from './heart.ts';
@@ -247,12 +248,12 @@ function readGate(service: Element, mode: Mode, fields: Fields): ReadyConfig | n
     const values = { element: 'ready', parent, reason, allowed: 'one <ready>' };
     fields.problems.error('HF-CONFIG-011', second.line, values);
   }
-  return ready === undefined ? null : readReady(ready, fields);
+  return ready === undefined ? null : readReady(ready, mode, fields);
 }
 
-function readReady(element: Element, fields: Fields): ReadyConfig {
+function readReady(element: Element, mode: Mode, fields: Fields): ReadyConfig {
   const problems = fields.problems;
-  const kind = fields.oneOf(element, 'kind', ['tcp', 'http', 'script']);
+  const kind = fields.oneOf(element, 'kind', ['tcp', 'http', 'greeting', 'script']);
   const needs = (attribute: string) => {
     if (fields.given(element, attribute)) return;
     problems.error('HF-CONFIG-071', element.line, { kind, attribute });
@@ -268,6 +269,12 @@ function readReady(element: Element, fields: Fields): ReadyConfig {
     const values = { attribute: 'start_timeout', element: 'ready', reason };
     problems.warning('HF-CONFIG-049', fields.line(element, 'start_timeout'), values);
   }
+  if (kind === 'greeting') needs('protocol');
+  else unused('protocol');
+  if (kind !== 'http') for (const attribute of ['tls', 'host', 'status']) unused(attribute);
+  const mayFailOpen = kind === 'http' && mode === 'farm';
+  if (!mayFailOpen) unused('fail_open');
+  const has = (attribute: string): boolean => fields.given(element, attribute);
   let path = fields.text(element, 'path');
   if (kind === 'script') {
     needs('path');
@@ -276,7 +283,7 @@ function readReady(element: Element, fields: Fields): ReadyConfig {
     belowBin(element, 'path', path, fields);
   } else {
     needs('port');
-    if (kind === 'tcp') unused('path');
+    if (kind !== 'http') unused('path');
     else if (path === '') path = '/';
     else if (!/^\/[!-~]*$/.test(path)) {
       problems.error('HF-CONFIG-073', fields.line(element, 'path'), { value: path });
@@ -286,7 +293,12 @@ function readReady(element: Element, fields: Fields): ReadyConfig {
     kind,
     addr: kind === 'script' ? '127.0.0.1' : (fields.host(element, 'addr') ?? '127.0.0.1'),
     port: fields.int(element, 'port'),
-    path: kind === 'tcp' ? '' : path,
+    path: kind === 'tcp' || kind === 'greeting' ? '' : path,
+    ...(has('tls') && { tls: fields.on(element, 'tls') }),
+    ...(has('host') && { host: fields.host(element, 'host') }),
+    ...(has('status') && { status: readStatus(element, fields) }),
+    ...(has('fail_open') && mayFailOpen && { failOpen: fields.on(element, 'fail_open') }),
+    ...(has('protocol') && kind === 'greeting' && { protocol: readProtocol(element, fields) }),
     intervalMs: fields.msWithin(element, 'interval', [100, '100ms'], [3_600_000, '1h']),
     timeoutMs: fields.msWithin(element, 'timeout', [10, '10ms'], [600_000, '10m']),
     failures: fields.int(element, 'failures'),

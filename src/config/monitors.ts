@@ -28,8 +28,7 @@ export function readMonitor(element: Element, base: CheckBase, fields: Fields): 
   const addr = fields.host(element, 'addr') ?? '';
   const given = fields.given(element, 'port') ? fields.int(element, 'port') : null;
   if (element.name === 'greeting') {
-    const protocols = Object.keys(greetingPorts) as [GreetingProtocol, ...GreetingProtocol[]];
-    const protocol = fields.oneOf(element, 'protocol', protocols);
+    const protocol = readProtocol(element, fields);
     return { ...common, kind: 'greeting', protocol, addr, port: given ?? greetingPorts[protocol] };
   }
   const tls = fields.on(element, 'tls');
@@ -54,7 +53,15 @@ function readPath(element: Element, fields: Fields): string {
   return `${url.pathname}${url.search}`;
 }
 
-function readStatus(element: Element, fields: Fields): readonly (readonly [number, number])[] {
+export function readProtocol(element: Element, fields: Fields): GreetingProtocol {
+  const protocols = Object.keys(greetingPorts) as [GreetingProtocol, ...GreetingProtocol[]];
+  return fields.oneOf(element, 'protocol', protocols);
+}
+
+export function readStatus(
+  element: Element,
+  fields: Fields,
+): readonly (readonly [number, number])[] {
   const text = fields.text(element, 'status');
   const ranges = [...text.matchAll(/(\d{3})(?: ?- ?(\d{3}))?/g)].map(
     ([, low, high]) => [Number(low), Number(high ?? low)] as const,

@@ -1,5 +1,5 @@
 /** The part of the agent that helps people to configure modules. */
-import type { ModuleUpdate } from './module-update.ts';
+import type { Amendment, ModuleUpdate } from './module-update.ts';
 
 /** A configuration of a module that was applied at some time. */
 export interface ConfigVersion {
@@ -45,7 +45,7 @@ export interface ConfigurationCommands {
   /** Returns the configuration of a module as it is stored, with the versions before it. */
   storedConfig(name: string): Promise<StoredConfig>;
   /** Updates a module from its template without stopping it. A failure leaves it as it was. */
-  updateModule(name: string, isDryRun: boolean): Promise<ModuleUpdate>;
+  updateModule(name: string, isDryRun: boolean, amend?: Amendment): Promise<ModuleUpdate>;
 }
 
 /** Something that a module needs on a server. */

@@ -26,3 +26,6 @@ export interface ModuleUpdate {
   /** Why the update would be refused. Only a dry run has any. */
   readonly errors: readonly ErrorRecord[];
 }
+
+/** Makes changes to a userconfig.xml that do not come from its template. */
+export type Amendment = (xml: string) => string;

@@ -24,6 +24,8 @@ export interface ProtectOrder {
   readonly servers?: readonly string[] | undefined;
   /** The port that shows whether the application is ready. */
   readonly port?: number | undefined;
+  /** The path or the URL of an HTTP request that shows whether it is healthy. */
+  readonly health?: string | undefined;
   /** The name of a preset, or `none`. By default, it is recognised from the units. */
   readonly preset?: string | undefined;
   readonly module?: string | undefined;
@@ -55,6 +57,10 @@ export interface ProtectPlan {
   readonly directories: readonly PlannedDirectory[];
   /** Null if nothing is replicated. */
   readonly ack: 'fsync' | 'strict' | null;
+  /** Describes the health gate, and then the other checks. Servers before 0.3.0 omit it. */
+  readonly checks?: readonly string[];
+  /** A command with which a client can try the application, if its preset has one. */
+  readonly client?: string;
   /** One sentence for each change. */
   readonly steps: readonly string[];
   /** What the operator should know. */
@@ -64,6 +70,13 @@ export interface ProtectPlan {
   /** The userconfig.xml of the module. */
   readonly xml: string;
 }
+
+/** Fills in the `client` of a preset. In a URL, an IPv6 address needs brackets. */
+export const clientCommand = (command: string, vip: string, port: number | string): string =>
+  command
+    .replaceAll('://%VIP%', vip.includes(':') ? '://[%VIP%]' : '://%VIP%')
+    .replaceAll('%VIP%', () => vip)
+    .replaceAll('%PORT%', String(port));
 
 /** How far an order to protect has come. */
 export interface ProtectProgress {

@@ -1,8 +1,9 @@
 /** Whether a module would survive the failure of a server, and the evidence for that. */
+import type { Stock } from '../core/protection/needs.ts';
 import type { RiskFinding, Trait, Verdict } from '../core/protection/types.ts';
 import type { CodedReason } from '../messages/reason.ts';
 
-export type { RiskFinding, Trait, Verdict };
+export type { RiskFinding, Stock, Trait, Verdict };
 
 /** A finding as people see it. */
 export interface Risk extends RiskFinding {
@@ -60,6 +61,8 @@ export interface Inspection {
   readonly wallMs: number;
   readonly findings: readonly RiskFinding[];
   readonly traits: readonly Trait[];
+  /** What the server needs of the others, and what it has. */
+  readonly stocks?: readonly Stock[] | undefined;
   /** A part of it has failed, so a trait that is not listed may still be there. */
   readonly isPartial?: boolean | undefined;
 }

@@ -67,6 +67,14 @@ export const inspectionErrors = {
     sentence: '{path} has too many files to be compared between the servers',
     hint: 'List smaller directories in <compare>, or leave parts out with <ignore>.',
   },
+  'HF-RISK-068': {
+    sentence: 'the application needs {what}, which is missing',
+    hint: 'Install it on that server as on the others.',
+  },
+  'HF-RISK-069': {
+    sentence: 'a takeover may lose confirmed data: {text}',
+    hint: 'Change that setting of the application, or give <rfs> of the module ack="strict".',
+  },
   'HF-RISK-070': {
     sentence: 'the link {link} leads to {path}, which is not replicated',
     hint: `On the primary, move the data into a replicated directory, and correct the link. ${orIgnore}`,

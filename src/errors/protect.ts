@@ -116,4 +116,21 @@ export const protectErrors = {
     hint: 'Bring it back, or repeat the command when this server is ALONE. `holdfast why {module}` shows what prevents that.',
     http: 409,
   },
+  'HF-PROTECT-040': {
+    sentence: 'the preset {folder} cannot be used: {reason}',
+    hint: 'Correct it on every server, as docs/operate/own-preset.md describes.',
+  },
+  'HF-PROTECT-041': {
+    sentence: '{unit} fails the check that would prove it healthy: {reason}',
+    hint: 'Make sure that it works. If it does, name another port with --port, or a page with --health.',
+  },
+  'HF-PROTECT-042': {
+    sentence: 'the application needs {what}, which {node} lacks',
+    hint: 'Install it there as on this server, and repeat the command.',
+  },
+  'HF-PROTECT-043': {
+    sentence:
+      'the application keeps data in {dir}, and home directories are not replicated unasked',
+    hint: "Move the data elsewhere, or confirm with `--dir {dir}`, which also replaces the other server's files and SSH keys there. `--ignore {dir}` leaves it out.",
+  },
 } as const;

@@ -390,6 +390,7 @@ const moduleKinds = {
   risk: ofModule(280, 'risk', 'shown', 'A module would not survive a failure, or is down, for a reason that no other alert reports and nobody has accepted.', '`holdfast risk list {module}` shows the remedies. `holdfast risk accept` accepts a risk that is intended.', { shared: 'cluster/module.{module}.risk' }),
   filesystem: ofModule(250, 'filesystem:{name}', 'shown', 'A file system is nearly full, or read-only.', 'Free up space, or repair it.'),
   slowDisk: ofModule(251, 'disk:{name}', 'no', 'A disk is slow, or does not store data.', 'Look at `dmesg`, and repair the disk.'),
+  failsOpen: ofModule(294, 'unhealthy', 'yes', 'The health check of a farm fails, but no other server does better, so this one keeps serving.', 'Look for a cause that the servers share, such as a database.'),
   busy: ofModule(253, 'busy:{name}', 'no', 'An application is alive but not ready: it is at a limit, cannot save, or is loading its data.', 'Remove the cause that the message names, or wait. A restart does not help, and may lose data.'),
   monitor: ofModule(252, '{monitor}:{name}', 'no', 'Another monitor warns.', 'Remove the cause that the message names.'),
 };

@@ -3,12 +3,13 @@
  * describes its lines.
  */
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { within } from '../system/time-limit.ts';
 import { endGroup, signalGroup, spawnGroup } from './process.ts';
 import type { Prerequisite, SharedFact } from '../contract/configuration.ts';
+import type { Stock } from '../contract/protection.ts';
 
 export interface Finding {
   readonly found: readonly Prerequisite[];
@@ -17,6 +18,12 @@ export interface Finding {
   readonly risks?: readonly string[];
   /** The directories in which the application keeps data. */
   readonly data?: readonly string[];
+  /** What this server needs of the others, and what it has. */
+  readonly stocks?: readonly Stock[];
+  /** Sentences about what the application confirms without syncing it. */
+  readonly unsynced?: readonly string[];
+  /** The ids of its processes outside its units. */
+  readonly processes?: readonly string[];
   /** The script has failed, so its output may be incomplete. */
   readonly hasFailed?: true;
 }
@@ -35,7 +42,20 @@ export async function runPrerequisites(
 ): Promise<Finding> {
   const file = join(bin, 'prerequisites');
   if (!existsSync(file)) return { found: [], shared: [] };
-  const group = spawnGroup(file, { args: [], cwd: bin, env, output: 'pipe' });
+  const { finding, failure } = await runFindings(file, env, signal);
+  if (failure === null) return finding;
+  const text = `The module could not check its prerequisites: ${failure}`;
+  const found = [...finding.found, { state: 'missing', text, command: '' } as const];
+  return { ...finding, found, risks: [...(finding.risks ?? []), text], hasFailed: true };
+}
+
+/** Runs any script that prints such lines. `failure` says why they may be incomplete. */
+export async function runFindings(
+  file: string,
+  env: Readonly<Record<string, string>>,
+  signal?: AbortSignal,
+): Promise<{ finding: Finding; failure: string | null }> {
+  const group = spawnGroup(file, { args: [], cwd: dirname(file), env, output: 'pipe' });
   const texts = group.output.map(collect);
   const drained = Promise.allSettled(group.output.map((stream) => finished(stream)));
   const kill = (): void => {
@@ -52,12 +72,11 @@ export async function runPrerequisites(
   for (const stream of group.output) stream.destroy();
   const [out = '', err = ''] = texts.map((text) => text());
   const finding = readFindings(out);
-  if (exit === 0) return finding;
+  const isCut = Buffer.byteLength(out) >= outputMax || out.split('\n').length > linesMax + 1;
+  const limit = `it printed more than ${linesMax} lines or ${outputMax / 1024} KiB`;
+  if (exit === 0) return { finding, failure: isCut ? limit : null };
   const last = err.trim().split('\n').at(-1) ?? '';
-  const why = error ?? (last || 'it failed');
-  const text = `The module could not check its prerequisites: ${why}`;
-  const found = [...finding.found, { state: 'missing', text, command: '' } as const];
-  return { ...finding, found, risks: [...(finding.risks ?? []), text], hasFailed: true };
+  return { finding, failure: error ?? (last || 'it failed') };
 }
 
 /** Keeps the beginning of what a program writes. */
@@ -78,6 +97,9 @@ export function readFindings(output: string): Finding {
   const shared: SharedFact[] = [];
   const risks: string[] = [];
   const data: string[] = [];
+  const stocks: Stock[] = [];
+  const unsynced: string[] = [];
+  const processes: string[] = [];
   for (const line of output.split('\n').slice(0, linesMax)) {
     const [, word = '', text = ''] = /^(\w+)\s+(.*?)\s*$/.exec(line) ?? [];
     const [, name = '', value = ''] = /^(.+?): *(.*)$/.exec(text) ?? [];
@@ -93,6 +115,11 @@ export function readFindings(output: string): Finding {
     else if (word === 'same' && name !== '') shared.push({ name, value, state: 'missing' });
     else if (word === 'alike' && name !== '') shared.push({ name, value, state: 'advice' });
     else if (word === 'data' && text.startsWith('/')) data.push(text);
+    else if ((word === 'needs' || word === 'has') && name !== '')
+      stocks.push({ word, kind: name, names: value.match(/[^\s,]+/g) ?? [] });
+    else if (word === 'unsynced') unsynced.push(text);
+    else if (word === 'process') processes.push(...(text.match(/\d+/g) ?? []));
   }
-  return { found, shared, ...(risks.length > 0 && { risks }), ...(data.length > 0 && { data }) };
+  const lists = Object.entries({ risks, data, stocks, unsynced, processes });
+  return { found, shared, ...Object.fromEntries(lists.filter(([, list]) => list.length > 0)) };
 }

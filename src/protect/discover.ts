@@ -5,7 +5,11 @@ import { isWithin, orNull, textOf } from '../agent/inspection/places.ts';
 import type { RunningService } from '../contract/agent.ts';
 import type { ProtectOrder } from '../contract/protect.ts';
 import { HoldfastError } from '../errors.ts';
-import { linesOf, readUnits, shell, type Unit, unique } from './commands.ts';
+import type { Finding } from '../module/prerequisites.ts';
+import { inspectPreset } from '../presets/ask.ts';
+import { namesUnit, presetOf, readPresets } from '../presets/catalogue.ts';
+import type { Preset } from '../presets/preset.ts';
+import { linesOf, readUnits, type Unit, unique } from './commands.ts';
 import {
   belongsToServer,
   directoryAt,
@@ -16,8 +20,7 @@ import {
   tenantsOf,
 } from './directories.ts';
 import { portsOf } from './ports.ts';
-import { presetOf, presets as allPresets } from './presets.ts';
-import type { Preset } from './presets/preset.ts';
+import { problemsIn } from './preset-findings.ts';
 import { findUnit, withRelatives, workersOf } from './units.ts';
 
 export interface DiscoveryOrder {
@@ -33,14 +36,13 @@ const programOf = ({ field }: Unit): string => /path=(\S+)/.exec(field('ExecStar
 export const wrongValue = (value: string | number, expected: string): HoldfastError =>
   new HoldfastError('HF-PROTECT-006', { value, expected });
 
-function presetFor(unit: Unit, wanted: string | undefined): Preset | undefined {
-  if (wanted === undefined) return presetOf(unit.id, programOf(unit));
-  const preset = allPresets.find(({ name }) => name === wanted);
-  if (preset !== undefined || wanted === 'none') return preset;
-  throw wrongValue(
-    wanted,
-    `one of the presets ${allPresets.map(({ name }) => name).join(', ')} or none`,
-  );
+/** Returns a function that gives the preset of a unit. `wanted` is the value of `--preset`. */
+async function presetChooser(wanted?: string): Promise<(unit: Unit) => Preset | undefined> {
+  const all = await readPresets(wanted === undefined ? null : [wanted]);
+  if (wanted === undefined) return (unit) => presetOf(all, unit.id, programOf(unit));
+  if (all.length > 0 || wanted === 'none') return () => all[0];
+  const names = (await readPresets()).map(({ name }) => name);
+  throw wrongValue(wanted, `one of the presets ${names.join(', ')} or none`);
 }
 
 /** Returns the users of a unit and of its processes. Those of DynamicUser= exist only while it runs. */
@@ -57,13 +59,19 @@ async function usersOf(
   return unique(lines.map((line) => line.split(':')[0] ?? '')).filter((name) => name !== 'root');
 }
 
-async function presetDirectories({ name, directories = [] }: Preset, units: readonly string[]) {
-  const paths = directories.map(async (one) =>
-    typeof one === 'string' ? [one] : (await shell(one.printedBy, units)).lines,
-  );
-  return (await Promise.all(paths))
-    .flat()
-    .flatMap((path) => directoryAt(path.trim(), `preset ${name}`));
+function presetDirectories({ name, directories = [] }: Preset, { data = [] }: Finding) {
+  return [...directories, ...data].flatMap((path) => directoryAt(path, `preset ${name}`));
+}
+
+/** Returns why the data of a preset is unknown. Only `"directories": []` says that there may be none. */
+function doubtsAbout(preset: Preset, finding: Finding, hasDirs: boolean) {
+  const { name, directories, mode, scripts } = preset;
+  const problems = problemsIn(finding);
+  const isExpected = directories === undefined ? 'inspect' in scripts : directories.length > 0;
+  const isLost = isExpected && mode !== 'farm' && presetDirectories(preset, finding).length === 0;
+  if (problems.length > 0 || hasDirs || !isLost) return problems;
+  const problem = `The preset ${name} has found no directory with data.`;
+  return [{ problem, remedy: 'Name the directory with --dir.' }];
 }
 
 /** Adds those of `--dir` to the directories that were found, and removes those of `--ignore`. */
@@ -78,12 +86,13 @@ function chosenDirectories(
     return one;
   });
   const all = outermost([...given, ...found.filter(({ path }) => !isWithin(path, ignored))]);
-  for (const { path, source } of all) {
+  for (const { path } of all) {
     // Unasked, this would replace the SSH keys of the other server.
-    const isHome = source !== '--dir' && /^\/home(?:\/[^/]+)?$/.test(path);
-    if (belongsToServer(path) || isHome) throw new HoldfastError('HF-PROTECT-007', { dir: path });
+    const isHome = /^\/home(?:\/[^/]+)?$/.test(path) && given.every((one) => one.path !== path);
+    if (isHome) throw new HoldfastError('HF-PROTECT-043', { dir: path });
+    if (belongsToServer(path)) throw new HoldfastError('HF-PROTECT-007', { dir: path });
   }
-  return all;
+  return { all, given };
 }
 
 /** Returns the files that the command line of a unit names, such as its script and its configuration. */
@@ -106,7 +115,8 @@ function configurationOf(unit: Unit): string[] {
 
 export async function discover({ order, services }: DiscoveryOrder) {
   const named = await Promise.all(order.units.map((name) => findUnit(name, services)));
-  const presets = unique(named.flatMap((unit) => presetFor(unit, order.preset) ?? []));
+  const presetFor = await presetChooser(order.preset);
+  const presets = unique(named.flatMap((unit) => presetFor(unit) ?? []));
   const companions = await readUnits(presets.flatMap((one) => one.companions ?? []));
   const everywhere = idsOf(await readUnits(presets.flatMap((one) => one.everywhere ?? [])));
   const wanted = [...named, ...companions.filter(({ isActive }) => isActive)];
@@ -116,9 +126,14 @@ export async function discover({ order, services }: DiscoveryOrder) {
   if (everywhere.length === 0 && !working.some(({ isActive }) => isActive)) {
     throw new HoldfastError('HF-PROTECT-002', { units: idsOf(named).join(' ') });
   }
-  const isUnknown = (unit: Unit): boolean =>
-    !idsOf(companions).includes(unit.id) &&
-    presetFor(unit, order.preset)?.directories === undefined;
+  const isUnknown = (unit: Unit): boolean => {
+    const preset = presetFor(unit);
+    if (idsOf(companions).includes(unit.id)) return false;
+    if (preset === undefined) return true;
+    // A unit of the user's own may run a web server for an application that stores data.
+    if (preset.mode === 'farm') return order.preset === undefined && !namesUnit(preset, unit.id);
+    return preset.directories === undefined && !('inspect' in preset.scripts);
+  };
   const hasUnknown = named.some(isUnknown);
   const unknown = hasUnknown ? working.filter(isUnknown) : [];
   const isStateless =
@@ -127,29 +142,38 @@ export async function discover({ order, services }: DiscoveryOrder) {
   const others = services.flatMap(({ unit }) =>
     unit === null || idsOf(working).includes(unit) ? [] : [unit],
   );
-  const found = await Promise.all([
-    ...presets.map((preset) => presetDirectories(preset, units)),
-    ...unknown.map(async (unit) => stateOf(unit, await usersOf(unit, services), others)),
-  ]);
+  const [port] = (await portsOf(working, services, [])).map((one) => one.port);
+  const subject = { units, port: order.port ?? port, isServing: true };
+  const answers = await Promise.all(
+    presets.map(async (preset) => [preset, await inspectPreset(preset, subject)] as const),
+  );
+  const known = answers.flatMap((answer) => presetDirectories(...answer));
+  const searched = await Promise.all(
+    unknown.map(async (unit) => stateOf(unit, await usersOf(unit, services), others)),
+  );
+  const found = [...known, ...searched.flat()];
   const left = (order.ignore ?? []).map((path) => realOf(path) ?? resolve('/', path));
-  const directories = isFarm ? [] : chosenDirectories(found.flat(), order, left);
+  const { all: directories, given } = chosenDirectories(isFarm ? [] : found, order, left);
   const isLocal = (path: string): boolean =>
     existsSync(path) &&
     !isWithin(
       path,
       directories.map((one) => one.path),
     );
-  const pids = presets.map(async ({ processes }) =>
-    processes === undefined ? [] : (await shell(processes, units)).lines,
-  );
+  const pids = answers.flatMap(([, { processes = [] }]) => processes);
   const users = unique((await Promise.all(working.map((unit) => usersOf(unit, services)))).flat());
   const compared = [
     ...presets.flatMap((one) => one.compare ?? []),
     ...unknown.flatMap(configurationOf),
     ...(hasUnknown ? users.map((user) => `/etc/${user}`) : []),
   ];
-  const guessed = directories.filter(({ source }) => !/^(?:--dir$|preset )/.test(source));
-  const syncs = !hasUnknown && !order.dirs?.length && presets.every(({ ack }) => ack === 'fsync');
+  const certain = [...given, ...known].map(({ path }) => path);
+  const guessed = directories.filter(({ path }) => !certain.includes(path));
+  const syncs =
+    !hasUnknown &&
+    given.length === 0 &&
+    answers.every(([{ ack }, { unsynced }]) => ack === 'fsync' && unsynced === undefined);
+  const doubts = answers.flatMap((answer) => doubtsAbout(...answer, isFarm || given.length > 0));
   return {
     presets,
     units,
@@ -159,10 +183,12 @@ export async function discover({ order, services }: DiscoveryOrder) {
     mode: isFarm ? ('farm' as const) : ('mirror' as const),
     ack: syncs ? ('fsync' as const) : ('strict' as const),
     hasUnknown,
+    ...(doubts.length > 0 && { doubts }),
+    ...(pids.length > 0 && { hasOutsiders: true }),
     /** Other services that would lose a directory on the secondary, where it is read-only. */
     tenants: await tenantsOf(guessed, users, others),
     /** The state that each server of a farm keeps for itself. */
-    unshared: isFarm ? outermost(found.flat()).map(({ path }) => path) : [],
+    unshared: isFarm ? outermost(found).map(({ path }) => path) : [],
     stopped: idsOf(named.filter(({ isActive }) => !isActive)),
     /** These may end when they are idle, because a socket starts them again. */
     onDemand: idsOf(
@@ -173,7 +199,7 @@ export async function discover({ order, services }: DiscoveryOrder) {
       ),
     ),
     users,
-    ports: await portsOf(working, services, (await Promise.all(pids)).flat()),
+    ports: await portsOf(working, services, pids),
     needed: unique(working.flatMap(filesOf)).filter(isLocal),
     compared: unique(compared).filter(isLocal),
     ignored: unique([...presets.flatMap((one) => one.ignore ?? []), ...left]),

@@ -1,16 +1,15 @@
 /** Writes the module for an application: the generic mirror or farm, with its own userconfig.xml. */
+import { protectComments, userconfig } from '../agent/templates/history.ts';
 import { moduleName } from '../agent/watch/service-module.ts';
 import { element, type Lines, unlessEmpty, userconfigFile } from '../config/xml-writer.ts';
 import type { ServicePort } from '../core/checks/services.ts';
-import { folderEntries } from '../module/package.ts';
-import { templateFolder } from '../module/templates.ts';
-import { writeZip } from '../module/zip.ts';
+import { presetFiles, templateWith } from '../presets/module-files.ts';
+import { gateXml, monitorsXml, plainGateXml, type Ready } from './checks-xml.ts';
+import type { Checks } from './checks.ts';
 import { unique } from './commands.ts';
 import type { Application } from './discover.ts';
-import { inspectionScript } from './inspection-script.ts';
-import type { Hooks } from './presets/preset.ts';
 
-export type Ready = { readonly port: number; readonly addr: string } | { readonly exec: string };
+export type { Ready };
 
 export interface Design {
   readonly app: Application;
@@ -21,21 +20,21 @@ export interface Design {
   /** The networks that all servers are in. The first one carries the replication. */
   readonly lans: readonly string[];
   readonly timing: string;
+  /** The gate, unless `checks` has one. */
   readonly ready: Ready | null;
+  /** With `isPartial`, a later update chooses them again. */
+  readonly checks?: Checks & { readonly isPartial: boolean };
   /** The ports for clients. */
   readonly served: readonly ServicePort[];
 }
 
 const paths = (name: string, all: Lines): Lines => all.flatMap((path) => element(name, { path }));
 
-function readyXml(ready: Ready | null): Lines {
-  if (ready === null) return [];
-  const how =
-    'exec' in ready ? { kind: 'script', path: 'ready', timeout: '5s' } : { kind: 'tcp', ...ready };
-  return element('ready', { ...how, failures: 3, action: 'restart' });
-}
+const readyXml = ({ app, ready, checks }: Design): Lines =>
+  checks?.gate ? gateXml(checks.gate, app.mode === 'farm') : plainGateXml(ready);
 
-function mirrorXml({ app, vips, servers, lans, timing, ready }: Design): Lines {
+function mirrorXml(design: Design): Lines {
+  const { app, vips, servers, lans, timing } = design;
   const heartbeats = lans.map((name, at) =>
     element('heartbeat', at === 0 ? { name, ident: 'flow' } : { name }),
   );
@@ -53,13 +52,14 @@ function mirrorXml({ app, vips, servers, lans, timing, ready }: Design): Lines {
     ),
   );
   return [
-    ...element('heart', { servers: servers.join(' '), timing }, ...heartbeats, readyXml(ready)),
+    ...element('heart', { servers: servers.join(' '), timing }, ...heartbeats, readyXml(design)),
     ...unlessEmpty(element('rfs', { async: 'none', ack: app.ack, ...exported }, ...dirs)),
     ...element('vip', {}, element('interface_list', {}, ...interfaces)),
   ];
 }
 
-function farmXml({ vips, devices, ready, served }: Design): Lines {
+function farmXml(design: Design): Lines {
+  const { vips, devices, served } = design;
   const interfaces = unique(devices).map((name) => {
     const addrs = vips
       .filter((_, at) => devices[at] === name)
@@ -75,16 +75,17 @@ function farmXml({ vips, devices, ready, served }: Design): Lines {
   );
   const balancing = element('loadbalancing_list', {}, element('group', { name: 'app' }, ...rules));
   return [
-    ...element('farm', {}, readyXml(ready)),
+    ...element('farm', {}, readyXml(design)),
     ...element('vip', {}, element('interface_list', {}, ...interfaces), balancing),
   ];
 }
 
 export function moduleXml(design: Design): string {
-  const { app, ready } = design;
+  const { app, ready, checks } = design;
   const monitor = (name: string, more: Readonly<Record<string, string>>): Lines =>
     element('unit', { ident: moduleName(name, []).replaceAll('.', '-'), name, ...more });
   const monitors = [
+    monitorsXml(checks?.monitors ?? []),
     ...app.onDemand.map((name) => monitor(name, { when: 'prim', action: 'noaction' })),
     ...app.everywhere.map((name) => monitor(name, { when: 'both', action: 'noaction' })),
   ];
@@ -106,40 +107,16 @@ export function moduleXml(design: Design): string {
       ...Object.entries(vars).map(([name, value]) => element('var', { name, value })),
     ),
   );
-  return userconfigFile(
-    'Written by `holdfast protect`. To change it, edit this file and run `holdfast config`.',
-    service,
-  );
-}
-
-function scriptsOf({ app, ready }: Design): Readonly<Record<string, Lines>> {
-  const hook = (name: keyof Hooks): Lines =>
-    app.presets.flatMap(({ hooks }) => hooks?.[name] ?? []);
-  const each = (name: keyof Hooks, otherwise: string): Lines =>
-    hook(name).map((command) => `( ${command} ) || ${otherwise}`);
-  return {
-    before_start: each('beforeStart', 'exit'),
-    after_start: each('afterStart', 'exit'),
-    after_stop: each('afterStop', 'true'),
-    start_second: each('onStandby', 'true'),
-    inspect: inspectionScript(app),
-    ready: ready !== null && 'exec' in ready ? [ready.exec] : [],
-  };
+  const { withRequests, withoutRequests } = protectComments;
+  return userconfigFile(checks?.isPartial === false ? withRequests : withoutRequests, service);
 }
 
 export async function moduleArchive(design: Design): Promise<Uint8Array> {
-  const generic = (await folderEntries(templateFolder(design.app.mode))).map((entry) =>
-    entry.name === 'conf/userconfig.xml'
-      ? { ...entry, data: Buffer.from(moduleXml(design)) }
-      : entry,
-  );
-  const scripts = Object.entries(scriptsOf(design))
-    .filter(([, lines]) => lines.length > 0)
-    .map(([name, lines]) => ({
-      name: `bin/${name}`,
-      directory: false,
-      mode: 0o755,
-      data: Buffer.from(`#!/bin/sh\n${lines.join('\n')}\n`),
-    }));
-  return writeZip([...generic, ...scripts]);
+  const { app, ready, checks } = design;
+  const hasCommand = ready !== null && 'exec' in ready && !checks?.gate;
+  return templateWith(app.mode, {
+    [userconfig]: moduleXml(design),
+    ...(await presetFiles(app.presets, true)),
+    ...(hasCommand && { 'bin/ready': `#!/bin/sh\n${ready.exec}\n` }),
+  });
 }

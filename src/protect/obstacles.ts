@@ -69,7 +69,7 @@ function placeObstacles(
 
 function portObstacles(app: Application, { node, services, names }: ServerSurvey): HoldfastError[] {
   // The processes of a container do not belong to its unit.
-  if (app.presets.some(({ processes }) => processes !== undefined)) return [];
+  if (app.hasOutsiders === true) return [];
   const wanted = app.ports.filter(({ addrs }) => addrs.some(isWildcard)).map(portText);
   return services
     .filter(({ unit }) => !names.includes(unit ?? ''))

@@ -2,24 +2,27 @@
 import { randomUUID } from 'node:crypto';
 import { realpath } from 'node:fs/promises';
 import { isWithin } from '../agent/inspection/places.ts';
-import { moduleName } from '../agent/watch/service-module.ts';
+import { checkText, moduleName } from '../agent/watch/service-module.ts';
 import { onEach, serverOf } from '../cluster/modules/cluster-modules.ts';
 import { networkChoices } from '../config/form.ts';
 import { hasArbiter } from '../config/heart.ts';
 import type { ClusterConfig } from '../config/model.ts';
 import { nearest } from '../config/reach.ts';
 import { bytesText, parseAddress } from '../config/values.ts';
-import type { ProtectOrder, ProtectPlan } from '../contract/protect.ts';
+import type { RunningService } from '../contract/agent.ts';
+import { clientCommand, type ProtectOrder, type ProtectPlan } from '../contract/protect.ts';
 import { type ErrorRecord, HoldfastError } from '../errors.ts';
 import { checkModuleName } from '../module/name.ts';
 import { inSubprocess } from '../system/subprocess.ts';
+import { chooseChecks, parseHealth } from './checks.ts';
 import { unique } from './commands.ts';
 import { type Application, type discover, wrongValue } from './discover.ts';
 import { type ServerSurvey, surveyMs } from './local-server.ts';
 import { type Design, moduleXml, type Ready } from './module-files.ts';
 import { differences, doubts, obstaclesOn } from './obstacles.ts';
-import { isFixed, isLoopback, isWildcard, mayAnswerAt, ownAddresses, placesText } from './ports.ts';
+import { isFixed, loopbackOf, mayAnswerAt, ownAddresses, placesText } from './ports.ts';
 import { filesOf } from './preset-files.ts';
+import { compareFindings, remedyFor } from './preset-findings.ts';
 import type { Folder, ProtectRecord } from './record.ts';
 import { ask, type Team } from './servers.ts';
 
@@ -63,8 +66,14 @@ export function tidied(order: ProtectOrder, cluster: ClusterConfig, node: string
     return name;
   });
   const servers = named.length === 0 ? undefined : unique([node, ...named]);
+  const health = order.health?.trim();
+  const request = health === undefined ? undefined : parseHealth(health);
+  if (request === null)
+    throw wrongValue(health ?? '', 'a path such as /health, or an HTTP URL without a user');
   return {
     ...order,
+    health,
+    port: order.port ?? request?.port,
     units,
     vips: unique(vips),
     servers,
@@ -111,16 +120,12 @@ function readyOf(
   served: Design['served'],
   given: number | undefined,
 ): Ready | null {
-  const preset = app.presets.find(({ ready }) => ready !== undefined)?.ready;
-  if (given === undefined && preset !== undefined && 'exec' in preset) return preset;
-  const wanted = given ?? (preset !== undefined && 'port' in preset ? preset.port : 0);
-  const named = app.ports.filter(({ port }) => port === wanted);
+  const named = app.ports.filter(({ port }) => port === given);
   const choice = named.length > 0 ? named : served.filter(isFixed);
   const found = choice.find(({ protocol }) => protocol === 'tcp') ?? choice[0];
   if (found === undefined) return null;
-  const { port, protocol, addrs } = found;
-  const local = addrs.includes('0.0.0.0') ? '127.0.0.1' : addrs.find(isLoopback);
-  const addr = local ?? (addrs.some(isWildcard) ? wildcardLoopback() : undefined);
+  const { port, protocol } = found;
+  const addr = loopbackOf(found);
   if (protocol === 'tcp' && addr !== undefined) return { addr, port };
   // UDP has no connection to try, and the virtual IP is closed until the check succeeds.
   return {
@@ -128,9 +133,8 @@ function readyOf(
   };
 }
 
-/** Returns the address at which `::` answers: it may accept only IPv6, or the server may have only IPv4. */
-const wildcardLoopback = (): string =>
-  ownAddresses().some(({ addr }) => addr === '::1') ? '::1' : '127.0.0.1';
+const mainPortOf = ({ ready }: Design): number | undefined =>
+  ready !== null && 'port' in ready ? ready.port : undefined;
 
 /** A farm finds only the devices of the cluster's networks by itself. Returns the name of any other, or an empty text. */
 function deviceFor(vip: string, { lans }: ClusterConfig): string {
@@ -230,7 +234,7 @@ function stepsOf({ app, servers }: Design, surveys: readonly ServerSurvey[]): st
   ];
 }
 
-function notesOf({ app, served, ready }: Design): string[] {
+function notesOf({ app, served, ready, checks }: Design): string[] {
   const hidden = app.ports.filter((port) => !served.includes(port));
   const isBare = app.mode === 'mirror' && app.directories.length + app.everywhere.length === 0;
   return [
@@ -253,7 +257,9 @@ function notesOf({ app, served, ready }: Design): string[] {
     ...(hidden.length > 0 && served.length > 0
       ? [`The virtual IP does not lead to ${placesText(hidden)}.`]
       : []),
-    ...(ready === null ? ['No port is checked, only the units. --port names one.'] : []),
+    ...(ready === null && !checks?.gate
+      ? ['No port is checked, only the units. --port names one.']
+      : []),
   ];
 }
 
@@ -265,8 +271,7 @@ async function review(team: Team, node: string, module: string, xml: string) {
   const lacks = prerequisites
     .filter(({ state }) => state === 'missing')
     .map(({ text, command }) => {
-      const remedy =
-        command === '' ? 'Correct this, and repeat the command.' : `Run \`${command}\` there.`;
+      const remedy = remedyFor(command);
       return new HoldfastError('HF-PROTECT-010', { node, problem: text, remedy }).toRecord();
     });
   // A module would take an address that a server has for itself away from it.
@@ -279,18 +284,63 @@ async function review(team: Team, node: string, module: string, xml: string) {
   };
 }
 
+/** Adds the checks to a design. `older` are the servers that may not know those kinds yet. */
+async function withChecks(
+  design: Design,
+  { port, health }: ProtectOrder,
+  services: readonly RunningService[],
+  older: readonly string[],
+) {
+  const wish = health === undefined ? null : parseHealth(health);
+  const { gate, monitors, refusals, unchecked } = await chooseChecks(
+    {
+      ...design.app,
+      port,
+      mainPort: mainPortOf(design),
+      ...(wish && { health: { ...wish, port } }),
+    },
+    services,
+  );
+  const isPartial = older.length > 0;
+  if (isPartial && wish !== null)
+    refusals.push(wrongValue('--health', `known to ${older.join(', ')}, which needs an update`));
+  const checks = isPartial
+    ? { isPartial, gate: gate?.kind === 'script' ? gate : null, monitors: [] }
+    : { isPartial, gate, monitors };
+  const notes = [
+    ...unchecked.map(
+      (unit) =>
+        `${unit} answers no known request, so it could hang unnoticed. --health names a page, and a preset any other check.`,
+    ),
+    ...older.map(
+      (node) =>
+        `${node} has an earlier version, so a hung application may go unnoticed until you update it and run \`holdfast module update\`.`,
+    ),
+  ];
+  return { design: { ...design, checks }, refusals, notes };
+}
+
+function checksOf(design: Design): string[] {
+  const { gate = null, monitors = [] } = design.checks ?? {};
+  const port = mainPortOf(design);
+  const plainGate = port === undefined ? [] : [{ kind: 'tcp', port, addr: null } as const];
+  return [...(gate === null ? plainGate : [gate]), ...monitors].map(checkText);
+}
+
 export async function planFor(team: Team, order: ProtectOrder): Promise<Planned> {
   const { agent } = team;
   const cluster = agent.cluster().config;
   const services = await agent.processes();
   const found = await inSubprocess<typeof discover>('discovery', { order, services }, surveyMs);
-  const design = designOf(found, order, cluster, agent.node);
-  const { app, servers, vips } = design;
+  const outline = designOf(found, order, cluster, agent.node);
+  const { app, servers, vips } = outline;
+  const port = mainPortOf(outline);
   const { mode, units, users, ports, directories, needed, compared, ignored } = app;
   const presets = app.presets.map(({ name }) => name);
   const question = {
     units: [...units, ...app.everywhere],
     presets,
+    port,
     directories,
     needed,
     compared,
@@ -303,6 +353,9 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     here,
     ...(await Promise.all(servers.slice(1).map((node) => ask(team, node, step)))),
   ];
+  const older = surveys.filter(({ findings }) => findings === undefined).map(({ node }) => node);
+  const { design, ...checked } = await withChecks(outline, order, services, older);
+  const comparison = compareFindings(surveys);
   const installed = await namesInCluster(team);
   const watches = surveys.flatMap(watchesOn);
   const taken = installed.filter((name) => !watches.includes(name));
@@ -316,7 +369,15 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
   // Servers that probe an address at the same time would take each other for its owner.
   for (const node of errors.length === 0 ? servers : [])
     reviews.push(await review(team, node, draft, xml));
-  errors.push(...surveys.flatMap((one) => obstaclesOn(app, here, one)));
+  errors.push(
+    ...surveys.flatMap((one) => obstaclesOn(app, here, one)),
+    ...(app.doubts ?? []).map(
+      (one) => new HoldfastError('HF-PROTECT-010', { ...one, node: agent.node }),
+    ),
+    ...comparison.obstacles,
+    ...checked.refusals,
+  );
+  const [client] = app.presets.flatMap((one) => one.client ?? []);
   const obstacles = [
     ...errors.map((one) => one.toRecord()),
     ...reviews.flatMap((one) => one.obstacles),
@@ -326,9 +387,13 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     preset: presets.join(', ') || null,
     directories: directories.map(({ path, source }) => ({ path, source })),
     ack: directories.length === 0 ? null : app.ack,
+    checks: checksOf(design),
+    ...(client !== undefined && { client: clientCommand(client, vips[0] ?? '', port ?? 'PORT') }),
     steps: stepsOf(design, surveys),
     notes: [
       ...notesOf(design),
+      ...checked.notes,
+      ...comparison.notes,
       ...surveys.flatMap((one) => differences(here, one)),
       ...surveys.slice(1).flatMap((one) => doubts(here, one)),
       ...reviews.flatMap((one) => one.notes),

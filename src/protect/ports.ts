@@ -23,6 +23,14 @@ export const ownAddresses = (): OwnAddress[] =>
     })),
   );
 
+/** Returns the address at which a port answers on every server, if there is one. */
+export function loopbackOf({ addrs }: ServicePort): string | undefined {
+  if (addrs.includes('0.0.0.0')) return '127.0.0.1';
+  if (addrs.some(isLoopback) || !addrs.includes('::')) return addrs.find(isLoopback);
+  // `::` may accept only IPv6, or the server may have only IPv4.
+  return ownAddresses().some(({ addr }) => addr === '::1') ? '::1' : '127.0.0.1';
+}
+
 export const placesText = (ports: readonly ServicePort[]): string =>
   unique(
     ports.flatMap(({ addrs, port }) =>

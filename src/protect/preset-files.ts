@@ -1,12 +1,16 @@
 /** Fills in the files that presets need on this server. */
 import type { ClusterConfig } from '../config/model.ts';
 import type { ProtectPlan } from '../contract/protect.ts';
+import type { Preset, PresetFile } from '../presets/preset.ts';
 import { packageBase, packageRoot } from '../system/version.ts';
 import { shell } from './commands.ts';
 import { ownAddresses } from './ports.ts';
-import type { Preset, PresetFile } from './presets/preset.ts';
 
-export function filesOf(presets: readonly Preset[], units: readonly string[]): PresetFile[] {
+export function filesOf(
+  presets: readonly Preset[],
+  units: readonly string[],
+  vips: readonly string[] = [],
+): PresetFile[] {
   const settings = presets.flatMap((one) => one.unitSettings ?? []);
   const dropIns = units
     .filter((unit) => settings.length > 0 && unit.endsWith('.service'))
@@ -14,7 +18,11 @@ export function filesOf(presets: readonly Preset[], units: readonly string[]): P
       path: `/etc/systemd/system/${unit}.d/holdfast.conf`,
       text: `[Service]\n${settings.join('\n')}\n`,
     }));
-  return [...presets.flatMap((one) => one.files ?? []), ...dropIns];
+  // This is filled in here, because a server of an earlier version would not do it.
+  return [...presets.flatMap((one) => one.files ?? []), ...dropIns].map((file) => ({
+    ...file,
+    text: file.text.replaceAll('%VIPS%', vips.join(' ')),
+  }));
 }
 
 export async function filledIn(

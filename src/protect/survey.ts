@@ -5,15 +5,20 @@ import * as z from 'zod';
 import { traitsOfPath } from '../agent/inspection/checksums.ts';
 import { inspectUnits } from '../agent/inspection/units.ts';
 import { checkFileSystem, checkFuse } from '../doctor/platform.ts';
-import { linesOf, readUnits, scan, shell, unique } from './commands.ts';
+import type { Finding } from '../module/prerequisites.ts';
+import { inspectPreset } from '../presets/ask.ts';
+import { ownPresets, readPresets } from '../presets/catalogue.ts';
+import { linesOf, readUnits, scan, unique } from './commands.ts';
 import { contentsOf } from './contents.ts';
 import { realOf } from './directories.ts';
-import { presets } from './presets.ts';
+import { problemsIn } from './preset-findings.ts';
 
 const texts = z.array(z.string()).readonly();
 export const SurveyOrder = z.object({
   units: texts,
   presets: texts,
+  /** The port that the scripts of the presets receive. */
+  port: z.int().optional(),
   directories: z.array(z.object({ path: z.string(), given: z.string(), source: z.string() })),
   needed: texts,
   compared: texts,
@@ -61,24 +66,26 @@ function placeOf({ path, given }: SurveyOrder['directories'][number], bytes = 0)
   };
 }
 
-async function problemsOf(
-  { presets: names, directories, units }: SurveyOrder,
-  replicated: readonly string[],
-) {
+async function problemsOf({ directories }: SurveyOrder, replicated: readonly string[]) {
   const findings = await Promise.all([
     ...(directories.length === 0 ? [] : [checkFuse('critical', false)]),
     ...directories.map(({ path }) => checkFileSystem(path, 'critical', replicated)),
   ]);
-  const problems = findings
+  return findings
     .filter(({ level }) => level === 'critical')
     .map(({ text, remedy }) => ({ problem: text, remedy }));
-  const given = directories.filter(({ source }) => source === '--dir').map(({ path }) => path);
-  for (const { prerequisites = [] } of presets.filter(({ name }) => names.includes(name))) {
-    for (const { check, needsCopy, ...problem } of prerequisites) {
-      if (!needsCopy && !(await shell(check, units, given)).ok) problems.push(problem);
-    }
-  }
-  return problems;
+}
+
+/** Runs the inspection of each preset. */
+function askPresets({ presets, units, port, owners }: SurveyOrder): Promise<Finding[]> {
+  const answers = presets.map(async (name): Promise<Finding> => {
+    const [preset] = await readPresets([name]);
+    if (preset !== undefined)
+      return inspectPreset(preset, { units, port, isServing: owners === null });
+    const text = `It lacks the preset ${join(ownPresets(), name)}, which every server needs.`;
+    return { found: [{ state: 'missing', text, command: '' }], shared: [] };
+  });
+  return Promise.all(answers);
 }
 
 /** `replicated` are the directories of other mirrors. */
@@ -95,7 +102,10 @@ export async function survey(order: SurveyOrder & { readonly replicated: readonl
   const files = order.compared.flatMap(
     (path) => traitsOfPath(path, path, [...order.ignored, ...dirs], key) ?? [],
   );
+  const findings = await askPresets(order);
   return {
+    // A server before 0.3.0 omits them.
+    ...({ findings } as { findings?: Finding[] }),
     owners,
     /** The units and their workers. */
     names,
@@ -114,6 +124,6 @@ export async function survey(order: SurveyOrder & { readonly replicated: readonl
     },
     places: directories.map((one, at) => placeOf(one, contents[at]?.bytes)),
     ...(contents.length > 0 && { contents }),
-    problems: await problemsOf(order, order.replicated),
+    problems: [...(await problemsOf(order, order.replicated)), ...findings.flatMap(problemsIn)],
   };
 }

@@ -72,7 +72,9 @@ describe('the preset nfs keeps the contract', () => {
     const vip = cluster.lab.vip(1);
     await first.sh(`echo before >${share}/old`);
     t.diagnostic(
-      await first.sh(`holdfast protect nfs-server --vip ${vip},${cluster.lab.vip(2)} --timing vm -m ${module}`),
+      await first.sh(
+        `holdfast protect nfs-server --vip ${vip},${cluster.lab.vip(2)} --timing vm -m ${module}`,
+      ),
     );
     // The client sends its copies all the time, instead of every half a minute.
     await client.sh('sysctl vm.dirty_expire_centisecs=100 vm.dirty_writeback_centisecs=100');

@@ -18,7 +18,7 @@ const engines = [
   ...['holdfastd', 'holdfast-probe', 'holdfast-replica', 'holdfast-witness'],
   ...['holdfast-mosquitto.so', 'lab_tool', 'replica_tool'],
 ];
-const folders = ['dist/programs', 'dist/page', 'modules', 'schema'];
+const folders = ['dist/programs', 'dist/page', 'modules', 'presets', 'schema'];
 /** The benchmarks read these. */
 const benchFolders = ['bench/report/assets', 'test/fixtures/modules'];
 /** The addons that load in only one major version of Node.js. */

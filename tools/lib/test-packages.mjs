@@ -29,6 +29,7 @@ export function testPackages() {
     'bin',
     'docs',
     'modules',
+    'presets',
     'packaging',
     'schema',
     'test/fixtures/modules',

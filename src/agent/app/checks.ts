@@ -44,6 +44,8 @@ export interface CheckPorts extends Omit<CheckerDeps, 'report' | 'state' | 'modu
   readonly alert: (id: string, on: boolean, message: string) => void;
   /** Asks for a reboot of this server; `by` is the cause. */
   readonly reboot: (module: ModuleConfig, by: Why) => void;
+  /** Returns the addresses of the other servers that serve a farm. */
+  readonly otherServers?: (config: ModuleConfig) => readonly string[];
   /** Resolves when the applications that run with a module have stopped. */
   readonly untilFollowersStop?: (module: string, signal: AbortSignal) => Promise<void>;
 }

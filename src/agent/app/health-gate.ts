@@ -13,15 +13,26 @@ import type { Paths } from '../../system/paths.ts';
 
 type SetAlert = (id: string, on: boolean, message: string) => void;
 
+interface GatePorts {
+  readonly paths: Paths;
+  readonly alert: SetAlert;
+  readonly otherServers?: (config: ModuleConfig) => readonly string[];
+}
+
 /** Starts the gate. `report` is called only when the state changes, and never after `stop`. */
 export function watchReady(
   ready: ReadyConfig,
   config: ModuleConfig,
   node: string,
-  { paths, alert }: { readonly paths: Paths; readonly alert: SetAlert },
+  { paths, alert, otherServers }: GatePorts,
   report: ReportReady,
 ): { stop(): void } {
+  const failsOpen = (why: string | null): void => {
+    const text = `${config.name}: the health check fails (${why}), and no other server does better, so this one keeps serving`;
+    alert(alertId('failsOpen', { module: config.name }), why !== null, text);
+  };
   const deps: GateDeps = {
+    ...(otherServers && { failOpen: { others: () => otherServers(config), report: failsOpen } }),
     paths,
     module: { name: config.name, node, vars: config.user?.vars ?? {} },
     state: () => (config.service.mode === 'mirror' ? 'PRIM' : 'UP'),
@@ -33,7 +44,12 @@ export function watchReady(
     alive: (_, reason) => alert(...aliveAlert(config.name, `${config.service.mode}.ready`, reason)),
   };
   const gate = startReadyGate(ready, deps);
-  return { stop: () => void gate.stop() };
+  return {
+    stop() {
+      void gate.stop();
+      if (ready.failOpen === true) failsOpen(null);
+    },
+  };
 }
 
 /** Returns the alert about an application that is alive but not ready. Without a reason, it ends. */

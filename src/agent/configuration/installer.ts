@@ -25,10 +25,12 @@ import type { NodeContext } from '../node-parts.ts';
 import { orderer } from '../history/order-context.ts';
 import { findPrerequisites } from './prerequisites.ts';
 import { RecordFile } from '../state/module-record.ts';
-import type { ModuleUpdate } from '../../contract/module-update.ts';
+import type { Amendment, ModuleUpdate } from '../../contract/module-update.ts';
 import { unifiedDiff } from '../templates/merge.ts';
 import { Origins } from '../templates/origins.ts';
-import { planUpdate } from '../templates/update-plan.ts';
+import { lacksRequests, watchTemplate } from '../templates/history.ts';
+import { planPresetUpdate } from '../templates/preset-update.ts';
+import { planUpdate, type Situation } from '../templates/update-plan.ts';
 import { formerVersions, noteVersion } from './config-history.ts';
 import { tryReady } from '../app/health-gate.ts';
 import { Turns } from '../../system/keyed-queue.ts';
@@ -99,8 +101,8 @@ export class Installer {
     });
   }
 
-  update(name: string, isDryRun: boolean): Promise<ModuleUpdate> {
-    return this.#turns.take(name, () => this.#update(name, isDryRun));
+  update(name: string, isDryRun: boolean, amend?: Amendment): Promise<ModuleUpdate> {
+    return this.#turns.take(name, () => this.#update(name, isDryRun, amend));
   }
 
   uninstall(name: string): Promise<void> {
@@ -150,8 +152,10 @@ export class Installer {
     try {
       const entry = this.#ports.modules.entry(name);
       const situation = await this.#origins.situation(name, entry.record.value.xml, isNew);
-      entry.updateAvailable = situation !== null && planUpdate(situation).available;
       if (isNew && situation !== null) await this.#origins.remember(name, situation.origin);
+      entry.updateAvailable =
+        situation !== null &&
+        (lacksRequests(situation.inForce) || (await this.#plan(situation)).available);
     } catch (error) {
       this.#ports.logger.info(
         `cannot compare module ${name} with its template: ${errnoOf(error)}`,
@@ -160,13 +164,27 @@ export class Installer {
     }
   }
 
-  async #update(name: string, isDryRun: boolean): Promise<ModuleUpdate> {
+  /** Plans the update of the files that come from the template, and of those from presets. */
+  async #plan(situation: Situation, amend?: Amendment) {
+    const { root } = moduleDirs(this.#ports.paths, situation.name);
+    const plan = planUpdate(situation, amend);
+    const presets = await planPresetUpdate(root, situation.origin.template !== watchTemplate);
+    return {
+      ...plan,
+      installed: { ...situation.installed, ...presets.installed },
+      steps: [...presets.steps, ...plan.steps],
+      available: plan.available || presets.steps.some(({ action }) => action !== 'kept'),
+    };
+  }
+
+  async #update(name: string, isDryRun: boolean, amend?: Amendment): Promise<ModuleUpdate> {
     const entry = this.#ports.modules.entry(name);
     const situation = await this.#origins.situation(name, entry.record.value.xml);
     if (situation === null) throw new HoldfastError('HF-MODULE-050', { name });
-    const { installed, origin, present } = situation;
-    const { steps, inForce, available, errors: conflicts } = planUpdate(situation);
-    entry.updateAvailable = available;
+    const { origin, present } = situation;
+    const plan = await this.#plan(situation, amend);
+    const { installed, steps, inForce, available, errors: conflicts } = plan;
+    entry.updateAvailable = available || lacksRequests(situation.inForce);
     const xml = inForce === situation.inForce ? null : inForce;
     const errors = [
       ...conflicts,

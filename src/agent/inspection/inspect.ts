@@ -88,6 +88,7 @@ async function inspectIfSteady(ports: InspectionPorts, module: string): Promise<
       wallMs,
       findings: parts.flatMap((one) => one.findings),
       traits: [...traits.values()],
+      ...(parts[0].stocks && { stocks: parts[0].stocks }),
       isPartial: parts.some((one) => one.isPartial),
     };
   });
@@ -122,8 +123,15 @@ async function askScript({ ports, hosted, memory, role, key, signal }: Look): Pr
   const said = await runPrerequisites(bin, { ...env, HOLDFAST_ACTION: 'inspect' }, signal);
   const { findings, traits } = judgePrerequisites(said, role, vars, key);
   if (said.hasFailed !== true) memory.scriptTraits = traits;
+  const unsynced = (hosted.config.rfs?.ack === 'strict' ? [] : (said.unsynced ?? [])).map(
+    (text) => ({
+      reason: reason('HF-RISK-069', { text: text.replace(/\.$/, '') }),
+      blocksSwap: false,
+    }),
+  );
   return {
-    findings: [...findings, ...strayData(ports, hosted, said.data ?? [])],
+    findings: [...findings, ...unsynced, ...strayData(ports, hosted, said.data ?? [])],
+    ...(said.hasFailed !== true && { stocks: said.stocks ?? [] }),
     traits: [...memory.scriptTraits, ...traits],
     isPartial: said.hasFailed,
   };

@@ -67,9 +67,10 @@ export async function inspectFirewall(config: ModuleConfig, role: Role, read = r
 }
 
 /** Finds a program on a secondary that would answer the readiness check in the place of the application. */
-export async function inspectPort({ ready }: ModuleConfig): Promise<readonly RiskFinding[]> {
-  if (ready === null || ready.kind === 'script') return [];
-  const { addr, port } = ready;
+export async function inspectPort({ ready, user }: ModuleConfig): Promise<readonly RiskFinding[]> {
+  if (ready === null) return [];
+  const { addr, kind } = ready;
+  const port = kind === 'script' ? Number(user?.vars['PORT']) : ready.port;
   const hosts = ['0.0.0.0', '::', addr];
   const sockets = await listeningSockets(['tcp']);
   const isTaken = sockets.some((one) => one.port === port && hosts.includes(one.addr));

@@ -38,6 +38,9 @@ const inspection = z.object({
   wallMs: number,
   findings: z.array(z.object({ reason, blocksSwap: flag })),
   traits: z.array(z.object({ key: reason.optional(), name: text, value: text, blocksSwap: flag })),
+  stocks: z
+    .array(z.object({ word: z.enum(['needs', 'has']), kind: text, names: z.array(text) }))
+    .optional(),
   isPartial: flag.optional(),
   failure: text.nullable(),
 });

@@ -23,6 +23,17 @@ export const userconfig = 'conf/userconfig.xml';
 /** The template of the modules of `holdfast watch`: the files of `light`, with one check of each kind. */
 export const watchTemplate = 'watch';
 
+/** The first comment of a module of `holdfast protect` tells whether its requests have been chosen. */
+export const protectComments = {
+  withoutRequests:
+    'Written by `holdfast protect`. To change it, edit this file and run `holdfast config`.',
+  withRequests:
+    'Written by `holdfast protect`, which has tried the checks. After an edit, run `holdfast config`.',
+};
+
+export const lacksRequests = (xml: string | null): boolean =>
+  xml?.includes(protectComments.withoutRequests) === true;
+
 /** tools/template-history.mjs appends to this file. */
 export const historyFile = join(packageRoot, 'schema/template-history.json.br');
 

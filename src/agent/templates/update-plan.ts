@@ -5,6 +5,7 @@ import { HoldfastError } from '../../errors.ts';
 import type { FileUpdate } from '../../contract/module-update.ts';
 import {
   closestIn,
+  lacksRequests,
   type Files,
   type TemplateVersion,
   userconfig,
@@ -40,12 +41,13 @@ export interface Plan {
 /** The scripts of a template need its functions, so this file is merged rather than kept. */
 const library = 'bin/common.sh';
 
-export function planUpdate(situation: Situation): Plan {
+/** `amend` makes further changes to userconfig.xml. */
+export function planUpdate(situation: Situation, amend = (xml: string) => xml): Plan {
   const { name, installed, origin, present } = situation;
   const merge = (xml: string): MergedConfig | null =>
     mergeConfig(
       origin.files[userconfig] ?? '',
-      xml,
+      amend(xml),
       present.files[userconfig] ?? '',
       origin.template === watchTemplate,
     );
@@ -55,14 +57,17 @@ export function planUpdate(situation: Situation): Plan {
   const steps = paths.sort().flatMap((path) => stepFor(path, situation) ?? []);
   const errors = lacking(situation, steps);
   const merged = merge(installed[userconfig] ?? '');
+  const untried = lacksRequests(merged?.xml ?? null)
+    ? ['Its checks can only be improved while the application answers. Repeat the update then.']
+    : [];
   const isMerged = merged?.xml !== installed[userconfig];
   if (merged === null) errors.push(new HoldfastError('HF-MODULE-052', { name }));
-  else if (isMerged || merged.notes.length > 0) {
+  else if (isMerged || merged.notes.length + untried.length > 0) {
     steps.push({
       path: userconfig,
       action: isMerged ? 'merged' : 'kept',
       text: merged.xml,
-      notes: merged.notes,
+      notes: [...merged.notes, ...untried],
     });
   }
   const inForce =

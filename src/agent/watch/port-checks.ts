@@ -10,6 +10,8 @@ import { type GreetingProtocol, greetingPorts } from '../../config/model.ts';
 import type { ServicePort } from '../../core/checks/services.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { RunningService } from '../../contract/agent.ts';
+import { presetOf, readPresets } from '../../presets/catalogue.ts';
+import type { Request } from '../../presets/preset.ts';
 import type { PortCheck } from './service-module.ts';
 
 export interface PortWishes {
@@ -25,13 +27,11 @@ const answerMs = 5000;
 const chosenFrom = 32_768;
 const checksMax = 8;
 
-const webServers = /^(nginx|apache2|httpd|caddy|lighttpd|haproxy|traefik|varnishd|envoy|h2o)$/;
+/** These tell what an application without a preset probably speaks. */
+const webServers = /^(httpd|caddy|lighttpd|traefik|varnishd|envoy|h2o)$/;
 const webPorts = new Set([80, 443, 3000, 5000, 8000, 8008, 8080, 8081, 8443, 8888]);
-const programs: readonly (readonly [RegExp, GreetingProtocol])[] = [
-  [/^(postgres|postmaster)$/, 'postgresql'],
-  [/^(redis|valkey)-server$/, 'redis'],
-  [/^(mysqld|mariadbd)$/, 'mysql'],
-];
+
+type Place = Pick<PortCheck, 'port' | 'addr'>;
 
 /**
  * Returns a check that succeeds at present for each port that accepts connections. Throws HF-CLI-034, -035.
@@ -50,63 +50,83 @@ export async function choosePortChecks(
     wishes.ports === null
       ? open.filter(({ port }) => port < chosenFrom).slice(0, checksMax)
       : open.filter(({ port }) => wishes.ports?.includes(port));
-  const chosen = await Promise.all(wanted.map((port) => choose(service, port, wishes)));
-  return chosen.filter((check) => check !== null);
-}
-
-async function choose(
-  service: RunningService & { readonly unit: string },
-  open: ServicePort,
-  wishes: PortWishes,
-): Promise<PortCheck | null> {
-  const addr = await addressFor(open);
-  if (addr === undefined) return null;
-  const place = { port: open.port, addr };
-  const http = (path: string, tls: boolean, status: string | null): PortCheck => ({
-    ...place,
-    kind: 'http',
-    path,
-    tls,
-    status,
+  const wish = wishedRequest(wishes);
+  const requests = wish ?? presetOf(await readPresets(), service.unit, service.main.name)?.checks;
+  const chosen = wanted.map(async (one): Promise<PortCheck[]> => {
+    const addr = await addressFor(one);
+    if (addr === undefined) return [];
+    const place = { port: one.port, addr };
+    const found = await chooseRequest(place, service.main.name, requests);
+    if (typeof found !== 'string') return [found];
+    if (wish !== null) throw new HoldfastError('HF-CLI-035', { unit: service.unit, reason: found });
+    return [{ ...place, kind: 'tcp' }];
   });
-  const first = open.port === 443 || open.port === 8443;
-  if (wishes.http !== null || wishes.greeting !== null) {
-    const path = wishes.http ?? '/';
-    const ways: readonly PortCheck[] =
-      wishes.greeting === null
-        ? [http(path, first, null), http(path, !first, null)]
-        : [{ ...place, kind: 'greeting', protocol: wishes.greeting }];
-    const whys: string[] = [];
-    for (const way of ways) {
-      const why = await failureOf(way);
-      if (why === null) return way;
-      whys.push(why);
-    }
-    throw new HoldfastError('HF-CLI-035', { unit: service.unit, reason: whys[0] ?? '' });
-  }
-  const protocol = greetingFor(service.main.name, open.port);
-  const isWeb = webServers.test(service.main.name) || webPorts.has(open.port);
-  const ways: readonly PortCheck[] =
-    protocol !== null
-      ? [{ ...place, kind: 'greeting', protocol }]
-      : isWeb
-        ? [
-            http('/', first, null),
-            http('/', !first, null),
-            // An API may have nothing at `/`, or ask for a password.
-            http('/', first, '200-499'),
-          ]
-        : [];
-  for (const way of ways) if ((await failureOf(way)) === null) return way;
-  return { ...place, kind: 'tcp' };
+  return (await Promise.all(chosen)).flat();
 }
 
-function greetingFor(program: string, port: number): GreetingProtocol | null {
-  const own = programs.find(([name]) => name.test(program))?.[1];
-  if (own !== undefined) return own;
-  if (port === 587) return 'smtp';
+function wishedRequest({ http, greeting }: PortWishes): Request[] | null {
+  if (greeting !== null) return [{ kind: 'greeting', protocol: greeting }];
+  return http === null ? null : [{ kind: 'http', path: http }];
+}
+
+function guessedRequest(program: string, port: number): Request[] {
   const known = Object.entries(greetingPorts).find(([, usual]) => usual === port);
-  return (known?.[0] as GreetingProtocol | undefined) ?? null;
+  const protocol = port === 587 ? 'smtp' : (known?.[0] as GreetingProtocol | undefined);
+  if (protocol !== undefined) return [{ kind: 'greeting', protocol }];
+  return webServers.test(program) || webPorts.has(port) ? [{ kind: 'http' }] : [];
+}
+
+/** An API may have nothing at `/`, or ask for a password. */
+const noServerError = '200-499';
+
+/** Returns the checks that may stand for a request, the most telling one first. */
+function waysOf(request: Request, place: Place): PortCheck[] {
+  if (request.kind === 'tcp' || (request.port ?? place.port) !== place.port) return [];
+  if (request.kind === 'greeting')
+    return [{ ...place, kind: 'greeting', protocol: request.protocol }];
+  const { path = '/', host, status: given = null } = request;
+  const isOpen = request.path === undefined && given === null;
+  const first = place.port === 443 || place.port === 8443;
+  const way = (tls: boolean, status: string | null): PortCheck => ({
+    ...{ ...place, kind: 'http', path, tls, status },
+    ...(host !== undefined && { host }),
+  });
+  // A port for TLS answers a plain request with 400, which says nothing about the site.
+  const lenient = isOpen ? [way(true, noServerError), way(false, noServerError)] : [];
+  return [way(first, given), way(!first, given), ...lenient];
+}
+
+/**
+ * Returns the first of these requests that a port answers, or else why the first one has failed.
+ * Without any, they are guessed. With `isLenient`, a page that nobody has named may later be removed
+ * or get a password.
+ */
+export async function chooseRequest(
+  place: Place,
+  program: string,
+  requests: readonly Request[] = guessedRequest(program, place.port),
+  isLenient = false,
+): Promise<PortCheck | string> {
+  const whys: string[] = [];
+  // A port that was silent is not asked in the same protocol again, which would take as long.
+  const silent = new Set<unknown>();
+  for (const request of requests) {
+    for (const way of waysOf(request, place)) {
+      const protocol = way.kind === 'http' ? way.tls : way.kind === 'greeting' && way.protocol;
+      if (silent.has(protocol)) continue;
+      const signal = AbortSignal.timeout(answerMs);
+      const why = await failureOf(way, signal);
+      if (why === null) {
+        const isWidened = isLenient && way.kind === 'http' && !('path' in request);
+        return isWidened ? { ...way, status: way.status ?? noServerError } : way;
+      }
+      if (signal.aborted) silent.add(protocol);
+      whys.push(
+        signal.aborted ? `port ${place.port} gives no answer in ${answerMs / 1000} s` : why,
+      );
+    }
+  }
+  return whys[0] ?? '';
 }
 
 /**
@@ -123,10 +143,12 @@ async function addressFor({ addrs, port }: ServicePort): Promise<string | null |
 }
 
 /** Looks once, as the check will. Returns null if it succeeds. */
-function failureOf(check: PortCheck): Promise<string | null> {
+function failureOf(
+  check: PortCheck,
+  signal = AbortSignal.timeout(answerMs),
+): Promise<string | null> {
   const { port } = check;
   const addr = check.addr ?? '127.0.0.1';
-  const signal = AbortSignal.timeout(answerMs);
   switch (check.kind) {
     case 'tcp':
       return probeTcp(addr, port, signal);
@@ -135,9 +157,10 @@ function failureOf(check: PortCheck): Promise<string | null> {
         error instanceof Alive ? null : errnoOf(error),
       );
     case 'http': {
-      const { path, tls } = check;
-      const status = check.status === null ? {} : { status: [[200, 499]] as const };
-      return probeHttp({ addr, port, path, tls, ca: null, ...status }, signal).catch(errnoOf);
+      const { path, tls, host: site = null } = check;
+      const [low = 200, high = low] = (check.status ?? '200-399').split('-').map(Number);
+      const target = { addr, port, path, tls, site, ca: null, status: [[low, high]] as const };
+      return probeHttp(target, signal).catch(errnoOf);
     }
   }
 }

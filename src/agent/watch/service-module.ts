@@ -1,6 +1,6 @@
 /** The module that `holdfast watch` makes for a service: its name, its checks and its userconfig.xml. */
 import type { GreetingProtocol } from '../../config/model.ts';
-import { element, type Lines, userconfigFile } from '../../config/xml-writer.ts';
+import { type Attributes, element, type Lines, userconfigFile } from '../../config/xml-writer.ts';
 
 /** How a port of a service is checked. `addr` is null if it answers at 127.0.0.1. */
 export type PortCheck = { readonly port: number; readonly addr: string | null } & (
@@ -12,8 +12,21 @@ export type PortCheck = { readonly port: number; readonly addr: string | null } 
       readonly tls: boolean;
       /** Status codes that count as success, or null for the default. */
       readonly status: string | null;
+      /** The name of the site, if it is not the address. */
+      readonly host?: string;
     }
 );
+
+/** The script `ready` of a preset. */
+export interface ScriptCheck {
+  readonly kind: 'script';
+  readonly preset: string;
+}
+
+export type HealthCheck = PortCheck | ScriptCheck;
+
+/** Returns its path in the bin/ of a module. */
+export const scriptOf = ({ preset }: ScriptCheck): string => `presets/${preset}/ready`;
 
 const nameMax = 32;
 
@@ -32,7 +45,8 @@ export function moduleName(unit: string, taken: readonly string[]): string {
 }
 
 /** Describes a check: `port 80 (http)`. */
-export function checkText(check: PortCheck): string {
+export function checkText(check: HealthCheck): string {
+  if (check.kind === 'script') return `the script ${scriptOf(check)}`;
   const how =
     check.kind === 'greeting'
       ? check.protocol
@@ -43,7 +57,7 @@ export function checkText(check: PortCheck): string {
 }
 
 /** Returns the userconfig.xml of a light module that watches a unit and its ports. */
-export function moduleXml(unit: string, checks: readonly PortCheck[]): string {
+export function moduleXml(unit: string, checks: readonly HealthCheck[], port?: number): string {
   const name = unit.replace(/\.service$/, '');
   const comment = `Written by \`holdfast watch ${name}\`. To change it, edit this file and run \`holdfast config\`.
      docs/reference/monitors.md lists the checks.`;
@@ -51,33 +65,35 @@ export function moduleXml(unit: string, checks: readonly PortCheck[]): string {
   const service = element(
     'service',
     { mode: 'light', boot: 'auto' },
-    element('check', {}, monitor, ...checks.map(checkXml)),
+    element('check', {}, monitor, ...checks.map((one) => checkXml(one))),
     element(
       'user',
       { nicestoptimeout: '300s', forcestoptimeout: '300s', logging: 'userlog', userlogsize: 2048 },
       element('var', { name: 'SERVICES', value: unit }),
+      port === undefined ? [] : element('var', { name: 'PORT', value: port }),
     ),
   );
   return userconfigFile(comment, service);
 }
 
-function checkXml(check: PortCheck): Lines {
+/** Returns the attributes that a monitor and a health gate have in common. */
+export function requestAttributes(check: PortCheck): Attributes {
   const { addr, port } = check;
-  const ident = `port${port}`;
-  switch (check.kind) {
-    case 'tcp':
-      // A single lost attempt does not mean anything.
-      return element('tcp', { ident, failures: 2 }, element('to', { addr, port }));
-    case 'greeting':
-      return element('greeting', { ident, protocol: check.protocol, addr, port });
-    case 'http':
-      return element('http', {
-        ident,
-        addr,
-        port,
-        tls: check.tls ? 'on' : null,
-        path: check.path === '/' ? null : check.path,
-        status: check.status,
-      });
+  if (check.kind === 'tcp') return { addr, port };
+  if (check.kind === 'greeting') return { protocol: check.protocol, addr, port };
+  const { tls, host, path, status } = check;
+  return { addr, port, tls: tls ? 'on' : null, host, path: path === '/' ? null : path, status };
+}
+
+export function checkXml(check: HealthCheck, more: Attributes = {}): Lines {
+  if (check.kind === 'script') {
+    const ident = check.preset.replaceAll('.', '-');
+    const timing = { interval: '10s', timeout: '10s' };
+    return element('script', { ident, exec: scriptOf(check), ...timing, ...more });
   }
+  const ident = `port${check.port}`;
+  const request = requestAttributes(check);
+  if (check.kind !== 'tcp') return element(check.kind, { ident, ...request, ...more });
+  // A single lost attempt does not mean anything.
+  return element('tcp', { ident, failures: 2, ...more }, element('to', request));
 }

@@ -1,5 +1,6 @@
 /** Routes for the files of a module: its package and its configuration. */
 import * as z from 'zod';
+import type { Amendment } from '../../contract/module-update.ts';
 import type { Agent } from '../../contract/agent.ts';
 import { always, differing, withChanged } from '../changed.ts';
 import { fillForm, formerConfiguration, moduleConfiguration } from '../../cluster/modules/forms.ts';
@@ -24,7 +25,9 @@ const FormBody = z.strictObject({
   values: z.record(z.string().max(256), z.string().max(4096)).default({}),
 });
 
-export function configurationRoutes(agent: Agent): Route[] {
+type FindAmendment = (module: string) => Promise<Amendment | undefined>;
+
+export function configurationRoutes(agent: Agent, amendment?: FindAmendment): Route[] {
   return [
     {
       method: 'GET',
@@ -52,7 +55,7 @@ export function configurationRoutes(agent: Agent): Route[] {
       handle: async ({ params, body: { xml, values } }) =>
         json(await fillForm(agent, of(params), xml, values)),
     }),
-    ...packageRoutes(agent),
+    ...packageRoutes(agent, amendment),
     route({
       method: 'POST',
       path: '/modules/:module/config/check',
@@ -103,7 +106,9 @@ export function configurationRoutes(agent: Agent): Route[] {
   ];
 }
 
-function packageRoutes(agent: Agent): Route[] {
+function packageRoutes(agent: Agent, amendment?: FindAmendment): Route[] {
+  const update = async (module: string, isDryRun: boolean) =>
+    json(await agent.updateModule(module, isDryRun, await amendment?.(module)));
   return [
     {
       method: 'GET',
@@ -133,7 +138,7 @@ function packageRoutes(agent: Agent): Route[] {
       path: '/modules/:module/update',
       summary: 'What an update of the module from its template would change',
       answer: 'ModuleUpdate',
-      handle: async ({ params }) => json(await agent.updateModule(of(params), true)),
+      handle: ({ params }) => update(of(params), true),
     },
     route({
       method: 'POST',
@@ -141,7 +146,7 @@ function packageRoutes(agent: Agent): Route[] {
       summary: 'Updates the module from its template without stopping it; changes of the user stay',
       answer: 'ModuleUpdate',
       body: Empty,
-      handle: async ({ params }) => json(await agent.updateModule(of(params), false)),
+      handle: ({ params }) => update(of(params), false),
     }),
     {
       method: 'DELETE',

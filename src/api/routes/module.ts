@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { HoldfastError } from '../../errors.ts';
 import { maintenanceMaxMs, maintenancePresetMs } from '../../core/checks/maintenance.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
+import { amendmentFor } from '../../protect/update.ts';
 import { always, differing, withChanged } from '../changed.ts';
 import { Empty, json, of, type Route, route, type RouteContext } from '../route.ts';
 import { configurationRoutes } from './configuration.ts';
@@ -15,7 +16,7 @@ const CheckerBody = z.strictObject({
   reason: z.string().max(256).default(''),
 });
 
-export function moduleRoutes({ agent }: RouteContext): Route[] {
+export function moduleRoutes({ agent, cluster, serverPaths }: RouteContext): Route[] {
   const verbs = ['start', 'stop', 'restart', 'stopstart', 'forcestop'] as const;
   const one = (module: string): ModuleStatus => {
     const found = agent.status().modules.find((status) => status.name === module);
@@ -79,7 +80,10 @@ export function moduleRoutes({ agent }: RouteContext): Route[] {
       answer: 'string[]',
       handle: ({ params }) => json(agent.why(of(params))),
     },
-    ...configurationRoutes(agent),
+    ...configurationRoutes(
+      agent,
+      serverPaths && ((module) => amendmentFor({ agent, cluster }, serverPaths, module)),
+    ),
     ...farmRoutes(agent),
   ];
 }

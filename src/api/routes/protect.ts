@@ -3,6 +3,8 @@ import * as z from 'zod';
 import { HoldfastError } from '../../errors.ts';
 import type { Protector } from '../../protect/protector.ts';
 import { Step } from '../../protect/steps.ts';
+import { checksHere } from '../../protect/update.ts';
+import { paths } from '../../system/paths.ts';
 import { json, name, type Route, route, type RouteContext } from '../route.ts';
 import { checked } from '../validation.ts';
 
@@ -15,6 +17,7 @@ const Order = z.strictObject({
   farm: z.boolean().optional(),
   servers: texts.optional(),
   port: z.int().min(1).max(65_535).optional(),
+  health: z.string().min(1).max(4096).optional(),
   preset: name.optional(),
   module: name.optional(),
   timing: z.enum(['default', 'fast', 'vm', 'wan']).optional(),
@@ -24,7 +27,7 @@ const Undo = z.strictObject({
   force: z.boolean().optional(),
 });
 
-export function protectRoutes({ protector }: RouteContext): Route[] {
+export function protectRoutes({ protector, agent, serverPaths = paths() }: RouteContext): Route[] {
   const service = (): Protector => {
     if (protector === undefined) throw new HoldfastError('HF-PROTECT-016', { node: 'this server' });
     return protector;
@@ -77,6 +80,17 @@ export function protectRoutes({ protector }: RouteContext): Route[] {
       shown: ['step', 'module'],
       handle: async ({ body }) =>
         json({ ...(await service().step(checked(Step, body, 'body') as Step)) }),
+    }),
+    route({
+      method: 'POST',
+      path: '/protect/checks',
+      summary:
+        'The checks that a module passes here, which the servers ask of each other in an update',
+      answer: 'ProtectStep',
+      body: z.strictObject({ module: name }),
+      audit: 'never',
+      handle: async ({ body }) =>
+        json({ checks: await checksHere(agent, serverPaths, body.module) }),
     }),
   ];
 }

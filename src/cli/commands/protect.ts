@@ -18,7 +18,7 @@ import { act, type CommonOptions, printJson, type Run, withJson } from '../run.t
 
 interface ProtectOptions
   extends CommonOptions,
-    Pick<ProtectOrder, 'farm' | 'servers' | 'port' | 'preset' | 'timing' | 'ignore'> {
+    Pick<ProtectOrder, 'farm' | 'servers' | 'port' | 'health' | 'preset' | 'timing' | 'ignore'> {
   readonly vip: readonly string[];
   readonly dir?: readonly string[];
   readonly dryRun?: boolean;
@@ -65,6 +65,7 @@ export function protectCommands(program: Command, run: Run): void {
     .option('--farm', 'run the application on all servers, and replicate nothing')
     .option('--servers <names>', 'the servers, separated by commas (default: all)', collect)
     .option('--port <port>', 'the port that shows whether the application is ready', portOption)
+    .option('--health <url>', 'the path or URL of a page that shows whether it is healthy')
     .option('--preset <name>', 'use this preset, or "none" (default: recognised from the units)')
     .addOption(
       new Option('--timing <profile>', 'how quickly a mirror takes over').choices([
@@ -167,6 +168,8 @@ function planText(plan: ProtectPlan): string {
     ),
     directories: plan.directories.map(({ path, source }) => `${path} (${source})`),
     ack: plan.ack === null ? [] : [acks[plan.ack]],
+    checks: plan.checks ?? [],
+    client: plan.client === undefined ? [] : [plan.client],
     steps: plan.steps,
     notes: plan.notes,
   };

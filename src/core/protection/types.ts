@@ -1,5 +1,6 @@
 /** The evidence from which the verdict on a module follows. */
 import type { CodedReason } from '../../messages/reason.ts';
+import type { Stock } from './needs.ts';
 
 /** `protected`: clients are served, and would be again after a failure. `atRisk`: they are served. `down`: they are not. */
 export type Verdict = 'protected' | 'atRisk' | 'down';
@@ -52,6 +53,8 @@ export interface InspectionResult {
   readonly wallMs: number;
   readonly findings: readonly RiskFinding[];
   readonly traits: readonly Trait[];
+  /** A server before 0.3.0 reports none. */
+  readonly stocks?: readonly Stock[] | undefined;
   /** A part of it has failed, so a trait that is not listed may still be there. */
   readonly isPartial?: boolean | undefined;
   /** Why the inspection has failed. The findings and traits are then those of the previous one. */

@@ -1,6 +1,7 @@
 /** Decides whether a module would survive the failure of a server. */
 import { traitText } from './traits.ts';
 import { reason } from '../../messages/reason.ts';
+import { unmetNeeds } from './needs.ts';
 import { downCode, endangering, reportedBy, risk } from './risks.ts';
 import type { Evidence, JudgedRisk, Judgement, ReportingServer, UnknownServer } from './types.ts';
 
@@ -18,6 +19,7 @@ export function judge(evidence: Evidence): Judgement {
     ...(isServed ? redundancyRisks(evidence, servers) : [downRisk(servers, absent)]),
     ...absent.map(absenceRisk),
     ...servers.flatMap(findingRisks),
+    ...needRisks(servers),
     ...traitRisks(servers),
     ...servers.flatMap((server) => conditionRisks(server, servers)),
     ...arbiterRisks(evidence),
@@ -147,6 +149,16 @@ function inspectionRisks(server: ReportingServer): JudgedRisk[] {
   if (inspection.failure !== null)
     return [risk('HF-RISK-021', node, { reason: inspection.failure }, { alerts })];
   return [];
+}
+
+/** Returns a risk for each thing that one server needs and another lacks. */
+function needRisks(servers: readonly ReportingServer[]): JudgedRisk[] {
+  const known = servers.flatMap(({ node, inspection, isOutdated }) =>
+    inspection?.stocks === undefined || isOutdated ? [] : { node, stocks: inspection.stocks },
+  );
+  return unmetNeeds(known).map(({ node, what }) =>
+    risk('HF-RISK-068', node, { what }, { blocksSwap: true, isInspected: true }),
+  );
 }
 
 function findingRisks({ node, inspection, isOutdated }: ReportingServer): JudgedRisk[] {

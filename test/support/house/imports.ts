@@ -4,7 +4,7 @@ import { type Finding, numbered, type Source } from './source.ts';
 
 const leafs = ['errors', 'messages', 'system'];
 const engines = ['native', 'config', 'contract', ...leafs];
-const workers = ['arbiter', 'module', 'checkers', 'alerts', 'dns'];
+const workers = ['arbiter', 'module', 'presets', 'checkers', 'alerts', 'dns'];
 const belowAgent = ['core', ...engines, ...workers];
 const belowApi = ['cluster', 'client', 'agent', ...belowAgent];
 
@@ -23,6 +23,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   contract: ['core', 'config', ...leafs],
   native: leafs,
   module: engines,
+  presets: ['module', ...engines],
   arbiter: ['core', 'config', ...leafs],
   checkers: ['core', 'module', ...engines],
   alerts: ['config', 'contract', ...leafs],
@@ -94,6 +95,7 @@ function problemOf(path: string, own: string, target: string): string | null {
     return pure ? `${own} imports nothing but core, not ${target}` : null;
   }
   const resolved = posix.join(posix.dirname(path), target);
+  if (own === 'web' && resolved.startsWith('presets/')) return null;
   if (!resolved.startsWith('src/')) return `${target} is outside src/`;
   const other = partOf(resolved);
   if (directions[other] === undefined) return `nobody imports the program ${resolved}`;

@@ -3,11 +3,12 @@ import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { presets } from '../../../src/protect/presets.ts';
+import { readPresets, shippedPresets } from '../../../src/presets/catalogue.ts';
 import { packageRoot } from '../../../src/system/version.ts';
 import { moduleRows, presetRows } from '../../support/lab/contract/rows.ts';
 
-test('every preset has a row, or a test on virtual servers', () => {
+test('every preset has a row, or a test on virtual servers', async () => {
+  const presets = await readPresets(null, [shippedPresets]);
   const tested = [
     ...Object.keys(presetRows),
     ...readdirSync(join(packageRoot, 'test/vm')).map((file) => file.replace('.test.ts', '')),

@@ -1,4 +1,9 @@
 /** What clients of a new module connect to, and what they still need. */
+import mariadb from '../../../../presets/mariadb/preset.json';
+import nginx from '../../../../presets/nginx/preset.json';
+import postgresql from '../../../../presets/postgresql/preset.json';
+import redis from '../../../../presets/redis/preset.json';
+import { clientCommand } from '../../../contract/protect.ts';
 import type { FormField } from '../../../contract/answers/configuration.ts';
 import { Copy } from '../../parts/copy.tsx';
 import { Notice } from '../../parts/notice.tsx';
@@ -13,24 +18,14 @@ export interface ClientsProps {
   readonly isManual: boolean;
 }
 
-/** A command that shows that the application answers. */
-function trial(template: string, vip: string, port: string): string | null {
-  const host = vip.includes(':') ? `[${vip}]` : vip;
-  switch (template) {
-    case 'postgresql':
-      return `psql -h ${vip} -p ${port} -U app app`;
-    case 'mariadb':
-      return `mariadb -h ${vip} -P ${port} -u USER -p DATABASE`;
-    case 'redis':
-      return `redis-cli -h ${vip} -p ${port} --askpass PING`;
-    case 'nginx_farm':
-      return `curl -i http://${host}:${port}/`;
-    case 'nginx_sqlite':
-      return `curl http://${host}/notes`;
-    default:
-      return null;
-  }
-}
+/** For each ready-made module, a command that shows that the application answers. */
+const trials: Readonly<Record<string, string>> = {
+  postgresql: postgresql.client,
+  mariadb: mariadb.client,
+  redis: redis.client,
+  nginx_farm: nginx.client,
+  nginx_sqlite: 'curl http://%VIP%/notes',
+};
 
 export function Clients({ template, fields, primary, isManual }: ClientsProps) {
   const value = (name: string): string => fields.find((field) => field.name === name)?.value ?? '';
@@ -53,7 +48,7 @@ export function Clients({ template, fields, primary, isManual }: ClientsProps) {
       </Notice>
     );
   }
-  const command = trial(template, vip, port);
+  const trial = trials[template];
   return (
     <>
       <Notice tone="good">
@@ -70,13 +65,17 @@ export function Clients({ template, fields, primary, isManual }: ClientsProps) {
       {template === 'postgresql' && (
         <Access folder={`${value('DIR')}/data`} port={port} primary={primary} />
       )}
-      {command !== null && (
-        <section class="clients">
-          <h2>Try it from another machine</h2>
-          <Copy text={command} label="the command for a first try" />
-        </section>
-      )}
+      {trial !== undefined && <Trial command={clientCommand(trial, vip, port)} />}
     </>
+  );
+}
+
+export function Trial({ command }: { readonly command: string }) {
+  return (
+    <section class="clients">
+      <h2>Try it from another machine</h2>
+      <Copy text={command} label="the command for a first try" />
+    </section>
   );
 }
 

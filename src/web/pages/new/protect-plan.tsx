@@ -25,6 +25,7 @@ function findings(plan: ProtectPlan): readonly Fact[] {
     ['Ports', ports.map(({ port, protocol }) => `${port}/${protocol}`).join(', ')],
     ...directories.map(({ path, source }): Fact => ['Directory', `${path} (${source})`]),
     ['Writes', ack === null ? '' : acks[ack]],
+    ['Checks', plan.checks?.join(', ') ?? ''],
   ];
   return all.filter(([, value]) => value !== '');
 }

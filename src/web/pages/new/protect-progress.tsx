@@ -7,6 +7,7 @@ import { allServers } from '../../lib/live.ts';
 import { link } from '../../lib/route.ts';
 import { list } from '../../lib/text.ts';
 import { Notice, RecordText, upper } from '../../parts/notice.tsx';
+import { Trial } from './clients.tsx';
 import { Risks } from '../../parts/risks.tsx';
 import { protectionOf, verdictWords } from '../../words.ts';
 import { NoChannel } from './begin.tsx';
@@ -117,6 +118,7 @@ function Verdict({ module, plan, protection }: Protected) {
           <code>holdfast unprotect {module}</code> gives the service back to systemd.
         </p>
       </Notice>
+      {plan.client !== undefined && <Trial command={plan.client} />}
       <NoChannel />
       <Risks name={module} />
       <p class="choices">

@@ -59,6 +59,7 @@ const blank = {
   dirs: '',
   ignore: '',
   port: '',
+  health: '',
   module: '',
   timing: '',
 };
@@ -101,6 +102,11 @@ const fields: Readonly<Record<Setting, FieldText>> = {
     help: 'Each server keeps its own. Separate several with commas.',
   },
   port: { label: 'Port', option: '--port', help: 'It shows whether the application is ready.' },
+  health: {
+    label: 'Health page',
+    option: '--health',
+    help: 'A path or URL that answers only while the application works.',
+  },
   module: { label: 'Name of the module', option: '-m', help: 'By default, that of the service.' },
   timing: {
     label: 'Timing',
@@ -109,7 +115,7 @@ const fields: Readonly<Record<Setting, FieldText>> = {
     choices: { '': 'Default', fast: 'Fast', vm: 'For virtual machines', wan: 'For distant sites' },
   },
 };
-const advanced = ['units', 'dirs', 'ignore', 'port', 'module', 'timing'] as const;
+const advanced = ['units', 'dirs', 'ignore', 'port', 'health', 'module', 'timing'] as const;
 
 /** Throws a Refusal for what the API would reject only in technical terms. */
 function orderOf(unit: string, servers: readonly string[], draft: Draft): ProtectOrder {
@@ -127,6 +133,7 @@ function orderOf(unit: string, servers: readonly string[], draft: Draft): Protec
     farm: draft.mode === '' ? undefined : draft.mode === 'farm',
     servers,
     port: port === '' ? undefined : Number(port),
+    health: draft.health.trim() || undefined,
     module: draft.module.trim() || undefined,
     timing: (draft.timing || undefined) as ProtectOrder['timing'],
   };

@@ -129,6 +129,26 @@ class Contract {
     await this.client.isServed();
   }
 
+  /** The kernel still accepts connections for a frozen process, so only a request can find it. */
+  async freeze(): Promise<void> {
+    const { processes, frozen = processes } = this.#row;
+    if (frozen === null) return;
+    await this.#settled();
+    const { primary } = this.#world;
+    const ids = () =>
+      primary
+        .processes()
+        .filter(({ command }) => frozen.test(command))
+        .map(({ id }) => id);
+    const former = ids();
+    assert.ok(primary.kill(frozen, 'SIGSTOP') > 0, 'nothing was frozen');
+    await this.#world.until(async () => {
+      assert.ok(!ids().some((id) => former.includes(id)), 'it is still frozen');
+    }, 150_000);
+    await this.#settled();
+    await this.client.isServed();
+  }
+
   async remove(): Promise<void> {
     await this.#settled();
     const world = this.#world;
@@ -180,7 +200,15 @@ export function contract(
       if (world === undefined) await build((world = new World()), system);
       const steps = new Contract(world, name, row);
       try {
-        for (const step of ['setUp', 'powerCut', 'comeBack', 'swap', 'kill', 'remove'] as const) {
+        for (const step of [
+          'setUp',
+          'powerCut',
+          'comeBack',
+          'swap',
+          'kill',
+          'freeze',
+          'remove',
+        ] as const) {
           await steps[step]();
           t.diagnostic(`${step}: ${steps.client.confirmed.length} requests confirmed so far`);
         }

@@ -22,6 +22,8 @@ export interface Row {
   readonly stored?: string;
   /** Matches the command lines of the processes to kill. */
   readonly processes: RegExp;
+  /** Matches the processes to freeze, if they are others. Null for a template that knows no application. */
+  readonly frozen?: RegExp | null;
   /** Prepares a host outside the cluster. */
   readonly remote?: string;
   /** A transfer that the client begins before the power cut, and that must be intact after the swap. */

@@ -23,6 +23,7 @@ const shop = (dir: string) =>
     given: `mkdir -p ${dir}; ${shopProgram('/opt/shop', `${dir}/numbers`, `sync ${dir}/numbers`)}
       ${unit('shop', 'ExecStart=/bin/busybox httpd -f -p 8080 -h /opt/shop')}`,
     processes: /busybox httpd/,
+    frozen: null,
   }) satisfies Partial<Row>;
 
 const psql = 'psql -h $HOST -U postgres -XAtqc';
@@ -203,6 +204,7 @@ export const moduleRows = {
     command: install('console', `VIP=${vip}`),
     request: fromAllAddresses('https://$HOST:9443/'),
     processes: /programs\/console/,
+    frozen: null,
   },
   light: {
     ...shop('/srv/light'),
@@ -241,5 +243,6 @@ export const moduleRows = {
     command: install('float', `VIP=${vip}`, 'UNIT=site'),
     request: fromAllAddresses('http://$HOST:8090/'),
     processes: /busybox httpd/,
+    frozen: null,
   },
 } satisfies Record<string, Row>;

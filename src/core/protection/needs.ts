@@ -1,0 +1,28 @@
+/** Compares what an application needs, as the server that runs it knows, with what the others have. */
+
+/** Names of one kind, such as locales, that a server needs or has. */
+export interface Stock {
+  readonly word: 'needs' | 'has';
+  readonly kind: string;
+  readonly names: readonly string[];
+}
+
+export interface StockedServer {
+  readonly node: string;
+  readonly stocks?: readonly Stock[] | undefined;
+}
+
+/** Returns what each server lacks. One that has not listed a kind has nothing of it. */
+export function unmetNeeds(servers: readonly StockedServer[]) {
+  return servers.flatMap(({ node, stocks = [] }) => {
+    const has = (kind: string, name: string): boolean =>
+      stocks.some((one) => one.word === 'has' && one.kind === kind && one.names.includes(name));
+    const lacking = servers
+      .flatMap((other) => (other.node === node ? [] : (other.stocks ?? [])))
+      .filter(({ word }) => word === 'needs')
+      .flatMap(({ kind, names }) =>
+        names.filter((name) => !has(kind, name)).map((name) => `${kind} ${name}`),
+      );
+    return [...new Set(lacking)].map((what) => ({ node, what }));
+  });
+}

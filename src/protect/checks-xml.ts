@@ -1,0 +1,35 @@
+/** Writes the health gate and the monitors of a module of `protect`. */
+import {
+  checkXml,
+  type HealthCheck,
+  requestAttributes,
+  scriptOf,
+} from '../agent/watch/service-module.ts';
+import { element, type Lines } from '../config/xml-writer.ts';
+
+/** The gate of an application that answers no known request: a connection, or a command. */
+export type Ready = { readonly port: number; readonly addr: string } | { readonly exec: string };
+
+export function plainGateXml(ready: Ready | null): Lines {
+  if (ready === null) return [];
+  const how =
+    'exec' in ready ? { kind: 'script', path: 'ready', timeout: '5s' } : { kind: 'tcp', ...ready };
+  return element('ready', { ...how, failures: 3, action: 'restart' });
+}
+
+export function gateXml(gate: HealthCheck, isFarm: boolean): Lines {
+  const how = gate.kind === 'script' ? { path: scriptOf(gate) } : requestAttributes(gate);
+  return element('ready', {
+    kind: gate.kind,
+    ...how,
+    // The clients of a farm only move to another server, while those of a mirror suffer a restart.
+    interval: isFarm ? '2s' : '5s',
+    timeout: '5s',
+    failures: isFarm ? 2 : 3,
+    fail_open: isFarm && gate.kind === 'http' ? 'on' : null,
+    action: 'restart',
+  });
+}
+
+export const monitorsXml = (monitors: readonly HealthCheck[]): Lines =>
+  monitors.flatMap((one) => checkXml(one, { when: 'prim' }));
