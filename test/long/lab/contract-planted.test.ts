@@ -1,23 +1,38 @@
-/** Tests that the contract test fails if a preset lacks what keeps its application safe. */
-import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { test } from 'node:test';
-import { packageRoot } from '../../../src/system/version.ts';
+/** Tests that the tests of a preset fail if it lacks what keeps its application safe. */
+import { describe, test } from 'node:test';
 import { lacksForSystemd } from '../../support/lab/systemd-host.ts';
-import { assertFound } from '../../support/planted.ts';
+import { assertFound, type PlantedBug } from '../../support/planted.ts';
 
-const name = 'Samba confirms uploads that the secondary does not have';
-const setting = (ack: string): string => `ack: "${ack}",\n  ready: { port: 445 }`;
-
-test(name, { skip: lacksForSystemd('samba', 'smbclient'), timeout: 600_000 }, (t) => {
-  // The name of the bundle depends on its content.
-  const bundle = readdirSync(join(packageRoot, 'dist/programs'))
-    .map((file) => `dist/programs/${file}`)
-    .find((file) => readFileSync(join(packageRoot, file), 'utf8').includes(setting('strict')));
-  return assertFound(t, {
-    name,
-    edit: [bundle ?? 'dist/programs/agent-main.js', setting('strict'), setting('fsync')],
-    test: ['long/lab/contract-presets', 'the preset samba'],
+const bugs: readonly PlantedBug[] = [
+  {
+    name: 'Samba confirms uploads that the secondary does not have',
+    edit: ['presets/samba/preset.json', '"strict"', '"fsync"'],
+    test: ['long/lab/contract-presets', 'the preset samba keeps'],
     seen: /confirmed, but lost: \d/,
-  });
+  },
+  {
+    name: 'mail in home directories is left out',
+    edit: ['presets/mail/locations.awk', 'if (uses_homes ||', 'if (0 ||'],
+    test: ['long/lab/preset-findings', 'mail is in home directories'],
+    seen: /did not match the regular expression .\^data/,
+  },
+  {
+    name: 'Mosquitto need not read the settings of its preset',
+    edit: ['presets/mosquitto/inspect', "!= 'true true 1'", '= never'],
+    test: ['long/lab/preset-findings', 'a short configuration'],
+    seen: /did not match the regular expression .include_dir/,
+  },
+  {
+    name: 'Mosquitto releases a message before it has saved that',
+    edit: ['native/mosquitto/save_first.cc', 'type <= 7', 'type <= 7 && type != 6'],
+    rebuilds: 'holdfast-mosquitto.so',
+    test: ['system/module/mosquitto', 'released only after a save'],
+    seen: /did not wait for a save/,
+  },
+];
+
+const skip = lacksForSystemd('samba', 'smbclient', 'dovecot-imapd', 'mosquitto');
+
+describe('planted bugs of presets', { skip, timeout: 900_000 }, () => {
+  for (const bug of bugs) test(bug.name, (t) => assertFound(t, bug));
 });

@@ -1,11 +1,9 @@
 /** What the presets for mail, files, messages, containers and gateways must find. */
 import { unit } from '../lab/contract/row.ts';
 import { presetRows } from '../lab/contract/rows.ts';
+import { type Debian, lines } from '../lab/contract/service-rows.ts';
 import { onPrimary, onSecondary, type Subject } from './findings.ts';
 
-type Debian = 12 | 13;
-
-const lines = (...all: string[]): string => `printf '%s\\n' '${all.join("' '")}'`;
 const rejected = /rejects its configuration/;
 
 function dovecot(debian: Debian): Subject {

@@ -131,7 +131,7 @@ class Contract {
 
   /** The kernel still accepts connections for a frozen process, so only a request can find it. */
   async freeze(): Promise<void> {
-    const { processes, frozen = processes } = this.#row;
+    const { processes, frozen = processes, frozenRisk } = this.#row;
     if (frozen === null) return;
     await this.#settled();
     const { primary } = this.#world;
@@ -142,6 +142,14 @@ class Contract {
         .map(({ id }) => id);
     const former = ids();
     assert.ok(primary.kill(frozen, 'SIGSTOP') > 0, 'nothing was frozen');
+    if (frozenRisk !== undefined) {
+      await this.#world.until(async () =>
+        assert.match(await this.#world.inspected(this.#name), frozenRisk),
+      );
+      await this.client.isServed();
+      primary.kill(frozen, 'SIGCONT');
+      return this.#world.untilProtected(this.#name);
+    }
     await this.#world.until(async () => {
       assert.ok(!ids().some((id) => former.includes(id)), 'it is still frozen');
     }, 150_000);

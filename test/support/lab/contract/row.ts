@@ -24,6 +24,8 @@ export interface Row {
   readonly processes: RegExp;
   /** Matches the processes to freeze, if they are others. Null for a template that knows no application. */
   readonly frozen?: RegExp | null;
+  /** The risk that they cause, if clients do not need them, so that nothing is restarted. */
+  readonly frozenRisk?: RegExp;
   /** Prepares a host outside the cluster. */
   readonly remote?: string;
   /** A transfer that the client begins before the power cut, and that must be intact after the swap. */

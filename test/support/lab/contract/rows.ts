@@ -113,7 +113,7 @@ export const presetRows = {
       printf '%s\\n' myhostname=mail.test alias_maps= smtpd_peername_lookup=no >>/etc/postfix/main.cf`,
     onDisk: '/var/spool/postfix /var/mail',
     running: 'postfix dovecot',
-    command: protect('postfix dovecot --dir /srv/ann'),
+    command: protect('postfix dovecot --ignore /home'),
     request: `printf 'Subject: %s\\r\\n\\r\\nHello\\r\\n' $N | ${curl} smtp://$HOST/client.test --mail-from ann@mail.test --mail-rcpt ann@mail.test -T -`,
     stored: `${curl} -u ann:secret imap://$HOST/INBOX -X 'FETCH 1:* ENVELOPE' -v 2>&1 | sed -nE 's/.*ENVELOPE \\((NIL|"[^"]*") "([0-9]+)".*/\\2/p'`,
     processes: /postfix\/sbin\/master|sbin\/dovecot/,
@@ -156,6 +156,7 @@ export const presetRows = {
     running: 'box',
     command: protect('box'),
     processes: /bin\/(podman run|conmon)/,
+    frozen: /^busybox httpd/,
   },
   gateway: {
     mode: 'mirror',
@@ -181,6 +182,7 @@ export const presetRows = {
       verify: `cat /run/download.log >&2; [ "$(${curl} -m 5 'http://${remote}/cgi-bin/run?sum')" = "$(sha256sum </run/download)" ]`,
     },
     processes: /sbin\/conntrackd/,
+    frozenRisk: /conntrackd does not answer/,
   },
 } satisfies Record<string, Row>;
 
