@@ -1,4 +1,5 @@
 /** Describes which data `primforce` would discard, as far as the two servers know. */
+import { engineStatus } from '../native/engine-status.ts';
 import type { ModuleStatus, AutomaticStatus } from '../contract/agent.ts';
 import { plural } from './format.ts';
 import { copyWords } from './pair-text.ts';
@@ -69,8 +70,8 @@ function copyText({ state, readiness, replica, pair }: ModuleStatus): string {
 
 /** Returns the newest change of a primary, or the newest durable change of a secondary. */
 function lastChange(replica: ModuleStatus['replica']): number | null {
-  const text = replica?.engine[replica.role === 'prim' ? 'last' : 'durable'];
-  return text === undefined ? null : Number(text);
+  const { last, durable } = engineStatus(replica?.engine);
+  return (replica?.role === 'prim' ? last : durable) ?? null;
 }
 
 /** Returns the latest epoch that a server knows, or 0 if it does not answer. */
@@ -151,7 +152,7 @@ function given(
   if (mine !== null && theirs !== null && theirs > mine) {
     lines.push(`  That is ${plural(theirs - mine, 'change')}, as far as the two servers report.`);
   } else if (there === null) lines.push('  The amount is not known.');
-  const missing = Number(there?.replica?.engine['dirty_bytes'] ?? 0);
+  const missing = engineStatus(there?.replica?.engine).dirtyBytes ?? 0;
   if (missing > 0) lines.push(`  ${missing} bytes of files differ, according to ${peer}.`);
   lines.push(
     `  When ${peer} is back, it is not brought up to date until \`holdfast second discard\` is run there. This rolls back`,

@@ -1,4 +1,5 @@
 /** Formats the status of a node and of a module as text. */
+import { type EngineStatus, engineStatus } from '../native/engine-status.ts';
 import type {
   Alert,
   BehindStatus,
@@ -232,56 +233,56 @@ const resyncKinds: Readonly<Record<string, string>> = {
   first_copy: 'first copy',
 };
 
+const resyncSpeeds = { none: '', normal: '', hurry: '; it hurries', yield: '; it yields' };
+
 /** Describes two copies of a mirror that are not the same yet. */
-function apartRows(engine: ReplicaStatus['engine']): readonly (readonly [string, string])[] {
+function apartRows(engine: EngineStatus): readonly (readonly [string, string])[] {
   const rows: (readonly [string, string])[] = [];
-  const figure = (name: string): number => Number(engine[name] ?? 0);
-  const bytes = (name: string): string => bytesText(figure(name));
-  const { state, insync } = engine;
+  const { state, insync, undoBytes = 0, quarantined = 0, ringUsed = 0 } = engine;
+  const { resync = 0, resyncKind = '', resyncSent, resyncLeft = 0, resyncRate = 0 } = engine;
+  const { dirtyBytes = 0, dirtyFiles = 0, dirtyNames: names = 0 } = engine;
   if (state !== undefined && state !== 'in_sync') {
     const base =
-      engine['base_lsn'] === undefined
+      engine.baseLsn === undefined
         ? ''
-        : `; it can go back to change ${engine['base_lsn']} of epoch ${engine['base_epoch'] ?? '?'}`;
-    const undo = figure('undo_bytes') > 0 ? ` (${bytes('undo_bytes')} kept for that)` : '';
+        : `; it can go back to change ${engine.baseLsn} of epoch ${engine.baseEpoch ?? '?'}`;
+    const undo = undoBytes > 0 ? ` (${bytesText(undoBytes)} kept for that)` : '';
     rows.push(['copy', `${state}${base}${undo}`]);
   }
-  if (insync === '0') rows.push(['other copy', 'not in sync']);
-  const hasResync = figure('resync') > 0 && engine['resync_sent'] !== undefined;
-  if (hasResync && engine['peer'] === 'lost') {
+  if (insync === false) rows.push(['other copy', 'not in sync']);
+  const hasResync = resync > 0 && resyncSent !== undefined;
+  if (hasResync && engine.peer === 'lost') {
     rows.push(['resync', 'interrupted until the other server returns']);
   } else if (hasResync) {
-    const kind = resyncKinds[engine['resync_kind'] ?? ''] ?? engine['resync_kind'] ?? '';
-    const left = figure('resync_seconds_left');
+    const kind = resyncKinds[resyncKind] ?? resyncKind;
+    const left = engine.resyncSecondsLeft ?? 0;
     const rest = left > 0 ? `, about ${duration(left * 1000)} left` : '';
-    const speed =
-      { hurry: '; it hurries', yield: '; it yields' }[engine['resync_speed'] ?? ''] ?? '';
+    const speed = resyncSpeeds[engine.resyncSpeed ?? 'none'] ?? '';
     rows.push(
-      ['resync', `number ${engine['resync'] ?? '?'}: ${kind}${speed}`],
+      ['resync', `number ${resync}: ${kind}${speed}`],
       [
         '',
-        `${bytes('resync_sent')} sent, ${bytes('resync_left')} to go, ${bytes('resync_rate')}/s${rest}`,
+        `${bytesText(resyncSent)} sent, ${bytesText(resyncLeft)} to go, ${bytesText(resyncRate)}/s${rest}`,
       ],
     );
   }
-  const names = figure('dirty_names');
-  // Only `resync_left` includes the rest of the file that is being sent.
-  const isSending = figure('resync_left') > figure('dirty_bytes');
-  const files = Math.max(figure('dirty_files'), isSending ? 1 : 0);
-  if (engine['dirty_everything'] === '1')
+  // Only `resyncLeft` includes the rest of the file that is being sent.
+  const isSending = resyncLeft > dirtyBytes;
+  const files = Math.max(dirtyFiles, isSending ? 1 : 0);
+  if (engine.dirtyEverything === true)
     rows.push(['missing there', 'unknown: everything is compared']);
-  else if (figure('dirty_bytes') > 0 || files > 0 || names > 0) {
-    const missing = bytes(isSending ? 'resync_left' : 'dirty_bytes');
+  else if (dirtyBytes > 0 || files > 0 || names > 0) {
+    const missing = bytesText(isSending ? resyncLeft : dirtyBytes);
     rows.push([
       'missing there',
       `${missing} of ${plural(files, 'file')}, ${plural(names, 'name')}`,
     ]);
   }
   // Changes count as dirty only when they leave the ring.
-  if (insync === '0' && engine['peer'] === 'lost' && figure('ring_used') > 0)
-    rows.push(['not sent', `${bytes('ring_used')} of the latest changes`]);
-  if (figure('quarantined') > 0) {
-    rows.push(['quarantine', `${plural(figure('quarantined'), 'file')} moved there`]);
+  if (insync === false && engine.peer === 'lost' && ringUsed > 0)
+    rows.push(['not sent', `${bytesText(ringUsed)} of the latest changes`]);
+  if (quarantined > 0) {
+    rows.push(['quarantine', `${plural(quarantined, 'file')} moved there`]);
   }
   return rows;
 }
@@ -293,7 +294,7 @@ function backlogRows({ backlog, engine }: ReplicaStatus): readonly (readonly [st
     takeoverMs === null ? 'a time that is still being measured' : `about ${duration(takeoverMs)}`;
   const text =
     bytes === 0 ? 'none' : `${bytesText(bytes)}, which would delay a takeover by ${time}`;
-  const rate = Number(engine['allowed_rate'] ?? 0);
+  const rate = engineStatus(engine).allowedRate ?? 0;
   return [['backlog', rate === 0 ? text : `${text}; writes are limited to ${bytesText(rate)}/s`]];
 }
 
@@ -307,7 +308,7 @@ function replicaRows(
 ): readonly (readonly [string, string])[] {
   const { engine, verify } = replica;
   const reason = replica.peerReason === '' ? '' : ` (${replica.peerReason})`;
-  const lsn = (name: string): string => engine[name] ?? '?';
+  const { last = '?', durable = '?', applied = '?' } = engineStatus(engine);
   const differing = verify === null ? '' : `${verify.differing} differences`;
   return [
     [
@@ -320,11 +321,11 @@ function replicaRows(
     [
       'changes',
       replica.role === 'prim'
-        ? `last ${lsn('last')}, durable on ${replica.peer} ${lsn('durable')}, applied ${lsn('applied')}`
-        : `durable ${lsn('durable')}, applied ${lsn('applied')}`,
+        ? `last ${last}, durable on ${replica.peer} ${durable}, applied ${applied}`
+        : `durable ${durable}, applied ${applied}`,
     ],
     ...backlogRows(replica),
-    ...apartRows(engine),
+    ...apartRows(engineStatus(engine)),
     ...(replica.behind === null ? [] : [['distant copy', behindText(replica.behind)] as const]),
     ...replica.distant.flatMap(distantRows),
     ...(verify === null

@@ -6,6 +6,7 @@
 import { type Socket, connect } from 'node:net';
 import { basename } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { engineStatus } from './engine-status.ts';
 import { type ErrorCode, HoldfastError } from '../errors.ts';
 import { answerOf } from '../system/answer.ts';
 import { execute, start } from '../system/spawn.ts';
@@ -196,21 +197,21 @@ export class ReplicaClient {
 
   async status(): Promise<ReplicaStatus> {
     const all = await this.request('status');
-    const figure = (key: string) => Number(all[key] ?? 0);
+    const status = engineStatus(all);
     return {
-      role: (all['role'] ?? 'none') as ReplicaStatus['role'],
-      phase: (all['phase'] ?? 'none') as ReplicaStatus['phase'],
-      peer: all['peer'] ?? '',
-      alone: all['alone'] === '1',
-      epoch: figure('epoch'),
-      last: figure('last'),
-      sent: figure('sent'),
-      received: figure('received'),
-      durable: figure('durable'),
-      applied: figure('applied'),
-      worker: figure('worker'),
-      holder: figure('holder'),
-      restarts: figure('restarts'),
+      role: status.role ?? 'none',
+      phase: status.phase ?? 'none',
+      peer: status.peer ?? '',
+      alone: status.alone ?? false,
+      epoch: status.epoch ?? 0,
+      last: status.last ?? 0,
+      sent: status.sent ?? 0,
+      received: status.received ?? 0,
+      durable: status.durable ?? 0,
+      applied: status.applied ?? 0,
+      worker: status.worker ?? 0,
+      holder: status.holder ?? 0,
+      restarts: status.restarts ?? 0,
       all,
     };
   }

@@ -5,6 +5,7 @@
 import { freemem, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { engineStatus } from '../../native/engine-status.ts';
 import { virtualAddrsOf } from '../../config/conflicts.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import type { DrillReport } from '../../contract/protection.ts';
@@ -48,8 +49,8 @@ function interrupted(pause: string): RehearsalResult {
 }
 
 async function pauseOf(engine: EngineClient): Promise<string> {
-  const status = await engine.request('status', []).catch(() => null);
-  return status?.['pause'] ?? 'none';
+  const status = await engine.request('status', []).catch(() => ({}));
+  return engineStatus(status).pause ?? 'none';
 }
 
 /** Throws HF-DRILL-001 unless the module is fit. */
@@ -125,10 +126,11 @@ export class Rehearsals {
     const order = orderFor(this.#ports, hosted.config);
     const { state, replica } = hosted.status();
     const where = { module, node };
-    if (state !== 'SECOND' || replica?.engine['state'] !== 'in_sync') {
+    const { state: copy, controlHighest = 1 } = engineStatus(replica?.engine);
+    if (state !== 'SECOND' || copy !== 'in_sync') {
       throw new HoldfastError('HF-DRILL-002', where);
     }
-    if (Number(replica.engine['control_highest'] ?? 1) < sinceVersion) {
+    if (controlHighest < sinceVersion) {
       throw new HoldfastError('HF-DRILL-003', where);
     }
     if (this.#running.has(module)) throw new HoldfastError('HF-DRILL-004', where);

@@ -1,6 +1,7 @@
 /** Reads the figures of this server and its modules that are kept over time (time-series.ts). */
 import { readFileSync } from 'node:fs';
 import { freemem, totalmem } from 'node:os';
+import { engineStatus } from '../../native/engine-status.ts';
 import { bucketCount } from '../../core/farm/types.ts';
 import { execute } from '../../system/spawn.ts';
 import type { FarmDevice } from '../network/device.ts';
@@ -152,21 +153,21 @@ export class Sampling {
   }
 
   #replica(name: string, { role, engine }: ReplicaStatus, seconds: number): Values {
-    const of = (key: string): number => Number(engine[key] ?? Number.NaN);
+    const status = engineStatus(engine);
     if (role !== 'prim') return {};
     const before = this.#syncs.get(name);
-    const counts = countsOf(engine['sync_counts'] ?? '');
+    const counts = countsOf(status.syncCounts ?? '');
     this.#syncs.set(name, counts);
-    const isRunning = of('resync') > 0;
-    const syncs = this.#rise(`${name} syncs`, of('syncs'));
-    const waitedUs = this.#rise(`${name} waited`, of('sync_total_us'));
+    const isRunning = (status.resync ?? 0) > 0;
+    const syncs = this.#rise(`${name} syncs`, status.syncs ?? Number.NaN);
+    const waitedUs = this.#rise(`${name} waited`, status.syncTotalUs ?? Number.NaN);
     return {
       syncMean: syncs === null || syncs === 0 || waitedUs === null ? null : waitedUs / syncs / 1000,
       syncP50: quantileMs(before, counts, 0.5),
       syncP99: quantileMs(before, counts, 0.99),
-      lag: of('ring_used'),
-      written: this.#rate(`${name} sent`, of('bytes_sent'), seconds),
-      resync: isRunning ? of('resync_rate') : 0,
+      lag: status.ringUsed ?? Number.NaN,
+      written: this.#rate(`${name} sent`, status.bytesSent ?? Number.NaN, seconds),
+      resync: isRunning ? (status.resyncRate ?? Number.NaN) : 0,
     };
   }
 

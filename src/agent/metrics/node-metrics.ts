@@ -1,4 +1,5 @@
 /** The metrics of a node for Prometheus. */
+import { type EngineStatus, engineStatus } from '../../native/engine-status.ts';
 import type { BeatStats } from '../../native/beat.ts';
 import type { FloatStatus } from '../../contract/float.ts';
 import type { FarmDevice } from '../network/device.ts';
@@ -194,14 +195,13 @@ const isWell = ({ state }: AutomaticStatus['arbiter']): boolean =>
 /** Writes the metrics of a mirror, except those that the engine does not report in its role. */
 function writeReplica(page: MetricsPage, module: string, replica: ReplicaStatus): void {
   const labels = { module };
-  const { engine } = replica;
-  const gauge = (name: string, help: string, key: string, scale = 1): void => {
-    const value = Number(engine[key] ?? Number.NaN);
-    if (!Number.isNaN(value)) page.gauge(`holdfast_replica_${name}`, help, value * scale, labels);
+  const engine = engineStatus(replica.engine);
+  const gauge = (name: string, help: string, value?: number | boolean, scale = 1): void => {
+    if (value !== undefined)
+      page.gauge(`holdfast_replica_${name}`, help, Number(value) * scale, labels);
   };
-  const counter = (name: string, help: string, key: string): void => {
-    const value = Number(engine[key] ?? Number.NaN);
-    if (!Number.isNaN(value)) page.counter(`holdfast_replica_${name}_total`, help, value, labels);
+  const counter = (name: string, help: string, value?: number): void => {
+    if (value !== undefined) page.counter(`holdfast_replica_${name}_total`, help, value, labels);
   };
   page.gauge(
     'holdfast_replica_peer_connected',
@@ -216,56 +216,68 @@ function writeReplica(page: MetricsPage, module: string, replica: ReplicaStatus)
     labels,
   );
   page.gauge('holdfast_replica_epoch', 'Highest epoch known here.', replica.epoch, labels);
-  gauge('last_lsn', 'Last change.', 'last');
-  gauge('acknowledged_lsn', 'Last change that is durable on the secondary.', 'durable');
-  gauge('applied_lsn', "Last change that is in the secondary's directories.", 'applied');
-  const lag = Number(engine['last'] ?? Number.NaN) - Number(engine['durable'] ?? Number.NaN);
+  gauge('last_lsn', 'Last change.', engine.last);
+  gauge('acknowledged_lsn', 'Last change that is durable on the secondary.', engine.durable);
+  gauge('applied_lsn', "Last change that is in the secondary's directories.", engine.applied);
+  const lag = (engine.last ?? Number.NaN) - (engine.durable ?? Number.NaN);
   if (replica.role === 'prim' && !Number.isNaN(lag)) {
     const help = 'Changes that are not durable on the secondary yet.';
     page.gauge('holdfast_replica_lag_changes', help, Math.max(0, lag), labels);
   }
-  gauge('ring_bytes', 'Changes in memory that the secondary may not have.', 'ring_used');
-  gauge('ring_size_bytes', 'Size of that memory.', 'ring_size');
-  gauge('journal_bytes', 'Changes in the journal that are not in the directories.', 'journal_used');
+  gauge('ring_bytes', 'Changes in memory that the secondary may not have.', engine.ringUsed);
+  gauge('ring_size_bytes', 'Size of that memory.', engine.ringSize);
+  gauge(
+    'journal_bytes',
+    'Changes in the journal that are not in the directories.',
+    engine.journalUsed,
+  );
   gauge(
     'backlog_bytes',
     'What the secondary must apply and sync before a takeover.',
-    'backlog_bytes',
+    engine.backlogBytes,
   );
   gauge(
     'takeover_seconds',
     'Estimated time that this backlog adds to a takeover.',
-    'takeover_ms',
+    engine.takeoverMs,
     1e-3,
   );
-  counter('throttled', 'Requests that were delayed because the secondary was behind.', 'throttled');
+  counter(
+    'throttled',
+    'Requests that were delayed because the secondary was behind.',
+    engine.throttled,
+  );
   gauge(
     'sync_p50_seconds',
     'Median time that synchronous writes wait for the secondary.',
-    'sync_p50_us',
+    engine.syncP50Us,
     1e-6,
   );
   gauge(
     'sync_p99_seconds',
     '99th percentile of the time that synchronous writes wait for the secondary.',
-    'sync_p99_us',
+    engine.syncP99Us,
     1e-6,
   );
   writeSyncTimes(page, module, engine);
-  gauge('in_sync', '1 while the other copy has every acknowledged change.', 'insync');
-  gauge('dirty_bytes', 'Data that the other copy lacks.', 'dirty_bytes');
-  gauge('dirty_files', 'Files that are incomplete in the other copy.', 'dirty_files');
-  gauge('resync_run', 'Number of the current resynchronisation; 0 if there is none.', 'resync');
-  gauge('resync_sent_bytes', 'Sent by this resynchronisation.', 'resync_sent');
-  gauge('resync_read_bytes', 'Read from files by this resynchronisation.', 'resync_read');
-  gauge('resync_left_bytes', 'Data that it still has to send.', 'resync_left');
-  gauge('resync_bytes_per_second', 'Its rate during the last seconds.', 'resync_rate');
-  gauge('resync_left_seconds', 'Time that it will probably still take.', 'resync_seconds_left');
-  gauge('undo_bytes', 'Data kept for undoing an unfinished resynchronisation.', 'undo_bytes');
-  counter('mark_writes', 'Marks written to disk before a change.', 'mark_writes');
-  counter('syncs', 'Synchronous writes that waited for the secondary.', 'syncs');
-  counter('sent_bytes', 'Bytes sent to the secondary.', 'bytes_sent');
-  counter('worker_restarts', 'Restarts of the engine.', 'restarts');
+  gauge('in_sync', '1 while the other copy has every acknowledged change.', engine.insync);
+  gauge('dirty_bytes', 'Data that the other copy lacks.', engine.dirtyBytes);
+  gauge('dirty_files', 'Files that are incomplete in the other copy.', engine.dirtyFiles);
+  gauge(
+    'resync_run',
+    'Number of the current resynchronisation; 0 if there is none.',
+    engine.resync,
+  );
+  gauge('resync_sent_bytes', 'Sent by this resynchronisation.', engine.resyncSent);
+  gauge('resync_read_bytes', 'Read from files by this resynchronisation.', engine.resyncRead);
+  gauge('resync_left_bytes', 'Data that it still has to send.', engine.resyncLeft);
+  gauge('resync_bytes_per_second', 'Its rate during the last seconds.', engine.resyncRate);
+  gauge('resync_left_seconds', 'Time that it will probably still take.', engine.resyncSecondsLeft);
+  gauge('undo_bytes', 'Data kept for undoing an unfinished resynchronisation.', engine.undoBytes);
+  counter('mark_writes', 'Marks written to disk before a change.', engine.markWrites);
+  counter('syncs', 'Synchronous writes that waited for the secondary.', engine.syncs);
+  counter('sent_bytes', 'Bytes sent to the secondary.', engine.bytesSent);
+  counter('worker_restarts', 'Restarts of the engine.', engine.restarts);
   for (const copy of replica.distant) writeDistant(page, { module, node: copy.node }, copy);
 }
 
@@ -275,10 +287,10 @@ function writeReplica(page: MetricsPage, module: string, replica: ReplicaStatus)
  */
 const syncPowers = Array.from({ length: 19 }, (_, at) => 16 + at);
 
-function writeSyncTimes(page: MetricsPage, module: string, engine: ReplicaStatus['engine']): void {
-  const totalUs = Number(engine['sync_total_us']);
-  if (Number.isNaN(totalUs)) return;
-  const counts = [...countsOf(engine['sync_counts'] ?? '')];
+function writeSyncTimes(page: MetricsPage, module: string, engine: EngineStatus): void {
+  const totalUs = engine.syncTotalUs;
+  if (totalUs === undefined) return;
+  const counts = [...countsOf(engine.syncCounts ?? '')];
   const below = (power: number): number =>
     counts.reduce((sum, [bucket, count]) => (bucket < 4 * power ? sum + count : sum), 0);
   page.histogram(

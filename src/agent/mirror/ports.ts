@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs';
 import { unlink } from 'node:fs/promises';
 import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
+import { engineStatus } from '../../native/engine-status.ts';
 import type { ClusterConfig, ModuleConfig, SkipPattern } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
 import { moduleDirs } from '../../module/name.ts';
@@ -338,10 +339,8 @@ export interface EngineFigures {
 
 /** Returns the part of the engine's status that the agent acts on. */
 export function engineFigures(status: EngineAnswer): EngineFigures {
-  return {
-    epoch: Number(status['epoch'] ?? 0),
-    alone: status['alone'] === '1',
-  };
+  const { epoch = 0, alone = false } = engineStatus(status);
+  return { epoch, alone };
 }
 
 /**

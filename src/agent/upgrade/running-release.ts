@@ -5,6 +5,7 @@
 import { readFile, readlink, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { engineStatus } from '../../native/engine-status.ts';
 import { packageRoot, version } from '../../system/version.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
 import type { MetricsPage } from '../metrics/prometheus-format.ts';
@@ -120,7 +121,7 @@ export class ReleaseWatch {
     await add('holdfastd', null, (await daemonPid()) ?? 0);
     // The two processes of an engine start each other from their own program.
     for (const { name, replica } of this.#modules()) {
-      await add('engine', name, Number(replica?.engine['worker'] ?? 0));
+      await add('engine', name, engineStatus(replica?.engine).worker ?? 0);
     }
     this.#last = compareReleases(installed, running);
   }

@@ -2,6 +2,7 @@
  * Reduces the status of a server to what fits into the cells of a table. All of this is pure, so that the status of a
  * server with an older version can be reduced here as well.
  */
+import { type EngineStatus, engineStatus } from '../../native/engine-status.ts';
 import { diskOf } from '../../arbiter/static.ts';
 import { bucketCount } from '../../core/farm/types.ts';
 import type { ModuleStatus, NodeStatus } from '../../contract/agent.ts';
@@ -110,18 +111,18 @@ function mirrorSummary({ mode, state, pair, replica }: ModuleStatus): MirrorSumm
     failover: pair?.failover ?? null,
     ...(isOnPeer ? { arbiterNode: pair.peer.node } : {}),
     ...(pair && { arbiter: { text: pair.arbiter.text, state: pair.arbiter.state } }),
-    resync: resyncOf(replica?.engine ?? {}),
+    resync: resyncOf(engineStatus(replica?.engine)),
   };
 }
 
 /** Reads the resynchronisation of the other server from the figures of the replication engine. */
-function resyncOf(engine: Readonly<Record<string, string>>): MirrorSummary['resync'] {
-  if (!(Number(engine['resync'] ?? 0) > 0) || engine['resync_sent'] === undefined) return null;
+function resyncOf(engine: EngineStatus): MirrorSummary['resync'] {
+  if ((engine.resync ?? 0) === 0 || engine.resyncSent === undefined) return null;
   // The engine remembers an interrupted resynchronisation, so that it can resume it.
-  if (engine['peer'] === 'lost') return null;
-  const leftS = Number(engine['resync_seconds_left'] ?? 0);
+  if (engine.peer === 'lost') return null;
+  const leftS = engine.resyncSecondsLeft ?? 0;
   return {
-    leftBytes: Number(engine['resync_left'] ?? 0),
+    leftBytes: engine.resyncLeft ?? 0,
     leftMs: leftS > 0 ? leftS * 1000 : null,
   };
 }

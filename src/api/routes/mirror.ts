@@ -1,5 +1,6 @@
 /** Orders that only mirrors understand. */
 import * as z from 'zod';
+import { engineStatus } from '../../native/engine-status.ts';
 import { type Agent, resyncSpeeds, secondWays } from '../../contract/agent.ts';
 import { always, differing, withChanged } from '../changed.ts';
 import { Empty, json, of, type Route, route } from '../route.ts';
@@ -104,7 +105,7 @@ export function mirrorRoutes(agent: Agent): Route[] {
       shown: ['speed'],
       handle: async ({ params, body: { speed } }) => {
         const order = () => agent.resync(of(params), speed);
-        const judge = differing((status) => status?.replica?.engine['resync_speed']);
+        const judge = differing((status) => engineStatus(status?.replica?.engine).resyncSpeed);
         return json(await withChanged(agent, of(params), order, judge));
       },
     }),

@@ -97,7 +97,7 @@ export class AutomaticEngine {
   /** Runs while the engines are disconnected and the core has not been told yet. */
   #apart: NodeJS.Timeout | null = null;
   /** The last change that the peer had acknowledged at the previous check. */
-  #acked: string | undefined;
+  #acked: number | undefined;
 
   constructor(
     config: () => ModuleConfig,
@@ -264,10 +264,10 @@ export class AutomaticEngine {
   #look(): void {
     this.#units.watch(this.#role === 'second' ? 'second' : null);
     this.#hooks.changed();
-    const { values } = this.mirror;
+    const { reported } = this.mirror;
     if (this.#busy || this.#role === null) return;
     // While an engine process is being replaced, it reports no peer. The peer then counts as away.
-    const isThere = values['peer'] === 'connected';
+    const isThere = reported.peer === 'connected';
     const isStuck = this.#isStuck();
     if (isThere && !isStuck) {
       this.#wait(null);
@@ -276,9 +276,9 @@ export class AutomaticEngine {
       const { rfs } = this.#config();
       this.#wait(() => this.#tellPeer('lost'), rfs?.sendTimeoutMs ?? 0);
     }
-    if (this.#role === 'second') this.#tellCopy(copies[values['state'] ?? '']);
+    if (this.#role === 'second') this.#tellCopy(copies[reported.state ?? '']);
     else this.#lookPrimary(isThere);
-    if (values['failed'] === '1' || values['own_failed'] === '1') this.#tellCopy('failed');
+    if (reported.failed === true || reported.ownFailed === true) this.#tellCopy('failed');
   }
 
   /**
@@ -287,23 +287,23 @@ export class AutomaticEngine {
    * may hang.
    */
   #isStuck(): boolean {
-    const { durable, waiters } = this.mirror.values;
-    const isStuck = this.#role === 'prim' && Number(waiters ?? 0) > 0 && durable === this.#acked;
+    const { durable, waiters = 0 } = this.mirror.reported;
+    const isStuck = this.#role === 'prim' && waiters > 0 && durable === this.#acked;
     this.#acked = durable;
     return isStuck;
   }
 
   #lookPrimary(isThere: boolean): void {
-    const { values } = this.mirror;
+    const { reported } = this.mirror;
     const limitMs = this.#config().rfs?.diskTimeoutMs ?? 0;
-    this.#tellStall(limitMs > 0 && Number(values['disk_wait_ms'] ?? 0) >= limitMs);
-    const alone = values['alone'] !== '0';
+    this.#tellStall(limitMs > 0 && (reported.diskWaitMs ?? 0) >= limitMs);
+    const alone = reported.alone !== false;
     // If the peer was lost just after its resynchronisation ended, the primary still waits for it
     // without a report about its copy. The core then needs `none`.
     const away = alone ? undefined : 'none';
-    const copy = isThere ? peerCopies[values['peer_copy'] ?? ''] : away;
+    const copy = isThere ? peerCopies[reported.peerCopy ?? ''] : away;
     if (copy === undefined) return;
-    const epoch = Number(values['permit'] ?? 0);
+    const epoch = reported.permit ?? 0;
     const text = `${copy} ${epoch} ${alone}`;
     if (text === this.#toldPeerCopy) return;
     this.#toldPeerCopy = text;

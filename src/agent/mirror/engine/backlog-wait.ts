@@ -1,4 +1,5 @@
 /** Waits for the secondary's backlog before a planned handover, so that the application serves in the meantime. */
+import { type EngineStatus, engineStatus } from '../../../native/engine-status.ts';
 import type { BacklogStatus } from '../../../contract/agent.ts';
 import { backlogOf, backlogText, isInSync } from './backlog.ts';
 import type { EngineAnswer } from './process.ts';
@@ -37,16 +38,18 @@ export async function awaitBacklog(
   let steadySinceMs: number | undefined;
   for (let isTold = false; ; await ports.sleep(lookMs)) {
     const own = await ports.own();
-    if (own['peer'] !== 'connected' || !isInSync(own)) return null;
-    target ??= Number(own['last']);
+    const { role, peer, last = 0 } = engineStatus(own);
+    if (peer !== 'connected' || !isInSync(own)) return null;
+    target ??= last;
     // If either engine is older, the primary's gets no reports.
-    const values =
-      own['role'] === 'prim' && backlogOf(own) === null ? await ports.secondary() : own;
+    const values = role === 'prim' && backlogOf(own) === null ? await ports.secondary() : own;
     if (!isInSync(values)) return null;
     const backlog = backlogOf(values);
     const waitedMs = ports.nowMs() - beganMs;
-    if (isWorkedOff(values, backlog, target, waitedMs)) return null;
-    if (Number(values['checkpointed']) >= target && Number(values['takeover_ms']) <= steady.ms) {
+    const status = engineStatus(values);
+    if (isWorkedOff(status, backlog, target, waitedMs)) return null;
+    const { checkpointed = -1, takeoverMs = Number.POSITIVE_INFINITY } = status;
+    if (checkpointed >= target && takeoverMs <= steady.ms) {
       steadySinceMs ??= waitedMs;
       if (waitedMs - steadySinceMs >= steady.afterMs) return null;
     }
@@ -67,17 +70,18 @@ export async function awaitBacklog(
 
 /** `target` is the last change from before the wait. */
 function isWorkedOff(
-  values: EngineAnswer,
+  status: EngineStatus,
   backlog: BacklogStatus | null,
   target: number,
   waitedMs: number,
 ): boolean {
-  const lacks = (position: string): boolean => Number(values[position]) < target;
+  const lacks = (stage: 'last' | 'durable' | 'applied' | 'checkpointed'): boolean =>
+    (status[stage] ?? target) < target;
   if (backlog === null) return !lacks('applied');
   const ms = backlog.takeoverMs ?? Number.POSITIVE_INFINITY;
   if (ms > negligible.ms || lacks('last')) return false;
   if (!lacks('checkpointed')) return true;
-  if (backlog.bytes + Number(values['ring_used'] ?? 0) <= negligible.bytes) return true;
+  if (backlog.bytes + (status.ringUsed ?? 0) <= negligible.bytes) return true;
   // Until the disk has been measured, a low estimate may date from when it was fast. After that, the checkpoint
   // only waits for a comparison, which a takeover skips.
   return waitedMs >= measuredMs && !lacks('durable');

@@ -1,4 +1,5 @@
 /** Judges the backlog of a secondary: what it has acknowledged, but must still write to its files before it can serve. */
+import { engineStatus } from '../../../native/engine-status.ts';
 import { bytesText, duration } from '../../../config/values.ts';
 import type { BacklogStatus } from '../../../contract/agent.ts';
 import type { EngineAnswer } from './process.ts';
@@ -9,14 +10,15 @@ const clear = { belowMs: 5000, forMs: 30_000 };
 
 /** Returns null unless the secondary is in sync and reports its backlog. */
 export function backlogOf(values: EngineAnswer): BacklogStatus | null {
-  const { backlog_bytes: bytes, takeover_ms: ms } = values;
+  const { backlogBytes: bytes, takeoverMs = null } = engineStatus(values);
   if (bytes === undefined || !isInSync(values)) return null;
-  return { bytes: Number(bytes), takeoverMs: ms === undefined ? null : Number(ms) };
+  return { bytes, takeoverMs };
 }
 
 /** Returns whether the secondary is in sync, according to the engine of either server. */
-export function isInSync({ role, insync, state }: EngineAnswer): boolean {
-  return role === 'prim' ? insync === '1' : state === 'in_sync';
+export function isInSync(values: EngineAnswer): boolean {
+  const { role, insync, state } = engineStatus(values);
+  return role === 'prim' ? insync === true : state === 'in_sync';
 }
 
 export function backlogText(backlog: BacklogStatus | null): string {

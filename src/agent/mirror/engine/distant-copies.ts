@@ -2,6 +2,7 @@
  * Reports the distant copies of a primary, according to its engine. Nothing waits for the copies, or for this
  * report.
  */
+import { engineStatus } from '../../../native/engine-status.ts';
 import { alertId } from '../../../messages/alert-ids.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
 import { HoldfastError } from '../../../errors.ts';
@@ -31,28 +32,27 @@ export class DistantCopies {
   /** Returns what the engine reports about each copy, in the order of the configuration. */
   status(values: EngineAnswer): readonly DistantStatus[] {
     return this.#ports.distantNames(this.#config()).map((node, index) => {
-      const text = (key: string): string => values[`distant${index}_${key}`] ?? '';
-      const figure = (key: string): number => Number(text(key)) || 0;
-      const run = figure('resync');
-      const state = stateOf(text('peer'));
+      const copy = engineStatus(values).distant[index] ?? {};
+      const run = copy.resync ?? 0;
+      const state = stateOf(copy.peer ?? '');
       return {
         node,
         state,
-        reason: state === 'refused' ? this.#whyRefused(node, text('reason')).said : '',
-        inSync: text('insync') === '1',
-        isKnown: text('dirty_everything') !== '1',
-        lagBytes: figure('lag_bytes'),
-        lagMs: figure('lag_ms'),
+        reason: state === 'refused' ? this.#whyRefused(node, copy.reason ?? '').said : '',
+        inSync: copy.insync === true,
+        isKnown: copy.dirtyEverything !== true,
+        lagBytes: copy.lagBytes ?? 0,
+        lagMs: copy.lagMs ?? 0,
         resync:
           run === 0
             ? null
             : {
-                kind: text('resync_kind'),
-                leftBytes: figure('resync_left'),
-                bytesPerS: figure('resync_rate'),
+                kind: copy.resyncKind ?? '',
+                leftBytes: copy.resyncLeft ?? 0,
+                bytesPerS: copy.resyncRate ?? 0,
               },
-        sentBytes: figure('sent'),
-        diverted: figure('diverted'),
+        sentBytes: copy.sent ?? 0,
+        diverted: copy.diverted ?? 0,
       };
     });
   }
@@ -97,7 +97,8 @@ export class DistantCopies {
       // While the engine does not answer, nothing is known about its copies.
       if (state === 'none' && serving) continue;
       this.#checkLost(index, node, serving && state === 'lost');
-      const reason = state === 'refused' ? (values[`distant${index}_reason`] ?? '') : null;
+      const reason =
+        state === 'refused' ? (engineStatus(values).distant[index]?.reason ?? '') : null;
       // An alert gives a single reason, so a different reason needs a new alert.
       if (this.#told.get(index) !== reason) this.#alert(node, 'distantRefused', false, '');
       if (reason === null) {

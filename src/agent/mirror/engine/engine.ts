@@ -5,6 +5,7 @@
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { type EngineStatus, engineStatus } from '../../../native/engine-status.ts';
 import { alertId, type ModuleAlertName } from '../../../messages/alert-ids.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
 import { HoldfastError, messageOf } from '../../../errors.ts';
@@ -18,13 +19,7 @@ import { untilListening } from '../../network/late-addresses.ts';
 import { MirrorHolders } from './directory-holders.ts';
 import { MirrorLag } from './distant-lag.ts';
 import { checkPaths, rfsOf } from '../paths.ts';
-import {
-  engineFigures,
-  engineFolder,
-  type MirrorPorts,
-  openValues,
-  type OpenWay,
-} from '../ports.ts';
+import { engineFolder, type MirrorPorts, openValues, type OpenWay } from '../ports.ts';
 import { Readdresser, sourceValues } from './readdress.ts';
 import type { MirrorRecord, MirrorRole } from '../state.ts';
 import { readSuperblock, type Superblock } from './superblock.ts';
@@ -81,7 +76,7 @@ export class MirrorEngine {
   /** What is still missing to open the copy. */
   #early: HoldfastError | null = null;
   /** The last change that the peer has confirmed, and since when writes have waited for the next one. */
-  #progress = { durable: '', sinceMs: 0, isStuck: false };
+  #progress = { durable: undefined as number | undefined, sinceMs: 0, isStuck: false };
   #peerReason = '';
   #backlogAlert = new BacklogAlert();
   /** How many changes a resync had left out for lack of disk space at the last look. */
@@ -115,7 +110,7 @@ export class MirrorEngine {
 
   /** Name of the server that this one is connected to, or waits for. */
   get peer(): string {
-    const seen = Number(this.values['peer_node'] ?? 0);
+    const seen = this.reported.peerNode ?? 0;
     return this.#ports.peerName(this.#config(), this.#role, seen);
   }
 
@@ -125,9 +120,9 @@ export class MirrorEngine {
 
   /** As the engine reports, except that heartbeats reveal a dead primary before `sendtimeout`. */
   get peerState(): string {
-    const { peer = 'none', peer_node: node = '0' } = this.values;
-    const isMute = peer === 'connected' && this.#role === 'second' && Number(node) > 0;
-    return isMute && this.#ports.isSilent(this.#config(), Number(node)) ? 'lost' : peer;
+    const { peer = 'none', peerNode: node = 0 } = this.reported;
+    const isMute = peer === 'connected' && this.#role === 'second' && node > 0;
+    return isMute && this.#ports.isSilent(this.#config(), node) ? 'lost' : peer;
   }
 
   /** Why the peer is not connected, as last reported by the engine; empty while it is. */
@@ -148,17 +143,17 @@ export class MirrorEngine {
 
   /** True if the primary acknowledges writes without its peer. */
   get alone(): boolean {
-    return this.#role === 'prim' && engineFigures(this.values).alone;
+    return this.#role === 'prim' && this.reported.alone === true;
   }
 
   /** True if the secondary could not write. It has left, and its copy is not updated any more. */
   get failed(): boolean {
-    return this.values['failed'] === '1';
+    return this.reported.failed === true;
   }
 
   /** True if the secondary's copy is outdated, whether it is being updated or waits. */
   get behind(): boolean {
-    const state = this.values['state'] ?? 'in_sync';
+    const state = this.reported.state ?? 'in_sync';
     return this.#role === 'second' && state !== 'in_sync';
   }
 
@@ -170,7 +165,7 @@ export class MirrorEngine {
   /** True if a primary's peer has stopped answering. The engine gives the connection up only after `sendtimeout`. */
   get stalled(): boolean {
     if (this.#role !== 'prim' || this.alone) return false;
-    const node = Number(this.values['peer_node']);
+    const node = this.reported.peerNode ?? 0;
     return this.#progress.isStuck || (node > 0 && this.#ports.isSilent(this.#config(), node));
   }
 
@@ -185,6 +180,11 @@ export class MirrorEngine {
     return this.#replica?.status ?? {};
   }
 
+  /** The same status, with types. */
+  get reported(): EngineStatus {
+    return engineStatus(this.#replica?.status);
+  }
+
   /** Finds the engine that a previous agent started. Returns false if there is none. */
   async attach(role: MirrorRole): Promise<boolean> {
     this.#role = role;
@@ -197,7 +197,7 @@ export class MirrorEngine {
   /** Finds the engine and waits for its role. Returns false if it is gone or has another role. */
   async find(role: MirrorRole): Promise<boolean> {
     if (!(await this.attach(role))) return false;
-    return (await this.#replica?.whenKnown()) === true && this.values['role'] === role;
+    return (await this.#replica?.whenKnown()) === true && this.reported.role === role;
   }
 
   /** Reads the state of the copy from the disk, for a server without a running engine. */
@@ -215,7 +215,7 @@ export class MirrorEngine {
     this.#replica = this.#newReplica();
     await this.#replica.start();
     await this.#replica.whenSettled();
-    if (this.values['role'] === role) return;
+    if (this.reported.role === role) return;
     await this.#replica.request('open', this.#openValues(role, epoch, way));
     this.#holders.watch();
   }
@@ -288,8 +288,8 @@ export class MirrorEngine {
     const replica = this.#replica;
     await replica.start();
     await replica.whenSettled();
-    const { role: former, epoch: known } = this.values;
-    if (former === role && (role === 'second' || Number(known) === epoch)) return;
+    const { role: former, epoch: known } = this.reported;
+    if (former === role && (role === 'second' || known === epoch)) return;
     // The primary is lost, so signing off would only cause a wait.
     if (former === 'second') await replica.step('cut', [['ms', String(cutMs)]]);
     // The directories stay protected in between, so that the next role need not scan them.
@@ -302,7 +302,7 @@ export class MirrorEngine {
     const config = this.#config();
     const from = role === 'prim' ? sourceValues(this.#ports.places(config, null), this.values) : [];
     // An older engine refuses this key.
-    const watch: EngineValues = Number(this.values['control_highest']) >= 4 ? [['watch', '1']] : [];
+    const watch: EngineValues = (this.reported.controlHighest ?? 1) >= 4 ? [['watch', '1']] : [];
     return [...openValues(this.#ports, config, role, epoch, way), ...from, ...watch];
   }
 
@@ -334,7 +334,7 @@ export class MirrorEngine {
 
   /** @see awaitBacklog */
   awaitBacklog(handover: Handover): Promise<string | null> {
-    const peer = Number(this.values['peer_node'] ?? 0);
+    const peer = this.reported.peerNode ?? 0;
     const ask = async (verb: string): Promise<EngineAnswer> => {
       if (this.#replica === null || this.#ports.isSilent(this.#config(), peer)) return {};
       return within(
@@ -363,7 +363,7 @@ export class MirrorEngine {
     const module = this.#config().name;
     if (this.#replica === null || this.#role !== 'prim')
       throw new HoldfastError('HF-MIRROR-047', { module });
-    const { resync_speed: present } = await this.#replica.request('status');
+    const present = engineStatus(await this.#replica.request('status')).resyncSpeed;
     if (present === undefined) throw new HoldfastError('HF-MIRROR-049', { module });
     if (present === 'none') throw new HoldfastError('HF-MIRROR-048', { module });
     await this.#replica.request('speed', [['speed', speed]]);
@@ -415,16 +415,16 @@ export class MirrorEngine {
 
   /** Updates the alerts for operators. `serving` is true while the application is running. */
   checkAlerts(serving: boolean): void {
-    if (this.failed || this.values['own_failed'] === '1')
+    if (this.failed || this.reported.ownFailed === true)
       this.#alert('local', true, 'its copy on this server has failed');
-    const leftOut = Number(this.values['left_out'] ?? 0);
-    if (leftOut > this.#leftOut && this.values['state'] === 'inconsistent') {
+    const leftOut = this.reported.leftOut ?? 0;
+    if (leftOut > this.#leftOut && this.reported.state === 'inconsistent') {
       const full = 'the disk of this server is too full for the resynchronisation';
       this.#alert('local', true, `${full}: free up space; it then continues`);
     }
     this.#leftOut = leftOut;
     const bypassed = 'files were changed past the replication, and the copies may differ';
-    this.#alert('bypassed', this.values['bypassed'] === '1', bypassed);
+    this.#alert('bypassed', this.reported.bypassed === true, bypassed);
     const backlog = this.#role === 'second' ? backlogOf(this.values) : null;
     const slow = this.#backlogAlert.look(backlog, this.#ports.nowMs());
     this.#alert('backlog', slow !== null, slow ?? '', 'warning');
@@ -454,9 +454,9 @@ export class MirrorEngine {
    * from the ring do not count, because they arrive before it.
    */
   async #lacksStatements(): Promise<boolean> {
-    const values = await this.#running().request('status');
-    const isResync = values['peer_copy'] === 'resync' && (values['resync'] ?? '0') !== '0';
-    return isResync && values['resync_kind'] !== 'catch_up';
+    const answer = await this.#running().request('status');
+    const { peerCopy, resync = 0, resyncKind } = engineStatus(answer);
+    return peerCopy === 'resync' && resync !== 0 && resyncKind !== 'catch_up';
   }
 
   /** Resolves when the engine has begun to compare. */
@@ -555,14 +555,14 @@ export class MirrorEngine {
   }
 
   #onStatus(): void {
-    const { epoch } = engineFigures(this.values);
+    const { epoch = 0, waiters = 0 } = this.reported;
     // This is only a record. The engine stores the epoch itself, and acts on that.
     if (epoch > this.#record.epoch) this.#record.raise(epoch).catch(() => undefined);
     if (this.#role === 'second') this.lag.look();
-    const durable = Number(this.values['waiters']) > 0 ? (this.values['durable'] ?? '') : '';
+    const durable = waiters > 0 ? this.reported.durable : undefined;
     const nowMs = this.#ports.nowMs();
     const sinceMs =
-      durable !== '' && durable === this.#progress.durable ? this.#progress.sinceMs : nowMs;
+      durable !== undefined && durable === this.#progress.durable ? this.#progress.sinceMs : nowMs;
     this.#progress = { durable, sinceMs, isStuck: nowMs - sinceMs >= stuckMs };
     if (this.#replica !== null) void this.#readdresser.follow(this.#replica);
     this.#hooks.changed();
@@ -575,7 +575,7 @@ export class MirrorEngine {
   }
 
   async #nextEpoch(heard: number): Promise<number> {
-    const known = engineFigures(this.values).epoch;
+    const known = this.reported.epoch ?? 0;
     return this.#record.raise(Math.max(known, heard, this.#record.epoch) + 1);
   }
 

@@ -6,6 +6,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { engineStatus } from '../../../native/engine-status.ts';
 import { HoldfastError, messageOf } from '../../../errors.ts';
 import {
   findHolders,
@@ -152,7 +153,7 @@ export class Replica {
   async whenSettled(): Promise<void> {
     const untilMs = performance.now() + settleMs;
     while (
-      underWay.includes(this.#status['phase'] ?? '') &&
+      underWay.includes(engineStatus(this.#status).phase ?? '') &&
       performance.now() < untilMs &&
       !this.#ended
     ) {
@@ -168,7 +169,7 @@ export class Replica {
   async whenKnown(): Promise<boolean> {
     const untilMs = performance.now() + settleMs;
     for (;;) {
-      const { role, phase = '' } = this.#status;
+      const { role, phase = '' } = engineStatus(this.#status);
       if (role !== undefined && !underWay.includes(phase)) return true;
       if (this.#ended || this.#isGone || performance.now() > untilMs) return false;
       await delay(retryMs);
@@ -192,8 +193,8 @@ export class Replica {
     if (client === null) {
       throw new HoldfastError('HF-MIRROR-002', { module: this.#options.module });
     }
-    const { control_lowest: lowest = 1, control_highest: highest = 1 } = this.#status;
-    const theirs = [Number(lowest), Number(highest)] as const;
+    const { controlLowest = 1, controlHighest = 1 } = engineStatus(this.#status);
+    const theirs = [controlLowest, controlHighest] as const;
     if (agree(controlVersions, theirs) === null && !lastingVerbs.includes(verb)) {
       const engine = `the running engine of ${this.#options.module}`;
       throw tooFarApart(engine, 'control socket', controlVersions, theirs);
@@ -210,7 +211,7 @@ export class Replica {
 
   /** False if the engine is no primary, and has refused every order of this agent to become one. */
   get mayHaveServed(): boolean {
-    return this.#mayHaveServed || this.#status['role'] === 'prim';
+    return this.#mayHaveServed || engineStatus(this.#status).role === 'prim';
   }
 
   /**

@@ -1,6 +1,7 @@
 /** Keeps the addresses of a running replication engine equal to those in cluster.xml. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { type EngineStatus, engineStatus } from '../../../native/engine-status.ts';
 import type { ClusterConfig, ModuleConfig } from '../../../config/model.ts';
 import type { Places } from '../endpoints.ts';
 import { hostPort, type MirrorPorts } from '../ports.ts';
@@ -12,9 +13,7 @@ const sinceVersion = 3;
 const probeMs = 1000;
 
 const canReaddress = (status: EngineAnswer): boolean =>
-  Number(status['control_highest'] ?? 1) >= sinceVersion;
-
-const listOf = (text = ''): string[] => text.split(',').filter((one) => one !== '');
+  (engineStatus(status).controlHighest ?? 1) >= sinceVersion;
 
 /** Returns the values `from` for `open`, or none if the engine with this status predates them. */
 export function sourceValues({ from }: Places, status: EngineAnswer): EngineValues {
@@ -24,8 +23,9 @@ export function sourceValues({ from }: Places, status: EngineAnswer): EngineValu
 /** Returns the IP addresses that an engine needs in its role, or null if it is too old to tell. */
 export function addressesInUse(status: EngineAnswer): readonly string[] | null {
   if (!canReaddress(status)) return null;
-  const keys = status['role'] === 'prim' ? ['peer', 'distant', 'from'] : ['listen'];
-  const ends = keys.flatMap((key) => listOf(status[`addr_${key}`]));
+  const { role, addrPeer, addrDistant, addrFrom, addrListen } = engineStatus(status);
+  const lists = role === 'prim' ? [addrPeer, addrDistant, addrFrom] : [addrListen];
+  const ends = lists.flatMap((list) => list ?? []);
   return ends.map((end) => end.replace(/^\[?(.*?)]?:\d+$/, '$1'));
 }
 
@@ -44,18 +44,16 @@ export class Readdresser {
 
   /** Compares the engine's latest status with cluster.xml. What fails is tried again next time. */
   async follow(replica: Replica): Promise<void> {
-    const { status } = replica;
+    const status = engineStatus(replica.status);
     const { cluster } = this.#ports;
-    const used = addressesInUse(status)?.join();
-    if (this.#isBusy || used === undefined || status['phase'] !== 'open') return;
+    const used = addressesInUse(replica.status)?.join();
+    if (this.#isBusy || used === undefined || status.phase !== 'open') return;
     if (this.#agreed?.cluster === cluster && this.#agreed.used === used) return;
     this.#isBusy = true;
     try {
-      const values = await (status['role'] === 'prim'
-        ? this.#calls(status)
-        : this.#listens(status));
+      const values = await (status.role === 'prim' ? this.#calls(status) : this.#listens(status));
       if (values === 'agreed') this.#agreed = { cluster, used };
-      else if (values !== 'later' && replica.status['role'] === status['role']) {
+      else if (values !== 'later' && engineStatus(replica.status).role === status.role) {
         await replica.request('readdress', values);
         const now = [...new Set(addressesInUse(replica.status))].join(', ');
         this.#ports.record('peer', `replication: now uses the addresses ${now}`, {});
@@ -72,24 +70,24 @@ export class Readdresser {
   }
 
   /** A secondary stays on the network that it has chosen, unless it has lost its address there. */
-  #listens(status: EngineAnswer): EngineValues | 'agreed' {
+  #listens(status: EngineStatus): EngineValues | 'agreed' {
     const config = this.#config();
     const port = this.#ports.port(config);
     const primaries = [null, ...(config.rfs?.distant ?? []).map(({ node }) => node)];
     const at = (primary: number | null): string =>
       hostPort(this.#ports.places(config, primary).listen, port);
-    if (primaries.some((primary) => at(primary) === status['addr_listen'])) return 'agreed';
-    const seen = Number(status['peer_node'] ?? 0);
+    if (primaries.some((primary) => at(primary) === status.addrListen?.[0])) return 'agreed';
+    const seen = status.peerNode ?? 0;
     return [['listen', at(seen > 0 ? seen - 1 : null)]];
   }
 
   /** A primary gives up a working connection only when the new address accepts one. */
-  async #calls(status: EngineAnswer): Promise<EngineValues | 'agreed' | 'later'> {
+  async #calls(status: EngineStatus): Promise<EngineValues | 'agreed' | 'later'> {
     const config = this.#config();
     const port = this.#ports.port(config);
     const { peer, distant, from } = this.#ports.places(config, null);
-    const targets = [...listOf(status['addr_peer']), ...listOf(status['addr_distant'])];
-    const sources = listOf(status['addr_from']);
+    const targets = [...(status.addrPeer ?? []), ...(status.addrDistant ?? [])];
+    const sources = status.addrFrom ?? [];
     const links = await Promise.all(
       [peer, ...distant].map(async (addr, index) => {
         const own = from[index] ?? '';
@@ -97,7 +95,7 @@ export class Readdresser {
         const present = { to: targets[index] ?? '', from: sources[index] ?? '' };
         if (wanted.to === present.to && wanted.from === present.from)
           return { ...present, step: 'none' };
-        const isUp = status[index === 0 ? 'peer' : `distant${index - 1}_peer`] === 'connected';
+        const isUp = (index === 0 ? status : status.distant[index - 1])?.peer === 'connected';
         const mayMove = !isUp || (await accepts(addr, port, own));
         return mayMove ? { ...wanted, step: 'move' } : { ...present, step: 'wait' };
       }),

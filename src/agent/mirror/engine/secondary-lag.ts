@@ -2,6 +2,7 @@
  * Finds out for how long the secondary of a mirror has been behind. The engine only tells the numbers of the changes,
  * so this remembers when each number was first seen. The result is too small by up to the time between two looks.
  */
+import { engineStatus } from '../../../native/engine-status.ts';
 import type { ModuleStatus, ReplicaStatus } from '../../../contract/agent.ts';
 import type { MetricsPage } from '../../metrics/prometheus-format.ts';
 
@@ -43,10 +44,10 @@ function behindNow(
   { engine, alone }: ReplicaStatus,
   nowMs: number,
 ): Behind | undefined {
-  const [last, durable] = [Number(engine['last']), Number(engine['durable'])];
+  const { last, durable, insync } = engineStatus(engine);
   // The engine does not answer at the moment.
-  if (Number.isNaN(last) || Number.isNaN(durable)) return before;
-  if (alone || engine['insync'] === '0') {
+  if (last === undefined || durable === undefined) return before;
+  if (alone || insync === false) {
     return { seen: [], apartMs: before?.apartMs ?? before?.seen[0]?.atMs ?? nowMs };
   }
   const seen = (before?.seen ?? []).filter(({ lsn }) => lsn > durable && lsn <= last);

@@ -1,4 +1,5 @@
 import { constants } from 'node:os';
+import { engineStatus } from '../../../native/engine-status.ts';
 import { HoldfastError } from '../../../errors.ts';
 import type { VerifyStatus } from '../../../contract/agent.ts';
 import type { EngineAnswer } from './process.ts';
@@ -45,9 +46,10 @@ export class Verification {
 
   /** Returns the same status, with the progress from the engine's status. */
   statusBeside(engine: EngineAnswer): VerifyStatus {
+    const { verifyFiles: files, verifyBytes: bytes } = engineStatus(engine);
     return {
       running: this.#running,
-      figures: this.#running ? figuresOf(engine, 'verify_') : this.#figures,
+      figures: this.#running ? figuresOf({ files, bytes }) : this.#figures,
       differences: [...this.#differences],
       differing: this.#differing,
     };
@@ -73,7 +75,7 @@ export class Verification {
     if ((error ?? '0') !== '0') this.fail(reason ?? `error ${error ?? ''}`);
     else {
       this.#running = false;
-      this.#figures = figuresOf(values, '');
+      this.#figures = figuresOf(values);
       // Events may have been lost on the way, but the engine has counted all differences.
       this.#differing = Math.max(this.#differing, Number(values['differences'] ?? 0));
       this.#resolve(this.status);
@@ -89,10 +91,10 @@ export class Verification {
   }
 }
 
-function figuresOf(values: EngineAnswer, prefix: string): Record<string, number> {
+function figuresOf(values: Partial<Record<string, string | number>>): Record<string, number> {
   return Object.fromEntries(
     ['files', 'bytes'].flatMap((key) => {
-      const value = values[`${prefix}${key}`];
+      const value = values[key];
       return value === undefined ? [] : [[key, Number(value)] as const];
     }),
   );

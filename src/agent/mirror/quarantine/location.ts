@@ -1,5 +1,6 @@
 /** Finds the quarantine of a mirror on this server, for the command and for the agent. */
 import { readFile } from 'node:fs/promises';
+import { engineStatus } from '../../../native/engine-status.ts';
 import { HoldfastError, messageOf } from '../../../errors.ts';
 import { moduleDirs } from '../../../module/name.ts';
 import type { Paths } from '../../../system/paths.ts';
@@ -17,8 +18,9 @@ export async function quarantineDirectories(
 ): Promise<readonly RealDirectory[]> {
   if (mode !== 'mirror') throw new HoldfastError('HF-MIRROR-004', { module: name, verb: command });
   const directories = replica?.directories ?? (await configured(paths, name));
-  const worker = replica === null ? null : Number(replica.engine['worker'] ?? 0);
-  const fds = replica?.engine['root_fds']?.split(',') ?? [];
+  const engine = engineStatus(replica?.engine);
+  const worker = replica === null ? null : (engine.worker ?? 0);
+  const fds = engine.rootFds ?? [];
   return Promise.all(directories.map((path, i) => realDirectory(name, path, worker, fds[i])));
 }
 
