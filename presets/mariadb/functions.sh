@@ -89,8 +89,7 @@ mariadb_report_data() {
 # Reports the data, the durability and the plug-ins of the running server. Sets folder and facts.
 mariadb_inspect_running() {
     facts=$(mariadb_client 6 "$(command -v mariadb || echo mysql)" -BNr --skip-table -e "
-        SHOW GLOBAL VARIABLES WHERE variable_name
-            RLIKE '^(datadir|hostname|sync_binlog|log_bin|relay_log|(innodb|aria|binlog|rocksdb)_)';
+        SHOW GLOBAL VARIABLES;
         SELECT DISTINCT 'plugin', plugin_library FROM information_schema.plugins
             WHERE plugin_library IS NOT NULL" 2>&1) && folder=$(value_of datadir "$facts")
     if [ -z "$folder" ]; then
@@ -109,11 +108,25 @@ mariadb_inspect_running() {
     say 'needs the database plug-in:' "$(value_of plugin "$facts")"
 }
 
+# mariadb_help OPTION...: prints the settings that would result. It must not open the real data.
+mariadb_help() {
+    run_as "$starter" timeout 6 "$server" "$@" --datadir=/nonexistent --verbose --help 2>/dev/null
+}
+
+# mysql_validate OPTION...: MySQL's help accepts unknown options. Its test does not, but it lacks
+# those of plug-ins, which the running server knows.
+mysql_validate() {
+    said=$(run_as "$starter" timeout 6 "$server" "$@" --validate-config 2>&1) && return
+    name=$(printf '%s\n' "$said" | sed -nE "s/.*unknown \w+ '-*([a-z0-9_.-]+).*/\1/p" | tr - _)
+    printf '%s\n' "$facts" | grep -q "^${name:-none}" ||
+        rejected "$server ${files:+$files }--validate-config"
+}
+
 # Prints the plug-ins of the running server. Without one, it prints those after which an option in
 # $given is named.
 mariadb_plugins() {
     [ -z "$folder" ] || { value_of plugin "$facts" && return; }
-    usual=$(run_as "$starter" "$server" --no-defaults --datadir=/nonexistent --verbose --help 2>&1)
+    usual=$(mariadb_help --no-defaults)
     for file in "$(value_of plugin-dir "$usual")"/*.so; do
         file=${file##*/}
         prefix=$(echo "$file" | sed -E 's/^(ha|auth)_|\.so$//g; s/_/./g')
@@ -134,12 +147,9 @@ mariadb_inspect_next() {
         printf '%s\n' "$@"
     )
     next_folder=$(printf '%s\n' "$given" | sed -n 's/^--datadir=//p' | tail -n 1)
-    # The real data must not be opened twice. Without it, the options of the plug-ins that
-    # INSTALL PLUGIN has added are unknown, so a second attempt loads those by name.
-    set -- "$@" --datadir=/nonexistent --verbose --help
-    if ! help=$(run_as "$starter" timeout 6 "$server" "$@" 2>/dev/null); then
-        set -- "$@" --plugin-load-add="$(mariadb_plugins | paste -sd ';')"
-        help=$(run_as "$starter" timeout 6 "$server" "$@" 2>/dev/null) ||
+    # Without the data, the options of the plug-ins that INSTALL PLUGIN has added are unknown.
+    if ! help=$(mariadb_help "$@"); then
+        help=$(mariadb_help "$@" --plugin-load-add="$(mariadb_plugins | paste -sd ';')") ||
             rejected "$server ${files:+$files }--datadir=/nonexistent --verbose --help >/dev/null"
     fi
     next=$(printf '%s\n' "$help" | sed -E '1,/^-----/d; /\(No default value\)$/d
@@ -149,6 +159,7 @@ mariadb_inspect_next() {
     say 'has the database plug-in:' "$(ls "$(value_of plugin_dir "$next")")"
     mariadb_judge "$next"
     [ -n "$folder" ] || return 0
+    [ -z "$(value_of validate_config "$next")" ] || mysql_validate "$@"
     mariadb_report_data "$next"
     [ "$(readlink -m "${next_folder:-$folder}")" = "$folder" ] ||
         problem "$instance works in $folder, but its next start would use $next_folder." \

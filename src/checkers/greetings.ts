@@ -76,7 +76,8 @@ const plainTalks = {
   postgresql: {
     hello: postgresStartup(),
     judge: judgePostgres,
-    goodbye: Buffer.from([0x58, 0, 0, 0, 4]),
+    // A server that has asked for a password logs any other message as an error, but not a hang-up.
+    goodbye: '',
   },
   mysql: { judge: judgeMysql, goodbye: Buffer.from([1, 0, 0, 0, 1]) },
   mqtt: {

@@ -321,6 +321,14 @@ report_user() {
     fi
 }
 
+# For bin/prerequisites: reports a DIR with which the monitor would never find the server's process.
+report_directory() {
+    grep -sq 'argregex=".*%DIR%' "$SAFEUSERCONF/userconfig.xml" || return 0
+    printf '%s\n' "$DATA" | grep -qE -e "$DATA" 2>/dev/null ||
+        echo 'missing DIR contains characters that are special in a regular expression.' \
+            'Choose another directory, or write it with backslashes into argregex.'
+}
+
 # report_rivals SERVICE...: for bin/prerequisites, reports what has taken the port, or would take it after a reboot.
 report_rivals() {
     for service in "$@"; do

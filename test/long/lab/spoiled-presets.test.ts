@@ -21,6 +21,8 @@ const added = (file: string, lines: string): [string, string] => [
 ];
 
 const conf = '$(echo /etc/postgresql/*/main/postgresql.conf)';
+const sql = 'runuser -u postgres -- psql -c';
+const setSync = 'REDISCLI_AUTH=secret redis-cli CONFIG SET appendfsync';
 const instance = 'postgresql@$(ls /etc/postgresql)-main';
 const [secure, insecure] = added(
   conf,
@@ -40,10 +42,16 @@ const ways = {
     ['a mistyped setting', 'both', ...added(conf, 'shared_bufers = 256MB'), rejected],
     ['another port', 'both', ...added(conf, 'port = 5440'), /will not listen on the port/],
     ['a key that only the primary has', 'both', `${secure}; [ $(hostname) = s2 ] || touch /etc/db.pem`, insecure, /^on s2.*the key that postgresql.conf names.*$/],
+    ['commits that are not synced', 'primary', `${sql} 'ALTER SYSTEM SET fsync = off'`, `${sql} 'ALTER SYSTEM RESET fsync'`, /fsync=off at its next start/],
+    ['a locale that only the primary has', 'primary', `cp -r /usr/lib/locale/C.utf8 /usr/lib/locale/de_DE.utf8; ${sql} "CREATE DATABASE de TEMPLATE template0 LOCALE 'de_DE.UTF-8'"`, `${sql} 'DROP DATABASE de'`, /s2.*the locale de_DE.utf8/],
+    ['an extension that only the primary has', 'both', `if [ $(hostname) = s1 ]; then ${sql} 'CREATE EXTENSION hstore'; else rm /usr/lib/postgresql/*/lib/hstore.so; fi`, `[ $(hostname) = s2 ] || ${sql} 'DROP EXTENSION hstore'`, /s2.*library hstore/],
     ['a masked instance', 'standby', `systemctl mask ${instance}`, `systemctl unmask ${instance}`, /s2.*postgresql@.*masked/],
   ],
   apache: [['a mistyped setting', 'both', ...added('/etc/apache2/apache2.conf', 'Bogus on'), rejected]],
-  redis: [['writes that are not synced', 'both', 'sed -i s/always$/no/ /etc/redis/redis.conf', `sed -i 's/^appendfsync no/appendfsync always/' /etc/redis/redis.conf`, /confirms writes before/]],
+  redis: [
+    ['a later line that ends the syncs', 'both', ...added('/etc/redis/redis.conf', 'appendfsync everysec'), /next start.*confirms writes before/],
+    ['syncs that were ended at run time', 'primary', `${setSync} no`, `${setSync} always`, /confirms writes before/],
+  ],
   mosquitto: [
     ['no library', 'both', `mv ${dropIn} /var/backups; systemctl daemon-reload`, `mv /var/backups/holdfast.conf ${dropIn}; systemctl daemon-reload`, /lacks the library/],
     ['no persistence', 'both', ...added('/etc/mosquitto/conf.d/zz-holdfast.conf', 'persistence false'), /persistence turned off/],

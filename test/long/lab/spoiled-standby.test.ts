@@ -22,10 +22,11 @@ spoil('a secondary that could not run PostgreSQL', 'postgresql', [
   {
     name: 'the locale of a database is missing',
     given: `cp -r /usr/lib/locale/C.utf8 /usr/lib/locale/fr_FR.utf8
-      [ $(hostname) = s2 ] || ${psql} "CREATE DATABASE french TEMPLATE template0 LOCALE 'fr_FR.UTF-8'" -c CHECKPOINT`,
+      [ $(hostname) = s2 ] || ${psql} "CREATE DATABASE french TEMPLATE template0 LOCALE 'fr_FR.UTF-8'"`,
     spoil: 'mv /usr/lib/locale/fr_FR.utf8 /var/backups',
     repair: 'mv /var/backups/fr_FR.utf8 /usr/lib/locale',
-    cause: /s2.*the locale fr_FR.UTF-8/,
+    cause: /s2.*the locale fr_FR.utf8/,
+    blocks: true,
   },
   {
     name: 'a preloaded library is missing',

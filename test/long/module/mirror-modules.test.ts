@@ -261,6 +261,17 @@ test('postgresql: a recovery longer than START is waited for by the health gate'
   await assert.rejects(probeScript(gate, AbortSignal.timeout(10_000)), { kind: 'unready' });
 });
 
+test('redis takes a password and a directory as they are written', { skip }, async (t) => {
+  const PASSWORD = ` plum\\Q7\\n "$7' ü\\`;
+  const DIR = join(dataFolder(t), 'a "b\\n');
+  mkdirSync(DIR);
+  const host = await Host.create(t, 'redis', join(repository, 'modules/redis'), { PASSWORD, DIR });
+  t.after(() => host.run('stop_prim', true));
+  await host.run('start_prim');
+  const ask = ['--no-auth-warning', '-a', PASSWORD, 'CONFIG', 'GET', 'dir'];
+  assert.equal(host.exec('redis-cli', ask), `dir\n${DIR}/data\n`);
+});
+
 test('redis loads a snapshot or refuses it, but never starts empty beside it', {
   skip,
 }, async (t) => {

@@ -70,6 +70,13 @@ test('light: a service that does not start leaves its own messages in the log', 
   );
 });
 
+test('a directory that the monitor would take for a pattern is refused', (t) => {
+  const { run } = setup(t, 'mariadb', {});
+  const given = `PATH=/usr/bin SAFEUSERCONF=${packageRoot}/modules/mariadb/conf`;
+  assert.equal(run(`${given} DATA='/srv/a.b c/data'; report_directory`), '');
+  assert.match(run(`${given} DATA='/srv/db (new)/data'; report_directory`), /^missing DIR/);
+});
+
 test('commas separate the units in SERVICES, as blanks do', (t) => {
   const { bin, run } = setup(t, 'mirror', {});
   writeFileSync(join(bin, 'systemctl'), '#!/bin/sh\n[ "$1" != is-failed ]\n', { mode: 0o755 });

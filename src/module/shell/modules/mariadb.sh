@@ -15,7 +15,7 @@ pattern=$(printf %s "$DATA" | sed 's/[][*?\\]/\\&/g')
 # The names that distributions give the service of this database.
 services='mariadb|mysql|mysqld'
 
-#: use listeners rivals stop_rivals report_user report_rivals as_user
+#: use listeners rivals stop_rivals report_user report_directory report_rivals as_user
 
 user=mysql
 socket=$SOCKETS/mysqld.sock
@@ -30,7 +30,21 @@ programs() {
 
 #: use seconds
 
-# Does it answer? Its refusal to let somebody in is an answer, too.
+#: use is_serving is_planning say problem data run_as value_of rejected data_lines
+
+#: preset mariadb
+
+logins=$SAFEUSERCONF/my.cnf
+
+# with_options COMMAND...: runs it with the options of the server. They override my.cnf, so that no
+# setting there can make a takeover lose commits.
+with_options() {
+    "$@" --defaults-file="$SAFEUSERCONF/my.cnf" --user="$user" --datadir="$DATA" \
+        --port="$PORT" --socket="$socket" --pid-file="$SOCKETS/mysqld.pid" \
+        --innodb-flush-log-at-trx-commit=1 --innodb-doublewrite=1 --sync-binlog=1
+}
+
+# Succeeds if this module's server answers.
 answers() {
-    timeout 4 mariadb-admin --no-defaults --socket="$socket" --connect-timeout=3 ping
+    mariadb_answers
 }

@@ -49,7 +49,7 @@ started() {
     echo "${20}"
 }
 
-# Is it there, other than as a process that has ended?
+# Succeeds if a process exists and is not a zombie.
 lives() {
     read -r words 2>/dev/null <"/proc/$1/stat" || return 1
     words=${words##*) }
@@ -72,21 +72,21 @@ note() {
 # The names that distributions give the service of this database.
 services='postgresql|postgresql-[0-9]+'
 
-#: use listeners rivals stop_rivals report_user report_rivals
+#: use listeners rivals stop_rivals report_user report_directory report_rivals
 
 # Runs a command as the user of the database, without any other right.
 as_user() {
     (become "$@")
 }
 
-# The same in the place of this shell.
+# Like as_user, but the command replaces this shell.
 become() {
     cd / && HOME=/ exec setpriv --reuid="$user" --regid="$user" --init-groups -- "$@"
 }
 
 user=postgres
 
-# Sets pid to the main process; fails when it does not run. Its pid file is asked first, which may lie.
+# Sets pid to the main process, or fails if it does not run. The pid file may be outdated.
 master() {
     pid=
     read -r pid 2>/dev/null <"$DATA/postmaster.pid" || return 1
@@ -95,7 +95,7 @@ master() {
 
 #: use seconds
 
-# Does its pid file say that it accepts connections? That stands in the last line.
+# Succeeds if the last line of the pid file says that the server accepts connections.
 says_ready() {
     state=
     while read -r line; do
@@ -104,12 +104,16 @@ says_ready() {
     [ "$state" = ready ]
 }
 
-# Does it accept connections? Asked as the user that it knows: each look would else be an error in its log.
+#: use is_serving is_planning say problem data run_as value_of rejected
+
+#: preset postgresql
+
+# Succeeds if this module's server accepts connections.
 answers() {
-    as_user "$bin/pg_isready" -h "$SOCKETS" -p "$PORT" -U "$user" -d postgres -t 3
+    pg_answers "$SOCKETS" "$PORT"
 }
 
-# Sets version and bin: the version that the data is of, and its programs; the newest, where there is no data.
+# Sets version to that of the data, and bin to its programs. Without data, the newest ones are used.
 programs() {
     version=
     if read -r version 2>/dev/null <"$DATA/PG_VERSION"; then

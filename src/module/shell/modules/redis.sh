@@ -42,29 +42,34 @@ programs() {
 
 #: use seconds
 
+#: use is_serving is_planning say problem data run_as value_of
+
+#: preset redis
+
+address=127.0.0.1:$PORT
+
 # setting NAME [DEFAULT]: prints the value that redis.conf of this module gives a setting.
 setting() {
-    value=$(sed -nE "s/^\s*$1\s+([\"']?)(.*[^\"'[:space:]])\1\s*$/\2/Ip" "$SAFEUSERCONF/redis.conf" 2>/dev/null | tail -n 1)
-    printf '%s\n' "${value:-$2}"
+    redis_setting "$1" "$(cat "$SAFEUSERCONF/redis.conf" 2>/dev/null)" "$2"
 }
 
-# Succeeds if Redis serves clients, even if only some of them. It admits that it is loading only after a login.
-answers() {
-    said=$(
-        password=${PASSWORD:-$(setting requirepass)}
-        [ -z "$password" ] || export REDISCLI_AUTH="$password"
-        timeout 3 "$client" -h 127.0.0.1 -p "$PORT" ping 2>&1
-    )
-    case $said in
-        *LOADING*) echo "holdfast-alive: Redis is loading its data" && return 1 ;;
-        *'max number of clients'*) echo "holdfast-alive: Redis has as many clients as maxclients allows" ;;
-        *MISCONF*) echo "holdfast-alive: Redis cannot save, and refuses writes; its disk may be full" ;;
-        *BUSY*) echo "holdfast-alive: Redis is busy with a script" ;;
-        # A refused login, as after a change of the password, is an answer too.
-        *PONG | *NOAUTH* | *NOPERM*) echo "$said" ;;
-        *) echo "$said" && return 1 ;;
-    esac
+# Prints the configuration of the server. The last lines override redis.conf, so that no setting
+# there can make a takeover lose writes.
+whole_configuration() {
+    cat "$SAFEUSERCONF/redis.conf"
+    echo
+    [ -z "$PASSWORD" ] || printf 'requirepass %s\n' "$(redis_quote "$PASSWORD")"
+    printf '%s\n' "port $PORT" "dir $(redis_quote "$DATA")" 'daemonize no' 'logfile ""' \
+        'appendonly yes' 'appendfsync always' 'no-appendfsync-on-rewrite no' \
+        'aof-load-truncated yes'
 }
+
+# Succeeds if this module's server serves clients. It admits that it is loading only after a login.
+answers() (
+    password=${PASSWORD:-$(setting requirepass)}
+    [ -z "$password" ] || export REDISCLI_AUTH="$password"
+    redis_ready
+)
 
 # Sets snapshot and logs to the paths of the snapshot and of the folder of the append-only file, and log to the name of that file.
 data_files() {
