@@ -33,5 +33,6 @@ export const clusterFile = (...children: readonly Lines[]): string =>
 export function userconfigFile(comment: string, service: Lines): string {
   const root = element('safe', {}, service).map((line) => line.replaceAll('%', '%%'));
   // A comment must not contain two hyphens in a row.
-  return fileOf([`<!-- ${comment.replace(/-(?=-)/g, '- ')} -->`, ...root]);
+  const text = comment.replace(/-(?=-)/g, '- ');
+  return fileOf([text.startsWith('\n') ? `<!--${text}\n-->` : `<!-- ${text} -->`, ...root]);
 }

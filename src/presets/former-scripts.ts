@@ -21,7 +21,8 @@ const linesOf = {
 };
 
 /** The lines that were the same for all presets. */
-const frame = /^(#!\/bin\/sh|DIRS=('[^']*'|\S*)|.* && word=missing \|\| word=risk|exit 0)$/gm;
+const frame =
+  /^(#!\/bin\/sh|DIRS=('[^']*'|\\'|[\w/.@-])*|.* && word=missing \|\| word=risk|exit 0)$/gm;
 
 /** Returns the preset that wrote each command of a script, or null for one of the user. */
 export function authorsOf(script: string): (string | null)[] {

@@ -59,8 +59,9 @@ export function checkText(check: HealthCheck): string {
 /** Returns the userconfig.xml of a light module that watches a unit and its ports. */
 export function moduleXml(unit: string, checks: readonly HealthCheck[], port?: number): string {
   const name = unit.replace(/\.service$/, '');
-  const comment = `Written by \`holdfast watch ${name}\`. To change it, edit this file and run \`holdfast config\`.
-     docs/reference/monitors.md lists the checks.`;
+  const comment = `
+  Written by \`holdfast watch ${name}\`. To change it, edit this file and run \`holdfast config\`.
+  docs/reference/monitors.md lists the checks.`;
   const monitor = element('unit', { ident: moduleName(unit, []), name: unit, action: 'restart' });
   const service = element(
     'service',

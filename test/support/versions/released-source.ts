@@ -13,15 +13,28 @@ export function lacksCommit(commit: string): string | false {
 }
 
 /** Returns all exports of these files below `src`. */
-export async function importReleased(commit: string, files: readonly string[]): Promise<unknown> {
+export async function importReleased(
+  commit: string,
+  files: readonly string[],
+  { withModules = false } = {},
+): Promise<unknown> {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-released-'));
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
   const archive = join(folder, 'sources.tar');
-  execFileSync('git', ['archive', '-o', archive, commit, 'src', 'schema', 'package.json'], {
-    cwd: packageRoot,
-  });
+  const more = withModules ? ['modules', 'shell', 'tools'] : [];
+  execFileSync(
+    'git',
+    ['archive', '-o', archive, commit, 'src', 'schema', 'package.json', ...more],
+    {
+      cwd: packageRoot,
+    },
+  );
   execFileSync('tar', ['-xf', archive, '-C', folder]);
   symlinkSync(join(packageRoot, 'node_modules'), join(folder, 'node_modules'));
+  if (withModules) {
+    const write = "import('./tools/lib/shell.mjs').then((one) => one.writeModuleScripts())";
+    execFileSync(process.execPath, ['-e', write], { cwd: folder });
+  }
   // From here, the code finds the root of its package.
   const outfile = join(folder, 'dist/src/system/released.js');
   const contents = files.map((file) => `export * from './src/${file}.ts';`).join('\n');

@@ -1,0 +1,99 @@
+/** Runs `protect` from end to end under systemd: for a farm, and for the preset that the manual shows. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import { packageRoot } from '../../../src/system/version.ts';
+import { clientAddresses, curl, fromAllAddresses, unit } from '../../support/lab/contract/row.ts';
+import { sh, World } from '../../support/lab/spoiled/world.ts';
+import { lacksForSystemd } from '../../support/lab/systemd-host.ts';
+
+const world = new World();
+const write = (path: string, text: string): string => `cat >${path} <<'END'\n${text}\nEND\n`;
+const holdfast = (words: string) => sh(world.primary, `holdfast ${words} 2>&1`, false);
+
+/** Returns the servers that answer the clients of the farm. Rejects if one client gets an error. */
+async function answering(path: string): Promise<string> {
+  const pages = await sh(world.witness, fromAllAddresses(`-m 3 https://10.50.1.1${path}`));
+  return [...new Set(pages.split('\n'))].sort().join();
+}
+const untilAnswering = (path: string, servers: string) =>
+  world.until(async () => assert.equal(await answering(path), servers), 60_000);
+
+/** As on most sites, port 80 only redirects, and so says nothing about the application. */
+const site = `server { listen 80; return 301 https://$host$request_uri; }
+server {
+  listen 443 ssl; ssl_certificate /opt/site.pem; ssl_certificate_key /opt/site.pem;
+  location = /static { alias /etc/hostname; }
+  location / { proxy_pass http://127.0.0.1:9000/hostname; }
+}`;
+
+const manual = readFileSync(join(packageRoot, 'docs/operate/own-preset.md'), 'utf8');
+const example = (language: string): string =>
+  manual.split(`\`\`\`${language}\n`)[1]?.split('```')[0] ?? '';
+const folder = '/etc/holdfast/presets/shop';
+const ownPreset = `mkdir -p ${folder}; ${write(`${folder}/preset.json`, example('json'))}
+  ${write(`${folder}/inspect`, example('sh'))} chmod +x ${folder}/inspect`;
+
+describe('protect', { skip: lacksForSystemd('nginx', 'busybox-static') }, () => {
+  before(() => world.up({ front: true }));
+  after(() => world.down());
+
+  test('a farm leaves out a member that fails or hangs, but not all that fail together', async () => {
+    const { standby, witness } = world;
+    await sh(witness, `for one in ${clientAddresses}; do ip addr add $one/16 dev eth0; done`);
+    await world.onBoth(`${write('/etc/nginx/sites-available/default', site)}
+      openssl req -x509 -newkey ed25519 -nodes -subj /CN=site -keyout - -out - >/opt/site.pem
+      ${unit('app', 'ExecStart=/bin/busybox httpd -f -p 127.0.0.1:9000 -h /etc')}
+      systemctl enable --now app nginx`);
+    assert.match(await holdfast('protect nginx --vip 10.50.1.1'), /nginx is protected/);
+    await untilAnswering('/', 's1,s2');
+
+    await sh(standby, 'systemctl stop app');
+    await untilAnswering('/', 's1');
+    assert.equal((await world.shown('nginx')).verdict, 'atRisk');
+
+    await sh(world.primary, 'systemctl stop app');
+    await untilAnswering('/static', 's1,s2');
+    await world.until(async () => assert.match(await world.inspected('nginx'), /answers 502/));
+    await world.onBoth('systemctl start app');
+    await world.untilProtected('nginx');
+
+    assert.ok(standby.kill(/^nginx: worker/, 'SIGSTOP') > 0);
+    await untilAnswering('/', 's1,s2');
+    assert.match(await holdfast('unprotect nginx'), /nginx is removed/);
+  });
+
+  test("the manual's preset refuses what is unsafe, and its data survives a power cut", async () => {
+    const { primary, standby, witness } = world;
+    await world.onBoth(`mkdir -p /srv/shop /srv/uploads /etc/shop /opt/shop/plugins
+      ${write('/usr/local/bin/shopctl', '#!/bin/sh\nexec cat /etc/shop/$2')}
+      chmod +x /usr/local/bin/shopctl; touch /srv/shop/health; ln -s ../uploads /srv/shop
+      cd /etc/shop; echo /srv/uploads >uploads; echo always >flush
+      ${unit('shop', 'ExecStart=/bin/busybox httpd -f -p 7000 -h /srv/shop')}
+      systemctl enable --now shop`);
+    await sh(primary, `${ownPreset}; touch /opt/shop/plugins/tax`);
+    const protect = () => holdfast('protect shop --vip 10.50.1.2 --timing vm');
+    const refusal = await protect();
+    assert.match(refusal, /s1 is not ready: .*inspect gave no answer: cat: .*plugins/);
+    assert.match(refusal, /s2 is not ready: It lacks the preset/);
+
+    await world.onBoth(`${ownPreset}; echo tax >/etc/shop/plugins`);
+    assert.match(await protect(), /needs the plug-in tax, which s2 lacks/);
+    await sh(standby, 'touch /opt/shop/plugins/tax');
+    assert.match(await protect(), /port 7000 \(http \/health\)[^]*shop is protected/);
+
+    await sh(primary, 'echo post >>/etc/shop/plugins; echo never >/etc/shop/flush');
+    const risks = await world.inspected('shop');
+    assert.match(risks, /s2.*needs the plug-in post/);
+    assert.match(risks, /confirms orders before it writes them/);
+    await world.onBoth(`echo '#!/bin/sh' >${folder}/inspect`);
+    assert.match(await holdfast("module update shop -H '*'"), /replaced +bin\/presets\/shop\/insp/);
+    assert.match(await world.inspected('shop'), /the preset shop printed nothing/);
+
+    await sh(primary, 'echo picture >/srv/uploads/new');
+    await primary.power();
+    const upload = () => sh(witness, `${curl} -m 3 http://10.50.1.2:7000/uploads/new`);
+    await world.until(async () => assert.equal(await upload(), 'picture'));
+  });
+});
