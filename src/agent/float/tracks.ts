@@ -11,6 +11,7 @@ import type { TrackStatus } from '../../contract/float.ts';
 import { type Track, untried } from '../../core/farm/tracks.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { type Group, signalGroup } from '../../module/process.ts';
+import { within } from '../../system/time-limit.ts';
 import type { ScriptPorts } from '../app/scripts.ts';
 import type { Links } from '../network/interfaces.ts';
 import { keepForNext, Kept } from '../state/runtime.ts';
@@ -32,6 +33,8 @@ const shellOf = {
   root: evaluate,
   user: `exec setpriv --reuid="$1" --regid="$(id -g -- "$1")" --init-groups /bin/sh -c '${evaluate}'`,
 };
+
+const dyingMs = 500;
 
 /** Overload is no excuse for a track, but an end that has not been reported yet is awaited. */
 const lastChance: LoadMonitor = { answered() {}, late: () => delay(lateMs, 'failed'), stop() {} };
@@ -143,6 +146,8 @@ export class Tracks {
     signal.addEventListener('abort', kill);
     const end = await Promise.race([group.ended, once(signal, 'abort').then(() => null)]);
     signal.removeEventListener('abort', kill);
+    // Otherwise, the next check would find the dying command, and count it a second time.
+    if (end === null) await within(dyingMs, group.ended, () => null);
     if (end?.error) throw new Error(end.error);
     if (kind === 'exec' || end?.exit === 0) return failureOf(end);
     if (end?.exit === 3 || end?.exit === 4) return `${target} is not active`;

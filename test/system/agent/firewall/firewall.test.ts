@@ -4,13 +4,16 @@
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
-import type { ClusterConfig } from '../../../../src/config/model.ts';
+import { inspectFirewall } from '../../../../src/agent/inspection/network.ts';
+import type { ClusterConfig, ModuleConfig } from '../../../../src/config/model.ts';
 import {
   checkFirewall,
   missingRules,
   type Rulesets,
 } from '../../../../src/agent/firewall/check.ts';
+import { temporaryPaths } from '../../../support/module/helpers.ts';
 import { lacks } from '../../../support/privileges.ts';
 
 const skip = lacks('namespaces');
@@ -208,4 +211,19 @@ if (: </dev/tcp/$0/80); then echo open; else echo closed; fi""", sys.argv[1]], c
     const target = 'ip link set lo up; ip addr add 10.9.9.9 dev lo';
     check(`port ${port} is translated`, `${target}\n${nft('ct status dnat accept', nat)}`);
   }
+});
+
+it('rules that cannot be read are a risk, but a missing program is none', async (t) => {
+  const { run } = temporaryPaths(t);
+  mkdirSync(run, { recursive: true });
+  const { PATH } = process.env;
+  t.after(() => Object.assign(process.env, { PATH }));
+  process.env['PATH'] = run;
+  const vip = { groups: [], interfaces: [{ virtualInterface: { addrs: web } }] };
+  const config = { service: { mode: 'mirror' }, vip, ready: { port: 80 } };
+  const inspect = () => inspectFirewall(config as unknown as ModuleConfig, 'standby');
+  assert.deepEqual((await inspect()).findings, []);
+  writeFileSync(`${run}/nft`, '#!/bin/sh\nexit 1\n', { mode: 0o755 });
+  const { findings, traits } = await inspect();
+  assert.deepEqual([findings[0]?.reason.code, traits], ['HF-RISK-059', []]);
 });
