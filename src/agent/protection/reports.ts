@@ -50,6 +50,7 @@ const drill = z.looseObject({
   node: text,
   beganWallMs: number,
   endedWallMs: number,
+  orderMs: number.optional(),
   outcome: z.enum(['passed', 'failed', 'interrupted']),
   recoveryMs: number.nullable(),
   reason: reason.nullable(),
