@@ -215,18 +215,26 @@ expect_port() {
 }
 
 # all_answer PATTERN FUNCTION: for `ready`, calls the function with the process of each instance.
-# One that does not run is left to the monitor of its unit.
+# One that does not run is left to the monitor of its unit. One that does not answer is marked, so
+# that the next stop does not wait minutes for it.
 all_answer() {
     found='' alive=''
     for unit in $(units_with_parts); do
         pid=$(unit_process "$unit" "$1") || continue
         found=yes
         said=$("$2" "$pid" 2>&1)
-        case $?:$said in
+        code=$?
+        mark=$SAFEUSERVAR/unresponsive.$unit
+        [ ! -e "$mark" ] || rm -f "$mark"
+        case $code:$said in
             0:holdfast-alive:*) alive=$said ;;
             0:*) ;;
             *:holdfast-alive:*) say "$said" && return 1 ;;
-            *) say "$unit does not answer. $said" && return 1 ;;
+            *)
+                [ ! -d "$SAFEUSERVAR" ] || touch "$mark"
+                say "$unit does not answer. $said"
+                return 1
+                ;;
         esac
     done
     [ -n "$found" ] || { say "No process of $SERVICES has the name $1." && return 1; }

@@ -132,6 +132,18 @@ start_services() {
     start_dependents
 }
 
+# end_unresponsive UNIT: gives a database only 10 s to stop if its last health check got no answer.
+# Its unit would wait for up to an hour, although the commits survive a kill.
+end_unresponsive() {
+    mark=$SAFEUSERVAR/unresponsive.${1%.service}
+    [ -e "$mark" ] || return 0
+    rm -f "$mark"
+    timeout 10 systemctl stop "$1"
+    [ $? = 124 ] || return 0
+    echo "killing $1, which does not answer and has not ended within 10 s"
+    systemctl kill --signal=KILL "$1"
+}
+
 # end_services yes|no: the last one first; "yes" gives an application that hangs no more time.
 end_services() {
     reversed=
@@ -151,6 +163,7 @@ end_services() {
         # An administrator's start must not cut the wait short, because the service would then be killed.
         # The stop of a service does not wait for its workers.
         for unit in "$service" $(workers "$service"); do
+            end_unresponsive "$unit"
             until order stop "$unit" || [ $? != 2 ]; do :; done
         done
     done

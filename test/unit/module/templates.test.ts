@@ -77,6 +77,14 @@ test('a directory that the monitor would take for a pattern is refused', (t) => 
   assert.match(run(`${given} DATA='/srv/db (new)/data'; report_directory`), /^missing DIR/);
 });
 
+test('only a unit that has not answered is killed when its stop takes long', (t) => {
+  const { bin, run } = setup(t, 'mirror', { systemctl: '' });
+  writeFileSync(join(bin, 'timeout'), '#!/bin/sh\nexit 124\n', { mode: 0o755 });
+  const said = run(`PATH=$PATH:/usr/bin SERVICES='hung.service slow'
+    touch $SAFEUSERVAR/unresponsive.hung; end_services no; end_services no`);
+  assert.deepEqual(said.match(/killing [\w.]+/g), ['killing hung.service']);
+});
+
 test('commas separate the units in SERVICES, as blanks do', (t) => {
   const { bin, run } = setup(t, 'mirror', {});
   writeFileSync(join(bin, 'systemctl'), '#!/bin/sh\n[ "$1" != is-failed ]\n', { mode: 0o755 });
