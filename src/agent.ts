@@ -20,6 +20,7 @@ import type { ConsoleSocket } from './api/server.ts';
 import { clusterKeys, keyFiles, loadKeys, type NodeKeys } from './cluster/certificates/pki.ts';
 import { Authority } from './cluster/certificates/authority.ts';
 import { followRename } from './cluster/membership/rename-files.ts';
+import type { ProtectorParts } from './protect/protector.ts';
 import { ServerService } from './cluster/membership/server-commands.ts';
 import { TokenStore } from './cluster/membership/join-token.ts';
 import type { ClusterConfig } from './config/model.ts';
@@ -254,17 +255,17 @@ async function main(): Promise<void> {
     // The HTTP server takes as long to load as everything else together, and the farm must not wait
     // for it.
     const { startApi } = await import('./api/server.ts');
-    const { Protector } = await import('./protect/protector.ts');
+    const setUp = await openSetUp({ agent: node, cluster: service, paths, journal });
     const api = await startApi(node, {
       keys,
       cluster: service,
       ...{ servers, people, past, audit, alerts, alertDesk },
       ...openPlannedWork({ paths, node, beat, service, alertDesk, journal }),
-      replacement,
-      protector: new Protector({ agent: node, cluster: service, paths, journal }),
+      ...{ replacement, ...setUp },
       ...{ serverPaths: paths, socketPath: paths.agentSocket },
       console: consoleSocket(paths, clusterNow, alerts),
     });
+    setUp.deployer.settleSoon(0);
     return { api, audit, people };
   });
   // This may apply another cluster.xml and therefore end this agent, and `end` needs everything
@@ -288,6 +289,14 @@ async function main(): Promise<void> {
     process.exit(status);
   }
   await end(await stopping, 0);
+}
+
+/** Loads what installs and protects modules. Only the API needs it. */
+async function openSetUp(parts: ProtectorParts) {
+  const { Deployer } = await import('./cluster/modules/deployer.ts');
+  const { Protector } = await import('./protect/protector.ts');
+  const deployer = new Deployer(parts);
+  return { deployer, protector: new Protector({ ...parts, deployer }) };
 }
 
 /** Finds out whether this agent could take over from the running one, and changes nothing. */

@@ -23,6 +23,7 @@ import type {
   ChannelTest,
   SettingChanged,
 } from '../contract/alert-delivery.ts';
+import type { Deployed } from '../contract/deployment.ts';
 import type { Protected, ProtectPlan, ProtectProgress, Unprotected } from '../contract/protect.ts';
 import type { Protection, RiskList } from '../contract/protection.ts';
 import type { EvacuationPlan, ExplainedDrill } from '../contract/planned-work.ts';
@@ -214,6 +215,7 @@ export interface JsonAnswers {
   readonly 'Takeover[]': readonly Takeover[];
   readonly 'Template[]': readonly Template[];
   readonly 'TimingRow[]': readonly TimingRow[];
+  readonly Deployed: Deployed;
   readonly TogetherAnswer: TogetherAnswer;
   readonly UpgradeStatus: UpgradeStatus;
   readonly Protected: Protected;

@@ -10,6 +10,7 @@ import type { UpgradeCommands } from '../contract/upgrade.ts';
 import type { Replacement } from '../agent/upgrade/agent-replacement.ts';
 import type { FileAnswers, JsonAnswers, PrivateAnswers, StreamAnswers } from './answers.ts';
 import type { ClusterService } from '../cluster/membership/service.ts';
+import type { Deployer } from '../cluster/modules/deployer.ts';
 import type { Paths } from '../system/paths.ts';
 import type { Protector } from '../protect/protector.ts';
 import type { Views } from './views.ts';
@@ -119,6 +120,8 @@ export interface RouteContext {
   readonly alerts: Alerts;
   readonly alertDesk: AlertCommands;
   readonly upgrade: UpgradeCommands;
+  /** Missing where the agent has no socket of its own. */
+  readonly deployer?: Deployer;
   readonly protector?: Protector;
   readonly drills?: DrillCommands;
   readonly evacuation?: EvacuationCommands;

@@ -1,17 +1,18 @@
 /** `module install --set` and `--start`: fills in a module, installs it on its servers and brings it into service. */
 import type { AgentClient } from '../client/client.ts';
 import { ManyErrors } from '../cluster/modules/all-or-none.ts';
+import { orderFor } from '../cluster/modules/archive-deployment.ts';
+import { requestDeployment, throwErrors } from '../cluster/modules/deploy-request.ts';
+import { needPrerequisites } from '../cluster/modules/first-start.ts';
 import { preparedTemplate } from '../cluster/modules/forms.ts';
 import { macroFields, modeOf } from '../config/form.ts';
 import { type ClusterConfig, parseModuleConfig } from '../config/index.ts';
 import { validCluster } from '../api/cluster-edit.ts';
-import type { FilledForm, PrerequisitesAnswer } from '../contract/answers/configuration.ts';
-import type { Draft, Prerequisite } from '../contract/configuration.ts';
+import type { FilledForm } from '../contract/answers/configuration.ts';
 import { HoldfastError } from '../errors.ts';
 import { packagedConfig, withConfig } from '../module/package.ts';
 import { assignments } from './assignments.ts';
 import { warningLines } from './exit.ts';
-import { bringIntoService } from './first-start.ts';
 import { moduleLine } from './format.ts';
 import { type CommonOptions, fromNodes, printJson, type Run } from './run.ts';
 
@@ -25,9 +26,6 @@ export interface Source {
 interface SetupOptions extends CommonOptions {
   readonly replace?: boolean;
 }
-
-/** The check waits for disks and scripts, whose own limits end before this. */
-const checkMs = 120_000;
 
 /** Returns the module with the values of --set. Throws all errors that its configuration then has. */
 export async function filledIn(
@@ -60,12 +58,12 @@ export async function filledIn(
   return { ...source, archive: await withConfig(name, archive, filled.xml) };
 }
 
-/** Does what is still to be done until the module runs on its servers, so that a repetition continues after a failure. */
+/** Does what is still to be done until the module runs on its servers. A failure is undone. */
 export async function setUp(run: Run, options: SetupOptions, source: Source): Promise<void> {
   const { name, archive, template } = source;
   const client = run.io.connect();
   const xml = packagedConfig(name, archive);
-  const { host, pair } = placeOf(await clusterOf(client), name, xml);
+  const host = placeOf(await clusterOf(client), name, xml);
   const answers = await fromNodes(run, { ...host, ...options }, async (server) => {
     const { node, modules } = await server.status();
     const { errors, warnings } = await server.reviewConfig(name, xml, true);
@@ -77,28 +75,18 @@ export async function setUp(run: Run, options: SetupOptions, source: Source): Pr
     return result;
   });
   const nodes = servers.map(({ node }) => node);
-  const having = servers.filter(({ present }) => present !== undefined).map(({ node }) => node);
-  const isNewTemplate = template !== null && having.length === 0;
-  const notes = isNewTemplate
+  // Unlike any other module, a ready-made one can be checked before it is installed.
+  const isNewTemplate = template !== null && servers.every(({ present }) => present === undefined);
+  const advice = isNewTemplate
     ? await needPrerequisites(client, name, nodes, { template, xml })
     : [];
-  let changed = false;
-  // A server with a different module of this name refuses before any other has got the new one.
-  for (const node of new Set([...having, ...nodes])) {
-    const status = await client.onNode(node).installModule(name, archive, options.replace === true);
-    const isNew = !('changed' in status) || status.changed === true;
-    changed ||= isNew;
-    if (isNew && ['PRIM', 'ALONE', 'UP'].includes(status.state)) {
-      notes.push(
-        `The application on ${node} keeps its former settings until \`holdfast restart ${name} -H ${node}\`.`,
-      );
-    }
-  }
-  if (!isNewTemplate && servers.every(({ present }) => (present?.state ?? 'STOP') === 'STOP')) {
-    notes.push(...(await needPrerequisites(client, name, nodes, { template: null, xml: null })));
-  }
-  const { hasOrdered, sides } = await bringIntoService(client, name, nodes, pair);
-  changed ||= hasOrdered;
+  const order = orderFor(archive, nodes, 'ready', options.replace);
+  const { changed, errors, notes: later } = await requestDeployment(client, name, order);
+  throwErrors(errors);
+  const notes = [...new Set([...advice, ...later])];
+  const sides = await Promise.all(
+    nodes.map(async (node) => ({ node, status: await client.onNode(node).module(name) })),
+  );
   const warnings = servers[0]?.warnings ?? [];
   if (options.json === true)
     printJson(run.io, { module: name, changed, servers: sides, warnings, notes });
@@ -114,41 +102,12 @@ export async function setUp(run: Run, options: SetupOptions, source: Source): Pr
 const clusterOf = async (client: AgentClient): Promise<ClusterConfig> =>
   validCluster(await client.clusterXml());
 
-/** Returns the default for -H, and the two servers of a mirror that can be its primary. */
+/** Returns the default for -H. */
 function placeOf(cluster: ClusterConfig, name: string, xml: string) {
-  if (modeOf(xml) === 'light') return { host: {}, pair: [] };
+  if (modeOf(xml) === 'light') return {};
   const { config, errors } = parseModuleConfig(xml, { name, cluster, env: process.env });
   if (config === null) throw new ManyErrors(errors.map((error) => error.toRecord()));
   const pair = cluster.nodes.filter(({ id }) => config.servers.includes(id));
   const all = [...pair, ...(config.rfs?.distant ?? [])].map((node) => node.name);
-  return { host: { host: all.join(',') || '*' }, pair: pair.map((node) => node.name) };
-}
-
-/** Returns the advice of the servers. Throws HF-SETUP-007 for everything without which the module would not work. */
-async function needPrerequisites(
-  client: AgentClient,
-  module: string,
-  nodes: readonly string[],
-  draft: Draft,
-): Promise<string[]> {
-  const { cluster, servers } = await client.ask<PrerequisitesAnswer>({
-    method: 'POST',
-    path: `/cluster/modules/${encodeURIComponent(module)}/check`,
-    json: { ...draft, nodes },
-    timeoutMs: checkMs,
-  });
-  const missing = (node: string, all: readonly Prerequisite[]) =>
-    all
-      .filter(({ state }) => state === 'missing')
-      .map(({ text, command }) => {
-        const remedy = command === '' ? 'Remove the cause' : `Run \`${command}\` there`;
-        return new HoldfastError('HF-SETUP-007', { module, node, text, remedy }).toRecord();
-      });
-  const errors = [
-    ...servers.flatMap((one) => [...one.errors, ...missing(one.node, one.prerequisites)]),
-    ...missing(nodes.join(' and '), cluster),
-  ];
-  if (errors.length > 0) throw new ManyErrors(errors);
-  const all = [...servers.flatMap((one) => one.prerequisites), ...cluster];
-  return [...new Set(all.filter(({ state }) => state === 'advice').map(({ text }) => text))];
+  return { host: all.join(',') || '*' };
 }

@@ -1,5 +1,6 @@
 /** Edits single elements in the text of a cluster.xml, and leaves everything else as its author wrote it. */
 import { Problems } from './problems.ts';
+import { spell, textOf } from './spelling.ts';
 import * as writer from './xml-writer.ts';
 import { type Element, type Span, withXml } from './xml.ts';
 
@@ -18,14 +19,11 @@ export function elementText(name: string, values: Values): string {
   return writer.element(name, Object.fromEntries(given)).join('');
 }
 
-/** Returns where an element is, including its end tag. It must contain no element of its own name. */
-export function spanOf(xml: string, { name, at = 0 }: Element): Span {
+/** Returns where an element is, including its end tag. */
+export function spanOf(xml: string, { at = 0 }: Element): Span {
   const from = at + (xml.startsWith('\ufeff') ? 1 : 0);
-  // Comments may contain anything, so they become blanks of the same length.
-  const text = xml.slice(from).replace(/<!--[^]*?-->/g, (comment) => ' '.repeat(comment.length));
-  const [tag = ''] = /^(?:"[^"]*"|'[^']*'|[^"'>])*>/.exec(text) ?? [];
-  const length = tag.endsWith('/>') ? tag.length : text.indexOf('>', text.indexOf(`</${name}`)) + 1;
-  return { from, to: from + length };
+  const [spelled] = spell(xml.slice(from)).children;
+  return { from, to: from + (spelled === undefined ? 0 : textOf(spelled).length) };
 }
 
 /** Replaces an element. If it is replaced by nothing and had a line of its own, that line is removed. */

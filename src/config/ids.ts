@@ -4,6 +4,7 @@
  */
 import { nodesMax } from './cluster.ts';
 import type { ClusterConfig } from './model.ts';
+import { editXml, elementsIn, nameIn } from './spelling.ts';
 
 /**
  * Returns the text of a new cluster.xml in which each server that was already in the cluster keeps
@@ -25,16 +26,14 @@ export function withIdsOf(
     ids.set(name, id);
   }
   if (next.nodes.every(({ id, name }) => ids.get(name) === id)) return xml;
-  // Comments are matched too, so that text inside them is not taken for elements.
-  const tag = /<!--[^]*?-->|<node\b(?:[^>"']|"[^"]*"|'[^']*')*>/g;
-  return xml.replace(tag, (node) => {
-    const name = /\sname\s*=\s*["']\s*([^"']*?)\s*["']/.exec(node)?.[1] ?? '';
-    if (node.startsWith('<!--')) return node;
-    const bare = node.replace(/\s+id\s*=\s*(?:"[^"]*"|'[^']*')/, '');
-    const id = ids.get(name);
-    // It is enough to write the id where a server is first mentioned.
-    ids.delete(name);
-    return id === undefined ? bare : bare.replace(/\s*(\/?>)$/, ` id="${id}"$1`);
+  return editXml(xml, (file) => {
+    for (const node of elementsIn(file, 'node')) {
+      const id = ids.get(nameIn(node));
+      // It is enough to write the id where a server is first mentioned.
+      ids.delete(nameIn(node));
+      node.attributes.delete('id');
+      if (id !== undefined) node.attributes.set('id', ` id="${id}"`);
+    }
   });
 }
 

@@ -3,20 +3,8 @@
  * wrote always wins, and the text keeps its comments and layout.
  */
 import { Problems } from './problems.ts';
+import { contentOf, spell, type Spelled, textOf, valueIn } from './spelling.ts';
 import { withXml } from './xml.ts';
-
-/** An element as it is spelled. Its parts, joined in this order, give its text. */
-interface Spelled {
-  /** The blanks, comments and text before it. */
-  lead: string;
-  readonly name: string;
-  /** The text of each attribute with the blanks before it, by name. */
-  attributes: Map<string, string>;
-  tagEnd: string;
-  children: Spelled[];
-  /** What follows the last child, including the end tag. */
-  tail: string;
-}
 
 export interface MergedConfig {
   readonly xml: string;
@@ -51,53 +39,8 @@ export function mergeConfig(
   return { xml: contentOf(file), notes };
 }
 
-const markup =
-  /<!--[^]*?-->|<!\[CDATA\[[^]*?\]\]>|<\?[^]*?\?>|<![^>]*>|<(\/?)([^\s/>]+)((?:\s+[^\s=/>]+\s*=\s*(?:"[^"]*"|'[^']*'))*)(\s*\/?>)/g;
-const attribute = /\s+([^\s=]+)\s*=\s*(?:"[^"]*"|'[^']*')/g;
-
-/** Splits a well-formed text. The result stands for the file, and its only child is the root element. */
-function spell(xml: string): Spelled {
-  const file: Spelled = {
-    lead: '',
-    name: '',
-    attributes: new Map(),
-    tagEnd: '',
-    children: [],
-    tail: '',
-  };
-  const open: Spelled[] = [];
-  let at = 0;
-  for (const found of xml.matchAll(markup)) {
-    const [tag, slash, name, list = '', tagEnd = ''] = found;
-    if (name === undefined) continue;
-    const lead = xml.slice(at, found.index);
-    at = found.index + tag.length;
-    if (slash === '/') {
-      (open.pop() ?? file).tail = lead + tag;
-      continue;
-    }
-    const attributes = new Map(
-      Array.from(list.matchAll(attribute), ([text, key = '']) => [key, text]),
-    );
-    const element = { lead, name, attributes, tagEnd, children: [], tail: '' };
-    (open.at(-1) ?? file).children.push(element);
-    if (!tagEnd.includes('/')) open.push(element);
-  }
-  file.tail = xml.slice(at);
-  return file;
-}
-
-const contentOf = ({ children, tail }: Spelled): string =>
-  children.map((child) => child.lead + textOf(child)).join('') + tail;
-
-const textOf = (element: Spelled): string =>
-  `<${element.name}${[...element.attributes.values()].join('')}${element.tagEnd}${contentOf(element)}`;
-
 /** Returns the text of an element without its comments and layout. */
 const meaningOf = (element: Spelled): string => textOf(element).replace(/<!--[^]*?-->|\s+/g, '');
-
-const valueIn = ({ attributes }: Spelled, name: string): string | undefined =>
-  /["']([^]*).$/.exec(attributes.get(name) ?? '')?.[1];
 
 const keyOf = (element: Spelled): string | undefined =>
   valueIn(element, 'ident') ?? valueIn(element, 'name');

@@ -5,6 +5,7 @@
 import { isIP } from 'node:net';
 import type { ClusterConfig } from './model.ts';
 import { isNear, type OwnAddress } from './reach.ts';
+import { changeValue, editXml, elementsIn, nameIn } from './spelling.ts';
 
 /** An address of this server that could take the place of one in cluster.xml. */
 export interface Candidate extends Pick<OwnAddress, 'addr' | 'prefix'> {
@@ -41,31 +42,19 @@ export function movedAddresses(
 
 /** Returns the text of a cluster.xml with other addresses of its servers. Everything else stays. */
 export function withAddresses(xml: string, moved: ReadonlyMap<string, string>): string {
-  return eachNode(xml, (node) => {
-    // If both are given, `addr` is how others see the server behind a NAT gateway.
-    const name = /\sladdr\s*=/.test(node) ? 'laddr' : 'addr';
-    return withAttribute(node, name, (addr) => moved.get(addr) ?? addr);
+  return editXml(xml, (file) => {
+    for (const node of elementsIn(file, 'node')) {
+      // If both are given, `addr` is how others see the server behind a NAT gateway.
+      const name = node.attributes.has('laddr') ? 'laddr' : 'addr';
+      changeValue(node, name, (addr) => moved.get(addr.trim()) ?? addr);
+    }
   });
 }
 
 /** Returns the text of a cluster.xml with another name for a server. Everything else stays. */
 export function withName(xml: string, former: string, name: string): string {
-  return eachNode(xml, (node) =>
-    withAttribute(node, 'name', (found) => (found === former ? name : found)),
-  );
-}
-
-function eachNode(xml: string, change: (node: string) => string): string {
-  // Comments are matched too, so that text inside them is not taken for elements.
-  const tag = /<!--[^]*?-->|<node\b(?:[^>"']|"[^"]*"|'[^']*')*>/g;
-  return xml.replace(tag, (found) => (found.startsWith('<!--') ? found : change(found)));
-}
-
-function withAttribute(tag: string, name: string, change: (value: string) => string): string {
-  const attribute = new RegExp(`(\\s${name}\\s*=\\s*)(?:"([^"]*)"|'([^']*)')`);
-  return tag.replace(
-    attribute,
-    (_all, start: string, double?: string, single?: string) =>
-      `${start}"${change((double ?? single ?? '').trim())}"`,
-  );
+  return editXml(xml, (file) => {
+    for (const node of elementsIn(file, 'node'))
+      if (nameIn(node) === former) changeValue(node, 'name', () => name);
+  });
 }

@@ -39,7 +39,17 @@ export const setupErrors = {
     hint: 'Run `holdfast prim {module}` on the server with the right files, and `holdfast second fullsync {module}` on the other one, whose files go to the quarantine.',
   },
   'HF-SETUP-009': {
-    sentence: 'module {module} is installed, but is not ready on {node}: {reason}',
-    hint: '`holdfast why {module}` there shows more. Remove the cause, and repeat this command.',
+    sentence: 'module {module} did not start on {node}: {reason}',
+    hint: 'Remove the cause, and repeat this command. The output of the scripts is in /var/log/holdfast/modules/{module} on that server.',
+    http: 409,
+  },
+  'HF-SETUP-010': {
+    sentence: 'the change of {module} could not be undone on {node} yet: {reason}',
+    hint: 'The agent of this server keeps trying, and `holdfast events` shows when it has succeeded.',
+  },
+  'HF-SETUP-011': {
+    sentence: 'the agent has ended while it was setting up {module}',
+    hint: 'The next agent undoes the order unless it was complete. `holdfast events` shows which; you can then repeat the command.',
+    exit: 69,
   },
 } as const;

@@ -1,20 +1,24 @@
 /** Brings a module with floating addresses onto its servers, and removes it from them. */
-import { setTimeout as delay } from 'node:timers/promises';
-import { hasNotStarted } from '../agent/hosted-module.ts';
 import type { AgentClient } from '../client/client.ts';
 import { ManyErrors } from '../cluster/modules/all-or-none.ts';
+import { requestDeployment, throwErrors } from '../cluster/modules/deploy-request.ts';
+import { poll } from '../cluster/modules/start-modes.ts';
+import { servingLast } from '../cluster/modules/undo.ts';
+import { expandMacros } from '../config/macros.ts';
+import { Problems } from '../config/problems.ts';
+import { changeValue, editXml, elementsIn, removeElements, spell } from '../config/spelling.ts';
+import { parseAddress } from '../config/values.ts';
+import { type Element, withXml } from '../config/xml.ts';
 import type { ModuleStatus } from '../contract/agent.ts';
 import type { ModuleConfiguration } from '../contract/answers/configuration.ts';
 import type { FloatStatus } from '../contract/float.ts';
-import { type ErrorRecord, HoldfastError, messageOf } from '../errors.ts';
+import { type ErrorRecord, HoldfastError } from '../errors.ts';
 import { readPackage } from '../module/package.ts';
 import { writeZip, type ZipEntry } from '../module/zip.ts';
 import { type ModuleFiles, userconfig } from './module.ts';
 
-/** The command replaces only modules whose first comment begins like this. */
+/** The command replaces only modules with this in a comment at the top of the file. */
 export const ownMark = 'Written by `holdfast float`';
-/** How long the servers may take to agree on a holder. */
-const settleMs = 15_000;
 
 export interface Server {
   readonly node: string;
@@ -56,6 +60,29 @@ const ranOn = (server: Server, module: string): boolean =>
 const configuration = ({ client }: Server, module: string) =>
   client.ask<ModuleConfiguration>({ method: 'GET', path: `/modules/${module}/config` });
 
+/** Returns the virtual IPs of a userconfig.xml in their standard form, even if it has errors. */
+function addressesIn(xml: string): readonly string[] {
+  const problems = new Problems('userconfig.xml');
+  const below = ({ name, attributes, children }: Element): readonly string[] => {
+    if (name !== 'virtual_addr') return children.flatMap(below);
+    const address = parseAddress(attributes.get('addr')?.value.trim() ?? '');
+    return address === null ? [] : [address.text];
+  };
+  const found = withXml(xml, 'safe', problems, (file) => {
+    expandMacros(file, process.env, problems);
+    return below(file.root);
+  });
+  return found ?? [];
+}
+
+const isOwn = (xml: string): boolean => spell(xml).children[0]?.lead.includes(ownMark) ?? false;
+
+const withoutAddresses = (xml: string): string =>
+  editXml(xml, (file) => {
+    removeElements(file, ({ name }) => name === 'float' || name === 'vip');
+    for (const service of elementsIn(file, 'service')) changeValue(service, 'mode', () => 'light');
+  });
+
 /** Returns the module in which one of these addresses floats, or null. */
 export async function moduleWith(
   servers: readonly Server[],
@@ -64,11 +91,7 @@ export async function moduleWith(
   for (const server of servers) {
     for (const { name } of server.modules.filter(({ float }) => float !== undefined)) {
       const { xml } = await configuration(server, name);
-      const forms = addrs.flatMap((addr) => [
-        `<virtual_addr addr="${addr}"`,
-        `"VIP" value="${addr}"`,
-      ]);
-      if (forms.some((form) => xml.includes(form))) return name;
+      if (addressesIn(xml).some((addr) => addrs.includes(addr))) return name;
     }
   }
   return null;
@@ -86,7 +109,7 @@ export async function plan(
     const { node, client } = server;
     const present =
       statusOn(server, module) === undefined ? null : await configuration(server, module);
-    if (present?.xml.includes(ownMark) === false)
+    if (present !== null && !isOwn(present.xml))
       throw new HoldfastError('HF-FLOAT-002', { module, node });
     const former = present === null ? null : await client.packageModule(module);
     const step = { ...server, former, next: null, warnings: [] };
@@ -129,7 +152,7 @@ async function prerequisites(
   isJoining: boolean,
 ): Promise<readonly ErrorRecord[]> {
   // A server that joins would take the holder for a stranger, so it is not asked about the addresses.
-  const draft = isJoining ? xml.replace(/<float[^]*<\/vip>/, '').replace('"farm"', '"light"') : xml;
+  const draft = isJoining ? withoutAddresses(xml) : xml;
   const found = await client.prerequisites(module, { template: 'float', xml: draft }, false);
   const records = (wanted: string) =>
     found.prerequisites
@@ -165,74 +188,34 @@ function archiveOf(present: readonly ZipEntry[], files: ModuleFiles): Uint8Array
 }
 
 /** Performs the steps, whose order is that of preference. After a failure, it restores what was there. */
-export async function apply(module: string, steps: readonly Step[]): Promise<void> {
-  const due = steps.filter(({ action }) => action !== 'none');
-  const staying = due.filter(({ next }) => next !== null);
-  // Servers with different addresses must not run at the same time.
-  const stopping = due.some(({ action }) => action === 'restart') ? holderLast(due, module) : [];
-  try {
-    for (const step of stopping)
-      if (step.former !== null) await step.client.command(module, 'stop');
-    for (const { client, former, next } of staying) {
-      if (next !== null && next !== former)
-        await client.installModule(module, next, former !== null);
-    }
-    for (const step of staying) await start(step, module);
-    for (const step of due) if (step.next === null) await remove(step, module);
-  } catch (error) {
-    const left = await takeBack(module, due, stopping.length > 0);
-    if (left.length === 0 || !(error instanceof HoldfastError)) throw error;
-    throw new ManyErrors([error.toRecord(), ...left]);
-  }
-}
-
-/** Returns an error for each server that could not be restored. */
-async function takeBack(
+export async function apply(
   module: string,
   steps: readonly Step[],
-  needsStop: boolean,
-): Promise<readonly ErrorRecord[]> {
-  const left = new Map<string, ErrorRecord>();
-  const onEach = async (work: (step: Step) => Promise<unknown>): Promise<void> => {
-    for (const step of steps.filter(({ node }) => !left.has(node))) {
-      await work(step).catch((cause: unknown) => {
-        const values = { module, node: step.node, reason: messageOf(cause) };
-        left.set(step.node, new HoldfastError('HF-FLOAT-007', values).toRecord());
-      });
-    }
-  };
-  await onEach(async (step) => {
-    const { client, former } = step;
-    const isThere = (await client.modules()).some(({ name }) => name === module);
-    if (isThere && (needsStop || !ranOn(step, module))) await client.command(module, 'stop');
-    if (former !== null) await client.installModule(module, former, true);
-    else if (isThere) await client.uninstallModule(module);
+  agent = steps[0]?.client,
+): Promise<void> {
+  const due = steps.filter(({ action }) => action !== 'none');
+  if (agent === undefined || due.length === 0) return;
+  const texts = due.map(({ next }) => next && Buffer.from(next).toString('base64'));
+  const archives = [...new Set(texts)].filter((text) => text !== null);
+  const { errors } = await requestDeployment(agent, module, {
+    archives,
+    servers: due.map(({ node }, at) => ({
+      node,
+      archive: texts[at] ? archives.indexOf(texts[at]) : null,
+    })),
+    start: 'float',
+    replace: true,
+    // Servers with different addresses must not run at the same time.
+    stopFirst: due.some(({ action }) => action === 'restart'),
   });
-  await onEach(async (step) => ranOn(step, module) && start(step, module));
-  return [...left.values()];
+  throwErrors(errors.map((error) => ({ ...error, code: ownCodes[error.code] ?? error.code })));
 }
 
-/** Waits for the first results of the checks, so that a slow check does not cost a preferred server its turn. */
-async function start({ node, client }: Server, module: string): Promise<void> {
-  if ((await client.module(module)).state !== 'STOP') return;
-  if (hasNotStarted(await client.command(module, 'start')))
-    throw new HoldfastError('HF-CLI-037', { module, node });
-  await poll(
-    () => client.module(module),
-    ({ float }) => isChecked(float),
-  );
-}
-
-async function remove({ client }: Server, module: string): Promise<void> {
-  await client.command(module, 'stop');
-  await client.uninstallModule(module);
-}
-
-/** In this order, stopping the servers does not pass the addresses from one to the next. */
-function holderLast<S extends Server>(servers: readonly S[], module: string): readonly S[] {
-  const rank = (server: S): number => Number(statusOn(server, module)?.float?.role === 'holder');
-  return servers.toSorted((a, b) => rank(a) - rank(b));
-}
+/** Scripts know these failures of `float` by other codes. */
+const ownCodes: Partial<Record<string, ErrorRecord['code']>> = {
+  'HF-SETUP-009': 'HF-CLI-037',
+  'HF-SETUP-010': 'HF-FLOAT-007',
+};
 
 /** Returns the servers that had the module. Rejects with HF-FLOAT-006. */
 export async function removeEverywhere(
@@ -243,7 +226,10 @@ export async function removeEverywhere(
   if (having.some((server) => statusOn(server, module)?.float === undefined)) {
     throw new HoldfastError('HF-FLOAT-006', { module });
   }
-  for (const server of holderLast(having, module)) await remove(server, module);
+  for (const { client } of servingLast(having, (server) => statusOn(server, module))) {
+    await client.command(module, 'stop');
+    await client.uninstallModule(module);
+  }
   return having.map(({ node }) => node);
 }
 
@@ -268,11 +254,4 @@ export function settled(
       ) &&
       (all.some((one) => one?.role === 'holder') || all.every(hasFailed)),
   );
-}
-
-async function poll<T>(look: () => Promise<T>, isDone: (seen: T) => boolean): Promise<T> {
-  for (const end = performance.now() + settleMs; ; await delay(100)) {
-    const seen = await look();
-    if (isDone(seen) || performance.now() > end) return seen;
-  }
 }

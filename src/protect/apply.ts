@@ -1,8 +1,14 @@
-/** Carries out a plan, server by server. The caller undoes it if this fails. */
+/** The steps of `protect` in the sequence that all deployments share. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { idOf } from '../agent/configuration/active-cluster.ts';
+import {
+  deploy,
+  type Deployment,
+  hasFailed,
+  type Stage,
+  whyNotReady,
+} from '../cluster/modules/deployment.ts';
 import { bytesText } from '../config/values.ts';
-import type { ModuleStatus } from '../contract/agent.ts';
 import type { ProtectProgress } from '../contract/protect.ts';
 import { HoldfastError } from '../errors.ts';
 import { statesOf } from './local-server.ts';
@@ -25,46 +31,10 @@ export interface Attempt {
 }
 
 const lookMs = 500;
-const retryMs = 5000;
-/** How long the application may take to answer, and the copy to begin. */
-const patienceMs = 120_000;
 const bindMs = 10_000;
 
-const isReady = ({ state, readiness }: ModuleStatus): boolean =>
-  readiness === 'Ready' && state !== 'WAIT';
-
-/** Waits until the module is ready on a server. Reading and copying large directories may take any time. */
-async function untilReady(
-  team: Team,
-  node: string,
-  module: string,
-  signal: AbortSignal,
-  isCopying = async () => false,
-): Promise<void> {
-  const look = () => ask(team, node, { step: 'state', module });
-  for (let sinceMs = performance.now(); ; await delay(lookMs)) {
-    signal.throwIfAborted();
-    // One lost answer must not cost hours of copying.
-    const { status } = await look().catch(() => delay(retryMs).then(look));
-    if (status !== null && isReady(status)) return;
-    if ((await isCopying()) || status?.pair?.phase === 'primOpening') sinceMs = performance.now();
-    if (hasFailed(status) || performance.now() - sinceMs > patienceMs) throw notReady(node, status);
-  }
-}
-
-const hasFailed = (status: ModuleStatus | null): boolean =>
-  status === null ||
-  status.state === 'STOP' ||
-  status.failure !== undefined ||
-  status.pair?.copy === 'failed';
-
-const notReady = (node: string, status: ModuleStatus | null): HoldfastError =>
-  new HoldfastError('HF-PROTECT-023', {
-    node,
-    reason:
-      status?.failure?.why ??
-      (status?.why.join('; ') || `its state is ${status?.state ?? 'unknown'}`),
-  });
+const notReady = (node: string, reason: string): HoldfastError =>
+  new HoldfastError('HF-PROTECT-023', { node, reason });
 
 /** Throws HF-PROTECT-008 if an application that binds single addresses has not taken the virtual IP. */
 async function untilBound({ served, vips }: Design): Promise<void> {
@@ -89,8 +59,8 @@ async function copyProgress(
   { tell }: Attempt,
 ): Promise<boolean> {
   const { node, status } = await ask(team, team.agent.node, { step: 'state', module });
-  if (hasFailed(status)) throw notReady(node, status);
-  const engine = status?.replica?.engine ?? {};
+  if (status === null || hasFailed(status)) throw notReady(node, whyNotReady(status));
+  const engine = status.replica?.engine ?? {};
   if (engine['resync_sent'] === undefined || engine['peer'] !== 'connected') return false;
   const [sentBytes = 0, leftBytes = 0, rate = 0] = ['sent', 'left', 'rate'].map((name) =>
     Number(engine[`resync_${name}`] ?? 0),
@@ -100,14 +70,14 @@ async function copyProgress(
   return engine['peer_copy'] === 'resync';
 }
 
-export async function apply(
+async function install(
   team: Team,
   { plan, design, folders }: Planned,
   attempt: Attempt,
 ): Promise<void> {
-  const { module, servers, mode } = plan;
+  const { module, servers } = plan;
   const { app, lans } = design;
-  const { id, signal, tell } = attempt;
+  const { id, tell } = attempt;
   const assignment = {
     ...{ id, plan, folders, everywhere: app.everywhere },
     nodes: servers.map((name) => idOf(team.agent.cluster().config, name)),
@@ -123,25 +93,52 @@ export async function apply(
     tell('prepare', `installing the module on ${node}`);
     await ask(team, node, { step: 'take', module, assignment, archive, files, lan: lans[0] ?? '' });
   }
-  // A farm is tried where it has no clients yet. A mirror touches the other server's files only once it runs here.
-  for (const node of mode === 'farm' ? servers.toReversed() : servers) {
-    signal.throwIfAborted();
-    const isHere = node === team.agent.node;
-    const copies = !isHere && plan.directories.length > 0;
-    tell(copies ? 'copy' : 'start', copies ? `copying to ${node}` : `starting on ${node}`);
-    await ask(team, node, { step: 'start', module });
-    await untilReady(
-      team,
-      node,
-      module,
-      signal,
-      copies ? () => copyProgress(team, module, node, attempt) : undefined,
-    );
-    if (isHere) await untilBound(design);
-  }
-  await ask(team, team.agent.node, { step: 'commit', module });
-  // A server that misses this asks for it later.
-  await Promise.allSettled(
-    servers.slice(1).map((node) => ask(team, node, { step: 'commit', module })),
-  );
+}
+
+function stageOn(node: string, team: Team, { plan, design }: Planned, attempt: Attempt): Stage {
+  const { module } = plan;
+  const isHere = node === team.agent.node;
+  const copies = !isHere && plan.directories.length > 0;
+  return {
+    nodes: [node],
+    start() {
+      attempt.tell(
+        copies ? 'copy' : 'start',
+        copies ? `copying to ${node}` : `starting on ${node}`,
+      );
+      return ask(team, node, { step: 'start', module });
+    },
+    ...(copies && { advance: () => copyProgress(team, module, node, attempt) }),
+    ...(isHere && { confirm: () => untilBound(design) }),
+  };
+}
+
+/** Carries out a plan. Without `undo`, a failure is left to the caller. */
+export function apply(
+  team: Team,
+  planned: Planned,
+  attempt: Attempt,
+  undo: Deployment['undo'] = async (cause) => cause,
+): Promise<void> {
+  const { module, servers, mode } = planned.plan;
+  return deploy({
+    signal: attempt.signal,
+    install: () => install(team, planned, attempt),
+    // A farm is tried where it has no clients yet. A mirror touches the other server's files only
+    // once it runs here.
+    stages: async () =>
+      (mode === 'farm' ? servers.toReversed() : servers).map((node) =>
+        stageOn(node, team, planned, attempt),
+      ),
+    status: async (node) => (await ask(team, node, { step: 'state', module })).status,
+    notReady,
+    async commit() {
+      await ask(team, team.agent.node, { step: 'commit', module });
+      // A server that misses this asks for it later.
+      await Promise.allSettled(
+        servers.slice(1).map((node) => ask(team, node, { step: 'commit', module })),
+      );
+    },
+    undo,
+  });
 }

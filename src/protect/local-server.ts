@@ -5,6 +5,8 @@ import { dirname, join } from 'node:path';
 import { listedUnits } from '../agent/app/listed-units.ts';
 import { refuseHolders } from '../agent/mirror/engine/directory-holders.ts';
 import { removeOnly } from '../agent/watch/remove.ts';
+import { hasNamesake } from '../cluster/modules/first-start.ts';
+import { stopOn } from '../cluster/modules/undo.ts';
 import { virtualAddrsOf } from '../config/conflicts.ts';
 import { parseModuleConfig } from '../config/module.ts';
 import type { Agent, ModuleStatus } from '../contract/agent.ts';
@@ -216,9 +218,7 @@ export class LocalServer {
       await this.#agent.prim(module, false, false);
     } catch (error) {
       // The arbiter remembers an earlier mirror of this name, which no server has any more.
-      const { record = null, phase, copy } = this.#status(module)?.pair ?? {};
-      const isForeign = copy === 'none' || record?.primary !== this.#agent.node;
-      if (record === null || phase !== 'waiting' || !isForeign) throw error;
+      if (!hasNamesake(this.#status(module), this.#agent.node)) throw error;
       await this.#agent.prim(module, false, true);
     }
   }
@@ -239,10 +239,7 @@ export class LocalServer {
     const status = this.#status(plan.module);
     // A module of `watch` may have the same name.
     if (status?.mode !== plan.mode) return;
-    await this.#agent.command(plan.module, 'stop').catch((error: unknown) => {
-      // A module whose configuration was refused has never run.
-      if (!(error instanceof HoldfastError && error.code === 'HF-AGENT-004')) throw error;
-    });
+    await stopOn(this.#agent, plan.module);
   }
 
   async #release(record: ProtectRecord): Promise<readonly string[]> {

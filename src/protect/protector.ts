@@ -2,7 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import type { Journal } from '../agent/history/journal.ts';
 import type { Servers } from '../cluster/modules/cluster-modules.ts';
-import { errorOf } from '../client/client.ts';
+import { errorFrom } from '../cluster/modules/deploy-request.ts';
+import { Deployer, type Unfinished } from '../cluster/modules/deployer.ts';
 import type {
   Protected,
   ProtectOrder,
@@ -25,22 +26,20 @@ import { undo } from './undo.ts';
 export interface ProtectorParts extends Servers {
   readonly paths: Paths;
   readonly journal: Pick<Journal, 'append'>;
+  readonly deployer?: Deployer;
 }
-
-const settleMs = 10_000;
 
 export class Protector {
   readonly #team: Team;
-  readonly #record: (module: string, text: string) => void;
+  readonly #deployer: Deployer;
   readonly #turns = new Turns(Infinity);
   readonly #running = new Map<string, { progress: ProtectProgress; abort: AbortController }>();
-  #timer: NodeJS.Timeout | undefined;
 
-  constructor({ agent, cluster, paths, journal }: ProtectorParts) {
+  constructor({ agent, cluster, paths, journal, deployer }: ProtectorParts) {
     this.#team = { agent, cluster, local: new LocalServer(agent, paths) };
-    this.#record = (module, text) =>
-      void journal.append({ module, kind: 'config', text, data: {} });
-    this.#settleIn(0);
+    this.#deployer = deployer ?? new Deployer({ agent, paths, journal });
+    this.#deployer.alsoSettle(() => this.#unfinished());
+    if (deployer === undefined) this.#deployer.settleSoon(0);
   }
 
   progress(): ProtectProgress[] {
@@ -50,7 +49,7 @@ export class Protector {
   step(step: Step) {
     const isChange = step.step !== 'state' && step.step !== 'survey';
     return this.#team.local.carryOut(step).finally(() => {
-      if (isChange) this.#settleIn(settleMs);
+      if (isChange) this.#deployer.settleSoon();
     });
   }
 
@@ -69,8 +68,8 @@ export class Protector {
       if (existing !== null) return existing;
       const planned = await planFor(this.#team, order);
       const [error] = planned.plan.obstacles;
-      if (error !== undefined) throw errorOf(Buffer.from(JSON.stringify({ error })), 400);
-      await this.#turns.take(planned.plan.module, () => this.#attempt(planned, order.units));
+      if (error !== undefined) throw errorFrom(error);
+      await this.#deployer.inTurn(planned.plan.module, () => this.#attempt(planned, order.units));
       return planned.plan;
     });
     const { module, exists } = plan;
@@ -100,10 +99,10 @@ export class Protector {
     }
     const { module } = record.plan;
     this.#running.get(module)?.abort.abort(new Error('`holdfast unprotect` has cancelled it'));
-    const { changed, server, notes } = await this.#turns
-      .take(module, () => undo(this.#team, record, force))
-      .finally(() => this.#settleIn(settleMs));
-    this.#record(module, 'unprotect has given its services back to systemd');
+    const { changed, server, notes } = await this.#deployer
+      .inTurn(module, () => undo(this.#team, record, force))
+      .finally(() => this.#deployer.settleSoon());
+    this.#deployer.record(module, 'unprotect has given its services back to systemd');
     return { changed, module, server, notes };
   }
 
@@ -113,10 +112,7 @@ export class Protector {
     const tell: Attempt['tell'] = (step, text, copy = null) => {
       this.#running.set(module, { abort, progress: { module, step, text, copy } });
     };
-    try {
-      await apply(this.#team, planned, { id, names, tell, signal: abort.signal });
-      this.#record(module, 'protect is complete');
-    } catch (cause) {
+    const takeBack = async (cause: unknown): Promise<HoldfastError> => {
       const reason = messageOf(cause);
       tell('undo', 'undoing the changes');
       const rest = await this.#rollBack(id).catch(messageOf);
@@ -124,9 +120,13 @@ export class Protector {
         rest === null
           ? new HoldfastError('HF-PROTECT-020', { module, reason }, null, cause)
           : new HoldfastError('HF-PROTECT-021', { module, reason, rest }, null, cause);
-      this.#record(module, error.message);
-      this.#settleIn(settleMs);
-      throw error;
+      this.#deployer.record(module, error.message);
+      this.#deployer.settleSoon();
+      return error;
+    };
+    try {
+      await apply(this.#team, planned, { id, names, tell, signal: abort.signal }, takeBack);
+      this.#deployer.record(module, 'protect is complete');
     } finally {
       this.#running.delete(module);
     }
@@ -144,18 +144,10 @@ export class Protector {
     return (await this.#team.local.records()).find((record) => record.id === id);
   }
 
-  #settleIn(ms: number): void {
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => void this.#settleAll(), ms).unref();
-  }
-
-  async #settleAll(): Promise<void> {
-    const records = await this.#team.local.records().catch(() => []);
-    const open = records.filter(({ isDone, ending }) => !isDone || ending !== null);
-    await Promise.allSettled(
-      open.map(({ id, plan }) => this.#turns.take(plan.module, () => this.#settle(id))),
-    );
-    if (open.length > 0) this.#settleIn(settleMs);
+  async #unfinished(): Promise<Unfinished[]> {
+    return (await this.#team.local.records())
+      .filter(({ isDone, ending }) => !isDone || ending !== null)
+      .map(({ id, plan }) => ({ module: plan.module, settle: () => this.#settle(id) }));
   }
 
   /** The record of the first server decides whether an order has succeeded. */
@@ -175,6 +167,6 @@ export class Protector {
       }
     }
     await undo(team, record, true);
-    this.#record(module, 'the services are back with systemd after an interrupted order');
+    this.#deployer.record(module, 'the services are back with systemd after an interrupted order');
   }
 }

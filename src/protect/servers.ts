@@ -1,5 +1,6 @@
 /** Asks a server for a step, be it this one or another. */
 import type { Servers } from '../cluster/modules/cluster-modules.ts';
+import { unlessSilent } from '../cluster/modules/reach.ts';
 import { HoldfastError } from '../errors.ts';
 import type { LocalServer, ServerState, ServerSurvey } from './local-server.ts';
 import type { Step, StepOf } from './steps.ts';
@@ -23,26 +24,15 @@ export function ask(
 export async function ask({ agent, cluster, local }: Team, node: string, step: Step) {
   if (node === agent.node) return local.carryOut(step);
   const timeoutMs = limitsMs[step.step] ?? changeMs;
-  let timer: NodeJS.Timeout | undefined;
-  // A server that loses its power does not close the connection.
-  const lost = new Promise<never>((_, reject) => {
-    let seconds = 0;
-    timer = setInterval(() => {
-      const isSilent = agent
-        .status()
-        .peers.some((peer) => peer.node === node && peer.reach === 'silent');
-      seconds = isSilent ? seconds + 1 : 0;
-      if (seconds >= 10)
-        reject(new HoldfastError('HF-API-011', { where: node, ms: seconds * 1000 }));
-    }, 1000);
-  });
   try {
     const call = { method: 'POST', path: '/protect/step', json: step, timeoutMs } as const;
-    return await Promise.race([cluster.client(node).ask<ServerState | ServerSurvey>(call), lost]);
+    return await unlessSilent(
+      agent,
+      node,
+      cluster.client(node).ask<ServerState | ServerSurvey>(call),
+    );
   } catch (error) {
     const isOld = error instanceof HoldfastError && error.code === 'HF-API-003';
     throw isOld ? new HoldfastError('HF-PROTECT-016', { node }) : error;
-  } finally {
-    clearInterval(timer);
   }
 }

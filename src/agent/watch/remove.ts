@@ -15,17 +15,24 @@ export async function removeOnly(
   paths: Paths,
   module: string,
 ): Promise<void> {
-  const { bin, userVar } = moduleDirs(paths, module);
+  const { bin } = moduleDirs(paths, module);
   const script = await readFile(join(bin, 'stop_both'), 'utf8').catch(() => '');
   if (!script.includes('$SAFEUSERVAR/leave')) throw new HoldfastError('HF-CLI-036', { module });
-  const leave = join(userVar, 'leave');
-  await mkdir(userVar, { recursive: true });
-  await writeFile(leave, '');
+  await leaveRunning(paths, module, true);
   try {
     await agent.command(module, 'stop');
     await agent.uninstallModule(module);
   } catch (error) {
-    await rm(leave, { force: true });
+    await leaveRunning(paths, module, false);
     throw error;
   }
+}
+
+/** While this is on, the stop script of a light module leaves its application running. */
+export async function leaveRunning(paths: Paths, module: string, isOn: boolean): Promise<void> {
+  const { userVar } = moduleDirs(paths, module);
+  const leave = join(userVar, 'leave');
+  if (!isOn) return rm(leave, { force: true });
+  await mkdir(userVar, { recursive: true });
+  await writeFile(leave, '');
 }

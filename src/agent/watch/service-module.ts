@@ -96,5 +96,7 @@ export function checkXml(check: HealthCheck, more: Attributes = {}): Lines {
   const request = requestAttributes(check);
   if (check.kind !== 'tcp') return element(check.kind, { ident, ...request, ...more });
   // A single lost attempt does not mean anything.
-  return element('tcp', { ident, failures: 2, ...more }, element('to', request));
+  const lines = element('tcp', { ident, failures: 2, ...more }, element('to', request));
+  // Installed modules have it on one line, and another layout would count as an update.
+  return [lines.map((line) => line.trim()).join('')];
 }

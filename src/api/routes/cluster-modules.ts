@@ -1,6 +1,8 @@
 /** Routes that configure modules and their arbiter on all servers at once. */
 import * as z from 'zod';
 import type { TogetherAnswer } from '../../contract/answers/configuration.ts';
+import { startModes } from '../../contract/deployment.ts';
+import { HoldfastError } from '../../errors.ts';
 import { arbiterForm, setArbiter, testWitness } from '../arbiter-form.ts';
 import {
   checkTogether,
@@ -8,7 +10,17 @@ import {
   installTogether,
 } from '../../cluster/modules/cluster-modules.ts';
 import { nextStep } from '../overview/next-step.ts';
-import { attributes, json, name, of, type Route, route, type RouteContext, xml } from '../route.ts';
+import {
+  attributes,
+  json,
+  maxArchiveBytes,
+  name,
+  of,
+  type Route,
+  route,
+  type RouteContext,
+  xml,
+} from '../route.ts';
 
 const nodes = z.array(name).min(1).max(64).nullable().default(null);
 const InstallBody = z.strictObject({ template: name, xml: xml.nullable().default(null), nodes });
@@ -18,10 +30,25 @@ const CheckBody = z.strictObject({
   nodes,
 });
 const ConfigBody = z.strictObject({ xml, nodes, force: z.boolean().default(false) });
+const DeployBody = z.strictObject({
+  archives: z.array(z.string()).max(64),
+  servers: z
+    .array(z.strictObject({ node: name, archive: z.int().min(0).nullable() }))
+    .min(1)
+    .max(64),
+  start: z.enum(startModes).default('ready'),
+  replace: z.boolean().default(false),
+  stopFirst: z.boolean().default(false),
+});
 const WitnessBody = z.strictObject({ values: attributes });
 const ArbiterBody = z.strictObject({ type: name, values: attributes });
 
-export function togetherRoutes({ agent, cluster, views: { turns } }: RouteContext): Route[] {
+export function togetherRoutes({
+  agent,
+  cluster,
+  deployer,
+  views: { turns },
+}: RouteContext): Route[] {
   const servers = { agent, cluster };
   // Otherwise, some servers could end with the configuration of one administrator, and the others with that of another.
   const inTurn = async (module: string, order: () => Promise<TogetherAnswer>) =>
@@ -46,7 +73,28 @@ export function togetherRoutes({ agent, cluster, views: { turns } }: RouteContex
       body: InstallBody,
       shown: ['template', 'nodes'],
       handle: async ({ params, body }) =>
-        inTurn(of(params), () => installTogether(servers, of(params), body)),
+        inTurn(of(params), () => installTogether(servers, of(params), body, deployer)),
+    }),
+    route({
+      method: 'POST',
+      path: '/cluster/modules/:module/deploy',
+      summary:
+        'Installs archives on the named servers, starts the module and waits until it is ready; a failure is undone',
+      answer: 'Deployed',
+      body: DeployBody.refine(
+        (order) =>
+          order.start !== 'watch' || order.servers.every(({ node }) => node === agent.node),
+        'a service is watched by its own server only',
+      ),
+      limit: 2 * maxArchiveBytes,
+      shown: ['servers', 'start', 'replace', 'stopFirst'],
+      handle: async ({ params, body }) => {
+        if (deployer === undefined) {
+          const path = `/cluster/modules/${of(params)}/deploy`;
+          throw new HoldfastError('HF-API-003', { method: 'POST', path });
+        }
+        return json(await deployer.deploy(of(params), body));
+      },
     }),
     route({
       method: 'PUT',

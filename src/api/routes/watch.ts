@@ -2,7 +2,9 @@
 import { join } from 'node:path';
 import * as z from 'zod';
 import { HoldfastError } from '../../errors.ts';
-import type { Agent } from '../../contract/agent.ts';
+import { orderFor } from '../../cluster/modules/archive-deployment.ts';
+import { throwErrors } from '../../cluster/modules/deploy-request.ts';
+import { withoutDeployer } from '../../cluster/modules/start-modes.ts';
 import { choosePortChecks } from '../../agent/watch/port-checks.ts';
 import { checkText, moduleName, moduleXml } from '../../agent/watch/service-module.ts';
 import { packageFolder } from '../../module/package.ts';
@@ -10,9 +12,11 @@ import { packageRoot } from '../../system/version.ts';
 import type { WatchedService } from '../../contract/answers/watched.ts';
 import { json, type Route, route, type RouteContext } from '../route.ts';
 
+type Context = Pick<RouteContext, 'agent' | 'deployer'>;
+
 const WatchBody = z.strictObject({ unit: z.string().min(1).max(256) });
 
-export function watchRoutes({ agent }: Pick<RouteContext, 'agent'>): Route[] {
+export function watchRoutes(context: Context): Route[] {
   return [
     route({
       method: 'POST',
@@ -21,13 +25,13 @@ export function watchRoutes({ agent }: Pick<RouteContext, 'agent'>): Route[] {
         'Makes a module that watches a running systemd service and its ports, as `holdfast watch` does',
       answer: 'WatchedService',
       body: WatchBody,
-      handle: async ({ body }) => json(await watch(agent, body.unit)),
+      handle: async ({ body }) => json(await watch(context, body.unit)),
     }),
   ];
 }
 
 /** Throws HF-CLI-030 if the service does not run. */
-async function watch(agent: Agent, unit: string): Promise<WatchedService> {
+async function watch({ agent, deployer }: Context, unit: string): Promise<WatchedService> {
   const service = (await agent.processes()).find((one) => one.unit === unit);
   if (service === undefined) {
     throw new HoldfastError('HF-CLI-030', { name: unit, suggestion: '' });
@@ -43,7 +47,9 @@ async function watch(agent: Agent, unit: string): Promise<WatchedService> {
   const module = moduleName(unit, taken);
   const folder = join(packageRoot, 'modules/light');
   const archive = await packageFolder(module, folder, moduleXml(unit, checks));
-  await agent.installModule(module, archive, false);
-  const status = await agent.command(module, 'start');
+  const order = orderFor(archive, [agent.node], 'watch');
+  const { errors } = await (deployer ?? withoutDeployer(agent)).deploy(module, order);
+  throwErrors(errors.slice(0, 1));
+  const status = modules().find((one) => one.name === module) ?? null;
   return { unit, module, changed: true, checks: checks.map(checkText), status };
 }

@@ -4,17 +4,7 @@ import { plainText } from '../../config/text.ts';
 import { parseDuration } from '../../config/values.ts';
 import type { FloatStatus } from '../../contract/float.ts';
 import { HoldfastError } from '../../errors.ts';
-import {
-  apply,
-  moduleWith,
-  ownMark,
-  plan,
-  removeEverywhere,
-  type Server,
-  settled,
-  type Step,
-  survey,
-} from '../../float/deploy.ts';
+import type { Server, Step } from '../../float/deploy.ts';
 import {
   type Float,
   type FloatAddress,
@@ -99,6 +89,9 @@ export function floatCommands(program: Command, run: Run): void {
   act(run, undo, (options: CommonOptions, given = '') => unfloat(run, options, given));
 }
 
+/** It needs the XML library, for which other commands must not wait. */
+const loadDeploy = () => import('../../float/deploy.ts');
+
 const wordsOf = (text: string): readonly string[] => plainText(text).match(/[^\s,;]+/g) ?? [];
 
 function listOption(text: string, before: readonly string[] = []): readonly string[] {
@@ -176,6 +169,7 @@ function silent(
 
 async function float({ io }: Run, options: FloatOptions, args: readonly string[]): Promise<void> {
   if (options.module !== undefined) checkModuleName(options.module);
+  const { apply, moduleWith, ownMark, plan, settled, survey } = await loadDeploy();
   const agent = io.connect();
   const cluster = await agent.clusterStatus();
   const spelled = (names: readonly string[]) => [
@@ -198,7 +192,7 @@ async function float({ io }: Run, options: FloatOptions, args: readonly string[]
     freeName(`float-${addresses[0]}`, taken);
   const steps = await plan(answering, wanted, module, files);
   const isDry = options.dryRun === true;
-  if (!isDry) await apply(module, steps);
+  if (!isDry) await apply(module, steps, agent);
 
   const members = steps.filter(({ next }) => next !== null);
   const states = isDry ? [] : await settled(members, module);
@@ -262,6 +256,7 @@ function roleText(status: FloatStatus | null): string {
 }
 
 async function unfloat(run: Run, options: CommonOptions, given: string): Promise<void> {
+  const { moduleWith, removeEverywhere, survey } = await loadDeploy();
   const agent = run.io.connect();
   const nodes = (await agent.clusterStatus()).nodes.map(({ node }) => node);
   const answering = await survey(agent, nodes, []);

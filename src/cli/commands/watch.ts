@@ -2,6 +2,8 @@
 import { join } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { AgentClient } from '../../client/client.ts';
+import { orderFor } from '../../cluster/modules/archive-deployment.ts';
+import { requestDeployment, throwErrors } from '../../cluster/modules/deploy-request.ts';
 import { bytesText } from '../../config/values.ts';
 import { type GreetingProtocol, greetingPorts } from '../../config/model.ts';
 import { nameOf, type ServicePort } from '../../core/checks/services.ts';
@@ -46,9 +48,6 @@ interface Watched {
 type Service = RunningService & { readonly unit: string };
 
 const protocols = Object.keys(greetingPorts) as readonly GreetingProtocol[];
-/** How long the first results of the checks are awaited. */
-const resultsMs = 10_000;
-const lookMs = 100;
 
 export function watchCommands(program: Command, run: Run): void {
   watchCommand(program, run);
@@ -177,7 +176,7 @@ async function watch(run: Run, options: WatchOptions, names: readonly string[]):
   const results: Watched[] = [];
   for (const one of plans) {
     if (options.json !== true && one.xml !== null) io.out(`${one.xml}\n`);
-    const result = isDry ? one : await install(io.connect(), one);
+    const result = isDry ? one : await install(io, one);
     if (options.json !== true) io.out(resultText(result, isDry, io.color));
     results.push(result);
   }
@@ -224,24 +223,14 @@ async function plan(service: Service, options: WatchOptions, taken: string[]): P
   return { unit, module: name, changed: true, checks, xml: moduleXml(unit, checks), status: null };
 }
 
-async function install(client: AgentClient, planned: Watched): Promise<Watched> {
+async function install(io: Run['io'], planned: Watched): Promise<Watched> {
+  const client = io.connect();
   const { module, xml } = planned;
   if (xml === null) return { ...planned, status: await client.module(module) };
   const archive = await packageFolder(module, join(packageRoot, 'modules/light'), xml);
-  await client.installModule(module, archive, false);
-  await client.command(module, 'start');
-  return { ...planned, status: await firstResults(client, module) };
-}
-
-/** Waits until every check has a result. */
-async function firstResults(client: AgentClient, module: string): Promise<ModuleStatus> {
-  const end = performance.now() + resultsMs;
-  for (;;) {
-    const status = await client.module(module);
-    const isComplete = !Object.values(status.resources).includes('init');
-    if (isComplete || performance.now() > end) return status;
-    await new Promise((resolve) => setTimeout(resolve, lookMs));
-  }
+  const order = orderFor(archive, [(await client.status()).node], 'watch');
+  throwErrors((await requestDeployment(client, module, order, io.paths)).errors);
+  return { ...planned, status: await client.module(module) };
 }
 
 function resultText(

@@ -1,5 +1,5 @@
 /** Decides whether a change of a module may be applied on several servers, or on none of them. */
-import { type ErrorRecord, HoldfastError } from '../../errors.ts';
+import { type ErrorRecord, HoldfastError, messageOf } from '../../errors.ts';
 
 /** The answer of one node: either `result` or `failure` is set. */
 export interface NodeAnswer<T> {
@@ -48,4 +48,11 @@ function kindOf(failure: NodeAnswer<unknown>['failure']): 'none' | 'silent' | 'r
   if (cause.exit === unavailable) return 'silent';
   // A server without the module cannot have a different configuration of it.
   return cause.code === 'HF-AGENT-003' ? 'none' : 'refused';
+}
+
+export function recordsOf(cause: unknown): readonly ErrorRecord[] {
+  if (cause instanceof ManyErrors) return cause.records;
+  if (cause instanceof HoldfastError) return [cause.toRecord()];
+  const reason = messageOf(cause);
+  return [new HoldfastError('HF-API-005', { reason }).toRecord()];
 }

@@ -1,7 +1,7 @@
 /** Installs, configures and checks modules on several servers at once, for people who have only a browser. */
 import { hasArbiter } from '../../config/index.ts';
 import { modeOf } from '../../config/form.ts';
-import { type ErrorRecord, HoldfastError, messageOf } from '../../errors.ts';
+import { type ErrorRecord, HoldfastError } from '../../errors.ts';
 import type { Draft, Prepared, Prerequisite, SharedFact } from '../../contract/configuration.ts';
 import type { Agent, ModuleStatus } from '../../contract/agent.ts';
 import { packageFolder } from '../../module/package.ts';
@@ -10,7 +10,10 @@ import type { PrerequisitesAnswer, TogetherAnswer } from '../../contract/answers
 import type { AgentClient } from '../../client/client.ts';
 import type { ClusterService } from '../membership/service.ts';
 import { preparedTemplate } from './forms.ts';
-import { judge, ManyErrors, type NodeAnswer } from './all-or-none.ts';
+import { judge, ManyErrors, type NodeAnswer, recordsOf } from './all-or-none.ts';
+import { orderFor } from './archive-deployment.ts';
+import { statusOn } from './reach.ts';
+import { withoutDeployer } from './start-modes.ts';
 
 /** What is asked of a server, be it this one or another. */
 export type Server = Pick<
@@ -50,6 +53,7 @@ export async function installTogether(
   servers: Servers,
   module: string,
   { template, xml, nodes }: InstallOrder,
+  deployer = withoutDeployer(servers.agent, servers.cluster),
 ): Promise<TogetherAnswer> {
   const files = await readTemplate(template);
   const text = xml ?? preparedTemplate(servers.agent.cluster().config, files.xml);
@@ -62,24 +66,20 @@ export async function installTogether(
   });
   const { refusing, silent } = judge(checked);
   if (refusing.length + silent.length > 0) return refused(checked);
-  const done = await applied(checked, async (server) => {
-    const status = await server.installModule(module, archive, false);
-    try {
-      await prepared(server, module, { template: null, xml: null }, true);
-    } catch (error) {
-      await server.uninstallModule(module).catch(() => null);
-      throw error;
-    }
-    return status;
-  });
-  if (!done.applied) {
-    // A module that only some of the servers have would be in the way of the next attempt.
-    const successful = done.servers.filter(({ status }) => status !== null);
-    const undo = successful.map(({ node }) => serverOf(servers, node).uninstallModule(module));
-    await Promise.allSettled(undo);
-    return { ...done, servers: done.servers.map((one) => ({ ...one, status: null })) };
-  }
-  return done;
+  const order = orderFor(
+    archive,
+    checked.map(({ node }) => node),
+    'none',
+  );
+  const { errors, failedOn } = await deployer.deploy(module, order);
+  const isDone = errors.length === 0;
+  const answers = checked.map(async ({ node, result }) => ({
+    node,
+    errors: node === (failedOn ?? node) ? errors : [],
+    warnings: result?.warnings ?? [],
+    status: isDone ? await statusOn(serverOf(servers, node), module) : null,
+  }));
+  return { applied: isDone, servers: await Promise.all(answers) };
 }
 
 /** Applies a configuration on all servers that have the module, or on none if one of them refuses it. */
@@ -113,7 +113,7 @@ export async function checkTogether(
   const text = xml ?? (files === null ? null : preparedTemplate(config, files.xml));
   const checked = await onEach(servers, nodes, async (server) => ({
     review: await server.reviewConfig(module, text, template !== null),
-    needs: await prepared(server, module, { template, xml: text }, false),
+    needs: await prepared(server, module, { template, xml: text }),
   }));
   const list = checked.map(({ node, result, failure }) => ({
     node,
@@ -175,14 +175,9 @@ async function accepted(
 }
 
 /** Servers of older versions do not know the question. */
-async function prepared(
-  server: Server,
-  module: string,
-  draft: Draft,
-  doIt: boolean,
-): Promise<Prepared> {
+async function prepared(server: Server, module: string, draft: Draft): Promise<Prepared> {
   try {
-    return await server.prerequisites(module, draft, doIt);
+    return await server.prerequisites(module, draft, false);
   } catch (error) {
     if (!(error instanceof HoldfastError && error.code === 'HF-API-003')) throw error;
     return { prerequisites: [], shared: [], hasFiles: false };
@@ -261,10 +256,3 @@ async function applied(
 
 const lacksModule = (cause: unknown): boolean =>
   cause instanceof HoldfastError && cause.code === 'HF-AGENT-003';
-
-function recordsOf(cause: unknown): readonly ErrorRecord[] {
-  if (cause instanceof ManyErrors) return cause.records;
-  if (cause instanceof HoldfastError) return [cause.toRecord()];
-  const reason = messageOf(cause);
-  return [new HoldfastError('HF-API-005', { reason }).toRecord()];
-}

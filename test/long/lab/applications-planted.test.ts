@@ -152,8 +152,8 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'a first primary is chosen although both servers have files',
-    edit: ['dist/src/cli/first-start.js', 'full.length > 1', 'false'],
-    test: ['unit/cli/first-start', 'could replace files'],
+    edit: ['dist/src/cluster/modules/first-start.js', 'full.length > 1', 'false'],
+    test: ['unit/cluster/modules/first-start', 'could replace files'],
     seen: /Missing expected exception/,
   },
   {

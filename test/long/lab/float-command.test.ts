@@ -100,7 +100,10 @@ describe('holdfast float', { skip, timeout: 240_000 }, () => {
     const former = await installed();
     const failOnce = '#!/bin/sh\n! mkdir /run/failed\n';
     lab.host('s2').writeFile(`/etc/holdfast/modules/float-${vip}/bin/prestart`, failOnce, 0o755);
-    assert.match((await run('float', vip, lab.vip(2))).err, /did not start on s2/);
+    assert.match(
+      (await run('float', vip, lab.vip(2))).err,
+      /HF-CLI-037.*did not start on s2: .*prestart/,
+    );
     assert.deepEqual(await installed(), former);
     await heldBy('s3');
     assert.equal(await holdersOf(lab, lab.vip(2)), '');
@@ -132,6 +135,9 @@ describe('holdfast float', { skip, timeout: 240_000 }, () => {
     await cluster.install('own', 'modules/float', { VIP: vip });
     assert.match((await run('float', vip)).err, /HF-FLOAT-002/);
     assert.match((await run('unfloat', 'own')).out, /removed from s1, s2, s3/);
+    const v6 = lab.vip(1, 6);
+    await cluster.install('own', 'modules/float', { VIP: v6.toUpperCase() });
+    assert.match((await run('unfloat', v6)).out, /own is removed/);
     await cluster.install('own', 'modules/light', {});
     assert.match((await run('unfloat', 'own')).err, /HF-FLOAT-006/);
   });

@@ -162,6 +162,28 @@ describe('holdfast watch', { skip: lacksForSystemd('nginx'), timeout: 240_000 },
     assert.match((await holdfast('status')).stdout, /no module is installed/);
   });
 
+  test('a failed start leaves no module, and does not stop the service', async (t) => {
+    const pid = await mainPid();
+    const folder = '/etc/systemd/system/nginx.service.d';
+    const change = (script: string) =>
+      server.exec(['sh', '-ec', `${script}; systemctl daemon-reload`]);
+    await change(`mkdir -p ${folder}; printf '[Unit]\\nRefuseManualStart=yes' >${folder}/no.conf`);
+    t.after(() => change(`rm ${folder}/no.conf`));
+    const call = {
+      method: 'POST',
+      path: '/api/v1/watch',
+      json: { unit: 'nginx.service' },
+    } as const;
+    for (const order of [
+      () => holdfast('watch', 'nginx').then(({ stderr }) => stderr),
+      () => exchange({ socketPath: server.agentSocket }, call),
+    ]) {
+      assert.match(await order().then(String, String), /did not start on .*start_both/);
+      assert.match((await holdfast('status')).stdout, /no module is installed/);
+      assert.equal(await mainPid(), pid, 'the service must keep running');
+    }
+  });
+
   test('the API watches a service as the command does, without restarting it', async () => {
     const pid = await mainPid();
     const order = async (unit: string): Promise<WatchedService> => {

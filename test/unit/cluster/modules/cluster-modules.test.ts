@@ -12,6 +12,15 @@ describe('a module on several servers', () => {
     cluster = await TestCluster.make(['a', 'b', 'c']);
     // The agent of the third server does not answer.
     await cluster.node(2).api.close();
+    for (const { agent } of cluster.nodes) {
+      const install = agent.installModule.bind(agent);
+      agent.installModule = async (name, archive, replace) => {
+        const status = await install(name, archive, replace);
+        agent.modules = [status];
+        agent.packageModule = async () => archive;
+        return status;
+      };
+    }
   });
   after(() => cluster.close());
   beforeEach(() => {

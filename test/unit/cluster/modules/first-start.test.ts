@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { firstPrimary } from '../../../src/cli/first-start.ts';
+import { firstPrimary } from '../../../../src/cluster/modules/first-start.ts';
 
 const copy = (node: string, hasFiles: boolean) => ({
   node,
