@@ -22,6 +22,8 @@ export interface Finding {
   readonly stocks?: readonly Stock[];
   /** Sentences about what the application confirms without syncing it. */
   readonly unsynced?: readonly string[];
+  /** Configuration that `protect` is to compare between the servers. */
+  readonly compared?: readonly string[];
   /** The ids of its processes outside its units. */
   readonly processes?: readonly string[];
   /** The script has failed, so its output may be incomplete. */
@@ -99,6 +101,7 @@ export function readFindings(output: string): Finding {
   const data: string[] = [];
   const stocks: Stock[] = [];
   const unsynced: string[] = [];
+  const compared: string[] = [];
   const processes: string[] = [];
   for (const line of output.split('\n').slice(0, linesMax)) {
     const [, word = '', text = ''] = /^(\w+)\s+(.*?)\s*$/.exec(line) ?? [];
@@ -118,8 +121,9 @@ export function readFindings(output: string): Finding {
     else if ((word === 'needs' || word === 'has') && name !== '')
       stocks.push({ word, kind: name, names: value.match(/[^\s,]+/g) ?? [] });
     else if (word === 'unsynced') unsynced.push(text);
+    else if (word === 'compare' && text.startsWith('/')) compared.push(text);
     else if (word === 'process') processes.push(...(text.match(/\d+/g) ?? []));
   }
-  const lists = Object.entries({ risks, data, stocks, unsynced, processes });
+  const lists = Object.entries({ risks, data, stocks, unsynced, compared, processes });
   return { found, shared, ...Object.fromEntries(lists.filter(([, list]) => list.length > 0)) };
 }

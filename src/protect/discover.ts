@@ -164,6 +164,7 @@ export async function discover({ order, services }: DiscoveryOrder) {
   const users = unique((await Promise.all(working.map((unit) => usersOf(unit, services)))).flat());
   const compared = [
     ...presets.flatMap((one) => one.compare ?? []),
+    ...answers.flatMap(([, finding]) => finding.compared ?? []),
     ...unknown.flatMap(configurationOf),
     ...(hasUnknown ? users.map((user) => `/etc/${user}`) : []),
   ];
