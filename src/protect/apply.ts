@@ -1,5 +1,6 @@
 /** The steps of `protect` in the sequence that all deployments share. */
 import { setTimeout as delay } from 'node:timers/promises';
+import { engineStatus } from '../native/engine-status.ts';
 import { idOf } from '../agent/configuration/active-cluster.ts';
 import {
   deploy,
@@ -60,14 +61,12 @@ async function copyProgress(
 ): Promise<boolean> {
   const { node, status } = await ask(team, team.agent.node, { step: 'state', module });
   if (status === null || hasFailed(status)) throw notReady(node, whyNotReady(status));
-  const engine = status.replica?.engine ?? {};
-  if (engine['resync_sent'] === undefined || engine['peer'] !== 'connected') return false;
-  const [sentBytes = 0, leftBytes = 0, rate = 0] = ['sent', 'left', 'rate'].map((name) =>
-    Number(engine[`resync_${name}`] ?? 0),
-  );
+  const engine = engineStatus(status.replica?.engine);
+  const { resyncSent: sentBytes, resyncLeft: leftBytes = 0, resyncRate: rate = 0 } = engine;
+  if (sentBytes === undefined || engine.peer !== 'connected') return false;
   const text = `copying to ${to}: ${bytesText(sentBytes)} sent, ${bytesText(leftBytes)} to go, ${bytesText(rate)}/s`;
   tell('copy', text, { sentBytes, leftBytes });
-  return engine['peer_copy'] === 'resync';
+  return engine.peerCopy === 'resync';
 }
 
 async function install(
