@@ -71,6 +71,11 @@ export const protectErrors = {
     sentence: '{unit} may keep its data in {dir} too, which is read-only on the secondary',
     hint: "Name both units in one command, so that they move together. Or use `--ignore {dir}` and name only the application's own directory with --dir. If {unit} writes nothing there, confirm that with `--dir {dir}`.",
   },
+  'HF-PROTECT-019': {
+    sentence:
+      '{dir} could not be measured in time, and may need {needed} on {node}, where only {free} are free',
+    hint: 'Run `du -sx {dir}`, which makes the next measurement faster, and repeat the command. Or make that much room on that server.',
+  },
   'HF-PROTECT-020': {
     sentence: '{module} could not be protected, and all changes have been undone: {reason}',
     hint: 'Remove the cause, and repeat the command. The output of the scripts is in /var/log/holdfast/modules/{module} on each server.',

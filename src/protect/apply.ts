@@ -87,7 +87,7 @@ async function install(
       .filter((path) => !path.includes('/')),
   };
   const archive = Buffer.from(await moduleArchive(design)).toString('base64');
-  const files = filesOf(app.presets, app.units);
+  const files = filesOf(app.presets, app.units, plan.vips);
   for (const node of servers) {
     tell('prepare', `installing the module on ${node}`);
     await ask(team, node, { step: 'take', module, assignment, archive, files, lan: lans[0] ?? '' });

@@ -103,7 +103,8 @@ export class LocalServer {
         dirs: config?.rfs?.directories.map(({ dir }) => dir) ?? [],
         ignored: config?.inspect?.ignored ?? [],
         timing: config?.heart?.timing ?? null,
-        readyPort: config?.ready?.kind === 'tcp' ? config.ready.port : null,
+        readyPort: config?.ready?.port || null,
+        readyPath: config?.ready?.path ?? null,
         isWatch: mode === 'light' && units.length === 1 && config?.vip === null,
       };
     });

@@ -50,10 +50,10 @@ function accountObstacles(
     });
 }
 
-function placeObstacles(
-  app: Application,
-  here: ServerSurvey,
-  { node, places }: ServerSurvey,
+export function placeObstacles(
+  app: Pick<Application, 'directories'>,
+  here: Pick<ServerSurvey, 'places' | 'contents'>,
+  { node, places }: Pick<ServerSurvey, 'node' | 'places'>,
 ): HoldfastError[] {
   return app.directories.flatMap(({ path, given }, at): HoldfastError[] => {
     const { real = path, freeBytes = 0 } = places[at] ?? {};
@@ -61,9 +61,8 @@ function placeObstacles(
     if (real !== path)
       return [new HoldfastError('HF-PROTECT-012', { dir: given, path, other: real, node })];
     const sizes = { needed: bytesText(bytes), free: bytesText(freeBytes) };
-    return bytes > freeBytes && here.contents?.[at]?.isMeasured !== false
-      ? [new HoldfastError('HF-PROTECT-013', { dir: path, node, ...sizes })]
-      : [];
+    const code = here.contents?.[at]?.isMeasured === false ? 'HF-PROTECT-019' : 'HF-PROTECT-013';
+    return bytes > freeBytes ? [new HoldfastError(code, { dir: path, node, ...sizes })] : [];
   });
 }
 
@@ -143,8 +142,7 @@ export function doubts(
     const { freeBytes = 0 } = places[at] ?? {};
     if (!isMeasured) {
       const sizes = `It holds at most ${bytesText(bytes)}, and ${node} has ${bytesText(freeBytes)} free.`;
-      const risk = bytes > freeBytes ? ' The copy may not fit: check with `du -sxh` first.' : '';
-      notes.push(`${path} could not be measured in time. ${sizes}${risk}`);
+      notes.push(`${path} could not be measured in time. ${sizes}`);
     }
     if (!isSearched) {
       const advice = `Check that all of them have the same numbers on ${node}.`;

@@ -98,8 +98,9 @@ export async function existingPlan(
   const ignored = await Promise.all(
     (order.ignore ?? []).map((path) => realpath(path).catch(() => path)),
   );
-  const { timing, readyPort } = installed;
+  const { timing, readyPort, readyPath } = installed;
   const isSame =
+    (order.health === undefined || parseHealth(order.health)?.path === readyPath) &&
     ignored.every((path) => isWithin(path, installed.ignored)) &&
     (timing === null || (order.timing ?? timing) === timing) &&
     (readyPort === null || (order.port ?? readyPort) === readyPort) &&

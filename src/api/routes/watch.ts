@@ -1,14 +1,11 @@
 /** Makes modules for services that run already. */
-import { join } from 'node:path';
 import * as z from 'zod';
 import { HoldfastError } from '../../errors.ts';
 import { orderFor } from '../../cluster/modules/archive-deployment.ts';
 import { throwErrors } from '../../cluster/modules/deploy-request.ts';
 import { withoutDeployer } from '../../cluster/modules/start-modes.ts';
-import { choosePortChecks } from '../../agent/watch/port-checks.ts';
-import { checkText, moduleName, moduleXml } from '../../agent/watch/service-module.ts';
-import { packageFolder } from '../../module/package.ts';
-import { packageRoot } from '../../system/version.ts';
+import { designWatch } from '../../agent/watch/design.ts';
+import { checkText, moduleName } from '../../agent/watch/service-module.ts';
 import type { WatchedService } from '../../contract/answers/watched.ts';
 import { json, type Route, route, type RouteContext } from '../route.ts';
 
@@ -42,11 +39,9 @@ async function watch({ agent, deployer }: Context, unit: string): Promise<Watche
     return { unit, module: service.module, changed: false, checks: [], status };
   }
   const wishes = { ports: null, http: null, greeting: null };
-  const checks = await choosePortChecks({ ...service, unit }, wishes);
+  const { checks, archive } = await designWatch({ ...service, unit }, wishes);
   const taken = modules().map((one) => one.name);
   const module = moduleName(unit, taken);
-  const folder = join(packageRoot, 'modules/light');
-  const archive = await packageFolder(module, folder, moduleXml(unit, checks));
   const order = orderFor(archive, [agent.node], 'watch');
   const { errors } = await (deployer ?? withoutDeployer(agent)).deploy(module, order);
   throwErrors(errors.slice(0, 1));

@@ -1,5 +1,4 @@
 /** watch and unwatch: from a service of this server to a light module that restarts it when it fails, and back. */
-import { join } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { AgentClient } from '../../client/client.ts';
 import { orderFor } from '../../cluster/modules/archive-deployment.ts';
@@ -11,20 +10,14 @@ import { HoldfastError } from '../../errors.ts';
 import type { ModuleStatus, RunningService } from '../../contract/agent.ts';
 import { runningServices, withModules } from '../../agent/watch/discovery.ts';
 import { checkModuleName } from '../../module/name.ts';
-import { listModules, packageFolder } from '../../module/package.ts';
-import { packageRoot } from '../../system/version.ts';
+import { listModules } from '../../module/package.ts';
 import { chooseService } from '../../agent/watch/choose-service.ts';
 import { removeOnly } from '../../agent/watch/remove.ts';
 import { moduleLine, table } from '../format.ts';
-import { choosePortChecks } from '../../agent/watch/port-checks.ts';
+import { designWatch } from '../../agent/watch/design.ts';
 import { lackOfRight } from '../rights.ts';
 import { act, type CommonOptions, printJson, type Run, withJson, withModule } from '../run.ts';
-import {
-  checkText,
-  moduleName,
-  moduleXml,
-  type PortCheck,
-} from '../../agent/watch/service-module.ts';
+import { checkText, type HealthCheck, moduleName } from '../../agent/watch/service-module.ts';
 import { prepareServer } from '../single-server.ts';
 
 interface WatchOptions extends CommonOptions {
@@ -39,11 +32,14 @@ interface Watched {
   readonly unit: string;
   readonly module: string;
   readonly changed: boolean;
-  readonly checks: readonly PortCheck[];
+  readonly checks: readonly HealthCheck[];
   /** The userconfig.xml of a new module, or null. */
   readonly xml: string | null;
   readonly status: ModuleStatus | null;
 }
+
+/** It has an archive unless the module exists. */
+type Planned = Watched & { readonly archive?: Uint8Array };
 
 type Service = RunningService & { readonly unit: string };
 
@@ -169,14 +165,14 @@ async function watch(run: Run, options: WatchOptions, names: readonly string[]):
   const isDry = options.dryRun === true;
   // Everything that can be refused comes before the first change.
   const taken = [...(await listModules(io.paths).catch(() => []))];
-  const plans: Watched[] = [...stopped];
+  const plans: Planned[] = [...stopped];
   for (const service of chosen.values()) plans.push(await plan(service, options, taken));
   const prepared = isDry ? [] : await prepareServer(io);
   if (options.json !== true) for (const text of prepared) io.out(`${text}\n`);
   const results: Watched[] = [];
-  for (const one of plans) {
+  for (const { archive, ...one } of plans) {
     if (options.json !== true && one.xml !== null) io.out(`${one.xml}\n`);
-    const result = isDry ? one : await install(io, one);
+    const result = isDry ? one : await install(io, one, archive);
     if (options.json !== true) io.out(resultText(result, isDry, io.color));
     results.push(result);
   }
@@ -207,27 +203,26 @@ function refuseForSeveral({ module, port, http, greeting }: WatchOptions): void 
   throw new HoldfastError('HF-CLI-005', values);
 }
 
-async function plan(service: Service, options: WatchOptions, taken: string[]): Promise<Watched> {
+async function plan(service: Service, options: WatchOptions, taken: string[]): Promise<Planned> {
   const { unit, module } = service;
   if (module !== null) {
     return { unit, module, changed: false, checks: [], xml: null, status: null };
   }
   const { port: ports = null, http = null, greeting = null } = options;
-  const checks = await choosePortChecks(service, { ports, http, greeting });
+  const design = await designWatch(service, { ports, http, greeting });
   if (options.module !== undefined && taken.includes(options.module)) {
     const expected = 'a name that no module has';
     throw new HoldfastError('HF-CLI-005', { value: options.module, expected, command: 'watch' });
   }
   const name = options.module ?? moduleName(unit, taken);
   taken.push(name);
-  return { unit, module: name, changed: true, checks, xml: moduleXml(unit, checks), status: null };
+  return { unit, module: name, changed: true, ...design, status: null };
 }
 
-async function install(io: Run['io'], planned: Watched): Promise<Watched> {
+async function install(io: Run['io'], planned: Watched, archive?: Uint8Array): Promise<Watched> {
   const client = io.connect();
-  const { module, xml } = planned;
-  if (xml === null) return { ...planned, status: await client.module(module) };
-  const archive = await packageFolder(module, join(packageRoot, 'modules/light'), xml);
+  const { module } = planned;
+  if (archive === undefined) return { ...planned, status: await client.module(module) };
   const order = orderFor(archive, [(await client.status()).node], 'watch');
   throwErrors((await requestDeployment(client, module, order, io.paths)).errors);
   return { ...planned, status: await client.module(module) };

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { linesOf, scan } from '../../../src/protect/commands.ts';
 import { contentsOf } from '../../../src/protect/contents.ts';
-import { doubts } from '../../../src/protect/obstacles.ts';
+import { doubts, placeObstacles } from '../../../src/protect/obstacles.ts';
 import { temporaryPaths } from '../../support/module/helpers.ts';
 
 const noAnswer = { code: 'HF-AGENT-110' };
@@ -39,10 +39,15 @@ test('a directory that is not measured in time does not count as empty', async (
   const contents = await measuring;
   assert.deepEqual([contents.isMeasured, contents.isSearched], [false, false]);
   assert.ok(contents.users.length > 0);
-  const notesWith = (freeBytes: number): string => {
-    const places = [{ real: '/usr', bytes: 0, freeBytes, folders: [] }];
-    return doubts({ contents: [contents] }, { node: 'b', places }).join();
-  };
-  assert.match(notesWith(1000), /may not fit.*owner/);
-  assert.doesNotMatch(notesWith(contents.bytes), /may not fit/);
+  const server = (freeBytes: number) => ({
+    node: 'b',
+    contents: [contents],
+    places: [{ real: '/usr', bytes: contents.bytes, freeBytes, folders: [] }],
+  });
+  const app = { directories: [{ path: '/usr', given: '/usr', source: '--dir' }] };
+  const refusals = (freeBytes: number) =>
+    placeObstacles(app, server(0), server(freeBytes)).map(({ code }) => code);
+  assert.deepEqual(refusals(1000), ['HF-PROTECT-019']);
+  assert.deepEqual(refusals(contents.bytes), []);
+  assert.match(doubts(server(0), server(0)).join(), /at most.*owner/);
 });
