@@ -127,6 +127,10 @@ const samba: Subject = {
       env: onSecondary,
       prints: /users: bob=4002$/,
     },
+    'the runtime directory does not exist on the secondary': {
+      given: `sed -i '1i cache directory = /run/archive' /etc/smb.conf`,
+      env: onSecondary,
+    },
     'a user lacks an account': {
       given: 'userdel bob',
       env: onSecondary,
