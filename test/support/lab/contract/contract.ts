@@ -135,13 +135,15 @@ class Contract {
     if (frozen === null) return;
     await this.#settled();
     const { primary } = this.#world;
-    const ids = () =>
-      primary
-        .processes()
-        .filter(({ command }) => frozen.test(command))
-        .map(({ id }) => id);
-    const former = ids();
-    assert.ok(primary.kill(frozen, 'SIGSTOP') > 0, 'nothing was frozen');
+    // Unlike the lab's list, that of ps includes the processes in containers.
+    const ids = async () =>
+      [...(await sh(primary, 'ps -eww -o pid=,args=')).matchAll(/^ *(\d+) (.*)/gm)]
+        .filter(([, , command = '']) => frozen.test(command))
+        .map(([, pid]) => pid);
+    const former = await ids();
+    assert.ok(former.length > 0, 'nothing was frozen');
+    // A worker may have ended meanwhile.
+    await sh(primary, `kill -STOP ${former.join(' ')}`, false);
     if (frozenRisk !== undefined) {
       await this.#world.until(async () =>
         assert.match(await this.#world.inspected(this.#name), frozenRisk),
@@ -151,7 +153,7 @@ class Contract {
       return this.#world.untilProtected(this.#name);
     }
     await this.#world.until(async () => {
-      assert.ok(!ids().some((id) => former.includes(id)), 'it is still frozen');
+      assert.ok(!(await ids()).some((id) => former.includes(id)), 'it is still frozen');
     }, 150_000);
     await this.#settled();
     await this.client.isServed();

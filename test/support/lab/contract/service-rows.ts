@@ -37,9 +37,10 @@ export const movedMail = (debian: Debian): Row => ({
   ...mail,
   given: `install -d -o 4003 -g 4003 /srv/vmail; cp -a /var/spool/postfix /srv/queue
     cp /usr/share/postfix/main.cf.debian /etc/postfix/main.cf
-    postconf myhostname=mail.test mydestination= alias_maps= smtpd_peername_lookup=no \
+    printf '%s\\n' myhostname=mail.test mydestination= alias_maps= smtpd_peername_lookup=no \
       queue_directory=/srv/queue virtual_mailbox_domains=mail.test virtual_mailbox_base=/srv/vmail \
-      virtual_mailbox_maps=static:ann/ virtual_uid_maps=static:4003 virtual_gid_maps=static:4003
+      virtual_mailbox_maps=static:ann/ virtual_uid_maps=static:4003 virtual_gid_maps=static:4003 \
+      >>/etc/postfix/main.cf
     openssl req -x509 -nodes -newkey rsa:2048 -subj /CN=mail.test -keyout - >/etc/mail.pem
     { ${dovecotSettings[debian]}
       ${lines('protocols = imap', 'mail_uid = 4003', 'mail_gid = 4003')}
