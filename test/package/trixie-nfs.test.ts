@@ -45,6 +45,37 @@ describe('NFS on Debian 13', { skip, timeout: 120_000 }, () => {
     assert.equal(await holders(), '');
   });
 
+  test('the health check notices a mountd that is frozen, or only silent', async () => {
+    const ready = () => sh(host, `${packageRoot}/presets/nfs/ready || echo "exit $?"`);
+    // These files stand for the kernel's server.
+    await sh(
+      host,
+      `mount -t tmpfs none /proc/fs; mkdir /proc/fs/nfsd; cd /proc/fs/nfsd; echo 0 >threads; : >portlist
+      systemctl start rpcbind; systemd-run --unit mountd rpc.mountd -F -p 20048
+      until rpcinfo -T tcp localhost mountd 3; do systemctl is-active mountd; done`,
+    );
+    assert.equal(await ready(), 'nfsd has no threads\nexit 1');
+    await sh(host, 'echo 8 >/proc/fs/nfsd/threads');
+    assert.equal(await ready(), '');
+    await sh(host, 'systemctl kill -s STOP mountd');
+    assert.match(await ready(), /rpc.mountd .*\nexit 1/);
+    await sh(host, 'systemctl kill -s CONT mountd; systemctl freeze mountd');
+    assert.equal(await ready(), 'rpc.mountd does not answer\nexit 1');
+    await sh(host, 'echo tcp 20048 >/proc/fs/nfsd/portlist');
+    assert.match(await ready(), /^holdfast-alive: .*busy$/);
+    await sh(host, 'systemctl thaw mountd; systemctl stop mountd rpcbind.socket rpcbind');
+  });
+
+  test('the inspection finds the exports, and demands their fsid', async () => {
+    const inspect = `SAFEUSERBIN=${packageRoot} HOLDFAST_STATE=PRIM ${packageRoot}/presets/nfs/inspect`;
+    await sh(host, `mkdir '/srv/our 1'; echo '"/srv/our 1" *(rw,fsid=1)' >/etc/exports`);
+    assert.match(await sh(host, inspect), /^risk The running server exports nothing/);
+    host.writeFile('/var/lib/nfs/etab', '/srv/our\\0401\t*(rw,fsid=1)\n');
+    assert.match(await sh(host, inspect), /^ok .*\ndata \/srv\/our 1$/);
+    host.writeFile('/var/lib/nfs/etab', '/srv\t*(rw)\n');
+    assert.match(await sh(host, inspect), /^risk An export has no fsid/m);
+  });
+
   test('each virtual IP tells a client of the same restart', async () => {
     const vips = [lab.vip(1), lab.vip(2), lab.vip(3)];
     const folder = '/etc/systemd/system/rpc-statd-notify.service.d';
