@@ -141,7 +141,7 @@ export class ArchiveDeployment implements Deployment {
     const { module, save } = this.#ports;
     // Two copies with files are no failure, but a choice that only the operator can make.
     const changes = hasCode(cause, 'HF-SETUP-008') ? [] : this.#list();
-    const left = await undoChanges(this.#ports, changes);
+    const left = await undoChanges(this.#ports, changes, (text) => this.#exceptions.push(text));
     // A full disk, which may be the very cause, must not hide it.
     await save?.(changes.filter(({ node }) => left.has(node))).catch(() => undefined);
     if (changes.length === 0) return cause;

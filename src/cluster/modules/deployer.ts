@@ -115,7 +115,8 @@ export class Deployer {
     if (this.#unattended.has(module) && (await this.#mayServeElsewhere(module, changes))) {
       this.record(module, 'an interrupted set-up is not undone, because the module may be in use');
     } else if (changes.length > 0) {
-      const failed = await undoChanges(this.#site(module), changes);
+      const tell = (text: string) => this.record(module, text);
+      const failed = await undoChanges(this.#site(module), changes, tell);
       left = changes.filter(({ node }) => failed.has(node));
       if (left.length === 0) this.record(module, 'an interrupted set-up has been undone');
       if (left.length === changes.length) return left;

@@ -26,7 +26,7 @@ export interface ClientSite extends Site {
 const installed = { template: null, xml: null };
 /** The check waits for disks and scripts, whose own limits end before this. */
 const checkMs = 120_000;
-/** A health gate waits for ever, so an application that never answers needs a limit. */
+/** A health gate without an action would wait for ever for an application that never answers. */
 const startingMs = 15 * 60_000;
 
 /** Returns a function that tells whether a server is starting or copying. A copy has no limit. */

@@ -57,6 +57,7 @@ export async function stopOn(server: Pick<Target, 'command'>, module: string): P
 export async function undoChanges(
   { module, on, paths }: Site,
   changes: readonly Change[],
+  tell: (exception: string) => void,
 ): Promise<ReadonlyMap<string, string>> {
   const left = new Map<string, string>();
   const onEach = async (
@@ -76,6 +77,7 @@ export async function undoChanges(
     const archive = status && (await packed(server, module));
     if (archive === null || change.configs.includes(digestOf(packagedConfig(module, archive))))
       found.set(change, status);
+    else tell(`The module stays on ${change.node}, because somebody has changed it there.`);
   });
   const ours = [...found.keys()];
   const running = ours.filter((change) => change.stop && found.get(change) !== null);

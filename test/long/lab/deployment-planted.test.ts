@@ -41,6 +41,12 @@ const bugs: readonly PlantedBug[] = [
     seen: /the history must stay/,
   },
   {
+    name: "an undo removes somebody else's work",
+    edit: inPrograms('change.configs.includes(', 'Boolean('),
+    test: [file, 'edited meanwhile'],
+    seen: /the edited module must stay/,
+  },
+  {
     name: 'the undo log is not written',
     edit: inPrograms('await this.#ports.save?.(this.#list());', ''),
     test: [file, 'the next agent undoes'],
@@ -54,7 +60,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'a failed watch stops its service',
-    edit: inPrograms('leave(true)', 'leave(false)'),
+    edit: inPrograms('start: () => leave(true)', 'start: () => leave(false)'),
     test: ['long/lab/watch', 'a failed start leaves'],
     seen: /the service must keep running/,
   },

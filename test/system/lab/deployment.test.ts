@@ -158,6 +158,15 @@ describe('a deployment', { skip, timeout: 400_000 }, () => {
     }
   });
 
+  test('a module that somebody has edited meanwhile is left alone', async () => {
+    const { output } = await halfWay(install('edited'));
+    await on('s1', `echo '<!-- mine -->' >>/etc/holdfast/modules/edited/conf/userconfig.xml`);
+    await on('s2', 'touch /run/fail; rm /run/hold');
+    const said = await output;
+    assert.equal(await states('edited'), 'UP none', 'the edited module must stay');
+    assert.match(said, /The module stays on s1/);
+  });
+
   test('the agent undoes a failure after the command was killed', async () => {
     const { output } = await halfWay(install('orphan'));
     assert.ok(lab.host('s1').kill(/module install/) > 0);
