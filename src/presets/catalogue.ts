@@ -88,8 +88,9 @@ function parseDescription(text: string) {
   }
   const { data, error } = Description.safeParse(content);
   if (error === undefined) return data;
-  const [{ path = [], message = '' } = {}] = error.issues;
-  throw new Error([descriptionFile, path.join('.'), message].filter(Boolean).join(': '));
+  const [issue] = error.issues;
+  const parts = [descriptionFile, issue?.path.join('.'), issue?.message];
+  throw new Error(parts.filter(Boolean).join(': '));
 }
 
 const plain = (unit: string): string => unit.toLowerCase().replace(/@?\.service$|@$/, '');

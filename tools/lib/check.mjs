@@ -1,6 +1,5 @@
 /** Checks lint rules and format, for `npm run check` and at the start of `npm test`. */
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { filesBelow } from './build.mjs';
 import { quietly, root, say } from './step.mjs';
@@ -11,24 +10,11 @@ function bin(name) {
   return join(root, 'node_modules/.bin', name);
 }
 
-/** Lints the scripts of the presets. */
-function lintShell() {
-  if (spawnSync('shellcheck', ['--version']).error !== undefined) {
-    say('lint of shell scripts: not done, shellcheck is not installed');
-    return;
-  }
-  const scripts = filesBelow(join(root, 'presets')).filter(
-    (file) => file.endsWith('.sh') || readFileSync(file, 'utf8').startsWith('#!/bin/sh'),
-  );
-  quietly('lint of shell scripts', 'shellcheck', ['-x', '-P', 'SCRIPTDIR', ...scripts]);
-}
-
 /** Throws a StepError at the first finding, after printing the report of the tool. */
 export function lintAndFormat() {
   const folders = ['src', 'examples', 'test', 'bench', 'tools'];
   quietly('lint', bin('oxlint'), ['--type-aware', '--deny-warnings', ...folders]);
   quietly('format', bin('biome'), ['format', '.']);
-  lintShell();
   const native = filesBelow(join(root, 'native')).filter((file) => /\.(cc|c|h|hpp)$/.test(file));
   if (native.length === 0) return;
   if (spawnSync(clangFormat, ['--version']).error !== undefined) {

@@ -113,14 +113,14 @@ const samba: Subject = {
   units: 'smbd.service',
   situations: {
     'a file that /etc/default/samba names': {
-      given: `mkdir '/srv/our files' /srv/users; useradd -mu 4002 bob; printf 'a\\na\\n' | smbpasswd -sa bob
+      given: `mkdir '/srv/our files' /srv/users; useradd -mu 4002 -d /srv/bob bob; printf 'a\\na\\n' | smbpasswd -sa bob
         ${lines('[a]', 'path = /srv/our files', '[b]', 'path = /srv/users/%U', '[homes]')} >/etc/smb.conf
         echo 'SMBDOPTIONS="-d 1 --configfile=/etc/smb.conf"' >/etc/default/samba`,
       data: [...sambaState, '/srv/our files', '/srv/users'],
     },
     'writable home directories': {
       given: 'echo writable = yes >>/etc/smb.conf',
-      data: [...sambaState, '/srv/our files', '/srv/users', '/home/bob'],
+      data: [...sambaState, '/srv/our files', '/srv/users', '/srv/bob'],
     },
     'the secondary reads the users from a read-only copy': {
       given: 'mount --bind -o ro /var/lib/samba /var/lib/samba',

@@ -49,7 +49,7 @@ test('only the address and the name change in the file', () => {
     ['10.1.0.1', '192.168.8.1'],
   ]);
   const followed = withName(withAddresses(xml, next), 's1', 'shop');
-  const own = `<lan name="net1"><node name="shop" addr = "192.168.7.1"/></lan>`;
+  const own = `<lan name="net1"><node name='shop' addr = "192.168.7.1"/></lan>`;
   const nat = `<node addr="203.0.113.9" laddr="192.168.8.1" name="shop"/>`;
   assert.ok(followed.includes(own) && followed.includes(nat), followed);
   assert.ok(followed.includes('<!-- <node name="s1" addr="10.0.0.1"/> was the first address -->'));
