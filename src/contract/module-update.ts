@@ -18,6 +18,8 @@ export interface ModuleUpdate {
   readonly module: string;
   /** The ready-made module from which it was made, or `watch`. */
   readonly template: string;
+  /** A checksum of that template and of the module's presets. A server before 0.3.0 omits it. */
+  readonly source?: string;
   /** True if the module was not up to date. */
   readonly available: boolean;
   /** True if the update was carried out. */

@@ -111,4 +111,9 @@ export const moduleErrors = {
     hint: 'Update Holdfast there first.',
     http: 409,
   },
+  'HF-MODULE-055': {
+    sentence: '{one} and {other} would update module {name} from different files',
+    hint: 'Nothing was changed. Give all servers the same version of Holdfast and the same /etc/holdfast/presets first.',
+    http: 409,
+  },
 } as const;

@@ -172,7 +172,7 @@ const serverKinds = {
   overloaded: {
     number: 117,
     id: 'server.overloaded',
-    endangers: 'no',
+    endangers: 'yes',
     meaning: 'This server is so busy that its monitors get no answers.',
     hint: 'Find the cause of the load. Until it ends, Holdfast restarts nothing for being slow.',
   },

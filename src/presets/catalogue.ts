@@ -1,9 +1,8 @@
 /** Reads the presets that are shipped and those of the administrator, and finds that of a unit. */
 import { isUtf8 } from 'node:buffer';
-import { readdir, stat } from 'node:fs/promises';
+import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { HoldfastError, messageOf } from '../errors.ts';
-import { folderEntries } from '../module/package.ts';
 import { ifMissing } from '../system/durable.ts';
 import { paths } from '../system/paths.ts';
 import { packageRoot } from '../system/version.ts';
@@ -11,6 +10,8 @@ import { Description, hookNames, type Preset } from './preset.ts';
 
 export const shippedPresets = join(packageRoot, 'presets');
 export const ownPresets = (): string => join(paths().etc, 'presets');
+
+export const isOwn = ({ folder }: Preset): boolean => !folder.startsWith(shippedPresets);
 
 const descriptionFile = 'preset.json';
 const bytesMax = 128 * 1024;
@@ -64,17 +65,18 @@ async function readPreset(name: string, folder: string): Promise<Preset> {
 
 async function textsIn(folder: string): Promise<Map<string, string>> {
   const texts = new Map<string, string>();
-  for (const { name, directory, data } of await folderEntries(folder)) {
-    if (directory || leftover.test(name)) continue;
-    if (data.length > bytesMax || !isUtf8(data))
+  for (const name of (await readdir(folder, { recursive: true })).sort()) {
+    const entry = leftover.test(name) ? null : await stat(join(folder, name));
+    if (entry === null || !entry.isFile()) continue;
+    const data = entry.size > bytesMax ? null : await readFile(join(folder, name));
+    if (data === null || !isUtf8(data))
       throw new Error(`${name} is not a text in UTF-8 of at most ${bytesMax / 1024} KiB`);
-    const text = Buffer.from(data).toString();
+    const text = data.toString();
     texts.set(name, text);
     if (!['inspect', 'ready', ...hookNames].includes(name)) continue;
     if (!/^#![^\r\n]+\n/.test(text))
       throw new Error(`${name} must begin with a line such as #!/bin/sh, without a BOM or CR LF`);
-    const { mode } = await stat(join(folder, name));
-    if ((mode & 0o100) === 0) throw new Error(`${name} is not executable`);
+    if ((entry.mode & 0o100) === 0) throw new Error(`${name} is not executable`);
   }
   return texts;
 }
@@ -101,7 +103,6 @@ export const namesUnit = ({ units = [] }: Preset, unit: string): boolean =>
 
 /** Returns the preset of a unit, given its name and the name or path of its program. */
 export function presetOf(all: readonly Preset[], unit: string, program = ''): Preset | undefined {
-  const isOwn = ({ folder }: Preset): boolean => !folder.startsWith(shippedPresets);
   return (
     all.find((one) => isOwn(one) && namesUnit(one, unit)) ??
     // A container may be named after the application in it.

@@ -66,7 +66,14 @@ function presetDirectories({ name, directories = [] }: Preset, { data = [] }: Fi
 /** Returns why the data of a preset is unknown. Only `"directories": []` says that there may be none. */
 function doubtsAbout(preset: Preset, finding: Finding, hasDirs: boolean) {
   const { name, directories, mode, scripts } = preset;
-  const problems = problemsIn(finding);
+  const absent = (directories ?? []).filter((path) => !existsSync(path));
+  const problems = [
+    ...problemsIn(finding),
+    ...absent.map((path) => ({
+      problem: `The preset ${name} names the directory ${path}, which does not exist.`,
+      remedy: 'Create it, or correct the preset.',
+    })),
+  ];
   const isExpected = directories === undefined ? 'inspect' in scripts : directories.length > 0;
   const isLost = isExpected && mode !== 'farm' && presetDirectories(preset, finding).length === 0;
   if (problems.length > 0 || hasDirs || !isLost) return problems;

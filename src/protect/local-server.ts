@@ -14,13 +14,13 @@ import { fullUnitName } from '../core/checks/unit-properties.ts';
 import { HoldfastError } from '../errors.ts';
 import { checkModuleName } from '../module/name.ts';
 import { searchHolders } from '../native/replica.ts';
-import { ifMissing, replaceFile, syncDirectory } from '../system/durable.ts';
+import { ifMissing, syncDirectory } from '../system/durable.ts';
 import { Turns } from '../system/keyed-queue.ts';
 import type { Paths } from '../system/paths.ts';
 import { DurableFile } from '../system/store.ts';
 import { inSubprocess } from '../system/subprocess.ts';
 import { isEnabled, readUnits, run, systemctl, unique } from './commands.ts';
-import { filledIn } from './preset-files.ts';
+import { filledIn, writePresetFile } from './preset-files.ts';
 import { type ProtectRecord, recordKind, type UnitStates } from './record.ts';
 import {
   bringBack,
@@ -197,7 +197,7 @@ export class LocalServer {
     await relink(record);
     for (const { path, text } of files) {
       await mkdir(dirname(path), { recursive: true });
-      await replaceFile(path, text, 0o644);
+      await writePresetFile(path, text);
     }
     if (files.length + record.links.length > 0) await run('systemctl', 'daemon-reload');
     await systemctl('enable', everywhere);
@@ -251,7 +251,7 @@ export class LocalServer {
       await this.#agent.uninstallModule(plan.module);
     for (const dir of dirsOf(record)) await unmark(dir);
     for (const { path, former } of record.files) {
-      await (former === null ? rm(path, { force: true }) : replaceFile(path, former, 0o644));
+      await (former === null ? rm(path, { force: true }) : writePresetFile(path, former));
       if (path.startsWith('/etc/systemd/system/'))
         await rmdir(dirname(path)).catch(() => undefined);
     }

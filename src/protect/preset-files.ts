@@ -1,7 +1,10 @@
 /** Fills in the files that presets need on this server. */
+import type { Stats } from 'node:fs';
+import { chmod, chown, stat } from 'node:fs/promises';
 import type { ClusterConfig } from '../config/model.ts';
 import type { ProtectPlan } from '../contract/protect.ts';
 import type { Preset, PresetFile } from '../presets/preset.ts';
+import { ifMissing, replaceFile } from '../system/durable.ts';
 import { packageBase, packageRoot } from '../system/version.ts';
 import { shell } from './commands.ts';
 import { ownAddresses } from './ports.ts';
@@ -23,6 +26,18 @@ export function filesOf(
     ...file,
     text: file.text.replaceAll('%VIPS%', vips.join(' ')),
   }));
+}
+
+/** A file that exists keeps its owner and its mode, because it may contain passwords. */
+export async function writePresetFile(path: string, text: string): Promise<void> {
+  const former = await ifMissing<Stats | null>(stat(path), null);
+  if (former === null) return replaceFile(path, text, 0o644);
+  const temporary = `${path}.holdfast~`;
+  const beforeRename = async (): Promise<void> => {
+    await chown(temporary, former.uid, former.gid);
+    await chmod(temporary, former.mode);
+  };
+  await replaceFile(path, text, 0o600, { temporary, beforeRename });
 }
 
 export async function filledIn(

@@ -7,7 +7,8 @@ import { inspectUnits } from '../agent/inspection/units.ts';
 import { checkFileSystem, checkFuse } from '../doctor/platform.ts';
 import type { Finding } from '../module/prerequisites.ts';
 import { inspectPreset } from '../presets/ask.ts';
-import { ownPresets, readPresets } from '../presets/catalogue.ts';
+import { isOwn, ownPresets, readPresets } from '../presets/catalogue.ts';
+import { checksumOf } from '../presets/module-files.ts';
 import { linesOf, readUnits, scan, unique } from './commands.ts';
 import { contentsOf } from './contents.ts';
 import { realOf } from './directories.ts';
@@ -80,10 +81,15 @@ async function problemsOf({ directories }: SurveyOrder, replicated: readonly str
 function askPresets({ presets, units, port, owners }: SurveyOrder): Promise<Finding[]> {
   const answers = presets.map(async (name): Promise<Finding> => {
     const [preset] = await readPresets([name]);
-    if (preset !== undefined)
-      return inspectPreset(preset, { units, port, isServing: owners === null });
-    const text = `It lacks the preset ${join(ownPresets(), name)}, which every server needs.`;
-    return { found: [{ state: 'missing', text, command: '' }], shared: [] };
+    const folder = join(ownPresets(), name);
+    if (preset === undefined) {
+      const text = `It lacks the preset ${folder}, which every server needs.`;
+      return { found: [{ state: 'missing', text, command: '' }], shared: [] };
+    }
+    const finding = await inspectPreset(preset, { units, port, isServing: owners === null });
+    const value = isOwn(preset) ? checksumOf(JSON.stringify(preset.scripts)).slice(0, 8) : 'none';
+    const scripts = { name: `the checksum of ${folder}`, value, state: 'missing' } as const;
+    return { ...finding, shared: [...finding.shared, scripts] };
   });
   return Promise.all(answers);
 }

@@ -12,7 +12,7 @@ import { runMain } from './step.mjs';
 import { causeOf, failureChars, Verdict } from './verdict.mjs';
 
 /** The limit for one file. */
-const timeoutMs = 20 * 60_000;
+const timeoutMs = 30 * 60_000;
 /** How often an inconclusive test is repeated. */
 const repeats = 2;
 

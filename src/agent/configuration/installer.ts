@@ -17,6 +17,7 @@ import {
   remember,
   uninstallModule,
 } from '../../module/package.ts';
+import { checksumOf } from '../../presets/module-files.ts';
 import type { Configured, Entry } from './active-config.ts';
 import type { Draft, Prepared, StoredConfig } from '../../contract/configuration.ts';
 import type { ConfigReview, ModuleStatus } from '../../contract/agent.ts';
@@ -171,6 +172,7 @@ export class Installer {
     const presets = await planPresetUpdate(root, situation.origin.template !== watchTemplate);
     return {
       ...plan,
+      source: checksumOf(JSON.stringify([situation.present, presets.present])),
       installed: { ...situation.installed, ...presets.installed },
       steps: [...presets.steps, ...plan.steps],
       available: plan.available || presets.steps.some(({ action }) => action !== 'kept'),
@@ -218,6 +220,7 @@ export class Installer {
     return {
       module: name,
       template,
+      source: plan.source,
       available,
       changed,
       files,

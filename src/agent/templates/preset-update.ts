@@ -13,6 +13,8 @@ export interface PresetUpdate {
   readonly steps: readonly Step[];
   /** The present texts of the files in `steps`. */
   readonly installed: Files;
+  /** All files that a new module would receive. */
+  readonly present: Files;
 }
 
 const textIn = (root: string, path: string): Promise<string | null> =>
@@ -58,5 +60,5 @@ export async function planPresetUpdate(root: string, hasHooks: boolean): Promise
     else if (await isOriginal(path, own)) step(text === null ? 'removed' : 'replaced');
     else step('kept', "The preset's version does not run. Take over what you need from it.");
   }
-  return { steps, installed };
+  return { steps, installed, present };
 }

@@ -1,6 +1,7 @@
 /** Decides what an update does with each file of a module. It reads and writes nothing. */
 import { basename } from 'node:path';
 import { mergeConfig, type MergedConfig } from '../../config/merge.ts';
+import { elementsIn, spell, valueIn } from '../../config/spelling.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { FileUpdate } from '../../contract/module-update.ts';
 import {
@@ -57,9 +58,7 @@ export function planUpdate(situation: Situation, amend = (xml: string) => xml): 
   const steps = paths.sort().flatMap((path) => stepFor(path, situation) ?? []);
   const errors = lacking(situation, steps);
   const merged = merge(installed[userconfig] ?? '');
-  const untried = lacksRequests(merged?.xml ?? null)
-    ? ['Its checks can only be improved while the application answers. Repeat the update then.']
-    : [];
+  const untried = lacksRequests(installed[userconfig] ?? null) ? checkNotes(merged?.xml ?? '') : [];
   const isMerged = merged?.xml !== installed[userconfig];
   if (merged === null) errors.push(new HoldfastError('HF-MODULE-052', { name }));
   else if (isMerged || merged.notes.length + untried.length > 0) {
@@ -80,6 +79,16 @@ export function planUpdate(situation: Situation, amend = (xml: string) => xml): 
     errors,
     available: isMerged || inForce !== situation.inForce || steps.some(isNews),
   };
+}
+
+/** Says why the update of a module of `protect` has brought no real request. */
+function checkNotes(xml: string): string[] {
+  if (lacksRequests(xml))
+    return ['Its checks can only be improved while the application runs. Repeat the update then.'];
+  const [gate] = elementsIn(spell(xml), 'ready');
+  if (gate === undefined || valueIn(gate, 'kind') !== 'tcp') return [];
+  const remedy = 'Give <ready> one, such as kind="http" path="/health".';
+  return [`The application answers no known request, so it could hang unnoticed. ${remedy}`];
 }
 
 function stepFor(

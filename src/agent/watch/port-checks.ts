@@ -29,7 +29,9 @@ const checksMax = 8;
 
 /** These tell what an application without a preset probably speaks. */
 const webServers = /^(httpd|caddy|lighttpd|traefik|varnishd|envoy|h2o)$/;
-const webPorts = new Set([80, 443, 3000, 5000, 8000, 8008, 8080, 8081, 8443, 8888]);
+const webPorts = new Set([
+  80, 443, 3000, 5000, 8000, 8008, 8080, 8081, 8086, 8443, 8888, 9090, 9200,
+]);
 
 type Place = Pick<PortCheck, 'port' | 'addr'>;
 

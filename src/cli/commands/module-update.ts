@@ -3,9 +3,10 @@ import type { Command } from 'commander';
 import type { AgentClient } from '../../client/client.ts';
 import { ManyErrors } from '../../cluster/modules/all-or-none.ts';
 import type { FileUpdate, ModuleUpdate } from '../../contract/module-update.ts';
+import { HoldfastError } from '../../errors.ts';
 import { errorLines, exitCodeOf } from '../exit.ts';
 import { act, chosenModule, fromNodes, onNodes, type Run, withModule } from '../run.ts';
-import { onAllOrNone, type TogetherOptions } from '../together.ts';
+import { isServing, onAllOrNone, type TogetherOptions } from '../together.ts';
 
 interface UpdateOptions extends TogetherOptions {
   readonly dryRun?: boolean;
@@ -36,9 +37,9 @@ export function updateCommand(module: Command, run: Run): void {
       return onNodes(run, options, judged, updateText);
     }
     const check = async (client: AgentClient) => {
-      const { module: name, errors } = await preview(client);
+      const { module: name, errors, source } = await preview(client);
       if (errors.length > 0) throw new ManyErrors(errors);
-      return { client, name };
+      return { client, name, source };
     };
     const isPartial =
       given.host === undefined && (await run.io.connect().clusterStatus()).nodes.length > 1;
@@ -48,6 +49,8 @@ export function updateCommand(module: Command, run: Run): void {
       {
         module: named ?? 'the module',
         check,
+        compare: refuseUnlike,
+        canTry: ({ client, name }) => isServing(client, name),
         apply: ({ client, name }) => client.updateModule(name, false),
       },
       (update: ModuleUpdate) => {
@@ -55,6 +58,18 @@ export function updateCommand(module: Command, run: Run): void {
         return updateText(update) + (isPartial && update.changed ? next : '');
       },
     );
+  });
+}
+
+/** Throws HF-MODULE-055 unless all servers would update a module from the same files. */
+function refuseUnlike(servers: ReadonlyMap<string, { name: string; source: string | undefined }>) {
+  const [first, ...rest] = Array.from(servers, ([node, update]) => ({ node, ...update }));
+  const other = rest.find(({ source }) => source !== first?.source);
+  if (first === undefined || other === undefined) return;
+  throw new HoldfastError('HF-MODULE-055', {
+    name: first.name,
+    one: first.node,
+    other: other.node,
   });
 }
 

@@ -26,7 +26,7 @@ import {
   withNodes,
 } from '../run.ts';
 import type { Source } from '../module-setup.ts';
-import { onAllOrNone } from '../together.ts';
+import { isServing, onAllOrNone } from '../together.ts';
 import { updateCommand } from './module-update.ts';
 
 interface InstallOptions extends CommonOptions {
@@ -157,7 +157,8 @@ async function install(
       : moduleLine(installed, run.io.color);
   if (!isReplaced) return onNodes(run, options, apply, show);
   const check = (client: AgentClient): Promise<AgentClient> => checkReplace(client, name, archive);
-  return onAllOrNone(run, options, { module: name, check, apply }, show);
+  const canTry = (client: AgentClient): Promise<boolean> => isServing(client, name);
+  return onAllOrNone(run, options, { module: name, check, apply, canTry }, show);
 }
 
 /** Tells what is still to be set in a module that has just been installed. */

@@ -64,6 +64,24 @@ describe('protect', { skip: lacksForSystemd('nginx', 'busybox-static') }, () => 
     assert.match(await holdfast('unprotect nginx'), /nginx is removed/);
   });
 
+  test('a faulty check reaches no server, and a replaced file keeps its mode', async () => {
+    const till = '/etc/holdfast/presets/till';
+    const files = [{ path: '/etc/till.conf', from: 'till.conf' }];
+    await world.onBoth(`mkdir -p ${till}; cd ${till}; echo new >till.conf
+      ${write('preset.json', JSON.stringify({ units: ['till'], directories: [], files }))}
+      ${write('/opt/ready', '#!/bin/sh\ntrue')} chmod +x /opt/ready; ln -s /opt/ready .
+      echo old >/etc/till.conf; chown 7:8 /etc/till.conf; chmod 640 /etc/till.conf
+      ${unit('till', 'ExecStart=/bin/busybox httpd -f -p 7001')}; systemctl enable --now till`);
+    assert.match(await holdfast('watch till'), /watched: .*the script presets\/till\/ready/);
+    assert.match(await holdfast('protect till --vip 10.50.1.3 --timing vm'), /till is protected/);
+    await world.onBoth('echo mistyped >>/opt/ready');
+    assert.match(await holdfast("module update till -H '*'"), /HF-MODULE-053/);
+    await world.onBoth('/etc/holdfast/modules/till/bin/presets/till/ready');
+    await holdfast('unprotect till');
+    const file = await sh(world.standby, 'stat -c %u:%g:%a /etc/till.conf; cat /etc/till.conf');
+    assert.equal(file, '7:8:640\nold');
+  });
+
   test("the manual's preset refuses what is unsafe, and its data survives a power cut", async () => {
     const { primary, standby, witness } = world;
     await world.onBoth(`mkdir -p /srv/shop /srv/uploads /etc/shop /opt/shop/plugins
@@ -87,7 +105,9 @@ describe('protect', { skip: lacksForSystemd('nginx', 'busybox-static') }, () => 
     const risks = await world.inspected('shop');
     assert.match(risks, /s2.*needs the plug-in post/);
     assert.match(risks, /confirms orders before it writes them/);
-    await world.onBoth(`echo '#!/bin/sh' >${folder}/inspect`);
+    await sh(primary, `echo '#!/bin/sh' >${folder}/inspect`);
+    assert.match(await holdfast("module update shop -H '*'"), /HF-MODULE-055/);
+    await sh(standby, `echo '#!/bin/sh' >${folder}/inspect`);
     assert.match(await holdfast("module update shop -H '*'"), /replaced +bin\/presets\/shop\/insp/);
     assert.match(await world.inspected('shop'), /the preset shop printed nothing/);
 

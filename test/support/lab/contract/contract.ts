@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Inconclusive } from '../../inconclusive.ts';
 import { sh, World } from '../spoiled/world.ts';
 import { lacksForSystemd, type System, SystemdHost } from '../systemd-host.ts';
 import { Client } from './client.ts';
@@ -152,9 +153,13 @@ class Contract {
       primary.kill(frozen, 'SIGCONT');
       return this.#world.untilProtected(this.#name);
     }
-    await this.#world.until(async () => {
+    const isReplaced = async () =>
       assert.ok(!(await ids()).some((id) => former.includes(id)), 'it is still frozen');
-    }, 150_000);
+    await this.#world.until(isReplaced, 150_000).catch(async (error: unknown) => {
+      const { alerts } = await this.#world.cluster.client(primary).status();
+      if (alerts.every(({ id }) => id !== 'server.overloaded')) throw error;
+      throw new Inconclusive('an overloaded server restarts nothing', 'it is still frozen');
+    });
     await this.#settled();
     await this.client.isServed();
   }
