@@ -48,18 +48,20 @@ pg_facts() (
     query="
         SELECT name, setting FROM pg_settings
             WHERE name IN ('fsync', 'full_page_writes', 'synchronous_commit');
-        WITH overrides (name, setting) AS (
-            SELECT split_part(pair, '=', 1), split_part(pair, '=', 2)
+        WITH overrides (name, setting, owner) AS (
+            SELECT split_part(pair, '=', 1), split_part(pair, '=', 2), concat_ws(' in ',
+                (SELECT 'the role ' || rolname FROM pg_roles WHERE oid = setrole),
+                (SELECT 'the database ' || datname FROM pg_database WHERE oid = setdatabase))
             FROM pg_db_role_setting, unnest(setconfig) pair
         ), everything AS (
-            SELECT name, setting FROM pg_settings UNION TABLE overrides UNION
+            SELECT name, setting FROM pg_settings UNION SELECT name, setting FROM overrides UNION
             (SELECT DISTINCT ON (name) name, setting FROM pg_file_settings
                 ORDER BY name, seqno DESC)
         )
         SELECT 'locale', setting FROM everything WHERE name ~ '^lc_' UNION
         SELECT 'library', btrim(unnest(string_to_array(setting, ',')), ' \"') FROM everything
             WHERE name ~ '^((shared|session)_preload_libraries|archive_library)$' UNION
-        SELECT 'override', name FROM overrides
+        SELECT 'override', regexp_replace(owner, '\s', ' ', 'g') FROM overrides
             WHERE name = 'synchronous_commit' AND setting ~* '^(off|false|no|0)$';
         SELECT 'library', plugin FROM pg_replication_slots;
         SELECT 'locale', unnest(ARRAY[datcollate, datctype]) FROM pg_database;
@@ -130,9 +132,10 @@ pg_inspect_running() {
         return
     fi
     pg_judge "$facts" now
-    [ -z "$(value_of override "$facts")" ] ||
-        say risk "A role or a database of $instance has synchronous_commit=off, so a takeover" \
-            'could lose its commits. Reset that setting; \drds in psql shows where it is.'
+    value_of override "$facts" | while read -r owner; do
+        say risk "$instance has synchronous_commit=off for ${owner:-all roles}, so a takeover" \
+            'could lose those commits. Reset that setting.'
+    done
     say 'needs the locale:' "$(value_of locale "$facts" | pg_locale_names)"
     say "needs the PostgreSQL $2 extension:" "$(value_of extension "$facts")"
     libraries=$(pg_library_folder)

@@ -45,6 +45,8 @@ export interface GateDeps {
    * missing answer is always a failure.
    */
   readonly load?: Load | null;
+  /** Called after each success of a health gate, with the time at which that check began. */
+  readonly onSuccess?: (begunMs: number) => void;
   /** Without it, a health gate never fails open. */
   readonly failOpen?: Pick<FailOpen, 'others' | 'report'>;
   /** Resolves host names; by default with the resolver of this server. */
@@ -255,7 +257,12 @@ export function startReadyGate(config: ReadyConfig, deps: GateDeps): Checker {
     promptly: true,
     load: load?.monitor(deps.module.name, 'ready', kind !== 'tcp') ?? null,
     timers: deps.timers,
-    probe,
+    probe: async (signal) => {
+      const begunMs = deps.timers.nowMs();
+      const why = await probe(signal);
+      if (why === null) deps.onSuccess?.(begunMs);
+      return why;
+    },
     onState: (state, reason) => deps.report({ resource: readyResource, state, reason }),
     onAlive: (reason) => deps.alive?.(readyResource, reason),
   });

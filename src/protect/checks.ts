@@ -1,5 +1,5 @@
 /** Chooses the requests that prove an application healthy: one for each of its units. */
-import { chooseRequest } from '../agent/watch/port-checks.ts';
+import { addressFor, chooseRequest } from '../agent/watch/port-checks.ts';
 import type { HealthCheck, PortCheck } from '../agent/watch/service-module.ts';
 import type { RunningService } from '../contract/agent.ts';
 import type { ServicePort } from '../core/checks/services.ts';
@@ -8,7 +8,7 @@ import { tryReadyScript } from '../presets/ask.ts';
 import { presetOf } from '../presets/catalogue.ts';
 import type { Preset, Request } from '../presets/preset.ts';
 import { unique } from './commands.ts';
-import { isFixed, isLoopback, loopbackOf } from './ports.ts';
+import { isFixed, isLoopback, isWildcard } from './ports.ts';
 
 export interface Checks {
   /** Opens the virtual IP. Without one, it opens when a port accepts connections. */
@@ -36,13 +36,13 @@ interface Part {
 
 const triedMax = 8;
 
+const isLocal = (addr: string): boolean => isLoopback(addr) || isWildcard(addr);
+
 /** Groups the ports by their units. Those of sockets and containers belong to none. */
 function partsOf(app: Checked, services: readonly RunningService[]): Part[] {
   const open = app.ports.filter(
     (one) =>
-      one.protocol === 'tcp' &&
-      loopbackOf(one) !== undefined &&
-      (isFixed(one) || one.port === app.port),
+      one.protocol === 'tcp' && one.addrs.some(isLocal) && (isFixed(one) || one.port === app.port),
   );
   const ownerOf = ({ port }: ServicePort) =>
     services.find(({ ports }) => ports.some((one) => one.protocol === 'tcp' && one.port === port));
@@ -75,8 +75,9 @@ function portsToTry({ ports, preset }: Part, given: number | undefined): Service
 async function requestFor(part: Part, given: number | undefined, health: Request | undefined) {
   let reason = '';
   for (const open of portsToTry(part, given)) {
-    const addr = loopbackOf(open) ?? null;
-    const place = { port: open.port, addr: addr === '127.0.0.1' ? null : addr };
+    // IPv4 comes first, because it still answers if IPv6 is switched off later.
+    const addr = await addressFor({ ...open, addrs: open.addrs.filter(isLocal) });
+    const place = { port: open.port, addr: addr ?? null };
     const requests = health === undefined ? part.preset?.checks : [health];
     const found = await chooseRequest(place, part.program, requests, true);
     if (typeof found !== 'string') return found;

@@ -13,6 +13,11 @@ import type { Paths } from '../../system/paths.ts';
 
 type SetAlert = (id: string, on: boolean, message: string) => void;
 
+interface RunningGate {
+  stop(): void;
+  readonly lastSuccessMs?: () => number;
+}
+
 interface GatePorts {
   readonly paths: Paths;
   readonly alert: SetAlert;
@@ -26,13 +31,15 @@ export function watchReady(
   node: string,
   { paths, alert, otherServers }: GatePorts,
   report: ReportReady,
-): { stop(): void } {
+): RunningGate {
+  let successMs = -Infinity;
   const failsOpen = (why: string | null): void => {
     const text = `${config.name}: the health check fails (${why}), and no other server does better, so this one keeps serving`;
     alert(alertId('failsOpen', { module: config.name }), why !== null, text);
   };
   const deps: GateDeps = {
     ...(otherServers && { failOpen: { others: () => otherServers(config), report: failsOpen } }),
+    onSuccess: (begunMs) => void (successMs = begunMs),
     paths,
     module: { name: config.name, node, vars: config.user?.vars ?? {} },
     state: () => (config.service.mode === 'mirror' ? 'PRIM' : 'UP'),
@@ -45,6 +52,7 @@ export function watchReady(
   };
   const gate = startReadyGate(ready, deps);
   return {
+    lastSuccessMs: () => successMs,
     stop() {
       void gate.stop();
       if (ready.failOpen === true) failsOpen(null);
@@ -106,11 +114,7 @@ function askOnce(
 /** Takes a result of the health gate. `isAlive`: the application is not up, but has asked its clients to wait. */
 export type ReportReady = (up: boolean, why: string, isAlive?: boolean) => void;
 
-export type Gate = (
-  ready: ReadyConfig,
-  config: ModuleConfig,
-  report: ReportReady,
-) => { stop(): void };
+export type Gate = (ready: ReadyConfig, config: ModuleConfig, report: ReportReady) => RunningGate;
 
 const againMs = 1000;
 
@@ -145,7 +149,9 @@ export function patientGate(
       turn += 1;
       if (up) wellMs = timers.nowMs();
       if (up || isAlive === true || !starts().hasUnits) return report(up, why, isAlive);
-      void judge(why, turn, Math.max(wellMs, timers.nowMs() - noticeMs), false);
+      // A restart between two checks changes no state. It excuses nothing once a check has succeeded.
+      const successMs = running.lastSuccessMs?.() ?? wellMs;
+      void judge(why, turn, Math.max(wellMs, successMs, timers.nowMs() - noticeMs), false);
     });
     return {
       stop() {

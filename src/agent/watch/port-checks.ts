@@ -135,7 +135,7 @@ export async function chooseRequest(
  * Returns the address at which a port accepts connections from this server: null for 127.0.0.1, which is the default of
  * every check, or undefined if there is none.
  */
-async function addressFor({ addrs, port }: ServicePort): Promise<string | null | undefined> {
+export async function addressFor({ addrs, port }: ServicePort): Promise<string | null | undefined> {
   const isAny = addrs.some((addr) => ['0.0.0.0', '::', '127.0.0.1'].includes(addr));
   const others = addrs.map((addr) => (addr === '::' ? '::1' : addr));
   for (const addr of [...(isAny ? [null] : []), ...others]) {

@@ -53,6 +53,8 @@ export class ArchiveDeployment implements Deployment {
   readonly #changes = new Map<string, Change>();
   /** What an undo leaves in place, in sentences. */
   readonly #exceptions: string[] = [];
+  /** The units of the module that ran on each server before it started. */
+  readonly #ranBefore = new Map<string, readonly string[]>();
   #members: readonly Member[] = [];
   #failedOn: string | null = null;
 
@@ -124,7 +126,15 @@ export class ArchiveDeployment implements Deployment {
     for (const member of new Set([...having, ...this.#members])) await this.#install(member);
   }
 
-  stages(): Promise<readonly Stage[]> {
+  async stages(): Promise<readonly Stage[]> {
+    for (const node of this.#order.start === 'ready' ? this.nodes : []) {
+      const services = await this.#services(node);
+      const own = services.filter(({ module }) => module === this.#ports.module);
+      this.#ranBefore.set(
+        node,
+        own.flatMap(({ unit }) => unit ?? []),
+      );
+    }
     return this.#ports.stages(this);
   }
 
@@ -150,6 +160,14 @@ export class ArchiveDeployment implements Deployment {
       if (status === null || hasFailed(status))
         this.#exceptions.push(`The former module does not run on ${node}: ${whyNotReady(status)}.`);
     }
+    for (const [node, units] of this.#ranBefore) {
+      const now = units.length === 0 ? [] : await this.#services(node);
+      const ended = units.filter((unit) => now.every((one) => one.unit !== unit)).join(' ');
+      if (ended !== '')
+        this.#exceptions.push(
+          `The module has stopped what ran on ${node}: run \`systemctl start ${ended}\` there.`,
+        );
+    }
     this.changed = left.size + this.#exceptions.length > 0;
     const outcome = this.changed ? this.#exceptions : ['All changes have been undone.'];
     return new ManyErrors([
@@ -158,6 +176,12 @@ export class ArchiveDeployment implements Deployment {
         new HoldfastError('HF-SETUP-010', { module, node, reason }).toRecord(),
       ),
     ]);
+  }
+
+  #services(node: string) {
+    return this.#ports
+      .on(node, async (server) => (await server.processes?.()) ?? [])
+      .catch(() => []);
   }
 
   async #stop(member: Member): Promise<void> {

@@ -7,7 +7,8 @@ import { HoldfastError } from '../../errors.ts';
 export type Target = Pick<
   AgentClient,
   'modules' | 'command' | 'prerequisites' | 'installModule' | 'packageModule' | 'uninstallModule'
->;
+> &
+  Partial<Pick<AgentClient, 'processes'>>;
 
 /** Does some work on a server. */
 export type Reach<Server = Target> = <T>(

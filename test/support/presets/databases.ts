@@ -66,7 +66,7 @@ function postgresql(version: number): Subject {
       'a role does not wait for its commits': {
         given: `systemctl restart ${second}
           ${psql} -c 'CREATE ROLE hasty; ALTER ROLE hasty SET synchronous_commit = off'`,
-        problem: /^risk A role or a database.*$/,
+        problem: /^risk .*synchronous_commit=off for the role hasty.*$/,
       },
       'another port is pending': {
         given: `${psql} -c 'DROP ROLE hasty'; ${set('port = 5440')}`,

@@ -64,6 +64,16 @@ describe('protect', { skip: lacksForSystemd('nginx', 'busybox-static') }, () => 
     assert.match(await holdfast('unprotect nginx'), /nginx is removed/);
   });
 
+  test('a failed installation names the service that it has stopped', async () => {
+    await sh(
+      world.primary,
+      `${unit('good', 'ExecStart=/bin/sleep 999')}
+      ${unit('bad', 'Type=oneshot', 'ExecStart=/bin/false')}; systemctl start good`,
+    );
+    const said = await holdfast('module install light -m both --set SERVICES=good,bad --start');
+    assert.match(said, /`systemctl start good.service`/);
+  });
+
   test('a faulty check reaches no server, and a replaced file keeps its mode', async () => {
     const till = '/etc/holdfast/presets/till';
     const files = [{ path: '/etc/till.conf', from: 'till.conf' }];

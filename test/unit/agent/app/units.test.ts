@@ -29,6 +29,24 @@ test('each listed unit has one monitor, and one that the user wrote keeps its me
   assert.deepEqual([patient(true), patient(false)], [['unit.mail_', 'proc.cache'], []]);
 });
 
+test('a restart between two checks excuses no failure after a later success', async () => {
+  const timers = new ManualTimers();
+  const starts = new LastStart(timers);
+  starts.add(() => Promise.resolve({ atMs: 1000, isRepeated: false }));
+  const ready = { failures: 3, intervalMs: 5000, timeoutMs: 5000, startTimeoutMs: 600_000 };
+  const excused: unknown[] = [];
+  for (const successMs of [500, 1500]) {
+    const gate: Parameters<typeof patientGate>[0] = (_ready, _config, report) => {
+      timers.after(20_000, () => report(false, 'it hangs'));
+      return { stop: () => undefined, lastSuccessMs: () => successMs };
+    };
+    const patient = patientGate(gate, () => starts, timers);
+    patient(ready as ReadyConfig, config, (_up, _why, isAlive) => excused.push(isAlive));
+  }
+  await timers.advance(20_500);
+  assert.deepEqual(excused, [true, false]);
+});
+
 test('the gate excuses an ordered restart for the time of a start, and never a crash', async () => {
   const timers = new ManualTimers();
   const starts = new LastStart(timers);
