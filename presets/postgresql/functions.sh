@@ -126,8 +126,9 @@ pg_inspect_running() {
     facts=
     pg_locate "$1" && data "$folder" "$folder/pg_wal" "$folder"/pg_tblspc/*
     if ! facts=$(pg_facts) || [ -z "$(value_of fsync "$facts")" ]; then
-        problem "$instance does not tell its settings. Let the account $user log in to all" \
-            "databases as a superuser, with \`local all $user peer\` at the top of pg_hba.conf," \
+        problem "$instance does not tell its settings. Unless it hangs, let the account $user" \
+            'log in to all databases as a superuser,' \
+            "with \`local all $user peer\` at the top of pg_hba.conf," \
             "or with a password in ~$user/.pgpass. ${facts:-There was no answer in time.}"
         return
     fi

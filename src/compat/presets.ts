@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { presetOf as findPreset, readPresets, shippedPresets } from '../presets/catalogue.ts';
 import type { Preset as Folder, PresetFile } from '../presets/preset.ts';
 import { quoted } from '../protect/commands.ts';
+import { type Design, moduleArchive as archiveOf } from '../protect/design.ts';
 import type { Application } from '../protect/discover.ts';
 import { packageRoot } from '../system/version.ts';
 
@@ -88,6 +89,56 @@ export const postgresql = named('postgresql');
 export const redis = named('redis');
 export const samba = named('samba');
 
+type FormerApplication = Omit<Application, 'presets'> & {
+  readonly presets: readonly (Preset | Folder)[];
+};
+
+const isFolder = (preset: Preset | Folder): preset is Folder => preset.scripts !== undefined;
+
+/** Returns the lines of an inspection for a preset that a program has made of commands. */
+function linesOf({ prerequisites = [], accounts, directories = [] }: Preset): string[] {
+  const numbers = 'while read -r name; do echo "$name=$(id -u -- "$name" || echo none)"; done';
+  const users = `echo "alike the numbers of the application's users:"`;
+  const searches = directories.flatMap((one) => (typeof one === 'string' ? [] : one.printedBy));
+  const data = `grep ^/ | sed 's|$|/|' | xargs -rd '\\n' readlink -e | sed 's/^/data /'`;
+  return [
+    ...prerequisites.map(
+      ({ check, problem, remedy }) =>
+        `( ${check} ) >/dev/null 2>&1 || echo "$word" ${quoted(`${problem} ${remedy}`)}`,
+    ),
+    ...(accounts === undefined ? [] : [`${users} $( ( ${accounts} ) | sort | ${numbers})`]),
+    ...searches.map((search) => `[ "$word" = missing ] || ( ${search} ) | ${data}`),
+  ];
+}
+
 /** @deprecated Each preset has its own script `inspect`. */
-export const inspectionScript = (app: Application): string[] =>
-  app.presets.filter(({ scripts }) => 'inspect' in scripts).map((one) => command(one, 'inspect'));
+export function inspectionScript(app: FormerApplication): string[] {
+  const lines = app.presets.flatMap((one) => {
+    if (!isFolder(one)) return linesOf(one);
+    return 'inspect' in one.scripts ? `${command(one, 'inspect')} || exit` : [];
+  });
+  if (lines.length === 0) return [];
+  const given = app.directories.filter(({ source }) => source === '--dir').map(({ path }) => path);
+  const word = '[ "$HOLDFAST_STATE" = SECOND ] && word=missing || word=risk';
+  return [`DIRS=${quoted(given.join('\n'))}`, word, ...lines, 'exit 0'];
+}
+
+function asFolder(preset: Preset | Folder, app: FormerApplication): Folder {
+  if (isFolder(preset)) return preset;
+  const inspection = inspectionScript({ ...app, presets: [preset] });
+  const scripts: Record<string, string> = {
+    inspect: ['#!/bin/sh', 'echo ok The preset was asked.', ...inspection, ''].join('\n'),
+  };
+  for (const [name, hook] of Object.entries(preset.hooks ?? {}))
+    scripts[hookFiles[name as keyof Hooks]] = `#!/bin/sh\n${hook}\n`;
+  return { ...preset, folder: '', directories: [], files: preset.files ?? [], scripts };
+}
+
+/** Also accepts presets that are made of commands. */
+export function moduleArchive({
+  app,
+  ...design
+}: Omit<Design, 'app'> & { readonly app: FormerApplication }) {
+  const folders = app.presets.map((one) => asFolder(one, app));
+  return archiveOf({ ...design, app: { ...app, presets: folders } });
+}

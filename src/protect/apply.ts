@@ -13,7 +13,7 @@ import { bytesText } from '../config/values.ts';
 import type { ProtectProgress } from '../contract/protect.ts';
 import { HoldfastError } from '../errors.ts';
 import { statesOf } from './local-server.ts';
-import { type Design, moduleArchive } from './module-files.ts';
+import { type Design, moduleArchive } from './design.ts';
 import type { Planned } from './plan.ts';
 import { answersAt, openPorts, placesText, portText } from './ports.ts';
 import { filesOf } from './preset-files.ts';

@@ -18,7 +18,7 @@ import { chooseChecks, parseHealth } from './checks.ts';
 import { unique } from './commands.ts';
 import { type Application, type discover, wrongValue } from './discover.ts';
 import { type ServerSurvey, surveyMs } from './local-server.ts';
-import { type Design, moduleXml, type Ready } from './module-files.ts';
+import { type Design, moduleXml, type Ready } from './design.ts';
 import { differences, doubts, obstaclesOn } from './obstacles.ts';
 import { isFixed, loopbackOf, mayAnswerAt, ownAddresses, placesText } from './ports.ts';
 import { filesOf } from './preset-files.ts';

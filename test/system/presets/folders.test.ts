@@ -1,5 +1,6 @@
 /** Tests how the folder of a preset is read, and what follows from its answers. */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -8,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { failingOpen } from '../../../src/checkers/fail-open.ts';
+import { inspectionScript } from '../../../src/compat/presets.ts';
 import { inspectPreset } from '../../../src/presets/ask.ts';
 import { presetOf, readPresets, shippedPresets } from '../../../src/presets/catalogue.ts';
 import { chooseChecks, parseHealth } from '../../../src/protect/checks.ts';
@@ -69,6 +71,16 @@ test('an inspection that fails, prints nothing or prints too much is a problem',
   assert.match(await problemsOf('echo data /srv; echo denied >&2; exit 1'), /no answer: denied/);
   assert.match(await problemsOf('echo hello'), /printed nothing/);
   assert.match(await problemsOf('seq -f "data /srv/%g" 1001'), /more than 1000 lines/);
+});
+
+test('a preset that a program has made of commands still becomes an inspection', () => {
+  const prerequisites = [{ check: 'false', problem: 'It is off.', remedy: 'Turn it on.' }];
+  const presets = [
+    { prerequisites, accounts: 'echo root', directories: [{ printedBy: 'echo /etc' }] },
+  ];
+  const script = inspectionScript({ presets, directories: [] } as never).join('\n');
+  const said = execFileSync('sh', ['-c', script], { encoding: 'utf8' });
+  assert.match(said, /^risk It is off. Turn it on.\nalike .*: root=0\ndata \/etc\n$/);
 });
 
 test('a request that a preset or the user names must succeed', async () => {

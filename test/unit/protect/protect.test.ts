@@ -12,7 +12,7 @@ import { belongsToServer } from '../../../src/protect/directories.ts';
 import type { Application } from '../../../src/protect/discover.ts';
 import { endingOf } from '../../../src/protect/ending.ts';
 import type { ServerState } from '../../../src/protect/local-server.ts';
-import { moduleXml } from '../../../src/protect/module-files.ts';
+import { moduleXml } from '../../../src/protect/design.ts';
 import { designOf, obstaclesOf, tidied } from '../../../src/protect/plan.ts';
 import { bringBack, deleteCopy, quarantineName, setAside } from '../../../src/protect/set-aside.ts';
 
