@@ -141,7 +141,7 @@ describe(`beside ${commit}`, { skip: lacksCommit(commit), timeout: 120_000 }, ()
       }
       assert.equal(seen.size, 19);
       // The former release overlooks these dangers.
-      assert.deepEqual(differing, ['module.db.epoch', 'module.db.lease']);
+      assert.deepEqual(differing, ['server.overloaded', 'module.db.epoch', 'module.db.lease']);
     });
   }
 
