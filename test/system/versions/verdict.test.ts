@@ -140,8 +140,9 @@ describe(`beside ${commit}`, { skip: lacksCommit(commit), timeout: 120_000 }, ()
         a.alerts.clear(id);
       }
       assert.equal(seen.size, 19);
-      // The former release overlooks these dangers.
-      assert.deepEqual(differing, ['server.overloaded', 'module.db.epoch', 'module.db.lease']);
+      // The former release overlooks these dangers, and does not even report its own overload.
+      const overload = one === 'former' ? [] : ['server.overloaded'];
+      assert.deepEqual(differing, [...overload, 'module.db.epoch', 'module.db.lease']);
     });
   }
 
