@@ -7,7 +7,7 @@ import type {
   LoadStats,
   SniffStats,
 } from '../../../src/lab/clients.ts';
-import { type ClusterTiming, LabCluster } from '../../../src/lab/cluster.ts';
+import { type ClusterTiming, LabCluster, setMacros } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { Lab, type LabOptions } from '../../../src/lab/lab.ts';
 import type { Family } from '../../../src/lab/plan.ts';
@@ -50,6 +50,8 @@ export interface FarmOptions {
   readonly modes?: readonly Mode[];
   /** The names of the servers on which the modules are started at once. By default all. */
   readonly on?: readonly string[];
+  /** Changes the userconfig.xml of each module. */
+  readonly edit?: (xml: string) => string;
 }
 
 /** A way to send requests to a farm: the module, the protocol family and the group. */
@@ -80,13 +82,14 @@ export class Farm {
       const cluster = await LabCluster.start(lab, options.timing);
       const farm = new Farm(lab, cluster, options.modes ?? modes);
       for (const mode of farm.modes) {
-        await cluster.install(mode, folder, {
+        const macros = {
           VIP4: farm.vip(mode, 4),
           VIP6: farm.vip(mode, 6),
           TYPE: `vmac_${mode}`,
           PORTS: String(place[mode]),
           TOOL: toolPath(),
-        });
+        };
+        await cluster.install(mode, folder, (xml) => setMacros(options.edit?.(xml) ?? xml, macros));
       }
       await farm.members(options.on ?? cluster.hosts.map(({ name }) => name));
       return farm;

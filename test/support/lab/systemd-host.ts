@@ -36,6 +36,8 @@ const programs = {
   podman: '/usr/bin/podman',
   'busybox-static': '/bin/busybox',
   conntrackd: '/usr/sbin/conntrackd',
+  pebble: '/usr/bin/pebble',
+  certbot: '/usr/bin/certbot',
   bindfs: '/usr/bin/bindfs',
   'stress-ng': '/usr/bin/stress-ng',
 };
