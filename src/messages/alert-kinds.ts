@@ -362,6 +362,7 @@ const moduleKinds = {
   vip: ofModule(222, 'vip', 'yes', 'A virtual IP cannot be set up.', why),
   network: ofModule(223, 'network', 'shown', 'The network of a farm cannot be used yet.', 'Check the network card that leads to the clients.'),
   link: ofModule(224, 'link', 'yes', 'The network card of a virtual IP has no link.', 'Check its cable and its switch.'),
+  switchPort: ofModule(284, 'switch-port', 'yes', 'The network card of a virtual IP has a link, but its neighbours do not answer.', 'Check the switch port, its VLAN, the gateway and the firewall.'),
   unfit: ofModule(260, 'unfit', 'shown', 'The secondary of a mirror would not take over, because a check with the action `wait` fails.', why),
   track: ofModule(292, 'track:{name}', 'shown', 'A track of floating addresses is down, so that this server is unfit or has a lower priority.', why),
   notify: ofModule(293, 'notify', 'no', 'The notify script of floating addresses has failed.', '`holdfast log -m {module}` shows what it printed. It runs again at the next change of the role.'),

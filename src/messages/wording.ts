@@ -65,6 +65,7 @@ const phrases = {
   takesNoPart: 'this server takes no part: {reason}',
   serverWaits: 'this server is {reason}',
   noLink: 'no link on {devices}',
+  deadPort: 'a dead switch port on {devices}',
   lacksLink: 'it has {reason}',
   copyBroken: 'its copy has failed',
   copyOld: 'has a copy of epoch {epoch}',
