@@ -15,8 +15,16 @@ export type StartMode = (typeof startModes)[number];
 export interface DeployOrder {
   /** The different .safe archives, in base64. */
   readonly archives: readonly string[];
-  /** Each server with the index of its archive. Null removes the module from that server. */
-  readonly servers: readonly { readonly node: string; readonly archive: number | null }[];
+  /**
+   * Each server with the index of its archive. Null removes the module from that server, and
+   * `installed` starts the one that is there, which a failure stops but does not remove.
+   */
+  readonly servers: readonly {
+    readonly node: string;
+    readonly archive: number | 'installed' | null;
+  }[];
+  /** The server whose files count, if a mirror has no primary yet. By default, the only one with files. */
+  readonly primary?: string | undefined;
   readonly start: StartMode;
   /** Whether a different module of this name may be replaced. */
   readonly replace: boolean;

@@ -7,8 +7,7 @@ import { HoldfastError } from '../../errors.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
 import type { NextOrder, NextStep } from '../../contract/answers/configuration.ts';
 import { onEach, serverOf, type Servers } from '../../cluster/modules/cluster-modules.ts';
-import { isReason } from '../../messages/reason.ts';
-import { reasonsOf } from '../../messages/legacy.ts';
+import { lacksPrimary } from '../../cluster/modules/deployment.ts';
 
 interface At {
   readonly node: string;
@@ -43,7 +42,7 @@ export async function nextStep(servers: Servers, module: string): Promise<NextSt
       : []
     : all.some(isStopped)
       ? []
-      : all.filter(({ status }) => reasonsOf(status).some((one) => isReason(one, 'noPrimaryYet')));
+      : all.filter(({ status }) => lacksPrimary(status));
   if (candidates.length === 0) return startOf(all, module, isManual ? 'second' : 'start');
   return choiceOf(await withFiles(servers, candidates, module), module, isManual);
 }

@@ -31,11 +31,14 @@ const CheckBody = z.strictObject({
 });
 const ConfigBody = z.strictObject({ xml, nodes, force: z.boolean().default(false) });
 const DeployBody = z.strictObject({
-  archives: z.array(z.string()).max(64),
+  archives: z.array(z.string()).max(64).default([]),
   servers: z
-    .array(z.strictObject({ node: name, archive: z.int().min(0).nullable() }))
+    .array(
+      z.strictObject({ node: name, archive: z.int().min(0).or(z.literal('installed')).nullable() }),
+    )
     .min(1)
     .max(64),
+  primary: name.optional(),
   start: z.enum(startModes).default('ready'),
   replace: z.boolean().default(false),
   stopFirst: z.boolean().default(false),
@@ -85,9 +88,12 @@ export function togetherRoutes({
         (order) =>
           order.start !== 'watch' || order.servers.every(({ node }) => node === agent.node),
         'a service is watched by its own server only',
+      ).refine(
+        ({ primary, servers: named }) => named.some(({ node }) => node === (primary ?? node)),
+        'the primary must be one of the servers',
       ),
       limit: 2 * maxArchiveBytes,
-      shown: ['servers', 'start', 'replace', 'stopFirst'],
+      shown: ['servers', 'primary', 'start', 'replace', 'stopFirst'],
       handle: async ({ params, body }) => {
         if (deployer === undefined) {
           const path = `/cluster/modules/${of(params)}/deploy`;

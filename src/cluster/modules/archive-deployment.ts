@@ -4,7 +4,14 @@ import type { Deployed, DeployOrder, StartMode } from '../../contract/deployment
 import { HoldfastError } from '../../errors.ts';
 import { packagedConfig } from '../../module/package.ts';
 import { ManyErrors, recordsOf } from './all-or-none.ts';
-import { deploy, type Deployment, hasFailed, type Stage, whyNotReady } from './deployment.ts';
+import {
+  deploy,
+  type Deployment,
+  hasFailed,
+  lacksPrimary,
+  type Stage,
+  whyNotReady,
+} from './deployment.ts';
 import { statusOn } from './reach.ts';
 import {
   type Change,
@@ -25,7 +32,7 @@ export interface ArchivePorts extends Site {
 
 interface Member {
   readonly node: string;
-  readonly archive: Uint8Array | null;
+  readonly archive: Uint8Array | 'installed' | null;
   readonly before: ModuleStatus | null;
 }
 
@@ -46,6 +53,7 @@ export const orderFor = <Mode extends StartMode>(
 export class ArchiveDeployment implements Deployment {
   /** The servers that are to have the module. */
   readonly nodes: readonly string[];
+  readonly primary: string | undefined;
   readonly notes: string[] = [];
   changed = false;
   readonly #ports: ArchivePorts;
@@ -61,6 +69,7 @@ export class ArchiveDeployment implements Deployment {
   constructor(ports: ArchivePorts, order: DeployOrder) {
     this.#ports = ports;
     this.#order = order;
+    this.primary = order.primary;
     this.nodes = order.servers.filter(({ archive }) => archive !== null).map(({ node }) => node);
   }
 
@@ -115,7 +124,7 @@ export class ArchiveDeployment implements Deployment {
     this.#members = await Promise.all(
       servers.map(async ({ node, archive }) => ({
         node,
-        archive: archive === null ? null : (decoded[archive] ?? Buffer.alloc(0)),
+        archive: typeof archive === 'number' ? (decoded[archive] ?? Buffer.alloc(0)) : archive,
         before: await this.status(node),
       })),
     );
@@ -169,7 +178,10 @@ export class ArchiveDeployment implements Deployment {
         );
     }
     this.changed = left.size + this.#exceptions.length > 0;
-    const outcome = this.changed ? this.#exceptions : ['All changes have been undone.'];
+    const undone = this.#members.some(({ archive }) => archive === 'installed')
+      ? 'The start has been undone, and the module stays installed.'
+      : 'All changes have been undone.';
+    const outcome = this.changed ? this.#exceptions : [undone];
     return new ManyErrors([
       ...recordsOf(cause).map((one) => ({ ...one, hint: [...outcome, one.hint].join(' ') })),
       ...Array.from(left, ([node, reason]) =>
@@ -195,6 +207,7 @@ export class ArchiveDeployment implements Deployment {
     if (archive === null) return;
     const { module } = this.#ports;
     await this.#begin(member);
+    if (archive === 'installed') return;
     const status = await this.#on(node, (server) =>
       server.installModule(module, archive, this.#order.replace && before !== null),
     ).catch((error: unknown) => {
@@ -220,18 +233,20 @@ export class ArchiveDeployment implements Deployment {
     if (this.#changes.has(node)) return;
     const { module } = this.#ports;
     const { replace, stopFirst, start } = this.#order;
+    const isKept = archive === 'installed';
+    if (isKept && before === null) throw new HoldfastError('HF-AGENT-003', { module, node });
+    const files = isKept ? await this.#on(node, (server) => packed(server, module)) : archive;
     const losesFiles = before !== null && (replace || archive === null);
     const former = losesFiles ? await this.#on(node, (server) => packed(server, module)) : null;
     if (losesFiles && former === null)
       this.#exceptions.push(
         `The former files on ${node} could not be packed, and are not restored.`,
       );
-    const ran = before !== null && before.state !== 'STOP';
+    // A mirror that only waits for the choice of its first primary has not been in service.
+    const ran = before !== null && before.state !== 'STOP' && !(isKept && lacksPrimary(before));
     await this.#note({
       node,
-      configs: [former, archive].flatMap((one) =>
-        one ? digestOf(packagedConfig(module, one)) : [],
-      ),
+      configs: [former, files].flatMap((one) => (one ? digestOf(packagedConfig(module, one)) : [])),
       stop: !ran || stopFirst,
       remove: before === null,
       former,

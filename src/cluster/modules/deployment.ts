@@ -5,6 +5,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { hasNotStarted } from '../../agent/hosted-module.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
+import { reasonsOf } from '../../messages/legacy.ts';
+import { isReason } from '../../messages/reason.ts';
 
 /** Servers that start together. The next stage begins when all of them are ready. */
 export interface Stage {
@@ -55,6 +57,10 @@ const serves = ({ state, readiness }: ModuleStatus): boolean =>
 
 export const hasFailed = (status: ModuleStatus): boolean =>
   hasNotStarted(status) || status.failure !== undefined || status.pair?.copy === 'failed';
+
+/** Returns whether a mirror is waiting for the choice of its first primary. */
+export const lacksPrimary = (status: ModuleStatus): boolean =>
+  reasonsOf(status).some((one) => isReason(one, 'noPrimaryYet'));
 
 /** The reason for a failed start ends with the last lines that the script has printed. */
 export const whyNotReady = (status: ModuleStatus | null): string =>

@@ -46,16 +46,18 @@ export async function firstStart(
   deployment: ArchiveDeployment,
 ): Promise<readonly Stage[]> {
   const { client, module } = site;
-  const { nodes } = deployment;
+  const { nodes, primary } = deployment;
   const statuses = await Promise.all(nodes.map((node) => deployment.status(node)));
   if (statuses.every((status) => status?.state === 'STOP'))
     deployment.notes.push(...(await needPrerequisites(client, module, nodes, installed)));
   if (statuses[0]?.mode !== 'mirror') return [remainingOrders(site, deployment, [])];
   const { pair, all } = await serversOf(site, nodes[0] ?? '');
-  const rest = remainingOrders(site, deployment, pair);
+  if (primary !== undefined && !pair.includes(primary))
+    throw deployment.notReady(primary, `only ${pair.join(' or ')} can be its primary`);
+  const rest = remainingOrders(site, deployment, pair, primary);
   const isNew = pair.every((node) => deployment.isNew(node));
   // A mirror that runs with another one must begin where that one is.
-  const mayLead = isNew && statuses[0].runsWith === undefined;
+  const mayLead = isNew && primary === undefined && statuses[0].runsWith === undefined;
   const others = all.filter((node) => !deployment.isNew(node));
   return [
     ...(mayLead ? await primaryAlone(site, pair, others) : []),
@@ -123,13 +125,14 @@ export function remainingOrders(
   site: ClientSite,
   progress: Pick<ArchiveDeployment, 'nodes' | 'changed'>,
   pair: readonly string[],
+  primary?: string,
 ): Stage {
   const { module, on } = site;
   const { nodes } = progress;
   const isStarting = activity();
   const given = new Set<string>();
   const giveNext = async (): Promise<boolean> => {
-    const orders = (await nextOrders(site, pair)).filter(
+    const orders = (await nextOrders(site, pair, primary)).filter(
       ({ node, path }) => nodes.includes(node) && !given.has(path),
     );
     for (const { node, path, verb } of orders) {
@@ -169,12 +172,13 @@ export function remainingOrders(
 async function nextOrders(
   site: ClientSite,
   pair: readonly string[],
+  primary: string | undefined,
 ): Promise<readonly NextOrder[]> {
   const path = `/cluster/modules/${encodeURIComponent(site.module)}/next`;
   const { step, choices } = await site.client.ask<NextStep>({ method: 'GET', path });
   if (step !== 'choose') return choices[0]?.orders ?? [];
   if (choices.filter(({ node }) => pair.includes(node)).length < 2) return [];
-  const first = await choosePrimary(site, pair);
+  const first = primary ?? (await choosePrimary(site, pair));
   return choices.find(({ node }) => node === first)?.orders ?? [];
 }
 

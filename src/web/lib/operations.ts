@@ -2,6 +2,7 @@
 import { signal } from '@preact/signals';
 import type { Operation } from '../../contract/answers/operation.ts';
 import type { ModuleSummary } from '../../contract/answers/overview.ts';
+import type { Deployed } from '../../contract/deployment.ts';
 import type { ExplainedDrill } from '../../contract/planned-work.ts';
 import { gaveUp } from '../words.ts';
 import { call, on, ofModule, Refusal, send } from './api.ts';
@@ -53,7 +54,7 @@ export function post(title: string, node: string, path: string, json: object): P
 }
 
 /** Does the same for any request that a server answers with an operation. */
-export async function followed(
+async function followed(
   title: string,
   node: string,
   request: () => Promise<Response>,
@@ -93,7 +94,16 @@ async function resultOf(node: string, answer: Response): Promise<unknown> {
   const { verb, result } = operation;
   if (verb === 'start' || verb === 'restart') refuseStopped(result as ModuleSummary | null);
   if (verb === 'drill') refuseUnpassed(result as ExplainedDrill | null);
+  if (verb === 'deploy') refuseUndone(result as Deployed | null);
   return result;
+}
+
+function refuseUndone(deployed: Deployed | null): void {
+  // If both copies have files, nothing has failed: the page asks which of them counts.
+  const [first, ...more] = deployed?.errors.filter(({ code }) => code !== 'HF-SETUP-008') ?? [];
+  if (first === undefined) return;
+  const hint = [first.hint, ...more.map(({ message }) => `Also, ${message}.`)].join(' ');
+  throw new Refusal(409, { ...first, hint });
 }
 
 function refuseUnpassed(report: ExplainedDrill | null): void {

@@ -134,10 +134,6 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () 
     await tabTo('button', 'Start');
     await assertLooksWell(page, 'new-start');
     await page.keyboard.press('Enter');
-    await tabTo('radio', /^s1 begins/);
-    await assertLooksWell(page, 'new-first-primary');
-    await page.keyboard.press('Space');
-    await page.keyboard.press('Enter');
     await page.getByRole('heading', { name: 'postgresql is running' }).waitFor({ timeout: 90_000 });
     await page.getByText(`Clients connect to ${lab.vip()}, port 5432`).waitFor();
     // The arbiter of this choice is one of the two servers.
@@ -239,6 +235,39 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () 
     await name.fill('postgresql');
     await page.getByText('There is a module with this name').waitFor();
     assert.equal(await name.getAttribute('aria-invalid'), 'true');
+  });
+
+  test('a failed start is undone, and succeeds once its cause is gone', async () => {
+    const files = '/run/shop';
+    const script = '/etc/holdfast/modules/shop/bin/start_prim';
+    const onBoth = (line: string) =>
+      Promise.all(cluster.hosts.map((host) => host.exec(['sh', '-ec', line])));
+    for (const host of cluster.hosts) await host.keep(files);
+    await onBoth(`hostname >${files}/origin`);
+    await page.goto(new URL('#/new/redis', page.url()).href);
+    await page.getByLabel('Name of the module').fill('shop');
+    await page.getByLabel('Virtual IP').fill(lab.vip(2));
+    await page.getByLabel('Directory of the data').fill(files);
+    await page.getByRole('button', { name: 'Install on s1 and s2' }).click();
+    const start = page.getByRole('button', { name: 'Start', exact: true });
+    await start.waitFor();
+    await onBoth(`sed -i '1a echo the till is jammed; exit 1' ${script}`);
+    await start.click();
+
+    // Both servers have files, so only a person can choose.
+    await tabTo('radio', /^s1 begins/);
+    await assertLooksWell(page, 'new-first-primary');
+    await page.getByRole('radio', { name: /^s2 begins/ }).check();
+    await page.getByRole('button', { name: 'Begin on s2' }).click();
+    await shows('The start has been undone');
+    assert.match(await page.innerText('body'), /did not start on s2: .*the till is jammed/);
+    for (const host of cluster.hosts)
+      assert.equal((await cluster.client(host).module('shop')).state, 'STOP');
+
+    await onBoth(`sed -i 2d ${script}`);
+    await start.click();
+    await shows('shop is running');
+    assert.equal(first.readFile(`${files}/origin`), 's2\n');
   });
 
   test('a page whose server has lost its power links to the other server', async () => {

@@ -128,8 +128,6 @@ describe('a new user of the console', { skip: lacks, timeout: 900_000 }, () => {
   test('starts the mirror, and learns that nobody would be told of its failure', async () => {
     await press('Install on s1 and s2');
     await press('Start');
-    await page.getByRole('radio', { name: /^s1 begins/ }).check();
-    await press('Begin on s1');
     await shows('postgresql is running');
     assert.match(clusterXml(), /<arbiter type="witness"/);
     await shows(untold);

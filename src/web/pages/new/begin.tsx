@@ -13,9 +13,9 @@ import type {
 import type { ModuleSummary } from '../../../contract/answers/overview.ts';
 import type { AlertList } from '../../../contract/alert-delivery.ts';
 import { usePolled } from '../../lib/delivery.ts';
-import { call, ofModule, send } from '../../lib/api.ts';
-import { cell, names, server } from '../../lib/live.ts';
-import { followed } from '../../lib/operations.ts';
+import { call, ofModule } from '../../lib/api.ts';
+import { answeredBy, cell, names, server } from '../../lib/live.ts';
+import { post } from '../../lib/operations.ts';
 import { link } from '../../lib/route.ts';
 import { ErrorNotice, Notice, upper } from '../../parts/notice.tsx';
 import { Mark, toneOf } from '../../parts/state.tsx';
@@ -92,7 +92,7 @@ export function Begin({
           <NoChannel />
         </>
       ) : (
-        <Step name={name} {...next} />
+        <Step name={name} nodes={sides.map(({ node }) => node)} {...next} />
       )}
       <p>
         <a class={isGreen ? 'button primary' : 'button'} href={link('modules', name)}>
@@ -155,7 +155,13 @@ function Progress({ node, module, isAsked }: Side & { readonly isAsked: boolean 
   );
 }
 
-function Step({ name, answer, error, ask }: Next & { readonly name: string }) {
+function Step({
+  name,
+  nodes,
+  answer,
+  error,
+  ask,
+}: Next & { readonly name: string; readonly nodes: readonly string[] }) {
   const [picked, setPicked] = useState<string | null>(null);
   const [isBusy, setBusy] = useState(false);
   if (error !== null) return <ErrorNotice error={error} />;
@@ -184,13 +190,11 @@ function Step({ name, answer, error, ask }: Next & { readonly name: string }) {
     event.preventDefault();
     if (chosen === undefined) return;
     setBusy(true);
-    for (const { node, verb, path } of chosen.orders) {
-      const request = () =>
-        send(`api/v1/${path}`, { method: 'POST', json: {}, headers: { prefer: 'respond-async' } });
-      const what = verb === 'prim' ? 'begin on this server' : verb;
-      const result = await followed(`${name} on ${node}: ${what}`, node, request);
-      if (result === null) break;
-    }
+    const path = `/cluster/modules/${encodeURIComponent(name)}/deploy`;
+    await post(`${name}: start`, answeredBy.value ?? '', path, {
+      servers: nodes.map((node) => ({ node, archive: 'installed' })),
+      ...(step === 'choose' && { primary: chosen.node }),
+    });
     // Otherwise, the step that has just been done would be offered again for a moment.
     await ask();
     setBusy(false);
