@@ -15,7 +15,7 @@ import type { RecordFile } from './state/module-record.ts';
 import { RuntimeFile } from './state/runtime.ts';
 import type { Lifecycle } from './lifecycle.ts';
 import { Groups } from './dependencies/groups.ts';
-import { servingMembers } from './farm/serving-members.ts';
+import { MemberHealth, servingMembers } from './farm/member-health.ts';
 import { ModuleWhereabouts } from './dependencies/whereabouts.ts';
 
 interface RunnerPorts extends NodeContext, Pick<Configured, 'clusterOf'> {
@@ -33,7 +33,7 @@ export class Runners {
     this.groups = new Groups(ports);
     this.#checks = {
       ...openCheckPorts(ports, (module, by) => lifecycle.reboots?.want(module, by)),
-      otherServers: (config) => servingMembers(ports, config),
+      members: new MemberHealth(ports.channel, (module) => servingMembers(ports, module)),
       whereabouts: new ModuleWhereabouts(ports),
       untilFollowersStop: (module, signal) => this.groups.untilFollowersStop(module, signal),
     };

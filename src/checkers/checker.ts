@@ -7,7 +7,7 @@ import type { ScriptModule, ScriptState } from '../module/environment.ts';
 import type { Paths } from '../system/paths.ts';
 import { type LinkView, whyNoAddress, whyNoDevice } from './address.ts';
 import { startCustom } from './custom.ts';
-import { type FailOpen, failingOpen } from './fail-open.ts';
+import { FailOpen, type FailOpenPorts, type Health } from './fail-open.ts';
 import { probeGreeting } from './greetings.ts';
 import { type Load, systemLoad } from './load.ts';
 import { type Names, probeHost, systemNames, unresolved } from './names.ts';
@@ -48,7 +48,7 @@ export interface GateDeps {
   /** Called after each success of a health gate, with the time at which that check began. */
   readonly onSuccess?: (begunMs: number) => void;
   /** Without it, a health gate never fails open. */
-  readonly failOpen?: Pick<FailOpen, 'others' | 'report'>;
+  readonly failOpen?: FailOpenPorts;
   /** Resolves host names; by default with the resolver of this server. */
   readonly names?: Names;
   /**
@@ -222,51 +222,73 @@ function beginChecker(config: CheckConfig, deps: CheckerDeps): Checker {
  * and from then on at the configured interval. It reports `down` after the configured number of
  * consecutive failures, and `init` while the application asks its clients to wait.
  */
-export function startReadyGate(config: ReadyConfig, deps: GateDeps): Checker {
-  const { kind, addr, port, path, protocol, timeoutMs } = config;
-  const failOpen = config.failOpen === true ? deps.failOpen : undefined;
-  const { names = systemNames, sharedAddrs = [], load = systemLoad } = deps;
-  const ask = (one: string, signal: AbortSignal): Promise<string | null> => {
-    const from = sourceFor(deps, one);
-    if (kind === 'tcp') return probeTcp(one, port, signal, from);
-    if (protocol !== undefined) return probeGreeting(protocol, { addr: one, port, from }, signal);
-    const target = { ...config, addr: one, ca: null, site: config.host ?? null, from };
-    if (failOpen === undefined) return probeHttp(target, signal);
-    return failingOpen({ ...failOpen, target, timeoutMs }, signal);
-  };
-  const askHost: Probe = async (signal) => {
-    const found = await probeHost(names, addr, (one) => ask(one, signal));
-    return found === undefined ? unresolved(addr) : found;
-  };
-  const askScript: Probe = (signal) => {
-    const { paths, module } = deps;
-    return probeScript({ paths, module, file: path, state: deps.state() }, signal);
-  };
-  const probe =
-    kind === 'script'
-      ? askScript
-      : sharedAddrs.includes(addr)
-        ? whileThere(`the virtual IP ${addr} is not on this server yet`, askHost)
-        : askHost;
+export function startReadyGate(
+  config: ReadyConfig,
+  deps: GateDeps,
+): Checker & { readonly health?: () => Promise<Health> } {
+  const { kind, timeoutMs, failures } = config;
+  const { load = systemLoad } = deps;
+  const check = readyCheck(config, deps);
+  const failOpen: FailOpen | undefined =
+    config.failOpen === true && deps.failOpen !== undefined
+      ? new FailOpen({
+          ...deps.failOpen,
+          ...{ timeoutMs, failures, check },
+          poke: () => poll.poke(),
+          nowMs: () => deps.timers.nowMs(),
+        })
+      : undefined;
   const poll = startPolling({
     intervalMs: config.intervalMs,
-    // That probe keeps its own limits, one for this server and one for the others.
-    timeoutMs: failOpen === undefined ? timeoutMs : 3 * timeoutMs,
-    failures: config.failures,
+    timeoutMs: failOpen?.limitMs ?? timeoutMs,
+    failures,
     eagerMs,
     promptly: true,
     load: load?.monitor(deps.module.name, 'ready', kind !== 'tcp') ?? null,
     timers: deps.timers,
     probe: async (signal) => {
       const begunMs = deps.timers.nowMs();
-      const why = await probe(signal);
+      const why = await (failOpen?.probe(signal) ?? check(signal));
       if (why === null) deps.onSuccess?.(begunMs);
       return why;
     },
     onState: (state, reason) => deps.report({ resource: readyResource, state, reason }),
     onAlive: (reason) => deps.alive?.(readyResource, reason),
   });
-  return { resource: readyResource, set: () => false, stop: () => poll.stop() };
+  return {
+    resource: readyResource,
+    set: () => false,
+    stop: () => poll.stop(),
+    ...(failOpen && { health: () => failOpen.health() }),
+  };
+}
+
+/** `onAnswer` is called if the application is there, whether or not it passes the check. */
+type ReadyCheck = (signal: AbortSignal, onAnswer?: () => void) => ReturnType<Probe>;
+
+function readyCheck(config: ReadyConfig, deps: GateDeps): ReadyCheck {
+  const { kind, addr, port, path, protocol } = config;
+  const { names = systemNames, sharedAddrs = [], paths, module } = deps;
+  const askHost: ReadyCheck = async (signal, onAnswer) => {
+    const found = await probeHost(names, addr, (one) => {
+      const target = { addr: one, port, from: sourceFor(deps, one) };
+      if (protocol !== undefined) return probeGreeting(protocol, target, signal);
+      if (kind !== 'http') return probeTcp(one, port, signal, target.from);
+      const request = { ...config, ...target, ca: null, site: config.host ?? null };
+      return probeHttp({ ...request, ...(onAnswer && { onAnswer }) }, signal);
+    });
+    return found === undefined ? unresolved(addr) : found;
+  };
+  const askScript: ReadyCheck = async (signal, onAnswer) => {
+    // The exit code of a script does not tell a failed backend from a closed port.
+    const closed = config.failOpen === true && port > 0 ? await askHost(signal) : null;
+    if (closed !== null) return closed;
+    onAnswer?.();
+    return probeScript({ paths, module, file: path, state: deps.state() }, signal);
+  };
+  const ask = kind === 'script' ? askScript : askHost;
+  if (!sharedAddrs.includes(addr)) return ask;
+  return whileThere(`the virtual IP ${addr} is not on this server yet`, ask);
 }
 
 /**
@@ -287,10 +309,10 @@ function atVirtual({ sharedAddrs = [] }: GateDeps, addr: string, ask: Probe): Pr
  * says nothing about the application. The last result stays valid in that case; `first` is valid before there is
  * any.
  */
-function whileThere(first: string | undefined, ask: Probe): Probe {
+function whileThere(first: string | undefined, ask: ReadyCheck): ReadyCheck {
   let last: string | null | undefined = first;
-  return async (signal) => {
-    const found = await ask(signal);
+  return async (signal, onAnswer) => {
+    const found = await ask(signal, onAnswer);
     if (found === undefined) return last;
     if (found === null || !/ (EADDRNOTAVAIL|EINVAL)$/.test(found)) last = found;
     return last;

@@ -272,14 +272,14 @@ function readReady(element: Element, mode: Mode, fields: Fields): ReadyConfig {
   if (kind === 'greeting') needs('protocol');
   else unused('protocol');
   if (kind !== 'http') for (const attribute of ['tls', 'host', 'status']) unused(attribute);
-  const mayFailOpen = kind === 'http' && mode === 'farm';
+  const mayFailOpen = kind !== 'greeting' && mode === 'farm';
   if (!mayFailOpen) unused('fail_open');
   const has = (attribute: string): boolean => fields.given(element, attribute);
+  const connects = kind !== 'script' || (mayFailOpen && has('fail_open'));
   let path = fields.text(element, 'path');
   if (kind === 'script') {
     needs('path');
-    unused('addr');
-    unused('port');
+    if (!connects) for (const attribute of ['addr', 'port']) unused(attribute);
     belowBin(element, 'path', path, fields);
   } else {
     needs('port');
@@ -291,7 +291,7 @@ function readReady(element: Element, mode: Mode, fields: Fields): ReadyConfig {
   }
   return {
     kind,
-    addr: kind === 'script' ? '127.0.0.1' : (fields.host(element, 'addr') ?? '127.0.0.1'),
+    addr: (connects ? fields.host(element, 'addr') : null) ?? '127.0.0.1',
     port: fields.int(element, 'port'),
     path: kind === 'tcp' || kind === 'greeting' ? '' : path,
     ...(has('tls') && { tls: fields.on(element, 'tls') }),

@@ -242,6 +242,8 @@ export interface ModuleStatus {
   readonly maxloop: number;
   /** Present if no limit applies, so that the module keeps trying. */
   readonly keepsTrying?: true;
+  /** Why the health check fails, while this member of a farm serves because none does better. */
+  readonly failsOpen?: string;
   /** Present if the application does not start on this server, or keeps failing there. */
   readonly failure?: {
     readonly why: string;

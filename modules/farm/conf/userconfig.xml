@@ -17,7 +17,7 @@
            kind="http" with path="/health" checks more; kind="script" with path="ready" runs a file
            in bin/ that you write. -->
       <ready kind="tcp" addr="127.0.0.1" port="%PORT%" interval="1s" timeout="1s" failures="2"
-             action="restart"/>
+             action="restart" fail_open="on"/>
     </farm>
     <vip>
       <interface_list>

@@ -20,7 +20,7 @@
     <farm drain_timeout="300s">
       <!-- The virtual IP is open on a server only while nginx answers there. -->
       <ready kind="http" addr="%VIP%" port="%PORT%" path="/holdfast-ready"
-             interval="500ms" timeout="1s" failures="2" action="restart"/>
+             interval="500ms" timeout="1s" failures="2" action="restart" fail_open="on"/>
     </farm>
     <vip>
       <interface_list>

@@ -16,6 +16,7 @@ import { procResource, startProc } from '../../checkers/procs.ts';
 import { probeScript } from '../../checkers/probes.ts';
 import { LastStart } from '../../checkers/last-start.ts';
 import { hostSystemd, whyNoSystemd } from '../../checkers/systemctl.ts';
+import type { MemberHealth } from '../farm/member-health.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import {
   type CheckedModule,
@@ -44,8 +45,8 @@ export interface CheckPorts extends Omit<CheckerDeps, 'report' | 'state' | 'modu
   readonly alert: (id: string, on: boolean, message: string) => void;
   /** Asks for a reboot of this server; `by` is the cause. */
   readonly reboot: (module: ModuleConfig, by: Why) => void;
-  /** Returns the addresses of the other servers that serve a farm. */
-  readonly otherServers?: (config: ModuleConfig) => readonly string[];
+  /** Without it, no health gate fails open. */
+  readonly members?: MemberHealth;
   /** Resolves when the applications that run with a module have stopped. */
   readonly untilFollowersStop?: (module: string, signal: AbortSignal) => Promise<void>;
 }

@@ -10,6 +10,7 @@ import { virtualAddrsOf } from '../../config/conflicts.ts';
 import type { ModuleConfig, ReadyConfig } from '../../config/model.ts';
 import type { MirrorState } from '../../core/mirror/machine.ts';
 import type { Paths } from '../../system/paths.ts';
+import type { Member, MemberHealth } from '../farm/member-health.ts';
 
 type SetAlert = (id: string, on: boolean, message: string) => void;
 
@@ -21,7 +22,7 @@ interface RunningGate {
 interface GatePorts {
   readonly paths: Paths;
   readonly alert: SetAlert;
-  readonly otherServers?: (config: ModuleConfig) => readonly string[];
+  readonly members?: MemberHealth;
 }
 
 /** Starts the gate. `report` is called only when the state changes, and never after `stop`. */
@@ -29,16 +30,25 @@ export function watchReady(
   ready: ReadyConfig,
   config: ModuleConfig,
   node: string,
-  { paths, alert, otherServers }: GatePorts,
+  { paths, alert, members }: GatePorts,
   report: ReportReady,
 ): RunningGate {
   let successMs = -Infinity;
+  const member: Member = {
+    health: async () => gate.health?.() ?? null,
+    failsOpen: null,
+    answers: new Map(),
+  };
   const failsOpen = (why: string | null): void => {
+    member.failsOpen = why;
+    if (why === null) member.answers.clear();
     const text = `${config.name}: the health check fails (${why}), and no other server does better, so this one keeps serving`;
     alert(alertId('failsOpen', { module: config.name }), why !== null, text);
   };
   const deps: GateDeps = {
-    ...(otherServers && { failOpen: { others: () => otherServers(config), report: failsOpen } }),
+    ...(members && {
+      failOpen: { others: (ms) => members.others(config.name, ms), report: failsOpen },
+    }),
     onSuccess: (begunMs) => void (successMs = begunMs),
     paths,
     module: { name: config.name, node, vars: config.user?.vars ?? {} },
@@ -51,10 +61,12 @@ export function watchReady(
     alive: (_, reason) => alert(...aliveAlert(config.name, `${config.service.mode}.ready`, reason)),
   };
   const gate = startReadyGate(ready, deps);
+  members?.gates.set(config.name, member);
   return {
     lastSuccessMs: () => successMs,
     stop() {
       void gate.stop();
+      if (members?.gates.get(config.name) === member) members.gates.delete(config.name);
       if (ready.failOpen === true) failsOpen(null);
     },
   };

@@ -34,6 +34,7 @@ export class Supervisor {
   readonly #scripts: ModuleScripts;
   readonly #gate: ReadyWatch;
   readonly #checks: ModuleChecks;
+  readonly #members: CheckPorts['members'];
   readonly #beforeStop: (signal: AbortSignal) => Promise<void>;
 
   constructor(
@@ -43,6 +44,7 @@ export class Supervisor {
     tell: (event: AppEvent) => void,
   ) {
     this.#config = config;
+    this.#members = checks.members;
     this.#beforeStop = async (signal) => checks.untilFollowersStop?.(config().name, signal);
     this.#scripts = new ModuleScripts(config, ports, tell);
     this.#checks = new ModuleChecks(config(), checks, {
@@ -118,6 +120,12 @@ export class Supervisor {
     // A success says nothing once the application has stopped, as on a former primary.
     const gate = health === false ? 'down' : health === true && this.#gate.isOn ? 'up' : 'init';
     return { ...(ready && { [`${service.mode}.ready`]: gate }), ...this.#checks.resources() };
+  }
+
+  /** Returns the part of the status that says why the gate is open although its check fails. */
+  failsOpen(): Pick<ModuleStatus, 'failsOpen'> {
+    const why = this.#members?.gates.get(this.#config().name)?.failsOpen ?? null;
+    return why === null ? {} : { failsOpen: why };
   }
 
   why(): readonly Why[] {

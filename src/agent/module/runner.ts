@@ -206,6 +206,7 @@ export class HostedModule implements Hosted {
       ...triesStatus(service, loopCount(this.#state, nowMs), moduleSetback(this.#state, nowMs)),
       signature: this.#config.signature,
       resources: this.supervisor.resources(this.#state.health),
+      ...this.supervisor.failsOpen(),
       farm: this.#farm?.status() ?? null,
       ...(this.#addresses === null ? {} : { cards: this.#addresses.status() }),
       ...this.#floatStatus(readiness),

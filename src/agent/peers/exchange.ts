@@ -456,6 +456,8 @@ export class Exchange {
     if (this.#ports.peerTable.callVersion(from) === null) return;
     // The notifier, the lists of connections and the verdict listen for these themselves.
     if (kind === 'alerts' || kind === 'connections' || kind === 'protection') return;
+    // So do the health gates of farms.
+    if (kind === 'health') return;
     if (kind === 'register' && this.registers.onMessage(from, inner)) return;
     const inquiry = kind === 'inquiry' ? parseInquiry(inner) : null;
     if (inquiry !== null) {

@@ -42,16 +42,15 @@ export interface Plan {
 /** The scripts of a template need its functions, so this file is merged rather than kept. */
 const library = 'bin/common.sh';
 
+/** Whether a farm fails open is decided at its installation, and no update changes that. */
+const configOf = ({ files }: TemplateVersion): string =>
+  (files[userconfig] ?? '').replace(' fail_open="on"', '');
+
 /** `amend` makes further changes to userconfig.xml. */
 export function planUpdate(situation: Situation, amend = (xml: string) => xml): Plan {
   const { name, installed, origin, present } = situation;
   const merge = (xml: string): MergedConfig | null =>
-    mergeConfig(
-      origin.files[userconfig] ?? '',
-      amend(xml),
-      present.files[userconfig] ?? '',
-      origin.template === watchTemplate,
-    );
+    mergeConfig(configOf(origin), amend(xml), configOf(present), origin.template === watchTemplate);
   const paths = Object.keys({ ...origin.files, ...present.files }).filter(
     (path) => path !== userconfig,
   );

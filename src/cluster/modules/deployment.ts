@@ -52,8 +52,8 @@ export async function deploy(deployment: Deployment): Promise<void> {
   }
 }
 
-const serves = ({ state, readiness }: ModuleStatus): boolean =>
-  readiness === 'Ready' && state !== 'WAIT';
+const serves = ({ state, readiness, failsOpen }: ModuleStatus): boolean =>
+  readiness === 'Ready' && state !== 'WAIT' && failsOpen === undefined;
 
 export const hasFailed = (status: ModuleStatus): boolean =>
   hasNotStarted(status) || status.failure !== undefined || status.pair?.copy === 'failed';
@@ -64,7 +64,9 @@ export const lacksPrimary = (status: ModuleStatus): boolean =>
 
 /** The reason for a failed start ends with the last lines that the script has printed. */
 export const whyNotReady = (status: ModuleStatus | null): string =>
-  status?.failure?.why ?? (status?.why.join('; ') || `its state is ${status?.state ?? 'unknown'}`);
+  status?.failure?.why ??
+  status?.failsOpen ??
+  (status?.why.join('; ') || `its state is ${status?.state ?? 'unknown'}`);
 
 export async function runStage(observer: Observer, stage: Stage): Promise<void> {
   const { nodes, isReady = serves } = stage;

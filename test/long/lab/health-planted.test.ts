@@ -18,9 +18,15 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'a gate fails open beside a healthy member',
-    edit: ['dist/src/checkers/fail-open.js', "resolve('well')", "resolve('failing')"],
-    test: ['system/presets/folders', 'fails open'],
-    seen: /true !== false/,
+    edit: ['dist/src/agent/farm/member-health.js', "resolve('well')", "resolve('failing')"],
+    test: ['system/checkers/fail-open', 'beside a healthy one'],
+    seen: /'alert,up'/,
+  },
+  {
+    name: 'a member answers with a success from before the question',
+    edit: ['dist/src/checkers/fail-open.js', "this.#health !== 'well'", 'true'],
+    test: ['system/checkers/fail-open', 'closes none: 502'],
+    seen: /'closed,up'/,
   },
   {
     name: 'an update overwrites an edited script',

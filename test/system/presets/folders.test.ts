@@ -8,7 +8,6 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { failingOpen } from '../../../src/checkers/fail-open.ts';
 import { inspectionScript } from '../../../src/compat/presets.ts';
 import { inspectPreset } from '../../../src/presets/ask.ts';
 import { presetOf, readPresets, shippedPresets } from '../../../src/presets/catalogue.ts';
@@ -26,13 +25,13 @@ function presetsWith(files: Record<string, string>, { name = 'shop', mode = 0o75
   return readPresets(null, [root, shippedPresets]);
 }
 
-/** Starts a web server that gives each request the status for its local address, or no answer. */
-async function serve(statusAt: (addr: string) => number | undefined, addr = '127.0.0.1', port = 0) {
+/** Starts a web server that gives each request the present status, or no answer. */
+async function serve(statusNow: () => number | undefined) {
   const server = createServer((_, response) => {
-    const status = statusAt(addr);
+    const status = statusNow();
     if (status !== undefined) response.writeHead(status).end();
   });
-  await once(server.listen(port, addr).unref(), 'listening');
+  await once(server.listen(0, '127.0.0.1').unref(), 'listening');
   return (server.address() as AddressInfo).port;
 }
 
@@ -109,29 +108,4 @@ test('a request that a preset or the user names must succeed', async () => {
   );
   status = 200;
   assert.equal(await outcome([{ kind: 'http' }]), '200-499', 'the page may get a password later');
-});
-
-test('a gate fails open unless another member does better, or the last one is silent', async () => {
-  let statuses: Record<string, number | undefined> = {};
-  const port = await serve((addr) => statuses[addr]);
-  await serve((addr) => statuses[addr], '127.0.0.2', port);
-  const staysOpen = async (
-    own: number | undefined,
-    other: number | undefined,
-    peer = '127.0.0.2',
-  ) => {
-    statuses = { '127.0.0.1': own, '127.0.0.2': other };
-    const target = { addr: '127.0.0.1', port, path: '/', ca: null };
-    let isReported = false;
-    const report = (why: string | null) => void (isReported = why !== null);
-    const options = { target, timeoutMs: 1500, others: () => [peer], report };
-    const isOpen = (await failingOpen(options, new AbortController().signal)) === null;
-    assert.equal(isReported, isOpen);
-    return isOpen;
-  };
-  assert.equal(await staysOpen(502, 200), false);
-  assert.equal(await staysOpen(502, 500), true);
-  assert.equal(await staysOpen(undefined, undefined), true);
-  assert.equal(await staysOpen(502, 200, '127.0.0.3'), true);
-  assert.equal(await staysOpen(undefined, 200, '127.0.0.3'), false);
 });

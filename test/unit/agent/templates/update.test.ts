@@ -82,7 +82,12 @@ test('a copy of each earlier template is recognised, and becomes the present one
     assert.equal(origin?.template, template);
     const present = presents.find((one) => one.template === template)?.files ?? {};
     const result = updated(used(files), origin.files, present, template);
-    assert.deepEqual([result.files, result.errors], [used(present), []]);
+    // A farm that has not failed open does not begin to.
+    const xml = present[userconfig] ?? '';
+    const kept = files[userconfig]?.includes('fail_open')
+      ? xml
+      : xml.replace(' fail_open="on"', '');
+    assert.deepEqual([result.files, result.errors], [used({ ...present, [userconfig]: kept }), []]);
     assert.equal(updated(result.files, present, present, template).available, false);
     // An update that was cut short is repeated from the same origin.
     assert.deepEqual(updated(result.files, origin.files, present, template).files, result.files);
