@@ -31,6 +31,15 @@
 /* Stands for "no node", "no table" or "no rule". */
 #define FARM_NONE 255u
 
+/*
+ * A path probe names its bucket by a tag of 32 bits: FARM_PROBE_TAG | proof << 16 | bucket. The
+ * proof is the bucket of the packet's source address, which only the cluster's key reveals.
+ */
+#define FARM_PROBE_TAG 0xf000b000u
+#define FARM_PROBE_TAG_MASK 0xf000f000u
+/* The SO_MARK of the socket that reserves the port of a probe. */
+#define FARM_PROBE_MARK 0x68667062u
+
 /* Flags of a bucket on this node. */
 #define FARM_OWN 1u
 #define FARM_HOLD 2u

@@ -161,7 +161,7 @@ static __always_inline bool farm_shortcut(void* data, void* end, __u32 side,
   if (place == FARM_ELSEWHERE) return true;      /* PASS */
   if (place & FARM_PLACE_DIRECTED) return false; /* also true for FARM_NOWHERE */
   __u32 flags = FARM_PLACE_FLAGS(place);
-  if (tcp && l4->doff < 5) return false;
+  if (tcp && (l4->doff < 5 || l4->urg_ptr)) return false; /* malformed, or perhaps a probe */
   if (tcp && flags & (FARM_HOLD | FARM_QUIET)) return false;
   if (!tcp && flags == 0 && ip->ttl == 1) return false; /* may be a question */
   if (!tcp && flags & FARM_SESSIONS && farm_has_sessions(side, place)) {

@@ -37,6 +37,8 @@ struct farm_flow {
     };
     __u64 word;
   } meta;
+  __u32 tag; /* the field in which a path probe would have its tag, in host order */
+  __u32 padding;
 };
 
 #define FARM_FIN 0x01
@@ -87,6 +89,10 @@ static __always_inline void* farm_at(void* data, void* end, __u64 off, const __u
   return p + len > end ? NULL : p;
 }
 
+static __always_inline __u32 farm_tag_at(const __u8* p) {
+  return (__u32)bpf_ntohs(*(const __u16*)p) << 16 | bpf_ntohs(*(const __u16*)(p + 2));
+}
+
 /*
  * Parses an Ethernet header with up to two VLAN tags. Returns the ethertype in host order, or 0 if
  * the header is truncated.
@@ -119,6 +125,7 @@ static __always_inline bool farm_ports_of(void* data, void* end, struct farm_flo
     f->sport = tcp->source;
     f->dport = tcp->dest;
     f->meta.tcp_flags = ((__u8*)tcp)[13];
+    f->tag = (__u32)bpf_ntohs(tcp->window) << 16 | bpf_ntohs(tcp->urg_ptr);
     return tcp->doff >= 5;
   }
   if (f->meta.proto == IPPROTO_UDP) {
@@ -162,6 +169,7 @@ static __always_inline bool farm_icmp4(void* data, void* end, struct farm_flow* 
   if (f->meta.fragment == FARM_LATER) return true;
   __u8* icmp = farm_at(data, end, f->l4, FARM_ICMP_HEADER);
   if (!icmp) return false;
+  f->tag = farm_tag_at(icmp + 4);
   switch (icmp[0]) {
     case FARM_ICMP_UNREACHABLE:
     case FARM_ICMP_QUENCH:
@@ -279,6 +287,7 @@ static __always_inline bool farm_icmp6(void* data, void* end, struct farm_flow* 
   if (!icmp) return false;
   __u8 type = icmp[0];
   if (type < 128) return farm_quoted6(data, end, f);
+  f->tag = farm_tag_at(icmp + 4);
   if (type == FARM_ND_NS) {
     f->meta.kind = FARM_SOLICIT;
   } else if (type >= FARM_ND_FIRST && type <= FARM_ND_LAST) {

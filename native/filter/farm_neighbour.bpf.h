@@ -106,6 +106,7 @@ static __always_inline void farm_decide_arp(__u32 side, void* data, void* end, _
   v->vip = (__u8)(vip - 1);
   struct farm_flow f = {.meta = {{.family = 4, .side = (__u8)side}}};
   f.src[0] = farm_word_at(arp->spa);
+  f.tag = farm_tag_at(arp->tha + 2);
   farm_drop(v, FARM_REASON_dropped_neighbour);
   if (f.src[0] == target) return; /* another server announces the VIP */
   if (arp->op == bpf_htons(2)) {

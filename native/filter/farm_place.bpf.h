@@ -66,10 +66,27 @@ static __always_inline __u64 farm_pack_place(const struct farm_config* c, __u32 
   return place | flags << 16;
 }
 
-static __always_inline __u32 farm_bucket_of(const struct farm_config* c, const struct farm_flow* f,
-                                            __u16 extra) {
+static __always_inline __u32 farm_hash_of(const struct farm_config* c, const struct farm_flow* f,
+                                          __u16 extra) {
   return f->meta.family == 4 ? farm_bucket4(c->hash_key, f->src[0], extra)
                              : farm_bucket6(c->hash_key, f->src, extra);
+}
+
+__attribute__((noinline)) bool farm_has_proof(const struct farm_flow* f) {
+  if (!f) return false;
+  return (f->tag >> 16 & (FARM_BUCKETS - 1)) == farm_hash_of(&farm.config[f->meta.side & 1], f, 0);
+}
+
+static __always_inline bool farm_is_probe(const struct farm_flow* f) {
+  return (f->tag & FARM_PROBE_TAG_MASK) == FARM_PROBE_TAG && farm_has_proof(f);
+}
+
+/* A path probe has only one address, so it names a bucket to reach each server in turn. */
+static __always_inline __u32 farm_bucket_of(const struct farm_config* c, const struct farm_flow* f,
+                                            __u16 extra) {
+  __u32 bucket = farm_is_probe(f) ? f->tag : farm_hash_of(c, f, extra);
+  FARM_IN_REGISTER(bucket);
+  return bucket & (FARM_BUCKETS - 1);
 }
 
 /*
@@ -99,7 +116,9 @@ __attribute__((noinline)) __u64 farm_place(const struct farm_flow* f) {
   }
   if (FARM_RULE_HASH(rule) == FARM_ON_PORT && !portless) extra = f->sport;
   if (FARM_RULE_HASH(rule) == FARM_ON_IPID) extra = f->ipid;
-  return farm_pack_place(c, f->meta.side, vip, FARM_RULE_INDEX(rule), FARM_RULE_TABLE(rule),
+  /* The counters of a rule tell whether there are clients, so they leave out probes. */
+  __u32 index = farm_is_probe(f) ? FARM_NONE : FARM_RULE_INDEX(rule);
+  return farm_pack_place(c, f->meta.side, vip, index, FARM_RULE_TABLE(rule),
                          farm_bucket_of(c, f, extra));
 }
 

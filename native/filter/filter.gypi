@@ -15,7 +15,7 @@
           'inputs': [
             'farm.bpf.c', 'farm_abi.h', 'farm_hash.h', 'farm_flow.bpf.h', 'farm_place.bpf.h',
             'farm_ask.bpf.h', 'farm_session.bpf.h', 'farm_decide.bpf.h', 'farm_neighbour.bpf.h',
-            '../common/standby_map.h', 'farm_standby.bpf.h',
+            '../common/standby_map.h', 'farm_standby.bpf.h', 'farm_probe.bpf.h',
           ],
           'outputs': ['<(PRODUCT_DIR)/farm.bpf.o'],
           'action': ['<(bpf_clang)', '<@(bpf_cflags)', '-I/usr/include/<!(gcc -print-multiarch)',

@@ -8,6 +8,7 @@
 
 #include "link/announce.h"
 #include "link/engine.h"
+#include "link/frame_socket.h"
 #include "link/monitor.h"
 #include "link/notify.h"
 #include "link/routes.h"
@@ -15,7 +16,7 @@
 #include "link/tickle.h"
 
 /**
- * link.node exports one class, Link. TypeScript has already checked the types and ranges of all
+ * This is the class Link of link.node. TypeScript has already checked the types and ranges of all
  * arguments, and addresses and MACs are parsed here. Failures are thrown as Errors with `errno` and
  * `syscall`.
  */
@@ -448,6 +449,7 @@ Napi::Value notify(const Napi::CallbackInfo& info) {
 
 Napi::Object init(Napi::Env env, Napi::Object exports) {
   exports.Set("Link", Link::define(env));
+  exports.Set("FrameSocket", link::define_frame_socket(env));
   exports.Set("notify", Napi::Function::New(env, notify, "notify"));
   return exports;
 }

@@ -18,7 +18,7 @@
     {
       'target_name': 'link',
       'includes': ['../addon.gypi'],
-      'sources': ['addon.cc', '<@(link_engine_files)'],
+      'sources': ['addon.cc', 'frame_socket.cc', '<@(link_engine_files)'],
     },
   ],
 }
