@@ -8,6 +8,7 @@
     'native/filter/filter.gypi',
     'native/beat/beat.gypi',
     'native/link/link.gypi',
+    'native/capture/capture.gypi',
     'native/process/process.gypi',
     'native/replica/replica.gypi',
     'native/witness/witness.gypi',

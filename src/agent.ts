@@ -52,6 +52,7 @@ import { openLink } from './native/link.ts';
 import { loadProcessAddon } from './native/process.ts';
 import { type Paths, paths as ownPaths } from './system/paths.ts';
 import { within } from './system/time-limit.ts';
+import { Tracer } from './trace/tracer.ts';
 import { idOf } from './agent/configuration/active-cluster.ts';
 
 /** With this exit code, holdfastd does not start the agent again. */
@@ -261,7 +262,7 @@ async function main(): Promise<void> {
       cluster: service,
       ...{ servers, people, past, audit, alerts, alertDesk },
       ...openPlannedWork({ paths, node, beat, service, alertDesk, journal }),
-      ...{ replacement, ...setUp },
+      ...{ replacement, ...setUp, tracer: new Tracer(node, fabric, paths.bpf) },
       ...{ serverPaths: paths, socketPath: paths.agentSocket },
       console: consoleSocket(paths, clusterNow, alerts),
     });

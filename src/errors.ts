@@ -28,6 +28,7 @@ import { rollingErrors } from './errors/rolling.ts';
 import { packageErrors } from './errors/package.ts';
 import { setupErrors } from './errors/setup.ts';
 import { serverErrors } from './errors/servers.ts';
+import { traceErrors } from './errors/trace.ts';
 import { vipErrors } from './errors/vip.ts';
 
 /**
@@ -74,6 +75,7 @@ export const errorRegistry = {
   ...setupErrors,
   ...packageErrors,
   ...serverErrors,
+  ...traceErrors,
   ...vipErrors,
 } as const satisfies Record<string, ErrorSpec>;
 

@@ -26,6 +26,7 @@ const tasks: Readonly<Record<TaskName, Task>> = {
   reader: async (input) => (await pki()).signReader(input),
   rename: async (input) => (await pki()).signRenamed(input),
   restore: restoreFiles,
+  trace: async (order) => (await import('./trace/capture.ts')).capture(order),
 };
 
 interface Order {

@@ -212,6 +212,7 @@ class FilterHandle : public Napi::ObjectWrap<FilterHandle> {
   Napi::Value test_run(const Napi::CallbackInfo& call) {
     Napi::Env env = call.Env();
     std::string name = call[0].As<Napi::String>().Utf8Value();
+    filter_->update_shadow();
     const FarmObject& object = filter_->object();
     const Fd& program = name == "xdp"    ? object.xdp
                         : name == "tc"   ? object.tc

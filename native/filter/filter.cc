@@ -64,6 +64,9 @@ std::unique_ptr<Filter> Filter::open(const OpenOptions& options, std::string* wh
   filter->chooses_ = options.hook == "auto";
   filter->wanted_ = options.hook;
   filter->settled_mtu_ = filter->device_.mtu;
+  if (options.hook == "shadow") {
+    return filter->open_shadow(options, hash, why) ? std::move(filter) : nullptr;
+  }
   if (options.hook == "none") {
     filter->leases_ = create_node_map(lease_map);
     filter->standby_ = create_node_map(standby_map);

@@ -34,7 +34,7 @@
       'target_name': 'filter',
       'includes': ['../addon.gypi'],
       'dependencies': ['filter_bpf'],
-      'sources': ['addon.cc', 'choice.cc', 'filter.cc', 'generator.cc', 'hook.cc', 'mend.cc', 'object.cc', 'pins.cc', 'rig.cc', 'sessions.cc', 'sockets.cc', 'tc.cc', 'veth.cc'],
+      'sources': ['addon.cc', 'choice.cc', 'filter.cc', 'generator.cc', 'hook.cc', 'mend.cc', 'object.cc', 'pins.cc', 'rig.cc', 'sessions.cc', 'shadow.cc', 'sockets.cc', 'tc.cc', 'veth.cc'],
       'libraries': ['-lbpf'],
     },
   ],

@@ -21,7 +21,7 @@ inline constexpr int64_t packet_rest_ns = 4 * ns_per_ms;
 struct OpenOptions {
   std::string device;
   std::string pin_dir;
-  /** "auto", a name from hook_name(), or "none" to load without attaching or pinning. */
+  /** "auto" or a name from hook_name(). "none" and "shadow" neither attach nor pin anything. */
   std::string hook;
   std::string object_path;
   /** Set this to false to act as on kernels before 6.6, for tests. */
@@ -85,6 +85,9 @@ class Filter {
 
   void detach();
 
+  /** Gives a shadow (shadow.cc) the current tables. Does nothing to other filters. */
+  void update_shadow();
+
   /** For test runs and benchmarks. */
   const FarmObject& object() const { return object_; }
   int leases() const { return leases_.get(); }
@@ -93,6 +96,7 @@ class Filter {
  private:
   Filter() = default;
   bool adopt(uint64_t hash);
+  bool open_shadow(const OpenOptions& options, uint64_t hash, std::string* why);
   bool attach(std::string* why);
   bool replace(std::string* why);
   bool attach_anew(std::string* why);
@@ -139,6 +143,8 @@ class Filter {
   TcHook ingress_{Direction::ingress};
   TcHook guard_{Direction::egress};
   FarmObject object_;
+  /* In a shadow, the attached filter, which is only read. */
+  FarmObject shadowed_;
 };
 
 }  // namespace holdfast::filter

@@ -30,6 +30,7 @@ import type { EvacuationPlan, ExplainedDrill } from '../contract/planned-work.ts
 import type { UpgradeStatus } from '../contract/upgrade.ts';
 import type { ModuleUpdate } from '../contract/module-update.ts';
 import type { BundlePart, TimedCheckup } from '../contract/doctor.ts';
+import type { ServerTrace } from '../contract/trace.ts';
 import type { Changed } from './changed.ts';
 import type { ClusterCheck, ClusterStatus, IssuedToken } from '../client/client.ts';
 import type { JoinAnswer } from '../cluster/membership/node-allocation.ts';
@@ -163,6 +164,7 @@ export interface JsonAnswers {
   readonly AuthorityStatus: AuthorityStatus;
   readonly BundlePart: BundlePart;
   readonly TimedCheckup: TimedCheckup;
+  readonly ServerTrace: ServerTrace;
   readonly Removal: Removal;
   readonly RenameView: RenameView;
   readonly Renaming: Renaming;

@@ -7,6 +7,7 @@ import { alertRoutes } from './routes/alerts.ts';
 import { clusterRoutes } from './routes/cluster.ts';
 import { consoleRoutes } from './routes/console.ts';
 import { doctorRoutes } from './routes/doctor.ts';
+import { traceRoutes } from './routes/trace.ts';
 import { historyRoutes } from './routes/history.ts';
 import { moduleRoutes } from './routes/module.ts';
 import { nodeRoutes } from './routes/node.ts';
@@ -45,6 +46,7 @@ export function routes(context: RouteContext): Route[] {
     ...drillRoutes(context),
     ...evacuationRoutes(context),
     ...doctorRoutes(context),
+    ...traceRoutes(context),
     ...upgradeRoutes(context),
   ];
 }

@@ -17,7 +17,10 @@ const groups: readonly (readonly [string, readonly string[]])[] = [
       'witness',
     ],
   ],
-  ['See what happens', ['status', 'doctor', 'why', 'risk', 'events', 'log', 'alert', 'console']],
+  [
+    'See what happens',
+    ['status', 'doctor', 'why', 'trace', 'risk', 'events', 'log', 'alert', 'console'],
+  ],
   ['Start and stop modules', ['start', 'stop', 'restart', 'stopstart', 'forcestop']],
   ['Farms', ['farm']],
   ['Floating addresses', ['float', 'unfloat', 'import']],

@@ -14,6 +14,7 @@ import { drillCommand } from './commands/drill.ts';
 import { evacuateCommand } from './commands/evacuate.ts';
 import { offlineCommand } from './commands/offline.ts';
 import { doctorCommand, doctorFailure } from './commands/doctor.ts';
+import { traceCommand } from './commands/trace.ts';
 import { farmCommands } from './commands/farm.ts';
 import { floatCommands } from './commands/float.ts';
 import { importCommands } from './commands/import.ts';
@@ -62,6 +63,7 @@ export async function buildProgram(run: Run, withLab: boolean, asJson = false): 
   statusCommand(program, run);
   riskCommands(program, run);
   doctorCommand(program, run);
+  traceCommand(program, run);
   watchCommands(program, run);
   protectCommands(program, run);
   observeCommands(program, run);

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { HoldfastError } from '../errors.ts';
 import { packageRoot } from '../system/version.ts';
 
+/** The agent cannot run without these. Only a trace needs `cap`. */
 const names = ['fs-ext', 'raw-socket'] as const;
 /** The build copies the packages here, so that npm's archive of Holdfast installs without a compiler. */
 const copies = join(packageRoot, 'dist/addons');
@@ -13,7 +14,7 @@ const copies = join(packageRoot, 'dist/addons');
  * Loads a package as npm has compiled it on this machine, or else its copy. The caller knows the type of its exports.
  * Throws HF-SETUP-004 if Holdfast was built for another Node.js, and HF-NATIVE-001 for any other cause.
  */
-export function loadBound(name: (typeof names)[number]): unknown {
+export function loadBound(name: (typeof names)[number] | 'cap'): unknown {
   let cause: unknown;
   for (const place of [name, join(copies, name)]) {
     try {

@@ -212,7 +212,7 @@ export interface FilterAddon {
   readonly NativeFilter: new (options: {
     device: string;
     pinDir: string;
-    hook: Hook | 'auto' | 'none';
+    hook: Hook | 'auto' | 'none' | 'shadow';
     objectPath: string;
     tcx?: boolean;
   }) => NativeFilter;

@@ -21,7 +21,8 @@ export type TaskName =
   | 'quarantine'
   | 'reader'
   | 'rename'
-  | 'restore';
+  | 'restore'
+  | 'trace';
 export type Task = (input: never) => Promise<unknown>;
 
 export interface Answer {

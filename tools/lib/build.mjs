@@ -47,10 +47,11 @@ function stampIs(path, value) {
   return existsSync(path) && readFileSync(path, 'utf8') === value;
 }
 
-/** The packages with an addon that the product loads: name, addon, main file, and the file with the license. */
+/** The packages with an addon that the product loads: name, addon, scripts, and the file with the license. */
 export const addons = [
   ['fs-ext', 'build/Release/fs_ext.node', 'fs-ext.js', 'LICENSE.txt'],
   ['raw-socket', 'build/Release/raw.node', 'index.js', 'README.md'],
+  ['cap', 'build/Release/cap.node', 'lib/Cap.js', 'lib/Decoders.js', 'LICENSE'],
 ];
 const addonPath = (name, file) => join(root, 'node_modules', name, file);
 
@@ -89,7 +90,7 @@ function installModules() {
   }
   if (!hasAddons()) {
     throw new StepError(
-      'npm did not compile fs-ext and raw-socket; `npm ci --foreground-scripts` shows why',
+      'npm did not compile fs-ext, raw-socket and cap; `npm ci --foreground-scripts` shows why',
     );
   }
   writeFileSync(stamp, wanted);

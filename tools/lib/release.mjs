@@ -13,7 +13,7 @@ import { addons, bundleOptions } from './build.mjs';
 import { quietly, root } from './step.mjs';
 
 const engines = [
-  ...['beat.node', 'filter.node', 'link.node', 'process.node'],
+  ...['beat.node', 'capture.node', 'filter.node', 'link.node', 'process.node'],
   ...['farm.bpf.o', 'filter_bench.bpf.o'],
   ...['holdfastd', 'holdfast-probe', 'holdfast-replica', 'holdfast-witness'],
   ...['holdfast-mosquitto.so', 'lab_tool', 'replica_tool'],

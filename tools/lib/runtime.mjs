@@ -92,7 +92,8 @@ function compileAddons({ version, program, prefix }) {
         'Unpack the whole archive from https://nodejs.org/en/download, and name its bin/node',
     );
   }
-  const sources = [config, join(root, 'package-lock.json'), join(root, 'tools/lib/runtime.mjs')];
+  const recipes = ['package-lock.json', 'tools/lib/build.mjs', 'tools/lib/runtime.mjs'];
+  const sources = [config, ...recipes.map((file) => join(root, file))];
   return kept(`addons-${version}`, sources, (folder) => {
     const names = addons.map(([name]) => name);
     const modules = join(folder, 'node_modules');

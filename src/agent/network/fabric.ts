@@ -128,7 +128,7 @@ export class Fabric {
     const { name: module } = config;
     const interfaces = config.vip?.interfaces ?? [];
     const names = interfaces.map((iface) => {
-      const name = iface.name ?? this.#deviceOf(config, iface, lans);
+      const name = this.deviceName(config, iface, lans);
       if (name === null) throw new HoldfastError('HF-AGENT-008', { node, module });
       return name;
     });
@@ -147,6 +147,11 @@ export class Fabric {
     const device = names.find((name) => !this.#gathering && !this.#settling.isReady(name));
     if (device !== undefined) throw new HoldfastError('HF-AGENT-021', { device });
     return devices;
+  }
+
+  /** Returns the device of an interface without opening it, or null if none fits. */
+  deviceName(config: ModuleConfig, iface: VipInterface, lans = this.#cluster.lans): string | null {
+    return iface.name ?? this.#deviceOf(config, iface, lans);
   }
 
   /** Detaches the filters of devices that no module uses. */

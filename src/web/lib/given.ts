@@ -85,6 +85,7 @@ const others: Readonly<Record<string, string>> = {
   'PUT /cluster/console/oidc': 'Change the login by a provider',
   'POST /cluster/console/certificate': 'Change the certificate of the console',
   'POST /doctor/bundle': 'Collect files for a bug report',
+  'POST /trace': 'Trace the packets of a virtual IP',
   'PUT /cluster/config': 'Change the configuration of the cluster',
   'POST /cluster/tokens': 'Allow a server to join',
   'POST /cluster/join': 'Join the cluster',

@@ -41,6 +41,7 @@ const files = [
   ),
   'node_modules/fs-ext/build/Release/fs_ext.node',
   'node_modules/raw-socket/build/Release/raw.node',
+  'node_modules/cap/build/Release/cap.node',
 ];
 
 test('no program and no addon requires a newer library than the manual says', () => {

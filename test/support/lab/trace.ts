@@ -1,0 +1,25 @@
+/** Runs `holdfast trace` in a lab. */
+import assert from 'node:assert/strict';
+import { traceText } from '../../../src/cli/trace-text.ts';
+import type { TraceReport } from '../../../src/contract/trace.ts';
+import type { LabCluster } from '../../../src/lab/cluster.ts';
+
+export async function trace(
+  cluster: LabCluster,
+  ...words: readonly string[]
+): Promise<TraceReport> {
+  const line = ['trace', '--json', '--seconds', '3', ...words];
+  return JSON.parse(await cluster.cli(cluster.lab.host('s1'), line)) as TraceReport;
+}
+
+/** Checks the outcome, and that the operator reads all of these. */
+export function assertTold(
+  report: TraceReport,
+  outcome: TraceReport['outcome'],
+  ...patterns: readonly (RegExp | string)[]
+): void {
+  const text = traceText(report);
+  if (process.env['SHOW']) console.log(text);
+  assert.equal(report.outcome, outcome, text);
+  for (const pattern of patterns) assert.match(text, new RegExp(pattern));
+}
