@@ -2,6 +2,8 @@
 import type { ErrorRecord } from '../errors.ts';
 
 export const traceSeconds = { least: 2, preset: 5, most: 60 } as const;
+/** The time that a busy server may need to start a capture and to end it. */
+export const overheadMs = 20_000;
 
 export interface TraceRequest {
   readonly addr: string;

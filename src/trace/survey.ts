@@ -1,8 +1,12 @@
 /** Lets all servers capture at the same time. This runs in the command. */
 import type { AgentClient } from '../client/client.ts';
-import type { ServerTrace, TraceEvidence, TraceRequest } from '../contract/trace.ts';
+import {
+  overheadMs,
+  type ServerTrace,
+  type TraceEvidence,
+  type TraceRequest,
+} from '../contract/trace.ts';
 import { HoldfastError } from '../errors.ts';
-import { overheadMs } from './tracer.ts';
 
 /** Rejects with HF-TRACE-001 if no server knows the address. */
 export async function survey(local: AgentClient, request: TraceRequest): Promise<TraceEvidence> {

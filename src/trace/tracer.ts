@@ -3,14 +3,17 @@ import type { Fabric } from '../agent/network/fabric.ts';
 import { virtualAddrsOf } from '../config/conflicts.ts';
 import type { ModuleConfig, VipInterface } from '../config/model.ts';
 import { nearest } from '../config/reach.ts';
-import type { Capture, ServerTrace, TraceRequest } from '../contract/trace.ts';
+import {
+  type Capture,
+  overheadMs,
+  type ServerTrace,
+  type TraceRequest,
+} from '../contract/trace.ts';
 import { HoldfastError, messageOf } from '../errors.ts';
 import type { LinkDevice } from '../native/link.ts';
 import { inSubprocess } from '../system/subprocess.ts';
 import type { capture, CaptureOrder } from './capture.ts';
 
-/** The time that a busy server may need to start a capture and to end it. */
-export const overheadMs = 20_000;
 const tracesMax = 2;
 
 interface TracedAgent {

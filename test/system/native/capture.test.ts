@@ -8,7 +8,7 @@ import { lacksForLab } from '../../support/privileges.ts';
 
 test('a capture does not make the device promiscuous', { skip: lacksForLab() }, () => {
   loadFilterAddon().sandbox();
-  execSync('ip link add a up type veth peer name b && ip addr add 192.0.2.1/24 dev a');
+  execSync('ip link add name a up type veth peer name b && ip addr add 192.0.2.1/24 dev a');
   const stop = startCapture('a', 'arp', () => null);
   const shown = execSync('ip -d link show a', { encoding: 'utf8' });
   try {
