@@ -48,6 +48,10 @@ const benches: Readonly<Record<string, Entry>> = {
     question: 'does a healthy mirror stay protected under load, and what do its inspections cost?',
     load: () => import('./steady-verdict.ts'),
   },
+  'probe-cost': {
+    question: 'what do the path probes cost each server?',
+    load: () => import('./probe-cost.ts'),
+  },
   'waiting-clients': {
     question: 'when does a client that only waits learn that its connection is gone?',
     load: () => import('./waiting-clients.ts'),

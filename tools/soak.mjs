@@ -8,6 +8,8 @@
  *   --durability   generated programs, whose confirmed changes must be on both servers (test/support/durability)
  *   --calm         loads that must not cause a takeover (test/long/lab/pair-calm.test.ts), each for that
  *                  long
+ *   --path         faults between clients and services, which the verdict must show (test/support/lab/path)
+ *   --steady       a healthy cluster under load, which must stay protected (test/long/lab/path-steady.test.ts)
  *
  * By default, the seed is taken from the clock, and it is printed. With the same seed, the test makes
  * the same random choices again. `npm test` always uses the same one (test/support/random.ts).
@@ -22,6 +24,8 @@ const switches = {
   '--postgresql': { file: mirror, workload: 'postgresql' },
   '--durability': { file: 'dist/test/long/replica/durability.test.js' },
   '--calm': { file: 'dist/test/long/lab/pair-calm.test.js' },
+  '--path': { file: 'dist/test/long/lab/path-nemesis.test.js' },
+  '--steady': { file: 'dist/test/long/lab/path-steady.test.js' },
 };
 
 await runMain(async () => {

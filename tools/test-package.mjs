@@ -16,6 +16,7 @@ import {
   mentions,
   needsFirstVersion,
   needsSecondVersion,
+  needsThirdVersion,
   needsTrixieApplications,
   testFiles,
 } from './lib/tiers.mjs';
@@ -56,16 +57,19 @@ await runMain(async () => {
   // The tests that do without the released versions and Debian 13 begin while those are still being made.
   const withFirst = files.filter(needsFirstVersion);
   const withSecond = files.filter(needsSecondVersion);
+  const withThird = files.filter(needsThirdVersion);
   const withTrixie = files.filter((file) => mentions(file, /trixie: true/));
   const withPresets = files.filter(needsTrixieApplications);
-  const late = [...new Set([...withFirst, ...withSecond, ...withTrixie, ...withPresets])];
+  const late = [
+    ...new Set([...withFirst, ...withSecond, ...withThird, ...withTrixie, ...withPresets]),
+  ];
   const early = files.filter((file) => !late.includes(file));
   const needsServers = files.some((file) => mentions(file, /\/servers\.ts'/));
   const release = async (name, tests) =>
     tests.length === 0 || job(10, 'released-versions.mjs', name);
-  const released = release('firstVersion', withFirst).then(
-    (isBuilt) => isBuilt && release('secondVersion', withSecond),
-  );
+  const released = release('firstVersion', withFirst)
+    .then((isBuilt) => isBuilt && release('secondVersion', withSecond))
+    .then((isBuilt) => isBuilt && release('thirdVersion', withThird));
   const roots = !needsServers || job(0, 'debian-roots.mjs', 'debianRoots');
   const packages =
     (!needsServers && checks.length === 0) || job(0, 'test-packages.mjs', 'testPackages');

@@ -37,6 +37,9 @@ export function agentCpuMs(host: Host): number {
   return ticks.reduce((sum, field) => sum + Number(field) * 10, 0);
 }
 
+/** Like `agentCpuMs`, but without the children, and precise to far less than a tick. */
+export const agentOwnCpuMs = (host: Host): number => ranNs(agentOn(host)) / 1e6;
+
 export async function footprintOf(host: Host, watchMs: number): Promise<Footprint> {
   const agent = agentOn(host);
   const daemon = pidOn(host, /^\S*holdfastd /);

@@ -68,6 +68,11 @@ const goals: readonly Goal[] = [
     ids: ['steady-verdict'],
   },
   {
+    what: 'path probes of a mirror, a floating address and a farm',
+    toReach: '< 0.5 % of a core on each server',
+    ids: ['probe-cost'],
+  },
+  {
     what: 'PostgreSQL: from a power failure to the first commit',
     toReach: '<= 0.2 x Patroni at its shortest timeouts',
     ids: ['first-commit'],

@@ -19,6 +19,9 @@ export const firstCommit = '7f0991c';
 /** The second released set of formats, and the first with packages. */
 const secondCommit = '7e58bb78';
 
+/** The third release, and the last without the path probe. */
+const thirdCommit = '8f956a3e';
+
 /** The environment variable that names the folder of the build. The tests find it there, too. */
 export const firstVersionVariable = 'HOLDFAST_FIRST_VERSION';
 
@@ -59,11 +62,13 @@ export function firstVersion() {
   return builtOnce(folder, { commit: firstCommit, tool: 'tools/build.mjs', forTests });
 }
 
-/** Like `firstVersion`, for the second one. Its packages are in `build/packages` of the folder. */
-export function secondVersion() {
+/** Like `firstVersion`, for the later ones. Their packages are in `build/packages` of the folder. */
+export const secondVersion = () => packagedOnce('build/second-version', secondCommit);
+export const thirdVersion = () => packagedOnce('build/third-version', thirdCommit);
+
+function packagedOnce(folder, commit) {
   const forTests = /^.*test\/tools\/tools\.gypi.*\n/gm;
-  const recipe = { commit: secondCommit, tool: 'tools/package.mjs', forTests };
-  return builtOnce(join(root, 'build/second-version'), recipe);
+  return builtOnce(join(root, folder), { commit, tool: 'tools/package.mjs', forTests });
 }
 
 function builtOnce(folder, recipe) {

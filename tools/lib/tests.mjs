@@ -22,7 +22,7 @@ const repeats = 2;
  */
 const alone = /^lab\/(lab-cleanup|overload|pair-calm)|^bench\/planted/;
 /** Tests that a busy machine would make inconclusive. They leave two thirds of the processor time idle. */
-const calm = /^lab\/(farm-power|fault-rows|healing|lab-faults|lab-cli|left-alone)/;
+const calm = /^lab\/(farm-power|fault-rows|healing|lab-faults|lab-cli|left-alone|path-steady)/;
 /** Tests that run clusters in network namespaces. */
 const lab = /^(lab\/|console\/(failover|new|orders))/;
 /** The two smoke tests begin first, so that only one unit test runs beside them. */
@@ -54,6 +54,7 @@ const groups = [
  */
 const longest = [
   'lab/healing',
+  'lab/path-nemesis',
   'lab/pair-writers',
   'lab/left-alone',
   'replica/nemesis',

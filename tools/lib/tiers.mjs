@@ -54,6 +54,7 @@ export function mentions(file, pattern, seen = new Set()) {
 
 export const needsFirstVersion = (file) => mentions(file, /\.firstVersion\(/);
 export const needsSecondVersion = (file) => mentions(file, /\.secondVersion\(/);
+export const needsThirdVersion = (file) => mentions(file, /\.thirdVersion\(/);
 export const needsTrixieApplications = (file) => mentions(file, /\bTrixieHost\b/);
 /** Returns the variant of the native build that a test file needs, if it needs one with a sanitizer. */
 export const sanitizerOf = (file) => /\/sanitized-(\w+)\.test\.ts$/.exec(file)?.[1];
@@ -67,8 +68,9 @@ export function shares() {
   // Its installation from git compiles the engines once more.
   const library = testFiles(['package'], ['library']);
   const second = testFiles(['package']).filter(needsSecondVersion);
+  const third = testFiles(['package']).filter(needsThirdVersion);
   const presets = testFiles(['package']).filter(needsTrixieApplications);
-  const apart = [...library, ...second, ...presets];
+  const apart = [...library, ...second, ...third, ...presets];
   const packaged = testFiles(['package']).filter((file) => !apart.includes(file));
   const plain = long.filter((file) => !sanitizerOf(file));
   const tenths = Array.from({ length: 10 }, (_, part) => plain.filter((_, at) => at % 10 === part));
@@ -81,5 +83,6 @@ export function shares() {
     ['test-package.mjs', ...library],
     ['test-package.mjs', ...second],
     ['test-package.mjs', ...presets],
+    ['test-package.mjs', ...third],
   ];
 }
