@@ -42,6 +42,6 @@ await runMain(async () => {
   const native = variants.length === 0 ? [] : ['--native', variants.join()];
   // Passed as an option, it applies to the runner and all test files, but not to the agents that
   // they start.
-  const runner = ['--enable-source-maps', 'tools/lib/tests.mjs'];
+  const runner = [`--import=${import.meta.resolve('./lib/simulators.mjs')}`, 'tools/lib/tests.mjs'];
   return inMemory(process.execPath, [...runner, ...native, ...files.map(compiled)]);
 });
