@@ -26,6 +26,8 @@ export interface ProtectOrder {
   readonly port?: number | undefined;
   /** The path or the URL of an HTTP request that shows whether it is healthy. */
   readonly health?: string | undefined;
+  /** Instead of `health`: a shell command that succeeds while it is healthy. It runs as root. */
+  readonly check?: string | undefined;
   /** The name of a preset, or `none`. By default, it is recognised from the units. */
   readonly preset?: string | undefined;
   readonly module?: string | undefined;

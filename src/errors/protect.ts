@@ -127,7 +127,7 @@ export const protectErrors = {
   },
   'HF-PROTECT-041': {
     sentence: '{unit} fails the check that would prove it healthy: {reason}',
-    hint: 'Make sure that it works. If it does, name another port with --port, or a page with --health.',
+    hint: 'Make sure that it works. If it does, name another port with --port, a page with --health, or a command with --check.',
   },
   'HF-PROTECT-042': {
     sentence: 'the application needs {what}, which {node} lacks',
@@ -137,5 +137,9 @@ export const protectErrors = {
     sentence:
       'the application keeps data in {dir}, and home directories are not replicated unasked',
     hint: "Move the data elsewhere, or confirm with `--dir {dir}`, which also replaces the other server's files and SSH keys there. `--ignore {dir}` leaves it out.",
+  },
+  'HF-PROTECT-049': {
+    sentence: 'the command of --check does not succeed on this server: {reason}',
+    hint: 'It must exit with 0 within 5 s while the application works. It runs as root in /bin/sh, without your directory and variables, so write full paths.',
   },
 } as const;

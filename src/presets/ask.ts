@@ -39,9 +39,35 @@ export async function inspectPreset(preset: Preset, subject: Subject): Promise<F
 }
 
 /** Runs `ready`, and returns why it fails, or null. */
-export async function tryReadyScript({ folder }: Preset, subject: Subject): Promise<string | null> {
-  const options = { env: environment(subject), cwd: folder, timeout: readyMs };
-  const { error, stdout, stderr } = await execute(join(folder, 'ready'), [], options);
+export function tryReadyScript({ folder }: Preset, subject: Subject): Promise<string | null> {
+  const file = join(folder, 'ready');
+  return tryCheck(file, [file], subject, { cwd: folder, timeout: readyMs });
+}
+
+/** Does the same for a shell command. */
+export function tryCommand(command: string, subject: Subject, ms: number): Promise<string | null> {
+  // Unlike Node.js, `timeout` also ends the children of the shell.
+  const words = [
+    'timeout',
+    '-s',
+    'KILL',
+    `${ms / 1000}`,
+    '/bin/sh',
+    '-c',
+    `exec </dev/null\n${command}`,
+  ];
+  return tryCheck('the command', words, subject, { cwd: '/', timeout: 2 * ms });
+}
+
+async function tryCheck(
+  name: string,
+  [file = '', ...args]: readonly string[],
+  subject: Subject,
+  options: { readonly cwd: string; readonly timeout: number },
+): Promise<string | null> {
+  const env = environment(subject);
+  const { error, stdout, stderr } = await execute(file, args, { ...options, env });
   if (error === null) return null;
-  return `${stdout}\n${stderr}`.trim().split('\n').at(-1) || `${join(folder, 'ready')} fails`;
+  const how = error.signal ? 'takes too long' : 'fails';
+  return `${stdout}\n${stderr}`.trim().split('\n').at(-1) || `${name} ${how}`;
 }

@@ -19,16 +19,33 @@ export function plainGateXml(ready: Ready | null): Lines {
 
 export function gateXml(gate: HealthCheck, isFarm: boolean): Lines {
   const how = gate.kind === 'script' ? { path: scriptOf(gate) } : requestAttributes(gate);
+  return element('ready', { kind: gate.kind, ...how, ...gateRules(isFarm, gate.kind === 'http') });
+}
+
+/** The script in bin/ that contains the command of `--check`. */
+export const commandFile = 'check';
+export const commandScript = (command: string): string => `#!/bin/sh\ncd /\n${command}\n`;
+
+/** A farm also gets the port, so that a member on which it is closed does not fail open. */
+export function commandGateXml(ready: Ready | null, isFarm: boolean): Lines {
+  const place = isFarm && ready !== null && 'port' in ready && ready;
   return element('ready', {
-    kind: gate.kind,
-    ...how,
+    kind: 'script',
+    path: commandFile,
+    ...place,
+    ...gateRules(isFarm, true),
+  });
+}
+
+function gateRules(isFarm: boolean, mayFailOpen: boolean) {
+  return {
     // The clients of a farm only move to another server, while those of a mirror suffer a restart.
     interval: isFarm ? '2s' : '5s',
     timeout: '5s',
     failures: isFarm ? 2 : 3,
-    fail_open: isFarm && gate.kind === 'http' ? 'on' : null,
+    fail_open: isFarm && mayFailOpen ? 'on' : null,
     action: 'restart',
-  });
+  };
 }
 
 export const monitorsXml = (monitors: readonly HealthCheck[]): Lines =>

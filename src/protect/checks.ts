@@ -4,7 +4,7 @@ import type { HealthCheck, PortCheck } from '../agent/watch/service-module.ts';
 import type { RunningService } from '../contract/agent.ts';
 import type { ServicePort } from '../core/checks/services.ts';
 import { HoldfastError } from '../errors.ts';
-import { tryReadyScript } from '../presets/ask.ts';
+import { tryCommand, tryReadyScript } from '../presets/ask.ts';
 import { presetOf } from '../presets/catalogue.ts';
 import type { Preset, Request } from '../presets/preset.ts';
 import { unique } from './commands.ts';
@@ -25,6 +25,8 @@ export interface Checked {
   /** The port and the request that the user has chosen for the gate. */
   readonly port?: number | undefined;
   readonly health?: Request | undefined;
+  /** The user's command, which takes the place of the gate. */
+  readonly command?: string | undefined;
 }
 
 interface Part {
@@ -35,6 +37,8 @@ interface Part {
 }
 
 const triedMax = 8;
+/** The limit of the gate. */
+const commandMs = 5000;
 
 const isLocal = (addr: string): boolean => isLoopback(addr) || isWildcard(addr);
 
@@ -88,16 +92,19 @@ async function requestFor(part: Part, given: number | undefined, health: Request
 
 /** Tries each check on this server. `refusals` name those that should succeed, but do not. */
 export async function chooseChecks(app: Checked, services: readonly RunningService[]) {
-  const { presets, units, port, health } = app;
+  const { presets, units, port, health, command } = app;
+  const subject = { units, port: app.mainPort, isServing: true };
   const refusals: HoldfastError[] = [];
   const refuse = (unit: string, reason: string) =>
     refusals.push(new HoldfastError('HF-PROTECT-041', { unit, reason }));
   const scripts: HealthCheck[] = [];
   for (const preset of presets.filter((one) => 'ready' in one.scripts)) {
-    const why = await tryReadyScript(preset, { units, port: app.mainPort, isServing: true });
+    const why = await tryReadyScript(preset, subject);
     if (why === null) scripts.push({ kind: 'script', preset: preset.name });
     else refuse(preset.name, why);
   }
+  const reason = command === undefined ? null : await tryCommand(command, subject, commandMs);
+  if (reason !== null) refusals.push(new HoldfastError('HF-PROTECT-049', { reason }));
   const parts = partsOf(app, services);
   const isForClients = (one: ServicePort): boolean =>
     port === undefined ? !one.addrs.every(isLoopback) : one.port === port;
@@ -108,6 +115,7 @@ export async function chooseChecks(app: Checked, services: readonly RunningServi
   /** The units that would hang unnoticed. */
   const unchecked: string[] = [];
   for (const part of parts) {
+    if (part === front && command !== undefined) continue;
     const wish = part === front ? health : undefined;
     const { checks = [], scripts: own = {} } = part.preset ?? {};
     if (wish === undefined && 'ready' in own) continue;
@@ -121,7 +129,8 @@ export async function chooseChecks(app: Checked, services: readonly RunningServi
   const script = scripts.find(
     (one) => front === undefined || ('preset' in one && one.preset === front.preset?.name),
   );
-  const gate = (front && requests.get(front)) ?? (port === undefined ? script : null) ?? null;
+  const chosen = (front && requests.get(front)) ?? (port === undefined ? script : null) ?? null;
+  const gate = command === undefined ? chosen : null;
   const monitors = [...requests.values(), ...scripts].filter((one) => one !== gate);
   return { gate, monitors, refusals, unchecked };
 }

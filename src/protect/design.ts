@@ -4,7 +4,15 @@ import { moduleName } from '../agent/watch/service-module.ts';
 import { element, type Lines, unlessEmpty, userconfigFile } from '../config/xml-writer.ts';
 import type { ServicePort } from '../core/checks/services.ts';
 import { presetFiles, templateWith } from '../presets/module-files.ts';
-import { gateXml, monitorsXml, plainGateXml, type Ready } from './checks-xml.ts';
+import {
+  commandFile,
+  commandGateXml,
+  commandScript,
+  gateXml,
+  monitorsXml,
+  plainGateXml,
+  type Ready,
+} from './checks-xml.ts';
 import type { Checks } from './checks.ts';
 import { unique } from './commands.ts';
 import type { Application } from './discover.ts';
@@ -16,6 +24,8 @@ export interface Design {
   readonly vips: readonly string[];
   /** For a farm: the device of each virtual IP, or an empty text for the default. */
   readonly devices: readonly string[];
+  /** Those of `devices` whose switch does not flood. */
+  readonly directed?: readonly string[];
   readonly servers: readonly string[];
   /** The networks that all servers are in. The first one carries the replication. */
   readonly lans: readonly string[];
@@ -24,14 +34,18 @@ export interface Design {
   readonly ready: Ready | null;
   /** With `isPartial`, a later update chooses them again. */
   readonly checks?: Checks & { readonly isPartial: boolean };
+  /** The command of `--check`, which replaces any other gate. */
+  readonly command?: string | undefined;
   /** The ports for clients. */
   readonly served: readonly ServicePort[];
 }
 
 const paths = (name: string, all: Lines): Lines => all.flatMap((path) => element(name, { path }));
 
-const readyXml = ({ app, ready, checks }: Design): Lines =>
-  checks?.gate ? gateXml(checks.gate, app.mode === 'farm') : plainGateXml(ready);
+function readyXml({ app, ready, checks, command }: Design): Lines {
+  if (command !== undefined) return commandGateXml(ready, app.mode === 'farm');
+  return checks?.gate ? gateXml(checks.gate, app.mode === 'farm') : plainGateXml(ready);
+}
 
 function mirrorXml(design: Design): Lines {
   const { app, vips, servers, lans, timing } = design;
@@ -61,13 +75,14 @@ function mirrorXml(design: Design): Lines {
 function farmXml(design: Design): Lines {
   const { vips, devices, served } = design;
   const interfaces = unique(devices).map((name) => {
+    const type = design.directed?.includes(name) ? 'vmac_directed' : 'vmac_invisible';
     const addrs = vips
       .filter((_, at) => devices[at] === name)
       .map((addr) => element('virtual_addr', { addr, where: 'alias' }));
     return element(
       'interface',
       name === '' ? {} : { name },
-      element('virtual_interface', { type: 'vmac_invisible' }, ...addrs),
+      element('virtual_interface', { type }, ...addrs),
     );
   });
   const rules = served.map(({ port, protocol }) =>
@@ -112,11 +127,12 @@ export function moduleXml(design: Design): string {
 }
 
 export async function moduleArchive(design: Design): Promise<Uint8Array> {
-  const { app, ready, checks } = design;
-  const hasCommand = ready !== null && 'exec' in ready && !checks?.gate;
+  const { app, ready, checks, command } = design;
+  const hasCommand = ready !== null && 'exec' in ready && !checks?.gate && !command;
   return templateWith(app.mode, {
     [userconfig]: moduleXml(design),
     ...(await presetFiles(app.presets, true)),
+    ...(command !== undefined && { [`bin/${commandFile}`]: commandScript(command) }),
     ...(hasCommand && { 'bin/ready': `#!/bin/sh\n${ready.exec}\n` }),
   });
 }

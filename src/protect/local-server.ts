@@ -12,7 +12,7 @@ import { parseModuleConfig } from '../config/module.ts';
 import type { Agent, ModuleStatus } from '../contract/agent.ts';
 import { fullUnitName } from '../core/checks/unit-properties.ts';
 import { HoldfastError } from '../errors.ts';
-import { checkModuleName } from '../module/name.ts';
+import { checkModuleName, moduleDirs } from '../module/name.ts';
 import { searchHolders } from '../native/replica.ts';
 import { ifMissing, syncDirectory } from '../system/durable.ts';
 import { Turns } from '../system/keyed-queue.ts';
@@ -109,6 +109,11 @@ export class LocalServer {
       };
     });
     return Promise.all(all);
+  }
+
+  /** Returns the text of a file in the bin/ of a module, or an empty one. */
+  script(module: string, file: string): Promise<string> {
+    return ifMissing(readFile(join(moduleDirs(this.#paths, module).bin, file), 'utf8'), '');
   }
 
   async survey(order: SurveyOrder) {

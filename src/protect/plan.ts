@@ -14,9 +14,11 @@ import { clientCommand, type ProtectOrder, type ProtectPlan } from '../contract/
 import { type ErrorRecord, HoldfastError } from '../errors.ts';
 import { checkModuleName } from '../module/name.ts';
 import { inSubprocess } from '../system/subprocess.ts';
+import { commandFile, commandScript } from './checks-xml.ts';
 import { chooseChecks, parseHealth } from './checks.ts';
 import { unique } from './commands.ts';
 import { type Application, type discover, wrongValue } from './discover.ts';
+import { chooseDelivery } from './flood-trial.ts';
 import { type ServerSurvey, surveyMs } from './local-server.ts';
 import { type Design, moduleXml, type Ready } from './design.ts';
 import { differences, doubts, obstaclesOn } from './obstacles.ts';
@@ -70,9 +72,14 @@ export function tidied(order: ProtectOrder, cluster: ClusterConfig, node: string
   const request = health === undefined ? undefined : parseHealth(health);
   if (request === null)
     throw wrongValue(health ?? '', 'a path such as /health, or an HTTP URL without a user');
+  const check = order.check?.replaceAll('\r\n', '\n').trim();
+  if (check === '') throw wrongValue('', 'a command for --check');
+  if (check !== undefined && health !== undefined)
+    throw wrongValue('--check', 'possible together with --health');
   return {
     ...order,
     health,
+    check,
     port: order.port ?? request?.port,
     units,
     vips: unique(vips),
@@ -99,7 +106,9 @@ export async function existingPlan(
     (order.ignore ?? []).map((path) => realpath(path).catch(() => path)),
   );
   const { timing, readyPort, readyPath } = installed;
+  const script = readyPath === commandFile ? await local.script(module, commandFile) : null;
   const isSame =
+    (order.check === undefined || commandScript(order.check) === script) &&
     (order.health === undefined || parseHealth(order.health)?.path === readyPath) &&
     ignored.every((path) => isWithin(path, installed.ignored)) &&
     (timing === null || (order.timing ?? timing) === timing) &&
@@ -235,7 +244,7 @@ function stepsOf({ app, servers }: Design, surveys: readonly ServerSurvey[]): st
   ];
 }
 
-function notesOf({ app, served, ready, checks }: Design): string[] {
+function notesOf({ app, served, ready, checks, command }: Design): string[] {
   const hidden = app.ports.filter((port) => !served.includes(port));
   const isBare = app.mode === 'mirror' && app.directories.length + app.everywhere.length === 0;
   return [
@@ -258,7 +267,7 @@ function notesOf({ app, served, ready, checks }: Design): string[] {
     ...(hidden.length > 0 && served.length > 0
       ? [`The virtual IP does not lead to ${placesText(hidden)}.`]
       : []),
-    ...(ready === null && !checks?.gate
+    ...(ready === null && !checks?.gate && !command
       ? ['No port is checked, only the units. --port names one.']
       : []),
   ];
@@ -288,7 +297,7 @@ async function review(team: Team, node: string, module: string, xml: string) {
 /** Adds the checks to a design. `older` are the servers that may not know those kinds yet. */
 async function withChecks(
   design: Design,
-  { port, health }: ProtectOrder,
+  { port, health, check: command }: ProtectOrder,
   services: readonly RunningService[],
   older: readonly string[],
 ) {
@@ -297,32 +306,37 @@ async function withChecks(
     {
       ...design.app,
       port,
+      command,
       mainPort: mainPortOf(design),
       ...(wish && { health: { ...wish, port } }),
     },
     services,
   );
   const isPartial = older.length > 0;
-  if (isPartial && wish !== null)
-    refusals.push(wrongValue('--health', `known to ${older.join(', ')}, which needs an update`));
+  if (isPartial && (health ?? command) !== undefined) {
+    const option = command === undefined ? '--health' : '--check';
+    refusals.push(wrongValue(option, `known to ${older.join(', ')}, which needs an update`));
+  }
   const checks = isPartial
     ? { isPartial, gate: gate?.kind === 'script' ? gate : null, monitors: [] }
     : { isPartial, gate, monitors };
   const notes = [
     ...unchecked.map(
       (unit) =>
-        `${unit} answers no known request, so it could hang unnoticed. --health names a page, and a preset any other check.`,
+        `${unit} answers no known request, so it could hang unnoticed. --health names a page, and --check a command.`,
     ),
     ...older.map(
       (node) =>
         `${node} has an earlier version, so a hung application may go unnoticed until you update it and run \`holdfast module update\`.`,
     ),
   ];
-  return { design: { ...design, checks }, refusals, notes };
+  return { design: { ...design, checks, command }, refusals, notes };
 }
 
 function checksOf(design: Design): string[] {
   const { gate = null, monitors = [] } = design.checks ?? {};
+  if (design.command !== undefined)
+    return [`the command ${design.command}`, ...monitors.map(checkText)];
   const port = mainPortOf(design);
   const plainGate = port === undefined ? [] : [{ kind: 'tcp', port, addr: null } as const];
   return [...(gate === null ? plainGate : [gate]), ...monitors].map(checkText);
@@ -355,7 +369,8 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     ...(await Promise.all(servers.slice(1).map((node) => ask(team, node, step)))),
   ];
   const older = surveys.filter(({ findings }) => findings === undefined).map(({ node }) => node);
-  const { design, ...checked } = await withChecks(outline, order, services, older);
+  const { directed, ...delivery } = await chooseDelivery(team, outline);
+  const { design, ...checked } = await withChecks({ ...outline, directed }, order, services, older);
   const comparison = compareFindings(surveys);
   const installed = await namesInCluster(team);
   const watches = surveys.flatMap(watchesOn);
@@ -393,6 +408,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     steps: stepsOf(design, surveys),
     notes: [
       ...notesOf(design),
+      ...delivery.notes,
       ...checked.notes,
       ...comparison.notes,
       ...surveys.flatMap((one) => differences(here, one)),

@@ -16,6 +16,7 @@ import { HoldfastError, messageOf } from '../errors.ts';
 import { Turns } from '../system/keyed-queue.ts';
 import type { Paths } from '../system/paths.ts';
 import { apply, type Attempt } from './apply.ts';
+import { type FloodTrial, joinTrial } from './flood-trial.ts';
 import { LocalServer } from './local-server.ts';
 import { existingPlan, hasUnit, planFor, type Planned, tidied } from './plan.ts';
 import type { ProtectRecord } from './record.ts';
@@ -23,7 +24,7 @@ import { ask, type Team } from './servers.ts';
 import type { Step } from './steps.ts';
 import { undo } from './undo.ts';
 
-export interface ProtectorParts extends Servers {
+export interface ProtectorParts extends Servers, Pick<Team, 'link'> {
   readonly paths: Paths;
   readonly journal: Pick<Journal, 'append'>;
   readonly deployer?: Deployer;
@@ -35,8 +36,8 @@ export class Protector {
   readonly #turns = new Turns(Infinity);
   readonly #running = new Map<string, { progress: ProtectProgress; abort: AbortController }>();
 
-  constructor({ agent, cluster, paths, journal, deployer }: ProtectorParts) {
-    this.#team = { agent, cluster, local: new LocalServer(agent, paths) };
+  constructor({ agent, cluster, paths, journal, deployer, link }: ProtectorParts) {
+    this.#team = { agent, cluster, link, local: new LocalServer(agent, paths) };
     this.#deployer = deployer ?? new Deployer({ agent, paths, journal });
     this.#deployer.alsoSettle(() => this.#unfinished());
     if (deployer === undefined) this.#deployer.settleSoon(0);
@@ -51,6 +52,10 @@ export class Protector {
     return this.#team.local.carryOut(step).finally(() => {
       if (isChange) this.#deployer.settleSoon();
     });
+  }
+
+  joinTrial(trial: FloodTrial) {
+    return joinTrial(this.#team, trial);
   }
 
   async plan(given: ProtectOrder): Promise<ProtectPlan> {

@@ -2,11 +2,14 @@
 import type { Servers } from '../cluster/modules/cluster-modules.ts';
 import { unlessSilent } from '../cluster/modules/reach.ts';
 import { HoldfastError } from '../errors.ts';
+import type { Link } from '../native/link.ts';
 import type { LocalServer, ServerState, ServerSurvey } from './local-server.ts';
 import type { Step, StepOf } from './steps.ts';
 
 export interface Team extends Servers {
   readonly local: LocalServer;
+  /** Without it, the switch of a farm is not tried. */
+  readonly link?: Link | undefined;
 }
 
 const limitsMs: Readonly<Partial<Record<Step['step'], number>>> = {

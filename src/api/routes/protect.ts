@@ -1,6 +1,7 @@
 /** Routes that turn running services into a mirror or a farm, and back. */
 import * as z from 'zod';
 import { HoldfastError } from '../../errors.ts';
+import { FloodTrial } from '../../protect/flood-trial.ts';
 import type { Protector } from '../../protect/protector.ts';
 import { Step } from '../../protect/steps.ts';
 import { checksHere } from '../../protect/update.ts';
@@ -18,6 +19,7 @@ const Order = z.strictObject({
   servers: texts.optional(),
   port: z.int().min(1).max(65_535).optional(),
   health: z.string().min(1).max(4096).optional(),
+  check: z.string().max(4096).optional(),
   preset: name.optional(),
   module: name.optional(),
   timing: z.enum(['default', 'fast', 'vm', 'wan']).optional(),
@@ -69,6 +71,16 @@ export function protectRoutes({ protector, agent, serverPaths = paths() }: Route
       body: Undo,
       shown: ['name', 'force'],
       handle: async ({ body }) => json(await service().unprotect(body)),
+    }),
+    route({
+      method: 'POST',
+      path: '/protect/flooding',
+      summary:
+        'Takes part in a trial of whether the switch floods, which `protect` asks of each server',
+      answer: 'ProtectStep',
+      body: FloodTrial,
+      audit: 'console',
+      handle: async ({ body }) => json(await service().joinTrial(body)),
     }),
     route({
       method: 'POST',

@@ -18,7 +18,10 @@ import { act, type CommonOptions, printJson, type Run, withJson } from '../run.t
 
 interface ProtectOptions
   extends CommonOptions,
-    Pick<ProtectOrder, 'farm' | 'servers' | 'port' | 'health' | 'preset' | 'timing' | 'ignore'> {
+    Pick<
+      ProtectOrder,
+      'farm' | 'servers' | 'port' | 'health' | 'check' | 'preset' | 'timing' | 'ignore'
+    > {
   readonly vip: readonly string[];
   readonly dir?: readonly string[];
   readonly dryRun?: boolean;
@@ -66,6 +69,7 @@ export function protectCommands(program: Command, run: Run): void {
     .option('--servers <names>', 'the servers, separated by commas (default: all)', collect)
     .option('--port <port>', 'the port that shows whether the application is ready', portOption)
     .option('--health <url>', 'the path or URL of a page that shows whether it is healthy')
+    .option('--check <command>', 'a shell command that succeeds while it is healthy')
     .option('--preset <name>', 'use this preset, or "none" (default: recognised from the units)')
     .addOption(
       new Option('--timing <profile>', 'how quickly a mirror takes over').choices([

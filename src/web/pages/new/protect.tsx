@@ -60,6 +60,7 @@ const blank = {
   ignore: '',
   port: '',
   health: '',
+  check: '',
   module: '',
   timing: '',
 };
@@ -107,6 +108,11 @@ const fields: Readonly<Record<Setting, FieldText>> = {
     option: '--health',
     help: 'A path or URL that answers only while the application works.',
   },
+  check: {
+    label: 'Health command',
+    option: '--check',
+    help: 'Instead of a page: a shell command that succeeds only while the application works.',
+  },
   module: { label: 'Name of the module', option: '-m', help: 'By default, that of the service.' },
   timing: {
     label: 'Timing',
@@ -115,7 +121,16 @@ const fields: Readonly<Record<Setting, FieldText>> = {
     choices: { '': 'Default', fast: 'Fast', vm: 'For virtual machines', wan: 'For distant sites' },
   },
 };
-const advanced = ['units', 'dirs', 'ignore', 'port', 'health', 'module', 'timing'] as const;
+const advanced = [
+  'units',
+  'dirs',
+  'ignore',
+  'port',
+  'health',
+  'check',
+  'module',
+  'timing',
+] as const;
 
 /** Throws a Refusal for what the API would reject only in technical terms. */
 function orderOf(unit: string, servers: readonly string[], draft: Draft): ProtectOrder {
@@ -134,6 +149,7 @@ function orderOf(unit: string, servers: readonly string[], draft: Draft): Protec
     servers,
     port: port === '' ? undefined : Number(port),
     health: draft.health.trim() || undefined,
+    check: draft.check.trim() || undefined,
     module: draft.module.trim() || undefined,
     timing: (draft.timing || undefined) as ProtectOrder['timing'],
   };
@@ -141,7 +157,7 @@ function orderOf(unit: string, servers: readonly string[], draft: Draft): Protec
 
 function Order({ node, unit }: { readonly node: string; readonly unit: string }) {
   const [stored, setDraft] = useDraft<Draft>(`protect ${node} ${unit}`, { storable: (all) => all });
-  const draft: Draft = stored ?? blank;
+  const draft: Draft = { ...blank, ...stored };
   const candidates = names.value.filter((name) => name !== node);
   const others = draft.others?.filter((one) => candidates.includes(one)) ?? candidates.slice(0, 1);
   const settings = JSON.stringify({ ...draft, others });
