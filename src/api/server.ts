@@ -266,42 +266,46 @@ interface Behind {
 }
 
 function addRoute(app: FastifyInstance, route: Route, behind: Behind): void {
-  const { admit, audit, operations } = behind;
+  if (route.archive !== true) return addHandler(app, route, behind);
+  // A scope is costly, so only the routes that need a parser of their own get one.
   void app.register(async (scope) => {
-    if (route.archive === true) {
-      scope.removeAllContentTypeParsers();
-      scope.addContentTypeParser(
-        'application/octet-stream',
-        { parseAs: 'buffer' },
-        (_request, body, done) => done(null, body),
-      );
-    }
-    scope.route({
-      method: route.method,
-      url: `${prefix}${route.path}`,
-      bodyLimit: route.limit ?? maxJsonBytes,
-      // This happens before the body is read, because a stranger's body is not worth the memory.
-      onRequest: async (request) => void admit(request, route),
-      handler: async (request, reply) => {
-        const query = checkedOr(route.query, request.query, 'query');
-        const body = route.archive === true ? null : checkedOr(route.body, request.body, 'body');
-        const archive = request.body instanceof Uint8Array ? request.body : new Uint8Array();
-        const params = request.params as Record<string, string>;
-        const from = request.raw.socket.remoteAddress ?? '';
-        const role = route.roleFor?.(body) ?? route.role;
-        const caller = admit(request, { ...route, role });
-        const order = { params, query, body, archive, from, caller };
-        if (wantsOperation(route, request.headers['prefer'])) {
-          const run = async () => (await carryOut(route, order, audit)).body;
-          return acceptOrder(reply, route, operations.begin(route, order, caller.person, run));
-        }
-        const answer = await carryOut(route, order, audit);
-        if (answer.type !== undefined) return reply.type(answer.type).send(answer.body);
-        return reply
-          .type('application/json; charset=utf-8')
-          .send(JSON.stringify(answer.body ?? null));
-      },
-    });
+    scope.removeAllContentTypeParsers();
+    scope.addContentTypeParser(
+      'application/octet-stream',
+      { parseAs: 'buffer' },
+      (_request, body, done) => done(null, body),
+    );
+    addHandler(scope, route, behind);
+  });
+}
+
+function addHandler(scope: FastifyInstance, route: Route, behind: Behind): void {
+  const { admit, audit, operations } = behind;
+  scope.route({
+    method: route.method,
+    url: `${prefix}${route.path}`,
+    bodyLimit: route.limit ?? maxJsonBytes,
+    // This happens before the body is read, because a stranger's body is not worth the memory.
+    onRequest: async (request) => void admit(request, route),
+    handler: async (request, reply) => {
+      const query = checkedOr(route.query, request.query, 'query');
+      const body = route.archive === true ? null : checkedOr(route.body, request.body, 'body');
+      const archive = request.body instanceof Uint8Array ? request.body : new Uint8Array();
+      const params = request.params as Record<string, string>;
+      const from = request.raw.socket.remoteAddress ?? '';
+      const role = route.roleFor?.(body) ?? route.role;
+      const caller = admit(request, { ...route, role });
+      const order = { params, query, body, archive, from, caller };
+      if (wantsOperation(route, request.headers['prefer'])) {
+        const run = async () => (await carryOut(route, order, audit)).body;
+        return acceptOrder(reply, route, operations.begin(route, order, caller.person, run));
+      }
+      const answer = await carryOut(route, order, audit);
+      if (answer.type !== undefined) return reply.type(answer.type).send(answer.body);
+      return reply
+        .type('application/json; charset=utf-8')
+        .send(JSON.stringify(answer.body ?? null));
+    },
   });
 }
 

@@ -186,8 +186,8 @@ export class LightWorld {
 
   get waitedMs(): number {
     const { chance, pressure } = this;
-    const waits = [0, 1, 2].map(() => Math.max(0, pressure - 1) * sliceMs * chance.between(0.8, 3));
-    return Math.max(...waits) + chance.between(0, 6);
+    const wait = (): number => Math.max(0, pressure - 1) * sliceMs * chance.between(0.8, 3);
+    return Math.max(wait(), wait(), wait()) + chance.between(0, 6);
   }
 
   run(): void {

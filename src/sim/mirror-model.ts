@@ -174,13 +174,15 @@ class Moves {
   }
 
   #sent(message: ModelMessage): Pick<ModelState, 'messages'> {
-    if (this.#has(message)) return { messages: this.state.messages };
-    return { messages: new Map(this.state.messages).set(keyOf(message), message) };
+    const { messages } = this.state;
+    const key = keyOf(message);
+    return { messages: messages.has(key) ? messages : new Map(messages).set(key, message) };
   }
 
   /** Sends a message, unless it is already in transit: the state would be the same. */
   #send(name: string, message: ModelMessage): void {
-    if (!this.#has(message)) this.#add(name, this.#sent(message));
+    const change = this.#sent(message);
+    if (change.messages !== this.state.messages) this.#add(name, change);
   }
 
   ofNode(i: number): void {

@@ -3,7 +3,13 @@
  * identifies the node.
  */
 import { isIPv6 } from 'node:net';
-import { connect, type PeerCertificate, type TLSSocket } from 'node:tls';
+import {
+  connect,
+  createSecureContext,
+  type PeerCertificate,
+  type SecureContext,
+  type TLSSocket,
+} from 'node:tls';
 import type { ClusterConfig } from '../../config/model.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { orderer } from '../../agent/history/order-context.ts';
@@ -54,6 +60,15 @@ export function tlsIdentity(keys: NodeKeys) {
     minVersion: 'TLSv1.3',
     maxVersion: 'TLSv1.3',
   } as const;
+}
+
+const contexts = new WeakMap<NodeKeys, SecureContext>();
+
+/** Parsing the keys again would take a good part of the time of each connection. */
+function contextOf(keys: NodeKeys): SecureContext {
+  const context = contexts.get(keys) ?? createSecureContext(tlsIdentity(keys));
+  contexts.set(keys, context);
+  return context;
 }
 
 /** Returns the node that a verified certificate names, or null if it names none. */
@@ -159,7 +174,7 @@ function dialOnce(
     const socket = connect({
       host,
       port,
-      ...tlsIdentity(keys),
+      secureContext: contextOf(keys),
       checkServerIdentity: node === null ? () => undefined : identityOf(node),
     });
     const timer = setTimeout(

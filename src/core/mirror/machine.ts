@@ -112,6 +112,7 @@ export function mirrorStep(
   const out: Work['out'] = { effects: [], rules, cause: '', tell: false, ordered: false };
   // `out` comes first: V8 takes five times as long to add a property to a copy of an object this large.
   const work: Work = { out, ...state, nowMs: Math.max(state.nowMs, event.nowMs) };
+  work.out = out;
   perform(work, event);
   settle(work);
   work.ladder = followLadder(work.ladder, shownOf(work).readiness === 'Ready', work.nowMs);
@@ -121,7 +122,9 @@ export function mirrorStep(
   tellBeats(work);
   tellShown(work);
   tellStatus(work);
-  const { out: _, ...next } = work;
+  // A second copy is not needed: this object becomes the state, and JSON omits the empty field.
+  const next: MirrorState & { out: unknown } = work;
+  next.out = undefined;
   return [next, out.effects];
 }
 

@@ -6,6 +6,9 @@ import { momentOf, shownOf } from './status.ts';
 import { isPrimaryYet, isSecondary, isSet, setTimer, type Work } from './state.ts';
 import type { MirrorEffect, StatusMessage } from './types.ts';
 import { failureOf } from '../recovery/backoff.ts';
+import { jsonKeys } from '../json-key.ts';
+
+const [statusKey, announceKey] = [jsonKeys(), jsonKeys()];
 
 function statusOf(work: Work): Omit<StatusMessage, 'hello'> {
   const { durable, phase, config } = work;
@@ -45,7 +48,7 @@ export function tellStatus(work: Work): void {
     return;
   }
   const status = statusOf(work);
-  const key = JSON.stringify(status);
+  const key = statusKey(work.config, status);
   if (key !== work.told.status || work.out.tell) {
     work.told = { ...work.told, status: key };
     work.out.effects.push({ kind: 'send', message: { ...status, hello: peer.status === null } });
@@ -91,7 +94,7 @@ export function tellBeats(work: Work): void {
     lease: isServing ? (needsConsent ? 'peer' : 'own') : 'off',
     leaseMs: work.config.timing.leaseMs,
   };
-  const key = JSON.stringify(announce);
+  const key = announceKey(work.config, announce);
   if (key === work.told.announce) return;
   work.told = { ...work.told, announce: key };
   const { effects } = work.out;

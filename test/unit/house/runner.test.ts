@@ -37,6 +37,12 @@ test('skipped tests and suites are counted with their reason, and fail where ski
   assert.equal(run(body, { HOLDFAST_NO_SKIPS: '1' }).status, 1);
 });
 
+test('a failure names its place in the sources', () => {
+  const { stdout } = run(`import { decodeJson } from '${root}dist/src/system/codec.js';
+    test('a', () => decodeJson('{'));`);
+  assert.match(stdout, /decodeJson \(.*src\/system\/codec\.ts:\d+/);
+});
+
 const busy = `throw new Error('inconclusive: the machine was busy');`;
 const row = (body: string, other = ''): string =>
   `describe('rows', () => { test('a (1)', (t) => { ${body} }); test('b', () => { ${other} }); });`;
