@@ -110,9 +110,8 @@ export function mirrorStep(
   rules: MirrorRules = mirrorRules,
 ): readonly [MirrorState, readonly MirrorEffect[]] {
   const out: Work['out'] = { effects: [], rules, cause: '', tell: false, ordered: false };
-  // `out` comes first: V8 takes five times as long to add a property to a copy of an object this large.
-  const work: Work = { out, ...state, nowMs: Math.max(state.nowMs, event.nowMs) };
-  work.out = out;
+  // Without the empty spread, V8 would clone the state, and take five times as long to add `out`.
+  const work: Work = { ...{}, ...state, nowMs: Math.max(state.nowMs, event.nowMs), out };
   perform(work, event);
   settle(work);
   work.ladder = followLadder(work.ladder, shownOf(work).readiness === 'Ready', work.nowMs);
@@ -122,9 +121,9 @@ export function mirrorStep(
   tellBeats(work);
   tellShown(work);
   tellStatus(work);
-  // A second copy is not needed: this object becomes the state, and JSON omits the empty field.
-  const next: MirrorState & { out: unknown } = work;
-  next.out = undefined;
+  // Removing the last field is much cheaper than a second copy.
+  const next: MirrorState & { out?: unknown } = work;
+  delete next.out;
   return [next, out.effects];
 }
 
