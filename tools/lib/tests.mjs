@@ -8,6 +8,8 @@ import { PassThrough } from 'node:stream';
 import { run } from 'node:test';
 import { spec as SpecReporter } from 'node:test/reporters';
 import { beside } from './beside.mjs';
+import { isSimulator } from './simulators.mjs';
+import { translateStacks } from './stacks.mjs';
 import { runMain } from './step.mjs';
 import { causeOf, failureChars, Verdict } from './verdict.mjs';
 
@@ -25,7 +27,7 @@ const alone = /^lab\/(lab-cleanup|overload|pair-calm)|^bench\/planted/;
 const calm = /^lab\/(farm-power|fault-rows|healing|lab-faults|lab-cli|left-alone|path-steady)/;
 /** Tests that run clusters in network namespaces. */
 const lab = /^(lab\/|console\/(failover|new|orders))/;
-/** The two smoke tests begin first, so that only one unit test runs beside them. */
+/** The two smoke tests begin first, so that only one unit test competes with them. */
 const isQuick = (file) => /\/dist\/test\/(unit|smoke)\//.test(file);
 
 /**
@@ -64,12 +66,13 @@ const longest = [
   'lab/pair-zero',
   'lab/farm-orphans',
   'sim/mirror-states',
-  'sim/mirror-explore',
-  'sim/light',
-  'sim/mirror-copies',
-  'sim/mirror-rows',
   'sim/sim',
   'sim/mirror',
+  'sim/light',
+  'sim/manual',
+  'sim/mirror-explore',
+  'sim/mirror-copies',
+  'sim/mirror-rows',
   'lab/replica-apps',
   'lab/fault-network',
   'lab/pair-nemesis',
@@ -134,6 +137,7 @@ async function* eventsOf(file, options = {}) {
       event.type === 'test:diagnostic' &&
       event.data.nesting === 0 &&
       /^\w+ [\d.]+$/.test(event.data.message);
+    translateStacks(event);
     if (!isTotal && event.type !== 'test:summary') yield event;
   }
   clearTimeout(timer);
@@ -218,9 +222,10 @@ await runMain(async () => {
 
   const inconclusive = [];
   for (const { atOnce, has, after } of groups) {
-    const queue = files.filter((file) => has(nameOf(file), file));
+    const own = files.filter((file) => has(nameOf(file), file));
+    const [simulators, others] = [own.filter(isSimulator), own.filter((one) => !isSimulator(one))];
     await native?.[after];
-    const work = async () => {
+    const work = async (queue) => {
       for (let file = queue.shift(); file !== undefined; file = queue.shift()) {
         // The reports of files that run side by side must not mix.
         const held = [];
@@ -233,7 +238,8 @@ await runMain(async () => {
         inconclusive.push(...names.map((name) => [file, name]));
       }
     };
-    await Promise.all(Array.from({ length: atOnce }, work));
+    const lane = () => work(others).then(() => work(simulators));
+    await Promise.all([work(simulators), ...Array.from({ length: atOnce }, lane)]);
   }
   for (const [file, name] of inconclusive) tell(await repeat(file, name, verdict));
   verdict.summary().forEach(tell);

@@ -139,8 +139,22 @@ export function remainingOrders(
       given.add(path);
       await give(node, verb);
     }
+    if (primary !== undefined && orders.some(({ verb }) => verb === 'prim'))
+      for (const node of pair.filter((one) => one !== primary)) await on(node, giveWay);
     return orders.length > 0;
   };
+  // Files that have never been a copy go to the quarantine only if a person has chosen the others.
+  const giveWay = async (server: AgentClient): Promise<void> => {
+    const { pair: own, state } = await server.module(module);
+    const { hasFiles } = await server.prerequisites(module, installed, false);
+    if (hasFiles && state === 'WAIT' && own?.copy === 'none')
+      await server.second(module, 'fullsync');
+  };
+  const follow = (server: AgentClient, node: string) =>
+    server.second(module).catch((error: unknown) => {
+      if ((primary ?? node) === node || !hasCode(error, 'HF-MIRROR-031')) throw error;
+      return server.second(module, 'fullsync');
+    });
   const give = (node: string, verb: NextOrder['verb']) =>
     on(node, async (server) => {
       progress.changed = true;
@@ -149,7 +163,7 @@ export function remainingOrders(
       const status = await {
         start: () => server.command(module, 'start'),
         prim: () => server.prim(module, false),
-        second: () => server.second(module),
+        second: () => follow(server, node),
       }[verb]();
       if (hasNotStarted(status))
         throw new HoldfastError('HF-SETUP-009', { module, node, reason: whyNotReady(status) });

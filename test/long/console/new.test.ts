@@ -21,7 +21,7 @@ const dir = '/run/data';
 const lacks =
   skip !== false ? skip : existsSync('/usr/lib/postgresql') ? false : 'needs postgresql';
 
-describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () => {
+describe('a first mirror in the browser', { skip: lacks, timeout: 360_000 }, () => {
   let lab: Lab;
   let cluster: LabCluster;
   let first: Host;
@@ -82,7 +82,7 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () 
       .getByText(text)
       .waitFor()
       .catch(async () => {
-        assert.fail(`there is no "${text}" in: ${await page.innerText('main')}`);
+        assert.fail(`there is no "${text}" in: ${await page.innerText('body')}`);
       });
   }
 
@@ -237,37 +237,46 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 240_000 }, () 
     assert.equal(await name.getAttribute('aria-invalid'), 'true');
   });
 
-  test('a failed start is undone, and succeeds once its cause is gone', async () => {
-    const files = '/run/shop';
-    const script = '/etc/holdfast/modules/shop/bin/start_prim';
-    const onBoth = (line: string) =>
-      Promise.all(cluster.hosts.map((host) => host.exec(['sh', '-ec', line])));
-    for (const host of cluster.hosts) await host.keep(files);
-    await onBoth(`hostname >${files}/origin`);
+  const onBoth = (line: string) =>
+    Promise.all(cluster.hosts.map((host) => host.exec(['sh', '-ec', line])));
+
+  /** Returns the button that starts the new module. */
+  async function installRedis(name: string, number: number) {
+    for (const host of cluster.hosts) await host.keep(`/run/${name}`);
     await page.goto(new URL('#/new/redis', page.url()).href);
-    await page.getByLabel('Name of the module').fill('shop');
-    await page.getByLabel('Virtual IP').fill(lab.vip(2));
-    await page.getByLabel('Directory of the data').fill(files);
+    await page.getByLabel('Name of the module').fill(name);
+    await page.locator('[name=VIP]').fill(lab.vip(number));
+    await page.locator('[name=PORT]').fill(`700${number}`);
+    await page.locator('[name=DIR]').fill(`/run/${name}`);
     await page.getByRole('button', { name: 'Install on s1 and s2' }).click();
-    const start = page.getByRole('button', { name: 'Start', exact: true });
-    await start.waitFor();
+    await shows('Start the module on s1 and s2');
+    return page.getByRole('button', { name: 'Start', exact: true });
+  }
+
+  test('a failed start is undone, and succeeds once its cause is gone', async () => {
+    const start = await installRedis('shop', 2);
+    const script = '/etc/holdfast/modules/shop/bin/start_prim';
     await onBoth(`sed -i '1a echo the till is jammed; exit 1' ${script}`);
     await start.click();
+    await shows('The start has been undone');
+    assert.match(await page.innerText('body'), /did not start on s.: .*the till is jammed/);
+    for (const host of cluster.hosts)
+      assert.equal((await cluster.client(host).module('shop')).state, 'STOP');
+    await onBoth(`sed -i 2d ${script}`);
+    await start.click();
+    await shows('shop is running');
+  });
 
-    // Both servers have files, so only a person can choose.
+  test('if both servers have files, a person chooses which of them count', async () => {
+    const start = await installRedis('stock', 3);
+    await onBoth('mkdir /run/stock/data; cd /run/stock/data; :>appendonly.aof; hostname >origin');
+    await start.click();
     await tabTo('radio', /^s1 begins/);
     await assertLooksWell(page, 'new-first-primary');
     await page.getByRole('radio', { name: /^s2 begins/ }).check();
     await page.getByRole('button', { name: 'Begin on s2' }).click();
-    await shows('The start has been undone');
-    assert.match(await page.innerText('body'), /did not start on s2: .*the till is jammed/);
-    for (const host of cluster.hosts)
-      assert.equal((await cluster.client(host).module('shop')).state, 'STOP');
-
-    await onBoth(`sed -i 2d ${script}`);
-    await start.click();
-    await shows('shop is running');
-    assert.equal(first.readFile(`${files}/origin`), 's2\n');
+    await shows('stock is running');
+    assert.equal(first.readFile('/run/stock/data/origin'), 's2\n');
   });
 
   test('a page whose server has lost its power links to the other server', async () => {

@@ -59,6 +59,22 @@ describe('a set-up that is repeated', { skip, timeout: 280_000 }, () => {
       assert.equal(await on('s1', `cat /srv/${name}/from`), 's2');
       await on('s1', `holdfast stop ${name} -H '*'; holdfast module remove ${name} -H '*'`);
     });
+
+    test(`the ${name} mirror starts with the primary that a deployment names`, async () => {
+      const own = `${name}2`;
+      await Promise.all([store('s1', own), store('s2', own)]);
+      assert.match(await refusal(mirror(own)), /HF-SETUP-008/);
+      const servers = ['s1', 's2'].map((node) => ({ node, archive: 'installed' }));
+      const order = JSON.stringify({ servers, primary: 's2' });
+      const url = `http://agent/api/v1/cluster/modules/${own}/deploy`;
+      const said = await on(
+        's1',
+        `curl -s --unix-socket /run/holdfast/agent.sock --json '${order}' ${url}`,
+      );
+      assert.match(said, /"errors":\[\]/);
+      assert.equal(await on('s1', `cat /srv/${own}/from`), 's2');
+      await on('s1', `holdfast stop ${own} -H '*'; holdfast module remove ${own} -H '*'`);
+    });
   }
 
   test('the only server with files becomes the first primary', async () => {
