@@ -51,7 +51,8 @@ export function startCapture(
   onFrame: (frame: CapturedFrame) => void,
 ): () => number {
   const wrapper = loadWrapper();
-  const cap = new (loadBound('cap') as { Cap: new () => Cap }).Cap();
+  const library = loadBound('cap') as { Cap: new () => Cap };
+  const cap = new library.Cap();
   const frame = Buffer.alloc(65_535);
   cap.on('packet', (bytes) => onFrame({ ...wrapper.header(), bytes: frame.subarray(0, bytes) }));
   if (cap.open(device, filter, bufferBytes, frame) !== 'ETHERNET') {

@@ -72,7 +72,7 @@ async function trace(run: Run, options: TraceOptions, address: string): Promise<
   const { io } = run;
   const { pcap, json = false } = options;
   const request = requestOf(options, address);
-  if (!json) io.out(`tracing ${request.addr} for ${request.seconds} s; let the client try now\n\n`);
+  if (!json) io.out(`tracing ${request.addr} for ${request.seconds} s; keep the client trying\n\n`);
   const evidence = await survey(io.connect(), request);
   const { servers } = evidence;
   const report = conclude({ ...evidence, servers: servers.map(withoutFrames) });

@@ -25,7 +25,7 @@ async function call(lab: Lab, server: string, port: number, more: Partial<LoadOp
 describe('a trace of farms', { skip }, () => {
   let farm: Farm;
   before(async () => {
-    farm = await Farm.up({ lab: { hosts: 2, lans: 2 } });
+    farm = await Farm.up({ lab: { lans: 2 }, on: ['s1', 's2'] });
   });
   afterEach(() => stopAll(loads.splice(0)));
   after(() => farm?.down());
@@ -51,7 +51,7 @@ describe('a trace of farms', { skip }, () => {
     await call(farm.lab, vip, 22);
     await call(farm.lab, vip, 180, { count: 20, timeoutMs: 300, intervalMs: 300 });
     const report = await trace(farm.cluster, vip, '--seconds', '4');
-    assertTold(report, 'fault', 'no rule for tcp/22', 'reach s1, but not s2');
+    assertTold(report, 'fault', 'no rule for tcp/22', 'reach s1.*but not s2');
   });
 
   test('a flood ends it early, and the agents do not notice', async () => {
@@ -60,7 +60,7 @@ describe('a trace of farms', { skip }, () => {
     const report = await trace(farm.cluster, vip, '--seconds', '60', '--pcap', '/run/flood');
     assert.deepEqual(
       report.servers.map(({ capture }) => capture?.isCut),
-      [true, true],
+      [true, true, true],
     );
     assert.ok(statSync(farm.host('s1').path('/run/flood')).size < 6e6);
     assert.deepEqual(await farm.agents(), agents);
