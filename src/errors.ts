@@ -23,6 +23,7 @@ import { protectErrors } from './errors/protect.ts';
 import { reachErrors } from './errors/reach.ts';
 import { refusalErrors } from './errors/refusal.ts';
 import { rehearsalErrors } from './errors/rehearsal.ts';
+import { pathErrors } from './errors/path.ts';
 import { riskErrors } from './errors/risk.ts';
 import { rollingErrors } from './errors/rolling.ts';
 import { packageErrors } from './errors/package.ts';
@@ -71,6 +72,7 @@ export const errorRegistry = {
   ...refusalErrors,
   ...rehearsalErrors,
   ...riskErrors,
+  ...pathErrors,
   ...rollingErrors,
   ...setupErrors,
   ...packageErrors,

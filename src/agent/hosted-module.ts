@@ -28,7 +28,7 @@ export interface Hosted {
   readonly farm: Farm | null;
   /** Null unless the module is an automatic mirror. */
   readonly pair: AutomaticIntake | null;
-  readonly supervisor: Pick<Supervisor, 'setResource'>;
+  readonly supervisor: Pick<Supervisor, 'setResource'> & Partial<Pick<Supervisor, 'isOverdue'>>;
   /** True for a distant copy of a mirror, which runs no monitors. */
   readonly isDistant?: boolean;
   readonly stopped: boolean;

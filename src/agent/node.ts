@@ -36,6 +36,7 @@ import { ActiveCluster } from './configuration/active-cluster.ts';
 import { inspectModule } from './inspection/inspect.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { ModuleTable } from './module-table.ts';
+import { PathProbes } from './path/service.ts';
 import { protectionPorts } from './protection/ports.ts';
 import { ProtectionService } from './protection/service.ts';
 import { Runners } from './runners.ts';
@@ -57,6 +58,7 @@ export class HostNode implements Agent {
   readonly #rehearsals: Rehearsals;
   readonly #configured: Configured;
   readonly #installer: Installer;
+  readonly #probes: PathProbes;
   readonly #startedWallMs = Date.now();
 
   constructor(parts: NodeParts) {
@@ -88,9 +90,15 @@ export class HostNode implements Agent {
       isOther: (hosted, config) => runners.isOther(hosted, config),
     }));
     this.#installer = new Installer({ ...context, modules, configured, exchange, lifecycle });
-    this.protection = new ProtectionService({
+    const judging = {
       ...protectionPorts(context),
-      status: (module) => lifecycle.status(module),
+      status: (name: string) => lifecycle.status(name),
+    };
+    const onChange = (): void => this.protection.step();
+    this.#probes = new PathProbes({ ...judging, ...context, onChange });
+    this.protection = new ProtectionService({
+      ...judging,
+      probes: this.#probes,
       inspect: (module) => this.inspect(module),
     });
   }
@@ -140,6 +148,7 @@ export class HostNode implements Agent {
     reboots.start();
     for (const { name, config } of booting) starts.atBoot(name, config.service.bootDelayMs);
     this.#installer.findUpdates();
+    this.#probes.start();
     this.protection.start();
   }
 

@@ -3,11 +3,13 @@
  * needs no account. The check says goodbye as the protocol demands, so that the server does not log an error.
  */
 import { connect } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import type { GreetingProtocol } from '../config/model.ts';
 import { errnoOf } from '../system/durable.ts';
 import { isHangUp, judgeHangUp } from './crowd.ts';
 import { Alive } from './poll.ts';
+import type { HttpTarget } from './probes.ts';
 
 /**
  * null: more bytes are needed. `why` is null if the server works. `alive`: it has not failed, although it refuses the
@@ -106,11 +108,7 @@ const demandsIdentity = /_ALERT_(CERTIFICATE_REQUIRED|HANDSHAKE_FAILURE)$/;
  */
 export function probeGreeting(
   protocol: GreetingProtocol,
-  {
-    addr,
-    port,
-    from,
-  }: { readonly addr: string; readonly port: number; readonly from?: string | undefined },
+  { addr, port, from, stream }: Pick<HttpTarget, 'addr' | 'port' | 'from' | 'stream'>,
   signal: AbortSignal,
 ): Promise<string | null> {
   const { hello, judge, goodbye, usesTls } = talks[protocol];
@@ -118,7 +116,9 @@ export function probeGreeting(
   return new Promise((resolve, reject) => {
     const target = { host: addr, port, ...(from && { localAddress: from }) };
     // The check sends no secret, and a restart would not mend a certificate.
-    const socket = usesTls ? connectTls({ ...target, rejectUnauthorized: false }) : connect(target);
+    const socket: Duplex = usesTls
+      ? connectTls({ ...target, socket: stream, rejectUnauthorized: false })
+      : (stream ?? connect(target));
     const onAbort = (): void => void socket.destroy(new Error('given up'));
     signal.addEventListener('abort', onAbort, { once: true });
     if (signal.aborted) onAbort();

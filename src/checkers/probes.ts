@@ -2,6 +2,8 @@ import { get as httpGet, type IncomingMessage, type RequestOptions } from 'node:
 import { get as httpsGet } from 'node:https';
 import { connect, isIP } from 'node:net';
 import { join } from 'node:path';
+import type { Duplex } from 'node:stream';
+import { connect as connectTls } from 'node:tls';
 import { setImmediate } from 'node:timers/promises';
 import type { Paths } from '../system/paths.ts';
 import { errnoOf } from '../system/durable.ts';
@@ -63,7 +65,9 @@ export interface HttpTarget {
   /** What the first 64 KiB of the body must contain. Without it, the body is not read. */
   readonly text?: string | null;
   /** Called when the server has sent a status, whichever it is. */
-  readonly onAnswer?: () => void;
+  readonly onAnswer?: (status: number) => void;
+  /** A connection to the server that is already open. */
+  readonly stream?: Duplex | undefined;
 }
 
 const bodyMaxBytes = 65_536;
@@ -74,13 +78,22 @@ const bodyMaxBytes = 65_536;
  */
 export function probeHttp(target: HttpTarget, signal: AbortSignal): Promise<string | null> {
   const { addr, port, path, ca, from, tls = false, site = null } = target;
-  const { status: good = [[200, 399]], text = null } = target;
+  const { status: good = [[200, 399]], text = null, stream } = target;
+  const unverified = {
+    rejectUnauthorized: false,
+    ...(site !== null && isIP(site) === 0 && { servername: site }),
+  };
   const options: RequestOptions = {
     host: addr,
     port,
     path,
     signal,
-    agent: false,
+    ...(stream === undefined
+      ? { agent: false }
+      : {
+          defaultPort: tls ? 443 : 80,
+          createConnection: () => (tls ? connectTls({ ...unverified, socket: stream }) : stream),
+        }),
     headers: {
       'user-agent': 'holdfast-check',
       connection: 'close',
@@ -92,11 +105,7 @@ export function probeHttp(target: HttpTarget, signal: AbortSignal): Promise<stri
   return new Promise((resolve, reject) => {
     let hasAnswered = false;
     const request = tls
-      ? httpsGet({
-          ...options,
-          rejectUnauthorized: false,
-          ...(site !== null && isIP(site) === 0 && { servername: site }),
-        })
+      ? httpsGet({ ...options, ...unverified })
       : ca === null
         ? httpGet(options)
         : // The cluster's CA signed the certificate. It does not list the addresses that nodes are
@@ -104,8 +113,8 @@ export function probeHttp(target: HttpTarget, signal: AbortSignal): Promise<stri
           httpsGet({ ...options, ca, checkServerIdentity: () => undefined });
     request.once('response', (response) => {
       hasAnswered = true;
-      target.onAnswer?.();
       const status = response.statusCode ?? 0;
+      target.onAnswer?.(status);
       const isGood = good.some(([low, high]) => status >= low && status <= high);
       if (isGood && text !== null) {
         return void findText(response, text).then((isThere) =>
@@ -123,7 +132,7 @@ export function probeHttp(target: HttpTarget, signal: AbortSignal): Promise<stri
     // error.
     request.on('error', (error) => {
       const why = `${addr}:${port} ${errnoOf(error)}`;
-      if (hasAnswered || !isHangUp(errnoOf(error))) return resolve(why);
+      if (hasAnswered || stream !== undefined || !isHangUp(errnoOf(error))) return resolve(why);
       judgeHangUp(addr, port, why).then(resolve, reject);
     });
   });

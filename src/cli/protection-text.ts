@@ -34,7 +34,7 @@ export function verdictText(
   return headline(module, protection, color) + lines.join('');
 }
 
-/** Returns the verdict with all risks, their ids and their remedies. */
+/** Returns the verdict with all risks, their ids and their remedies, and what the probes have seen. */
 export function risksText(
   module: string,
   protection: Protection | undefined,
@@ -45,7 +45,10 @@ export function risksText(
     const swap = risk.blocksSwap ? ' Until then, a swap needs --force.' : '';
     return `${riskLine(risk)}    ${risk.id}: ${risk.remedy}${swap}\n`;
   });
-  return headline(module, protection, color) + lines.join('');
+  const probes = (protection.probes ?? [])
+    .filter(({ text }) => protection.risks.every((risk) => !risk.text.endsWith(text)))
+    .map(({ text }) => `  path probe: ${text}\n`);
+  return headline(module, protection, color) + [...lines, ...probes].join('');
 }
 
 export function acceptancesText({ acceptances }: RiskList, nowMs: number): string {

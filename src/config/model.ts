@@ -25,6 +25,17 @@ export interface DrillConfig {
   readonly scratch?: string;
 }
 
+/** How other servers observe the virtual IPs of a module. */
+export interface ProbeConfig {
+  readonly enabled: boolean;
+  readonly intervalMs: number;
+  /** The id of the server that sends the probes. With null, the module's other servers do. */
+  readonly observer: number | null;
+  /** The TCP ports of the clients. If there are none, they are derived from the module. */
+  readonly ports: readonly number[];
+  readonly pingsRouters: boolean;
+}
+
 export interface ClusterNode {
   /**
    * 0 to 63: the `id` in cluster.xml, or by default the lowest free number in the order of first
@@ -527,6 +538,8 @@ export interface ModuleConfig {
   readonly dns: DnsConfig | null;
   /** Absent unless the module declares itself fit for rehearsals. */
   readonly drill?: DrillConfig;
+  /** Absent unless the file has `<probe>`; see `probeOf` for the defaults. */
+  readonly probe?: ProbeConfig;
   readonly user: UserConfig | null;
   readonly checks: readonly CheckConfig[];
   readonly errd: ErrdConfig | null;

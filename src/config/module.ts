@@ -4,6 +4,7 @@ import { readChecks } from './checks.ts';
 import type { Parsed } from './cluster.ts';
 import { readDns } from './dns.ts';
 import { readDrill } from './drill.ts';
+import { readProbe } from './probe.ts';
 import { readErrd, readFailover } from './errd.ts';
 import { readProtocol, readStatus } from './monitors.ts';
 import { actions, belowBin, childOf, childrenOf, Fields, signatureOf } from './fields.ts';
@@ -144,6 +145,7 @@ function readService(
     rfs,
     dns: mode === 'mirror' ? readDns(element, copies, fields, cluster) : null,
     ...(mode === 'mirror' && readDrill(element, fields)),
+    ...readProbe(element, fields, cluster),
     user: user === undefined ? null : readUser(user, fields),
     checks: readChecks(childOf(element, 'check'), fields),
     errd: errd === undefined ? null : readErrd(errd, fields),

@@ -1,4 +1,5 @@
 /** Whether a module would survive the failure of a server, and the evidence for that. */
+import type { PathEvidence } from '../core/path/types.ts';
 import type { Stock } from '../core/protection/needs.ts';
 import type { RiskFinding, Trait, Verdict } from '../core/protection/types.ts';
 import type { CodedReason } from '../messages/reason.ts';
@@ -17,6 +18,12 @@ export interface Risk extends RiskFinding {
   readonly accepted: boolean;
 }
 
+/** What the path probes say about one virtual IP on one server that has clients. */
+export interface ProbeResult extends PathEvidence {
+  readonly node: string;
+  readonly text: string;
+}
+
 /** The verdict on a module, with its reasons. */
 export interface Protection {
   readonly verdict: Verdict;
@@ -24,6 +31,8 @@ export interface Protection {
   /** The time of the oldest inspection that it rests on, or null if there is none yet. */
   readonly inspectedWallMs: number | null;
   readonly lastDrill: DrillReport | null;
+  /** Servers with older versions do not report them. */
+  readonly probes?: readonly ProbeResult[];
 }
 
 /** A risk that an administrator has accepted. It need not exist at present. */

@@ -20,6 +20,10 @@ export const liveDrillReasons = {
     sentence: 'the agent of {node} ended during the drill',
     hint: 'Check with `holdfast status` where the service runs, and repeat the drill.',
   },
+  'HF-DRILL-069': {
+    sentence: 'the service moved, but its virtual IP did not answer there: {reason}',
+    hint: 'Clients would not be served after a takeover. Check the firewalls, and whether the network follows gratuitous ARP. Then repeat the drill.',
+  },
   'HF-DRILL-065': {
     sentence: 'the drill could not continue on {node}: {reason}',
     hint: 'Remove the cause, and repeat the drill.',

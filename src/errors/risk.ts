@@ -93,6 +93,10 @@ export const riskErrors = {
     sentence: 'a newer version of Holdfast reports the risk {code}',
     hint: '`holdfast status` on the server with the newer version explains it.',
   },
+  'HF-RISK-024': {
+    sentence: 'the check {name} fails on {node}',
+    hint: '`holdfast why {module} -H {node}` shows the reason. Repair what it checks, or correct the check.',
+  },
   'HF-RISK-040': {
     sentence:
       '{module} is not moved, because it would fail or lack data on the other server: {reason}',

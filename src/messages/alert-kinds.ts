@@ -368,7 +368,7 @@ const moduleKinds = {
   notify: ofModule(293, 'notify', 'no', 'The notify script of floating addresses has failed.', '`holdfast log -m {module}` shows what it printed. It runs again at the next change of the role.'),
   duplicate: ofModule(225, 'duplicate.{address}', 'yes', 'Another machine uses a virtual IP.', 'Take {address} away from that machine.', { hold: 'short' }),
   gateway: ofModule(226, 'gateway.{address}', 'no', 'The gateway has not confirmed the move of a virtual IP.', 'Check whether the router accepts gratuitous ARP.'),
-  delivery: ofModule(227, 'delivery.{address}', 'yes', 'The packets for a virtual IP do not reach this server.', 'Check whether the switch passes the address of the farm to all servers.'),
+  delivery: ofModule(227, 'delivery.{address}', 'yes', 'The path probes of a virtual IP on this server have failed for 20 s.', '`holdfast risk list {module}` shows the remedy, and `holdfast trace {address}` where the packets go.'),
   reach: ofModule(228, 'reach', 'yes', 'A virtual IP is in none of the networks of this server.', '`holdfast status` has the details.'),
   firewall: ofModule(229, 'firewall', 'no', 'The firewall lacks a rule that a module needs.', 'Add the rules that the message names.'),
   idle: ofModule(230, 'idle', 'no', 'No client has reached a virtual IP for an unusually long time.', 'Try the address from a client. Check routers, firewalls and names.'),

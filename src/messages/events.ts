@@ -37,6 +37,8 @@ interface Events<Text> {
   answered: { answered: true };
   /** The virtual IP of a mirror answers. */
   opened: { opened: true };
+  /** The path probes of an address have another result. `isFirst`: it is the first since clients came here. */
+  probed: { addr: string; outcome: 'answered' | 'failed' | 'unknown'; isFirst: boolean };
   /** An order in the words of the command line, such as `swap nosync`, or `boot`. `by` is who gave it. */
   order: { order: string; by?: string };
   /** An automatic action follows from the check, script or rule that `by` describes. */

@@ -3,6 +3,7 @@ import { agentErrors } from '../errors/agent.ts';
 import { inspectionErrors } from '../errors/inspection.ts';
 import { liveDrillReasons } from '../errors/drill.ts';
 import { mirrorErrors } from '../errors/mirror.ts';
+import { pathErrors } from '../errors/path.ts';
 import { refusalErrors } from '../errors/refusal.ts';
 import { rehearsalErrors } from '../errors/rehearsal.ts';
 import type { EventData, Report } from './events.ts';
@@ -38,6 +39,16 @@ const phrases = {
   firewallTrait: 'the firewall for port {port} of {addr}',
   stoppedEverywhere: 'the module is stopped',
   nobodyReady: 'the application is not ready anywhere',
+  nobodyHolds: 'none of them has its virtual IP',
+  probesFail: 'the probes of its virtual IP fail',
+  // Path probes.
+  probeAnswered: '{node} answers {request} from {observer} at port {port} of {addr}',
+  probeAccepted: '{node} accepts connections from {observer} at port {port} of {addr}',
+  probeReached: '{observer} reaches {addr} on {node}, but knows no TCP port to try',
+  probeSilent: 'there is no reply',
+  probeRefused: 'the connection is refused',
+  noObserver: 'no other server is available for that',
+  observerBlind: '{observer} has no way to that address',
   // Checks and rules.
   rule: '{label}: {reason}',
   ruleResource: '{resource} is down, {reason}',
@@ -149,6 +160,9 @@ const errors = () => ({
   'HF-MIRROR-062': mirrorErrors['HF-MIRROR-062'],
   'HF-MIRROR-064': mirrorErrors['HF-MIRROR-064'],
   ...inspectionErrors,
+  ...pathErrors,
+  'HF-AGENT-026': agentErrors['HF-AGENT-026'],
+  'HF-AGENT-027': agentErrors['HF-AGENT-027'],
 });
 
 type Errors = ReturnType<typeof errors>;

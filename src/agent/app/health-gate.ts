@@ -129,6 +129,8 @@ export type ReportReady = (up: boolean, why: string, isAlive?: boolean) => void;
 export type Gate = (ready: ReadyConfig, config: ModuleConfig, report: ReportReady) => RunningGate;
 
 const againMs = 1000;
+/** A success that is this late counts as missed. */
+const overdueMs = 7000;
 
 /** Returns a gate that reports an application as not ready, rather than failed, while an administrator stops or starts it. */
 export function patientGate(
@@ -166,6 +168,7 @@ export function patientGate(
       void judge(why, turn, Math.max(wellMs, successMs, timers.nowMs() - noticeMs), false);
     });
     return {
+      ...running,
       stop() {
         turn += 1;
         running.stop();
@@ -197,7 +200,7 @@ export function hasGoneSilent(
 export class ReadyWatch {
   readonly #start: Gate;
   readonly #hear: (news: HealthNews) => void;
-  #watcher: { stop(): void } | null = null;
+  #watcher: RunningGate | null = null;
   #config: ModuleConfig | null = null;
   #maintenance = false;
   #answered = false;
@@ -213,6 +216,15 @@ export class ReadyWatch {
 
   get isOn(): boolean {
     return this.#config !== null;
+  }
+
+  /** True if the gate has missed a success, even if it has not failed often enough to close. */
+  get isOverdue(): boolean {
+    const ready = this.#config?.ready;
+    const successMs = this.#watcher?.lastSuccessMs?.() ?? -Infinity;
+    if (!ready || successMs === -Infinity) return false;
+    const dueMs = successMs + ready.intervalMs + Math.max(overdueMs, ready.timeoutMs + againMs);
+    return systemTimers.nowMs() > dueMs;
   }
 
   /** Returns the configuration as it is in force: without the action of `<ready>` during maintenance. */

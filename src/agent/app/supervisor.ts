@@ -70,6 +70,11 @@ export class Supervisor {
     return this.#scripts.settle();
   }
 
+  /** @see ReadyWatch.isOverdue */
+  get isOverdue(): boolean {
+    return this.#gate.isOverdue;
+  }
+
   /** @see ReadyWatch.assumeSilent */
   assumeSilent(): void {
     this.#gate.assumeSilent();

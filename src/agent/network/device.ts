@@ -29,6 +29,7 @@ import {
 import type { Link, LinkAddress } from '../../native/link.ts';
 import { DeviceHook } from './device-hook.ts';
 import { quietKernel } from './arp-sysctls.ts';
+import { type ServedVip, servedVips } from './served-vips.ts';
 
 /**
  * Neighbours are told again after this time, because Linux treats two announcements within a second
@@ -288,9 +289,21 @@ export class FarmDevice {
       this.#options.link.announce(this.name, vip.addr, vip.farmMac ?? mac);
   }
 
+  /** Returns the virtual IPs of a module at which this server answers at least some clients. */
+  served(module: string): readonly ServedVip[] {
+    const part = this.#parts.get(module);
+    return part === undefined || part.isGuard === true ? [] : servedVips(this.name, part);
+  }
+
+  /** Returns the module for which the filter serves or guards an address. */
+  moduleOf(addr: string): string | undefined {
+    return [...this.#parts].find(([, { vips }]) => vips.some((vip) => vip.addr === addr))?.[0];
+  }
+
   /**
    * Returns the IPv4 addresses of a farm module for which another server answers requests from this
    * one, with that server. `from` is this server's own address on the device.
+   * @deprecated The path probes use `served`.
    */
   answerers(module: string, from: string): readonly VipAnswerer[] {
     const part = this.#parts.get(module);

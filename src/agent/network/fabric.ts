@@ -10,7 +10,7 @@ import { isNear, nearest } from '../../config/reach.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import type { Beat, BeatConfig, BeatModule } from '../../native/beat.ts';
 import { nameKey } from '../../native/beat-commands.ts';
-import type { Filter, OpenFilterOptions } from '../../native/filter.ts';
+import { bucketOfHost, type Filter, type OpenFilterOptions } from '../../native/filter.ts';
 import type { Link, LinkAddress } from '../../native/link.ts';
 import { type DeviceUpkeep, FarmDevice } from './device.ts';
 import { Links } from './interfaces.ts';
@@ -87,6 +87,11 @@ export class Fabric {
       if (id >= 0) return this.#cluster.nodes.find((node) => node.id === id)?.name ?? null;
     }
     return null;
+  }
+
+  /** Returns the tag with which a probe's packet from this address names a bucket; see farm_abi.h. */
+  probeTag(from: string, bucket: number): number {
+    return 0xf000b000 + bucketOfHost(this.#options.hashKey, from) * 0x10000 + bucket;
   }
 
   setCluster(cluster: ClusterConfig): void {

@@ -9,10 +9,8 @@ import { moduleDirs } from '../../module/name.ts';
 import { boundUserlogs } from '../../module/userlog.ts';
 import type { Paths } from '../../system/paths.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
-import type { FarmDevice } from './device.ts';
 import type { Fabric } from './fabric.ts';
 import type { Hosted } from '../hosted-module.ts';
-import { Delivery } from '../farm/delivery-test.ts';
 import { type AddressChange, Moving } from '../peers/address-change.ts';
 import { checkFencing } from '../mirror/automatic/fence-check.ts';
 import { checkFirewall } from '../firewall/check.ts';
@@ -31,8 +29,6 @@ const logsEach = 10;
  */
 const firewallEach = 60;
 const firewallFirst = 5;
-/** Number of rounds between checks whether clients can reach the addresses of farms. */
-const deliveryEach = 10;
 /** Time from a kernel event to the check, because related events arrive together. */
 const soonMs = 5;
 
@@ -56,7 +52,6 @@ export interface UpkeepPorts {
 export function startUpkeep(ports: UpkeepPorts): void {
   const devices = new DeviceCare(ports);
   const strays = new Strays({ ...ports, addresses: () => ports.fabric.link.addresses() });
-  const delivery = new Delivery({ ...ports, link: ports.fabric.link, farms: () => farmsOf(ports) });
   const moving = new Moving({ ...ports, link: ports.fabric.link });
   let soon: NodeJS.Timeout | null = null;
   let turn = 0;
@@ -75,22 +70,11 @@ export function startUpkeep(ports: UpkeepPorts): void {
     // If this fails, the next round tries again.
     void moving.look().catch(() => undefined);
     if (++turn % logsEach === 0) void boundLogs(ports);
-    if (turn % deliveryEach === 0) void delivery.look();
     if (turn % firewallEach === firewallFirst) {
       void checkFirewall(ports.modules(), ports.cluster(), ports.alerts);
       checkFencing(ports.cluster(), ports.me, ports.alerts);
     }
   }, everyMs).unref();
-}
-
-/**
- * Returns the farms that own buckets here. A farm without buckets may have a different view of
- * which server answers.
- */
-function* farmsOf({ modules }: UpkeepPorts): Iterable<readonly [string, readonly FarmDevice[]]> {
-  for (const [name, { farm }] of modules()) {
-    if (farm !== null && farm.running && farm.owned() > 0) yield [name, farm.devices];
-  }
 }
 
 class DeviceCare {

@@ -9,6 +9,7 @@ import { duration } from '../../config/values.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
 import type { DrillReport } from '../../contract/protection.ts';
 import { bucketCount } from '../../core/farm/types.ts';
+import { isFailure } from '../../core/path/assess.ts';
 import { messageOf } from '../../errors.ts';
 import { type Reason, reason } from '../../messages/reason.ts';
 import { within } from '../../system/time-limit.ts';
@@ -28,6 +29,9 @@ const carryMs = 2000;
 /** How long the copy of a mirror may take to catch up, and its application to return. */
 const returnMs = 10 * 60_000;
 
+/** How long the path probes may take to confirm a move. */
+const probeMs = 15_000;
+
 const noteSchema = z.object({ beganWallMs: z.number(), ran: ranSchema });
 
 export class LiveDrill {
@@ -37,6 +41,9 @@ export class LiveDrill {
   readonly #note: Kept<z.infer<typeof noteSchema>>;
   readonly #log: string[] = [];
   #recoveryMs: number | null = null;
+  /** Whether the path probes were answered before the drill, and why they were not after the move. */
+  #wasObserved = false;
+  #unanswered: Reason | null = null;
   /** When the drill's own last order took effect. The inspection before a swap is not part of the recovery. */
   #orderedMs = 0;
   /** The orders that operators have given for the module since the drill began. */
@@ -67,6 +74,8 @@ export class LiveDrill {
     const { agent, run } = this.#ports;
     const before = this.#status();
     const [beganWallMs, ran] = [Date.now(), ranOf(before, this.#node, run)];
+    this.#wasObserved =
+      before.protection?.probes?.some(({ state }) => state === 'answered') ?? false;
     this.#note.write({ beganWallMs, ran });
     const stopListening = agent.onEvent(({ module, data }) => {
       if (module !== this.#module || data['event'] !== 'order') return;
@@ -74,7 +83,7 @@ export class LiveDrill {
       else this.#orders.add(data['order']);
     });
     try {
-      const failure = await unordered(() =>
+      const unmoved = await unordered(() =>
         before.pair === null ? this.#drain(ran) : this.#swap(ran, before.pair.peer.node),
       );
       if (this.#orders.size > 0)
@@ -83,6 +92,7 @@ export class LiveDrill {
           'interrupted',
           reason('HF-DRILL-063', { node: this.#node }),
         );
+      const failure = unmoved ?? this.#unanswered;
       return this.#report(beganWallMs, failure === null ? 'passed' : 'failed', failure);
     } finally {
       stopListening();
@@ -100,6 +110,7 @@ export class LiveDrill {
       await agent.swap(this.#module, !ran.isHome);
       this.#recoveryMs = Math.round(nowMs() - this.#orderedMs);
       this.#say(`${peer} serves after ${duration(this.#recoveryMs)}`);
+      await this.#observe(probeMs);
     } catch (error) {
       const { pair } = this.#status();
       if (pair?.phase === 'prim' && pair.record?.epoch === epoch) throw error;
@@ -129,6 +140,18 @@ export class LiveDrill {
     return null;
   }
 
+  /** Has the servers probed that have the clients now. Even if that fails, the service is brought back. */
+  async #observe(limitMs: number): Promise<void> {
+    const { probes = [] } = (await this.#ports.probe?.(this.#module, limitMs)) ?? {};
+    for (const { node, state, text, reason: why } of probes) {
+      if (node === this.#node) continue;
+      this.#say(text);
+      if (state === 'answered' || !(isFailure(state) || this.#wasObserved)) continue;
+      this.#unanswered ??= reason('HF-DRILL-069', { reason: why });
+      this.#recoveryMs = null;
+    }
+  }
+
   /** Waits until the mirror is ready and `isSo`. Rejects with what keeps it from that. */
   async #reach(isSo: (now: ModuleStatus) => boolean): Promise<void> {
     let now = this.#status();
@@ -151,10 +174,11 @@ export class LiveDrill {
     try {
       const isCarried = await this.#isCarried(Math.min(carryMs, drainTimeoutMs / 2));
       if (!isCarried) return reason('HF-DRILL-062', { node });
+      this.#say(`the others have its clients after ${duration(this.#recoveryMs ?? 0)}`);
+      await this.#observe(Math.min(probeMs, drainTimeoutMs / 3));
     } finally {
       await this.#restore(ran);
     }
-    this.#say(`the others have its clients after ${duration(this.#recoveryMs ?? 0)}`);
     const isBack = await this.#until(shareMs, async () => {
       const own = this.#status();
       // Without preemption, floating addresses do not return by themselves.

@@ -1,6 +1,7 @@
 /** What drills and evacuations need of the agent, and how they keep out of each other's way. */
 import type { ModuleStatus } from '../../contract/agent.ts';
 import { type Activity, activityNames } from '../../contract/planned-work.ts';
+import type { Protection } from '../../contract/protection.ts';
 import { isAway, type UpgradeStatus } from '../../contract/upgrade.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { ModuleTable } from '../module-table.ts';
@@ -12,6 +13,8 @@ export interface PlannedPorts extends MovePorts {
   readonly record: (module: string | null, text: string) => void;
   /** Inspects a module on all of its servers, and waits no longer than this. */
   readonly inspect: (module: string, limitMs: number) => Promise<unknown>;
+  /** The same for its path probes alone. */
+  readonly probe?: (module: string, limitMs: number) => Promise<Protection>;
 }
 
 /** A preview has to be answered before its client gives up. */

@@ -20,6 +20,7 @@ export function openPlannedWork(
     table: node.table,
     upgrade,
     inspect: (module, limitMs) => node.protection.inspect(module, limitMs),
+    probe: (module, limitMs) => node.protection.probe(module, limitMs),
     nowMs: () => beat.nowMs(),
     other: (name) => service.client(name),
     record: (module, text) => void journal.append({ module, kind: 'command', text, data: {} }),

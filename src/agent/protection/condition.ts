@@ -32,6 +32,7 @@ export function conditionOf(status: ModuleStatus, around: Surroundings): Conditi
     obstacle: obstacle === null ? null : asReason(obstacle),
     arbiterFault: hasFault ? pair.arbiter.why : around.probeFault,
     probeFailed: around.probeFault !== null,
+    failedChecks: failedChecks(status),
     alerts: around.alerts.flatMap(({ id, message }) => {
       const alert = parseAlertId(id, around.modules);
       if (!concerns(alert, status)) return [];
@@ -39,6 +40,16 @@ export function conditionOf(status: ModuleStatus, around: Surroundings): Conditi
       return { topic: fill(topicOf(kind), values), message, endangers: kind.endangers === 'yes' };
     }),
   };
+}
+
+function failedChecks(status: ModuleStatus): readonly string[] {
+  const { mode, resources, float } = status;
+  // What keeps a mirror or a light module from serving is reported as its state or its obstacle.
+  if (mode !== 'farm' && !serves(status)) return [];
+  const tracks = (float?.tracks ?? []).map(({ name, state }) => [name, state] as const);
+  return [...Object.entries(resources), ...tracks].flatMap(([name, state]) =>
+    state === 'down' && name !== 'mirror.ready' ? name : [],
+  );
 }
 
 /** Returns whether a module answers clients on this server. */

@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import type { PeerChannel } from '../../contract/agent.ts';
 import type { DrillReport } from '../../contract/protection.ts';
+import { pathStates } from '../../core/path/types.ts';
 import type { Condition, InspectionResult } from '../../core/protection/types.ts';
 import type { CodedReason } from '../../messages/reason.ts';
 import { within } from '../../system/time-limit.ts';
@@ -32,6 +33,10 @@ const condition = z.object({
   obstacle: reason.nullable(),
   arbiterFault: text.nullable(),
   probeFailed: flag.default(false),
+  paths: z
+    .array(z.object({ addr: text, state: z.enum(pathStates).catch('doubtful'), reason }))
+    .optional(),
+  failedChecks: z.array(text).optional(),
   alerts: z.array(z.object({ topic: text, message: text, endangers: flag.optional() })),
 });
 const inspection = z.object({
@@ -67,7 +72,7 @@ const Message = z.discriminatedUnion('what', [
   // A report that cannot be read must not leave the previous one in force.
   z.object({ what: z.literal('report'), module: text, report: report.nullable().catch(null) }),
   z.object({ what: z.literal('decisions'), decisions: Decisions }),
-  z.object({ what: z.literal('inspect'), module: text, id: number }),
+  z.object({ what: z.literal('inspect'), module: text, id: number, onlyProbe: flag.optional() }),
   z.object({ what: z.literal('inspected'), id: number }),
 ]);
 type Message = z.infer<typeof Message>;
@@ -78,7 +83,7 @@ export interface ReportPorts {
   readonly onChange: () => void;
   readonly onDecisions: (decisions: readonly Decision[]) => void;
   /** Inspects a module on this server, and publishes the result. Never rejects. */
-  readonly onInspect: (module: string) => Promise<void>;
+  readonly onInspect: (module: string, onlyProbe?: boolean) => Promise<void>;
 }
 
 interface Peer {
@@ -147,10 +152,11 @@ export class Reports {
   }
 
   /** Resolves when a server has inspected a module and has sent its report, or after this time. */
-  async ask(node: number, module: string, limitMs: number): Promise<void> {
+  async ask(node: number, module: string, limitMs: number, onlyProbe = false): Promise<void> {
     const { understands, waiting } = this.#peer(node);
     const id = ++this.#lastId;
-    if (understands !== true || !this.#send(node, { what: 'inspect', module, id })) return;
+    if (understands !== true || !this.#send(node, { what: 'inspect', module, id, onlyProbe }))
+      return;
     await within(limitMs, new Promise<void>((resolve) => waiting.set(id, resolve)), () => null);
     waiting.delete(id);
   }
@@ -167,7 +173,7 @@ export class Reports {
       case 'decisions':
         return onDecisions(message.decisions);
       case 'inspect':
-        return void onInspect(message.module).then(() =>
+        return void onInspect(message.module, message.onlyProbe).then(() =>
           this.#send(from, { what: 'inspected', id: message.id }),
         );
       case 'inspected':

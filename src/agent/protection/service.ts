@@ -18,10 +18,12 @@ import type { Judgement, ReportingServer, UnknownServer } from '../../core/prote
 import { judge } from '../../core/protection/verdict.ts';
 import { HoldfastError, stackOf } from '../../errors.ts';
 import { asReason, type Why } from '../../messages/reason.ts';
+import { sentenceOf } from '../../messages/wording.ts';
 import type { Logger } from '../../system/logger.ts';
 import type { Paths } from '../../system/paths.ts';
 import { within } from '../../system/time-limit.ts';
 import { unordered } from '../history/order-context.ts';
+import type { PathProbes } from '../path/service.ts';
 import { byRecency } from '../planned/drill-reports.ts';
 import { Acceptances } from './acceptances.ts';
 import { RiskAlert, type RiskAlertPorts } from './alert.ts';
@@ -44,6 +46,7 @@ export interface ProtectionPorts extends InspectorPorts, RiskAlertPorts {
   readonly logger: Pick<Logger, 'error'>;
   readonly record: (module: string, ...event: NewEvent) => void;
   readonly cluster: () => ClusterConfig;
+  readonly probes?: Pick<PathProbes, 'modeOf' | 'evidence' | 'probe'>;
   /** Returns the names of the installed modules. */
   readonly names: () => readonly string[];
   /** Returns the two servers of a mirror, or null if it has no valid configuration. */
@@ -100,7 +103,7 @@ export class ProtectionService implements ProtectionCommands {
       ...ports,
       onChange,
       onDecisions: (decisions) => void this.#acceptances.merge(decisions),
-      onInspect: (module) => this.#inspectHere(module),
+      onInspect: (module, onlyProbe = false) => this.#renewHere(module, onlyProbe),
     });
   }
 
@@ -134,13 +137,22 @@ export class ProtectionService implements ProtectionCommands {
     return { ...status, protection: this.#judge(status).shown };
   }
 
-  async inspect(module: string, limitMs = inspectionLimitMs + tickMs): Promise<Protection> {
+  inspect(module: string, limitMs = inspectionLimitMs + tickMs): Promise<Protection> {
+    return this.#renew(module, limitMs, false);
+  }
+
+  /** Probes the virtual IPs of a module on all of its servers now. */
+  probe(module: string, limitMs: number): Promise<Protection> {
+    return this.#renew(module, limitMs, true);
+  }
+
+  async #renew(module: string, limitMs: number, onlyProbe: boolean): Promise<Protection> {
     const { cluster, me, peer, status } = this.#ports;
     const others = status(module).mode === 'light' ? [] : cluster().nodes;
     const asked = others
       .filter(({ id }) => id !== me && !peer(id, module).isLost)
-      .map(({ id }) => this.#reports.ask(id, module, limitMs));
-    await Promise.all([within(limitMs, this.#inspectHere(module), () => null), ...asked]);
+      .map(({ id }) => this.#reports.ask(id, module, limitMs, onlyProbe));
+    await Promise.all([within(limitMs, this.#renewHere(module, onlyProbe), () => null), ...asked]);
     return this.#judge(status(module)).shown;
   }
 
@@ -231,6 +243,10 @@ export class ProtectionService implements ProtectionCommands {
     void this.#inspectHere(next.name);
   }
 
+  async #renewHere(module: string, onlyProbe: boolean): Promise<void> {
+    await Promise.all([onlyProbe || this.#inspectHere(module), this.#ports.probes?.probe(module)]);
+  }
+
   async #inspectHere(module: string): Promise<void> {
     const { names, status } = this.#ports;
     if (names().includes(module) && isSteady(status(module)))
@@ -269,7 +285,8 @@ export class ProtectionService implements ProtectionCommands {
     const lastDrills = this.#ports.lastDrills(status.name).map((one) => ({ ...one, log: [] }));
     const own = cluster().nodes.find(({ id }) => id === me);
     const lastDrill = lastDrills.find(({ node }) => node === own?.name) ?? null;
-    return { condition, ...inspector.last(status), lastDrill, lastDrills };
+    const paths = condition.serves ? this.#ports.probes?.evidence(status.name) : [];
+    return { condition: { ...condition, paths }, ...inspector.last(status), lastDrill, lastDrills };
   }
 
   /** Sorts the servers that have a module, or should have it, by whether their report can be relied on. */
@@ -326,10 +343,15 @@ export class ProtectionService implements ProtectionCommands {
       reporting,
       unknown,
       accepted: this.#accepted(name),
+      probes: this.#ports.probes?.modeOf(name),
     });
     const { verdict, inspectedWallMs } = judgement;
     const risks = judgement.risks.map((risk) => explained(risk, name));
-    watched.cached = { key, judgement, shown: { verdict, risks, inspectedWallMs, lastDrill } };
+    const probes = reports.flatMap(({ node, condition: { paths = [] } }) =>
+      paths.map((path) => ({ node, ...path, text: sentenceOf(path.reason) })),
+    );
+    const shown = { verdict, risks, inspectedWallMs, lastDrill, probes };
+    watched.cached = { key, judgement, shown };
     return watched.cached;
   }
 }

@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { plainText } from '../../config/text.ts';
 import { parseDuration } from '../../config/values.ts';
 import type { FloatStatus } from '../../contract/float.ts';
+import type { Protection } from '../../contract/protection.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { Server, Step } from '../../float/deploy.ts';
 import {
@@ -17,6 +18,7 @@ import {
 import { checkModuleName } from '../../module/name.ts';
 import { warningLines } from '../exit.ts';
 import { table } from '../format.ts';
+import { risksText } from '../protection-text.ts';
 import {
   act,
   type CommonOptions,
@@ -210,6 +212,15 @@ async function float({ io }: Run, options: FloatOptions, args: readonly string[]
     ...[...silent(nodes, answering, module), ...unheld].map((one) => one.toRecord()),
   ];
   const changed = steps.some(({ action }) => action !== 'none');
+  const protection = await members
+    .find(({ node }) => node === holder)
+    ?.client.ask<Protection>({
+      method: 'POST',
+      path: `/modules/${module}/inspect`,
+      json: {},
+      timeoutMs: 60_000,
+    })
+    .catch(() => undefined);
   const xml = files[userconfig];
   if (options.json === true) {
     printJson(io, {
@@ -221,6 +232,7 @@ async function float({ io }: Run, options: FloatOptions, args: readonly string[]
       warnings,
       notes: [partitionNote],
       xml,
+      protection: protection ?? null,
     });
     return;
   }
@@ -238,6 +250,7 @@ async function float({ io }: Run, options: FloatOptions, args: readonly string[]
   if (isDry) io.out(`${xml}\n`);
   io.out(table(isDry ? ['SERVER', 'PLAN'] : ['SERVER', 'CHANGE', 'ROLE'], rows, false));
   io.out(`\nmodule ${module}: ${outcome}; ${end}\n${partitionNote}\n`);
+  io.out(risksText(module, protection, io.color));
 }
 
 const actions: Readonly<Record<Step['action'], string>> = {

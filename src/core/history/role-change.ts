@@ -122,7 +122,8 @@ class Story {
     const { kind, node, from, text: told, beganWallMs, endedWallMs, beganEarlier } = takeover;
     // After a stop, nobody knows whether clients waited, and a secondary has none.
     if (kind === 'restart' && !(this.#isServing && this.#isBack)) return;
-    const waitedMs = beganEarlier === true ? undefined : endedWallMs - beganWallMs;
+    const waitedMs =
+      (beganEarlier ?? takeover.unconfirmed) === true ? undefined : endedWallMs - beganWallMs;
     this.#set(kind, node, endedWallMs, told, waitedMs);
     if (kind !== 'failure' || this.#context.mode !== 'farm') return;
     for (const lost of from?.split(', ') ?? []) this.#gone.set(lost, told);

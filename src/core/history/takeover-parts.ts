@@ -39,6 +39,8 @@ export interface Takeover {
    * `beganWallMs`.
    */
   readonly beganEarlier?: true;
+  /** Present if no path probe was answered afterwards, so that clients may have waited for longer. */
+  readonly unconfirmed?: true;
   /** The parts follow each other without gaps and add up to the whole. */
   readonly parts: readonly TakeoverPart[];
 }
@@ -100,6 +102,29 @@ export function finish(course: Course, end: PastEvent, context: TakeoverContext)
     text: sentence(course, parts, { ms, at: context.clock(end.wallMs) }, context),
     ...(course.beganEarlier === true ? { beganEarlier: true } : {}),
     parts,
+  };
+}
+
+/** Returns the takeover without its claim about the clients. `why` is what the probes say instead. */
+export function unconfirmed(takeover: Takeover, why: string): Takeover {
+  const told = takeover.text.replace(/; (clients waited|it answered no clients) [^;]*$/, '');
+  const text = `${told}; clients are not known to be served, as ${why}`;
+  return { ...takeover, text, unconfirmed: true };
+}
+
+/** Returns a takeover after which the virtual IP gave no answer until `wallMs`. */
+export function prolonged(takeover: Takeover, wallMs: number): Takeover {
+  const endedWallMs = Math.max(takeover.endedWallMs, Math.round(wallMs));
+  const ms = endedWallMs - takeover.endedWallMs;
+  const waited = `up to ${seconds(endedWallMs - takeover.beganWallMs)}, until a path probe was answered`;
+  return {
+    ...takeover,
+    endedWallMs,
+    text: takeover.text.replace(
+      /(?<=; clients waited |; it answered no clients for )[^;]*$/,
+      waited,
+    ),
+    parts: [...takeover.parts, { kind: 'address', text: 'the path probes failed', ms }],
   };
 }
 

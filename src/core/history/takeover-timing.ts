@@ -8,8 +8,10 @@ import {
   finish,
   mark,
   type PastEvent,
+  prolonged,
   type Takeover,
   type TakeoverContext,
+  unconfirmed,
 } from './takeover-parts.ts';
 import type { HoldfastEvent } from '../../messages/events.ts';
 import { eventOf } from '../../messages/legacy.ts';
@@ -42,6 +44,8 @@ interface Reading {
   actionBy: string | null;
   /** When this primary stopped serving, as long as it is certain that the other server has not served since. */
   leftMs: number | null;
+  /** The last takeover as this server saw it, and the addresses that have not answered since. */
+  last: { readonly takeover: Takeover; readonly doubts: Map<string, string> } | null;
 }
 
 /**
@@ -81,7 +85,7 @@ export class TakeoverReader {
 
 function read(context: TakeoverContext, found: Takeover[]): Reading {
   const nothing = { course: null, ready: null, view: null, actionBy: null, leftMs: null };
-  return { context, found, seen: new Map(), ...nothing };
+  return { context, found, seen: new Map(), last: null, ...nothing };
 }
 
 /** Ends a course whose address did not report that it is open, as in the journals of older versions. */
@@ -90,10 +94,35 @@ function settle(reading: Reading): void {
 }
 
 function end(reading: Reading, event: PastEvent): void {
-  const { course, context, found } = reading;
+  const { course, context } = reading;
   reading.ready = null;
   reading.course = null;
-  if (course !== null) found.push(finish(course, event, context));
+  if (course !== null) add(reading, finish(course, event, context));
+}
+
+function add(reading: Reading, takeover: Takeover): void {
+  reading.found.push(takeover);
+  reading.last = { takeover, doubts: new Map() };
+}
+
+/** The first probes follow a takeover within this time. Later first results have another cause. */
+const firstProbeMs = 60_000;
+
+/** An open address is not yet an answer, so the probes have the last word on how long clients waited. */
+function onProbed(reading: Reading, event: PastEvent, probed: HoldfastEvent<'probed'>): void {
+  settle(reading);
+  if (reading.last === null || reading.found.length === 0) return;
+  const { takeover, doubts } = reading.last;
+  const { addr, outcome, isFirst } = probed;
+  const before = doubts.get(addr);
+  const follows = isFirst && event.wallMs - takeover.endedWallMs < firstProbeMs;
+  if (before === undefined && !follows) return;
+  if (outcome !== 'answered') {
+    doubts.set(addr, before === 'failed' ? before : outcome);
+    reading.found.splice(-1, 1, unconfirmed(takeover, event.text));
+  } else if (doubts.delete(addr) && doubts.size === 0) {
+    reading.found.splice(-1, 1, before === 'failed' ? prolonged(takeover, event.wallMs) : takeover);
+  }
 }
 
 function see(reading: Reading, node: string, change: Seen): void {
@@ -143,6 +172,8 @@ function onEvent(reading: Reading, event: PastEvent, fact: HoldfastEvent): void 
       return;
     case 'opened':
       return reading.ready === null ? undefined : end(reading, event);
+    case 'probed':
+      return onProbed(reading, event, fact);
     case 'tookOver':
       return onFarmTookOver(reading, event, fact.tookOver);
     case 'view':
@@ -157,6 +188,7 @@ function onEvent(reading: Reading, event: PastEvent, fact: HoldfastEvent): void 
 function onTransition(reading: Reading, event: PastEvent, phase: HoldfastEvent<'phase'>): void {
   const { to } = phase;
   settle(reading);
+  if (to !== phase.from) reading.last = null;
   // What happened to the other server before this start did not interrupt a service that follows from it.
   if (to === 'prestart') reading.seen.clear();
   if (to === 'prestart' || to === 'prim') reading.leftMs = null;
@@ -282,7 +314,7 @@ function onFarmTookOver(reading: Reading, event: PastEvent, lost: readonly strin
   // If only the leader has lost contact with a server, the others learn of it from the view.
   const isNoticed = silent !== undefined || hungMs !== undefined;
   const known: Course = isNoticed ? course : { ...course, beganEarlier: true };
-  reading.found.push(finish(known, event, reading.context));
+  add(reading, finish(known, event, reading.context));
 }
 
 /** Older versions did not store the members of a view. One that follows a silence is taken for its consequence. */
@@ -294,5 +326,5 @@ function onOldView(reading: Reading, event: PastEvent): void {
   const { heardMs, atMs } = lost[1].silent ?? { heardMs: event.bootMs, atMs: event.bootMs };
   const course = begin('failure', lost[0], said, heardMs, 'silence', said);
   mark(course, atMs, 'decision', 'the servers agreed');
-  reading.found.push(finish(course, event, reading.context));
+  add(reading, finish(course, event, reading.context));
 }

@@ -17,7 +17,7 @@ const topics = (...names: readonly AlertName[]): string[] =>
 const failures = [
   ...topics('stopped', 'failing', 'operator', 'start', 'config', 'ended', 'unfit', 'link'),
   ...topics('network', 'rules', 'lease', 'vip', 'local', 'engine', 'apart', 'peer', 'refused'),
-  ...topics('track'),
+  ...topics('track', 'delivery'),
 ];
 
 /** The topics of the alerts that already tell people about a risk, by its code. */
@@ -42,7 +42,7 @@ export const reportedBy: Readonly<Record<string, readonly string[]>> = {
 /** The values that may change while a risk stays the same. The server is one, because the roles of a mirror change. */
 const incidental = new Set([
   ...['node', 'module', 'reason', 'state', 'readiness', 'command'],
-  ...['one', 'other', 'value', 'otherValue'],
+  ...['one', 'other', 'value', 'otherValue', 'observer'],
 ]);
 
 /** Returns the code, followed by a hash (FNV-1a) of what the risk is about. Acceptances are stored under it. */

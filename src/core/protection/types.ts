@@ -1,5 +1,6 @@
 /** The evidence from which the verdict on a module follows. */
 import type { CodedReason } from '../../messages/reason.ts';
+import type { PathEvidence } from '../path/types.ts';
 import type { Stock } from './needs.ts';
 
 /** `protected`: clients are served, and would be again after a failure. `atRisk`: they are served. `down`: they are not. */
@@ -40,6 +41,10 @@ export interface Condition {
   readonly arbiterFault: string | null;
   /** True if the last probe of the arbiter has failed. Otherwise, that fault may just have ended. */
   readonly probeFailed: boolean;
+  /** What the probes say about each address at which it has clients. An older server has no probes. */
+  readonly paths?: readonly PathEvidence[] | undefined;
+  /** The names of its checks that fail. */
+  readonly failedChecks?: readonly string[] | undefined;
   /** Its open alerts that concern the module. */
   readonly alerts: readonly {
     readonly topic: string;
@@ -90,6 +95,8 @@ export interface Evidence {
   /** Both lists are in the order of cluster.xml, so that all servers arrive at the same sentences. */
   readonly reporting: readonly ReportingServer[];
   readonly unknown: readonly UnknownServer[];
+  /** Whether its virtual IPs are probed. Absent if it has none, or is a light module. */
+  readonly probes?: 'on' | 'off' | undefined;
   /** The ids of the accepted risks. */
   readonly accepted: ReadonlySet<string>;
 }

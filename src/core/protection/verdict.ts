@@ -2,6 +2,7 @@
 import { traitText } from './traits.ts';
 import { reason } from '../../messages/reason.ts';
 import { unmetNeeds } from './needs.ts';
+import { lacksEvidence, pathRisks } from './path.ts';
 import { downCode, endangering, reportedBy, risk } from './risks.ts';
 import type { Evidence, JudgedRisk, Judgement, ReportingServer, UnknownServer } from './types.ts';
 
@@ -15,15 +16,24 @@ export function judge(evidence: Evidence): Judgement {
   const servers = reporting.filter(({ node, condition }) => counts(node, condition.serves));
   const absent = unknown.filter(({ node, serves }) => counts(node, serves));
   const lacking = mode === 'light' ? [] : servers.flatMap(inspectionRisks);
-  const found = [
+  const weaknesses = [
     ...(isServed ? redundancyRisks(evidence, servers) : [downRisk(servers, absent)]),
     ...absent.map(absenceRisk),
+  ];
+  const observed = isServed ? pathRisks(evidence) : [];
+  const idle = mode === 'farm' ? reporting.filter((one) => !servers.includes(one)) : [];
+  const found = [
+    ...observed.filter((one) => !lacksEvidence(one)),
+    ...weaknesses,
     ...servers.flatMap(findingRisks),
     ...needRisks(servers),
     ...traitRisks(servers),
     ...servers.flatMap((server) => conditionRisks(server, servers)),
+    ...[...servers, ...idle].flatMap(faultRisks),
     ...arbiterRisks(evidence),
     ...lacking,
+    // A server that is left alone has no observer either, which need not be said twice.
+    ...(weaknesses.length === 0 ? observed.filter(lacksEvidence) : []),
   ];
   const topics = reporting.flatMap(({ condition }) => condition.alerts.map(({ topic }) => topic));
   const isIntended = mode === 'light' || (!isServed && servers.every(isStopped));
@@ -37,8 +47,9 @@ export function judge(evidence: Evidence): Judgement {
     };
   });
   const times = servers.flatMap(({ inspection }) => inspection?.wallMs ?? []);
+  const isDown = risks.some(({ id }) => id === downCode);
   return {
-    verdict: isServed ? (risks.length === 0 ? 'protected' : 'atRisk') : 'down',
+    verdict: isDown ? 'down' : risks.length === 0 ? 'protected' : 'atRisk',
     risks: risks.toSorted((a, b) => rankOf(a) - rankOf(b)),
     uninspected: [...absent, ...lacking].flatMap(({ node }) => node ?? []),
     inspectedWallMs: times.length === 0 ? null : Math.min(...times),
@@ -119,7 +130,7 @@ function arbiterRisks({ mode, pair, arbiter }: Evidence): JudgedRisk[] {
 function conditionRisks(server: ReportingServer, all: readonly ReportingServer[]): JudgedRisk[] {
   if (isStopped(server)) return [];
   const { node, condition, drillFailure } = server;
-  const { serves, arbiterFault, failover, maintenance, alerts } = condition;
+  const { serves, arbiterFault, failover, maintenance } = condition;
   const risks: JudgedRisk[] = [];
   if (arbiterFault !== null) {
     // If neither server reaches the arbiter, the mirror itself refuses a swap, and force does not help.
@@ -133,9 +144,21 @@ function conditionRisks(server: ReportingServer, all: readonly ReportingServer[]
   }
   if (!failover && !serves) risks.push(risk('HF-RISK-016', node));
   if (maintenance) risks.push(risk('HF-RISK-017', node, {}, { alerts: 'never' }));
-  for (const { topic, message, endangers = endangering.includes(topic) } of alerts) {
-    if (!endangers) continue;
-    risks.push(risk('HF-RISK-018', node, { name: topic, reason: message }, { alerts: 'never' }));
+  return risks;
+}
+
+/** Returns the failed checks and the alerts of a server, even if a farm serves without it. */
+function faultRisks(server: ReportingServer): JudgedRisk[] {
+  if (isStopped(server)) return [];
+  const { node, condition } = server;
+  const quiet = { alerts: 'never' } as const;
+  const risks = (condition.failedChecks ?? []).map((name) =>
+    risk('HF-RISK-024', node, { name }, quiet),
+  );
+  for (const { topic, message, endangers = endangering.includes(topic) } of condition.alerts) {
+    const isShown = topic === 'delivery' && condition.paths !== undefined;
+    if (!endangers || isShown) continue;
+    risks.push(risk('HF-RISK-018', node, { name: topic, reason: message }, quiet));
   }
   return risks;
 }

@@ -63,6 +63,13 @@ export function Risks({ name }: { readonly name: string }) {
           </li>
         ))}
       </ul>
+      {protection.probes
+        ?.filter(({ state }) => state === 'answered')
+        .map(({ node, addr, text }) => (
+          <p class="muted" key={`${node} ${addr}`}>
+            Path probe: {text}.
+          </p>
+        ))}
       {asked !== null && (
         <Confirm
           label="Accept the risk"

@@ -1,5 +1,6 @@
 /** Servers that judge one module together. A test sets their states, their findings and the time. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
@@ -84,7 +85,7 @@ export class World {
   static async open(t: TestContext, mode: ModuleStatus['mode'] = 'mirror'): Promise<World> {
     t.mock.timers.enable({ apis: ['setInterval'] });
     const world = new World();
-    t.after(() => rmSync(world.#folder, { recursive: true, force: true, maxRetries: 5 }));
+    t.after(() => rm(world.#folder, { recursive: true, force: true, maxRetries: 5 }));
     if (mode === 'mirror') world.c.isInstalled = false;
     else for (const server of world.all) server.status = moduleStatus({ name: 'db', mode });
     for (const server of world.all) world.startAgent(server);

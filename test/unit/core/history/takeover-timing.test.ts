@@ -66,6 +66,31 @@ describe('takeovers of a mirror', () => {
     );
   });
 
+  test('the path probes have the last word on how long clients waited', () => {
+    const probed = (bootMs: number, outcome: string, isFirst = false) =>
+      event(bootMs, 'check', 'it is so', { event: 'probed', addr: 'a', outcome, isFirst });
+    const told = (...later: readonly PastEvent[]) => {
+      const events = [suspect, ...rise, move(2565, 'primGate', 'prim'), opened, ...later];
+      const last = lastChangeOf(events, {
+        module: 'db',
+        mode: 'mirror',
+        node: 's2',
+        clock: String,
+      });
+      return [last?.waitedMs, last?.text.split('; ')[1]];
+    };
+    const [failed, unknown] = [probed(5000, 'failed', true), probed(5000, 'unknown', true)];
+    const answered = probed(31_000, 'answered');
+    for (const first of [failed, unknown])
+      assert.deepEqual(told(first), [null, 'clients are not known to be served, as it is so']);
+    assert.deepEqual(told(failed, answered), [
+      30_000,
+      'clients waited up to 30.0 s, until a path probe was answered',
+    ]);
+    assert.deepEqual(told(unknown, answered), [1568, 'clients waited 1.6 s']);
+    assert.deepEqual(told(probed(9000, 'failed'), answered), [1568, 'clients waited 1.6 s']);
+  });
+
   test('the journal of an older version: the same, only coarser', () => {
     const prim = move(2565, 'primGate', 'prim', 'the application answers');
     const [found] = read([suspect, ...rise, prim]);

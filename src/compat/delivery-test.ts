@@ -5,12 +5,12 @@
  * as the packets of clients do.
  */
 import { isIPv4 } from 'node:net';
-import { alertId } from '../../messages/alert-ids.ts';
-import type { ClusterConfig } from '../../config/model.ts';
-import { HoldfastError } from '../../errors.ts';
-import type { Link } from '../../native/link.ts';
-import type { Alerts } from '../alerts/active-alerts.ts';
-import type { FarmDevice, VipAnswerer } from '../network/device.ts';
+import { alertId } from '../messages/alert-ids.ts';
+import type { ClusterConfig } from '../config/model.ts';
+import { HoldfastError } from '../errors.ts';
+import type { Link } from '../native/link.ts';
+import type { Alerts } from '../agent/alerts/active-alerts.ts';
+import type { FarmDevice, VipAnswerer } from '../agent/network/device.ts';
 
 export interface DeliveryPorts {
   readonly link: Pick<Link, 'addresses' | 'ask'>;
@@ -29,6 +29,7 @@ const askMs = 600;
  */
 const roundsMin = 3;
 
+/** @deprecated The path probes have replaced it. */
 export class Delivery {
   readonly #ports: DeliveryPorts;
   /** Number of rounds without an answer, by alert. */

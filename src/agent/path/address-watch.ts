@@ -1,0 +1,130 @@
+/** Has one virtual IP of this server probed again and again, and keeps the evidence. */
+import { setTimeout as delay } from 'node:timers/promises';
+import type { ModuleConfig } from '../../config/model.ts';
+import { probeOf } from '../../config/probe.ts';
+import type { Socket } from '../../core/checks/services.ts';
+import { assess, isRouted, nothingProven, provenAfter } from '../../core/path/assess.ts';
+import { evidenceOf, noSeries, seriesAfter } from '../../core/path/evidence.ts';
+import { type PathEvidence, pingPort, type Round } from '../../core/path/types.ts';
+import type { ServedVip } from '../network/served-vips.ts';
+import { portsMax, type ProbeOrder, requestMsMax } from './orders.ts';
+import { targetsOf } from './targets.ts';
+
+export interface WatchPorts {
+  readonly node: string;
+  readonly addr: string;
+  readonly nowMs: () => number;
+  /** Returns null while this server has no clients at the address. */
+  readonly served: () => ServedVip | null;
+  readonly macs: (vip: ServedVip) => ProbeOrder['macs'];
+  readonly listeners: () => Promise<readonly Socket[]>;
+  /** Has another server carry out the order. It begins with the one whose turn it is. */
+  readonly observe: (order: ProbeOrder, turn: number) => Promise<Round['observation']>;
+  readonly pingRouters: (vip: ServedVip, order: ProbeOrder) => Promise<Round['routers']>;
+  readonly hasClients: () => Promise<boolean>;
+  /** Takes each result that counts. `isRouted`: the reply of a router has arrived at the address. */
+  readonly onResult: (evidence: PathEvidence, isRouted: boolean) => void;
+}
+
+const requestMsMin = 3000;
+const confirmAfterMs = 300;
+/** What has never worked is tried this rarely, so that the probes do not fill the logs. */
+const restMs = 5 * 60_000;
+
+export class AddressWatch {
+  readonly #config: ModuleConfig;
+  readonly #ports: WatchPorts;
+  #proven = nothingProven;
+  #series = noSeries;
+  /** The ports that are left alone for a while, or get only a handshake. */
+  readonly #resting = new Map<number, { readonly isOpen: boolean; readonly untilMs: number }>();
+  #turn = 0;
+  /** Changes with each move, so that a probe from before it is ignored. */
+  #spell = 0;
+  #isAdopted: boolean;
+  #running: Promise<void> | null = null;
+
+  /** `isAdopted`: the address was already served when this agent started. */
+  constructor(config: ModuleConfig, isAdopted: boolean, ports: WatchPorts) {
+    this.#config = config;
+    this.#isAdopted = isAdopted;
+    this.#ports = ports;
+  }
+
+  get evidence(): PathEvidence {
+    const { intervalMs } = probeOf(this.#config);
+    return evidenceOf(this.#series, this.#ports, intervalMs, this.#ports.nowMs());
+  }
+
+  /** Discards the evidence, because the address has come or gone. */
+  moved(): void {
+    this.#spell += 1;
+    this.#series = noSeries;
+    this.#isAdopted = false;
+    this.#resting.clear();
+  }
+
+  /** Resolves when there is a new result that counts, or when the address has gone. */
+  probe(): Promise<void> {
+    return (this.#running ??= this.#settle().finally(() => (this.#running = null)));
+  }
+
+  async #settle(): Promise<void> {
+    const { served, nowMs, hasClients, onResult } = this.#ports;
+    for (let vip = served(); vip !== null; vip = served()) {
+      const spell = this.#spell;
+      const round = await this.#round(vip);
+      let evidence = assess(round, this.#proven);
+      if (evidence.state !== 'answered') {
+        this.#turn += 1;
+        const excused = assess({ ...round, seemsServed: true }, this.#proven);
+        const matters = excused.state !== evidence.state;
+        if (matters && (this.#isAdopted || (await hasClients()))) evidence = excused;
+      }
+      if (spell !== this.#spell) continue;
+      this.#learn(round, evidence);
+      this.#series = seriesAfter(this.#series, evidence, nowMs());
+      if (this.#series.suspected === null) return onResult(evidence, isRouted(round));
+      await delay(confirmAfterMs);
+    }
+    this.moved();
+  }
+
+  async #round(vip: ServedVip): Promise<Round> {
+    const { node, addr, nowMs, listeners, macs, observe, pingRouters } = this.#ports;
+    const targets = targetsOf(this.#config, addr, await listeners(), this.#proven.ports);
+    const ports = targets.flatMap(({ port, request, isRequired }) => {
+      const bucket = vip.bucketFor('tcp', port);
+      const rest = this.#resting.get(port);
+      if (bucket === null) return [];
+      if (rest === undefined || nowMs() >= rest.untilMs) return { port, bucket, request };
+      return rest.isOpen || isRequired ? { port, bucket, request: null } : [];
+    });
+    const pingBucket = ports.length === 0 ? vip.bucketFor('icmp') : null;
+    if (pingBucket !== null) ports.push({ port: pingPort, bucket: pingBucket, request: null });
+    const timeoutMs = Math.max(requestMsMin, ...targets.map((one) => one.timeoutMs));
+    const order = {
+      addr,
+      macs: macs(vip),
+      arpBucket: vip.bucketFor('arp'),
+      ports: ports.slice(0, portsMax),
+      timeoutMs: Math.min(timeoutMs, requestMsMax),
+    };
+    const [observation, routers] = await Promise.all([
+      observe(order, this.#turn),
+      probeOf(this.#config).pingsRouters ? pingRouters(vip, order) : null,
+    ]);
+    const required = targets.filter((one) => one.isRequired).map(({ port }) => port);
+    return { node, addr, farmMac: vip.farmMac, required, observation, routers, seemsServed: false };
+  }
+
+  #learn(round: Round, { state }: PathEvidence): void {
+    this.#proven = provenAfter(this.#proven, round);
+    if (state !== 'answered') return;
+    const untilMs = this.#ports.nowMs() + restMs;
+    for (const { port, outcome } of round.observation?.ports ?? []) {
+      if (outcome === 'declined' || outcome === 'silent')
+        this.#resting.set(port, { isOpen: outcome === 'declined', untilMs });
+    }
+  }
+}

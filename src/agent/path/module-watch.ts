@@ -1,0 +1,127 @@
+/** Keeps the evidence about the virtual IPs of one module on this server, and reports its changes. */
+import { virtualAddrsOf } from '../../config/conflicts.ts';
+import type { ModuleConfig } from '../../config/model.ts';
+import type { ModuleStatus } from '../../contract/agent.ts';
+import { isFailure } from '../../core/path/assess.ts';
+import type { PathEvidence } from '../../core/path/types.ts';
+import { alertId } from '../../messages/alert-ids.ts';
+import type { HoldfastEvent } from '../../messages/events.ts';
+import { errorOf } from '../../messages/explain.ts';
+import { reason } from '../../messages/reason.ts';
+import { sentenceOf } from '../../messages/wording.ts';
+import type { NodeContext } from '../node-parts.ts';
+import { serves } from '../protection/condition.ts';
+import { AddressWatch } from './address-watch.ts';
+import type { ProbeNetwork } from './network.ts';
+
+export interface ModuleWatchPorts
+  extends Pick<NodeContext, 'node' | 'nowMs' | 'module' | 'alerts' | 'record'> {
+  readonly status: (module: string) => ModuleStatus;
+  readonly network: ProbeNetwork;
+  readonly onChange: () => void;
+}
+
+/** A restart or a handover gets this long to end a failure before people are told. */
+const alertAfterMs = 20_000;
+
+type Outcome = HoldfastEvent<'probed'>['outcome'];
+
+export class ModuleWatch {
+  readonly config: ModuleConfig;
+  readonly #ports: ModuleWatchPorts;
+  readonly #addresses: ReadonlyMap<string, AddressWatch>;
+  /** The last outcome for each address since clients came to this server. */
+  readonly #outcomes = new Map<string, Outcome>();
+  /** The addresses that fail, and since when. */
+  readonly #failing = new Map<string, number>();
+  #published = '';
+  #isClosed = false;
+
+  constructor(config: ModuleConfig, isAdopted: boolean, ports: ModuleWatchPorts) {
+    this.config = config;
+    this.#ports = ports;
+    const { network, status, module } = ports;
+    const { name } = config;
+    const watchOf = (addr: string): AddressWatch =>
+      new AddressWatch(config, isAdopted, {
+        ...ports,
+        addr,
+        served: () => {
+          const vip = network.served(name).find((one) => one.addr === addr);
+          return vip && !this.#isClosed && module(name) && serves(status(name)) ? vip : null;
+        },
+        macs: (vip) => network.macs(vip),
+        listeners: () => network.listeners(),
+        observe: (order, turn) => network.observe(config, order, turn),
+        pingRouters: (vip, order) => network.pingRouters(config, vip, order),
+        hasClients: () => network.hasClients(addr),
+        onResult: (evidence, isRouted) => this.#record(evidence, isRouted),
+      });
+    this.#addresses = new Map(virtualAddrsOf(config).map((addr) => [addr, watchOf(addr)]));
+  }
+
+  /** Returns the evidence for each address at which this server has clients. */
+  evidence(): readonly PathEvidence[] {
+    const { network, module, node } = this.#ports;
+    const { name } = this.config;
+    return network.served(name).flatMap(({ addr }): PathEvidence | [] => {
+      const evidence = this.#addresses.get(addr)?.evidence;
+      // The kernel completes the handshakes of an application that hangs.
+      if (evidence?.state === 'answered' && module(name)?.supervisor.isOverdue === true)
+        return { addr, state: 'doubtful', reason: reason('HF-PATH-011', { node }) };
+      return evidence ?? [];
+    });
+  }
+
+  async probe(): Promise<void> {
+    await Promise.all([...this.#addresses.values()].map((watch) => watch.probe()));
+    this.publish();
+  }
+
+  /** Call this when clients have come to this server. What was seen before says nothing about them. */
+  moved(): void {
+    for (const watch of this.#addresses.values()) watch.moved();
+    this.#outcomes.clear();
+  }
+
+  /** Updates the alerts, and has the module judged again if its evidence has changed. */
+  publish(): void {
+    const all = this.#isClosed ? [] : this.evidence();
+    const failures = all.filter(({ state }) => isFailure(state));
+    const { alerts, nowMs, onChange } = this.#ports;
+    const module = this.config.name;
+    for (const address of this.#failing.keys()) {
+      if (failures.some(({ addr }) => addr === address)) continue;
+      this.#failing.delete(address);
+      alerts.clear(alertId('delivery', { module, address }));
+    }
+    for (const { addr: address, reason: why } of failures) {
+      const sinceMs = this.#failing.get(address) ?? nowMs();
+      this.#failing.set(address, sinceMs);
+      const error = nowMs() - sinceMs < alertAfterMs ? null : errorOf(why, module);
+      const id = alertId('delivery', { module, address });
+      if (error !== null) alerts.set(id, true, 'critical', `${error.line()}. ${error.hint}`);
+    }
+    const before = this.#published;
+    this.#published = JSON.stringify(all);
+    if (before !== this.#published) onChange();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.moved();
+    this.publish();
+  }
+
+  /** Journals what differs from the usual, which is an answer to the first probe after a move. */
+  #record({ addr, state, reason: why }: PathEvidence, isRouted: boolean): void {
+    const isReached = state === 'answered' || (state === 'unobserved' && isRouted);
+    const outcome = isFailure(state) ? 'failed' : isReached ? 'answered' : 'unknown';
+    const before = this.#outcomes.get(addr);
+    this.#outcomes.set(addr, outcome);
+    if (outcome === (before ?? 'answered')) return;
+    const text = isReached && state !== 'answered' ? `the router reaches ${addr}` : sentenceOf(why);
+    const event = { event: 'probed', addr, outcome, isFirst: before === undefined };
+    this.#ports.record(this.config.name, 'check', text, event);
+  }
+}

@@ -1,0 +1,139 @@
+/** Connects the probes of all modules with the kernel and the other servers. */
+import type { ClusterNode, ModuleConfig } from '../../config/model.ts';
+import { probeOf } from '../../config/probe.ts';
+import type { Socket } from '../../core/checks/services.ts';
+import type { Observation, Round } from '../../core/path/types.ts';
+import { listeningSockets } from '../../system/sockets.ts';
+import type { ServedVip } from '../network/served-vips.ts';
+import type { NodeContext } from '../node-parts.ts';
+import { blind, Probe } from './observer.ts';
+import { type ProbeOrder, ProbeOrders } from './orders.ts';
+import { pingRouters } from './routers.ts';
+import { Surroundings } from './surroundings.ts';
+
+export interface NetworkPorts
+  extends Pick<NodeContext, 'me' | 'nowMs' | 'cluster' | 'channel' | 'fabric' | 'module'> {
+  readonly peer: (node: number, module: string) => { isLost: boolean; runs: boolean };
+}
+
+/** Reading the listeners takes the kernel through its whole table of sockets. */
+const listenersValidMs = 30_000;
+/** A round gives up when this many servers could not observe. */
+const observersMax = 3;
+
+interface Cached<T> {
+  readonly value: T;
+  readonly untilMs: number;
+}
+
+export class ProbeNetwork {
+  readonly #ports: NetworkPorts;
+  readonly #orders: ProbeOrders;
+  #surroundings: Cached<Surroundings> | null = null;
+  #listeners: Cached<Promise<readonly Socket[]>> | null = null;
+
+  constructor(ports: NetworkPorts) {
+    this.#ports = ports;
+    this.#orders = new ProbeOrders(ports.channel, (order) => this.#look(order).catch(() => blind));
+  }
+
+  served(module: string): readonly ServedVip[] {
+    return this.#ports.fabric.devices().flatMap((device) => device.served(module));
+  }
+
+  /** A bond may answer with the address of any of its cards. */
+  macs({ device, farmMac }: ServedVip): ProbeOrder['macs'] {
+    const { devices } = this.#around();
+    const usual = farmMac ?? devices.find(({ name }) => name === device)?.mac ?? '';
+    return [usual, ...new Set(devices.map(({ mac }) => mac))];
+  }
+
+  listeners(): Promise<readonly Socket[]> {
+    const nowMs = this.#ports.nowMs();
+    if (this.#listeners === null || nowMs >= this.#listeners.untilMs)
+      this.#listeners = { value: listeningSockets(['tcp']), untilMs: nowMs + listenersValidMs };
+    return this.#listeners.value;
+  }
+
+  forgetListeners(): void {
+    this.#listeners = null;
+  }
+
+  async hasClients(addr: string): Promise<boolean> {
+    const { lists } = await this.#ports.fabric.link.connections([addr]);
+    return lists.some((list) => list.length > 0);
+  }
+
+  async observe(config: ModuleConfig, order: ProbeOrder, turn: number) {
+    const all = this.#observers(config);
+    const first = turn % all.length;
+    let last: Round['observation'] = null;
+    for (const { id, name } of [...all.slice(first), ...all.slice(0, first)].slice(
+      0,
+      observersMax,
+    )) {
+      const seen = await this.#orders.ask(id, order);
+      if (seen === null) continue;
+      last = { ...seen, observer: name };
+      if (seen.way !== 'blind') break;
+    }
+    return last;
+  }
+
+  async pingRouters(config: ModuleConfig, vip: ServedVip, order: ProbeOrder) {
+    const origin = this.#around().originFor(vip.addr, vip.device);
+    const bucket = vip.bucketFor('icmp');
+    // An older server of a farm would forward the reply by its hash.
+    const isMixed = this.#others(config).some(({ id }) => !this.#orders.understands(id));
+    if (origin === null || bucket === null || (isMixed && isShared(config))) return null;
+    return pingRouters(origin, order, (router) => this.#ports.fabric.probeTag(router, bucket));
+  }
+
+  /** Returns the servers that are alive, beginning after this one, so that all share the work. */
+  #others({ name }: ModuleConfig): readonly ClusterNode[] {
+    const { cluster, me, peer } = this.#ports;
+    const alive = cluster().nodes.filter(({ id }) => id !== me && !peer(id, name).isLost);
+    return alive.toSorted((a, b) => Number(a.id < me) - Number(b.id < me) || a.id - b.id);
+  }
+
+  #observers(config: ModuleConfig): readonly ClusterNode[] {
+    const { me, peer } = this.#ports;
+    const { observer } = probeOf(config);
+    const able = this.#others(config).filter(({ id }) => this.#orders.understands(id));
+    if (observer !== null && observer !== me) return able.filter(({ id }) => id === observer);
+    const members = able.filter(
+      ({ id }) => config.servers.includes(id) || peer(id, config.name).runs,
+    );
+    // A distant copy is usually in another network, and would report a failure that is none.
+    const isDistant = (id: number) => config.rfs?.distant.some(({ node }) => node === id);
+    return (members.length > 0 ? members : able).filter(({ id }) => !isDistant(id));
+  }
+
+  async #look(order: ProbeOrder): Promise<Observation> {
+    const { fabric, module } = this.#ports;
+    const device = fabric.devices().find((one) => one.moduleOf(order.addr) !== undefined);
+    const config = module(device?.moduleOf(order.addr) ?? '')?.config;
+    const origin = this.#around().originFor(order.addr, device?.name);
+    if (origin === null) return blind;
+    return new Probe(order, {
+      ...origin,
+      tagOf: (bucket) => fabric.probeTag(origin.addr, bucket),
+      isFiltered: device !== undefined,
+      isMember: (mac) =>
+        (config === undefined || isShared(config)) && fabric.serverOf(mac) !== null,
+    }).run();
+  }
+
+  #around(): Surroundings {
+    const nowMs = this.#ports.nowMs();
+    if (this.#surroundings === null || nowMs >= this.#surroundings.untilMs) {
+      const value = new Surroundings(this.#ports.fabric.link);
+      this.#surroundings = { value, untilMs: nowMs + value.validMs };
+    }
+    return this.#surroundings.value;
+  }
+}
+
+/** Returns whether several servers have the addresses of a module at once. */
+const isShared = ({ service, float }: ModuleConfig): boolean =>
+  service.mode === 'farm' && float === undefined;

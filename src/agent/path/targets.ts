@@ -1,0 +1,122 @@
+/** Chooses the ports of a virtual IP that are probed, and the request for each. */
+import type { CheckConfig, ModuleConfig, ReadyConfig } from '../../config/model.ts';
+import type { Socket } from '../../core/checks/services.ts';
+import type { ProbeRequest } from './orders.ts';
+
+export interface Target {
+  readonly port: number;
+  readonly request: ProbeRequest | null;
+  readonly timeoutMs: number;
+  /** True if clients are known to need it. Any other port counts once it has answered. */
+  readonly isRequired: boolean;
+}
+
+type Check = ReadyConfig | Extract<CheckConfig, { kind: 'tcp' | 'http' | 'greeting' }>;
+
+/** These servers count connections without a login, and block their senders. */
+const resentful: readonly string[] = ['mysql', 'ssh'];
+/** The services that a module which names no port is assumed to offer, if they listen. */
+const usualPorts = [
+  80, 443, 25, 53, 389, 445, 636, 993, 1883, 2049, 3306, 5432, 5672, 6379, 6443, 8080, 8443,
+];
+const localHost = String.raw`(?:localhost|127\.0\.0\.1|\[::1\])`;
+const localUrl = new RegExp(String.raw`\b(https?)://${localHost}(?::(\d+))?(/[\w./~%=?-]*)?`);
+
+const isLocal = (addr: string): boolean => /^(localhost$|127\.|::1$)/.test(addr);
+
+/**
+ * `listeners` are the TCP sockets that listen on this server. `proven` are the ports that have
+ * answered before, which stay when their application ends.
+ */
+export function targetsOf(
+  config: ModuleConfig,
+  addr: string,
+  listeners: readonly Socket[],
+  proven: ReadonlySet<number>,
+): readonly Target[] {
+  const isHere = (one: Check): boolean => isLocal(one.addr) || one.addr === addr;
+  const gate = config.ready === null || config.ready.kind === 'script' ? [] : [config.ready];
+  const checks = [...gate, ...config.checks.flatMap(asCheck)].filter(isHere);
+  const urls = (config.float?.tracks ?? []).flatMap(({ target }) => urlIn(target));
+  const target = (port: number, isRequired: boolean): Target => {
+    const own = checks.find((one) => one.port === port && one.kind !== 'tcp');
+    const url = urls.find((one) => one.port === port) ?? webPort(port);
+    const request = own === undefined ? url && anyAnswer(url) : requestOf(own);
+    return { port, request, timeoutMs: own?.timeoutMs ?? 0, isRequired };
+  };
+  if (config.probe?.ports.length) return config.probe.ports.map((port) => target(port, true));
+
+  const open: readonly Socket[] = listeners.filter((one) =>
+    ['0.0.0.0', '::', addr].includes(one.addr),
+  );
+  const listens = (port: number, among = open): boolean => among.some((one) => one.port === port);
+  const main = Number(config.user?.vars['PORT']);
+  const named = [...gate.filter(isHere).map(({ port }) => port), ...rulePorts(config, addr)];
+  const required = [
+    ...(listens(main, listeners) ? [main] : []),
+    ...named.filter((one) => listens(one)),
+  ];
+  // Nothing listens at the published port of a container.
+  const possible = [...named, ...[...checks, ...urls].map(({ port }) => port)].filter(
+    (port) => listens(port) || !listens(port, listeners),
+  );
+  const bound = open.filter((one) => one.addr === addr).map(({ port }) => port);
+  const guessed =
+    required.length > 0 ? [] : [...usualPorts.filter((one) => listens(one)), ...bound];
+  const ports = new Set([...required, ...proven, ...possible, ...guessed]);
+  return [...ports].filter((port) => port > 0).map((port) => target(port, required.includes(port)));
+}
+
+function asCheck(check: CheckConfig): Check[] {
+  const hasPort = check.kind === 'tcp' || check.kind === 'http' || check.kind === 'greeting';
+  return hasPort && (check.when === 'prim' || check.when === 'both') ? [check] : [];
+}
+
+function rulePorts({ vip }: ModuleConfig, addr: string): readonly number[] {
+  return (vip?.groups ?? [])
+    .flatMap(({ rules }) => rules)
+    .filter(({ proto, virtualAddr }) => proto === 'tcp' && (virtualAddr ?? addr) === addr)
+    .flatMap(({ portLow, portHigh }) => (portLow === portHigh ? portLow : []));
+}
+
+function requestOf(check: Check): ProbeRequest | null {
+  if (check.kind === 'http') {
+    const { path, tls = false, host, addr, status = [[200, 399]] } = check;
+    const text = 'text' in check ? check.text : null;
+    // The same name leads to the same virtual host as in the local check.
+    return {
+      kind: 'http',
+      path,
+      tls,
+      site: host ?? (addr.includes(':') ? null : addr),
+      status,
+      text,
+    };
+  }
+  const protocol = check.kind === 'greeting' ? check.protocol : undefined;
+  return protocol === undefined || resentful.includes(protocol)
+    ? null
+    : { kind: 'greeting', protocol };
+}
+
+interface Url {
+  readonly port: number;
+  readonly path: string;
+  readonly tls: boolean;
+}
+
+/** Finds the page that a command such as `curl -f http://localhost/health` asks for. */
+function urlIn(command: string): Url[] {
+  const [, scheme, port, path = '/'] = localUrl.exec(command) ?? [];
+  const tls = scheme === 'https';
+  const number = Number(port ?? (tls ? 443 : 80));
+  return scheme === undefined || number > 65_535 ? [] : [{ port: number, path, tls }];
+}
+
+const webPort = (port: number): Url | null =>
+  port === 80 || port === 443 ? { port, path: '/', tls: port === 443 } : null;
+
+/** Nobody has said what this page should answer, so anything but a server error will do. */
+function anyAnswer({ path, tls }: Url): ProbeRequest {
+  return { kind: 'http', path, tls, site: null, status: [[100, 499]], text: null };
+}

@@ -1,0 +1,139 @@
+/**
+ * Judges one round of probes. Networks differ in what they allow, so it matters what has worked
+ * before: a router that has never answered a ping says nothing, but one that stops answering does.
+ */
+import { type CodedReason, reason } from '../../messages/reason.ts';
+import {
+  type PathEvidence,
+  type PathState,
+  pathStates,
+  pingPort,
+  type PortResult,
+  type Round,
+} from './types.ts';
+
+/** What has worked at least once under the present configuration. */
+export interface Proven {
+  readonly address: boolean;
+  readonly ports: ReadonlySet<number>;
+  readonly requests: ReadonlySet<number>;
+  readonly routers: ReadonlySet<string>;
+}
+
+export const nothingProven: Proven = {
+  address: false,
+  ports: new Set(),
+  requests: new Set(),
+  routers: new Set(),
+};
+
+type Finding = readonly [PathState, CodedReason];
+type Seen = NonNullable<Round['observation']>;
+
+export const isOpen = ({ outcome }: PortResult): boolean =>
+  outcome !== 'silent' && outcome !== 'refused';
+
+export const isFailure = (state: PathState): boolean => state === 'failed' || state === 'partial';
+
+export function provenAfter(before: Proven, { observation, routers }: Round): Proven {
+  const { way, ports = [] } = observation ?? {};
+  const answered = ports.filter(({ outcome }) => outcome === 'answered');
+  const echoing = (routers ?? []).filter(({ outcome }) => outcome === 'answered');
+  return {
+    address: before.address || way === 'direct' || way === 'router',
+    ports: new Set([...before.ports, ...ports.filter(isOpen).map(({ port }) => port)]),
+    requests: new Set([...before.requests, ...answered.map(({ port }) => port)]),
+    routers: new Set([...before.routers, ...echoing.map(({ router }) => router)]),
+  };
+}
+
+export function assess(round: Round, proven: Proven): PathEvidence {
+  const observed = observerFinding(round, proven);
+  const rank = ([state]: Finding): number => pathStates.indexOf(state);
+  const [state, why] = routerFindings(round, proven, observed[0] === 'answered').reduce(
+    (worst, one) => (rank(one) > rank(worst) ? one : worst),
+    observed,
+  );
+  return { addr: round.addr, state, reason: why };
+}
+
+export const isRouted = ({ routers }: Round): boolean =>
+  routers?.some(({ outcome }) => outcome === 'answered') ?? false;
+
+function observerFinding(round: Round, proven: Proven): Finding {
+  const { node, addr, farmMac, observation: seen, seemsServed } = round;
+  const unobserved = (why: CodedReason): Finding => [
+    'unobserved',
+    reason('HF-PATH-006', { node, addr, reason: why }),
+  ];
+  if (seen === null) return unobserved(reason('noObserver'));
+  const { observer, way, stranger } = seen;
+  if (way === 'blind') return unobserved(reason('observerBlind', { observer }));
+  if (stranger !== null) return ['partial', reason('HF-PATH-003', { addr, mac: stranger })];
+  if (way === 'undelivered' && farmMac !== null)
+    return ['failed', reason('HF-AGENT-026', { addr, node, mac: farmMac })];
+  if (way !== 'unresolved') return portFinding(round, seen, proven);
+  if (!proven.address && (isRouted(round) || seemsServed))
+    return unobserved(reason('observerBlind', { observer }));
+  return [isRouted(round) ? 'partial' : 'failed', reason('HF-AGENT-027', { addr, node })];
+}
+
+function portFinding(round: Round, { observer, ports }: Seen, proven: Proven): Finding {
+  const { node, addr, required, seemsServed } = round;
+  const names = { node, addr, observer };
+  const hasWorked = (one: PortResult): boolean =>
+    (isOpen(one) ? proven.requests : proven.ports).has(one.port);
+  // A health page is often allowed only from the server itself.
+  const isGood = (one: PortResult): boolean =>
+    isOpen(one) && one.outcome !== 'failed' && !(one.outcome === 'declined' && hasWorked(one));
+  const good = ports.filter(isGood);
+  const bad = ports.filter((one) => !isGood(one));
+  const isRequired = ({ port }: PortResult): boolean => required.includes(port);
+  const certain = bad.find((one) => hasWorked(one) || (isRequired(one) && !seemsServed));
+  if (certain !== undefined) {
+    const isPartial = good.length > 0 || certain.port === pingPort;
+    return [isPartial ? 'partial' : 'failed', portFault(certain, names)];
+  }
+  const doubted = bad.find(
+    (one) => isRequired(one) || isOpen(one) || (good.length === 0 && one.port !== pingPort),
+  );
+  if (doubted !== undefined) return ['doubtful', portFault(doubted, names)];
+  const {
+    port = pingPort,
+    outcome,
+    detail = '',
+  } = good.find((one) => one.outcome === 'answered') ?? good[0] ?? {};
+  if (port === pingPort) return ['answered', reason('probeReached', names)];
+  if (outcome !== 'answered') return ['answered', reason('probeAccepted', { ...names, port })];
+  return ['answered', reason('probeAnswered', { ...names, port, request: detail })];
+}
+
+function portFault(
+  { port, outcome, detail }: PortResult,
+  names: Readonly<Record<'node' | 'addr' | 'observer', string>>,
+): CodedReason {
+  if (port === pingPort) return reason('HF-PATH-012', names);
+  if (outcome !== 'silent' && outcome !== 'refused')
+    return reason('HF-PATH-002', { ...names, port, reason: detail });
+  const why = outcome === 'silent' ? reason('probeSilent') : reason('probeRefused');
+  return reason('HF-PATH-001', { ...names, port, reason: why });
+}
+
+function routerFindings(round: Round, proven: Proven, isAnswered: boolean): readonly Finding[] {
+  const { node, addr, routers, seemsServed } = round;
+  if (routers === null) return [];
+  const lost = (router: string) => reason('HF-PATH-005', { node, addr, router });
+  // A server that has lost its routes receives requests, and cannot answer them.
+  if (routers.length === 0) return [...proven.routers].map((one) => ['partial', lost(one)]);
+  return routers.flatMap(({ router, isDefault, outcome }): Finding[] => {
+    const hasWorked = proven.routers.has(router);
+    if (outcome === 'answered') return [];
+    if (outcome === 'misled') {
+      const why = reason('HF-PATH-004', { node, addr, router });
+      if (!hasWorked && seemsServed) return [['doubtful', why]];
+      return [[isAnswered || isRouted(round) ? 'partial' : 'failed', why]];
+    }
+    if (hasWorked) return [['partial', lost(router)]];
+    return outcome === 'unresolved' && isDefault ? [['doubtful', lost(router)]] : [];
+  });
+}

@@ -1,0 +1,54 @@
+/** Errors of the area HF-PATH: what the path probes have found, or why they cannot tell. */
+const trace = '`holdfast trace {addr}` shows where the packets go.';
+
+export const pathErrors = {
+  'HF-PATH-001': {
+    sentence: '{observer} cannot connect to port {port} of {addr} on {node}: {reason}',
+    hint: `Check that the application listens at that address, and that the firewalls admit {observer}. ${trace} If clients do not use this port, name theirs in <probe ports>.`,
+  },
+  'HF-PATH-002': {
+    sentence: 'a request from {observer} to port {port} of {addr} fails on {node}: {reason}',
+    hint: 'The network works, so look at the application on {node}, and at what it depends on.',
+  },
+  'HF-PATH-003': {
+    sentence: 'another machine, with the MAC address {mac}, answers for {addr}',
+    hint: `Take the address away from that machine. ${trace}`,
+  },
+  'HF-PATH-004': {
+    sentence:
+      'the router {router} answers the own address of {node}, but its packets for {addr} do not arrive there',
+    hint: 'Look for an old or static ARP entry for {addr} on the router. A network that ignores announcements, as clouds do, needs `move_clients`. If the router only refuses pings from that address, set <probe routers="off">.',
+  },
+  'HF-PATH-005': {
+    sentence: '{node} does not reach the router {router}, behind which clients of {addr} may be',
+    hint: 'Check the router, and the routes and the switch port of {node}. If the change is intended, `holdfast config {module}` makes the probes start afresh.',
+  },
+  'HF-PATH-006': {
+    sentence: 'nobody can observe whether {node} answers at {addr}, because {reason}',
+    hint: 'Another server of the cluster must be able to reach the address. <probe observer> names one that stands where the clients are.',
+  },
+  'HF-PATH-007': {
+    sentence: 'no other machine has seen a recent answer of {node} at {addr}',
+    hint: 'A probe follows within seconds of a move. `holdfast risk list {module}` sends one now.',
+  },
+  'HF-PATH-008': {
+    sentence: 'the path probes are switched off, so nobody observes whether clients are answered',
+    hint: 'Remove enabled="off" from <probe> in userconfig.xml.',
+  },
+  'HF-PATH-009': {
+    sentence: 'the probes of {addr} on {node} fail again and again, most recently because {reason}',
+    hint: 'Look for packet loss, and for an application that fails only some of its requests. This ends after a minute without failures.',
+  },
+  'HF-PATH-010': {
+    sentence: '{node} runs an older version of Holdfast, whose answers cannot be observed',
+    hint: 'Update Holdfast on {node}.',
+  },
+  'HF-PATH-011': {
+    sentence: 'the application on {node} does not pass its health check',
+    hint: '`holdfast why {module} -H {node}` shows the reason. Recovery begins after the configured number of failures.',
+  },
+  'HF-PATH-012': {
+    sentence: '{node} does not answer the pings of {observer} at {addr} any more',
+    hint: `Check the firewall of {node}. ${trace} With <probe ports>, the probes connect to the application instead.`,
+  },
+} as const;
