@@ -11,6 +11,7 @@ import type {
   Unprotected,
 } from '../../contract/protect.ts';
 import { HoldfastError } from '../../errors.ts';
+import { Pace } from '../../system/pace.ts';
 import { within } from '../../system/time-limit.ts';
 import type { Io } from '../io.ts';
 import { risksText } from '../protection-text.ts';
@@ -143,11 +144,12 @@ async function withProgress(
   module: string,
   work: Promise<Protected>,
 ): Promise<Protected> {
+  const pace = new Pace(lookMs);
   for (let last = '', nextMs = 0; ; ) {
-    const result = await within(lookMs, work, () => null);
+    const result = await within(pace.pauseMs, work, () => null);
     if (result !== null) return result;
-    const all = await client
-      .ask<ProtectProgress[]>({ method: 'GET', path: '/protect' })
+    const all = await pace
+      .timed(() => client.ask<ProtectProgress[]>({ method: 'GET', path: '/protect' }))
       .catch(() => []);
     const now = all.find((one) => one.module === module);
     if (now === undefined || now.text === last || (now.copy !== null && io.nowMs() < nextMs))

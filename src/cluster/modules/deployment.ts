@@ -7,6 +7,7 @@ import { hasNotStarted } from '../../agent/hosted-module.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
 import { reasonsOf } from '../../messages/legacy.ts';
 import { isReason } from '../../messages/reason.ts';
+import { Pace } from '../../system/pace.ts';
 
 /** Servers that start together. The next stage begins when all of them are ready. */
 export interface Stage {
@@ -80,9 +81,10 @@ export async function runStage(observer: Observer, stage: Stage): Promise<void> 
   };
   observer.signal?.throwIfAborted();
   await stage.start();
-  for (let activeMs = performance.now(); ; await delay(lookMs)) {
+  const pace = new Pace(lookMs);
+  for (let activeMs = performance.now(); ; await delay(pace.pauseMs)) {
     observer.signal?.throwIfAborted();
-    const seen = await Promise.all(nodes.map(look));
+    const seen = await pace.timed(() => Promise.all(nodes.map(look)));
     const late = seen.find(({ status }) => !isReady(status));
     if (late === undefined) break;
     const isBusy = await stage.advance?.(seen.map(({ status }) => status));
