@@ -1,6 +1,6 @@
 /**
  * Decides when the virtual IPs of this server are probed. The probes only observe: no state machine
- * knows of them, so a fault of theirs can move nothing. See docs/internals/path-probe.md.
+ * knows of them, so a fault of theirs can move nothing.
  */
 import { virtualAddrsOf } from '../../config/conflicts.ts';
 import { probeOf } from '../../config/probe.ts';
