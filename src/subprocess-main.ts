@@ -4,6 +4,7 @@ import { setPriority } from 'node:os';
 import type { Answer, Task, TaskName } from './system/subprocess.ts';
 import { HoldfastError, messageOf } from './errors.ts';
 import { lookAtDirectories } from './agent/configuration/directories.ts';
+import { examineScripts } from './agent/float/script-faults.ts';
 import { inspectFiles } from './agent/inspection/files.ts';
 import { searchLinks } from './agent/inspection/links.ts';
 import { restoreFiles, viewQuarantine } from './agent/mirror/quarantine/listing.ts';
@@ -26,6 +27,7 @@ const tasks: Readonly<Record<TaskName, Task>> = {
   reader: async (input) => (await pki()).signReader(input),
   rename: async (input) => (await pki()).signRenamed(input),
   restore: restoreFiles,
+  scripts: examineScripts,
   trace: async (order) => (await import('./trace/capture.ts')).capture(order),
 };
 

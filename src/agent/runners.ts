@@ -5,6 +5,7 @@ import type { CheckPorts } from './app/checks.ts';
 import type { Configured } from './configuration/active-config.ts';
 import type { Exchange } from './peers/exchange.ts';
 import { Notify } from './float/notify.ts';
+import { FloatingRoutes } from './float/routes.ts';
 import { FloatFarm } from './float/runner.ts';
 import type { Hosted } from './hosted-module.ts';
 import type { NodeContext } from './node-parts.ts';
@@ -77,10 +78,17 @@ export class Runners {
       record: (...event) => record(name, ...event),
       openFarm: (config, hooks) => {
         if (config.float === undefined) return exchange.openFarm(config, leaseSlot, hooks);
-        notify ??= new Notify(name, ports);
+        notify ??= new Notify(name, ports, () => routes.done);
         const { link, links } = fabric;
         const serverOf = (mac: string) => fabric.serverOf(mac);
-        const more = { link, links, serverOf, notify, clients: this.mirrors.clients(ports) };
+        const more = {
+          link,
+          links,
+          serverOf,
+          notify,
+          routes,
+          clients: this.mirrors.clients(ports),
+        };
         return exchange.openFarm(
           config,
           leaseSlot,
@@ -89,13 +97,16 @@ export class Runners {
             new FloatFarm(config, nodes, timing, { ...ports, ...farm, ...more }),
         );
       },
-      notified: () => notify?.done,
+      notified: () => notify?.done.then(() => routes.done),
       closeFarm: (farm) => exchange.closeFarm(farm),
       replayPeers: (farm) => exchange.replayPeers(name, farm),
       silence: () => exchange.silence(name),
       alert: (...alert) => alerts.set(...alert),
       changed: () => {},
     };
+    const routes = new FloatingRoutes(name, { ...ports, links: fabric.links });
+    // The previous agent may have ended while the module was stopping.
+    if (!runtime?.farm) routes.set([]);
     return ports;
   }
 }

@@ -19,6 +19,13 @@ export interface TrackConfig {
   readonly user: string | null;
 }
 
+export interface RouteConfig {
+  /** The words after `ip route add`, separated by single blanks. */
+  readonly to: string;
+  /** The only server to which it applies, or null. */
+  readonly host: string | null;
+}
+
 export interface FloatConfig {
   /** The priority of every node of cluster.xml, by id. A node with 0 never holds the addresses. */
   readonly priorities: Readonly<Record<number, number>>;
@@ -28,4 +35,8 @@ export interface FloatConfig {
   /** A script in bin/, or null. */
   readonly notify: string | null;
   readonly tracks: readonly TrackConfig[];
+  /** The routes that the holder has. */
+  readonly routes?: readonly RouteConfig[];
+  /** Whether root refuses to run the program of a track if other users can change it. */
+  readonly scriptSecurity?: boolean;
 }

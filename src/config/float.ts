@@ -1,6 +1,6 @@
 /** Reads `<float>`, and the `<vip>` that belongs to it. */
 import { belowBin, childOf, childrenOf, type Fields } from './fields.ts';
-import type { FloatConfig, TrackConfig } from './float-model.ts';
+import type { FloatConfig, RouteConfig, TrackConfig } from './float-model.ts';
 import type { ClusterConfig, ModuleConfig } from './model.ts';
 import { suggestion } from './suggest.ts';
 import { readVip } from './vip.ts';
@@ -26,12 +26,21 @@ export function readFloat(
     fields.problems.warning('HF-FLOATING-004', element.line);
   }
   const priorities = readPriorities(element, fields, cluster);
+  const routes = childrenOf(element, 'route').map((route) => readRoute(route, fields, cluster));
   const vip = childOf(service, 'vip');
   const wrong = vip === undefined ? element : misfitOf(vip, fields);
   if (wrong !== undefined) fields.problems.error('HF-FLOATING-001', wrong.line);
   return {
     vip: wrong === undefined ? readVip(vip, 'mirror', fields, cluster) : null,
-    float: { priorities, preempt, preemptDelayMs, notify: notify || null, tracks },
+    float: {
+      priorities,
+      preempt,
+      preemptDelayMs,
+      notify: notify || null,
+      tracks,
+      ...(routes.length > 0 && { routes }),
+      ...(fields.on(element, 'script_security') && { scriptSecurity: true }),
+    },
   };
 }
 
@@ -82,6 +91,16 @@ function readPriorities(
     fields.problems.error('HF-FLOATING-003', float.line);
   }
   return priorities;
+}
+
+function readRoute(element: Element, fields: Fields, { nodes }: ClusterConfig): RouteConfig {
+  const name = fields.text(element, 'host');
+  const names = nodes.map((node) => node.name);
+  if (name !== '' && !names.includes(name)) {
+    const values = { name, suggestion: suggestion(name, names), allowed: names.join(', ') };
+    fields.problems.error('HF-CONFIG-090', fields.line(element, 'host'), values);
+  }
+  return { to: fields.text(element, 'to').replace(/\s+/g, ' '), host: name || null };
 }
 
 function readTrack(element: Element, fields: Fields): TrackConfig {

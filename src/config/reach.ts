@@ -86,6 +86,8 @@ export function checkReach(
         warnings.push(new HoldfastError('HF-CONFIG-140', values, place));
       } else if (found === null && hasOwnNetwork(config, iface, addr)) {
         continue;
+      } else if (found === null && own.length > 0 && isRouted(config, iface, addr, all)) {
+        continue;
       } else if (found === null) {
         warnings.push(new HoldfastError('HF-CONFIG-141', { addr, where: placeOf(iface) }, place));
       } else if (what !== null) {
@@ -102,6 +104,25 @@ function hasOwnNetwork({ service }: ModuleConfig, iface: VipInterface, addr: str
   const found = iface.virtualInterface?.addrs.find((one) => one.addr === addr);
   const whole = parseAddress(addr)?.family === 'ipv4' ? 32 : 128;
   return service.mode === 'light' && found !== undefined && found.prefix < whole;
+}
+
+/**
+ * Returns whether a floating address is meant to be outside the server's networks: its device is
+ * named, and it stands alone or has a route to its network.
+ */
+function isRouted(
+  { float }: ModuleConfig,
+  iface: VipInterface,
+  addr: string,
+  all: readonly OwnAddress[],
+): boolean {
+  // If another device is in its network, the wrong one was probably named.
+  if (float === undefined || iface.name === null || nearest(all, addr) !== null) return false;
+  const prefix = iface.virtualInterface?.addrs.find((one) => one.addr === addr)?.prefix ?? 0;
+  const network = `${networkOf(addr, prefix)}/${prefix} `;
+  return (
+    !isNear({ addr, prefix }, addr) || (float.routes ?? []).some(({ to }) => to.startsWith(network))
+  );
 }
 
 /**

@@ -15,6 +15,7 @@ const inModule: Readonly<Record<string, string>> = {
   heart: 'servers',
   distant: 'node',
   host: 'name',
+  route: 'host',
   address: 'node',
 };
 

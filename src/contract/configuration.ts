@@ -26,6 +26,13 @@ export interface Draft {
   readonly template: string | null;
   /** Its userconfig.xml; null means the installed one. */
   readonly xml: string | null;
+  readonly trial?: Trial | undefined;
+}
+
+/** Asks only whether the checks, scripts and devices of `<float>` work. This runs the checks. */
+export interface Trial {
+  /** The commands that the module's notify script calls. They are read, but not run. */
+  readonly notifiers: readonly string[];
 }
 
 /** What a module needs on a server, and what the server has. */
@@ -58,6 +65,8 @@ export interface Prerequisite {
   readonly text: string;
   /** The command that helps, for root on this server; empty if there is none. */
   readonly command: string;
+  /** In a trial, the command or the device that this is about. */
+  readonly subject?: string;
 }
 
 /** A fact that must or should be the same on all servers of the module. */

@@ -32,7 +32,7 @@ export const floatSetupErrors = {
   },
   'HF-FLOAT-008': {
     sentence: '{reason}',
-    hint: 'Choose a free address in a network that all servers are on; `ip addr` lists them. For an address that is routed to them, install the ready-made module `float` and name the device in its <interface>.',
+    hint: 'Choose a free address in a network that all servers are on; `ip addr` lists them. For an address that is routed to them, name the device, as in 192.0.2.9/32@eth0.',
   },
   'HF-IMPORT-001': {
     sentence: 'the configuration of keepalived cannot be read: {reason}',

@@ -23,6 +23,8 @@ export interface Float {
   readonly tracks: readonly Track[];
   /** Lines of shell, which find the new state in `$1`. */
   readonly notify: readonly string[];
+  readonly routes?: readonly { readonly to: string; readonly host?: string }[];
+  readonly scriptSecurity?: boolean;
 }
 
 export const userconfig = 'conf/userconfig.xml';
@@ -80,15 +82,18 @@ export function floatFiles(float: Float, origin: string): ModuleFiles {
 
 const time = (ms: number | undefined) => (ms === undefined ? undefined : formatDuration(ms));
 
-function floatElement({ preemptMs, priorities, tracks, notify }: Float): readonly string[] {
+function floatElement(float: Float): readonly string[] {
+  const { preemptMs, priorities, tracks, notify, routes = [] } = float;
   const names = new Set<string>();
   const settings = {
     preempt: preemptMs === null ? 'off' : 'on',
     preempt_delay: time(preemptMs || undefined),
     notify: notify.length === 0 ? undefined : 'notify',
+    script_security: float.scriptSecurity ? 'on' : undefined,
   };
   return element('float', settings, [
     ...priorities.flatMap(([name, priority]) => element('host', { name, priority })),
+    ...routes.flatMap((route) => element('route', route)),
     ...tracks.flatMap(({ name, kind, target, intervalMs, timeoutMs, ...rest }) =>
       element('track', {
         name: freeName(name, names),

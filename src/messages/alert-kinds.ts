@@ -366,6 +366,7 @@ const moduleKinds = {
   unfit: ofModule(260, 'unfit', 'shown', 'The secondary of a mirror would not take over, because a check with the action `wait` fails.', why),
   track: ofModule(292, 'track:{name}', 'shown', 'A track of floating addresses is down, so that this server is unfit or has a lower priority.', why),
   notify: ofModule(293, 'notify', 'no', 'The notify script of floating addresses has failed.', '`holdfast log -m {module}` shows what it printed. It runs again at the next change of the role.'),
+  floatRoute: ofModule(289, 'route', 'yes', 'A route of floating addresses cannot be added or deleted.', 'Correct the route in the module, or repair its device. It is tried again every two seconds.'),
   duplicate: ofModule(225, 'duplicate.{address}', 'yes', 'Another machine uses a virtual IP.', 'Take {address} away from that machine.', { hold: 'short' }),
   gateway: ofModule(226, 'gateway.{address}', 'no', 'The gateway has not confirmed the move of a virtual IP.', 'Check whether the router accepts gratuitous ARP.'),
   delivery: ofModule(227, 'delivery.{address}', 'yes', 'The path probes of a virtual IP on this server have failed for 20 s.', '`holdfast risk list {module}` shows the remedy, and `holdfast trace {address}` where the packets go.'),

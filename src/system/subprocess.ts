@@ -22,6 +22,7 @@ export type TaskName =
   | 'reader'
   | 'rename'
   | 'restore'
+  | 'scripts'
   | 'trace';
 export type Task = (input: never) => Promise<unknown>;
 

@@ -15,6 +15,7 @@ import { templateFolder } from '../../module/templates.ts';
 import type { Configured, Entry } from './active-config.ts';
 import type { Draft, Prepared, Prerequisite } from '../../contract/configuration.ts';
 import type { lookAtDirectories, Place } from './directories.ts';
+import { tryFloat } from '../float/trial.ts';
 import type { NodeParts } from '../node-parts.ts';
 import { messageOf } from '../../errors.ts';
 
@@ -40,7 +41,13 @@ export async function findPrerequisites(
 ): Promise<Prepared> {
   const { paths } = ports;
   const xml = draft.xml ?? (await readUserconfig(paths, module));
-  const { config } = ports.configured.parse(module, xml);
+  const { config, errors } = ports.configured.parse(module, xml);
+  if (draft.trial !== undefined) {
+    if (config === null) throw errors[0];
+    const devices = ports.fabric.link.devices();
+    const prerequisites = await tryFloat(config, { paths, node: ports.name }, draft.trial, devices);
+    return { prerequisites, shared: [], hasFiles: false };
+  }
   if (config === null) return { prerequisites: [], shared: [], hasFiles: false };
   const dirs = config.rfs?.directories.map(({ dir }) => dir) ?? [];
   const places = await lookAt(dirs, doIt);
@@ -80,9 +87,13 @@ async function takenAddresses(
   const wanted = vipsOf(config, null).filter(({ addr }) => !known.includes(addr));
   const answers = wanted.map(async ({ addr }): Promise<readonly Prerequisite[]> => {
     const near = nearest(fabric.link.addresses(), addr);
+    const named = config.vip?.interfaces.find(({ virtualInterface }) =>
+      virtualInterface?.addrs.some((one) => one.addr === addr),
+    );
+    const device = near?.device ?? (config.float && named?.cards[0]);
     // The review reports an address that is in no network of this server, or belongs to it.
-    if (near === null || near.addr === addr) return [];
-    const mac = await fabric.link.probe(near.device, addr, probeMs).catch(() => null);
+    if (device === undefined || near?.addr === addr) return [];
+    const mac = await fabric.link.probe(device, addr, probeMs).catch(() => null);
     if (mac === null) return [met(`No machine answers for ${addr}.`)];
     const text = `${addr} belongs to another machine, with the MAC address ${mac}. Choose a free address.`;
     return [{ state: 'missing', text, command: '' }];

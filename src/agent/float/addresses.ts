@@ -4,10 +4,12 @@ import type { ModuleConfig } from '../../config/model.ts';
 import type { Link } from '../../native/link.ts';
 import { clearAddresses, MirrorVip, type MirrorVipPorts } from '../mirror/vip/primary.ts';
 import { gatewayOf } from '../network/gateway-table.ts';
+import type { FloatingRoutes } from './routes.ts';
 
 export interface AddressPorts
   extends Omit<MirrorVipPorts, 'closeDevices' | 'gatewayOf' | 'confirmed'> {
   readonly link: Link;
+  readonly routes?: FloatingRoutes;
   /** Called when the addresses have come or gone. */
   readonly changed: () => void;
   /** Called with a sentence if the kernel does not accept the addresses. */
@@ -21,6 +23,7 @@ export class FloatingAddresses {
   /** Null until the first order, because a previous agent may have left the addresses here. */
   #isWanted: boolean | null = null;
   #changes = 0;
+  #isAbandoned = false;
 
   constructor(config: ModuleConfig, ports: AddressPorts) {
     this.#config = config;
@@ -57,6 +60,7 @@ export class FloatingAddresses {
     else if (isWanted) this.#perform('open');
     else this.#close();
     this.#isWanted = isWanted;
+    this.#moveRoutes();
   }
 
   reannounce(): void {
@@ -64,10 +68,13 @@ export class FloatingAddresses {
   }
 
   abandon(): void {
+    this.#isAbandoned = true;
     this.#vip.abandon();
+    this.#ports.routes?.abandon();
   }
 
   forget(): void {
+    this.#ports.routes?.set([]);
     this.#ports.alert(this.#alertId, false, 'critical', '');
   }
 
@@ -82,6 +89,10 @@ export class FloatingAddresses {
     }
   }
 
+  #moveRoutes(): void {
+    if (!this.#isAbandoned) this.#ports.routes?.set(this.isOpen ? this.#config.float?.routes : []);
+  }
+
   #close(): void {
     const wasOpen = this.isOpen;
     void this.#vip.dismissClients();
@@ -94,6 +105,7 @@ export class FloatingAddresses {
     this.#changes++;
     void this.#vip.perform(order).then(() => {
       this.#changes--;
+      this.#moveRoutes();
       this.#ports.changed();
     });
   }

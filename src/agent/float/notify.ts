@@ -26,12 +26,19 @@ export class Notify {
   readonly #told: Kept<NotifyWord | null>;
   readonly #processNote: string;
   readonly #due: (readonly [ModuleConfig, NotifyWord])[] = [];
+  readonly #prepared: () => Promise<void>;
   #last: NotifyWord | null = null;
   #done = Promise.resolve();
 
-  constructor(module: string, ports: Omit<TrackPorts, 'links'>) {
+  /** Each call waits for `prepared`, because a script may need the routes of its role. */
+  constructor(
+    module: string,
+    ports: Omit<TrackPorts, 'links'>,
+    prepared = () => Promise.resolve(),
+  ) {
     const base = join(ports.paths.run, 'modules', module);
     this.#ports = ports;
+    this.#prepared = prepared;
     this.#told = new Kept(`${base}.notified`, wordSchema.nullable());
     this.#processNote = `${base}.notifying`;
   }
@@ -74,6 +81,7 @@ export class Notify {
     const { name, user, float } = config;
     const limitMs = scriptTimeoutMs(user, false);
     await this.#awaitFormer(limitMs);
+    await this.#prepared();
     const dirs = moduleDirs(this.#ports.paths, name);
     const log = user?.logging === 'none' ? null : await openUserlog(dirs.log, 'notify', new Date());
     const words = [join(dirs.bin, float?.notify ?? ''), word] as const;

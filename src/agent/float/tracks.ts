@@ -11,11 +11,12 @@ import type { TrackStatus } from '../../contract/float.ts';
 import { type Track, untried } from '../../core/farm/tracks.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { type Group, signalGroup } from '../../module/process.ts';
+import { insecureExit } from '../../module/script-security.ts';
 import { within } from '../../system/time-limit.ts';
 import type { ScriptPorts } from '../app/scripts.ts';
 import type { Links } from '../network/interfaces.ts';
 import { keepForNext, Kept } from '../state/runtime.ts';
-import { failureOf, lateMs, startProgram } from './programs.ts';
+import { failureOf, lateMs, startTrack } from './programs.ts';
 
 export interface TrackPorts extends ScriptPorts {
   readonly links: Pick<Links, 'devices' | 'subscribe'>;
@@ -25,14 +26,6 @@ export interface TrackPorts extends ScriptPorts {
 const keptSchema = z.array(
   z.object({ name: z.string(), state: z.enum(['init', 'up', 'down']), why: z.string() }),
 );
-
-/** The command is not an argument, or `pgrep -f` would find its own shell. */
-const evaluate = 'eval "$HOLDFAST_TRACK"';
-const shellOf = {
-  unit: 'exec systemctl is-active --quiet -- "$HOLDFAST_TRACK"',
-  root: evaluate,
-  user: `exec setpriv --reuid="$1" --regid="$(id -g -- "$1")" --init-groups /bin/sh -c '${evaluate}'`,
-};
 
 const dyingMs = 500;
 
@@ -124,10 +117,8 @@ export class Tracks {
   }
 
   /** Resolves with null or the reason of a failure. Rejects if it cannot tell. */
-  async #look(
-    { name, kind, target, user }: TrackConfig,
-    signal: AbortSignal,
-  ): Promise<string | null> {
+  async #look(track: TrackConfig, signal: AbortSignal): Promise<string | null> {
+    const { name, kind, target } = track;
     if (kind === 'interface') {
       const isUp = this.#ports.links.devices().some((one) => one.up && one.name === target);
       return isUp ? null : `${target} has no link`;
@@ -135,9 +126,7 @@ export class Tracks {
     // A command that cannot be killed is not started a second time.
     let group = this.#running.get(name);
     if (group === undefined) {
-      const script = shellOf[kind === 'unit' ? kind : user === null ? 'root' : 'user'];
-      const words = ['/bin/sh', '-c', script, 'sh', user ?? ''] as const;
-      group = startProgram(this.#config, this.#ports, words, { env: { HOLDFAST_TRACK: target } });
+      group = startTrack(this.#config, this.#ports, track);
       this.#running.set(name, group);
       void group.ended.then(() => this.#running.delete(name));
     }
@@ -149,6 +138,8 @@ export class Tracks {
     // Otherwise, the next check would find the dying command, and count it a second time.
     if (end === null) await within(dyingMs, group.ended, () => null);
     if (end?.error) throw new Error(end.error);
+    if (end?.exit === insecureExit && this.#config.float?.scriptSecurity)
+      return 'it is not run, because users other than root can change its program';
     if (kind === 'exec' || end?.exit === 0) return failureOf(end);
     if (end?.exit === 3 || end?.exit === 4) return `${target} is not active`;
     throw new Error(`systemd does not tell the state of ${target}`);

@@ -14,6 +14,7 @@ import { moduleDirs } from '../../module/name.ts';
 import { runPrerequisites } from '../../module/prerequisites.ts';
 import { inSubprocess } from '../../system/subprocess.ts';
 import { listedUnits } from '../app/listed-units.ts';
+import { ineffectiveTracks } from '../float/trial.ts';
 import type { Hosted } from '../hosted-module.ts';
 import type { NodeContext } from '../node-parts.ts';
 import type { inspectFiles, Known, Role } from './files.ts';
@@ -81,7 +82,12 @@ async function inspectIfSteady(ports: InspectionPorts, module: string): Promise<
   const wallMs = Date.now();
   return untilTransition(ports, module, async (signal) => {
     const look = { ports, hosted, memory, role, key, signal };
-    const parts = await Promise.all([askScript(look), lookAtFiles(look), lookAtNetwork(look)]);
+    const parts = await Promise.all([
+      askScript(look),
+      lookAtFiles(look),
+      lookAtNetwork(look),
+      lookAtTracks(look),
+    ]);
     if (signal.aborted) return null;
     const traits = new Map(parts.flatMap((part) => part.traits).map((one) => [one.name, one]));
     return {
@@ -193,6 +199,19 @@ async function searchAll({ ports, hosted, memory }: Look, scope: Scope): Promise
   const wallMs = performance.now() - beganMs;
   memory.deepLinks = links;
   memory.searchAtMs = beganMs + Math.max(cpuMs * restFactor.cpu, wallMs * restFactor.wall);
+}
+
+async function lookAtTracks({ ports, hosted }: Look): Promise<Part> {
+  try {
+    const findings = (await ineffectiveTracks(hosted.config, ports)).map((text) => ({
+      reason: reason('HF-RISK-060', { text: text.replace(/\.$/, '') }),
+      blocksSwap: false,
+    }));
+    return { findings, traits: [] };
+  } catch (error) {
+    const why = reason('HF-RISK-050', { reason: messageOf(error) });
+    return { findings: [{ reason: why, blocksSwap: false }], traits: [], isPartial: true };
+  }
 }
 
 async function lookAtNetwork({ ports, hosted, role }: Look): Promise<Part> {

@@ -12,6 +12,10 @@ const PrerequisitesBody = z.strictObject({
   template: name.nullable().default(null),
   xml: xml.nullable().default(null),
   doIt: z.boolean().default(false),
+  trial: z
+    .strictObject({ notifiers: z.array(z.string().max(8192)).max(256) })
+    .optional()
+    .describe('examines the scripts of floating addresses instead, and runs their checks once'),
 });
 const PackageQuery = z.strictObject({
   replace: z

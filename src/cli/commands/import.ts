@@ -9,7 +9,7 @@ import type { ClusterConfig } from '../../config/model.ts';
 import { clusterFile, element } from '../../config/xml-writer.ts';
 import { type ErrorRecord, HoldfastError } from '../../errors.ts';
 import type { Finding } from '../../float/keepalived/ledger.ts';
-import { importKeepalived, type Source } from '../../float/keepalived/merge.ts';
+import { importKeepalived, type Origin, type Source } from '../../float/keepalived/merge.ts';
 import { type Machine, shellWord } from '../../float/keepalived/scripts.ts';
 import { floatFiles, type ModuleFiles, partitionNote, userconfig } from '../../float/module.ts';
 import { errorLines, exitCodes, warningLines } from '../exit.ts';
@@ -39,7 +39,7 @@ export function importCommands(program: Command, run: Run): void {
     .description("write modules from another product's configuration");
   const command = withJson(parent.command('keepalived'))
     .description(
-      'write a module for each VRRP instance or sync group, and report what was not translated; starts nothing',
+      'write a module for each VRRP instance or sync group, try its checks on each server, and report what is left to do; starts nothing',
     )
     .argument(
       '<files...>',
@@ -64,8 +64,8 @@ async function importFiles(
   const own = readClusterConfig(io.paths.clusterXml).config;
   const sources = await sourcesOf(io, args, own);
   const cluster = own ?? (await standIn(sources));
-  const { modules: floats, findings } = importKeepalived(sources, await thisMachine());
-  const modules = floats.map(({ name, float }): Written => {
+  const imported = importKeepalived(sources, await thisMachine());
+  const modules = imported.modules.map(({ name, float }): Written => {
     const folder = join(options.output ?? '.', name);
     const files = floatFiles(
       float,
@@ -84,13 +84,39 @@ async function importFiles(
     };
   });
   const changed = await write(modules, options);
+  const { tried, tasks } = await tryModules(io, own, modules, imported.origins ?? []);
+  const findings = [...imported.findings, ...tasks];
   const isValid = modules.every(({ errors }) => errors.length === 0);
   const complete =
     isValid && modules.length > 0 && findings.every(({ outcome }) => outcome !== 'open');
-  if (options.json === true) printJson(io, { changed, complete, modules, findings });
-  else tell(io, modules, findings, options.dryRun === true);
+  if (options.json === true) printJson(io, { changed, complete, tried, modules, findings });
+  else tell(io, modules, findings, { isDry: options.dryRun === true, tried });
   if (!isValid) run.exitCode = exitCodes.badConfig;
   if (modules.length === 0) tellFailure(run, options, new HoldfastError('HF-IMPORT-003'));
+}
+
+async function tryModules(
+  io: Io,
+  cluster: ClusterConfig | null,
+  modules: readonly Written[],
+  origins: readonly Origin[],
+): Promise<{ readonly tried: boolean; readonly tasks: readonly Finding[] }> {
+  const { readHere, tryOnServers } = await import('../../float/keepalived/trial.ts');
+  if (cluster === null) return { tried: false, tasks: readHere(origins) };
+  const valid = modules.filter(({ errors }) => errors.length === 0);
+  const tasks: Finding[] = [];
+  let tried = valid.length > 0 && valid.length === modules.length;
+  for (const { name, files, servers } of valid) {
+    const result = await tryOnServers(
+      io.connect(),
+      { name, xml: files[userconfig] },
+      origins.filter(({ module }) => module === name),
+      servers.length > 1 ? servers : cluster.nodes.map((node) => node.name),
+    );
+    tasks.push(...result.findings);
+    tried &&= result.tried;
+  }
+  return { tried, tasks };
 }
 
 const recordsOf = (errors: readonly HoldfastError[]) => errors.map((one) => one.toRecord());
@@ -175,7 +201,7 @@ function tell(
   io: Io,
   modules: readonly Written[],
   findings: readonly Finding[],
-  isDry: boolean,
+  { isDry, tried }: { readonly isDry: boolean; readonly tried: boolean },
 ): void {
   for (const { folder, files } of isDry ? modules : []) {
     for (const [path, text] of Object.entries(files)) io.out(`${join(folder, path)}:\n${text}\n`);
@@ -194,6 +220,11 @@ function tell(
   io.out(
     `Everything else was translated into ${plural(modules.length, 'module')}; ${done}.\n${partitionNote}\n`,
   );
+  io.out(
+    tried
+      ? 'Each server has examined its checks, scripts and devices.\n'
+      : 'The checks were not tried on every server. Repeat the import in the running cluster before you stop keepalived.\n',
+  );
   if (isDry) return;
   const hosts = ({ servers }: Written): string => (servers.length > 1 ? servers.join() : "'*'");
   const steps = [
@@ -204,6 +235,8 @@ function tell(
     'systemctl disable --now keepalived    # on each server, the master last',
     ...modules.map((one) => `holdfast start ${one.name} -H ${hosts(one)}`),
   ];
+  if (findings.some(({ outcome }) => outcome === 'open'))
+    io.out('Keep keepalived running until you have dealt with what is left to do.\n');
   io.out(`\nNext:\n${steps.map((step) => `  ${step}\n`).join('')}`);
 }
 

@@ -41,18 +41,18 @@ const rows: readonly (readonly [Outcome, keywords: string, text: string])[] = [
   ['unneeded', 'lvs_*', 'This only concerns the load balancing of virtual_server.'],
   [
     'open',
-    'enable_script_security',
-    'Holdfast does not check who may change your scripts. Make sure that only root can.',
-  ],
-  [
-    'open',
     'virtual_server virtual_server_group ssl',
     'A floating address does not balance load. If the real servers are those of the cluster, use `holdfast protect UNIT --farm`; otherwise, put HAProxy behind the address.',
   ],
   [
     'open',
-    'smtp_* notification_email* no_email_faults',
+    'smtp_alert*',
     'Mail is set up for the whole cluster. Add a mail channel in the console, or to <alerts> in cluster.xml.',
+  ],
+  [
+    'unneeded',
+    'smtp_* notification_email* no_email_faults',
+    'Only smtp_alert makes keepalived send mail.',
   ],
   [
     'open',
@@ -66,8 +66,8 @@ const rows: readonly (readonly [Outcome, keywords: string, text: string])[] = [
   ],
   [
     'open',
-    'virtual_routes virtual_rules',
-    'Routes and rules do not move. Let a notify script add them at MASTER, and delete them in the other states.',
+    'virtual_rules',
+    'Routing rules do not move. Let a notify script add them at MASTER, and delete them in the other states.',
   ],
   [
     'open',

@@ -13,14 +13,21 @@ export interface Finding extends Advice {
   readonly directive: string;
 }
 
+/** Returns something that is left to do about the first line of a directive. */
+export function taskAt({ file, line, keyword }: Directive, text: string): Finding {
+  return { file, line, lastLine: line, directive: keyword, outcome: 'open', text };
+}
+
 /** The unneeded directives that have a block, with the keywords that belong in it. */
 const contents = new Map([
   ['authentication', /^auth_/i],
   ['unicast_peer', /^[\da-f]*[.:]/i],
+  ['notification_email', /@|^(?!enable_|script_user|smtp_alert|vrrp_)/i],
   ['garp_group', /^(garp_|gna_|interface)/i],
 ]);
 /** Among the arguments of an unneeded directive, these show that two directives share a line. */
-const essential = /^(state|interface|priority|(no)?preempt\w*|notify\w*|script_user|use_vmac)$/i;
+const essential =
+  /^(state|interface|priority|(no)?preempt\w*|notify\w*|script_user|use_vmac|smtp_alert)$/i;
 const crowded =
   'It has more words than expected, and these were left out. Put each directive on its own line, and quote a command with arguments.';
 
@@ -129,6 +136,8 @@ export function named(block: readonly Directive[] | null, keyword: string): read
 
 /** Nothing that matters may hide in the line or the block of an unneeded directive. */
 function leftOver({ keyword, args, block }: Directive): Advice {
+  if (/^smtp_alert\w* (off|false|no)$/i.test([keyword, ...args].join(' ')))
+    return { outcome: 'unneeded', text: 'It is switched off.' };
   const advice = adviceFor(keyword);
   if (advice.outcome === 'open') return advice;
   if (args.some((word) => essential.test(word))) return { outcome: 'open', text: crowded };

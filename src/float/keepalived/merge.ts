@@ -1,19 +1,33 @@
 /** Joins the files of all servers, each of which knows only its own priority, into modules that are the same everywhere. */
 import { HoldfastError } from '../../errors.ts';
+import { secureFunction } from '../../module/script-security.ts';
 import { type Float, type FloatAddress, freeName } from '../module.ts';
-import type { Finding } from './ledger.ts';
+import { type Finding, taskAt } from './ledger.ts';
 import { type Machine, shellWord } from './scripts.ts';
-import { readSyntax } from './syntax.ts';
+import { type Directive, readSyntax } from './syntax.ts';
 import { type Share, translate } from './translate.ts';
+import { whyTooLight } from './weights.ts';
 
 export interface Source {
   readonly server: string;
   readonly file: string;
 }
 
+/** Where a module comes from in the file of one server. */
+export interface Origin {
+  readonly module: string;
+  readonly server: string;
+  readonly at: Directive;
+  /** The directive of each command and tracked device. */
+  readonly places: ReadonlyMap<string, Directive>;
+  /** The commands that bin/notify calls on this server. */
+  readonly notifiers: readonly string[];
+}
+
 export interface Imported {
   readonly modules: readonly { readonly name: string; readonly float: Float }[];
   readonly findings: readonly Finding[];
+  readonly origins?: readonly Origin[];
 }
 
 type Part = Share & { readonly server: string };
@@ -33,21 +47,38 @@ export function importKeepalived(sources: readonly Source[], machine: Machine): 
       ...translate(readSyntax(file, server), machine, servers),
     }));
   const findings = read.flatMap((one) => one.findings);
-  const report: Report = ({ at: { file, line, keyword } }, text) => {
-    findings.push({ file, line, lastLine: line, directive: keyword, outcome: 'open', text });
-  };
+  const report: Report = ({ at }, text) => void findings.push(taskAt(at, text));
   const parts = read.flatMap(({ server, shares }) => shares.map((share) => ({ ...share, server })));
   const names = new Set<string>();
-  const modules = matched(parts, report).map((own) => ({
-    name: freeName(own[0].at.args[0] ?? '', names),
-    float: joined(own, report),
-  }));
+  const origins: Origin[] = [];
+  const modules = matched(parts, report).map((own) => {
+    const [{ at, places }] = own;
+    const name = freeName(at.args[0] ?? '', names);
+    const float = joined(own, report);
+    for (const track of float.tracks) {
+      const why = whyTooLight(track, float);
+      if (why !== null) findings.push(taskAt(places?.get(track.target) ?? at, why));
+    }
+    origins.push(...own.map((part) => originOf(name, part)));
+    return { name, float };
+  });
   // One file may serve several servers.
   const once = [...new Map(findings.map((one) => [JSON.stringify(one), one])).values()];
   return {
     modules,
+    origins,
     findings: once.sort((a, b) => a.file.localeCompare(b.file, 'en') || a.line - b.line),
   };
+}
+
+function originOf(module: string, { server, at, places = new Map(), notify }: Part): Origin {
+  const notifiers = [...places]
+    .filter(
+      ([command, { keyword }]) =>
+        /^notify/i.test(keyword) && notify.some((line) => line.includes(command)),
+    )
+    .map(([command]) => command);
+  return { module, server, at, places, notifiers };
 }
 
 /** Parts belong together if they share an address, because names may differ between servers. */
@@ -104,13 +135,23 @@ function joined(parts: Parts, report: Report): Float {
       );
     }
   }
+  const routes = routesOf(parts);
   return {
     addresses: addressesOf(parts, report),
     priorities: parts.map(({ server, priority }) => [server, priority]),
     preemptMs: best.preemptMs,
     tracks: best.tracks,
     notify: notifyOf(parts),
+    ...(routes.length > 0 && { routes }),
+    ...(parts.some((part) => part.scriptSecurity) && { scriptSecurity: true }),
   };
+}
+
+/** A route may need an earlier one, so if the servers differ at all, each keeps its whole list. */
+function routesOf(parts: Parts): NonNullable<Float['routes']> {
+  if (new Set(parts.map(({ routes }) => JSON.stringify(routes))).size === 1)
+    return parts[0].routes ?? [];
+  return parts.flatMap(({ server, routes = [] }) => routes.map(({ to }) => ({ to, host: server })));
 }
 
 function addressesOf([best, ...others]: Parts, report: Report): readonly FloatAddress[] {
@@ -143,6 +184,7 @@ function notifyOf(parts: Parts): readonly string[] {
   ]);
   const calls = isCommon ? notify : ['case $HOLDFAST_NODE in', ...branches, 'esac'];
   return [
+    ...(parts.some((part) => part.scriptSecurity) ? [secureFunction] : []),
     ...calls,
     '# Scripts that were written for keepalived do not expect their exit code to count.',
     'exit 0',

@@ -1,5 +1,6 @@
 /** Translates what keepalived checks, and whom it notifies. */
 import type { OwnAddress } from '../../config/reach.ts';
+import { privilegedProgram } from '../../module/script-security.ts';
 import type { Track } from '../module.ts';
 import { type Ledger, named } from './ledger.ts';
 import { argumentsOf, type Directive } from './syntax.ts';
@@ -18,7 +19,14 @@ export interface Context {
   readonly root: readonly Directive[];
   /** The user, and perhaps the group, of scripts that name none. */
   readonly account: readonly string[];
+  /** `unowned`: enable_script_security is set, but keepalived finds no default user for scripts. */
+  readonly security?: 'off' | 'on' | 'unowned';
+  /** Collects the directive from which each command or tracked device comes. */
+  readonly places?: Map<string, Directive>;
 }
+
+const unowned =
+  'keepalived ignores this script, because enable_script_security is set and there is no user keepalived_script. The module runs it as root. Name its user with script_user.';
 
 export const shellWord = (word: string): string =>
   /^[\w@%+:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
@@ -42,7 +50,7 @@ function commandOf(at: Directive, ledger: Ledger): string {
 export function notifyOf(
   owner: Directive,
   priority: number,
-  { ledger, account }: Context,
+  { ledger, account, security = 'off', places }: Context,
 ): readonly string[] {
   const call = (keyword: string): readonly string[] => {
     const at = ledger.one(owner.block, keyword, 3);
@@ -54,7 +62,11 @@ export function notifyOf(
         'As in keepalived, the words after the script name its user and group. If they are arguments, quote the whole command.',
       );
     }
-    return [asUser(commandOf(at, ledger), at.args.length > 1 ? at.args.slice(1) : account)];
+    if (security === 'unowned' && at.args.length === 1) ledger.note(at, 'open', unowned);
+    const command = asUser(commandOf(at, ledger), at.args.length > 1 ? at.args.slice(1) : account);
+    places?.set(command, at);
+    const program = security === 'off' ? null : privilegedProgram(command, null);
+    return [program === null ? command : `! secure ${shellWord(program)} || ${command}`];
   };
   const isGroup = owner.keyword.toLowerCase() === 'vrrp_sync_group';
   const name = shellWord(owner.args[0] ?? '');
@@ -113,12 +125,14 @@ function ownWeight({ block }: Directive, ledger: Ledger): Weight {
 
 function scriptCheck(
   definition: Directive,
-  { ledger, account }: Context,
+  { ledger, account, security }: Context,
 ): Omit<Check, 'name'> | null {
   const { block } = definition;
   const script = ledger.one(block, 'script');
   if (script === undefined) return null;
   const [user = 'root', group = user] = ledger.one(block, 'user', 2)?.args ?? account;
+  if (security === 'unowned' && named(block, 'user').length === 0)
+    ledger.note(script, 'open', unowned);
   const command = commandOf(script, ledger);
   const intervalMs = ledger.ms(ledger.one(block, 'interval')) || 1000;
   for (const at of named(block, 'init_fail')) {
@@ -163,12 +177,14 @@ const definitions = [
 /** Reads all definitions of checks once, and translates the lists that name them. */
 export class Checks {
   readonly #ledger: Ledger;
+  readonly #context: Context;
   readonly #defined = new Map<string, { readonly at: Directive; readonly check: Check }>();
   readonly #unused = new Set<Directive>();
 
   constructor(context: Context) {
     const { ledger, root } = context;
     this.#ledger = ledger;
+    this.#context = context;
     for (const [list, keyword, read] of definitions) {
       for (const at of ledger.all(root, keyword, 1)) {
         const [name = ''] = at.args;
@@ -191,12 +207,12 @@ export class Checks {
 
   /** Returns the tracks of an instance or a sync group. `weightless` says where keepalived would ignore their weights. */
   tracksOf(
-    { block }: Directive,
+    owner: Directive,
     weightless: 'in a sync group' | 'at priority 255' | null,
   ): readonly Track[] {
     const ledger = this.#ledger;
     return ['track_script', 'track_process', 'track_interface'].flatMap((list) =>
-      ledger.entries(block, list).flatMap((entry): readonly Track[] => {
+      ledger.entries(owner.block, list).flatMap((entry): readonly Track[] => {
         const found = this.#named(list, entry);
         if (found === null) return [];
         const { isReversed, ...track } = {
@@ -213,13 +229,41 @@ export class Checks {
           );
           return isKept ? [{ ...track, weight: 0 }] : [];
         }
-        return [isReversed ? reversed(track) : track];
+        const definition = this.#defined.get(`${list} ${entry.keyword}`)?.at;
+        const why = this.#whyIgnored(owner, list, entry, definition);
+        if (why !== null)
+          ledger.note(
+            entry,
+            'open',
+            `The module obeys this check, but keepalived ignores it, because ${why}`,
+          );
+        const result = isReversed ? reversed(track) : track;
+        this.#context.places?.set(result.target, definition ?? entry);
+        return [result];
       }),
     );
   }
 
   noteUnused(): void {
     for (const at of this.#unused) this.#ledger.note(at, 'unneeded', 'No instance tracks it.');
+  }
+
+  #whyIgnored(
+    owner: Directive,
+    list: string,
+    entry: Directive,
+    definition?: Directive,
+  ): string | null {
+    const { root } = this.#context;
+    if (definition !== undefined && root.indexOf(definition) > root.indexOf(owner))
+      return 'it is defined after the block that tracks it. Move its definition up, or remove it.';
+    const lists = named(owner.block, list);
+    const entries = lists.flatMap(({ block }) => block ?? []);
+    if (entries.find(({ keyword }) => keyword === entry.keyword) !== entry)
+      return 'it is listed a second time. Remove this line.';
+    const own = lists.find(({ block }) => block?.includes(entry));
+    const capitalised = [own, definition].find((one) => /[A-Z]/.test(one?.keyword ?? ''));
+    return capitalised ? `${capitalised.keyword} is not in lower case. Correct that.` : null;
   }
 
   #named(list: string, entry: Directive): Check | null {

@@ -1,7 +1,8 @@
 /** Translates the configuration of one server. Each sync group, and each instance outside one, is its share of a module. */
-import { isNear } from '../../config/reach.ts';
+import { isNear, networkOf } from '../../config/reach.ts';
 import { type Float, type FloatAddress, floatAddress } from '../module.ts';
 import { type Finding, Ledger, named } from './ledger.ts';
+import { routesOf } from './routes.ts';
 import { Checks, type Context, type Machine, notifyOf } from './scripts.ts';
 import type { Directive, Syntax } from './syntax.ts';
 
@@ -9,6 +10,8 @@ import type { Directive, Syntax } from './syntax.ts';
 export interface Share extends Omit<Float, 'priorities'> {
   readonly at: Directive;
   readonly priority: number;
+  /** Where the commands of this server's file come from. */
+  readonly places?: ReadonlyMap<string, Directive>;
 }
 
 export interface Translation {
@@ -26,11 +29,17 @@ export function translate(
 ): Translation {
   const ledger = new Ledger();
   const globals = ledger.all(root, 'global_defs').flatMap(({ block }) => block ?? []);
-  const context = {
+  const account = ledger.one(globals, 'script_user', 2)?.args;
+  const scriptSecurity = ledger.all(globals, 'enable_script_security').length > 0;
+  const hasUser = account !== undefined || machine.user !== 'root';
+  const places = new Map<string, Directive>();
+  const context: Context = {
     ledger,
     machine,
     root,
-    account: ledger.one(globals, 'script_user', 2)?.args ?? [machine.user],
+    account: account ?? [machine.user],
+    security: scriptSecurity ? (hasUser ? 'on' : 'unowned') : 'off',
+    places,
   };
   const checks = new Checks(context);
   const single = new Map<string, Directive>();
@@ -79,7 +88,9 @@ export function translate(
     }
   }
   return {
-    shares: all.filter(({ addresses }) => addresses.length > 0),
+    shares: all
+      .filter(({ addresses }) => addresses.length > 0)
+      .map((share) => ({ ...share, scriptSecurity, places })),
     findings: ledger.findings([...root, ...skipped]),
   };
 }
@@ -124,6 +135,7 @@ function groupOf(
     priority,
     preemptMs,
     addresses: members.flatMap(({ addresses }) => addresses),
+    routes: members.flatMap(({ routes = [] }) => routes),
     // A weight counts once, however many members have it.
     tracks: [...new Map(tracks.map((track) => [JSON.stringify(track), track])).values()],
     notify: [...members.flatMap(({ notify }) => notify), ...notifyOf(at, 0, context)],
@@ -141,9 +153,16 @@ function instanceOf(at: Directive, isSynced: boolean, checks: Checks, context: C
   const priority =
     ledger.whole(ledger.one(block, 'priority'), 1, owner) ?? (isMaster ? owner : 100);
   const device = ledger.one(block, 'interface')?.args[0];
-  const addresses = ['virtual_ipaddress', 'virtual_ipaddress_excluded']
+  const listed = ['virtual_ipaddress', 'virtual_ipaddress_excluded']
     .flatMap((keyword) => ledger.entries(block, keyword))
-    .flatMap((entry) => addressOf(entry, device, context));
+    .flatMap((entry) => addressOf(entry, device, context).map((address) => ({ entry, address })));
+  const addresses = listed.map(({ address }) => address);
+  const virtual = routesOf(at, ledger);
+  const gateways = virtual.flatMap((route) => route.gateways);
+  const routes = [
+    ...networkRoutes(listed, gateways, context),
+    ...virtual.map(({ to }) => ({ to })),
+  ];
   const inGroup = isSynced ? 'in a sync group' : null;
   const tracks = [...checks.tracksOf(at, priority === owner ? 'at priority 255' : inGroup)];
   // keepalived tracks the device of its adverts, while a module tracks only those of its addresses by itself.
@@ -151,8 +170,45 @@ function instanceOf(at: Directive, isSynced: boolean, checks: Checks, context: C
   if (isApart && ledger.one(block, 'dont_track_primary', 0) === undefined) {
     tracks.push({ name: device, kind: 'interface', target: device, weight: 0 });
   }
+  for (const name of virtual.flatMap(({ tracked }) => tracked)) {
+    const known = [...addresses.map((one) => one.device), ...tracks.map(({ target }) => target)];
+    if (!known.includes(name)) tracks.push({ name, kind: 'interface', target: name, weight: 0 });
+  }
   const preemptMs = preemptionOf(at, isMaster, ledger);
-  return { at, priority, preemptMs, addresses, tracks, notify: notifyOf(at, priority, context) };
+  return {
+    at,
+    priority,
+    preemptMs,
+    addresses,
+    routes,
+    tracks,
+    notify: notifyOf(at, priority, context),
+  };
+}
+
+/** A prefix adds no route by itself, but a gateway in a network that only the holder is on needs one. */
+function networkRoutes(
+  listed: readonly { readonly entry: Directive; readonly address: FloatAddress }[],
+  gateways: readonly string[],
+  { ledger, machine }: Context,
+): readonly { readonly to: string }[] {
+  const own = machine.addresses.filter(({ addr }) =>
+    listed.every(({ address }) => address.addr !== addr),
+  );
+  return listed.flatMap(({ entry, address: { addr, prefix = 128, device } }) => {
+    if (prefix >= (addr.includes(':') ? 128 : 32) || own.some((one) => isNear(one, addr)))
+      return [];
+    if (device !== undefined && gateways.some((one) => isNear({ addr, prefix }, one))) {
+      // With this metric, a server that is on the network after all keeps using its own route.
+      return [{ to: `${networkOf(addr, prefix)}/${prefix} dev ${device} src ${addr} metric 2048` }];
+    }
+    ledger.note(
+      entry,
+      'open',
+      'Holdfast adds no route to this network. Make sure that each server has its own address there, or add a <route> to <float>.',
+    );
+    return [];
+  });
 }
 
 /** Unlike Holdfast, keepalived preempts by default. */
@@ -179,7 +235,7 @@ function preemptionOf({ block }: Directive, isMaster: boolean, ledger: Ledger): 
 function addressOf(
   entry: Directive,
   fallback: string | undefined,
-  { ledger, machine }: Context,
+  { ledger }: Context,
 ): readonly FloatAddress[] {
   const open = (text: string): void => ledger.note(entry, 'open', text);
   const form = 'Write one ADDRESS[/PREFIX] [dev DEVICE] per line.';
@@ -187,13 +243,6 @@ function addressOf(
   if (address === null) {
     open(`This is not an IP address. ${form}`);
     return [];
-  }
-  const { addr, prefix = 128 } = address;
-  const isRouted = machine.addresses.some((own) => own.addr !== addr && isNear(own, addr));
-  if (prefix < (addr.includes(':') ? 128 : 32) && !isRouted) {
-    open(
-      'Holdfast adds no route to this network. Make sure that each server has its own address there, or a route.',
-    );
   }
   const words = [...entry.args];
   let device = fallback;

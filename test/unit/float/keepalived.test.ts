@@ -156,6 +156,63 @@ describe('the translation', () => {
     assert.deepEqual([float.preemptMs, open(result)], [0, ['1 vrrp_instance']]);
   });
 
+  test('a weight that cannot move the address is named', () => {
+    for (const [weight, body, isNamed] of [
+      ['2', '@a priority 110', true],
+      ['-10', '@a priority 110', true],
+      ['-11', '@a priority 110', false],
+      ['11 reverse', '@a priority 110', false],
+      ['2', '', false],
+      ['-50', 'nopreempt', true],
+      ['-200', '@b priority 1', true],
+    ] as const) {
+      const text = `vrrp_script up { script true\nweight ${weight} }\n${instance(`${body}\ntrack_script { up }`)}`;
+      assert.deepEqual(open(read(text)), isNamed ? ['1 vrrp_script'] : [], `${weight} ${body}`);
+    }
+  });
+
+  test('a check that keepalived ignores is named', () => {
+    const up = 'vrrp_script up { script true }\n';
+    const tracking = instance('track_script { up }');
+    for (const [text, cause] of [
+      [tracking + up, /defined after/],
+      [up + instance('track_script { up\nup }'), /a second time/],
+      [up + instance('Track_script { up }'), /lower case/],
+      [`global_defs { enable_script_security }\n${up}${tracking}`, /no user keepalived_script/],
+      [`global_defs { enable_script_security\nscript_user root }\n${up}${tracking}`, /^$/],
+    ] as const) {
+      const tasks = read(text).findings.filter(({ outcome }) => outcome === 'open');
+      assert.match(tasks.map((one) => one.text).join(), cause);
+    }
+  });
+
+  test('mail is a task only if keepalived sends any', () => {
+    const mail = 'global_defs { notification_email { root\na@example.org }\nsmtp_server ::1 }';
+    assert.deepEqual(open(read(instance('smtp_alert off') + mail)), []);
+    assert.deepEqual(open(read(instance('smtp_alert') + mail)), ['2 smtp_alert']);
+  });
+
+  test('routes may differ between servers, and their devices are tracked', () => {
+    const routes = '@a src 10.0.0.1 to 10.2.0.0/16 gw 10.0.0.5\n@b default via fe80::1 dev eth2';
+    const result = read(
+      instance(`virtual_routes { 10.3.0.0/16 via\n${routes}\n0.0.0.0/0 dev eth2 }`),
+    );
+    const float = configOf(only(result));
+    assert.deepEqual(
+      float.routes?.map(({ host, to }) => `${host}: ${to}`),
+      [
+        'a: 10.2.0.0/16 src 10.0.0.1 via 10.0.0.5',
+        'a: 0.0.0.0/0 dev eth2',
+        'b: ::/0 via fe80::1 dev eth2',
+        'b: 0.0.0.0/0 dev eth2',
+      ],
+    );
+    assert.deepEqual(
+      [float.tracks.map(({ target }) => target), open(result)],
+      [['eth2'], ['2 10.3.0.0/16']],
+    );
+  });
+
   test('what is malformed, misplaced or crowded is left for the user', () => {
     for (const line of [
       'priority high',
