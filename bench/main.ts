@@ -52,6 +52,10 @@ const benches: Readonly<Record<string, Entry>> = {
     question: 'what do the path probes cost each server?',
     load: () => import('./probe-cost.ts'),
   },
+  'dead-port': {
+    question: 'how long do clients wait when a switch port dies with its link up?',
+    load: () => import('./dead-port.ts'),
+  },
   'waiting-clients': {
     question: 'when does a client that only waits learn that its connection is gone?',
     load: () => import('./waiting-clients.ts'),

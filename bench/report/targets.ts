@@ -87,6 +87,7 @@ const goals: readonly Goal[] = [
     toReach: 'has its error <= 1 s after the address opens again',
     ids: ['waiting-clients'],
   },
+  { what: 'a dead switch port', toReach: 'clients wait <= 3 s', ids: ['dead-port'] },
   {
     what: 'beside keepalived',
     toReach: '<= 1.05 x at the same stalls borne',

@@ -4,7 +4,7 @@
  * back, and their connections count as lost: the other servers reset them, and the clients reconnect.
  *
  * A server that still has some of its links does so only for servers that have more. Otherwise, the failure of one
- * switch would close the farm on all networks.
+ * switch would close the farm on all networks. A dead switch port counts as such a missing link.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { alertId } from '../../messages/alert-ids.ts';
@@ -54,18 +54,26 @@ export class FarmLinks {
   look(): void {
     const missed = new Map<string, Missed>();
     for (const [module, farm] of this.#ports.farms()) {
-      const { down, isCut } = farm.links();
-      if (down.length === 0) {
+      const { down, isCut, dead = [] } = farm.links();
+      const links = down.length + dead.length;
+      if (links === 0) {
         farm.bar('link', false);
         continue;
       }
       const before = this.#missed.get(module);
-      const isWorse = farm.hasStandIn((node) => this.#ports.linklessOf(node, module) < down.length);
+      const isWorse = farm.hasStandIn(
+        (node) =>
+          this.#ports.linklessOf(node, module) < links &&
+          dead.every(({ better }) => better.includes(node)),
+      );
       const looks = (before?.looks ?? 0) + 1;
       const worseLooks = isWorse ? (before?.worseLooks ?? 0) + 1 : 0;
-      missed.set(module, { links: down.length, looks, worseLooks });
-      farm.bar('link', isCut ? looks >= looksMin : worseLooks >= worseLooksMin);
-      if (looks >= looksMin) this.#warn(module, down);
+      missed.set(module, { links, looks, worseLooks });
+      // The others have already confirmed that they do not share the fault of a dead port.
+      const yields = worseLooks >= (dead.length > 0 ? 1 : worseLooksMin);
+      farm.bar('link', isCut ? looks >= looksMin : yields);
+      if (down.length === 0) this.#ports.alerts.clear(alertId('link', { module }));
+      else if (looks >= looksMin) this.#warn(module, down);
     }
     for (const module of this.#missed.keys()) {
       if (!missed.has(module)) this.#ports.alerts.clear(alertId('link', { module }));

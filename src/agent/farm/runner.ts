@@ -31,6 +31,7 @@ import { balancingOf, groupsOf, partRules, partVips } from './filter-rules.ts';
 import { type ClusterTimes, retimed } from './timing.ts';
 import { linkless } from '../network/interfaces.ts';
 import { StateWaiter } from '../state-waiter.ts';
+import { portError, type PortFault, type PortWatch } from '../switch-port/service.ts';
 import type { Why } from '../../messages/reason.ts';
 import { reasonOfError } from '../../messages/explain.ts';
 
@@ -46,8 +47,17 @@ export interface FarmPorts extends BalancingPorts, Pick<ResetPorts, 'link'> {
   readonly send: (to: number, message: Message) => void;
   readonly record: (...event: NewEvent) => void;
   readonly persist: (snapshot: Snapshot) => void;
+  readonly watchPorts?: (changed: () => void) => PortWatch;
   /** Called when tables or members may have changed. */
   readonly changed: () => void;
+}
+
+interface LinkFaults {
+  /** The device of each watched interface that has no link, and whether no device at all has one. */
+  readonly down: readonly string[];
+  readonly isCut: boolean;
+  /** The interfaces that have a link, but a dead switch port. */
+  readonly dead?: readonly PortFault[];
 }
 
 /** What one interface carries. The tables belong to the module as a whole. */
@@ -100,6 +110,7 @@ export class Farm {
   #isReady = false;
   readonly #bars = new Set<FarmBar>();
   readonly #waiter: StateWaiter;
+  readonly #switchPorts: PortWatch | undefined;
 
   constructor(
     config: ModuleConfig,
@@ -134,6 +145,8 @@ export class Farm {
     });
     // Otherwise, clients would wait for this calculation when this node replaces a leader.
     homesOf(this.#state.config);
+    this.#switchPorts = ports.watchPorts?.(() => this.onPortFaults());
+    if (this.#deadPorts.length > 0) this.#bars.add('link');
   }
 
   /** Follows a change of the times after which the heartbeats suspect a server. */
@@ -170,20 +183,33 @@ export class Farm {
     const isLeftOut = this.#state.role === 'excluded' || this.#bars.has('stranded');
     return [
       devices === '' ? null : new HoldfastError('HF-AGENT-028', { module, devices }),
+      portError(module, this.portFaults),
       this.#balancing.error,
       isLeftOut ? new HoldfastError('HF-AGENT-031', { module }) : null,
     ].flatMap((error) => (error === null ? [] : reasonOfError(error)));
   }
 
-  /** Returns the device of each watched interface that has no link, and whether no device at all has one. */
-  links(): { readonly down: readonly string[]; readonly isCut: boolean } {
+  links(): LinkFaults {
     const { devices } = this.#ports;
     const isCut = devices.length > 0 && !devices.some((device) => device.isUp());
-    return {
-      down: isCut ? devices.map(({ name }) => name) : linkless(this.#config, devices),
-      isCut,
-    };
+    const down = isCut ? devices.map(({ name }) => name) : linkless(this.#config, devices);
+    return { down, isCut, dead: this.#deadPorts.filter(({ device }) => !down.includes(device)) };
   }
+
+  protected get portFaults(): readonly PortFault[] {
+    return this.#switchPorts?.faults() ?? [];
+  }
+
+  get #deadPorts(): readonly PortFault[] {
+    return this.portFaults.filter(({ verdict }) => verdict === 'dead');
+  }
+
+  /** True while this server leaves its clients to others because of a dead switch port. */
+  protected get yieldsPort(): boolean {
+    return this.#bars.has('link') && this.#deadPorts.length > 0;
+  }
+
+  protected onPortFaults(): void {}
 
   /** Returns true if those of the other servers that `isFit` accepts could serve all clients of this one. */
   hasStandIn(isFit: (node: number) => boolean): boolean {
@@ -279,6 +305,7 @@ export class Farm {
     this.#scan = null;
     this.#announcing.stop();
     this.#balancing.stop();
+    this.#switchPorts?.end();
     this.#abandoned = true;
   }
 

@@ -30,6 +30,8 @@ const linkSettleMs = 2000;
 /** A server whose kernel has refused the addresses leaves them to the others for this long. */
 const refusedMs = 10_000;
 const swapMs = 10_000;
+/** How often a holder announces the addresses while a second one may draw the clients away. */
+const insistMs = 500;
 
 export class FloatFarm extends Farm {
   readonly #config: ModuleConfig;
@@ -44,6 +46,9 @@ export class FloatFarm extends Farm {
   #swapping: number | null = null;
   /** The servers that are known not to answer for the addresses. */
   #quiet = 0n;
+  /** True while this server holds the addresses for its side of a divided clients' network. */
+  #holdsApart = false;
+  #insisting: NodeJS.Timeout | undefined;
   #isPublishDue = false;
   #isOver = false;
 
@@ -89,11 +94,35 @@ export class FloatFarm extends Farm {
       if (news.some((one) => one.kind === 'peer' && one.reach === 'silent')) this.#lookAtLinks();
       super.dispatch(event);
     }
+    this.#followPartition();
     this.#publishSoon();
   }
 
   protected override enforce(): void {
-    this.#addresses.set(this.owned() === bucketCount);
+    this.#addresses.set(this.owned() === bucketCount || this.#holdsApart);
+  }
+
+  protected override onPortFaults(): void {
+    this.#followPartition();
+    this.#publishSoon();
+    clearInterval(this.#insisting);
+    const announce = (): void => this.#addresses.reannounce();
+    if (this.portFaults.length === 0) announce();
+    // The other holder can send, but may not receive. Clients must not follow its announcements.
+    if (this.portFaults.some(({ verdict, receives }) => verdict === 'partition' && receives)) {
+      this.#insisting = setInterval(announce, insistMs).unref();
+    }
+  }
+
+  /** If nobody can tell whose port is dead, every fit server holds the addresses, as with VRRP. */
+  #followPartition(): void {
+    const divided = this.portFaults.filter(({ verdict }) => verdict === 'partition');
+    // On a network that is still whole, two holders would compete for the same clients.
+    const isDivided = divided.length > 0 && divided.length === this.devices.length;
+    const holdsApart = isDivided && this.running && this.#isFit;
+    if (holdsApart === this.#holdsApart) return;
+    this.#holdsApart = holdsApart;
+    this.enforce();
   }
 
   // Connections end when the addresses move, so none are counted or held.
@@ -169,17 +198,16 @@ export class FloatFarm extends Farm {
   }
 
   floatStatus(): FloatStatus {
-    const { view, ready, settled, draining, others, nowMs } = this.state;
+    const { view, settled, others, nowMs } = this.state;
     const { me, nodeName } = this.#ports;
     const { isOpen } = this.#addresses;
     // The view of a server that is left out is outdated.
     const other = settled
       ? holderOf(view)
       : (others.find((node) => mayServe(peerOf(this.state, node), nowMs)) ?? nobody);
-    const isFit = ready && settled && !draining && this.#priority > 0;
     return {
       holder: isOpen ? nodeName(me) : other === nobody || other === me ? null : nodeName(other),
-      role: isOpen ? 'holder' : isFit ? 'standby' : 'unfit',
+      role: isOpen ? 'holder' : this.#isFit ? 'standby' : 'unfit',
       priority: this.#priority,
       tracks: this.#tracks.status(),
     };
@@ -188,7 +216,7 @@ export class FloatFarm extends Farm {
   /** The readiness of the module once its own start is complete. */
   get readiness(): Readiness {
     const { ready, settled, role } = this.state;
-    if (this.#isFaulty || role === 'excluded') return 'NotReady';
+    if (this.#isFaulty || this.yieldsPort || role === 'excluded') return 'NotReady';
     return ready && settled ? 'Ready' : 'Transient';
   }
 
@@ -203,6 +231,7 @@ export class FloatFarm extends Farm {
   override abandon(): void {
     super.abandon();
     this.#isOver = true;
+    clearInterval(this.#insisting);
     this.#unsubscribe();
     this.#tracks.abandon();
     this.#addresses.abandon();
@@ -211,6 +240,11 @@ export class FloatFarm extends Farm {
 
   get #priority(): number {
     return priorityOf(this.#config.float?.priorities[this.#ports.me] ?? 0, this.#tracks.status());
+  }
+
+  get #isFit(): boolean {
+    const { ready, settled, draining } = this.state;
+    return ready && settled && !draining && this.#priority > 0;
   }
 
   get #isFaulty(): boolean {
@@ -270,7 +304,8 @@ export class FloatFarm extends Farm {
     const quiet = maskOf(state.others.filter(isQuiet));
     if ((quiet & ~this.#quiet) !== 0n) this.#addresses.reannounce();
     this.#quiet = quiet;
-    const word = this.#addresses.isOpen ? 'MASTER' : this.#isFaulty ? 'FAULT' : 'BACKUP';
+    const hasFault = this.#isFaulty || this.yieldsPort;
+    const word = this.#addresses.isOpen ? 'MASTER' : hasFault ? 'FAULT' : 'BACKUP';
     this.#ports.notify.tell(this.#config, word);
     this.#waiter.changed();
     this.#ports.changed();

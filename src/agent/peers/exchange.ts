@@ -30,8 +30,9 @@ import type { PeerNews } from '../mirror/automatic/peer-heartbeats.ts';
 import { parsePairMessage } from '../mirror/automatic/wire.ts';
 import { lansOf, type PeerTable, reachText } from './peers.ts';
 import { suspectMs } from '../configuration/deadlines.ts';
+import { type SwitchPortParts, SwitchPorts } from '../switch-port/service.ts';
 
-export interface ExchangePorts {
+export interface ExchangePorts extends Pick<SwitchPortParts, 'paths'> {
   readonly me: number;
   readonly node: string;
   readonly beat: Beat;
@@ -82,9 +83,11 @@ export class Exchange {
    * Sends questions to the register on another node, and answers questions to the one on this node.
    */
   readonly registers: RegisterCalls;
+  readonly switchPorts: SwitchPorts;
 
   constructor(ports: ExchangePorts) {
     this.#ports = ports;
+    this.switchPorts = new SwitchPorts(ports);
     this.#returning = new ReturningPeers(ports.fabric.link);
     this.registers = new RegisterCalls((node, message) => ports.channel.send(node, message));
     ports.channel.onMessage((from, message) => this.#onMessage(from, message));
@@ -179,6 +182,11 @@ export class Exchange {
         },
         record: (kind, text, data) =>
           this.#ports.record(config.name, kind, this.#named(text), data),
+        watchPorts: (changed) =>
+          this.switchPorts.watch(config, devices, () => {
+            this.#links.look();
+            changed();
+          }),
         persist: hooks.persist,
         changed: hooks.changed,
       },
@@ -312,6 +320,7 @@ export class Exchange {
         this.#onLease(event, news);
       } else if (this.#ports.peerTable.onBeat(event)) {
         if (event.kind === 'peer') this.#retimeFarms();
+        if (event.kind !== 'module') this.switchPorts.wake();
         this.#steerChannel(event);
         this.#feedFarms(event, news);
         if (event.kind === 'peer') this.#feedPairs(event);
@@ -416,6 +425,7 @@ export class Exchange {
     this.#ports.peerTable.onConnection(node, connected);
     if (!connected) return;
     this.#greet(node);
+    this.switchPorts.tell(node);
     for (const [, { farm }] of this.#ports.modules()) farm?.dispatch({ kind: 'connected', node });
   }
 
@@ -448,6 +458,7 @@ export class Exchange {
     if (hello?.success === true) {
       this.#ports.peerTable.onHello(from, hello.data, this.#ports.beat.heartbeats);
       this.#ports.fabric.updateMacs();
+      this.switchPorts.tell(from);
       this.#ports.beat.poll();
       for (const [, { farm }] of this.#ports.modules()) farm?.compareRules();
       return;
@@ -459,6 +470,7 @@ export class Exchange {
     // So do the health gates of farms.
     if (kind === 'health') return;
     if (kind === 'register' && this.registers.onMessage(from, inner)) return;
+    if (kind === 'switchPorts' && this.switchPorts.onMessage(from, inner)) return;
     const inquiry = kind === 'inquiry' ? parseInquiry(inner) : null;
     if (inquiry !== null) {
       this.#ports.beat.poll();

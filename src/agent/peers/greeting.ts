@@ -31,6 +31,8 @@ export interface Hello {
   readonly linkless?: Readonly<Record<string, number>> | undefined;
   /** True if the sender answers questions that replace heartbeats (see agent/heartbeats/inquiries.ts). */
   readonly answers?: boolean | undefined;
+  /** True if the sender reads reports about switch ports (see agent/switch-port). */
+  readonly switchPorts?: boolean | undefined;
   /** The versions of the calls that the sender speaks. Absent means version 1. */
   readonly calls?: Versions | undefined;
   /** The versions of the heartbeats that its running holdfastd speaks. Absent means version 1. */
@@ -58,6 +60,7 @@ export const helloSchema = z.object({
   rules: z.record(z.string().max(32), z.array(ruleSchema)).optional(),
   linkless: z.record(z.string().max(32), z.int().min(0)).optional(),
   answers: z.boolean().optional(),
+  switchPorts: z.boolean().optional(),
   calls: versionsSchema,
   heartbeats: versionsSchema,
 });
@@ -78,6 +81,7 @@ export function ownHello(
   const speaks = { calls: callVersions, heartbeats: beat.heartbeats };
   const abilities = {
     answers: standsIn(beat),
+    switchPorts: true,
     alerts: true,
     connections: true,
     protection: true,

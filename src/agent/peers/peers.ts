@@ -347,6 +347,16 @@ export class PeerTable {
     return this.#peers.get(node)?.hello?.answers === true;
   }
 
+  /** Returns whether the agent of this node reads reports about switch ports. */
+  watchesPorts(node: number): boolean {
+    return this.#peers.get(node)?.hello?.switchPorts === true;
+  }
+
+  /** Returns false if the heartbeats of this node are missing on a network. */
+  isHeard(node: number, lan: string): boolean {
+    return this.#peers.get(node)?.lansDown.has(lan) === false;
+  }
+
   /** Returns what the node's heartbeats last reported about its modules, by their keys. */
   modulesOf(node: number): ReadonlyMap<number, PeerModule> {
     return this.#peers.get(node)?.modules ?? new Map();

@@ -5,8 +5,9 @@
  * The secondary decides, because the primary may have lost the arbiter with the same cable, and may not have heard yet
  * that the secondary has lost its link too. The primary only reports its loss, and accepts the offer to take over.
  */
+import { portTiming } from '../network/switch-port.ts';
 import { askRead } from './arbiter.ts';
-import { allLinked, type Links, type StatusMessage } from './messages.ts';
+import { allLinked, hasOnlyDeadPorts, type Links, type StatusMessage } from './messages.ts';
 import { clearTimer, isPrimaryYet, isSet, primaryPeer, setTimer, type Work } from './state.ts';
 import type { MirrorState } from './types.ts';
 
@@ -17,7 +18,8 @@ export function onLinks(work: Work, links: Links): void {
   if (lost === 0) return;
   work.read = false;
   if (lost > 0) {
-    setTimer(work, 'link', linkMs);
+    // A port has been dead for a while by the time that is known.
+    setTimer(work, 'link', linkMs - (hasOnlyDeadPorts(links) ? portTiming.confirmMs : 0));
     setTimer(work, 'giveWay', 2 * linkMs);
   } else if (peerLacks(work) > 0) {
     // The ports of a switch that has restarted do not all come up at the same moment.

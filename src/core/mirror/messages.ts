@@ -6,6 +6,8 @@ import { reason, type Why } from '../../messages/reason.ts';
 export interface Links {
   /** The device of each watched `<interface>` that has no link. */
   readonly down: readonly string[];
+  /** Those of them whose link is up, but whose switch port is dead. Absent if there are none. */
+  readonly dead?: readonly string[] | undefined;
   /** The device of the replication has no link either. */
   readonly cutsStream: boolean;
   readonly inMaintenance: boolean;
@@ -13,8 +15,12 @@ export interface Links {
 
 export const allLinked: Links = { down: [], cutsStream: false, inMaintenance: false };
 
-export const noLink = ({ down }: Links): Why =>
-  reason('noLink', { devices: [...new Set(down)].join(', ') });
+export const hasOnlyDeadPorts = ({ down, dead }: Links): boolean => dead?.length === down.length;
+
+export function noLink(links: Links): Why {
+  const devices = [...new Set(links.down)].join(', ');
+  return reason(hasOnlyDeadPorts(links) ? 'deadPort' : 'noLink', { devices });
+}
 
 /**
  * The complete state of a server, sent on each change, every statusMs, and when the peer says hello. A message that

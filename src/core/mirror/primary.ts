@@ -6,7 +6,7 @@ import { askRead, askSwap } from './arbiter.ts';
 import { preferred, renew } from './claim.ts';
 import { givesWay, hasOffer } from './links.ts';
 import { automatic } from './loops.ts';
-import { noLink } from './messages.ts';
+import { hasOnlyDeadPorts, noLink } from './messages.ts';
 import { goDown } from './phase.ts';
 import {
   blame,
@@ -108,6 +108,10 @@ function goneCause(work: Work): Why | null {
     return reason('peerState', { node, state: status.state });
   }
   if (!config.hasData) return null;
+  // The engine would notice this only after sendtimeout, and writes would wait until then.
+  if (status?.links.cutsStream === true && hasOnlyDeadPorts(status.links)) {
+    return reason('peerLacksLink', { node, reason: noLink(status.links) });
+  }
   if (engine.peer === 'lost') return reason('streamLost', { node });
   if (engine.peer === 'left') return reason('streamLeft', { node });
   const isNamed = has(durable.record, config.peer);

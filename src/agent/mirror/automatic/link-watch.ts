@@ -6,8 +6,10 @@ import type { MirrorDriver } from '../../../core/mirror/driver.ts';
 import { allLinked, type Links } from '../../../core/mirror/messages.ts';
 import type { AutomaticPorts, MirrorAddress } from './ports.ts';
 import { linkless } from '../../network/interfaces.ts';
+import type { PortWatch } from '../../switch-port/service.ts';
 
-export interface LinkWatchPorts extends Pick<AutomaticPorts, 'checks' | 'streamAddr'> {
+export interface LinkWatchPorts
+  extends Pick<AutomaticPorts, 'checks' | 'streamAddr' | 'watchPorts'> {
   readonly loop: Pick<MirrorDriver, 'state' | 'take'>;
   readonly config: () => ModuleConfig;
   readonly vip: () => MirrorAddress | null;
@@ -21,6 +23,8 @@ export class LinkWatch {
   readonly #unsubscribe: () => void;
   #timer: NodeJS.Timeout | undefined;
   #inMaintenance = false;
+  #vip: MirrorAddress | null = null;
+  #switchPorts: PortWatch | undefined;
 
   constructor(ports: LinkWatchPorts) {
     this.#ports = ports;
@@ -34,8 +38,20 @@ export class LinkWatch {
     this.look();
   }
 
+  /** Watches the switch ports for as long as the mirror has its devices open. */
+  followVip(): void {
+    const { config, watchPorts } = this.#ports;
+    const vip = this.#ports.vip();
+    if (vip === this.#vip) return;
+    this.#vip = vip;
+    this.#switchPorts?.end();
+    this.#switchPorts =
+      vip === null ? undefined : watchPorts?.(config(), vip.devices, () => this.look());
+  }
+
   look(): void {
     const { loop, vip } = this.#ports;
+    this.followVip();
     const [before, links] = [loop.state.links, this.#found()];
     clearTimeout(this.#timer);
     if (links.down.length > 0) this.#timer = setTimeout(() => this.look(), againMs).unref();
@@ -46,15 +62,25 @@ export class LinkWatch {
 
   end(): void {
     this.#unsubscribe();
+    this.#switchPorts?.end();
     clearTimeout(this.#timer);
   }
 
   #found(): Links {
-    const { checks, config, vip, streamAddr } = this.#ports;
+    const { checks, config, loop, vip, streamAddr } = this.#ports;
     const down = linkless(config(), vip()?.devices ?? []);
-    if (down.length === 0) return allLinked;
+    const { peer } = loop.state.config;
+    const faults = (this.#switchPorts?.faults() ?? []).filter(
+      ({ device, better }) => better.includes(peer) && !down.includes(device),
+    );
+    if (down.length + faults.length === 0) return allLinked;
     const localAddr = streamAddr(config());
     const cutsStream = localAddr !== null && whyNoDevice(checks.links, { localAddr }) !== null;
-    return { down, cutsStream, inMaintenance: this.#inMaintenance };
+    const links = { down, cutsStream, inMaintenance: this.#inMaintenance };
+    if (faults.length === 0) return links;
+    const dead = faults.map(({ device }) => device);
+    const stream = checks.links.addresses().find(({ addr }) => addr === localAddr)?.device;
+    const isApart = faults.some(({ device, apart }) => device === stream && apart.includes(peer));
+    return { ...links, down: [...down, ...dead], dead, cutsStream: cutsStream || isApart };
   }
 }

@@ -39,7 +39,8 @@ export interface AutomaticMirrorsOptions
   readonly exchange: Pick<
     Exchange,
     'sendPair' | 'peerNews' | 'isSilent' | 'leaseHeld' | 'registers'
-  >;
+  > &
+    Partial<Pick<Exchange, 'switchPorts'>>;
 }
 
 /** An arbiter that takes longer counts as not answering, and is asked again. */
@@ -123,6 +124,7 @@ export class AutomaticMirrors {
         clearVip: (current) => this.#clearVip(current, mirror),
         streamAddr: (current) =>
           placesOf(current, this.#options.clusterOf(name), me, null)?.listen ?? null,
+        watchPorts: exchange.switchPorts?.watch,
         checks: this.#options.checks,
         untried: {
           // The checks of mirrors have led to actions in every version.

@@ -11,6 +11,7 @@ import type { AutomaticStatus } from '../../../contract/agent.ts';
 import type { WatchedDevice } from '../../network/interfaces.ts';
 import { fixedOf, type MirrorPorts } from '../ports.ts';
 import type { MonitorPorts } from '../../app/supervisor.ts';
+import type { WatchPorts } from '../../switch-port/service.ts';
 import type { PeerNews } from './peer-heartbeats.ts';
 
 type Of<K extends MirrorEffect['kind']> = Extract<MirrorEffect, { kind: K }>;
@@ -58,6 +59,7 @@ export interface AutomaticPorts extends MonitorPorts {
   readonly clearVip: (config: ModuleConfig) => void;
   /** Returns this server's address on the network of the replication, or null if there is none. */
   readonly streamAddr: (config: ModuleConfig) => string | null;
+  readonly watchPorts?: WatchPorts | undefined;
   /** Returns what the heartbeats have reported about a node, or null if nothing yet. */
   readonly peer: (node: number) => PeerNews | null;
   /** Returns false if the lease of the virtual IP has expired. */

@@ -496,6 +496,7 @@ export class AutomaticMirror implements Hosted {
     if (this.#vip !== null && isDown && !this.#abandoned) {
       this.#vip.remove();
       this.#vip = null;
+      this.#links.followVip();
     }
     const { state, idle } = this.#loop;
     if (!this.#abandoned) tellAlerts(this.name, state, this.stopped, this.#ports.mirror.alert);

@@ -34,6 +34,7 @@ export const copySchema: z.ZodType<CopyState> = z.enum([
 export const linksSchema = z
   .object({
     down: z.array(z.string().max(textMax)).readonly(),
+    dead: z.array(z.string().max(textMax)).readonly().optional(),
     cutsStream: z.boolean(),
     inMaintenance: z.boolean(),
   })
