@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <string>
 
+#include "filter/conntrack.h"
 #include "filter/farm_hash.h"
 #include "filter/filter.h"
 #include "filter/generator.h"
@@ -38,16 +39,17 @@ std::string text_at(const Napi::Object& object, const char* key) {
 }
 
 /*
- * Runs walk_sockets and walk_sessions outside the JavaScript thread, on a copy of the
- * configuration.
+ * Runs walk_sockets, walk_conntrack and walk_sessions outside the JavaScript thread, on a copy of
+ * the configuration.
  */
 class SocketWalk : public Napi::AsyncWorker {
  public:
-  SocketWalk(Napi::Env env, Fd socket, SessionMemory sessions, std::span<const uint8_t> config,
-             WhichSockets which)
+  SocketWalk(Napi::Env env, Fd socket, Fd conntrack, SessionMemory sessions,
+             std::span<const uint8_t> config, WhichSockets which)
       : Napi::AsyncWorker(env),
         promise_(Napi::Promise::Deferred::New(env)),
         socket_(std::move(socket)),
+        conntrack_(std::move(conntrack)),
         sessions_(std::move(sessions)),
         config_(config.begin(), config.end()),
         which_(which) {}
@@ -59,6 +61,7 @@ class SocketWalk : public Napi::AsyncWorker {
     std::string why;
     const auto& config = *reinterpret_cast<const farm_config*>(config_.data());
     if (!walk_sockets(socket_.get(), config, which_, &maps_, &why) ||
+        (conntrack_.valid() && !walk_conntrack(conntrack_.get(), config, which_, &maps_, &why)) ||
         (which_ == WhichSockets::all && !walk_sessions(sessions_, config, &maps_, &why))) {
       SetError(why);
     }
@@ -77,6 +80,7 @@ class SocketWalk : public Napi::AsyncWorker {
  private:
   Napi::Promise::Deferred promise_;
   Fd socket_;
+  Fd conntrack_; /* invalid if the filter cannot see these connections */
   SessionMemory sessions_;
   std::vector<uint8_t> config_;
   WhichSockets which_;
@@ -119,6 +123,8 @@ class FilterHandle : public Napi::ObjectWrap<FilterHandle> {
     result.Set("device", filter_->device().name);
     result.Set("hook", hook_name(filter_->hook()));
     result.Set("adopted", filter_->adopted());
+    const std::string& refused = filter_->object().conntrack_refused;
+    if (!refused.empty()) result.Set("conntrackRefused", refused);
     Napi::Array reasons = Napi::Array::New(env);
     for (const std::string& reason : filter_->reasons()) {
       reasons.Set(reasons.Length(), Napi::String::New(env, reason));
@@ -194,10 +200,16 @@ class FilterHandle : public Napi::ObjectWrap<FilterHandle> {
     std::string why;
     Fd socket = open_sock_diag(&why);
     if (!socket.valid()) return fail(call.Env(), why);
+    Fd conntrack;
+    if (filter_->object().conntrack_refused.empty()) {
+      conntrack = open_conntrack(&why);
+      if (!conntrack.valid()) return fail(call.Env(), why);
+    }
     SessionMemory sessions =
         open_sessions(filter_->object(), *reinterpret_cast<const farm_config*>(config.data()));
     const auto which = call[1].ToBoolean() ? WhichSockets::half_open : WhichSockets::all;
-    auto* walk = new SocketWalk(call.Env(), std::move(socket), std::move(sessions), config, which);
+    auto* walk = new SocketWalk(call.Env(), std::move(socket), std::move(conntrack),
+                                std::move(sessions), config, which);
     Napi::Promise promise = walk->promise();
     walk->Queue(); /* deletes itself when done */
     return promise;

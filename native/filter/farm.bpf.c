@@ -146,6 +146,8 @@ __attribute__((noinline)) __u64 farm_opaque(__u64 value) {
 #include "farm_place.bpf.h"
 #include "farm_ask.bpf.h"
 #include "farm_session.bpf.h"
+#include "farm_conntrack.bpf.h"
+#include "farm_dynamic.bpf.h"
 #include "farm_decide.bpf.h"
 #include "farm_neighbour.bpf.h"
 #include "farm_probe.bpf.h"
@@ -218,18 +220,20 @@ static __always_inline bool farm_read6(void* data, void* end, __u32 l3, struct f
   return false;
 }
 
+/* A question that is accepted gets this TTL, because DNAT may route it on to a container. */
+#define FARM_ACCEPTED_TTL 64
+
 /*
- * Turns the frame into a question (see farm_is_question). Sets the TTL to 1, and puts the view into
- * the IPv4 identification or into the last 16 bits of the IPv6 flow label. Fragments keep theirs,
- * because they are needed for reassembly.
+ * Sets the TTL. A TTL of 1 turns the frame into a question (see farm_is_question), which has the
+ * view in the IPv4 identification or in the last 16 bits of the IPv6 flow label. Fragments keep
+ * theirs, because they are needed for reassembly.
  */
-static __always_inline int farm_put_question(void* ctx, const bool tc, void* data, void* end,
-                                             __u32 l3, const struct farm_flow* f, __u16 view) {
-  bool whole = f->meta.fragment == FARM_WHOLE;
+static __always_inline int farm_put_ttl(void* ctx, const bool tc, void* data, void* end, __u32 l3,
+                                        const struct farm_flow* f, __u8 ttl, __u16 view) {
+  bool tagged = ttl == 1 && f->meta.fragment == FARM_WHOLE;
   if (f->meta.family == 6) {
-    __u8 one = 1;
-    if (whole && farm_put(ctx, tc, l3 + 2, &view, sizeof(view))) return -1;
-    return farm_put(ctx, tc, l3 + offsetof(struct ipv6hdr, hop_limit), &one, 1);
+    if (tagged && farm_put(ctx, tc, l3 + 2, &view, sizeof(view))) return -1;
+    return farm_put(ctx, tc, l3 + offsetof(struct ipv6hdr, hop_limit), &ttl, 1);
   }
   struct iphdr* ip = farm_at(data, end, l3, sizeof(*ip));
   if (!ip) return -1;
@@ -237,7 +241,7 @@ static __always_inline int farm_put_question(void* ctx, const bool tc, void* dat
     __u16 id, frag_off;
     __u8 ttl, proto;
     __u16 check;
-  } words = {whole ? view : ip->id, ip->frag_off, 1, ip->protocol, 0};
+  } words = {tagged ? view : ip->id, ip->frag_off, ttl, ip->protocol, 0};
   /*
    * Updates the checksum by RFC 1624, equation 3, for the identification and for the word with TTL
    * and protocol.
@@ -265,10 +269,13 @@ static __always_inline int farm_carry_out(void* ctx, const bool tc, void* data, 
   if (!farm_lease_live(c, v.vip)) {
     farm_drop(&v, FARM_REASON_dropped_lease);
   } else if (v.action == FARM_ACCEPT) {
-    failed = farm_put(ctx, tc, 0, c->mac, 6);
+    if (farm_is_question(c, data, end, f)) {
+      failed = farm_put_ttl(ctx, tc, data, end, l3, f, FARM_ACCEPTED_TTL, 0);
+    }
+    failed |= farm_put(ctx, tc, 0, c->mac, 6);
     if (tc) bpf_skb_change_type(ctx, PACKET_HOST);
   } else if (v.action == FARM_FORWARD) {
-    if (v.second) failed = farm_put_question(ctx, tc, data, end, l3, f, v.view);
+    if (v.second) failed = farm_put_ttl(ctx, tc, data, end, l3, f, 1, v.view);
     failed |= farm_put_macs(ctx, tc, c->macs[v.node & (FARM_NODES - 1)].mac, c->mac);
   } else if (v.action == FARM_ANSWER) {
     failed = v.reason == FARM_REASON_answered_arp
@@ -310,7 +317,7 @@ static __always_inline int farm_ingress(void* ctx, const bool tc, void* data, vo
         break;
     }
   }
-  if (decide) farm_decide(ctx, data, end, l3, &f, &v);
+  if (decide) farm_decide(ctx, tc, data, end, l3, &f, &v);
   if (v.action == FARM_PASS) return FARM_PASS;
   if (v.action != FARM_DROP) return farm_carry_out(ctx, tc, data, end, l3, &f, &v);
   farm_count(&v);

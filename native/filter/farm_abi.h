@@ -72,7 +72,9 @@ struct farm_vip {
   __u8 arp_table;  /* table that decides who answers ARP and ND; FARM_NONE: all live nodes */
   __u8 echo_table; /* table for ICMP that matches no rule; FARM_NONE: drop it */
   __u8 any_proto;  /* 1: echo_table also decides about all other protocols */
-  __u8 unused[5];
+  /* 1: echo_table also decides about TCP that matches no rule (farm_dynamic.bpf.h). */
+  __u8 dynamic_ports;
+  __u8 unused[4];
 };
 
 /* The first matching rule decides. The last four bytes are read as one word. */

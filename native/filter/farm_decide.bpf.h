@@ -20,7 +20,7 @@ static __always_inline bool farm_lease_live(const struct farm_config* c, __u32 v
  * again, for a connection with another server. A SYN or new data shows that, and the packets after
  * it belong to the same connection. Until then, the socket may still wait for the client's FIN.
  */
-__attribute__((noinline)) bool farm_port_reused(const struct farm_flow* f) {
+__attribute__((noinline)) bool farm_port_reused(const struct farm_flow* f, __u64 time_wait_ns) {
   if (!f) return false;
   struct farm_noted_key key = farm_noted_key_of(f);
   key.proto = 0; /* distinguishes this entry from those of farm_note */
@@ -30,7 +30,7 @@ __attribute__((noinline)) bool farm_port_reused(const struct farm_flow* f) {
     return true;
   }
   __u64* since = bpf_map_lookup_elem(&noted, &key);
-  return since && now < *since + FARM_TIME_WAIT_NS;
+  return since && now < *since + time_wait_ns;
 }
 
 /* Long enough for a client to send its FIN again, also after a loss. */
@@ -57,29 +57,12 @@ __attribute__((noinline)) bool farm_may_be_held(const struct farm_flow* f) {
   return false;
 }
 
-/*
- * Returns whether this kernel knows the TCP connection: `reason` or another reason to accept the
- * packet, or 0 if it does not. The kernel's socket table is the only connection state. LISTEN
- * sockets only count if the packet has a SYN cookie that this kernel created. `closed` is set if
- * the socket that counts is in TIME_WAIT.
- */
+/* Like farm_has_connection, but only for local sockets. */
 static __always_inline __u8 farm_has_socket(void* ctx, void* data, void* end, __u32 l3,
                                             const struct farm_flow* f, __u8 reason, bool* closed) {
   struct bpf_sock_tuple tuple = {};
-  if (f->meta.family == 4) {
-    tuple.ipv4.saddr = f->src[0];
-    tuple.ipv4.daddr = f->dst[0];
-    tuple.ipv4.sport = f->sport;
-    tuple.ipv4.dport = f->dport;
-  } else {
-    __builtin_memcpy(tuple.ipv6.saddr, f->src, 16);
-    __builtin_memcpy(tuple.ipv6.daddr, f->dst, 16);
-    tuple.ipv6.sport = f->sport;
-    tuple.ipv6.dport = f->dport;
-  }
-  struct bpf_sock* sk = f->meta.family == 4
-                            ? bpf_skc_lookup_tcp(ctx, &tuple, sizeof(tuple.ipv4), -1, 0)
-                            : bpf_skc_lookup_tcp(ctx, &tuple, sizeof(tuple.ipv6), -1, 0);
+  __u32 size = farm_tuple_of(f, f->sport, &tuple);
+  struct bpf_sock* sk = bpf_skc_lookup_tcp(ctx, &tuple, size, BPF_F_CURRENT_NETNS, 0);
   if (!sk) return 0;
   __u8 found = reason;
   if (sk->state == BPF_TCP_LISTEN) {
@@ -95,11 +78,28 @@ static __always_inline __u8 farm_has_socket(void* ctx, void* data, void* end, __
     }
   } else if (sk->state == BPF_TCP_TIME_WAIT) {
     bpf_sk_release(sk);
-    *closed = !farm_port_reused(f);
+    *closed = !farm_port_reused(f, FARM_TIME_WAIT_NS);
     return *closed ? found : 0;
   }
   bpf_sk_release(sk);
   return found;
+}
+
+/*
+ * Returns whether this kernel knows the TCP connection: `reason` or another reason to accept the
+ * packet, or 0 if it does not. The kernel's own tables are the only connection state. LISTEN
+ * sockets only count if the packet has a SYN cookie that this kernel created. `closed` is set if
+ * the connection that counts is in TIME_WAIT.
+ */
+static __always_inline __u8 farm_has_connection(void* ctx, const bool tc, void* data, void* end,
+                                                __u32 l3, const struct farm_flow* f, __u8 reason,
+                                                bool* closed) {
+  __u8 found = farm_has_socket(ctx, data, end, l3, f, reason, closed);
+  if (found) return found;
+  __u32 tracked = farm_tracked(ctx, tc, f);
+  if (tracked != FARM_TRACKED_TIME_WAIT) return tracked == FARM_TRACKED_OPEN ? reason : 0;
+  *closed = !farm_port_reused(f, FARM_TRACKED_TIME_WAIT_NS);
+  return *closed ? reason : 0;
 }
 
 static __always_inline void farm_fragment_key_of(struct farm_fragment_key* key,
@@ -176,7 +176,7 @@ static __always_inline bool farm_shortcut(void* data, void* end, __u32 side,
 }
 
 /* Decides on an IP packet to a VIP. */
-static __always_inline void farm_decide(void* ctx, void* data, void* end, __u32 l3,
+static __always_inline void farm_decide(void* ctx, const bool tc, void* data, void* end, __u32 l3,
                                         const struct farm_flow* f, struct farm_verdict* v) {
   const struct farm_config* c = &farm.config[f->meta.side & 1];
   bool directed = c->vips[f->meta.vip & (FARM_VIPS - 1)].mode == FARM_DIRECTED;
@@ -206,20 +206,23 @@ static __always_inline void farm_decide(void* ctx, void* data, void* end, __u32 
   bool closed = false;
   bool fresh = !tcp || (f->meta.kind == FARM_PLAIN &&
                         (f->meta.tcp_flags & (FARM_SYN | FARM_ACK)) == FARM_SYN);
+  if (fresh && place & FARM_PLACE_DYNAMIC && flags & (FARM_OWN | FARM_HOLD)) {
+    return farm_decide_dynamic(ctx, c, data, end, f, place, v);
+  }
   if (fresh || (flags & (FARM_OWN | FARM_QUIET)) == FARM_OWN) {
     if (flags & FARM_OWN) {
       farm_accept(v, FARM_REASON_accepted_own);
     } else if (tcp && flags & FARM_HOLD) {
       /* The SYN is for the owner. The lookup only notes whether it reuses a port. */
-      farm_has_socket(ctx, data, end, l3, f, 0, &closed);
+      farm_has_connection(ctx, tc, data, end, l3, f, 0, &closed);
       if (farm_takes_relayed(c, data, end, f, place)) farm_accept(v, FARM_REASON_accepted_relayed);
       if (flags & FARM_RELAY) forwards = true;
     }
   } else if (flags & (FARM_OWN | FARM_HOLD)) {
     second = flags & FARM_OWN;
-    __u8 found =
-        farm_has_socket(ctx, data, end, l3, f,
-                        second ? FARM_REASON_accepted_quiet : FARM_REASON_accepted_hold, &closed);
+    __u8 found = farm_has_connection(
+        ctx, tc, data, end, l3, f, second ? FARM_REASON_accepted_quiet : FARM_REASON_accepted_hold,
+        &closed);
     if (found == FARM_REASON_accepted_cookie) farm_note(f);
     question = farm_is_question(c, data, end, f);
     if (question) {

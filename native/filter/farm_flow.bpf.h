@@ -53,6 +53,23 @@ struct farm_ports {
   __u16 dest;
 };
 
+/* Fills in the key by which the kernel finds a connection, and returns its size. */
+static __always_inline __u32 farm_tuple_of(const struct farm_flow* f, __u16 sport,
+                                           struct bpf_sock_tuple* tuple) {
+  if (f->meta.family == 4) {
+    tuple->ipv4.saddr = f->src[0];
+    tuple->ipv4.daddr = f->dst[0];
+    tuple->ipv4.sport = sport;
+    tuple->ipv4.dport = f->dport;
+    return sizeof(tuple->ipv4);
+  }
+  __builtin_memcpy(tuple->ipv6.saddr, f->src, 16);
+  __builtin_memcpy(tuple->ipv6.daddr, f->dst, 16);
+  tuple->ipv6.sport = sport;
+  tuple->ipv6.dport = f->dport;
+  return sizeof(tuple->ipv6);
+}
+
 /*
  * Returns the index of a VIP + 1, or 0 if the address is not a VIP. For up to 32 addresses, a
  * linear search is cheaper than a hash map. This is a global function so that the verifier checks

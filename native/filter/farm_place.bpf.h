@@ -20,7 +20,7 @@ struct farm_verdict {
 
 /*
  * The place of a flow, packed into one word: bucket | table << 12 | flags << 16 | rule << 24 | vip
- * << 32 | directed mode << 40.
+ * << 32 | directed mode << 40 | dynamic port << 41.
  */
 #define FARM_PLACE_BUCKET(p) ((p) & (FARM_BUCKETS - 1))
 #define FARM_PLACE_TABLE(p) (((p) >> 12) & (FARM_TABLES - 1))
@@ -28,6 +28,7 @@ struct farm_verdict {
 #define FARM_PLACE_RULE(p) (((p) >> 24) & 0xff)
 #define FARM_PLACE_VIP(p) (((p) >> 32) & (FARM_VIPS - 1))
 #define FARM_PLACE_DIRECTED (1ull << 40)
+#define FARM_PLACE_DYNAMIC (1ull << 41)
 #define FARM_NOWHERE (~0ull)   /* to a VIP, but no rule matches */
 #define FARM_ELSEWHERE (~1ull) /* not to a VIP */
 
@@ -110,9 +111,14 @@ __attribute__((noinline)) __u64 farm_place(const struct farm_flow* f) {
   if (rule == FARM_NO_RULE) {
     __u32 table = c->vips[vip].echo_table;
     __u32 any_proto = c->vips[vip].any_proto;
+    __u64 dynamic = c->vips[vip].dynamic_ports * FARM_PLACE_DYNAMIC;
     FARM_IN_REGISTER(any_proto); /* reads it here, where the verifier knows the bound of `vip` */
-    if ((proto != IPPROTO_ICMP && !any_proto) || table == FARM_NONE) return FARM_NOWHERE;
-    return farm_pack_place(c, f->meta.side, vip, FARM_NONE, table, farm_bucket_of(c, f, 0));
+    FARM_IN_REGISTER(dynamic);
+    if (proto != IPPROTO_TCP) dynamic = 0;
+    if ((proto != IPPROTO_ICMP && !any_proto && !dynamic) || table == FARM_NONE)
+      return FARM_NOWHERE;
+    return farm_pack_place(c, f->meta.side, vip, FARM_NONE, table, farm_bucket_of(c, f, 0)) |
+           dynamic;
   }
   if (FARM_RULE_HASH(rule) == FARM_ON_PORT && !portless) extra = f->sport;
   if (FARM_RULE_HASH(rule) == FARM_ON_IPID) extra = f->ipid;

@@ -60,12 +60,11 @@ std::unique_ptr<Filter> Filter::open(const OpenOptions& options, std::string* wh
     filter->ingress_.without_tcx();
     filter->guard_.without_tcx();
   }
-  uint64_t hash = hash_file(options.object_path);
   filter->chooses_ = options.hook == "auto";
   filter->wanted_ = options.hook;
   filter->settled_mtu_ = filter->device_.mtu;
   if (options.hook == "shadow") {
-    return filter->open_shadow(options, hash, why) ? std::move(filter) : nullptr;
+    return filter->open_shadow(options, why) ? std::move(filter) : nullptr;
   }
   if (options.hook == "none") {
     filter->leases_ = create_node_map(lease_map);
@@ -86,7 +85,7 @@ std::unique_ptr<Filter> Filter::open(const OpenOptions& options, std::string* wh
   if (!filter->leases_.valid()) return nullptr;
   filter->standby_ = open_node_map(options.pin_dir, standby_map, why);
   if (!filter->standby_.valid()) return nullptr;
-  if (filter->adopt(hash)) return filter;
+  if (filter->adopt(options.object_path)) return filter;
   bool taking_over = filter->attached_;
   if (!load_object(options.object_path, filter->leases(), filter->standby(), &filter->object_,
                    why)) {
@@ -108,11 +107,12 @@ std::unique_ptr<Filter> Filter::open(const OpenOptions& options, std::string* wh
  * Returns true if everything is as a previous process of this version left it. If it returns false
  * with attached_ set, another version is attached, and stays active until the first commit.
  */
-bool Filter::adopt(uint64_t hash) {
+bool Filter::adopt(const std::string& object_path) {
   FarmObject found;
   // Programs that read another standby map than the heartbeat thread writes would break its
   // promises.
-  bool same = adopt_object(dir_, hash, &found) && map_id(found.standby.get()) == map_id(standby());
+  bool same =
+      adopt_object(dir_, object_path, &found) && map_id(found.standby.get()) == map_id(standby());
   link_ = open_pin(dir_ + "/xdp_link");
   if (link_.valid()) {
     if (!link_is_on(link_.get(), device_.index)) {

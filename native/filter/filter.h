@@ -95,8 +95,8 @@ class Filter {
 
  private:
   Filter() = default;
-  bool adopt(uint64_t hash);
-  bool open_shadow(const OpenOptions& options, uint64_t hash, std::string* why);
+  bool adopt(const std::string& object_path);
+  bool open_shadow(const OpenOptions& options, std::string* why);
   bool attach(std::string* why);
   bool replace(std::string* why);
   bool attach_anew(std::string* why);

@@ -18,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "filter/conntrack.h"
 #include "filter/pins.h"
 
 namespace holdfast::filter {
@@ -46,6 +47,9 @@ void MappedState::unmap() {
   state_ = nullptr;
 }
 
+namespace {
+
+/* Returns the 64-bit FNV-1a hash of a file's content, or 0 if the file cannot be read. */
 uint64_t hash_file(const std::string& path) {
   std::unique_ptr<FILE, int (*)(FILE*)> file(fopen(path.c_str(), "re"), fclose);
   if (!file) return 0;
@@ -57,7 +61,9 @@ uint64_t hash_file(const std::string& path) {
   return hash;
 }
 
-namespace {
+std::string conntrack_variant(const std::string& path) {
+  return path.substr(0, path.rfind('/') + 1) + "farm_conntrack.bpf.o";
+}
 
 /* What libbpf has reported on this thread, which explains why a program was refused. */
 thread_local std::string last_warning;
@@ -206,8 +212,13 @@ void silence_libbpf() {
 
 bool load_object(const std::string& path, int leases, int standby, FarmObject* object,
                  std::string* why) {
-  uint64_t hash = hash_file(path);
-  Loaded loaded = load(path, leases, standby, true, why);
+  Loaded loaded;
+  /* This loads nf_conntrack now, because the first container may start after the filter. */
+  if (open_conntrack(&object->conntrack_refused).valid()) {
+    loaded = load(conntrack_variant(path), leases, standby, true, &object->conntrack_refused);
+  }
+  const uint64_t hash = hash_file(loaded ? conntrack_variant(path) : path);
+  if (!loaded) loaded = load(path, leases, standby, true, why);
   if (!loaded) {
     object->xdp_refused = *why;
     loaded = load(path, leases, standby, false, why);
@@ -259,7 +270,7 @@ bool object_is_pinned(const FarmObject& object, const std::string& dir) {
   });
 }
 
-bool adopt_object(const std::string& dir, uint64_t hash, FarmObject* object) {
+bool adopt_object(const std::string& dir, const std::string& path, FarmObject* object) {
   for (const Pin& pin : pins) {
     object->*pin.fd = open_pin(dir + "/" + pin.name);
     if (!(object->*pin.fd).valid() && pin.fd != &FarmObject::xdp) return false;
@@ -271,8 +282,10 @@ bool adopt_object(const std::string& dir, uint64_t hash, FarmObject* object) {
     return false;
   }
   const farm_state* state = object->state.get();
-  return hash != 0 && state->magic == FARM_MAGIC && state->abi == FARM_ABI &&
-         state->object_hash == hash;
+  if (state->magic != FARM_MAGIC || state->abi != FARM_ABI || state->object_hash == 0) return false;
+  if (state->object_hash == hash_file(conntrack_variant(path))) return true;
+  object->conntrack_refused = "connection tracking was not available when the filter was loaded";
+  return state->object_hash == hash_file(path);
 }
 
 void unpin_object(const std::string& dir) {

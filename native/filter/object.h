@@ -42,6 +42,8 @@ struct FarmObject {
   Fd standby; /* the standby map that the programs read */
   MappedState state;
   std::string xdp_refused;
+  /* Why the programs cannot see connections behind DNAT; empty if they can. */
+  std::string conntrack_refused;
 };
 
 /**
@@ -49,12 +51,10 @@ struct FarmObject {
  */
 void silence_libbpf();
 
-/** Returns the 64-bit FNV-1a hash of a file's content, or 0 if the file cannot be read. */
-uint64_t hash_file(const std::string& path);
-
 /**
  * Loads farm.bpf.o into the kernel. The state is all zero except for the magic number, the ABI
- * version and the object hash, so there is no VIP and every packet passes.
+ * version and the object hash, so there is no VIP and every packet passes. If the kernel accepts
+ * farm_conntrack.bpf.o from the same folder, that is loaded instead.
  * @param leases the node's lease map, which the programs read.
  * @param standby the node's standby map, which they read as well.
  */
@@ -69,10 +69,9 @@ bool object_is_pinned(const FarmObject& object, const std::string& dir);
 
 /**
  * Opens the programs and maps that a previous process pinned below `dir`.
- * @param hash the expected hash of the object file. Returns false if it differs or anything is
- * missing.
+ * @param path as for load_object. Returns false if they come from another file, or one is missing.
  */
-bool adopt_object(const std::string& dir, uint64_t hash, FarmObject* object);
+bool adopt_object(const std::string& dir, const std::string& path, FarmObject* object);
 
 /** Removes the pins that pin_object created, but not the pin of the link. */
 void unpin_object(const std::string& dir);

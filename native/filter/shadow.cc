@@ -10,10 +10,10 @@
 
 namespace holdfast::filter {
 
-bool Filter::open_shadow(const OpenOptions& options, uint64_t hash, std::string* why) {
+bool Filter::open_shadow(const OpenOptions& options, std::string* why) {
   const Fd live_leases = open_pin(options.pin_dir + "/" + lease_map.pin);
   if (!live_leases.valid() ||
-      !adopt_object(device_dir(options.pin_dir, options.device), hash, &shadowed_)) {
+      !adopt_object(device_dir(options.pin_dir, options.device), options.object_path, &shadowed_)) {
     *why = "no filter of this version is pinned for " + options.device;
     return false;
   }

@@ -11,6 +11,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "filter/dump.h"
 #include "filter/farm_hash.h"
 #include "filter/pins.h"
 
@@ -48,22 +49,6 @@ int vip_of(const farm_config& config, bool v4, const uint32_t* addr) {
   return -1;
 }
 
-bool ask(int socket, uint8_t family, unsigned states, std::string* why) {
-  struct {
-    nlmsghdr header;
-    inet_diag_req_v2 request;
-  } message{};
-  message.header.nlmsg_len = sizeof(message);
-  message.header.nlmsg_type = SOCK_DIAG_BY_FAMILY;
-  message.header.nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
-  message.request.sdiag_family = family;
-  message.request.sdiag_protocol = IPPROTO_TCP;
-  message.request.idiag_states = states;
-  if (send(socket, &message, sizeof(message), 0) == sizeof(message)) return true;
-  *why = sentence("cannot ask for the list of sockets", errno);
-  return false;
-}
-
 void take(const inet_diag_msg& m, const farm_config& config, std::vector<BucketMap>* maps) {
   DiagSocket socket;
   socket.family = m.idiag_family;
@@ -74,42 +59,25 @@ void take(const inet_diag_msg& m, const farm_config& config, std::vector<BucketM
   mark_socket(config, socket, maps);
 }
 
-/* Reads one dump to its end. Returns 0 or an errno. */
-int read_dump(int socket, const farm_config& config, std::vector<BucketMap>* maps) {
-  alignas(nlmsghdr) char buffer[32768];
-  for (;;) {
-    ssize_t got = recv(socket, buffer, sizeof(buffer), 0);
-    if (got < 0 && errno == EINTR) continue;
-    if (got <= 0) return got == 0 ? EPIPE : errno;
-    auto left = static_cast<unsigned>(got);
-    for (auto* h = reinterpret_cast<nlmsghdr*>(buffer); NLMSG_OK(h, left);
-         h = NLMSG_NEXT(h, left)) {
-      if (h->nlmsg_type == NLMSG_DONE) return 0;
-      if (h->nlmsg_type == NLMSG_ERROR) {
-        return h->nlmsg_len < NLMSG_LENGTH(sizeof(nlmsgerr))
-                   ? EPROTO
-                   : -static_cast<const nlmsgerr*>(NLMSG_DATA(h))->error;
-      }
-      if (h->nlmsg_len < NLMSG_LENGTH(sizeof(inet_diag_msg))) return EPROTO;
-      take(*static_cast<const inet_diag_msg*>(NLMSG_DATA(h)), config, maps);
-    }
-  }
+/* Returns 0 or an errno. */
+int walk_family(int socket, uint8_t family, unsigned states, const farm_config& config,
+                std::vector<BucketMap>* maps) {
+  inet_diag_req_v2 request{};
+  request.sdiag_family = family;
+  request.sdiag_protocol = IPPROTO_TCP;
+  request.idiag_states = states;
+  return dump(socket, SOCK_DIAG_BY_FAMILY, request, [&](std::span<const uint8_t> message) {
+    if (message.size() < sizeof(inet_diag_msg)) return false;
+    take(*reinterpret_cast<const inet_diag_msg*>(message.data()), config, maps);
+    return true;
+  });
 }
 
 }  // namespace
 
 Fd open_sock_diag(std::string* why) {
-  Fd socket(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG));
-  /*
-   * The kernel normally answers at once. Without this limit, a stalled dump could block a worker
-   * thread forever.
-   */
-  timeval limit{.tv_sec = 5, .tv_usec = 0};
-  if (!socket.valid() ||
-      setsockopt(socket.get(), SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)) != 0) {
-    *why = sentence("cannot open a sock_diag socket", errno);
-    return {};
-  }
+  Fd socket = open_netlink(NETLINK_SOCK_DIAG);
+  if (!socket.valid()) *why = sentence("cannot open a sock_diag socket", errno);
   return socket;
 }
 
@@ -120,6 +88,11 @@ std::optional<BucketPlace> place_of(const farm_config& config, const DiagSocket&
   const uint32_t* remote = mapped ? socket.remote + 3 : socket.remote;
   int vip = vip_of(config, v4, local);
   if (vip < 0) return std::nullopt;
+  const auto place = [&](unsigned table, uint16_t extra) {
+    return BucketPlace{.table = table,
+                       .bucket = v4 ? farm_bucket4(config.hash_key, remote[0], extra)
+                                    : farm_bucket6(config.hash_key, remote, extra)};
+  };
   uint16_t port = ntohs(socket.local_port);
   for (unsigned i = 0; i < config.rule_count; i++) {
     const farm_rule& rule = config.rules[i];
@@ -128,10 +101,11 @@ std::optional<BucketPlace> place_of(const farm_config& config, const DiagSocket&
       continue;
     }
     if (rule.hash == FARM_ON_IPID) return std::nullopt;
-    uint16_t extra = rule.hash == FARM_ON_PORT ? socket.remote_port : uint16_t{0};
-    uint32_t bucket = v4 ? farm_bucket4(config.hash_key, remote[0], extra)
-                         : farm_bucket6(config.hash_key, remote, extra);
-    return BucketPlace{.table = rule.table, .bucket = bucket};
+    return place(rule.table, rule.hash == FARM_ON_PORT ? socket.remote_port : uint16_t{0});
+  }
+  const farm_vip& own = config.vips[vip];
+  if (socket.proto == IPPROTO_TCP && own.dynamic_ports && own.echo_table < config.table_count) {
+    return place(own.echo_table, 0);
   }
   return std::nullopt;
 }
@@ -152,8 +126,7 @@ bool walk_sockets(int socket, const farm_config& config, WhichSockets which,
   const unsigned states = which == WhichSockets::all ? open_states : half_open_states;
   maps->assign(config.table_count, BucketMap(bucket_map_bytes, 0));
   for (uint8_t family : {uint8_t{AF_INET}, uint8_t{AF_INET6}}) {
-    if (!ask(socket, family, states, why)) return false;
-    if (int error = read_dump(socket, config, maps)) {
+    if (int error = walk_family(socket, family, states, config, maps)) {
       if (family == AF_INET6 && error == ENOENT) return true; /* the kernel has no IPv6 */
       *why = sentence("the list of sockets could not be read", error);
       return false;

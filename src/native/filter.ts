@@ -44,6 +44,8 @@ export interface FilterVip {
   readonly arpTable: number;
   /** If true, the table for ICMP also decides about all other traffic that no rule names. */
   readonly anyProto?: boolean;
+  /** If true, that table decides about TCP ports from 1024 up that listen on the VIP itself. */
+  readonly dynamicPorts?: boolean;
 }
 
 /** Traffic to a VIP that is shared among the servers. Traffic to a VIP that no rule matches is dropped. */
@@ -106,6 +108,8 @@ export interface FilterInfo {
   readonly reasons: readonly string[];
   /** True when a filter pinned by an earlier process was taken over without a gap. */
   readonly adopted: boolean;
+  /** Why the filter cannot see connections behind DNAT. It is absent if the filter sees them. */
+  readonly conntrackRefused?: string;
 }
 
 /** Packets by reason. The names are metric labels. */

@@ -18,22 +18,32 @@ const objects = readdirSync(built).filter((name) => name.endsWith('.bpf.o'));
 
 const init = `#!/bin/sh
 echo "Linux $(uname -r)"
-for object in *.bpf.o; do
-  if bpftool prog loadall $object /pins/\${object%%.*} 2>log; then
-    echo "accepted $object"
+load() {
+  if bpftool prog loadall $1 /pins/\${1%%.*} 2>log; then
+    echo "accepted $1"
   else
     tail -n 15 log
-    echo "refused $object"
+    echo "refused $1"
   fi
+}
+# All objects but one must load without nf_conntrack.
+for object in *.bpf.o; do
+  [ $object = farm_conntrack.bpf.o ] || load $object
 done
+busybox mount -t sysfs sysfs /sys
+for module in crc32c_generic libcrc32c nf_defrag_ipv4 nf_defrag_ipv6 nf_conntrack; do
+  busybox insmod $series.modules/$module.ko
+done
+load farm_conntrack.bpf.o
 # This waits until the console has sent everything.
 stty sane
 `;
 
 const pack = `
-programs="/bin/sh $(which bpftool stty tail uname)"
-cp -L --parents $programs $(ldd $programs | grep -o '/[^ :]* ' | sort -u) .
-mkdir pins
+programs="/bin/sh $(which bpftool busybox stty tail uname)"
+cp -L --parents $programs $(ldd $programs 2>/dev/null | grep -o '/[^ :]* ' | sort -u) .
+cp -r "$1"/*.modules .
+mkdir pins sys
 find . ! -name initrd | cpio --quiet -o -H newc >initrd`;
 
 describe("the verifiers of Debian's kernels", { concurrency: true }, () => {
@@ -42,7 +52,7 @@ describe("the verifiers of Debian's kernels", { concurrency: true }, () => {
     for (const name of objects) copyFileSync(join(built, name), join(folder, name));
     compileBpf('unchecked', folder);
     writeFileSync(join(folder, 'init'), init, { mode: 0o755 });
-    execFileSync('sh', ['-ec', pack], { cwd: folder });
+    execFileSync('sh', ['-ec', pack, 'sh', join(vmFolder, 'kernels')], { cwd: folder });
   });
   after(() => rmSync(folder, { recursive: true }));
 
@@ -52,7 +62,7 @@ describe("the verifiers of Debian's kernels", { concurrency: true }, () => {
       const options = machine(
         join(vmFolder, 'kernels', series),
         join(folder, 'initrd'),
-        'panic=-1',
+        `panic=-1 series=${series}`,
       );
       const { stdout, stderr } = await collect(
         spawn(qemu, [...options, '-no-reboot']),

@@ -124,6 +124,9 @@ describe('the filter on a cable', { skip }, async () => {
         assert.ok((before.counters().reasons['accepted_own'] ?? 0) >= 4, 'the new one decides');
         const again = openFilter({ device, pinDir, objectPath });
         assert.equal(again.info().adopted, true);
+        // That folder has only the variant for kernels without connection tracking.
+        const areBlind = [old, before, again].map((one) => 'conntrackRefused' in one.info());
+        assert.deepEqual(areBlind, [false, true, true]);
       } finally {
         old.detach();
         rmSync(folder, { recursive: true });
