@@ -525,6 +525,8 @@ export interface ModuleConfig {
   readonly drainTimeoutMs: number;
   /** Whether the UDP sessions of a farm stay with their server while buckets move. */
   readonly udpSessions: boolean;
+  /** Whether a farm admits TCP ports that its application opens at a virtual IP, without a rule. */
+  readonly dynamicPorts?: boolean;
   readonly vip: VipConfig | null;
   /** Present if the module is a farm whose virtual IPs are on one server at a time. */
   readonly float?: FloatConfig;

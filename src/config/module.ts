@@ -204,7 +204,7 @@ function readFarm(
   mode: Mode,
   fields: Fields,
   cluster: ClusterConfig,
-): Pick<ModuleConfig, 'farmLans' | 'drainTimeoutMs' | 'udpSessions'> {
+): Pick<ModuleConfig, 'farmLans' | 'drainTimeoutMs' | 'udpSessions' | 'dynamicPorts'> {
   const known = cluster.lans.map((lan) => lan.name);
   const farmLans = mode === 'farm' ? known : [];
   const problems = fields.problems;
@@ -232,6 +232,7 @@ function readFarm(
     farmLans: named.size > 0 ? [...named.keys()] : farmLans,
     drainTimeoutMs: fields.ms(farm, 'drain_timeout'),
     udpSessions: fields.on(farm, 'udp_sessions'),
+    ...(fields.on(farm, 'dynamic_ports') && { dynamicPorts: true }),
   };
 }
 

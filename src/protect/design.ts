@@ -72,6 +72,10 @@ function mirrorXml(design: Design): Lines {
   ];
 }
 
+/** An application without a preset may open further ports. Older servers refuse the setting. */
+export const hasDynamicPorts = ({ app, checks }: Design): boolean =>
+  app.mode === 'farm' && app.hasUnknown && checks?.isPartial === false;
+
 function farmXml(design: Design): Lines {
   const { vips, devices, served } = design;
   const interfaces = unique(devices).map((name) => {
@@ -90,7 +94,7 @@ function farmXml(design: Design): Lines {
   );
   const balancing = element('loadbalancing_list', {}, element('group', { name: 'app' }, ...rules));
   return [
-    ...element('farm', {}, readyXml(design)),
+    ...element('farm', hasDynamicPorts(design) ? { dynamic_ports: 'on' } : {}, readyXml(design)),
     ...element('vip', {}, element('interface_list', {}, ...interfaces), balancing),
   ];
 }

@@ -20,7 +20,7 @@ import { unique } from './commands.ts';
 import { type Application, type discover, wrongValue } from './discover.ts';
 import { chooseDelivery } from './flood-trial.ts';
 import { type ServerSurvey, surveyMs } from './local-server.ts';
-import { type Design, moduleXml, type Ready } from './design.ts';
+import { type Design, hasDynamicPorts, moduleXml, type Ready } from './design.ts';
 import { differences, doubts, obstaclesOn } from './obstacles.ts';
 import { isFixed, loopbackOf, mayAnswerAt, ownAddresses, placesText } from './ports.ts';
 import { filesOf } from './preset-files.ts';
@@ -273,6 +273,15 @@ function notesOf({ app, served, ready, checks, command }: Design): string[] {
   ];
 }
 
+function laterPortNotes(design: Design): string[] {
+  if (design.app.mode !== 'farm') return [];
+  return [
+    hasDynamicPorts(design)
+      ? 'TCP ports from 1024 up that are opened later at the virtual IP itself, as for passive FTP, work too. Other ports need a <rule>.'
+      : 'Only the ports that listen now are balanced. Other ports need a <rule>.',
+  ];
+}
+
 /** Asks a server what it would say about the module, and whether its addresses are free. */
 async function review(team: Team, node: string, module: string, xml: string) {
   const server = serverOf(team, node);
@@ -408,6 +417,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     steps: stepsOf(design, surveys),
     notes: [
       ...notesOf(design),
+      ...laterPortNotes(design),
       ...delivery.notes,
       ...checked.notes,
       ...comparison.notes,

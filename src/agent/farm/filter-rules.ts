@@ -40,6 +40,7 @@ function partVip(config: ModuleConfig, virtual: VirtualInterface, addr: VirtualA
     // With vmac_directed, each requester needs exactly one answer, even if no ARP rule names a
     // group.
     arpGroup: arp >= 0 ? arp : groups.length > 0 ? 0 : -1,
+    ...(config.dynamicPorts === true && { dynamicPorts: true }),
   };
 }
 

@@ -51,6 +51,8 @@ export interface PartVip {
   readonly arpGroup: number;
   /** @see FilterVip.anyProto */
   readonly anyProto?: boolean;
+  /** @see FilterVip.dynamicPorts */
+  readonly dynamicPorts?: boolean;
 }
 
 /** A rule in which `vips` and `group` are numbers within its module. */

@@ -123,8 +123,12 @@ class DeviceCare {
       alerts.set(alertId('deviceHook', { device }), text !== '', 'warning', text);
     const hooks = new Map<string, string>();
     for (const one of fabric.devices()) {
-      const { device, hook, reasons } = one.info();
+      const { device, hook, reasons, conntrackRefused } = one.info();
       hooks.set(device, hook);
+      if (conntrackRefused !== undefined && !this.#hooks.has(device)) {
+        const text = `the filter of ${device} cannot see connections to published ports`;
+        record(`${text}, so they break when a farm moves clients: ${conntrackRefused}`, { device });
+      }
       if ((this.#hooks.get(device) ?? hook) !== hook) {
         const text = [`the filter of ${device} has moved to ${hook}`, ...reasons].join('; ');
         record(text, { device, hook });
