@@ -336,13 +336,14 @@ Napi::Value bucket_of_js(const Napi::CallbackInfo& call) {
   const auto key = call[0].As<Napi::Uint8Array>();
   const auto addr = call[1].As<Napi::Uint8Array>();
   __u64 words[2] = {};
-  __u32 from = 0;
-  if (key.ByteLength() != sizeof words || addr.ByteLength() != sizeof from) {
-    return fail(call.Env(), "a key has 16 bytes, an IPv4 address 4");
+  __u32 from[4] = {};
+  const bool ip4 = addr.ByteLength() == sizeof from[0];
+  if (key.ByteLength() != sizeof words || (!ip4 && addr.ByteLength() != sizeof from)) {
+    return fail(call.Env(), "a key has 16 bytes, an address 4 or 16");
   }
   memcpy(words, key.Data(), sizeof words);
-  memcpy(&from, addr.Data(), sizeof from);
-  return number(call.Env(), farm_bucket4(words, from, 0));
+  memcpy(from, addr.Data(), addr.ByteLength());
+  return number(call.Env(), ip4 ? farm_bucket4(words, from[0], 0) : farm_bucket6(words, from, 0));
 }
 
 Napi::Value sandbox_js(const Napi::CallbackInfo& call) {

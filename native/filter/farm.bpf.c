@@ -353,7 +353,7 @@ int farm_tc(struct __sk_buff* skb) {
   switch (farm_ingress(skb, true, (void*)(long)skb->data, (void*)(long)skb->data_end)) {
     case FARM_PASS:
       /* TC_ACT_UNSPEC lets the next filter handle the packet. */
-      return farm_answers_probe(skb) ? TC_ACT_STOLEN : TC_ACT_UNSPEC;
+      return farm_answers_probe(skb) ? TC_ACT_SHOT : TC_ACT_UNSPEC;
     case FARM_DROP:
       return TC_ACT_SHOT;
     default:
@@ -368,7 +368,7 @@ int farm_tc(struct __sk_buff* skb) {
  */
 SEC("tc")
 int farm_host(struct __sk_buff* skb) {
-  if (skb->pkt_type == PACKET_HOST) return farm_answers_probe(skb) ? TC_ACT_STOLEN : TC_ACT_UNSPEC;
+  if (skb->pkt_type == PACKET_HOST) return farm_answers_probe(skb) ? TC_ACT_SHOT : TC_ACT_UNSPEC;
   const struct farm_config* c = &farm.config[*(volatile __u32*)&farm.side & 1];
   __u8* eth = farm_at((void*)(long)skb->data, (void*)(long)skb->data_end, 0, 14);
   if (eth && farm_mac_at(eth) == farm_mac_at(c->mac)) bpf_skb_change_type(skb, PACKET_HOST);

@@ -17,7 +17,9 @@ export interface WatchPorts {
   /** Returns null while this server has no clients at the address. */
   readonly served: () => ServedVip | null;
   readonly macs: (vip: ServedVip) => ProbeOrder['macs'];
-  readonly listeners: () => Promise<readonly Socket[]>;
+  /** With `isAnew`, they are read now. */
+  readonly listeners: (isAnew: boolean) => Promise<readonly Socket[]>;
+  readonly others: () => readonly ModuleConfig[];
   /** Has another server carry out the order. It begins with the one whose turn it is. */
   readonly observe: (order: ProbeOrder, turn: number) => Promise<Round['observation']>;
   readonly pingRouters: (vip: ServedVip, order: ProbeOrder) => Promise<Round['routers']>;
@@ -92,7 +94,11 @@ export class AddressWatch {
 
   async #round(vip: ServedVip): Promise<Round> {
     const { node, addr, nowMs, listeners, macs, observe, pingRouters } = this.#ports;
-    const targets = targetsOf(this.#config, addr, await listeners(), this.#proven.ports);
+    const targets = targetsOf(this.#config, addr, {
+      listeners: await listeners(this.#series.suspected !== null),
+      proven: this.#proven.ports,
+      others: this.#ports.others(),
+    });
     const ports = targets.flatMap(({ port, request, isRequired }) => {
       const bucket = vip.bucketFor('tcp', port);
       const rest = this.#resting.get(port);

@@ -15,7 +15,7 @@ import { AddressWatch } from './address-watch.ts';
 import type { ProbeNetwork } from './network.ts';
 
 export interface ModuleWatchPorts
-  extends Pick<NodeContext, 'node' | 'nowMs' | 'module' | 'alerts' | 'record'> {
+  extends Pick<NodeContext, 'node' | 'nowMs' | 'module' | 'modules' | 'alerts' | 'record'> {
   readonly status: (module: string) => ModuleStatus;
   readonly network: ProbeNetwork;
   readonly onChange: () => void;
@@ -40,7 +40,7 @@ export class ModuleWatch {
   constructor(config: ModuleConfig, isAdopted: boolean, ports: ModuleWatchPorts) {
     this.config = config;
     this.#ports = ports;
-    const { network, status, module } = ports;
+    const { network, status, module, modules } = ports;
     const { name } = config;
     const watchOf = (addr: string): AddressWatch =>
       new AddressWatch(config, isAdopted, {
@@ -51,7 +51,9 @@ export class ModuleWatch {
           return vip && !this.#isClosed && module(name) && serves(status(name)) ? vip : null;
         },
         macs: (vip) => network.macs(vip),
-        listeners: () => network.listeners(),
+        listeners: (isAnew) => network.listeners(isAnew),
+        others: () =>
+          [...modules()].flatMap(([other, hosted]) => (other === name ? [] : hosted.config)),
         observe: (order, turn) => network.observe(config, order, turn),
         pingRouters: (vip, order) => network.pingRouters(config, vip, order),
         hasClients: () => network.hasClients(addr),

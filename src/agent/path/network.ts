@@ -48,9 +48,9 @@ export class ProbeNetwork {
     return [usual, ...new Set(devices.map(({ mac }) => mac))];
   }
 
-  listeners(): Promise<readonly Socket[]> {
+  listeners(isAnew: boolean): Promise<readonly Socket[]> {
     const nowMs = this.#ports.nowMs();
-    if (this.#listeners === null || nowMs >= this.#listeners.untilMs)
+    if (isAnew || this.#listeners === null || nowMs >= this.#listeners.untilMs)
       this.#listeners = { value: listeningSockets(['tcp']), untilMs: nowMs + listenersValidMs };
     return this.#listeners.value;
   }

@@ -70,9 +70,9 @@ export class ProbeOrders {
       for (const one of this.#waiting.values()) if (one.node === node) one.end(null);
     });
     channel.onMessage((from, raw) => {
-      const { kind, protection: probes } = (raw ?? {}) as Record<string, unknown>;
+      const { kind, probes } = (raw ?? {}) as Record<string, unknown>;
       if (kind === 'hello') this.#probes.set(from, probes === true);
-      const message = kind === 'protection' ? Message.safeParse(raw).data : undefined;
+      const message = kind === 'path' ? Message.safeParse(raw).data : undefined;
       if (message === undefined) return;
       const { id } = message;
       if (message.what === 'observed') return this.#waiting.get(id)?.end(message.observation);
@@ -99,6 +99,6 @@ export class ProbeOrders {
   }
 
   #send(node: number, message: Message): boolean {
-    return this.#channel.send(node, { kind: 'protection', ...message });
+    return this.#channel.send(node, { kind: 'path', ...message });
   }
 }

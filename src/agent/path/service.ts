@@ -16,7 +16,7 @@ import { type NetworkPorts, ProbeNetwork } from './network.ts';
 
 export type PathPorts = NetworkPorts &
   Omit<ModuleWatchPorts, 'network'> &
-  Pick<NodeContext, 'modules' | 'journal' | 'logger'>;
+  Pick<NodeContext, 'journal' | 'logger'>;
 
 const tickMs = 1000;
 /** The first probe after a move waits this long, so that it does not compete with the takeover. */

@@ -1,6 +1,7 @@
 /** Chooses the ports of a virtual IP that are probed, and the request for each. */
 import type { CheckConfig, ModuleConfig, ReadyConfig } from '../../config/model.ts';
 import type { Socket } from '../../core/checks/services.ts';
+import { pingPort } from '../../core/path/types.ts';
 import type { ProbeRequest } from './orders.ts';
 
 export interface Target {
@@ -24,16 +25,19 @@ const localUrl = new RegExp(String.raw`\b(https?)://${localHost}(?::(\d+))?(/[\w
 
 const isLocal = (addr: string): boolean => /^(localhost$|127\.|::1$)/.test(addr);
 
-/**
- * `listeners` are the TCP sockets that listen on this server. `proven` are the ports that have
- * answered before, which stay when their application ends.
- */
-export function targetsOf(
-  config: ModuleConfig,
-  addr: string,
-  listeners: readonly Socket[],
-  proven: ReadonlySet<number>,
-): readonly Target[] {
+export interface PortFacts {
+  /** The TCP sockets that listen on this server. */
+  readonly listeners: readonly Socket[];
+  /** The ports that have answered before. */
+  readonly proven: ReadonlySet<number>;
+  /** The other modules of this server. The ports of a mirror come and go with its role. */
+  readonly others: readonly ModuleConfig[];
+}
+
+const mainPort = ({ user }: ModuleConfig): number => Number(user?.vars['PORT']);
+const isOpenAt = (addr: string) => (one: Socket) => ['0.0.0.0', '::', addr].includes(one.addr);
+
+export function targetsOf(config: ModuleConfig, addr: string, facts: PortFacts): readonly Target[] {
   const isHere = (one: Check): boolean => isLocal(one.addr) || one.addr === addr;
   const gate = config.ready === null || config.ready.kind === 'script' ? [] : [config.ready];
   const checks = [...gate, ...config.checks.flatMap(asCheck)].filter(isHere);
@@ -46,25 +50,35 @@ export function targetsOf(
   };
   if (config.probe?.ports.length) return config.probe.ports.map((port) => target(port, true));
 
-  const open: readonly Socket[] = listeners.filter((one) =>
-    ['0.0.0.0', '::', addr].includes(one.addr),
-  );
-  const listens = (port: number, among = open): boolean => among.some((one) => one.port === port);
-  const main = Number(config.user?.vars['PORT']);
-  const named = [...gate.filter(isHere).map(({ port }) => port), ...rulePorts(config, addr)];
-  const required = [
-    ...(listens(main, listeners) ? [main] : []),
-    ...named.filter((one) => listens(one)),
-  ];
+  const at = (port: number) => facts.listeners.filter((one) => one.port === port);
+  const listens = (port: number): boolean => at(port).some(isOpenAt(addr));
   // Nothing listens at the published port of a container.
-  const possible = [...named, ...[...checks, ...urls].map(({ port }) => port)].filter(
-    (port) => listens(port) || !listens(port, listeners),
-  );
-  const bound = open.filter((one) => one.addr === addr).map(({ port }) => port);
-  const guessed =
-    required.length > 0 ? [] : [...usualPorts.filter((one) => listens(one)), ...bound];
-  const ports = new Set([...required, ...proven, ...possible, ...guessed]);
-  return [...ports].filter((port) => port > 0).map((port) => target(port, required.includes(port)));
+  const isPossible = (port: number): boolean =>
+    listens(port) || at(port).length === 0 || facts.proven.has(port);
+  const main = [mainPort(config)].filter((port) => at(port).length > 0 || facts.proven.has(port));
+  const named = [...portsOf(gate.filter(isHere)), ...rulePorts(config, addr)].filter(isPossible);
+  const required = [...main, ...[...named, ...portsOf(urls)].filter(listens)];
+  const checked = portsOf([...checks, ...urls]).filter(isPossible);
+  const guessed = main.length + named.length > 0 ? [] : guessedPorts(addr, facts);
+  const ports = new Set([...required, ...named, ...checked, ...guessed]);
+  return [...ports].map((port) => target(port, required.includes(port)));
+}
+
+const portsOf = (all: readonly { readonly port: number }[]): number[] =>
+  all.map(({ port }) => port);
+
+function guessedPorts(addr: string, { listeners, proven, others }: PortFacts): readonly number[] {
+  const foreign = others
+    .filter(({ service }) => service.mode === 'mirror')
+    .flatMap((one) => [mainPort(one), one.ready?.port, ...portsOf(one.checks.flatMap(asCheck))]);
+  const open = portsOf(listeners.filter(isOpenAt(addr)));
+  const present = [
+    ...usualPorts.filter((port) => open.includes(port) && !foreign.includes(port)),
+    ...portsOf(listeners.filter((one) => one.addr === addr)),
+  ];
+  // A service that has ended is missed if it was the only one, or a web server.
+  const missed = [...proven].filter((port) => present.length === 0 || webPort(port) !== null);
+  return [...present, ...missed].filter((port) => port !== pingPort && !foreign.includes(port));
 }
 
 function asCheck(check: CheckConfig): Check[] {

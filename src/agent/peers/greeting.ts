@@ -85,6 +85,7 @@ export function ownHello(
     alerts: true,
     connections: true,
     protection: true,
+    probes: true,
   } as const;
   return { kind: 'hello', version, ...about, ...abilities, ...speaks };
 }

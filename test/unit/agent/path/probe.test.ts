@@ -21,12 +21,20 @@ const moduleWith = (inner: string) =>
     <vip><interface_list><interface><real_interface><virtual_addr addr="${vip}"/>
     </real_interface></interface></interface_list></vip></service></safe>`);
 
+const others = [
+  { service: { mode: 'mirror' }, user: { vars: { PORT: '5432' } }, checks: [] },
+] as never;
+
 /** Returns each port, with `!` if it is required, and with its request. */
 function targets(inner: string, listening: Record<number, string>, proven: number[] = []): string {
   const sockets = Object.entries(listening).map(
     ([port, addr]) => ({ protocol: 'tcp', port: +port, addr, inode: 1 }) as const,
   );
-  return targetsOf(config(moduleWith(inner)), vip, sockets, new Set(proven))
+  return targetsOf(config(moduleWith(inner)), vip, {
+    listeners: sockets,
+    proven: new Set(proven),
+    others,
+  })
     .map(({ port, isRequired, request }) => {
       const what = request?.kind === 'http' ? request.path : request?.protocol;
       return `${port}${isRequired ? '!' : ''}${what ?? ''}`;
@@ -51,12 +59,18 @@ describe('what is probed', () => {
   test('usual services if the module names none that clients could reach', () => {
     const listening = { 22: '::', 80: '0.0.0.0', 3306: '127.0.0.1', 7000: vip, 9000: '127.0.0.1' };
     assert.equal(targets(gate('kind="tcp" port="9000"'), listening), '80/ 7000');
-    assert.equal(targets('', {}, [80]), '80/');
+  });
+
+  test('a guessed service that has ended, unless it is probably unrelated', () => {
+    assert.equal(targets('', {}, [389]), '389');
+    assert.equal(targets('', { 25: '::' }, [25, 80]), '25 80/');
+    assert.equal(targets('', { 80: '::' }, [25, 80]), '80/');
+    assert.equal(targets('', { 5432: '::' }), '');
   });
 
   test('the page of a track', () => {
     const track = '<float><track name="a" exec="curl -fk https://localhost:6444/livez"/></float>';
-    assert.equal(targets(track, { 6444: '::' }), '6444/livez');
+    assert.equal(targets(track, { 6444: '::' }), '6444!/livez');
   });
 
   test('the ports of <probe>, however they are separated', () => {
