@@ -56,7 +56,12 @@ export const bench: Bench = {
         {
           title: 'longest wait of any client, by what else uses the port, ms',
           columns: columns.map((name) => ({ name, digits: 0 })),
-          rows: [...worst].map(([name, waits]) => ({ name, cells: waits.map((ms) => plain(ms)) })),
+          rows: [...worst].map(([name, waits]) => ({
+            name,
+            cells: waits.map((ms, at) =>
+              name === 'nothing' && columns[at] === 'farm, directed' ? null : plain(ms),
+            ),
+          })),
         },
       ],
       targets: [...worst].map(([shares, waits]) => ({

@@ -41,7 +41,7 @@ const unsettledMs = 500;
 const settledMs = 30_000;
 /** Between surveys, one router is asked this often, and one peer if no heartbeats use the device. */
 const routerMs = 5000;
-const peerMs = 800;
+const peerMs = 1400;
 
 /** Returns a report without its times. */
 export const findingsOf = (report: PortReport): PortReport => ({ ...report, atMs: 0, after: {} });
@@ -103,10 +103,10 @@ export class Surveyor {
   }
 
   async #askSentinel(dueMs: number): Promise<void> {
-    const { prober, device, nowMs } = this.#ports;
+    const { prober, device } = this.#ports;
     const sentinel = this.#sentinels.find((one) => one.dueMs <= dueMs);
     if (sentinel === undefined) return;
-    sentinel.dueMs = nowMs() + sentinel.everyMs;
+    sentinel.dueMs = this.#nextTurn(sentinel.everyMs);
     if (!(await prober.ask(device(), sentinel.neighbour, false)).resolves) this.#surveyWithin(0);
   }
 
@@ -130,7 +130,10 @@ export class Surveyor {
     this.#conclude(state, { ...state.report, vips, mac: device.mac });
 
     if (!isUnsettled(state, this.#ports.peers())) return this.#chooseSentinels(neighbours);
-    this.#surveyWithin(nowMs() - this.#changedMs < urgentForMs ? urgentMs : unsettledMs);
+    // Once every loss is explained, the takeover needs the threads more.
+    const reports = [state.report, ...this.#ports.peers()];
+    const isOpen = reports.some(({ loss, verdict }) => loss !== 'none' && verdict !== 'dead');
+    this.#surveyWithin(isOpen && nowMs() - this.#changedMs < urgentForMs ? urgentMs : unsettledMs);
   }
 
   #conclude(state: PortState, report: DeviceReport | null): void {
@@ -148,11 +151,19 @@ export class Surveyor {
     const { reached, heard } = this.state.report;
     const choose = (role: Neighbour['role'], everyMs: number): void => {
       const neighbour = neighbours.find((one) => one.role === role && reached.includes(one.addr));
-      const dueMs = this.#ports.nowMs() + everyMs;
+      const dueMs = this.#nextTurn(everyMs);
       if (neighbour !== undefined) this.#sentinels.push({ neighbour, everyMs, dueMs });
     };
     choose('router', routerMs);
     if (heard.length === 0) choose('peer', peerMs);
+  }
+
+  /** Neighbours in the ring take turns, which halves the delay if their wall clocks agree. */
+  #nextTurn(everyMs: number): number {
+    const { me, peers, nowMs } = this.#ports;
+    const rank = peers().filter(({ node }) => node < me).length;
+    const leftMs = everyMs - ((Date.now() + (rank * everyMs) / 2) % everyMs);
+    return nowMs() + (leftMs < urgentMs ? leftMs + everyMs : leftMs);
   }
 
   /** A routing table may be large, so it is not read for each survey of a series. */

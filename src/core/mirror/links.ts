@@ -19,7 +19,8 @@ export function onLinks(work: Work, links: Links): void {
   work.read = false;
   if (lost > 0) {
     // A port has been dead for a while by the time that is known.
-    setTimer(work, 'link', linkMs - (hasOnlyDeadPorts(links) ? portTiming.confirmMs : 0));
+    const passedMs = hasOnlyDeadPorts(links) ? portTiming.noticeMs + portTiming.confirmMs : 0;
+    setTimer(work, 'link', linkMs - passedMs);
     setTimer(work, 'giveWay', 2 * linkMs);
   } else if (peerLacks(work) > 0) {
     // The ports of a switch that has restarted do not all come up at the same moment.

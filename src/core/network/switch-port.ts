@@ -71,8 +71,10 @@ export interface PortState {
 }
 
 export const portTiming = {
-  /** How long a loss must last before anything moves. */
-  confirmMs: 1000,
+  /** About how long it takes to notice a loss. */
+  noticeMs: 500,
+  /** How long it must then last before anything moves. */
+  confirmMs: 500,
   /** The same if only routers are lost, because they give ARP a low priority. */
   confirmRoutersMs: 3000,
   /** The ports of a switch that has restarted do not all begin to forward at the same moment. */

@@ -104,7 +104,7 @@ scenario(
     await pair.lab.cutAll(standby.name, 'both', 0);
     await alerted(site, dead, standby);
     await pair.goesOn(writer);
-    assert.match(await pair.story(active), /has a dead switch port on eth0/);
+    await pair.becomes(active, 'ALONE Ready');
     await site.served();
     await pair.lab.heal();
     await site.whole();

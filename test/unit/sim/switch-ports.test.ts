@@ -237,6 +237,17 @@ describe('a mirror with a dead port', () => {
     });
   }
 
+  it('does not let writes wait for a secondary whose port carried the replication', () => {
+    for (const cutsStream of [false, true]) {
+      const world = whole(1);
+      world.node(1).take({ kind: 'links', links: dead(cutsStream) });
+      assert.equal(
+        world.run(world.nowMs + 500, () => world.node(0).state.engine.alone),
+        cutsStream,
+      );
+    }
+  });
+
   it('keeps every write and a single primary, even if the verdicts are random', () => {
     for (const seed of seeds) {
       const [world, chance] = [whole(seed), new Chance(seed)];
