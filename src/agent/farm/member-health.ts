@@ -1,11 +1,12 @@
 /** Lets the members of a farm ask each other for the results of their health checks. */
 import * as z from 'zod';
 import { type Health, healths } from '../../checkers/fail-open.ts';
+import type { ClusterConfig } from '../../config/model.ts';
 import type { PeerChannel } from '../../contract/agent.ts';
 import { moduleFlag } from '../../native/beat.ts';
 import { within } from '../../system/time-limit.ts';
 import { moduleKey } from '../network/fabric.ts';
-import type { NodeContext } from '../node-parts.ts';
+import type { PeerTable } from '../peers/peers.ts';
 
 /** A question has no `health`. An answer has null if no gate that may fail open runs there. */
 const Message = z.object({
@@ -26,11 +27,14 @@ export interface Member {
   readonly answers: Map<number, Health>;
 }
 
+interface Peers {
+  readonly me: number;
+  readonly cluster: () => ClusterConfig;
+  readonly peerTable: PeerTable;
+}
+
 /** Returns the other members that accept new clients, as their heartbeats tell. */
-export function servingMembers(
-  { me, cluster, peerTable }: Pick<NodeContext, 'me' | 'cluster' | 'peerTable'>,
-  module: string,
-): number[] {
+export function servingMembers({ me, cluster, peerTable }: Peers, module: string): number[] {
   return cluster().nodes.flatMap(({ id }) => {
     const flags = peerTable.modulesOf(id).get(moduleKey(module))?.flags ?? 0;
     const serves = (flags & (moduleFlag.ready | moduleFlag.draining)) === moduleFlag.ready;
