@@ -151,8 +151,9 @@ export function remainingOrders(
       await server.second(module, 'fullsync');
   };
   const follow = (server: AgentClient, node: string) =>
-    server.second(module).catch((error: unknown) => {
-      if ((primary ?? node) === node || !hasCode(error, 'HF-MIRROR-031')) throw error;
+    server.second(module).catch(async (error: unknown) => {
+      if ((primary ?? node) === node) throw error;
+      if ((await server.module(module)).reasons?.[0]?.code !== 'HF-MIRROR-031') throw error;
       return server.second(module, 'fullsync');
     });
   const give = (node: string, verb: NextOrder['verb']) =>
@@ -164,7 +165,13 @@ export function remainingOrders(
         start: () => server.command(module, 'start'),
         prim: () => server.prim(module, false),
         second: () => follow(server, node),
-      }[verb]();
+      }
+        [verb]()
+        .catch((error: unknown) => {
+          // The failure of a script does not name its server.
+          if (!hasCode(error, 'HF-MIRROR-168')) throw error;
+          throw new HoldfastError('HF-SETUP-009', { module, node, reason: messageOf(error) });
+        });
       if (hasNotStarted(status))
         throw new HoldfastError('HF-SETUP-009', { module, node, reason: whyNotReady(status) });
     });
