@@ -37,8 +37,6 @@
  */
 #define FARM_PROBE_TAG 0xf000b000u
 #define FARM_PROBE_TAG_MASK 0xf000f000u
-/* The SO_MARK of the socket that reserves the port of a probe. */
-#define FARM_PROBE_MARK 0x68667062u
 
 /* Flags of a bucket on this node. */
 #define FARM_OWN 1u

@@ -7,6 +7,8 @@
 #ifndef HOLDFAST_FARM_PROBE_BPF_H
 #define HOLDFAST_FARM_PROBE_BPF_H
 
+#include "common/probe_mark.h"
+
 /* Returns whether a TCP packet comes from a VIP, and goes to a port that a probe has reserved. */
 __attribute__((noinline)) bool farm_answers_probe(struct __sk_buff* skb) {
   void* data = (void*)(long)skb->data;

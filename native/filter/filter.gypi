@@ -15,7 +15,7 @@
           'inputs': [
             'farm.bpf.c', 'farm_abi.h', 'farm_hash.h', 'farm_flow.bpf.h', 'farm_place.bpf.h',
             'farm_ask.bpf.h', 'farm_session.bpf.h', 'farm_decide.bpf.h', 'farm_neighbour.bpf.h',
-            '../common/standby_map.h', 'farm_standby.bpf.h', 'farm_probe.bpf.h',
+            '../common/standby_map.h', '../common/probe_mark.h', 'farm_standby.bpf.h', 'farm_probe.bpf.h',
             'farm_conntrack.bpf.h', 'farm_dynamic.bpf.h',
           ],
           'outputs': ['<(PRODUCT_DIR)/farm.bpf.o'],

@@ -1,4 +1,6 @@
 #include <napi.h>
+#include <sys/socket.h>
+#include <uv.h>
 
 #include <algorithm>
 #include <atomic>
@@ -8,17 +10,17 @@
 
 #include "link/announce.h"
 #include "link/engine.h"
-#include "link/frame_socket.h"
 #include "link/monitor.h"
 #include "link/notify.h"
 #include "link/routes.h"
 #include "link/sockets.h"
+#include "link/tap.h"
 #include "link/tickle.h"
 
 /**
- * This is the class Link of link.node. TypeScript has already checked the types and ranges of all
- * arguments, and addresses and MACs are parsed here. Failures are thrown as Errors with `errno` and
- * `syscall`.
+ * link.node exports Link and FrameSocket. TypeScript has already checked the types and ranges of
+ * all arguments, and addresses and MACs are parsed here. Failures are thrown as Errors with `errno`
+ * and `syscall`.
  */
 namespace {
 
@@ -442,6 +444,98 @@ class Link : public Napi::ObjectWrap<Link> {
   bool hooked_ = false;
 };
 
+/** A packet socket on the event loop; see src/native/frames.ts. */
+class FrameSocket : public Napi::ObjectWrap<FrameSocket> {
+ public:
+  static Napi::Function define(Napi::Env env) {
+    return DefineClass(env, "FrameSocket",
+                       {InstanceMethod<&FrameSocket::send>("send"),
+                        InstanceMethod<&FrameSocket::release>("release")});
+  }
+
+  /** new FrameSocket(index, version, listener): with the IP version 0, no port is reserved. */
+  explicit FrameSocket(const Napi::CallbackInfo& info)
+      : Napi::ObjectWrap<FrameSocket>(info),
+        listener_(Napi::Persistent(info[2].As<Napi::Function>())) {
+    const int version = info[1].As<Napi::Number>().Int32Value();
+    uint16_t port = 0;
+    if (version != 0 && !keep(port_, link::reserve_port(version, port))) return;
+    if (!keep(tap_, link::open_tap(info[0].As<Napi::Number>().Int32Value(), port))) return;
+    uv_loop_t* loop = nullptr;
+    napi_get_uv_event_loop(Env(), &loop);
+    auto poll = std::make_unique<uv_poll_t>();
+    if (const int error = uv_poll_init(loop, poll.get(), tap_.get()); error != 0) {
+      fail(-error, "uv_poll_init");
+      return;
+    }
+    poll_ = poll.release();
+    poll_->data = this;
+    uv_poll_start(poll_, UV_READABLE, [](uv_poll_t* ready, int, int) {
+      static_cast<FrameSocket*>(ready->data)->receive();
+    });
+    uv_unref(reinterpret_cast<uv_handle_t*>(poll_));
+    info.This().As<Napi::Object>().Set("port", port);
+    Ref();
+  }
+  ~FrameSocket() override { stop_polling(); }
+
+  /** send(frame): returns whether the kernel has taken it. */
+  Napi::Value send(const Napi::CallbackInfo& info) {
+    const auto frame = info[0].As<Napi::Uint8Array>();
+    return Napi::Boolean::New(Env(), ::send(tap_.get(), frame.Data(), frame.ByteLength(), 0) >= 0);
+  }
+
+  /** release(): stops, and returns the descriptor that the caller must close, or -1. */
+  Napi::Value release(const Napi::CallbackInfo&) {
+    if (poll_ != nullptr) Unref();
+    stop_polling();
+    port_.reset();
+    listener_.Reset();
+    return Napi::Number::New(Env(), tap_.release());
+  }
+
+ private:
+  void fail(int error, const char* call) {
+    port_.reset();
+    listener_.Reset();
+    error_of(Env(), error, call).ThrowAsJavaScriptException();
+  }
+
+  bool keep(Fd& place, Result<Fd> opened) {
+    if (!opened.ok()) fail(opened.error, opened.call);
+    place = std::move(opened.value);
+    return opened.ok();
+  }
+
+  void receive() {
+    const Napi::Env env = Env();
+    const Napi::HandleScope scope(env);
+    // This handle keeps the object alive, even if the listener releases it.
+    const Napi::Object self = Value();
+    uint8_t frame[link::frame_max];
+    for (uint32_t i = 0; i < events_per_turn && tap_.valid(); i++) {
+      const ssize_t size = recv(tap_.get(), frame, sizeof frame, 0);
+      if (size < 0) return;
+      const auto copy = Napi::Buffer<uint8_t>::Copy(env, frame, static_cast<size_t>(size));
+      listener_.Value().MakeCallback(self, {copy});
+      if (env.IsExceptionPending()) {
+        napi_fatal_exception(env, env.GetAndClearPendingException().Value());
+      }
+    }
+  }
+
+  void stop_polling() {
+    if (poll_ == nullptr) return;
+    uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(poll_, nullptr)),
+             [](uv_handle_t* handle) { delete reinterpret_cast<uv_poll_t*>(handle); });
+  }
+
+  Napi::FunctionReference listener_;
+  Fd port_;
+  Fd tap_;
+  uv_poll_t* poll_ = nullptr;
+};
+
 /** notify(state): returns a boolean. */
 Napi::Value notify(const Napi::CallbackInfo& info) {
   return Napi::Boolean::New(info.Env(), link::notify(text_of(info[0])));
@@ -449,7 +543,7 @@ Napi::Value notify(const Napi::CallbackInfo& info) {
 
 Napi::Object init(Napi::Env env, Napi::Object exports) {
   exports.Set("Link", Link::define(env));
-  exports.Set("FrameSocket", link::define_frame_socket(env));
+  exports.Set("FrameSocket", FrameSocket::define(env));
   exports.Set("notify", Napi::Function::New(env, notify, "notify"));
   return exports;
 }

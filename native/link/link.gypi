@@ -11,6 +11,7 @@
       'notify.cc',
       'routes.cc',
       'sockets.cc',
+      'tap.cc',
       'tickle.cc',
     ],
   },
@@ -18,7 +19,7 @@
     {
       'target_name': 'link',
       'includes': ['../addon.gypi'],
-      'sources': ['addon.cc', 'frame_socket.cc', '<@(link_engine_files)'],
+      'sources': ['addon.cc', '<@(link_engine_files)'],
     },
   ],
 }

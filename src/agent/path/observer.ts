@@ -64,7 +64,8 @@ export class Probe {
     const mac = await this.#wire.resolve(this.#ip, tag);
     if (mac === null) return this.#throughRouter();
     const ports = await this.#tryAll(mac);
-    const isLost = isSilence(ports) && (await this.#wire.resolve(this.#ip, tag, mac)) === null;
+    const isLost =
+      isSilence(ports) && !(await this.#wire.delivers({ mac, ip: this.#ip }, tag, macs));
     return { way: isLost ? 'undelivered' : 'direct', ports };
   }
 

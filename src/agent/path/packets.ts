@@ -19,7 +19,12 @@ export interface Segment {
 
 export type Packet =
   /** An ARP reply or a neighbour advertisement, which says where `from` is. */
-  | { readonly kind: 'neighbour'; readonly from: Buffer; readonly mac: Buffer }
+  | {
+      readonly kind: 'neighbour';
+      readonly from: Buffer;
+      readonly mac: Buffer;
+      readonly fromMac: Buffer;
+    }
   | { readonly kind: 'echo'; readonly from: Buffer; readonly toMac: Buffer; readonly data: Buffer }
   | ({ readonly kind: 'tcp'; readonly from: Buffer } & Segment);
 
@@ -106,7 +111,12 @@ export function parseFrame(frame: Buffer): Packet | null {
   switch (frame.readUInt16BE(12)) {
     case etherType.arp:
       if (ip.readUInt16BE(6) !== 2) return null;
-      return { kind: 'neighbour', mac: ip.subarray(8, 14), from: ip.subarray(14, 18) };
+      return {
+        kind: 'neighbour',
+        mac: ip.subarray(8, 14),
+        from: ip.subarray(14, 18),
+        fromMac: frame.subarray(6, 12),
+      };
     case etherType.ip4:
       if (ip[0] !== 0x45 || (ip.readUInt16BE(6) & 0x3fff) !== 0) return null;
       return parseBody(frame, ip[9], ip.subarray(12, 16), ip.subarray(20, ip.readUInt16BE(2)));
@@ -142,6 +152,7 @@ function parseBody(
     return { kind: 'echo', from, toMac: frame.subarray(0, 6), data: body.subarray(8) };
   if (!isIcmp(protocol.icmp6, icmp.advert) || body.length < 24) return null;
   const hasOption = body.length >= 32 && body[24] === 2;
-  const mac = hasOption ? body.subarray(26, 32) : frame.subarray(6, 12);
-  return { kind: 'neighbour', from: body.subarray(8, 24), mac };
+  const fromMac = frame.subarray(6, 12);
+  const mac = hasOption ? body.subarray(26, 32) : fromMac;
+  return { kind: 'neighbour', from: body.subarray(8, 24), mac, fromMac };
 }

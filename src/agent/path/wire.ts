@@ -75,10 +75,19 @@ export class Wire {
   }
 
   /** Resolves to the first MAC address that answers for an address. */
-  resolve(ip: Buffer, tag = 0, via?: Buffer): Promise<Buffer | null> {
-    return this.ask(neighbourRequest(this.own, ip, tag, via), (packet) =>
+  resolve(ip: Buffer, tag = 0): Promise<Buffer | null> {
+    return this.ask(neighbourRequest(this.own, ip, tag), (packet) =>
       packet.kind === 'neighbour' && packet.from.equals(ip) ? packet.mac : null,
     );
+  }
+
+  /** Resolves to whether a request that is sent only to `to` is answered by one of these cards. */
+  async delivers(to: Station, tag: number, cards: readonly string[]): Promise<boolean> {
+    const reply = await this.ask(neighbourRequest(this.own, to.ip, tag, to.mac), (packet) => {
+      if (packet.kind !== 'neighbour' || !packet.from.equals(to.ip)) return null;
+      return cards.includes(macText(packet.fromMac)) ? packet : null;
+    });
+    return reply !== null;
   }
 
   /** A switch floods a reply for an unknown MAC address, so only one for `macs` counts, if given. */

@@ -72,6 +72,13 @@ function observerFinding(round: Round, proven: Proven): Finding {
   if (stranger !== null) return ['partial', reason('HF-PATH-003', { addr, mac: stranger })];
   if (way === 'undelivered' && farmMac !== null)
     return ['failed', reason('HF-AGENT-026', { addr, node, mac: farmMac })];
+  // A router may answer ARP in the server's place, which alone proves nothing.
+  if (
+    way === 'undelivered' &&
+    seen.ports.every(({ port }) => port === pingPort) &&
+    !proven.ports.has(pingPort)
+  )
+    return unobserved(reason('observerBlind', { observer }));
   if (way !== 'unresolved') return portFinding(round, seen, proven);
   if (!proven.address && (isRouted(round) || seemsServed))
     return unobserved(reason('observerBlind', { observer }));
