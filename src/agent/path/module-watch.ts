@@ -64,13 +64,16 @@ export class ModuleWatch {
 
   /** Returns the evidence for each address at which this server has clients. */
   evidence(): readonly PathEvidence[] {
-    const { network, module, node } = this.#ports;
+    const { network, module, node, status } = this.#ports;
     const { name } = this.config;
     return network.served(name).flatMap(({ addr }): PathEvidence | [] => {
       const evidence = this.#addresses.get(addr)?.evidence;
       // The kernel completes the handshakes of an application that hangs.
       if (evidence?.state === 'answered' && module(name)?.supervisor.isOverdue === true)
         return { addr, state: 'doubtful', reason: reason('HF-PATH-011', { node }) };
+      // A farm that fails open has an alert of its own, and still serves its other pages.
+      if (evidence?.reason.code === 'HF-PATH-002' && status(name).failsOpen !== undefined)
+        return { ...evidence, state: 'doubtful' };
       return evidence ?? [];
     });
   }
@@ -87,11 +90,11 @@ export class ModuleWatch {
   }
 
   /** Updates the alerts, and has the module judged again if its evidence has changed. */
-  publish(): void {
+  publish(): readonly PathEvidence[] {
     const all = this.#isClosed ? [] : this.evidence();
-    const failures = all.filter(({ state }) => isFailure(state));
-    const { alerts, nowMs, onChange } = this.#ports;
+    const { alerts, nowMs, onChange, status } = this.#ports;
     const module = this.config.name;
+    const failures = all.filter(({ state }) => isFailure(state) && !status(module).maintenance);
     for (const address of this.#failing.keys()) {
       if (failures.some(({ addr }) => addr === address)) continue;
       this.#failing.delete(address);
@@ -107,6 +110,7 @@ export class ModuleWatch {
     const before = this.#published;
     this.#published = JSON.stringify(all);
     if (before !== this.#published) onChange();
+    return all;
   }
 
   close(): void {

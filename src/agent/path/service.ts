@@ -73,9 +73,9 @@ export class PathProbes {
     for (const name of this.#watches.keys()) {
       const watch = this.#watch(name);
       if (watch === null) continue;
-      watch.publish();
-      if (ticks % Math.round(probeOf(watch.config).intervalMs / tickMs) === 0)
-        void this.probe(name);
+      const isPending = watch.publish().some(({ state }) => state === 'pending');
+      const isDue = ticks % Math.round(probeOf(watch.config).intervalMs / tickMs) === 0;
+      if (isDue || isPending) void this.probe(name);
     }
   }
 

@@ -244,7 +244,8 @@ export class ProtectionService implements ProtectionCommands {
   }
 
   async #renewHere(module: string, onlyProbe: boolean): Promise<void> {
-    await Promise.all([onlyProbe || this.#inspectHere(module), this.#ports.probes?.probe(module)]);
+    if (!onlyProbe) await this.#inspectHere(module);
+    await this.#ports.probes?.probe(module);
   }
 
   async #inspectHere(module: string): Promise<void> {

@@ -108,7 +108,8 @@ export function finish(course: Course, end: PastEvent, context: TakeoverContext)
 /** Returns the takeover without its claim about the clients. `why` is what the probes say instead. */
 export function unconfirmed(takeover: Takeover, why: string): Takeover {
   const told = takeover.text.replace(/; (clients waited|it answered no clients) [^;]*$/, '');
-  const text = `${told}; clients are not known to be served, as ${why}`;
+  const open = `the address opened after ${seconds(takeover.endedWallMs - takeover.beganWallMs)}`;
+  const text = `${told}; clients are not known to be served: ${open}, but ${why}`;
   return { ...takeover, text, unconfirmed: true };
 }
 

@@ -61,8 +61,8 @@ export interface Round {
 }
 
 /**
- * `failed`: clients get no answer. `partial`: some get none. `doubtful`: a probe fails that has
- * never worked, which may be intended. `pending`: there is no fresh result.
+ * `failed`: clients get no answer. `partial`: some get none. `doubtful`: a probe fails, but
+ * clients may well be served. `pending`: there is no fresh result.
  */
 export const pathStates = [
   'answered',

@@ -108,7 +108,7 @@ describe('the path probes of a mirror', { skip, timeout: 600_000 }, () => {
   test('keep `why` from naming a wait until clients are served', async () => {
     const why = () => sh('s2', `holdfast why ${name}`);
     await site.lab.power('s1');
-    await untilSaid(why, /s2 took over .* clients are not known to be served, as the router/);
+    await untilSaid(why, /s2 took over .* clients are not known to be served: .* but the router/);
     assert.equal(await page(), '000');
     await sh('clients', `ip neigh del ${vip} dev eth0`);
     await untilSaid(why, /s2 took over .* clients waited up to [\d.]+ s/);

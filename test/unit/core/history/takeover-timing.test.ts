@@ -82,7 +82,10 @@ describe('takeovers of a mirror', () => {
     const [failed, unknown] = [probed(5000, 'failed', true), probed(5000, 'unknown', true)];
     const answered = probed(31_000, 'answered');
     for (const first of [failed, unknown])
-      assert.deepEqual(told(first), [null, 'clients are not known to be served, as it is so']);
+      assert.deepEqual(told(first), [
+        null,
+        'clients are not known to be served: the address opened after 1.6 s, but it is so',
+      ]);
     assert.deepEqual(told(failed, answered), [
       30_000,
       'clients waited up to 30.0 s, until a path probe was answered',
