@@ -101,6 +101,15 @@ export const traceErrors = {
     sentence: 'packets were seen, but too few to tell whether requests are answered',
     hint: 'Trace one client with `--client` and more `--seconds`, and let it open a new connection meanwhile.',
   },
+  'HF-TRACE-037': {
+    sentence: 'the filter of {node} has counted {count} {reason}, from clients that it cannot name',
+    hint: 'Check that the port of the client has a `<rule>`, and what `holdfast why {module}` says there.',
+  },
+  'HF-TRACE-038': {
+    sentence:
+      'other servers receive packets for the farm, but the filter of {node} has counted none',
+    hint: "Check its switch port and VLAN. If the switch does not flood the farm's MAC address to all servers, use vmac_directed; see docs/concepts/farm.md.",
+  },
   'HF-TRACE-040': {
     sentence:
       'the filter of {node} runs in XDP, so what it drops, forwards or answers cannot be captured',

@@ -9,7 +9,7 @@ import type {
 import { type ErrorCode, type ErrorValues, HoldfastError } from '../errors.ts';
 import { answerMs, type Fate, fateOf, hasWatched, usesXdp } from './fate.ts';
 import { flowKey } from './tally.ts';
-import { groupBy, shortList, serviceText } from './words.ts';
+import { decisionText, groupBy, shortList, serviceText } from './words.ts';
 
 type Level = TraceFinding['level'];
 
@@ -48,7 +48,10 @@ export function conclude(evidence: TraceEvidence): TraceReport {
   const [first] = servers;
   const findings = [
     ...(first ? [...addressFindings(evidence, first), ...flowFindings(evidence, first)] : []),
-    ...servers.flatMap((server) => [...serverFindings(server)]),
+    ...servers.flatMap((server) => [
+      ...serverFindings(server),
+      ...counterFindings(server, servers),
+    ]),
     ...untraced.map(({ node, error }): TraceFinding => {
       return { ...error, level: 'unknown', message: `${node} was not traced: ${error.message}` };
     }),
@@ -126,6 +129,31 @@ function isCutOff(holder: ServerTrace, asker: ServerTrace): boolean {
   if (![holder, asker].every((one) => hasWatched(one, fromMs, fromMs + answerMs))) return false;
   if (holder.mode !== 'single') return !usesXdp(holder) && holder.capture.askers.length === 0;
   return asker.capture.answers.length === 0;
+}
+
+/** With XDP, only the counters of the whole device tell of packets that were not accepted. */
+function* counterFindings(
+  server: ServerTrace,
+  all: readonly ServerTrace[],
+): Generator<TraceFinding> {
+  const { node, module, counters, capture } = server;
+  if (!usesXdp(server) || !server.hasAddress || server.hasMoved || capture === null) return;
+  for (const name of ['dropped_no_rule', 'dropped_lease']) {
+    const [count, reason] = [counters[name], decisionText(name)];
+    if (count !== undefined) yield found('note', 'HF-TRACE-037', { node, module, count, reason });
+  }
+  const hasCounted = Object.keys(counters).some(
+    (name) => !/^(answered|egress)_|_neighbour$/.test(name),
+  );
+  const shouldHaveCounted = ({ peer, arrived, firstMs }: TracedFlow): boolean =>
+    arrived.packets > 0 &&
+    !server.addrs.includes(peer) &&
+    firstMs >= answerMs &&
+    firstMs + answerMs <= capture.toMs;
+  if (server.mode !== 'vmac_invisible' || hasCounted) return;
+  if (all.some((other) => other.capture?.flows.some(shouldHaveCounted))) {
+    yield found('fault', 'HF-TRACE-038', { node });
+  }
 }
 
 function* serverFindings(server: ServerTrace): Generator<TraceFinding> {

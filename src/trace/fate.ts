@@ -60,7 +60,9 @@ function answerOf({ server, flow }: Sighting) {
   const isEstablished = arrived.packets > arrived.syns;
   if (left.packets === 0) {
     if (!isOverdue(flow.waitingMs)) return null;
-    return arrived.syns > 0 && isEstablished ? 'asymmetric' : 'silent';
+    return arrived.syns > 0 && arrived.packets > arrived.syns + arrived.refusals
+      ? 'asymmetric'
+      : 'silent';
   }
   if (flow.retransmissions >= 2 && arrived.fins === 0) return 'unacknowledged';
   if (left.data > 0) return arrived.packets > 0 ? 'answered' : null;
@@ -99,11 +101,11 @@ function lossOf(sightings: readonly Sighting[], { servers, untraced }: TraceEvid
   const owners = servers.filter((one) => (isFlooded ? one.hasAddress : one.mac === mac));
   const missing = owners.filter((one) => !sightings.some((seen) => seen.server === one));
   const mayBeUntraced = untraced.length > 0 && (isFlooded || owners.length === 0);
-  if (mayBeUntraced || missing.some(usesXdp)) return { kind: 'unseen', node };
   const wouldHaveSeen = (one: ServerTrace): boolean =>
     one.capture === null ||
     [flow.firstMs, flow.lastMs].some((atMs) => hasWatched(one, atMs - skewMs, atMs + skewMs));
   if (!owners.every(wouldHaveSeen)) return null;
+  if (mayBeUntraced || missing.some(usesXdp)) return { kind: 'unseen', node };
   if (owners.length === 0) return { kind: 'wrongMac', mac };
   if (missing.length === 0) return { kind: 'dropped', node, reason: 'dropped (no owner)' };
   return { kind: 'undelivered', node, missing: missing.map((one) => one.node).join(' or ') };

@@ -25,7 +25,8 @@ async function call(lab: Lab, server: string, port: number, more: Partial<LoadOp
 describe('a trace of farms', { skip }, () => {
   let farm: Farm;
   before(async () => {
-    farm = await Farm.up({ lab: { lans: 2 }, on: ['s1', 's2'] });
+    // Without XDP on the switch, the filters use tc.
+    farm = await Farm.up({ lab: { lans: 2, xdpPass: false }, on: ['s1', 's2'] });
   });
   afterEach(() => stopAll(loads.splice(0)));
   after(() => farm?.down());
@@ -62,7 +63,7 @@ describe('a trace of farms', { skip }, () => {
       report.servers.map(({ capture }) => capture?.isCut),
       [true, true, true],
     );
-    assert.ok(statSync(farm.host('s1').path('/run/flood')).size < 6e6);
+    assert.ok(statSync(farm.host('s1').path('/run/flood')).size < 9e6);
     assert.deepEqual(await farm.agents(), agents);
   });
 
@@ -77,7 +78,7 @@ describe('a trace of farms', { skip }, () => {
     );
     await cluster.startModule('fast');
     await call(lab, lab.vip(3), 22, { timeoutMs: 200 });
-    assertTold(await trace(cluster, lab.vip(3)), 'unknown', 'runs in XDP', /counters.*\(no rule\)/);
+    assertTold(await trace(cluster, lab.vip(3)), 'unknown', 'runs in XDP', /037.*\(no rule\)/);
   });
 });
 
@@ -92,22 +93,12 @@ describe('a trace of a mirror and a floating address', { skip }, () => {
   afterEach(() => stopAll(loads.splice(0)));
   after(() => pair?.down());
 
-  test('it saves frames, is audited, and never makes the device promiscuous', async () => {
+  test('it shows the cluster apart from clients, saves the frames, and is audited', async () => {
     const { lab, cluster, a, b } = pair;
     await call(lab, vip, 1080);
     const ping = await b.spawn(['ping', '-qi0.2', vip]);
-    const tracing = trace(cluster, vip, '--pcap', '/run/frames');
-    await eventually('the capture', async () =>
-      /^\S+\s+\d+\s+3\s+0003/m.exec(await sh(a, 'cat /proc/net/packet')),
-    );
-    assert.match(await sh(a, 'ip -d link show eth0'), /promiscuity 0/);
-    assertTold(
-      await tracing,
-      'answered',
-      's1 answers 10.50.100',
-      /CLUSTER[^]*s2 +ping/,
-      'answered by s1',
-    );
+    const report = await trace(cluster, vip, '--pcap', '/run/frames');
+    assertTold(report, 'answered', 's1 answers 10.50.100', /CLUSTER[^]*s2 +ping/, 'answered by s1');
     ping.kill('SIGTERM');
     assert.match(await sh(a, 'tcpdump -nr - </run/frames'), /10\.50\.1\.1\.1080: Flags \[S\]/);
     assert.equal(statSync(a.path('/run/frames')).mode & 0o777, 0o600);

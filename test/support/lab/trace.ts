@@ -19,7 +19,6 @@ export function assertTold(
   ...patterns: readonly (RegExp | string)[]
 ): void {
   const text = traceText(report);
-  if (process.env['SHOW']) console.log(text);
   assert.equal(report.outcome, outcome, text);
   for (const pattern of patterns) assert.match(text, new RegExp(pattern));
 }

@@ -111,7 +111,13 @@ test('the switch is blamed only if the owner would have seen the packet', () => 
   const other = server(1, [syn], 'dropped_foreign');
   assert.equal(told(other, server(2, [])), 'fault 019');
   assert.equal(told(other, server(2, [], '', { fromMs: 1900 })), 'unknown 036');
-  assert.equal(told(other, { ...server(2, []), hook: 'xdp-native' }), 'unknown 020 040');
+  const xdp = { hook: 'xdp-native', counters: { dropped_lease: 1 } };
+  assert.equal(told(other, { ...server(2, []), ...xdp }), 'unknown 020 040 037');
+  assert.equal(told(other, { ...server(2, []), ...xdp, counters: {} }), 'fault 038 020 040');
+  assert.equal(
+    told(other, { ...server(2, [], '', { fromMs: 1900 }), ...xdp }),
+    'unknown 036 040 037',
+  );
   assert.equal(told(other, server(2, [syn], 'dropped_lease')), 'fault 018');
 });
 
