@@ -28,7 +28,7 @@ describe('the path probes of a farm', { skip, timeout: 300_000 }, () => {
 
   test('name the one server whose firewall drops one port', async () => {
     const ports = modes.map((mode) => farm.port(mode, 'sticky', 'tcp'));
-    const chain = `type filter hook input priority 0; tcp dport { ${ports} } drop;`;
+    const chain = `type filter hook input priority 0; tcp dport { ${ports.join()} } drop;`;
     await farm.host('s2').exec(['nft', `table inet t { chain c { ${chain} }; }`]);
     for (const mode of modes) {
       const { verdict, risks } = await untilStates(mode, 'answered', 'partial', 'answered');
