@@ -46,7 +46,9 @@ export const bench: Bench = {
     const samples = { on: [] as number[][], off: [] as number[][] };
     for (let round = 0; round < rounds; round++) {
       run.say(`round ${round + 1} of ${rounds}`);
-      for (const state of ['off', 'on'] as const) {
+      // An agent gets faster as it warms up, which must favour neither state.
+      const states = ['on', 'off'] as const;
+      for (const state of round % 2 === 0 ? states : states.toReversed()) {
         await switchProbes(site, state === 'on');
         samples[state].push(await measure(site, seconds));
       }

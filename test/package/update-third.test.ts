@@ -25,6 +25,8 @@ const skip = needsRoot || (builder.whyNoFirstVersion() ?? false);
 /** A risk raises its alert after 2.5 minutes, so the versions must differ for longer than that. */
 const mixedMs = 165_000;
 const severalProbesMs = 15_000;
+/** HF-ALERT-108, which the released agent raises, too, for as long as the versions differ. */
+const versionWarning = /runs version \S+ of Holdfast, but this server runs/;
 
 /** Adds a gateway and a floating address, and lets the farm start at boot, as a healthy one does. */
 async function complete({ s1, servers }: UpdateWorld, vip: string): Promise<void> {
@@ -65,6 +67,10 @@ test('a healthy cluster of 8f956a3e is updated', { skip, timeout: 900_000 }, asy
     const after = (await agent.events({ limit: 1 }))[0]?.seq ?? 0;
     return () => agent.events({ after, limit: 1000 });
   });
+  const raised = async () => {
+    const records = (await onAll(journals, (read) => read())).flat();
+    return records.filter(({ data }) => data['raised'] === true).map(({ text }) => text);
+  };
 
   async function assertUnnoticed(work: () => Promise<void>): Promise<void> {
     const clients = { kind: 'keep', server: lab.vip(3), port: float.port, count: 20 } as const;
@@ -74,8 +80,7 @@ test('a healthy cluster of 8f956a3e is updated', { skip, timeout: 900_000 }, asy
     t.diagnostic(figures);
     await onAll(kept, everybody);
     const seen = await stopAll(kept);
-    const records = (await onAll(journals, (read) => read())).flat();
-    const alerts = records.filter(({ data }) => data['raised'] === true).map(({ text }) => text);
+    const alerts = (await raised()).filter((text) => !versionWarning.test(text));
     const moves = seen.map((stats) => stats.moves);
     assert.deepEqual({ starts, moves, alerts }, { starts: 0, moves: [0, 0], alerts: [] });
     for (const stats of seen) assertUnharmed(stats);
@@ -97,6 +102,10 @@ test('a healthy cluster of 8f956a3e is updated', { skip, timeout: 900_000 }, asy
       await staysProtected();
     }),
   );
+
+  await t.test('not even the different versions have raised an alert', async () => {
+    assert.deepEqual(await raised(), []);
+  });
 
   await t.test('they are protected again after the one swap of `upgrade`', async () => {
     const { starts } = await world.underLoad(async () => {
