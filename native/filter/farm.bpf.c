@@ -284,12 +284,13 @@ static __always_inline int farm_carry_out(void* ctx, const bool tc, void* data, 
   }
   if (failed) farm_drop(&v, FARM_REASON_dropped_malformed);
   farm_count(&v);
-  return v.action == FARM_ACCEPT ? FARM_PASS : v.action;
+  return v.action;
 }
 
 /*
  * The common part of the two ingress programs. Returns what the caller has to do: FARM_PASS,
- * FARM_DROP, or, for FARM_ANSWER and FARM_FORWARD, send the frame out of the same device.
+ * FARM_ACCEPT, FARM_DROP, or, for FARM_ANSWER and FARM_FORWARD, send the frame out of the same
+ * device.
  */
 static __always_inline int farm_ingress(void* ctx, const bool tc, void* data, void* end) {
   struct farm_verdict v = {.action = FARM_PASS, .reason = FARM_REASON_COUNT, .rule = FARM_NONE};
@@ -328,6 +329,7 @@ SEC("xdp")
 int farm_xdp(struct xdp_md* ctx) {
   switch (farm_ingress(ctx, false, (void*)(long)ctx->data, (void*)(long)ctx->data_end)) {
     case FARM_PASS:
+    case FARM_ACCEPT:
       return XDP_PASS;
     case FARM_DROP:
       return XDP_DROP;
@@ -351,8 +353,9 @@ SEC("tc")
 int farm_tc(struct __sk_buff* skb) {
   farm_pull(skb);
   switch (farm_ingress(skb, true, (void*)(long)skb->data, (void*)(long)skb->data_end)) {
+    case FARM_ACCEPT:
+      return TC_ACT_UNSPEC; /* lets the next filter handle the packet */
     case FARM_PASS:
-      /* TC_ACT_UNSPEC lets the next filter handle the packet. */
       return farm_answers_probe(skb) ? TC_ACT_SHOT : TC_ACT_UNSPEC;
     case FARM_DROP:
       return TC_ACT_SHOT;

@@ -1,4 +1,5 @@
 /** Accepts the orders `protect` and `unprotect`, and completes the undoing of those that were interrupted. */
+import { setTimeout as delay } from 'node:timers/promises';
 import { randomUUID } from 'node:crypto';
 import type { Journal } from '../agent/history/journal.ts';
 import type { Servers } from '../cluster/modules/cluster-modules.ts';
@@ -23,6 +24,11 @@ import type { ProtectRecord } from './record.ts';
 import { ask, type Team } from './servers.ts';
 import type { Step } from './steps.ts';
 import { undo } from './undo.ts';
+
+/** The risks of a module that has only just started, and how long they may last. */
+const passing = ['HF-RISK-001', 'HF-RISK-004', 'HF-RISK-006'];
+const settleMs = 15_000;
+const lookMs = 250;
 
 export interface ProtectorParts extends Servers, Pick<Team, 'link'> {
   readonly paths: Paths;
@@ -78,8 +84,17 @@ export class Protector {
       return planned.plan;
     });
     const { module, exists } = plan;
+    if (!exists) await this.#untilSettled(module);
     const protection = await agent.protection?.inspect(module).catch(() => null);
     return { changed: !exists, module, plan, protection: protection ?? null };
+  }
+
+  /** The servers of a farm are ready a moment before they have shared out its clients. */
+  async #untilSettled(module: string): Promise<void> {
+    const isSettling = (): boolean | undefined =>
+      this.#team.agent.protection?.risks(module).risks.some(({ id }) => passing.includes(id));
+    const endMs = performance.now() + settleMs;
+    while (isSettling() === true && performance.now() < endMs) await delay(lookMs);
   }
 
   /** Also cancels an order to protect that is under way. */
