@@ -256,13 +256,8 @@ async function main(): Promise<void> {
     // The HTTP server takes as long to load as everything else together, and the farm must not wait
     // for it.
     const { startApi } = await import('./api/server.ts');
-    const setUp = await openSetUp({
-      agent: node,
-      cluster: service,
-      paths,
-      journal,
-      link: fabric.link,
-    });
+    const { link } = fabric;
+    const setUp = await openSetUp({ agent: node, cluster: service, paths, journal, link });
     const api = await startApi(node, {
       keys,
       cluster: service,
