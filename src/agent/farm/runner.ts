@@ -31,7 +31,7 @@ import { balancingOf, groupsOf, partRules, partVips } from './filter-rules.ts';
 import { type ClusterTimes, retimed } from './timing.ts';
 import { linkless } from '../network/interfaces.ts';
 import { StateWaiter } from '../state-waiter.ts';
-import { portError, type PortFault, type PortWatch } from '../switch-port/service.ts';
+import { portError, type PortFault, type PortWatch } from '../switch-port/faults.ts';
 import type { Why } from '../../messages/reason.ts';
 import { reasonOfError } from '../../messages/explain.ts';
 

@@ -4,10 +4,10 @@
  */
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import type { ClusterConfig, ModuleConfig } from '../../config/model.ts';
+import type { ClusterConfig } from '../../config/model.ts';
 import type { PeerChannel } from '../../contract/agent.ts';
-import { hasLost, portInit, type PortVerdict } from '../../core/network/switch-port.ts';
-import { HoldfastError, messageOf } from '../../errors.ts';
+import { hasLost, portInit } from '../../core/network/switch-port.ts';
+import { messageOf } from '../../errors.ts';
 import { alertId } from '../../messages/alert-ids.ts';
 import type { Logger } from '../../system/logger.ts';
 import type { Paths } from '../../system/paths.ts';
@@ -16,6 +16,7 @@ import type { Fabric } from '../network/fabric.ts';
 import type { WatchedDevice } from '../network/interfaces.ts';
 import type { PeerTable } from '../peers/peers.ts';
 import { Kept } from '../state/runtime.ts';
+import { portError, type PortFault, type WatchPorts } from './faults.ts';
 import { Prober } from './prober.ts';
 import { findingsOf, Surveyor } from './surveyor.ts';
 import { type DeviceReport, reportsSchema, stateSchema } from './wire.ts';
@@ -32,49 +33,11 @@ export interface SwitchPortParts {
   readonly cluster: () => ClusterConfig;
 }
 
-export interface PortFault {
-  readonly device: string;
-  readonly verdict: Exclude<PortVerdict, 'ok'>;
-  /** The servers that clients still reach, if this port is dead. */
-  readonly better: readonly number[];
-  /** The servers that do not answer on this device at present. */
-  readonly apart: readonly number[];
-  /** True if heartbeats still arrive on this device. */
-  readonly receives: boolean;
-}
-
-/** The switch ports of one module. */
-export interface PortWatch {
-  faults(): readonly PortFault[];
-  end(): void;
-}
-
-/** `devices` has one for each `<interface>`. */
-export type WatchPorts = (
-  config: ModuleConfig,
-  devices: readonly WatchedDevice[],
-  changed: () => void,
-) => PortWatch;
-
 interface Subscriber {
   readonly places: readonly { readonly device: WatchedDevice; readonly vips: readonly string[] }[];
   readonly changed: () => void;
   faults: readonly PortFault[];
   alert?: string | undefined;
-}
-
-/** Returns the gravest of a module's faults as an error, or null if it has none. */
-export function portError(module: string, faults: readonly PortFault[]): HoldfastError | null {
-  const codes = {
-    dead: 'HF-AGENT-120',
-    partition: 'HF-AGENT-121',
-    suspect: 'HF-AGENT-122',
-  } as const;
-  for (const [verdict, code] of Object.entries(codes)) {
-    const names = new Set(faults.filter((one) => one.verdict === verdict).map((one) => one.device));
-    if (names.size > 0) return new HoldfastError(code, { module, devices: [...names].join(', ') });
-  }
-  return null;
 }
 
 export class SwitchPorts {

@@ -11,7 +11,11 @@ const [dead, partition, suspect] = ['HF-AGENT-120', 'HF-AGENT-121', 'HF-AGENT-12
 function scenario(title: string, layout: Layout, act: (site: AllKinds) => Promise<void>): void {
   void test(title, { skip, timeout: 240_000 }, async () => {
     const site = await AllKinds.up(layout);
-    await act(site).finally(() => site.pair.down());
+    try {
+      await act(site);
+    } finally {
+      await site.pair.down();
+    }
   });
 }
 

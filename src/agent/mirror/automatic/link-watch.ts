@@ -6,7 +6,7 @@ import type { MirrorDriver } from '../../../core/mirror/driver.ts';
 import { allLinked, type Links } from '../../../core/mirror/messages.ts';
 import type { AutomaticPorts, MirrorAddress } from './ports.ts';
 import { linkless } from '../../network/interfaces.ts';
-import type { PortWatch } from '../../switch-port/service.ts';
+import type { PortWatch } from '../../switch-port/faults.ts';
 
 export interface LinkWatchPorts
   extends Pick<AutomaticPorts, 'checks' | 'streamAddr' | 'watchPorts'> {

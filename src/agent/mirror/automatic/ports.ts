@@ -11,7 +11,7 @@ import type { AutomaticStatus } from '../../../contract/agent.ts';
 import type { WatchedDevice } from '../../network/interfaces.ts';
 import { fixedOf, type MirrorPorts } from '../ports.ts';
 import type { MonitorPorts } from '../../app/supervisor.ts';
-import type { WatchPorts } from '../../switch-port/service.ts';
+import type { WatchPorts } from '../../switch-port/faults.ts';
 import type { PeerNews } from './peer-heartbeats.ts';
 
 type Of<K extends MirrorEffect['kind']> = Extract<MirrorEffect, { kind: K }>;
