@@ -297,6 +297,11 @@ export class FarmDevice {
     return part === undefined || part.isGuard === true ? [] : servedVips(this.name, part);
   }
 
+  /** Returns the virtual IPs of all modules. */
+  addrs(): readonly string[] {
+    return [...this.#parts.values()].flatMap(({ vips }) => vips.map(({ addr }) => addr));
+  }
+
   /** Returns the module for which the filter serves or guards an address. */
   moduleOf(addr: string): string | undefined {
     return [...this.#parts].find(([, { vips }]) => vips.some((vip) => vip.addr === addr))?.[0];

@@ -81,9 +81,8 @@ export class Fabric {
    * if there is none.
    */
   serverOf(mac: string): string | null {
-    for (const lan of this.#cluster.lans) {
-      const own = this.#macOf(this.#lastDeviceOfLan(lan)) ?? '';
-      const id = this.#options.peers.macs(lan.name, own).indexOf(mac);
+    for (const [network, device] of this.#networks()) {
+      const id = this.#options.peers.macs(network, this.#macOf(device) ?? '').indexOf(mac);
       if (id >= 0) return this.#cluster.nodes.find((node) => node.id === id)?.name ?? null;
     }
     return null;
@@ -279,23 +278,38 @@ export class Fabric {
    */
   ownMacs(): Readonly<Record<string, string>> {
     const macs: Record<string, string> = {};
-    for (const lan of this.#cluster.lans) {
-      const mac = this.#macOf(this.#lastDeviceOfLan(lan));
-      if (mac !== null) macs[lan.name] = mac;
+    for (const [network, device] of this.#networks()) {
+      const mac = this.#macOf(device);
+      if (mac !== null) macs[network] = mac;
     }
     return macs;
   }
 
   /** Gives the devices the MAC addresses of the peers, which only vmac_directed needs. */
   updateMacs(): void {
-    for (const lan of this.#cluster.lans) {
-      const name = this.#lastDeviceOfLan(lan);
-      const device = this.devices().find((each) => each.name === name);
-      const own = this.#macOf(name);
-      if (device !== undefined && own !== null) {
-        device.setMacs(this.#options.peers.macs(lan.name, own));
-      }
+    const networks = this.#networks();
+    for (const device of this.#devices) {
+      const own = this.#macOf(device.name);
+      if (own === null) continue;
+      const lists = networks.flatMap(([network, name]) =>
+        name === device.name ? [this.#options.peers.macs(network, own)] : [],
+      );
+      const macs = lists[0]?.map((_mac, id) => lists.findLast((list) => list[id])?.[id] ?? null);
+      if (macs !== undefined) device.setMacs(macs);
     }
+  }
+
+  /**
+   * Returns the networks with this node's device on each. One that cluster.xml lacks is known to
+   * the peers by its virtual IPs.
+   */
+  #networks(): readonly (readonly [network: string, device: string | null])[] {
+    const lans = this.#cluster.lans.map((lan) => [lan.name, this.#lastDeviceOfLan(lan)] as const);
+    const others = this.devices().filter(({ name }) => lans.every(([, device]) => device !== name));
+    return [
+      ...lans,
+      ...others.flatMap((one) => one.addrs().map((addr) => [addr, one.name] as const)),
+    ];
   }
 
   #open(name: string): FarmDevice {

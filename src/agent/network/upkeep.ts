@@ -34,7 +34,8 @@ const soonMs = 5;
 
 export interface UpkeepPorts {
   readonly paths: Paths;
-  readonly fabric: Pick<Fabric, 'lookAfter' | 'devices' | 'links' | 'ownMacs' | 'link'>;
+  readonly fabric: Pick<Fabric, 'lookAfter' | 'devices' | 'links' | 'ownMacs' | 'link'> &
+    Partial<Pick<Fabric, 'updateMacs'>>;
   readonly me: number;
   readonly cluster: () => ClusterConfig;
   readonly alerts: Pick<Alerts, 'set'>;
@@ -112,8 +113,14 @@ class DeviceCare {
     this.#broken = broken;
     this.#lookAtHooks();
     const macs = this.#ownMacs();
-    if (macs !== this.#macs) greetAll();
-    this.#macs = macs;
+    if (macs === this.#macs) return;
+    greetAll();
+    try {
+      fabric.updateMacs?.();
+      this.#macs = macs;
+    } catch {
+      // A device has just gone. The next round tries again.
+    }
   }
 
   /** Records moves of a filter. A hook is an alert only if the configuration names another one. */

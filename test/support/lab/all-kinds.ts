@@ -49,7 +49,7 @@ export class AllKinds {
     try {
       const site = new AllKinds(pair);
       await site.#connect(layout);
-      await site.#start(layout);
+      await site.#start();
       return site;
     } catch (error) {
       await pair.down();
@@ -76,16 +76,14 @@ export class AllKinds {
     await cluster.connected();
   }
 
-  async #start({ shares }: Layout): Promise<void> {
+  async #start(): Promise<void> {
     const { lab, cluster, a } = this.pair;
     await this.pair.ready();
     for (const mode of ['invisible', 'directed'] as const) {
       const [n] = places[mode];
-      // Directed delivery needs MAC addresses, which servers exchange only for the cluster's networks.
-      const type = shares === 'nothing' ? 'invisible' : mode;
       const vips = { VIP4: lab.vip(n), VIP6: lab.vip(n, 6) };
       await cluster.install(mode, 'test/fixtures/modules/lab_farm', (xml) =>
-        setMacros(xml, { ...vips, TYPE: `vmac_${type}`, PORTS: `${n}0`, TOOL: toolPath() })
+        setMacros(xml, { ...vips, TYPE: `vmac_${mode}`, PORTS: `${n}0`, TOOL: toolPath() })
           .replaceAll(/<host name="s3".*/g, '')
           .replace('<farm ', '<farm udp_sessions="off" ')
           .replace('<interface>', '<interface name="eth0">'),
