@@ -4,7 +4,7 @@ const trace = '`holdfast trace {addr}` shows where the packets go.';
 export const pathErrors = {
   'HF-PATH-001': {
     sentence: '{observer} cannot connect to port {port} of {addr} on {node}: {reason}',
-    hint: `Check that the application listens at that address, and that the firewalls admit {observer}. ${trace} If clients do not use this port, name theirs in <probe ports>.`,
+    hint: `Check that the application listens at that address, and that the firewalls admit {observer}. ${trace} If clients do not use this port, name theirs in <probe ports>; after closing it on purpose, run \`holdfast config {module} -H '*'\`.`,
   },
   'HF-PATH-002': {
     sentence: 'a request from {observer} to port {port} of {addr} fails on {node}: {reason}',
@@ -50,5 +50,10 @@ export const pathErrors = {
   'HF-PATH-012': {
     sentence: '{node} does not answer the pings of {observer} at {addr} any more',
     hint: `Check the firewall of {node}. ${trace} With <probe ports>, the probes connect to the application instead.`,
+  },
+  'HF-PATH-013': {
+    sentence:
+      '{addr} leads to {node}, but the probes cannot tell whether a UDP service answers there',
+    hint: 'Try it from a client: a daemon that listens on all addresses may reply from the wrong one. Then accept this risk.',
   },
 } as const;

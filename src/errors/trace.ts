@@ -34,7 +34,7 @@ export const traceErrors = {
   },
   'HF-TRACE-012': {
     sentence: '{node} accepts the packets of {who} for {service}, but no answer leaves',
-    hint: 'Check its firewall (`nft list ruleset`), its route to the client (`ip route get`), and that the application does not hang. Some UDP services, such as syslog, never answer.',
+    hint: 'Check its firewall (`nft list ruleset`), its route to the client (`ip route get`), and that the application does not hang. Some UDP services, such as syslog, never answer, and others must be bound to the virtual IP to answer from it.',
   },
   'HF-TRACE-013': {
     sentence: '{node} answers {who} on {service}, but the answers are not acknowledged',
@@ -95,7 +95,7 @@ export const traceErrors = {
   },
   'HF-TRACE-035': {
     sentence: 'no packet from {who} was seen',
-    hint: 'Let the client try while the trace runs. Behind NAT or a proxy, it has another address. If it did try, its packets are lost before the servers: check its DNS, the firewalls, and the ARP entry of its router.{flooding}',
+    hint: 'Let the client try while the trace runs, or name a probing server with --client. Behind NAT or a proxy, it has another address. If it did try, its packets are lost before the servers: check its DNS, the firewalls, and the ARP entry of its router.{flooding}',
   },
   'HF-TRACE-036': {
     sentence: 'packets were seen, but too few to tell whether requests are answered',

@@ -44,7 +44,7 @@ const phrases = {
   // Path probes.
   probeAnswered: '{node} answers {request} from {observer} at port {port} of {addr}',
   probeAccepted: '{node} accepts connections from {observer} at port {port} of {addr}',
-  probeReached: '{observer} reaches {addr} on {node}, but knows no TCP port to try',
+  probeReached: '{node} is reached by {observer} at {addr}, where no TCP port is known',
   probeSilent: 'there is no reply',
   probeRefused: 'the connection is refused',
   noObserver: 'no other server is available for that',

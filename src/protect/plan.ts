@@ -22,7 +22,7 @@ import { chooseDelivery } from './flood-trial.ts';
 import { type ServerSurvey, surveyMs } from './local-server.ts';
 import { type Design, hasDynamicPorts, moduleXml, type Ready } from './design.ts';
 import { differences, doubts, obstaclesOn } from './obstacles.ts';
-import { isFixed, loopbackOf, mayAnswerAt, ownAddresses, placesText } from './ports.ts';
+import { isFixed, isWildcard, loopbackOf, mayAnswerAt, ownAddresses, placesText } from './ports.ts';
 import { filesOf } from './preset-files.ts';
 import { compareFindings, remedyFor } from './preset-findings.ts';
 import type { Folder, ProtectRecord } from './record.ts';
@@ -244,7 +244,7 @@ function stepsOf({ app, servers }: Design, surveys: readonly ServerSurvey[]): st
   ];
 }
 
-function notesOf({ app, served, ready, checks, command }: Design): string[] {
+function notesOf({ app, served, vips, ready, checks, command }: Design): string[] {
   const hidden = app.ports.filter((port) => !served.includes(port));
   const isBare = app.mode === 'mirror' && app.directories.length + app.everywhere.length === 0;
   return [
@@ -267,9 +267,27 @@ function notesOf({ app, served, ready, checks, command }: Design): string[] {
     ...(hidden.length > 0 && served.length > 0
       ? [`The virtual IP does not lead to ${placesText(hidden)}.`]
       : []),
+    ...bindingNotes(served, vips),
     ...(ready === null && !checks?.gate && !command
       ? ['No port is checked, only the units. --port names one.']
       : []),
+  ];
+}
+
+function bindingNotes(served: Design['served'], vips: readonly string[]): string[] {
+  const deaf = vips.filter(
+    (vip) => served.length > 0 && !served.some((one) => mayAnswerAt(one, [vip])),
+  );
+  const loose = served.filter(
+    ({ protocol, addrs }) => protocol === 'udp' && addrs.some(isWildcard),
+  );
+  const udp = `A UDP service on ${placesText(loose)} may reply from the server's own address, which clients ignore. Try it, and if so, bind it to the virtual IP.`;
+  return [
+    ...deaf.map(
+      (vip) =>
+        `Clients of ${vip} will be refused: the application listens only on ${placesText(served)}.`,
+    ),
+    ...(loose.length > 0 ? [udp] : []),
   ];
 }
 

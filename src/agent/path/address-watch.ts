@@ -2,13 +2,12 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ModuleConfig } from '../../config/model.ts';
 import { probeOf } from '../../config/probe.ts';
-import type { Socket } from '../../core/checks/services.ts';
 import { assess, isRouted, nothingProven, provenAfter } from '../../core/path/assess.ts';
 import { evidenceOf, noSeries, seriesAfter } from '../../core/path/evidence.ts';
 import { type PathEvidence, pingPort, type Round } from '../../core/path/types.ts';
 import type { ServedVip } from '../network/served-vips.ts';
 import { portsMax, type ProbeOrder, requestMsMax } from './orders.ts';
-import { targetsOf } from './targets.ts';
+import { type PortFacts, targetsOf, usesUdp } from './targets.ts';
 
 export interface WatchPorts {
   readonly node: string;
@@ -17,9 +16,8 @@ export interface WatchPorts {
   /** Returns null while this server has no clients at the address. */
   readonly served: () => ServedVip | null;
   readonly macs: (vip: ServedVip) => ProbeOrder['macs'];
-  /** With `isAnew`, they are read now. */
-  readonly listeners: (isAnew: boolean) => Promise<readonly Socket[]>;
-  readonly others: () => readonly ModuleConfig[];
+  /** With `isAnew`, the listeners are read now. */
+  readonly portFacts: (isAnew: boolean) => Promise<Omit<PortFacts, 'proven'>>;
   /** Has another server carry out the order. It begins with the one whose turn it is. */
   readonly observe: (order: ProbeOrder, turn: number) => Promise<Round['observation']>;
   readonly pingRouters: (vip: ServedVip, order: ProbeOrder) => Promise<Round['routers']>;
@@ -93,12 +91,12 @@ export class AddressWatch {
   }
 
   async #round(vip: ServedVip): Promise<Round> {
-    const { node, addr, nowMs, listeners, macs, observe, pingRouters } = this.#ports;
-    const targets = targetsOf(this.#config, addr, {
-      listeners: await listeners(this.#series.suspected !== null),
+    const { node, addr, nowMs, portFacts, macs, observe, pingRouters } = this.#ports;
+    const facts = {
+      ...(await portFacts(this.#series.suspected !== null)),
       proven: this.#proven.ports,
-      others: this.#ports.others(),
-    });
+    };
+    const targets = targetsOf(this.#config, addr, facts);
     const ports = targets.flatMap(({ port, request, isRequired }) => {
       const bucket = vip.bucketFor('tcp', port);
       const rest = this.#resting.get(port);
@@ -121,7 +119,16 @@ export class AddressWatch {
       probeOf(this.#config).pingsRouters ? pingRouters(vip, order) : null,
     ]);
     const required = targets.filter((one) => one.isRequired).map(({ port }) => port);
-    return { node, addr, farmMac: vip.farmMac, required, observation, routers, seemsServed: false };
+    return {
+      node,
+      addr,
+      farmMac: vip.farmMac,
+      required,
+      observation,
+      routers,
+      usesUdp: usesUdp(this.#config, facts),
+      seemsServed: false,
+    };
   }
 
   #learn(round: Round, { state }: PathEvidence): void {

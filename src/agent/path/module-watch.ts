@@ -51,9 +51,13 @@ export class ModuleWatch {
           return vip && !this.#isClosed && module(name) && serves(status(name)) ? vip : null;
         },
         macs: (vip) => network.macs(vip),
-        listeners: (isAnew) => network.listeners(isAnew),
-        others: () =>
-          [...modules()].flatMap(([other, hosted]) => (other === name ? [] : hosted.config)),
+        portFacts: async (isAnew) => ({
+          listeners: await network.listeners(isAnew),
+          application: await network.applicationPorts(config),
+          others: [...modules()].flatMap(([other, hosted]) =>
+            other === name ? [] : hosted.config,
+          ),
+        }),
         observe: (order, turn) => network.observe(config, order, turn),
         pingRouters: (vip, order) => network.pingRouters(config, vip, order),
         hasClients: () => network.hasClients(addr),

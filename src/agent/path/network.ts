@@ -1,15 +1,17 @@
 /** Connects the probes of all modules with the kernel and the other servers. */
 import type { ClusterNode, ModuleConfig } from '../../config/model.ts';
 import { probeOf } from '../../config/probe.ts';
-import type { Socket } from '../../core/checks/services.ts';
+import type { Service, ServicePort, Socket } from '../../core/checks/services.ts';
 import type { Observation, Round } from '../../core/path/types.ts';
 import { listeningSockets } from '../../system/sockets.ts';
 import type { ServedVip } from '../network/served-vips.ts';
 import type { NodeContext } from '../node-parts.ts';
+import { runningServices } from '../watch/discovery.ts';
 import { blind, Probe } from './observer.ts';
 import { type ProbeOrder, ProbeOrders } from './orders.ts';
 import { pingRouters } from './routers.ts';
 import { Surroundings } from './surroundings.ts';
+import { applicationPorts, chosenFrom, serviceNames } from './targets.ts';
 
 export interface NetworkPorts
   extends Pick<NodeContext, 'me' | 'nowMs' | 'cluster' | 'channel' | 'fabric' | 'module'> {
@@ -31,6 +33,7 @@ export class ProbeNetwork {
   readonly #orders: ProbeOrders;
   #surroundings: Cached<Surroundings> | null = null;
   #listeners: Cached<Promise<readonly Socket[]>> | null = null;
+  #services: { readonly key: string; readonly value: Promise<readonly Service[]> } | null = null;
 
   constructor(ports: NetworkPorts) {
     this.#ports = ports;
@@ -55,8 +58,20 @@ export class ProbeNetwork {
     return this.#listeners.value;
   }
 
+  /** Finding the owners of ports takes all processes, so it is repeated only if the listeners change. */
+  async applicationPorts(config: ModuleConfig): Promise<readonly ServicePort[]> {
+    const names = serviceNames(config);
+    if (names.length === 0) return [];
+    const fixed = (await this.listeners(false)).filter(({ port }) => port < chosenFrom);
+    const key = fixed.map(({ inode }) => inode).join();
+    if (this.#services?.key !== key)
+      this.#services = { key, value: runningServices().catch(() => []) };
+    return applicationPorts(names, await this.#services.value);
+  }
+
   forgetListeners(): void {
     this.#listeners = null;
+    this.#services = null;
   }
 
   async hasClients(addr: string): Promise<boolean> {

@@ -1,7 +1,9 @@
 /** Chooses the ports of a virtual IP that are probed, and the request for each. */
 import type { CheckConfig, ModuleConfig, ReadyConfig } from '../../config/model.ts';
-import type { Socket } from '../../core/checks/services.ts';
+import type { Service, ServicePort, Socket } from '../../core/checks/services.ts';
+import { fullUnitName } from '../../core/checks/unit-properties.ts';
 import { pingPort } from '../../core/path/types.ts';
+import { listedUnits } from '../app/listed-units.ts';
 import type { ProbeRequest } from './orders.ts';
 
 export interface Target {
@@ -28,6 +30,8 @@ const isLocal = (addr: string): boolean => /^(localhost$|127\.|::1$)/.test(addr)
 export interface PortFacts {
   /** The TCP sockets that listen on this server. */
   readonly listeners: readonly Socket[];
+  /** The ports of the services that the module starts or tracks, if it names none itself. */
+  readonly application: readonly ServicePort[];
   /** The ports that have answered before. */
   readonly proven: ReadonlySet<number>;
   /** The other modules of this server. The ports of a mirror come and go with its role. */
@@ -67,7 +71,35 @@ export function targetsOf(config: ModuleConfig, addr: string, facts: PortFacts):
 const portsOf = (all: readonly { readonly port: number }[]): number[] =>
   all.map(({ port }) => port);
 
-function guessedPorts(addr: string, { listeners, proven, others }: PortFacts): readonly number[] {
+/** Returns the words that may name the services of a module whose configuration has no port. */
+export function serviceNames(config: ModuleConfig): readonly string[] {
+  const { probe, ready, float } = config;
+  if (probe?.ports.length || (ready !== null && ready.kind !== 'script')) return [];
+  const words = (float?.tracks ?? []).flatMap(({ target }) => target.split(/[^\w.@-]+/));
+  return mainPort(config) > 0 ? [] : [...words, ...listedUnits(config)];
+}
+
+/** From here on, the kernel chooses ports, which differ after each start. */
+export const chosenFrom = 32_768;
+
+export function applicationPorts(names: readonly string[], services: readonly Service[]) {
+  const isNamed = ({ unit, aliases, main }: Service): boolean =>
+    names.some((name) => name === main.name || [unit, ...aliases].includes(fullUnitName(name)));
+  return services
+    .filter(isNamed)
+    .flatMap(({ ports }) => ports)
+    .filter(({ port, addrs }) => port < chosenFrom && !addrs.every(isLocal));
+}
+
+/** Returns whether clients are known to use UDP. */
+export const usesUdp = ({ vip }: ModuleConfig, { application }: PortFacts): boolean =>
+  application.some(({ protocol }) => protocol === 'udp') ||
+  (vip?.groups ?? []).some(({ rules }) => rules.some(({ proto }) => proto === 'udp'));
+
+function guessedPorts(addr: string, facts: PortFacts): readonly number[] {
+  const { listeners, application, proven, others } = facts;
+  if (application.length > 0)
+    return portsOf(application.filter(({ protocol }) => protocol === 'tcp'));
   const foreign = others
     .filter(({ service }) => service.mode === 'mirror')
     .flatMap((one) => [mainPort(one), one.ready?.port, ...portsOf(one.checks.flatMap(asCheck))]);

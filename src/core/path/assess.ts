@@ -110,6 +110,7 @@ function portFinding(round: Round, { observer, ports }: Seen, proven: Proven): F
     outcome,
     detail = '',
   } = good.find((one) => one.outcome === 'answered') ?? good[0] ?? {};
+  if (port === pingPort && round.usesUdp) return ['unobserved', reason('HF-PATH-013', names)];
   if (port === pingPort) return ['answered', reason('probeReached', names)];
   if (outcome !== 'answered') return ['answered', reason('probeAccepted', { ...names, port })];
   return ['answered', reason('probeAnswered', { ...names, port, request: detail })];

@@ -52,6 +52,7 @@ export interface Round {
   readonly farmMac: string | null;
   /** The ports that the configuration names. The others count once they have answered. */
   readonly required: readonly number[];
+  readonly usesUdp: boolean;
   /** Null if no other server has reported. */
   readonly observation: (Observation & { readonly observer: string }) | null;
   /** Null if they were not asked. */

@@ -28,6 +28,7 @@ const healthy: Round = {
   farmMac: '5a:fe:0a:00:00:09',
   required: [80],
   seemsServed: false,
+  usesUdp: false,
   ...seen({ 80: 'answered', 81: 'accepted' }),
   ...router('answered'),
 };
@@ -39,6 +40,7 @@ const rows: readonly (readonly [string, Partial<Round>, atFirst: PathState, late
   ['no port answers, but there are clients', { ...seen({ 80: 'silent' }), seemsServed: true }, 'doubtful', 'failed', 'HF-PATH-001'],
   ['a port that nobody named is closed', seen({ 80: 'answered', 81: 'silent' }), 'answered', 'partial', 'HF-PATH-001'],
   ['the only guessed port is closed', { ...seen({ 81: 'silent' }), required: [] }, 'doubtful', 'failed', 'HF-PATH-001'],
+  ['only the address of a UDP service answers', { ...seen({ 0: 'accepted' }), usesUdp: true }, 'unobserved', 'unobserved', 'HF-PATH-013'],
   ['the request fails', seen({ 80: 'failed' }), 'failed', 'failed', 'HF-PATH-002'],
   ['the page is forbidden', seen({ 80: 'declined' }), 'answered', 'failed', 'HF-PATH-002'],
   ['a stranger answers too', seen({ 80: 'answered' }, { stranger: 'x' }), 'partial', 'partial', 'HF-PATH-003'],

@@ -10,7 +10,7 @@ import {
   tcpFlag,
   tcpSegment,
 } from '../../../../src/agent/path/packets.ts';
-import { targetsOf } from '../../../../src/agent/path/targets.ts';
+import { applicationPorts, serviceNames, targetsOf } from '../../../../src/agent/path/targets.ts';
 import { againMs } from '../../../../src/agent/path/wire.ts';
 import { config, parseModule } from '../../../support/config/fixtures.ts';
 import { fc } from '../../../support/random.ts';
@@ -21,6 +21,14 @@ const moduleWith = (inner: string) =>
     <vip><interface_list><interface><real_interface><virtual_addr addr="${vip}"/>
     </real_interface></interface></interface_list></vip></service></safe>`);
 
+const services = [
+  {
+    unit: 'edge.service',
+    aliases: [],
+    main: { name: 'edged' },
+    ports: [{ protocol: 'tcp', port: 7003, addrs: ['::'] }],
+  },
+] as never;
 const others = [
   { service: { mode: 'mirror' }, user: { vars: { PORT: '5432' } }, checks: [] },
 ] as never;
@@ -32,6 +40,7 @@ function targets(inner: string, listening: Record<number, string>, proven: numbe
   );
   return targetsOf(config(moduleWith(inner)), vip, {
     listeners: sockets,
+    application: applicationPorts(serviceNames(config(moduleWith(inner))), services),
     proven: new Set(proven),
     others,
   })
@@ -66,6 +75,11 @@ describe('what is probed', () => {
     assert.equal(targets('', { 25: '::' }, [25, 80]), '25 80/');
     assert.equal(targets('', { 80: '::' }, [25, 80]), '80/');
     assert.equal(targets('', { 5432: '::' }), '');
+  });
+
+  test('the ports of a tracked service, instead of usual ones', () => {
+    for (const how of ['unit="edge"', 'exec="/usr/bin/killall -0 edged"'])
+      assert.equal(targets(`<float><track name="a" ${how}/></float>`, { 80: '::' }), '7003');
   });
 
   test('the page of a track', () => {
