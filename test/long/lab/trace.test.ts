@@ -57,7 +57,7 @@ describe('a trace of farms', { skip }, () => {
 
   test('a flood ends it early, and the agents do not notice', async () => {
     const [vip, agents] = [farm.vip('invisible', 4), await farm.agents()];
-    await call(farm.lab, vip, 153, { kind: 'udp', count: 200, intervalMs: 10 });
+    await call(farm.lab, vip, 180, { count: 200, intervalMs: 200 });
     const report = await trace(farm.cluster, vip, '--seconds', '60', '--pcap', '/run/flood');
     assert.deepEqual(
       report.servers.map(({ capture }) => capture?.isCut),
