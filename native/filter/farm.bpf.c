@@ -268,6 +268,8 @@ static __always_inline int farm_carry_out(void* ctx, const bool tc, void* data, 
   int failed = 0;
   if (!farm_lease_live(c, v.vip)) {
     farm_drop(&v, FARM_REASON_dropped_lease);
+  } else if (tc && v.action == FARM_ACCEPT && farm_echoes_probe(data, end, f)) {
+    v.action = FARM_DROP;
   } else if (v.action == FARM_ACCEPT) {
     if (farm_is_question(c, data, end, f)) {
       failed = farm_put_ttl(ctx, tc, data, end, l3, f, FARM_ACCEPTED_TTL, 0);

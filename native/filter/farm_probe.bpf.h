@@ -9,6 +9,16 @@
 
 #include "common/probe_mark.h"
 
+#define FARM_ECHO_REPLY4 0
+#define FARM_ECHO_REPLY6 129
+
+/* Returns whether a packet to a VIP is the reply of a router that was pinged from there. */
+static __always_inline bool farm_echoes_probe(void* data, void* end, const struct farm_flow* f) {
+  if (f->meta.kind != FARM_ECHO) return false;
+  __u8* type = farm_at(data, end, f->l4, 1);
+  return type && (*type == FARM_ECHO_REPLY4 || *type == FARM_ECHO_REPLY6) && farm_is_probe(f);
+}
+
 /* Returns whether a TCP packet comes from a VIP, and goes to a port that a probe has reserved. */
 __attribute__((noinline)) bool farm_answers_probe(struct __sk_buff* skb) {
   void* data = (void*)(long)skb->data;

@@ -94,7 +94,7 @@ export class HostNode implements Agent {
       ...protectionPorts(context),
       status: (name: string) => lifecycle.status(name),
     };
-    const onChange = (): void => this.protection.step();
+    const onChange = (): void => queueMicrotask(() => this.protection.step());
     this.#probes = new PathProbes({ ...judging, ...context, onChange });
     this.protection = new ProtectionService({
       ...judging,

@@ -140,6 +140,6 @@ export const protectErrors = {
   },
   'HF-PROTECT-049': {
     sentence: 'the command of --check does not succeed on this server: {reason}',
-    hint: 'It must exit with 0 within 5 s while the application works. It runs as root in /bin/sh, without your directory and variables, so write full paths.',
+    hint: 'It must exit with 0 within 5 s while the application works. It runs as root in /bin/sh, without your directory and variables, so write full paths. The virtual IP does not exist yet, so ask 127.0.0.1.',
   },
 } as const;

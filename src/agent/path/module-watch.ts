@@ -100,7 +100,9 @@ export class ModuleWatch {
     const module = this.config.name;
     const failures = all.filter(({ state }) => isFailure(state) && !status(module).maintenance);
     for (const address of this.#failing.keys()) {
-      if (failures.some(({ addr }) => addr === address)) continue;
+      // The lack of a result is no all-clear.
+      const pending = all.filter(({ state }) => state === 'pending');
+      if ([...failures, ...pending].some(({ addr }) => addr === address)) continue;
       this.#failing.delete(address);
       alerts.clear(alertId('delivery', { module, address }));
     }
@@ -117,7 +119,12 @@ export class ModuleWatch {
     return all;
   }
 
-  close(): void {
+  /** A successor inherits the alerts, and ends them when its own probes succeed. */
+  close(successor: ModuleWatch | null): void {
+    if (successor !== null) {
+      for (const entry of this.#failing) successor.#failing.set(...entry);
+      this.#failing.clear();
+    }
     this.#isClosed = true;
     this.moved();
     this.publish();

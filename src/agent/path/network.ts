@@ -80,13 +80,8 @@ export class ProbeNetwork {
   }
 
   async observe(config: ModuleConfig, order: ProbeOrder, turn: number) {
-    const all = this.#observers(config);
-    const first = turn % all.length;
     let last: Round['observation'] = null;
-    for (const { id, name } of [...all.slice(first), ...all.slice(0, first)].slice(
-      0,
-      observersMax,
-    )) {
+    for (const { id, name } of this.#observers(config, turn).slice(0, observersMax)) {
       const seen = await this.#orders.ask(id, order);
       if (seen === null) continue;
       last = { ...seen, observer: name };
@@ -111,7 +106,8 @@ export class ProbeNetwork {
     return alive.toSorted((a, b) => Number(a.id < me) - Number(b.id < me) || a.id - b.id);
   }
 
-  #observers(config: ModuleConfig): readonly ClusterNode[] {
+  /** The servers of the module take turns. Others are asked only if none of those can observe. */
+  #observers(config: ModuleConfig, turn: number): readonly ClusterNode[] {
     const { me, peer } = this.#ports;
     const { observer } = probeOf(config);
     const able = this.#others(config).filter(({ id }) => this.#orders.understands(id));
@@ -121,7 +117,10 @@ export class ProbeNetwork {
     );
     // A distant copy is usually in another network, and would report a failure that is none.
     const isDistant = (id: number) => config.rfs?.distant.some(({ node }) => node === id);
-    return (members.length > 0 ? members : able).filter(({ id }) => !isDistant(id));
+    const first = turn % Math.max(1, members.length);
+    return [...new Set([...members.slice(first), ...members, ...able])].filter(
+      ({ id }) => !isDistant(id),
+    );
   }
 
   async #look(order: ProbeOrder): Promise<Observation> {

@@ -40,7 +40,7 @@ export class PathProbes {
   start(): void {
     const { modules, journal } = this.#ports;
     for (const [name] of modules()) {
-      if (this.#watch(name, true) !== null) this.#urgent.add(name);
+      if (this.#renew(name, true) !== null) this.#urgent.add(name);
     }
     const soon = setTimeout(() => {
       for (const name of this.#urgent) void this.probe(name);
@@ -90,27 +90,28 @@ export class PathProbes {
       (fact?.event === 'phase' && fact.from !== fact.to);
     if (!hasMoved && !['view', 'config', 'transition'].includes(kind)) return false;
     if (hasMoved) this.#watches.get(module)?.moved();
-    if (kind === 'config') this.#close(module);
+    if (kind === 'config') this.#renew(module);
     this.#network.forgetListeners();
     this.#urgent.add(module);
     return true;
   }
 
-  #watch(name: string, isAdopted = false): ModuleWatch | null {
-    const config = this.#ports.module(name)?.config;
+  #watch(name: string): ModuleWatch | null {
     const known = this.#watches.get(name);
-    if (known !== undefined && known.config.signature === config?.signature) return known;
-    this.#close(name);
-    if (config === undefined || this.modeOf(name) !== 'on') return null;
-    const watch = new ModuleWatch(config, isAdopted, { ...this.#ports, network: this.#network });
-    this.#watches.set(name, watch);
-    return watch;
+    const signature = this.#ports.module(name)?.config.signature;
+    return known !== undefined && known.config.signature === signature ? known : this.#renew(name);
   }
 
-  #close(name: string): void {
-    const watch = this.#watches.get(name);
-    this.#watches.delete(name);
-    watch?.close();
+  /** Begins afresh with the configuration in force. */
+  #renew(name: string, isAdopted = false): ModuleWatch | null {
+    const former = this.#watches.get(name);
+    const config = this.modeOf(name) === 'on' ? this.#ports.module(name)?.config : undefined;
+    const watch =
+      config && new ModuleWatch(config, isAdopted, { ...this.#ports, network: this.#network });
+    if (watch === undefined) this.#watches.delete(name);
+    else this.#watches.set(name, watch);
+    former?.close(watch ?? null);
+    return watch ?? null;
   }
 
   /** The services depend on the agent, so an error here must not end it. The evidence grows old instead. */

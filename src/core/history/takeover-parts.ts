@@ -109,7 +109,7 @@ export function finish(course: Course, end: PastEvent, context: TakeoverContext)
 export function unconfirmed(takeover: Takeover, why: string): Takeover {
   const told = takeover.text.replace(/; (clients waited|it answered no clients) [^;]*$/, '');
   const open = `the address opened after ${seconds(takeover.endedWallMs - takeover.beganWallMs)}`;
-  const text = `${told}; clients are not known to be served: ${open}, but ${why}`;
+  const text = `${told}; clients are not known to be served, although ${open}: ${why}`;
   return { ...takeover, text, unconfirmed: true };
 }
 

@@ -244,6 +244,10 @@ function addressOf(
     open(`This is not an IP address. ${form}`);
     return [];
   }
+  if (/^fe[89ab].:/.test(address.addr)) {
+    open('Holdfast moves no link-local address. Make sure that no host has it as its gateway.');
+    return [];
+  }
   const words = [...entry.args];
   let device = fallback;
   while (words.length > 0) {

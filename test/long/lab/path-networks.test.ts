@@ -54,6 +54,13 @@ describe('the path probes of a mirror', { skip, timeout: 600_000 }, () => {
     await firewall('s2', '');
   });
 
+  test('leave no invalid packets for a firewall to log', async () => {
+    await firewall('s1', 'ip protocol icmp ct state invalid counter drop;');
+    assert.match(await verdict(), /is protected/);
+    assert.match(await sh('s1', 'nft list ruleset'), /packets 0 /);
+    await firewall('s1', '');
+  });
+
   test('go through the gateway if the switch isolates the servers', async () => {
     const isolate = async (how: string) => {
       for (const host of site.cluster.hosts)
@@ -108,7 +115,7 @@ describe('the path probes of a mirror', { skip, timeout: 600_000 }, () => {
   test('keep `why` from naming a wait until clients are served', async () => {
     const why = () => sh('s2', `holdfast why ${name}`);
     await site.lab.power('s1');
-    await untilSaid(why, /s2 took over .* clients are not known to be served: .* but the router/);
+    await untilSaid(why, /s2 took over .* clients are not known to be served, .*: the router/);
     assert.equal(await page(), '000');
     await sh('clients', `ip neigh del ${vip} dev eth0`);
     await untilSaid(why, /s2 took over .* clients waited up to [\d.]+ s/);

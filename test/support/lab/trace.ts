@@ -9,7 +9,10 @@ export async function trace(
   ...words: readonly string[]
 ): Promise<TraceReport> {
   const line = ['trace', '--json', '--seconds', '3', ...words];
-  return JSON.parse(await cluster.cli(cluster.lab.host('s1'), line)) as TraceReport;
+  const { stdout } = await cluster.lab
+    .host('s1')
+    .exec(['holdfast', ...line], { timeoutMs: 120_000 });
+  return JSON.parse(stdout) as TraceReport;
 }
 
 /** Checks the outcome, and that the operator reads all of these. */

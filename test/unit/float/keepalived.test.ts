@@ -424,3 +424,14 @@ describe('the command', () => {
     }
   });
 });
+
+test('the link-local address of VRRP version 3 is named, and left out', () => {
+  const found = read(
+    'vrrp_instance a {\ninterface eth0\nvirtual_ipaddress {\nFE80::6/64\nfd00::6/64\n}\n}',
+  );
+  assert.deepEqual(
+    only(found).addresses.map(({ addr }) => addr),
+    ['fd00::6'],
+  );
+  assert.match(String(open(found)), /link-local/);
+});

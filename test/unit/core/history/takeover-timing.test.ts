@@ -84,7 +84,7 @@ describe('takeovers of a mirror', () => {
     for (const first of [failed, unknown])
       assert.deepEqual(told(first), [
         null,
-        'clients are not known to be served: the address opened after 1.6 s, but it is so',
+        'clients are not known to be served, although the address opened after 1.6 s: it is so',
       ]);
     assert.deepEqual(told(failed, answered), [
       30_000,
