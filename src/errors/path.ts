@@ -4,7 +4,7 @@ const trace = '`holdfast trace {addr}` shows where the packets go.';
 export const pathErrors = {
   'HF-PATH-001': {
     sentence: '{observer} cannot connect to port {port} of {addr} on {node}: {reason}',
-    hint: `Check that the application listens at that address, and that the firewalls admit {observer}. ${trace} If clients do not use this port, name theirs in <probe ports>; after closing it on purpose, run \`holdfast config {module} -H '*'\`.`,
+    hint: `Check that the application listens at that address, and that the firewalls admit {observer}, or name another server in <probe observer>. ${trace} If clients do not use this port, name theirs in <probe ports>; after closing it on purpose, run \`holdfast config {module} -H '*'\`.`,
   },
   'HF-PATH-002': {
     sentence: 'a request from {observer} to port {port} of {addr} fails on {node}: {reason}',
@@ -20,8 +20,8 @@ export const pathErrors = {
     hint: 'Look for an old or static ARP entry for {addr} on the router. A network that ignores announcements, as clouds do, needs `move_clients`. If the router only refuses pings from that address, set <probe routers="off">.',
   },
   'HF-PATH-005': {
-    sentence: '{node} does not reach the router {router}, behind which clients of {addr} may be',
-    hint: 'Check the router, and the routes and the switch port of {node}. If the change is intended, `holdfast config {module}` makes the probes start afresh.',
+    sentence: '{node} may not reach clients of {addr} behind the router {router}: {reason}',
+    hint: "Check the router, and the routes and the switch port of {node}. Remove routes that lead nowhere. After an intended change, `holdfast config {module} -H '*'` makes the probes start afresh.",
   },
   'HF-PATH-006': {
     sentence: 'nobody can observe whether {node} answers at {addr}, because {reason}',

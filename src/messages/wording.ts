@@ -47,6 +47,9 @@ const phrases = {
   probeReached: '{node} is reached by {observer} at {addr}, where no TCP port is known',
   probeSilent: 'there is no reply',
   probeRefused: 'the connection is refused',
+  routeGone: 'no route leads there any more',
+  routerQuiet: 'it has stopped answering pings',
+  routerSilent: 'its address cannot be resolved',
   noObserver: 'no other server is available for that',
   observerBlind: '{observer} has no way to that address',
   // Checks and rules.

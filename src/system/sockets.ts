@@ -60,6 +60,25 @@ export async function hasConnections(port: number, count: number): Promise<boole
   return false;
 }
 
+/**
+ * Returns up to `max` ends of other machines that have completed a handshake with a local address
+ * and port, in the kernel's notation. Connections that have just been closed are among them.
+ */
+export async function remoteEnds(ip: Uint8Array, port: number, max: number): Promise<string[]> {
+  const words = Buffer.from(ip);
+  const addr = (endianness() === 'LE' ? words.swap32() : words).toString('hex');
+  const local = `${addr}:${port.toString(16).padStart(4, '0')}`;
+  // The states 03 and 0A are "SYN received" and "listen".
+  const remote = new RegExp(`${local} (?!\\w*${addr}:)(\\w+:\\w+) (?!03|0A)`, 'gi');
+  const found: string[] = [];
+  for (const table of tablesOf('tcp', '/')) {
+    for await (const part of partsOf(table)) {
+      for (const [, end = ''] of part.matchAll(remote)) if (found.push(end) >= max) return found;
+    }
+  }
+  return found;
+}
+
 /** Returns the inodes of the sockets among the first descriptors of a process. */
 export function socketInodes(pid: number | string, root = '/'): number[] {
   const folder = join(root, `proc/${pid}/fd`);

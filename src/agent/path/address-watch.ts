@@ -6,6 +6,7 @@ import { assess, isRouted, nothingProven, provenAfter } from '../../core/path/as
 import { evidenceOf, noSeries, seriesAfter } from '../../core/path/evidence.ts';
 import { type PathEvidence, pingPort, type Round } from '../../core/path/types.ts';
 import type { ServedVip } from '../network/served-vips.ts';
+import { Arrivals } from './arrivals.ts';
 import { portsMax, type ProbeOrder, requestMsMax } from './orders.ts';
 import { type PortFacts, targetsOf, usesUdp } from './targets.ts';
 
@@ -34,6 +35,7 @@ const restMs = 5 * 60_000;
 export class AddressWatch {
   readonly #config: ModuleConfig;
   readonly #ports: WatchPorts;
+  #arrivals = new Arrivals();
   #proven = nothingProven;
   #series = noSeries;
   /** The ports that are left alone for a while, or get only a handshake. */
@@ -62,6 +64,7 @@ export class AddressWatch {
     this.#series = noSeries;
     this.#isAdopted = false;
     this.#resting.clear();
+    this.#arrivals = new Arrivals();
   }
 
   /** Resolves when there is a new result that counts, or when the address has gone. */
@@ -81,6 +84,8 @@ export class AddressWatch {
         const matters = excused.state !== evidence.state;
         if (matters && (this.#isAdopted || (await hasClients()))) evidence = excused;
       }
+      if (await this.#arrivals.contradict(evidence, nowMs()))
+        evidence = { ...evidence, state: 'doubtful' };
       if (spell !== this.#spell) continue;
       this.#learn(round, evidence);
       this.#series = seriesAfter(this.#series, evidence, nowMs());

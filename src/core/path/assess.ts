@@ -130,9 +130,11 @@ function portFault(
 function routerFindings(round: Round, proven: Proven, isAnswered: boolean): readonly Finding[] {
   const { node, addr, routers, seemsServed } = round;
   if (routers === null) return [];
-  const lost = (router: string) => reason('HF-PATH-005', { node, addr, router });
+  const lost = (router: string, why: CodedReason) =>
+    reason('HF-PATH-005', { node, addr, router, reason: why });
   // A server that has lost its routes receives requests, and cannot answer them.
-  if (routers.length === 0) return [...proven.routers].map((one) => ['partial', lost(one)]);
+  if (routers.length === 0)
+    return [...proven.routers].map((one) => ['partial', lost(one, reason('routeGone'))]);
   return routers.flatMap(({ router, isDefault, outcome }): Finding[] => {
     const hasWorked = proven.routers.has(router);
     if (outcome === 'answered') return [];
@@ -141,7 +143,10 @@ function routerFindings(round: Round, proven: Proven, isAnswered: boolean): read
       if (!hasWorked && seemsServed) return [['doubtful', why]];
       return [[isAnswered || isRouted(round) ? 'partial' : 'failed', why]];
     }
-    if (hasWorked) return [['partial', lost(router)]];
-    return outcome === 'unresolved' && isDefault ? [['doubtful', lost(router)]] : [];
+    if (outcome === 'quiet')
+      return hasWorked ? [['doubtful', lost(router, reason('routerQuiet'))]] : [];
+    // The router of a side route may have no clients behind it.
+    const isGrave = proven.routers.size > 0 && (isDefault || !isRouted(round));
+    return [[isGrave ? 'partial' : 'doubtful', lost(router, reason('routerSilent'))]];
   });
 }

@@ -61,6 +61,18 @@ describe('the path probes of a mirror', { skip, timeout: 600_000 }, () => {
     await firewall('s1', '');
   });
 
+  test('do not call a module down while clients pass a firewall that stops the probes', async () => {
+    await firewall('s1', `ip saddr 10.50.0.2 tcp dport ${port} drop;`);
+    assert.match(await verdict(), /is down/);
+    await sh(
+      'clients',
+      `curl --noproxy '*' -s --http1.0 ${vip}:${port}/holdfast-ready --ignore-content-length ${vip}:${port}/`,
+    );
+    await untilSaid(verdict, /is at risk[^]*s2 cannot connect/);
+    await firewall('s1', '');
+    await site.untilProtected();
+  });
+
   test('go through the gateway if the switch isolates the servers', async () => {
     const isolate = async (how: string) => {
       for (const host of site.cluster.hosts)

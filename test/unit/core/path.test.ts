@@ -23,6 +23,7 @@ const seen = (
 const router = (outcome: RouterEcho['outcome']) => ({
   routers: [{ router: '10.0.0.254', isDefault: true, outcome }],
 });
+const mistyped = { router: '10.0.0.245', isDefault: false, outcome: 'unresolved' } as const;
 const healthy: Round = {
   ...place,
   farmMac: '5a:fe:0a:00:00:09',
@@ -51,8 +52,10 @@ const rows: readonly (readonly [string, Partial<Round>, atFirst: PathState, late
   ['there is no observer', { observation: null }, 'unobserved', 'unobserved', 'HF-PATH-006'],
   ['the router is misled', router('misled'), 'partial', 'partial', 'HF-PATH-004'],
   ['the router is misled, and there is no observer', { ...router('misled'), observation: null }, 'failed', 'failed', 'HF-PATH-004'],
-  ['the router ignores pings', router('quiet'), 'answered', 'partial', 'HF-PATH-005'],
+  ['the router ignores pings', router('quiet'), 'answered', 'doubtful', 'HF-PATH-005'],
   ['the router is dead', router('unresolved'), 'doubtful', 'partial', 'HF-PATH-005'],
+  ['the only route has a mistyped router', { routers: [mistyped] }, 'doubtful', 'partial', 'HF-PATH-005'],
+  ['a side route has one', { routers: [...router('answered').routers, mistyped] }, 'doubtful', 'doubtful', 'HF-PATH-005'],
   ['there is no route', { routers: [] }, 'answered', 'partial', 'HF-PATH-005'],
 ];
 
