@@ -26,7 +26,7 @@ import type { Step } from './steps.ts';
 import { undo } from './undo.ts';
 
 /** The risks of a module that has only just started, and how long they may last. */
-const passing = ['HF-RISK-001', 'HF-RISK-004', 'HF-RISK-006'];
+const passing = ['HF-RISK-001', 'HF-RISK-004', 'HF-RISK-006', 'HF-RISK-007'];
 const settleMs = 15_000;
 const lookMs = 250;
 
@@ -92,7 +92,9 @@ export class Protector {
   /** The servers of a farm are ready a moment before they have shared out its clients. */
   async #untilSettled(module: string): Promise<void> {
     const isSettling = (): boolean | undefined =>
-      this.#team.agent.protection?.risks(module).risks.some(({ id }) => passing.includes(id));
+      this.#team.agent.protection
+        ?.risks(module)
+        .risks.some(({ reason }) => passing.includes(reason.code));
     const endMs = performance.now() + settleMs;
     while (isSettling() === true && performance.now() < endMs) await delay(lookMs);
   }

@@ -16,6 +16,7 @@ import type { Host, HostProcess } from '../../src/lab/host.ts';
 import { clientRange } from '../../src/lab/plan.ts';
 import { eventually } from '../support/lab/support.ts';
 import { machine, qemu, vmFolder } from './qemu.ts';
+import { Pace } from '../../src/system/pace.ts';
 
 /** The limit of every wait. Times mean nothing under emulation, so it only ends a test that hangs. */
 export const limitMs = 1_200_000;
@@ -40,13 +41,15 @@ ip address add ${control.host}/24 dev tap2`;
 /** Like `eventually`, but slowly, because each look costs a guest processor time. A look that fails counts as false. */
 export async function until(what: string, isDone: () => Promise<boolean>): Promise<void> {
   let failure = '';
+  // The agent answers at a higher priority than its scripts, which frequent questions would starve.
+  const pace = new Pace(1000);
   const look = async (): Promise<true | null> => {
     try {
-      if (await isDone()) return true;
+      if (await pace.timed(isDone)) return true;
     } catch (error) {
       failure = String(error);
     }
-    return sleep(1000, null);
+    return sleep(pace.pauseMs, null);
   };
   await eventually(what, look, limitMs).catch((cause: unknown) => {
     throw new Error(`${String(cause)}${failure}`, { cause });

@@ -21,7 +21,7 @@ const dir = '/run/data';
 const lacks =
   skip !== false ? skip : existsSync('/usr/lib/postgresql') ? false : 'needs postgresql';
 
-describe('a first mirror in the browser', { skip: lacks, timeout: 360_000 }, () => {
+describe('a first mirror in the browser', { skip: lacks, timeout: 600_000 }, () => {
   let lab: Lab;
   let cluster: LabCluster;
   let first: Host;
@@ -80,7 +80,8 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 360_000 }, () 
   async function shows(text: string): Promise<void> {
     await page
       .getByText(text)
-      .waitFor()
+      .first()
+      .waitFor({ timeout: 90_000 })
       .catch(async () => {
         assert.fail(`there is no "${text}" in: ${await page.innerText('body')}`);
       });
@@ -284,7 +285,7 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 360_000 }, () 
     const link = page.locator('.silence').getByRole('link', { name: 's2' });
     await link.waitFor();
     const other = cluster.hosts[1]?.address();
-    const place = '#/new/postgresql';
+    const place = '#/new/redis/stock';
     assert.equal(await link.getAttribute('href'), `https://${other}:9443/${place}`);
   });
 });

@@ -59,7 +59,7 @@ describe('the verdict on a mirror', { skip, timeout: 1_200_000 }, () => {
     assert.match(await holdfast(b, 'swap'), /s1 is now the primary/);
     await pair.settled();
     await pair.sh(b, 'rm /run/spoiled');
-    assert.equal(await holdfast(a, 'risk', 'list'), 'db is protected\n');
+    assert.match(await holdfast(a, 'risk', 'list'), /^db is protected\n( {2}path probe: .*\n)+$/);
 
     const witness = pair.lab.host('wit').address();
     await b.exec(['iptables', '-A', 'OUTPUT', '-d', witness, '-j', 'DROP']);
