@@ -49,7 +49,7 @@ const phrases = {
   probeRefused: 'the connection is refused',
   routeGone: 'no route leads there any more',
   routerQuiet: 'it has stopped answering pings',
-  routerSilent: 'its address cannot be resolved',
+  routerSilent: 'it does not answer ARP, or the server has a wrong entry for it',
   noObserver: 'no other server is available for that',
   observerBlind: '{observer} has no way to that address',
   // Checks and rules.

@@ -2,9 +2,20 @@
  * Tests whether the routers know the way to a virtual IP. A router addresses its reply to a ping from
  * that address by the same neighbour entry as the packets of all clients behind it.
  */
+import { readFileSync } from 'node:fs';
 import type { RouterEcho } from '../../core/path/types.ts';
+import { macBytes } from './packets.ts';
 import type { Origin } from './surroundings.ts';
 import { ipBytes, Wire } from './wire.ts';
+
+const arpComplete = 0x2;
+
+function arpEntry(device: string, addr: string): Buffer | null {
+  const lines = readFileSync('/proc/net/arp', 'latin1').split('\n');
+  const line = lines.find((one) => one.startsWith(`${addr} `) && one.endsWith(` ${device}`));
+  const [, , flags, mac = ''] = line?.split(/ +/) ?? [];
+  return Number(flags) & arpComplete ? macBytes(mac) : null;
+}
 
 /**
  * `macs` are those under which this server receives packets for the address. `tagOf` returns the tag
@@ -22,8 +33,12 @@ export async function pingRouters(
     const ip = ipBytes(router);
     const mac = await wire.resolve(ip);
     if (mac === null) return 'unresolved';
-    if (await wire.ping(vip, { mac, ip }, tagOf(router), macs)) return 'answered';
-    return (await wire.ping(wire.own, { mac, ip }, 0)) ? 'misled' : 'quiet';
+    const echoes = (via: Buffer) => wire.ping(vip, { mac: via, ip }, tagOf(router), macs);
+    if (!(await echoes(mac)))
+      return (await wire.ping(wire.own, { mac, ip }, 0)) ? 'misled' : 'quiet';
+    // The application's replies follow the kernel's own entry for the router.
+    const known = ip.length === 4 ? arpEntry(device.name, router) : null;
+    return known === null || known.equals(mac) || (await echoes(known)) ? 'answered' : 'unresolved';
   };
   try {
     const asked = routers.map(async (one) => ({ ...one, outcome: await outcomeOf(one.router) }));

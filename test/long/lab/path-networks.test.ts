@@ -73,6 +73,15 @@ describe('the path probes of a mirror', { skip, timeout: 600_000 }, () => {
     await site.untilProtected();
   });
 
+  test("notice a wrong entry for the gateway in the server's own ARP table", async () => {
+    const entry = `${site.gateway.address()} dev eth0`;
+    await sh('s1', `ip neigh replace ${entry} lladdr 02:00:00:00:00:99 nud permanent`);
+    assert.equal(await page(), '000');
+    assert.match(await verdict(), /is at risk[^]*has a wrong entry/);
+    await sh('s1', `ip neigh del ${entry}`);
+    await site.untilProtected();
+  });
+
   test('go through the gateway if the switch isolates the servers', async () => {
     const isolate = async (how: string) => {
       for (const host of site.cluster.hosts)

@@ -4,6 +4,7 @@
  * load generator, it accepts only the status 200.
  */
 import { connect } from 'node:net';
+import { setPriority } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Service } from '../../../../bench/path/site.ts';
 import { clientAddress } from '../../../../src/lab/plan.ts';
@@ -11,6 +12,9 @@ import { nowMs, requestLimitMs, type Streak } from './judge.ts';
 
 const intervalMs = 1000;
 const count = Number(process.argv[2]);
+
+// Real clients have processors of their own. One that is starved would report its own failure.
+setPriority(-15);
 
 function isServed({ vip, port }: Service, localAddress: string): Promise<boolean> {
   return new Promise((resolve) => {
