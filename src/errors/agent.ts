@@ -145,17 +145,20 @@ export const agentErrors = {
     http: 409,
   },
   'HF-AGENT-120': {
-    sentence: 'the switch port of {devices} has failed with its link up, and has cut this server off from the clients of {module}',
+    sentence:
+      'the switch port of {devices} has failed with its link up, and has cut this server off from the clients of {module}',
     hint: 'Check the port, its VLAN and the firewall of this server. Other servers serve the clients if they can, until the port has worked for 10 s, or longer after repeated failures.',
     http: 409,
   },
   'HF-AGENT-121': {
-    sentence: 'the servers of {module} have lost each other on {devices}, and no third party can tell whose switch port is dead',
+    sentence:
+      'the servers of {module} have lost each other on {devices}, and no third party can tell whose switch port is dead',
     hint: 'Check the switch ports of all servers, and add a route through a gateway on that network. Meanwhile, floating addresses have a holder on each side. Move a mirror with `holdfast swap`, and drain the server of a farm that is cut off.',
     http: 409,
   },
   'HF-AGENT-122': {
-    sentence: 'clients may not reach {module}, because the gateway or other servers no longer answer on {devices}',
+    sentence:
+      'clients may not reach {module}, because the gateway or other servers no longer answer on {devices}',
     hint: 'Check the switch and the gateway. Nothing moves because of this, since no other server is known to do better.',
     http: 409,
   },
