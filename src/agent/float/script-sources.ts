@@ -132,7 +132,9 @@ class Collector {
     const [, folder, end = ''] = /^(.+)\/\*([\w.]*)$/.exec(word) ?? [];
     if (folder !== undefined) {
       return this.#pathsOf(folder)
-        .filter((path) => statOf(path)?.isDirectory() && !/^\/(proc|sys|dev)\b/.test(path))
+        .filter(
+          (path) => statOf(path)?.isDirectory() && !/^\/(proc|sys|dev(?!\/shm\/))\b/.test(path),
+        )
         .flatMap((path) => readdirSync(path).map((name) => join(path, name)))
         .filter((path) => path.endsWith(end));
     }
