@@ -41,6 +41,8 @@ test('heartbeats alone silence a replaced primary, even if its MAC address was f
   await drop(a, 'ip calls', 'iifname eth0 tcp dport != 1080');
   await Promise.all([b, client].map((host) => pin(a, host.address(), host)));
   await drop(a, 'arp paused', '');
+  // Its own probes would reveal its MAC address, whereas a paused server sends none.
+  await drop(b, 'arp probes', `arp operation request arp saddr ip ${a.address()}`);
   await drop(b, 'ip paused', `ip saddr ${a.address()}`);
   // The kernel of the new primary asks for the MAC address once, and not again during this test.
   await sh(
