@@ -26,15 +26,31 @@ export interface PlantedBug {
   readonly seen: RegExp;
 }
 
+/** The bundler appends a number to a name that another module uses too. An edit holds for any such number. */
+function edited([file, right, wrong]: NonNullable<PlantedBug['edit']>): string {
+  const source = readFileSync(join(packageRoot, file), 'utf8');
+  const name = /\b[a-z]\w*/gi;
+  const literal = right.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
+  const isNumbered = file.startsWith('dist/programs/') && !source.includes(right);
+  const pattern = new RegExp(isNumbered ? literal.replace(name, '$&\\d*') : literal, 'g');
+  assert.equal(
+    source.match(pattern)?.length,
+    1,
+    `${file} must contain this exactly once: ${right}`,
+  );
+  return source.replace(pattern, (found) => {
+    const [written, bundled] = [right, found].map((code) => [...(code.match(name) ?? [])]);
+    return wrong.replace(name, (one) => bundled?.[written?.indexOf(one) ?? -1] ?? one);
+  });
+}
+
 /** Writes the edited file into `layer`, and returns the variables that plant the other kinds of bugs. */
 function plant({ edit, rebuilds, engine, preload }: PlantedBug, layer: string): NodeJS.ProcessEnv {
   if (edit !== undefined) {
-    const [file, right, wrong] = edit;
-    const parts = readFileSync(join(packageRoot, file), 'utf8').split(right);
-    assert.equal(parts.length, 2, `${file} must contain this exactly once: ${right}`);
+    const [file] = edit;
     // The copy has the mode of the original.
     cpSync(join(packageRoot, file), join(layer, file));
-    writeFileSync(join(layer, file), parts.join(wrong));
+    writeFileSync(join(layer, file), edited(edit));
     if (rebuilds !== undefined) {
       const library = join(layer, relative(packageRoot, builtFile(rebuilds)));
       mkdirSync(dirname(library), { recursive: true });
@@ -53,6 +69,8 @@ function plant({ edit, rebuilds, engine, preload }: PlantedBug, layer: string): 
 
 /** Asserts that the test of a bug fails. Only that test sees the edit, as an overlay in its own mount namespace. */
 export async function assertFound(t: TestContext, bug: PlantedBug): Promise<void> {
+  // test/system/house/planted.test.ts only asks whether each bug can still be planted.
+  if (process.env['HOLDFAST_PLANT_ONLY'] !== undefined) return void (bug.edit && edited(bug.edit));
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-planted-'));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   const layer = join(folder, 'layer');

@@ -24,7 +24,7 @@ const rules: readonly Row[] = [
   ['an inspection never gets old', verdict, 'if (isOutdated)', 'if (false)', 'old evidence', green],
   ['an inspection outlasts a swap', 'agent/protection/inspector', 'this.#last.basis !== basisOf(status)', 'false', 'for another role', /019/],
   ['accepting a risk removes it', verdict, 'risks.length === 0', 'risks.every((one) => one.accepted)', 'is still a risk', green],
-  ['no alert endangers a module', verdict, 'if (!endangers)', 'if (true)', 'the copies differ', green],
+  ['no alert endangers a module', verdict, 'if (!endangers || isShown)', 'if (true)', 'the copies differ', green],
   ['a passing risk alerts', 'core/protection/alert', 'nowMs + holdMs[risk.alerts]', 'nowMs', 'the copy catches up', /the alert is: db/],
   ['another alert is repeated', verdict, 'isReported === true', 'false', 'another alert reports', /the alert is: db/],
   ['a swap relies on an old inspection', service, 'await this.inspect(module, swapLimitMs);\n        const after', 'const after', 'has just been removed', allowed],
