@@ -55,7 +55,9 @@ export async function firstStart(
   if (primary !== undefined && !pair.includes(primary))
     throw deployment.notReady(primary, `only ${pair.join(' or ')} can be its primary`);
   const rest = remainingOrders(site, deployment, pair, primary);
-  const isNew = pair.every((node) => deployment.isNew(node));
+  const isNew = pair.every(
+    (node) => deployment.isNew(node) || hasNeverRun(statuses[nodes.indexOf(node)]),
+  );
   // A mirror that runs with another one must begin where that one is.
   const mayLead = isNew && primary === undefined && statuses[0].runsWith === undefined;
   const others = all.filter((node) => !deployment.isNew(node));
@@ -64,6 +66,10 @@ export async function firstStart(
     { ...rest, start: () => deployment.keepInstalled().then(() => rest.start()) },
   ];
 }
+
+/** The console installs a mirror in one step, and starts it in another. */
+const hasNeverRun = (status: ModuleStatus | null | undefined): boolean =>
+  status?.state === 'STOP' && status.pair?.promised === 0 && status.pair.copy === 'none';
 
 /** Returns the two servers of a mirror that can be its primary, and all servers of the cluster. */
 async function serversOf({ client, module }: ClientSite, node: string) {

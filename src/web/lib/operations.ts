@@ -102,7 +102,10 @@ function refuseUndone(deployed: Deployed | null): void {
   // If both copies have files, nothing has failed: the page asks which of them counts.
   const [first, ...more] = deployed?.errors.filter(({ code }) => code !== 'HF-SETUP-008') ?? [];
   if (first === undefined) return;
-  const hint = [first.hint, ...more.map(({ message }) => `Also, ${message}.`)].join(' ');
+  const hint = [
+    first.hint,
+    ...more.map(({ message }) => `Also, ${message.replace(/\.$/, '')}.`),
+  ].join(' ');
   throw new Refusal(409, { ...first, hint });
 }
 
