@@ -246,8 +246,10 @@ export interface FrameGenerator {
   send(frame: Uint8Array, count: number): number;
 }
 
+let filterAddon: FilterAddon | undefined;
+
 export function loadFilterAddon(): FilterAddon {
-  return loadAddon('filter') as FilterAddon;
+  return (filterAddon ??= loadAddon('filter') as FilterAddon);
 }
 
 /** Returns the bucket that decides which server answers a host's ARP requests. */
