@@ -139,7 +139,9 @@ describe('floating addresses', { skip, timeout: 600_000 }, () => {
       await sh(from, 'rm /run/broken');
       await told(from, 'BACKUP');
     }
+    await verdict('s2', 'protected');
     await onAll(['s1', 's3'], (name) => sh(name, 'touch /run/broken'));
+    await onAll(['s1', 's3'], (name) => told(name, 'FAULT'));
     await verdict('s2', 'atRisk');
     await assert.rejects(agent('s2').swap('ip', true), { code: 'HF-FLOATING-011' });
     await sh('s2', 'touch /run/broken');

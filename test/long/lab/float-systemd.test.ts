@@ -32,7 +32,7 @@ describe('a floating address that follows a unit', {
       await sh(
         host,
         `echo ${host.name} >/srv/name
-        printf '%s\\n' [Service] 'ExecStart=/usr/bin/python3 -m http.server -d /srv 80' >/etc/systemd/system/shop.service
+        printf '%s\\n' [Service] 'ExecStart=/usr/bin/python3 -m http.server -b :: -d /srv 80' >/etc/systemd/system/shop.service
         systemctl start shop holdfast`,
       );
     }
