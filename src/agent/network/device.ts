@@ -294,7 +294,7 @@ export class FarmDevice {
   /** Returns the virtual IPs of a module at which this server answers at least some clients. */
   served(module: string): readonly ServedVip[] {
     const part = this.#parts.get(module);
-    return part === undefined || part.isGuard === true ? [] : servedVips(this.name, part);
+    return part === undefined || part.isGuard === true ? [] : servedVips(this, part);
   }
 
   /** Returns the virtual IPs of all modules. */

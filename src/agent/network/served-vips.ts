@@ -3,12 +3,16 @@ import { bucketFlag } from '../../native/filter.ts';
 import type { DevicePart, PartVip } from './device.ts';
 
 export interface ServedVip extends Pick<PartVip, 'addr' | 'farmMac'> {
-  readonly device: string;
+  /** Reading its name is a call into the filter, so that is left to those who need it. */
+  readonly device: { readonly name: string };
   /** Returns a bucket whose packets of this kind are answered here, or null if there is none. */
   bucketFor(proto: 'tcp' | 'icmp' | 'arp', port?: number): number | null;
 }
 
-export function servedVips(device: string, { vips, rules, tables }: DevicePart): ServedVip[] {
+export function servedVips(
+  device: ServedVip['device'],
+  { vips, rules, tables }: DevicePart,
+): ServedVip[] {
   const ownIn = (group: number | undefined): number | null => {
     const bucket =
       tables[group ?? -1]?.flags.findIndex((flags) => (flags & bucketFlag.own) !== 0) ?? -1;

@@ -34,7 +34,7 @@ export class ModuleWatch {
   readonly #outcomes = new Map<string, Outcome>();
   /** The addresses that fail, and since when. */
   readonly #failing = new Map<string, number>();
-  #published = '';
+  #published: readonly PathEvidence[] | null = null;
   #isClosed = false;
 
   constructor(config: ModuleConfig, isAdopted: boolean, ports: ModuleWatchPorts) {
@@ -114,8 +114,10 @@ export class ModuleWatch {
       if (error !== null) alerts.set(id, true, 'critical', `${error.line()}. ${error.hint}`);
     }
     const before = this.#published;
-    this.#published = JSON.stringify(all);
-    if (before !== this.#published) onChange();
+    this.#published = all;
+    // Between two probes, the objects are the same.
+    const isSame = before?.length === all.length && all.every((one, at) => one === before[at]);
+    if (!isSame && JSON.stringify(before) !== JSON.stringify(all)) onChange();
     return all;
   }
 

@@ -45,7 +45,7 @@ export class ProbeNetwork {
   }
 
   /** A bond may answer with the address of any of its cards. */
-  macs({ device, farmMac }: ServedVip): ProbeOrder['macs'] {
+  macs({ device: { name: device }, farmMac }: ServedVip): ProbeOrder['macs'] {
     const { devices } = this.#around();
     const usual = farmMac ?? devices.find(({ name }) => name === device)?.mac ?? '';
     return [usual, ...new Set(devices.map(({ mac }) => mac))];
@@ -91,7 +91,7 @@ export class ProbeNetwork {
   }
 
   async pingRouters(config: ModuleConfig, vip: ServedVip, order: ProbeOrder) {
-    const origin = this.#around().originFor(vip.addr, vip.device);
+    const origin = this.#around().originFor(vip.addr, vip.device.name);
     const bucket = vip.bucketFor('icmp');
     // An older server of a farm would forward the reply by its hash.
     const isMixed = this.#others(config).some(({ id }) => !this.#orders.understands(id));

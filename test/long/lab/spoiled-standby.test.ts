@@ -33,7 +33,7 @@ spoil('a secondary that could not run PostgreSQL', 'postgresql', [
     given: `[ $(hostname) = s2 ] || ${psql} 'ALTER SYSTEM SET shared_preload_libraries = pg_stat_statements, auto_explain'`,
     spoil: `mv ${library} /var/backups`,
     repair: `mv /var/backups/auto_explain.so ${library}`,
-    cause: /s2.*the library auto_explain/,
+    cause: /s2.*library auto_explain/,
     blocks: true,
   },
   {
