@@ -116,8 +116,9 @@ describe('the preset nfs keeps the contract', () => {
     const mountd = () => primary.sh('systemctl show --value -p MainPID nfs-mountd');
     const frozen = await mountd();
     await primary.sh(`kill -STOP ${frozen}`);
-    await cluster.until('another mountd', async () => ![frozen, '0'].includes(await mountd()));
-    await assertServedBy(primary);
+    await cluster.until('its end', async () => (await mountd()) !== frozen);
+    // If the previous failure was less than ten minutes ago, the other server takes over.
+    await assertServedBy((await cluster.inSync(module)).primary);
   });
 
   test('the copies end without an error, and with the right checksum', async (t) => {
