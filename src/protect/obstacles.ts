@@ -4,7 +4,7 @@ import { bytesText } from '../config/values.ts';
 import { nameOf } from '../core/checks/services.ts';
 import { HoldfastError } from '../errors.ts';
 import { sentenceOf } from '../messages/wording.ts';
-import { quoted } from './commands.ts';
+import { quoted, unique } from './commands.ts';
 import type { Application } from './discover.ts';
 import type { ServerSurvey } from './local-server.ts';
 import { isWildcard, portText } from './ports.ts';
@@ -39,7 +39,10 @@ function accountObstacles(
       taken.add(next);
       const command = [
         `old=$(getent ${kind === 'user' ? 'passwd' : kind} ${word} | cut -d: -f3)`,
-        `systemctl stop ${units}`,
+        // The stop of a unit such as postgresql.service does not wait for its workers.
+        `systemctl stop ${unique([...app.units, ...there.names])
+          .map(quoted)
+          .join(' ')}`,
         `${kind}mod ${option} ${next} ${word} && chown -fhR --from=${colon}$old ${colon}${word} ${places.join(' ')}`,
         ...(isFree ? [] : [`systemctl start ${units}`]),
       ].join('; ');
