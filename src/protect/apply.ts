@@ -12,12 +12,14 @@ import {
 import { bytesText } from '../config/values.ts';
 import type { ProtectProgress } from '../contract/protect.ts';
 import { HoldfastError } from '../errors.ts';
+import { unique } from './commands.ts';
 import { statesOf } from './local-server.ts';
 import { type Design, moduleArchive } from './design.ts';
 import type { Planned } from './plan.ts';
 import { answersAt, openPorts, placesText, portText } from './ports.ts';
 import { filesOf } from './preset-files.ts';
 import { ask, type Team } from './servers.ts';
+import { linksToKeep } from './unit-links.ts';
 
 export interface Attempt {
   readonly id: string;
@@ -77,11 +79,13 @@ async function install(
   const { module, servers } = plan;
   const { app, lans } = design;
   const { id, tell } = attempt;
+  const serving = await statesOf(plan.units);
   const assignment = {
     ...{ id, plan, folders, everywhere: app.everywhere },
     nodes: servers.map((name) => idOf(team.agent.cluster().config, name)),
     names: [...attempt.names, ...app.named],
-    serving: await statesOf(plan.units),
+    serving,
+    keptLinks: await linksToKeep(unique([...plan.units, ...serving.enabled])),
     notReplicated: app.presets
       .flatMap((one) => one.notReplicated ?? [])
       .filter((path) => !path.includes('/')),

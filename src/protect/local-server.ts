@@ -33,6 +33,7 @@ import {
 } from './set-aside.ts';
 import type { Step, StepOf } from './steps.ts';
 import type { survey, SurveyOrder } from './survey.ts';
+import { addLinks, removeLinks } from './unit-links.ts';
 import { workersOf } from './units.ts';
 
 export type ServerSurvey = Awaited<ReturnType<LocalServer['survey']>>;
@@ -67,6 +68,10 @@ export async function statesOf(names: readonly string[]): Promise<UnitStates> {
 
 async function relink({ links }: ProtectRecord): Promise<void> {
   for (const { path, target } of links) if (!existsSync(path)) await symlink(target, path);
+}
+
+async function reloadFor({ files, links, keptLinks = [] }: ProtectRecord): Promise<void> {
+  if (files.length + links.length + keptLinks.length > 0) await run('systemctl', 'daemon-reload');
 }
 
 export class LocalServer {
@@ -165,8 +170,10 @@ export class LocalServer {
       throw new HoldfastError('HF-MODULE-003', { name: module });
     }
     const before = await statesOf([...plan.units, ...everywhere]);
+    const keptLinks = (assignment.keptLinks ?? []).filter(({ path }) => !existsSync(path));
     const record: ProtectRecord = {
       ...assignment,
+      keptLinks,
       isDone: false,
       ending: null,
       aside: null,
@@ -195,6 +202,7 @@ export class LocalServer {
     }
     await this.#write(record);
     for (const { name } of watching) await removeOnly(agent, this.#paths, name);
+    await addLinks(keptLinks);
     await systemctl(
       'disable',
       before.enabled.filter((unit) => units.includes(unit)),
@@ -204,7 +212,7 @@ export class LocalServer {
       await mkdir(dirname(path), { recursive: true });
       await writePresetFile(path, text);
     }
-    if (files.length + record.links.length > 0) await run('systemctl', 'daemon-reload');
+    await reloadFor(record);
     await systemctl('enable', everywhere);
     await systemctl(files.length > 0 ? 'restart' : 'start', everywhere);
     await agent.installModule(module, Buffer.from(archive, 'base64'), false);
@@ -261,7 +269,8 @@ export class LocalServer {
         await rmdir(dirname(path)).catch(() => undefined);
     }
     await relink(record);
-    if (record.files.length + record.links.length > 0) await run('systemctl', 'daemon-reload');
+    await removeLinks(record.keptLinks ?? []);
+    await reloadFor(record);
     await systemctl(
       'disable',
       everywhere.filter((unit) => !before.enabled.includes(unit)),

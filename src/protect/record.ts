@@ -10,6 +10,9 @@ export type Folder = z.infer<typeof Folder>;
 const UnitStates = z.object({ enabled: texts, active: texts });
 export type UnitStates = z.infer<typeof UnitStates>;
 
+const UnitLink = z.object({ path: z.string(), target: z.string() });
+export type UnitLink = z.infer<typeof UnitLink>;
+
 /** The part that is the same on all servers. */
 export const Assignment = z.object({
   /** Distinguishes the attempts to make a module of this name. */
@@ -19,7 +22,7 @@ export const Assignment = z.object({
     .transform((plan) => plan as unknown as ProtectPlan),
   /** The ids of the servers of the plan, which may be renamed. */
   nodes: z.array(z.int()),
-  /** The units as the operator has named them. Disabling a unit removes its aliases. */
+  /** The units as the operator has named them. These may be aliases. */
   names: texts,
   /** The units that keep running on all servers. */
   everywhere: texts,
@@ -28,6 +31,8 @@ export const Assignment = z.object({
   /** The replicated directories and those above them, as on the first server. */
   folders: z.array(Folder),
   notReplicated: texts,
+  /** Aliases and dependencies of the units on the first server. A record lists those it has added. */
+  keptLinks: z.array(UnitLink).optional(),
 });
 export type Assignment = z.infer<typeof Assignment>;
 
@@ -47,7 +52,7 @@ const ProtectRecord = Assignment.extend({
   /** The files of presets, each with its former text if there was one. */
   files: z.array(z.object({ path: z.string(), former: z.string().nullable() })),
   /** Unit files that are links, which `systemctl disable` removes. */
-  links: z.array(z.object({ path: z.string(), target: z.string() })),
+  links: z.array(UnitLink),
   /** The modules of `watch` that have made way, as archives in base64. */
   watches: z.array(z.object({ name: z.string(), archive: z.string(), wasStarted: z.boolean() })),
   /** Where this server's own files are. Once `isReplaced`, the directories contain only the copy. */

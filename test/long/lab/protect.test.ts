@@ -204,6 +204,28 @@ describe('protect', { skip: lacksForSystemd() }, () => {
     assert.equal(await stateOf(s2, 'count.socket'), 'enabled active');
   });
 
+  test('a target keeps its worker and an alias, even where they were never enabled', async () => {
+    const start = 'ExecStart=/bin/busybox httpd -f -p 8030 -h /srv/bakery';
+    await world.onBoth(`${unitFile('bakery.target', '[Unit]')}
+      printf '%s\\n' [Unit] PartOf=bakery.target [Service] '${start}' \\
+        [Install] WantedBy=bakery.target Alias=oven.service >/etc/systemd/system/baker.service`);
+    await sh(
+      s1,
+      'mkdir /srv/bakery; echo bread >/srv/bakery/v; systemctl enable --now baker bakery.target',
+    );
+    assert.match(await protect('bakery.target -m bakery', 30), /bakery is protected/);
+    assert.equal(await sh(s1, 'systemctl is-active oven'), 'active');
+    await sh(s1, 'holdfast swap bakery');
+    await untilServed('10.50.1.30:8030/v', 'bread');
+    assert.equal(await stateOf(s1, 'baker'), 'disabled inactive');
+    assert.equal(await sh(s2, 'systemctl is-active oven'), 'active');
+    assert.match(await said(s2, 'unprotect bakery'), /runs on s2/);
+    assert.equal(await stateOf(s2, 'baker'), 'enabled active');
+    assert.equal(await sh(s2, 'systemctl is-active oven'), 'active');
+    for (const host of [s1, s2])
+      assert.equal(await sh(host, 'find /usr/local/lib/systemd -type l'), '');
+  });
+
   test('after a takeover, the newest data keeps running, and the former primary stays off', async () => {
     await webServer('books', 8009);
     assert.match(await protect('books', 9), /books is protected/);
