@@ -11,6 +11,16 @@ const protector = `dist/programs/${programs.find((name) => /^protector-.*\.js$/.
 
 const bugs: readonly PlantedBug[] = [
   {
+    name: 'an alias is lost',
+    edit: [
+      protector,
+      'await addLinks(keptLinks);',
+      "await addLinks(keptLinks.filter((one) => one.path.includes('.wants/')));",
+    ],
+    test: ['long/lab/protect', 'keeps its worker and an alias'],
+    seen: /is-active oven/,
+  },
+  {
     name: "the other server's data wins",
     edit: [
       protector,
