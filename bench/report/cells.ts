@@ -7,6 +7,7 @@ import type { Figure, Result, Target } from '../suite/form.ts';
 /** For the ids of targets: how the name of the row begins, and the name of the column. */
 const places: readonly (readonly [id: RegExp, row: string, column: string])[] = [
   [/^daily-copies$/, 'copies', 'fsync'],
+  [/^dead-port-(.+)$/, '$1', 'mirror'],
   [/^detection-false$/, 'heartbeats of 50 ms', 'slost_count 4'],
   [/^detection-proposal$/, 'slost_count', 'false suspicions'],
   [/^detection-short$/, 'slost_count 2', 'false suspicions'],
