@@ -4,7 +4,6 @@
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type AgentClient, connectAgent } from '../../../src/client/client.ts';
@@ -42,6 +41,7 @@ import { NodeHistory } from '../../../src/agent/history/history.ts';
 import { Journal } from '../../../src/agent/history/journal.ts';
 import { type Paths, pathsBelow } from '../../../src/system/paths.ts';
 import { Network } from './network.ts';
+import { freePort } from '../ports.ts';
 
 /** Creates a folder that stands for the root of a server, and is deleted by `remove`. */
 export function makeRoot(): { paths: Paths; remove: () => void } {
@@ -49,17 +49,7 @@ export function makeRoot(): { paths: Paths; remove: () => void } {
   return { paths: pathsBelow(root), remove: () => rmSync(root, { recursive: true, force: true }) };
 }
 
-/** Returns a TCP port that is currently free on all loopback addresses. */
-export function freePort(): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const server = createServer();
-    server.once('error', reject);
-    server.listen({ port: 0, host: '0.0.0.0' }, () => {
-      const address = server.address();
-      server.close(() => resolve(typeof address === 'object' ? (address?.port ?? 0) : 0));
-    });
-  });
-}
+export { freePort };
 
 export function moduleStatus(name: string, over: Partial<ModuleStatus> = {}): ModuleStatus {
   return {

@@ -1,7 +1,6 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
@@ -9,6 +8,7 @@ import { type EtcdOptions, EtcdRegister } from '../../../src/arbiter/etcd.ts';
 import type { Register } from '../../../src/arbiter/register.ts';
 import { freeze } from '../freeze.ts';
 import type { World } from './contract.ts';
+import { freePort } from '../ports.ts';
 
 /** The reason why tests with etcd cannot run here, or false if they can. */
 export const noEtcd: string | false =
@@ -16,17 +16,7 @@ export const noEtcd: string | false =
 
 export const clusterId = '00112233aabbccdd';
 
-/** Returns TCP ports that are currently free on 127.0.0.1. */
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
-  await Promise.all(servers.map((server) => once(server, 'listening')));
-  const ports = servers.map((server) => {
-    const address = server.address();
-    return typeof address === 'object' ? (address?.port ?? 0) : 0;
-  });
-  await Promise.all(servers.map((server) => once(server.close(), 'close')));
-  return ports;
-}
+const freePorts = (count: number) => Promise.all(Array.from({ length: count }, freePort));
 
 interface Files {
   readonly caFile: string;

@@ -2,27 +2,21 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, chownSync, mkdirSync } from 'node:fs';
-import { type AddressInfo, connect, createServer } from 'node:net';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { probeGreeting } from '../../../src/checkers/greetings.ts';
 import type { GreetingProtocol } from '../../../src/config/model.ts';
 import { temporaryPaths } from '../module/helpers.ts';
+import { freePort } from '../ports.ts';
 
 export const addr = '127.0.0.1';
 export const soon = (ms = 10_000): AbortSignal => AbortSignal.timeout(ms);
 export const greets = (protocol: GreetingProtocol, port: number): Promise<string | null> =>
   probeGreeting(protocol, { addr, port }, soon());
 
-export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, addr);
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  server.close();
-  await once(server, 'close');
-  return port;
-}
+export { freePort };
 
 /** Starts a server, waits until it accepts connections, and ends it after the test. */
 export async function started(

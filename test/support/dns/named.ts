@@ -3,12 +3,12 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { DnsConfig } from '../../../src/config/dns-model.ts';
 import { execute } from '../../../src/system/spawn.ts';
 import { eventually } from '../module/helpers.ts';
+import { freePort } from '../ports.ts';
 
 export const zone = 'example.test';
 
@@ -68,13 +68,7 @@ export async function untilRunning(log: NodeJS.ReadableStream | null): Promise<v
   await eventually(() => / running\n/.test(said), 'named runs').catch(() => assert.fail(said));
 }
 
-export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), 'close');
-  return port;
-}
+export { freePort };
 
 export interface Named {
   readonly dir: string;

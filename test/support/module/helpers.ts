@@ -26,7 +26,13 @@ export function temporaryPaths(t: TestContext, tmpfsSize: string | null = null):
   }
   t.after(() => {
     if (tmpfsSize !== null) execFileSync('umount', [root]);
-    rmSync(root, { recursive: true, force: true });
+    const remove = (): void => rmSync(root, { recursive: true, force: true, maxRetries: 5 });
+    try {
+      remove();
+    } catch {
+      // A server still writes there. An error would skip the later hook that ends it.
+      process.once('exit', remove);
+    }
   });
   return pathsBelow(root);
 }

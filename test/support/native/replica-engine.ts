@@ -12,7 +12,6 @@ import {
   writeFile,
   lstat,
 } from 'node:fs/promises';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -27,6 +26,7 @@ import {
   startReplica,
 } from '../../../src/native/replica.ts';
 import { lacks } from '../privileges.ts';
+import { freePort } from '../ports.ts';
 
 /** HOLDFAST_REPLICA can name another executable, for example one with sanitizers. */
 const program = process.env['HOLDFAST_REPLICA'] ?? replicaProgram;
@@ -41,14 +41,6 @@ export interface World {
   readonly set: string;
   readonly port: number;
   readonly engines: Engine[];
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((done) => server.listen(0, '127.0.0.1', done));
-  const address = server.address();
-  await new Promise((done) => server.close(done));
-  return typeof address === 'object' ? (address?.port ?? 0) : 0;
 }
 
 /** Creates a folder, certificates and names for one test. */

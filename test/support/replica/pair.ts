@@ -7,7 +7,6 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -21,6 +20,7 @@ import {
   startReplica,
 } from '../../../src/native/replica.ts';
 import { lacks } from '../privileges.ts';
+import { freePort } from '../ports.ts';
 
 /** The program that contains the native parts of the tests. */
 export const tool = builtFile('replica_tool');
@@ -365,14 +365,7 @@ export class Ground {
   }
 }
 
-/** Returns a free port of 127.0.0.1. */
-export async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((done) => server.listen(0, '127.0.0.1', done));
-  const address = server.address();
-  await new Promise((done) => server.close(done));
-  return typeof address === 'object' ? (address?.port ?? 0) : 0;
-}
+export { freePort };
 
 export class Pair {
   readonly folder: string;
