@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { within } from '../system/time-limit.ts';
+import { whileWorking } from '../system/work-limit.ts';
 import { endGroup, signalGroup, spawnGroup } from './process.ts';
 import type { Prerequisite, SharedFact } from '../contract/configuration.ts';
 import type { Stock } from '../contract/protection.ts';
@@ -65,9 +66,9 @@ export async function runFindings(
   };
   signal?.addEventListener('abort', kill);
   // A script that waits for a disk may not end even when it is killed.
-  const { exit, error } = await within(limitMs, group.ended, () => {
+  const { exit, error } = await whileWorking(group.pid, limitMs, group.ended, (ms) => {
     if (group.pid !== null) void endGroup(group.pid, 1000);
-    return { exit: null, error: `it did not end within ${limitMs / 1000} s` };
+    return { exit: null, error: `it did not end within ${ms / 1000} s` };
   });
   await within(drainMs, drained, () => null);
   signal?.removeEventListener('abort', kill);

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { type ErrorCode, HoldfastError } from '../errors.ts';
 import { start } from './spawn.ts';
 import { packageRoot } from './version.ts';
+import { whileWorking } from './work-limit.ts';
 
 /** The tasks in subprocess-main.ts. */
 export type TaskName =
@@ -59,14 +60,8 @@ export async function inSubprocess<Of extends Task>(
     killSignal: 'SIGKILL',
     signal,
   });
-  let timer: NodeJS.Timeout | undefined;
   const answer = new Promise<Answer>((resolve, reject) => {
     const lose = (why: string): void => reject(new Error(why));
-    timer = setTimeout(() => {
-      stuck.add(child);
-      child.once('exit', () => stuck.delete(child));
-      lose(`no answer within ${limitMs / 1000} s`);
-    }, limitMs);
     // This listener stays, because a later error must not end the agent.
     child.on('error', (error) => lose(error.message));
     child.once('message', (message) => resolve(message as Answer));
@@ -76,11 +71,14 @@ export async function inSubprocess<Of extends Task>(
     if (child.connected) child.send({ name, input }, (error) => error && lose(error.message));
   });
   try {
-    const { result, error } = await answer;
+    const { result, error } = await whileWorking(child.pid ?? null, limitMs, answer, (ms) => {
+      stuck.add(child);
+      child.once('exit', () => stuck.delete(child));
+      throw new Error(`no answer within ${ms / 1000} s`);
+    });
     if (error !== null) throw errorOf(error);
     return result as Awaited<ReturnType<Of>>;
   } finally {
-    clearTimeout(timer);
     child.kill('SIGKILL');
   }
 }

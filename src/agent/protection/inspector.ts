@@ -4,10 +4,11 @@ import type { Inspection } from '../../contract/protection.ts';
 import type { InspectionResult } from '../../core/protection/types.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { within } from '../../system/time-limit.ts';
+import { overtimeMs } from '../../system/work-limit.ts';
 
 export const inspectEveryMs = 120_000;
 export const outdatedMs = 300_000;
-export const inspectionLimitMs = 45_000;
+export const inspectionLimitMs = 45_000 + overtimeMs;
 
 export interface InspectorPorts {
   readonly nowMs: () => number;

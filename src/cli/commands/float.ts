@@ -218,7 +218,7 @@ async function float({ io }: Run, options: FloatOptions, args: readonly string[]
       method: 'POST',
       path: `/modules/${module}/inspect`,
       json: {},
-      timeoutMs: 60_000,
+      timeoutMs: 180_000,
     })
     .catch(() => undefined);
   const xml = files[userconfig];

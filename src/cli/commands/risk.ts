@@ -31,7 +31,7 @@ export function riskCommands(program: Command, run: Run): void {
     );
   act(run, withModuleOnOneNode(list), (options: RiskOptions, module) =>
     show(run, 'risk list', options, module, async (client, at) => {
-      await client.ask({ method: 'POST', path: `${at}/inspect`, json: {}, timeoutMs: 60_000 });
+      await client.ask({ method: 'POST', path: `${at}/inspect`, json: {}, timeoutMs: 180_000 });
       return client.ask({ method: 'GET', path: `${at}/risks` });
     }),
   );
