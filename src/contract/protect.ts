@@ -35,6 +35,10 @@ export interface ProtectOrder {
   readonly timing?: 'default' | 'fast' | 'vm' | 'wan' | undefined;
 }
 
+/** Matches the units that each server needs for itself, and that `protect` therefore refuses. */
+export const ofServer =
+  /^(?:holdfast(?:-witness)?|systemd-.*|dbus|sshd?|networking|NetworkManager)\.(?:service|socket)$|^(?:basic|sysinit|multi-user|graphical|network.*)\.target$/;
+
 /** A directory that is to be replicated. */
 export interface PlannedDirectory {
   /** Its path without links. */
@@ -88,6 +92,17 @@ export interface ProtectProgress {
   readonly text: string;
   /** Null except during the first copy. */
   readonly copy: { readonly sentBytes: number; readonly leftBytes: number } | null;
+}
+
+/** Picks the progress of one order. A server carries them out one after the other. */
+export function progressOf(
+  module: string,
+  all: readonly ProtectProgress[],
+): ProtectProgress | undefined {
+  const now = all.find((one) => one.module === module) ?? all[0];
+  if (now === undefined || now.module === module) return now;
+  const text = `waiting for the earlier order to protect ${now.module}`;
+  return { module, step: 'prepare', text, copy: null };
 }
 
 /** The result of `protect`. */

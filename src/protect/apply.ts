@@ -57,18 +57,22 @@ async function untilBound({ served, vips }: Design): Promise<void> {
 /** Reports the figures of the first copy. Returns whether it is under way. */
 async function copyProgress(
   team: Team,
-  module: string,
+  { plan: { module }, bytes = 0 }: Planned,
   to: string,
   { tell }: Attempt,
 ): Promise<boolean> {
   const { node, status } = await ask(team, team.agent.node, { step: 'state', module });
   if (status === null || hasFailed(status)) throw notReady(node, whyNotReady(status));
   const engine = engineStatus(status.replica?.engine);
-  const { resyncSent: sentBytes, resyncLeft: leftBytes = 0, resyncRate: rate = 0 } = engine;
+  const { resyncSent: sentBytes, resyncLeft = 0, resyncRate: rate = 0 } = engine;
   if (sentBytes === undefined || engine.peer !== 'connected') return false;
-  const text = `copying to ${to}: ${bytesText(sentBytes)} sent, ${bytesText(leftBytes)} to go, ${bytesText(rate)}/s`;
-  tell('copy', text, { sentBytes, leftBytes });
-  return engine.peerCopy === 'resync';
+  const isCopying = engine.peerCopy === 'resync';
+  // The engine knows only the files that it has come to so far.
+  const leftBytes = Math.max(resyncLeft, isCopying ? bytes - sentBytes : 0);
+  const speed = rate > 0 ? `, ${bytesText(rate)}/s` : '';
+  const text = `copying to ${to}: ${bytesText(sentBytes)} sent, ${bytesText(leftBytes)} to go${speed}`;
+  if (isCopying || sentBytes > 0) tell('copy', text, { sentBytes, leftBytes });
+  return isCopying;
 }
 
 async function install(
@@ -98,7 +102,8 @@ async function install(
   }
 }
 
-function stageOn(node: string, team: Team, { plan, design }: Planned, attempt: Attempt): Stage {
+function stageOn(node: string, team: Team, planned: Planned, attempt: Attempt): Stage {
+  const { plan, design } = planned;
   const { module } = plan;
   const isHere = node === team.agent.node;
   const copies = !isHere && plan.directories.length > 0;
@@ -111,7 +116,7 @@ function stageOn(node: string, team: Team, { plan, design }: Planned, attempt: A
       );
       return ask(team, node, { step: 'start', module });
     },
-    ...(copies && { advance: () => copyProgress(team, module, node, attempt) }),
+    ...(copies && { advance: () => copyProgress(team, planned, node, attempt) }),
     ...(isHere && { confirm: () => untilBound(design) }),
   };
 }

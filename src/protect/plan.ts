@@ -32,6 +32,8 @@ export interface Planned {
   readonly plan: ProtectPlan;
   readonly design: Design;
   readonly folders: Folder[];
+  /** The size of the first copy. */
+  readonly bytes?: number;
 }
 
 const wordsIn = (texts: readonly string[]): string[] =>
@@ -211,10 +213,13 @@ const watchesOn = ({ modules, names }: ServerSurvey): string[] =>
     .filter(({ isWatch, units }) => isWatch && units.some((unit) => names.includes(unit)))
     .map(({ name }) => name);
 
+const bytesOf = ([here]: readonly ServerSurvey[]): number =>
+  here?.places.reduce((sum, place) => sum + place.bytes, 0) ?? 0;
+
 function stepsOf({ app, servers }: Design, surveys: readonly ServerSurvey[]): string[] {
   const [first, second] = servers;
   const units = app.units.join(', ');
-  const bytes = surveys[0]?.places.reduce((sum, place) => sum + place.bytes, 0) ?? 0;
+  const bytes = bytesOf(surveys);
   const restart =
     app.mode === 'farm'
       ? `Restart the application under the module on each server, ${first} last.`
@@ -248,7 +253,7 @@ function notesOf({ app, served, vips, ready, checks, command }: Design): string[
   const hidden = app.ports.filter((port) => !served.includes(port));
   const isBare = app.mode === 'mirror' && app.directories.length + app.everywhere.length === 0;
   return [
-    ...app.presets.flatMap(({ notes = [] }) => notes),
+    ...app.presets.flatMap(({ mode = app.mode, notes = [] }) => (mode === app.mode ? notes : [])),
     ...app.stopped.map(
       (unit) =>
         `${unit} does not run now, so its open files are unknown. The module will start it.`,
@@ -445,7 +450,12 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     ],
     obstacles: [...new Map(obstacles.map((one) => [one.message, one])).values()],
   };
-  return { plan, design, folders: here.places.flatMap(({ folders }) => folders) };
+  return {
+    plan,
+    design,
+    folders: here.places.flatMap(({ folders }) => folders),
+    bytes: bytesOf(surveys),
+  };
 }
 
 /** The name must be free on the other servers too, because the arbiter and the heartbeats know a module by it. */

@@ -1,11 +1,9 @@
 /** Finds the systemd units that must move together with those that an operator has named. */
 import { chooseService } from '../agent/watch/choose-service.ts';
 import type { RunningService } from '../contract/agent.ts';
+import { ofServer } from '../contract/protect.ts';
 import { HoldfastError } from '../errors.ts';
 import { readUnit, readUnits, type Unit } from './commands.ts';
-
-const ofServer =
-  /^(?:holdfast(?:-witness)?|systemd-.*|dbus|sshd?|networking|NetworkManager)\.(?:service|socket)$|^(?:basic|sysinit|multi-user|graphical|network.*)\.target$/;
 
 const isTrigger = ({ id }: Unit): boolean => /\.(?:socket|timer|path)$/.test(id);
 const isUmbrella = ({ id, field }: Unit): boolean =>

@@ -3,12 +3,13 @@ import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { AgentClient } from '../../client/client.ts';
 import { ManyErrors } from '../../cluster/modules/all-or-none.ts';
-import type {
-  Protected,
-  ProtectOrder,
-  ProtectPlan,
-  ProtectProgress,
-  Unprotected,
+import {
+  progressOf,
+  type Protected,
+  type ProtectOrder,
+  type ProtectPlan,
+  type ProtectProgress,
+  type Unprotected,
 } from '../../contract/protect.ts';
 import { HoldfastError } from '../../errors.ts';
 import { Pace } from '../../system/pace.ts';
@@ -151,7 +152,7 @@ async function withProgress(
     const all = await pace
       .timed(() => client.ask<ProtectProgress[]>({ method: 'GET', path: '/protect' }))
       .catch(() => []);
-    const now = all.find((one) => one.module === module);
+    const now = progressOf(module, all);
     if (now === undefined || now.text === last || (now.copy !== null && io.nowMs() < nextMs))
       continue;
     if (now.copy !== null) nextMs = io.nowMs() + figuresMs;

@@ -1,7 +1,7 @@
 /** Follows an order to protect a service until its verdict. Everything comes from the server, so the page can be reloaded. */
 import { useEffect, useState } from 'preact/hooks';
 import type { Operation } from '../../../contract/answers/operation.ts';
-import type { Protected, ProtectProgress } from '../../../contract/protect.ts';
+import { progressOf, type Protected, type ProtectProgress } from '../../../contract/protect.ts';
 import { call, on, Refusal } from '../../lib/api.ts';
 import { allServers } from '../../lib/live.ts';
 import { link } from '../../lib/route.ts';
@@ -40,7 +40,7 @@ function useKnown({ node, module, id }: Followed): Known {
           call<Operation>(on(node, `/operations/${encodeURIComponent(id)}`), { signal }),
           call<readonly ProtectProgress[]>(on(node, '/protect'), { signal }),
         ]);
-        setKnown({ operation, progress: all.find((one) => one.module === module) });
+        setKnown({ operation, progress: progressOf(module, all) });
         if (operation.state !== 'running') return;
       } catch (error) {
         if (signal.aborted) return;

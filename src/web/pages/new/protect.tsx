@@ -2,7 +2,7 @@
 import { useId, useState } from 'preact/hooks';
 import type { RunningService } from '../../../contract/agent.ts';
 import type { Operation } from '../../../contract/answers/operation.ts';
-import type { ProtectOrder, ProtectPlan } from '../../../contract/protect.ts';
+import { ofServer, type ProtectOrder, type ProtectPlan } from '../../../contract/protect.ts';
 import { useAction } from '../../lib/action.ts';
 import { call, on, Refusal } from '../../lib/api.ts';
 import { useDraft } from '../../lib/drafts.ts';
@@ -44,6 +44,7 @@ function choice(node: string, { unit, module }: RunningService) {
     );
   }
   if (unit === null) return null;
+  if (ofServer.test(unit)) return <span class="muted">Part of the server</span>;
   const name = shortName(unit);
   return (
     <a class="button" aria-label={`Choose ${name}`} href={link('new', 'protect', node, name)}>
