@@ -36,6 +36,7 @@ import { ActiveCluster } from './configuration/active-cluster.ts';
 import { inspectModule } from './inspection/inspect.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { ModuleTable } from './module-table.ts';
+import { Observation } from './observation/service.ts';
 import { PathProbes } from './path/service.ts';
 import { protectionPorts } from './protection/ports.ts';
 import { ProtectionService } from './protection/service.ts';
@@ -47,6 +48,7 @@ export class HostNode implements Agent {
   readonly node: string;
   readonly release: ReleaseWatch = new ReleaseWatch(() => this.status().modules);
   readonly protection: ProtectionService;
+  readonly observation: Observation;
   readonly #context: NodeContext;
   readonly #table: ModuleTable;
   readonly #cluster: ActiveCluster;
@@ -74,6 +76,7 @@ export class HostNode implements Agent {
       numbers: () => numbersOf(modules, parts.me),
     }));
     const lifecycle = (this.#lifecycle = new Lifecycle(context, exchange));
+    this.observation = new Observation(context);
     const runners = new Runners({ ...context, clusterOf, exchange }, lifecycle);
     this.#mirrors = runners.mirrors;
     this.#groups = runners.groups;

@@ -3,6 +3,7 @@ import type { ClusterConfig } from '../config/model.ts';
 import type { ErrorRecord } from '../errors.ts';
 import type { FloatStatus } from './float.ts';
 import type { Protection, ProtectionCommands } from './protection.ts';
+import type { ObservationCommands } from './observation.ts';
 import type { Activity } from './planned-work.ts';
 import type { ReleaseStatus } from './upgrade.ts';
 
@@ -374,6 +375,7 @@ export type ModuleVerb = 'start' | 'stop' | 'restart' | 'stopstart' | 'forcestop
 export interface Agent extends ConfigurationCommands {
   readonly node: string;
   readonly protection?: ProtectionCommands;
+  readonly observation?: ObservationCommands;
   status(): NodeStatus;
   /** Resolves when the command has been carried out, not just accepted. */
   command(module: string, verb: ModuleVerb): Promise<ModuleStatus>;

@@ -1,0 +1,42 @@
+/** The rules by which a path needs neither replication nor comparison. None touches a disk. */
+
+/** Matches each of these patterns, which blanks separate, and everything below it. */
+const anyOf = (patterns: string): RegExp =>
+  new RegExp(`^(?:${patterns.trim().split(/\s+/).join('|')})(?:/|$)`);
+
+const identity = anyOf(String.raw`
+  /etc/(?:hostname|hostid|hosts|mailname|machine-id|machine-info|fstab|crypttab|mtab|adjtime)
+  /etc/(?:passwd|group|g?shadow|sub[ug]id)[-+]? /etc/krb5\.keytab /etc/ssh/ssh_host_[^/]*
+  /etc/(?:network|netplan|NetworkManager|systemd/network|resolv\.conf|resolvconf|udev|cloud)
+  /etc/(?:lvm|mdadm|iscsi/initiatorname\.iscsi|nvme) /etc/ssl/\w+/ssl-cert-snakeoil\.\w+
+  /(?:etc|var/lib)/holdfast(?:-witness)? /var/lib/(?:dbus|systemd) /root/\.ssh /boot`);
+
+const system = anyOf(String.raw`
+  /etc/(?:localtime|timezone|environment|profile|profile\.d|bash\.bashrc|shells|motd|networks)
+  /etc/(?:nsswitch|host|gai|locale|ld\.so)\.conf /etc/(?:default/locale|locale\.gen|login\.defs)
+  /etc/(?:pam\.d/common-[^/]*|selinux|apt|dpkg|rc.\.d|os-release|debian_version)
+  /etc/systemd/(?:\w+\.conf|system/[^/]*\.(?:wants|requires)) /root/\.(?:profile|bashrc)
+  /var/lib/(?:apt|dpkg|rpm|ucf|sss|sudo) /usr/lib/(?:holdfast|modules) /usr/sbin/policy-rc\.d`);
+
+const generated = anyOf(String.raw`
+  /etc/(?:ld\.so\.cache|alternatives|\.java) /usr/lib/(?:locale|udev/hwdb\.bin) /usr/share/mime
+  /etc/ssl/certs/(?:ca-certificates\.crt|java|[0-9a-f]{8}\.\d) /etc/pki/ca-trust/extracted
+  /usr/.*\.(?:cache|jsa|compiled) .*/__pycache__ .*/\.rnd`);
+
+/** These directories are shared by many programs, but one below them may belong to an application. */
+const shared =
+  /^\/(?:etc|opt|mnt|media|root|tmp|usr(?:\/(?:local|lib|share))?|var(?:\/(?:cache|lib|lib\/(?:private|misc)|local|log|opt|spool|tmp))?)?$/;
+const ofSystem =
+  /^\/(?:boot|dev|proc|run|sys|(?:usr\/)?(?:s?bin|lib\/(?:modules|systemd))|etc\/(?:network|ssh|systemd)|var\/lib\/(?:apt|dpkg|systemd))(?:\/|$)/;
+
+/** Returns true for a server's name, addresses, disks, accounts and keys, which are never copied. */
+export const isIdentity = (path: string): boolean => identity.test(path);
+
+/** Returns true for settings and records of the operating system, which most programs read. */
+export const isOfSystem = (path: string): boolean => system.test(path);
+
+/** Returns true for what each server derives from its other files. */
+export const isGenerated = (path: string): boolean => generated.test(path);
+
+/** Returns true for a directory that cannot be replicated, because the secondary needs it too. */
+export const belongsToServer = (path: string): boolean => shared.test(path) || ofSystem.test(path);
