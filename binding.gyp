@@ -14,6 +14,7 @@
     'native/witness/witness.gypi',
     'native/probe/probe.gypi',
     'native/mosquitto/mosquitto.gypi',
+    'native/host_name/host_name.gypi',
     'native/lab/lab.gypi',
     'native/lab/replica/replica_tool.gypi',
     'native/test/tools/tools.gypi',

@@ -6,6 +6,7 @@ import { clusterErrors } from './errors/cluster.ts';
 import { configErrors } from './errors/config.ts';
 import { dependencyErrors } from './errors/dependencies.ts';
 import { dnsErrors } from './errors/dns.ts';
+import { attachmentErrors } from './errors/attachments.ts';
 import { inspectionErrors } from './errors/inspection.ts';
 import { drillErrors } from './errors/drill.ts';
 import { evacuationErrors } from './errors/evacuation.ts';
@@ -54,6 +55,7 @@ export const errorRegistry = {
   ...configErrors,
   ...dependencyErrors,
   ...dnsErrors,
+  ...attachmentErrors,
   ...inspectionErrors,
   ...drillErrors,
   ...evacuationErrors,

@@ -18,7 +18,7 @@ const tasks: Readonly<Record<TaskName, Task>> = {
   // The doctor's tasks need the XML library, for which the others should not wait.
   bundle: async (order) => (await import('./doctor/collect.ts')).collectFiles(order),
   doctor: async (order) => (await import('./doctor/server.ts')).checkServer(order),
-  discovery: async (order) => (await import('./protect/discover.ts')).discover(order),
+  discovery: async (order) => (await import('./protect/attachments.ts')).discoverAll(order),
   survey: async (order) => (await import('./protect/survey.ts')).survey(order),
   directories: lookAtDirectories,
   inspection: inspectFiles,

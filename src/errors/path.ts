@@ -54,6 +54,10 @@ export const pathErrors = {
   'HF-PATH-013': {
     sentence:
       '{addr} leads to {node}, but the probes cannot tell whether a UDP service answers there',
-    hint: 'Try it from a client: a daemon that listens on all addresses may reply from the wrong one. Then accept this risk.',
+    hint: 'A daemon that listens on all addresses may reply from the wrong one. Configure it to listen on {addr} itself, and to answer the other server. Or try it from a client, and accept this risk.',
+  },
+  'HF-PATH-020': {
+    sentence: '{node} replies to a request for UDP port {port} of {addr} from another address',
+    hint: 'Most clients ignore such a reply. Configure the application to listen on {addr} itself.',
   },
 } as const;

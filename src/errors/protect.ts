@@ -31,7 +31,7 @@ export const protectErrors = {
   },
   'HF-PROTECT-008': {
     sentence: 'the application listens only on {places}, so it would not answer at the virtual IP',
-    hint: 'Configure it on every server to listen on all addresses (0.0.0.0 or ::), and restart it. Check first that it asks clients for a password.',
+    hint: 'Let it listen on all addresses, or on its whole network device, instead of single ones, and restart it. If it has served only this server so far, check first who may then use it.',
   },
   'HF-PROTECT-009': {
     sentence: 'the {kind} {name} has the number {number} here, but {other} on {node}',
@@ -141,5 +141,10 @@ export const protectErrors = {
   'HF-PROTECT-049': {
     sentence: 'the command of --check does not succeed on this server: {reason}',
     hint: 'It must exit with 0 within 5 s while the application works. It runs as root in /bin/sh, without your directory and variables, so write full paths. The virtual IP does not exist yet, so ask 127.0.0.1.',
+  },
+  'HF-PROTECT-060': {
+    sentence:
+      '{path} is named after the host, and the host name {name} cannot move with the application, because {reason}',
+    hint: "Set {name} as a fixed name in the application's own configuration, so that it finds its data on both servers. Then repeat the command with `--ignore {path}`; the data is still replicated.",
   },
 } as const;

@@ -1,5 +1,6 @@
 /** Turns reasons into English. Those with a hint have their sentence in the registry of errors, and all others here. */
 import { agentErrors } from '../errors/agent.ts';
+import { attachmentErrors } from '../errors/attachments.ts';
 import { inspectionErrors } from '../errors/inspection.ts';
 import { liveDrillReasons } from '../errors/drill.ts';
 import { mirrorErrors } from '../errors/mirror.ts';
@@ -45,6 +46,9 @@ const phrases = {
   probeAnswered: '{node} answers {request} from {observer} at port {port} of {addr}',
   probeAccepted: '{node} accepts connections from {observer} at port {port} of {addr}',
   probeReached: '{node} is reached by {observer} at {addr}, where no TCP port is known',
+  probeDatagram: '{node} replies to {observer} from UDP port {port} of {addr}',
+  probeListening:
+    '{node} listens on UDP port {port} of {addr}, and {observer} reaches that address',
   probeSilent: 'there is no reply',
   probeRefused: 'the connection is refused',
   routeGone: 'no route leads there any more',
@@ -162,6 +166,7 @@ const errors = () => ({
   'HF-MIRROR-061': mirrorErrors['HF-MIRROR-061'],
   'HF-MIRROR-062': mirrorErrors['HF-MIRROR-062'],
   'HF-MIRROR-064': mirrorErrors['HF-MIRROR-064'],
+  ...attachmentErrors,
   ...inspectionErrors,
   ...pathErrors,
   'HF-AGENT-026': agentErrors['HF-AGENT-026'],

@@ -12,7 +12,9 @@ import {
 import { bytesText } from '../config/values.ts';
 import type { ProtectProgress } from '../contract/protect.ts';
 import { HoldfastError } from '../errors.ts';
+import { filesFor } from './attachments.ts';
 import { unique } from './commands.ts';
+import { deliverJobs } from './job-courier.ts';
 import { statesOf } from './local-server.ts';
 import { type Design, moduleArchive } from './design.ts';
 import type { Planned } from './plan.ts';
@@ -89,17 +91,19 @@ async function install(
     nodes: servers.map((name) => idOf(team.agent.cluster().config, name)),
     names: [...attempt.names, ...app.named],
     serving,
+    jobs: app.attachments?.scope ?? undefined,
     keptLinks: await linksToKeep(unique([...plan.units, ...serving.enabled])),
     notReplicated: app.presets
       .flatMap((one) => one.notReplicated ?? [])
       .filter((path) => !path.includes('/')),
   };
   const archive = Buffer.from(await moduleArchive(design)).toString('base64');
-  const files = filesOf(app.presets, app.units, plan.vips);
+  const files = [...filesOf(app.presets, app.units, plan.vips), ...filesFor(module, app)];
   for (const node of servers) {
     tell('prepare', `installing the module on ${node}`);
     await ask(team, node, { step: 'take', module, assignment, archive, files, lan: lans[0] ?? '' });
   }
+  for (const node of servers.slice(1)) await deliverJobs(team, module, node);
 }
 
 function stageOn(node: string, team: Team, planned: Planned, attempt: Attempt): Stage {

@@ -16,6 +16,7 @@ import {
 import type { Checks } from './checks.ts';
 import { unique } from './commands.ts';
 import type { Application } from './discover.ts';
+import { nameVariables } from './host-name.ts';
 
 export type { Ready };
 
@@ -108,7 +109,10 @@ export function moduleXml(design: Design): string {
     ...app.onDemand.map((name) => monitor(name, { when: 'prim', action: 'noaction' })),
     ...app.everywhere.map((name) => monitor(name, { when: 'both', action: 'noaction' })),
   ];
+  // The command of `--check` is usually one of the application's own tools.
+  const hostName = design.command === undefined ? null : app.attachments?.scope?.hostName;
   const vars = {
+    ...(hostName && nameVariables(hostName)),
     SERVICES: app.units.join(' '),
     ...(ready !== null && 'port' in ready && { PORT: ready.port }),
   };

@@ -9,6 +9,7 @@ import type { Finding } from '../module/prerequisites.ts';
 import { inspectPreset } from '../presets/ask.ts';
 import { namesUnit, presetOf, readPresets } from '../presets/catalogue.ts';
 import type { Preset } from '../presets/preset.ts';
+import type { Attachments } from './attachments.ts';
 import { linesOf, readUnits, type Unit, unique } from './commands.ts';
 import {
   belongsToServer,
@@ -28,7 +29,9 @@ export interface DiscoveryOrder {
   readonly services: readonly RunningService[];
 }
 
-export type Application = Awaited<ReturnType<typeof discover>>;
+export type Application = Awaited<ReturnType<typeof discover>> & {
+  readonly attachments?: Attachments;
+};
 
 const idsOf = (units: readonly Unit[]): string[] => units.map(({ id }) => id);
 const programOf = ({ field }: Unit): string => /path=(\S+)/.exec(field('ExecStart'))?.[1] ?? '';

@@ -1,8 +1,10 @@
 /** Carries out the steps of `protect` and `unprotect` on this server. Those that undo something can be repeated. */
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, readlink, rm, rmdir, symlink } from 'node:fs/promises';
+import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
 import { listedUnits } from '../agent/app/listed-units.ts';
+import { CronJobs, type Remainder } from '../agent/jobs/cron-jobs.ts';
 import { refuseHolders } from '../agent/mirror/engine/directory-holders.ts';
 import { removeOnly } from '../agent/watch/remove.ts';
 import { hasNamesake } from '../cluster/modules/first-start.ts';
@@ -20,6 +22,7 @@ import type { Paths } from '../system/paths.ts';
 import { DurableFile } from '../system/store.ts';
 import { inSubprocess } from '../system/subprocess.ts';
 import { isEnabled, readUnits, run, systemctl, unique } from './commands.ts';
+import { installNameLibrary, isNameFile } from './host-name.ts';
 import { filledIn, writePresetFile } from './preset-files.ts';
 import { type ProtectRecord, recordKind, type UnitStates } from './record.ts';
 import {
@@ -33,7 +36,7 @@ import {
 } from './set-aside.ts';
 import type { Step, StepOf } from './steps.ts';
 import type { survey, SurveyOrder } from './survey.ts';
-import { addLinks, removeLinks } from './unit-links.ts';
+import { addLinks, isBootMask, removeLinks } from './unit-links.ts';
 import { workersOf } from './units.ts';
 
 export type ServerSurvey = Awaited<ReturnType<LocalServer['survey']>>;
@@ -125,7 +128,23 @@ export class LocalServer {
     const modules = await this.modules();
     const replicated = modules.flatMap(({ dirs }) => dirs);
     const found = await inSubprocess<typeof survey>('survey', { ...order, replicated }, surveyMs);
-    return { ...found, modules, node: this.#agent.node, services: await this.#agent.processes() };
+    // An earlier version omits this. It knows neither the step `jobs` nor `extend`.
+    const abilities: { movesJobs?: boolean } = { movesJobs: true };
+    return {
+      ...found,
+      ...abilities,
+      modules,
+      node: this.#agent.node,
+      services: await this.#agent.processes(),
+    };
+  }
+
+  /** Resolves with null if the module leaves the cron jobs alone, or is ending. */
+  withJobs<T>(module: string, work: (jobs: CronJobs) => Promise<T>): Promise<T | null> {
+    return this.#turns.take(module, async () => {
+      const jobs = await CronJobs.open(this.#paths.state, module);
+      return jobs !== null && (await this.#read(module))?.ending === null ? work(jobs) : null;
+    });
   }
 
   async carryOut(step: Step): Promise<ServerState | ServerSurvey> {
@@ -147,6 +166,7 @@ export class LocalServer {
     } else if (record === null) return [];
     else if (step.step === 'start') await this.#start(record);
     else if (step.step === 'commit') await this.#write({ ...record, isDone: true });
+    else if (step.step === 'jobs') return this.#acceptJobs(record, step);
     else if (step.step === 'stop') await this.#stop(record);
     else if (step.step === 'decide') await this.#write({ ...record, ending: step.ending });
     else return this.#release({ ...record, ending: step.ending });
@@ -202,6 +222,7 @@ export class LocalServer {
     }
     await this.#write(record);
     for (const { name } of watching) await removeOnly(agent, this.#paths, name);
+    await this.#takeJobs(record, plan.servers[0] === agent.node);
     await addLinks(keptLinks);
     await systemctl(
       'disable',
@@ -216,6 +237,27 @@ export class LocalServer {
     await systemctl('enable', everywhere);
     await systemctl(files.length > 0 ? 'restart' : 'start', everywhere);
     await agent.installModule(module, Buffer.from(archive, 'base64'), false);
+  }
+
+  async #takeJobs({ plan, jobs }: ProtectRecord, isFirst: boolean): Promise<void> {
+    if (jobs?.hostName) await installNameLibrary();
+    if (jobs !== undefined) await CronJobs.take(this.#paths.state, plan.module, jobs, isFirst);
+  }
+
+  async #acceptJobs({ ending }: ProtectRecord, { module, shares, force }: StepOf<'jobs'>) {
+    const jobs = await CronJobs.open(this.#paths.state, module);
+    // The sender may not know yet that it has been replaced.
+    if (jobs === null || ending !== null || this.#status(module)?.pair?.role === 'primary')
+      throw new HoldfastError('HF-PROTECT-024', { module });
+    return jobs.accept(shares, force);
+  }
+
+  async #releaseJobs({ plan }: ProtectRecord, remainder: Remainder): Promise<string[]> {
+    const jobs = await CronJobs.open(this.#paths.state, plan.module);
+    return ((await jobs?.release(remainder)) ?? []).map(
+      (path) =>
+        `Its cron jobs in ${path} keep their guard on ${this.#agent.node}, and do not run there.`,
+    );
   }
 
   async #start(record: ProtectRecord): Promise<void> {
@@ -263,7 +305,20 @@ export class LocalServer {
     if (this.#status(plan.module)?.mode === plan.mode)
       await this.#agent.uninstallModule(plan.module);
     for (const dir of dirsOf(record)) await unmark(dir);
+    const dirs = dirsOf(record).join(', ');
+    const isKeeper = ending?.keeper === node;
+    const isAsBefore = !isKeeper && (dirs === '' || (await this.#returnFiles(record)));
+    const name = record.jobs?.hostName?.name ?? hostname();
+    const notes: string[] = [];
     for (const { path, former } of record.files) {
+      if (!isAsBefore && name !== hostname() && isNameFile(path, plan.module)) {
+        notes.push(`${path} stays on ${node}, because the data needs the host name ${name}.`);
+        continue;
+      }
+      if (!isAsBefore && !isKeeper && isBootMask(path)) {
+        notes.push(`${path} stays on ${node}, and keeps that unit out of the boot.`);
+        continue;
+      }
       await (former === null ? rm(path, { force: true }) : writePresetFile(path, former));
       if (path.startsWith('/etc/systemd/system/'))
         await rmdir(dirname(path)).catch(() => undefined);
@@ -280,10 +335,8 @@ export class LocalServer {
       everywhere.filter((unit) => !before.active.includes(unit)),
     );
     if (record.files.length > 0) await systemctl('try-restart', everywhere);
-    const dirs = dirsOf(record).join(', ');
-    const notes: string[] = [];
-    if (ending?.keeper === node) notes.push(...(await this.#resume(record, record.serving)));
-    else if (dirs === '' || (await this.#returnFiles(record))) {
+    if (isKeeper) notes.push(...(await this.#resume(record, record.serving)));
+    else if (isAsBefore) {
       const copy =
         dirs !== '' && record.aside !== null && ending?.copy === 'quarantined'
           ? ` Its copy is in .holdfast-quarantine in ${dirs}, which you may delete.`
@@ -293,6 +346,10 @@ export class LocalServer {
       notes.push(
         `The services stay stopped and disabled on ${node}, because its copy in ${dirs} may be outdated.`,
       );
+    // The first server's own jobs are the very ones that the keeper now runs.
+    const hasOwn = isAsBefore && (node !== plan.servers[0] || ending?.keeper === null);
+    const remainder = hasOwn ? 'own' : 'guarded';
+    notes.push(...(await this.#releaseJobs(record, isKeeper ? 'present' : remainder)));
     const outcome = await (
       await DurableFile.open(this.#file(plan.module), recordKind)
     ).file.remove();

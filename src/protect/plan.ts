@@ -14,6 +14,7 @@ import { clientCommand, type ProtectOrder, type ProtectPlan } from '../contract/
 import { type ErrorRecord, HoldfastError } from '../errors.ts';
 import { checkModuleName } from '../module/name.ts';
 import { inSubprocess } from '../system/subprocess.ts';
+import { besideOlder, describeAttachments } from './attachments.ts';
 import { commandFile, commandScript } from './checks-xml.ts';
 import { chooseChecks, parseHealth } from './checks.ts';
 import { unique } from './commands.ts';
@@ -22,7 +23,15 @@ import { chooseDelivery } from './flood-trial.ts';
 import { type ServerSurvey, surveyMs } from './local-server.ts';
 import { type Design, hasDynamicPorts, moduleXml, type Ready } from './design.ts';
 import { differences, doubts, obstaclesOn } from './obstacles.ts';
-import { isFixed, isWildcard, loopbackOf, mayAnswerAt, ownAddresses, placesText } from './ports.ts';
+import {
+  isFixed,
+  isWildcard,
+  loopbackOf,
+  mayAnswerAt,
+  ownAddresses,
+  placesText,
+  servedPorts,
+} from './ports.ts';
 import { filesOf } from './preset-files.ts';
 import { compareFindings, remedyFor } from './preset-findings.ts';
 import type { Folder, ProtectRecord } from './record.ts';
@@ -189,7 +198,7 @@ export function designOf(
   const common = cluster.lans.filter(({ nodes }) =>
     ids.every((id) => nodes.some((one) => one.node === id)),
   );
-  const served = app.ports.filter((one) => mayAnswerAt(one, vips));
+  const served = servedPorts(app.ports, vips);
   const lans = networkChoices({ ...cluster, lans: common });
   const devices = vips.map((vip) => deviceFor(vip, cluster));
   return { app, vips, devices, servers, timing, served, lans, ready: readyOf(app, served, port) };
@@ -280,6 +289,11 @@ function notesOf({ app, served, vips, ready, checks, command }: Design): string[
 }
 
 function bindingNotes(served: Design['served'], vips: readonly string[]): string[] {
+  if (served.length > 0 && !served.some((one) => mayAnswerAt(one, vips))) {
+    return [
+      `The application listens on ${placesText(served)}. Unless it also takes the virtual IP when it starts, everything is undone.`,
+    ];
+  }
   const deaf = vips.filter(
     (vip) => served.length > 0 && !served.some((one) => mayAnswerAt(one, [vip])),
   );
@@ -402,7 +416,13 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
   ];
   const older = surveys.filter(({ findings }) => findings === undefined).map(({ node }) => node);
   const { directed, ...delivery } = await chooseDelivery(team, outline);
-  const { design, ...checked } = await withChecks({ ...outline, directed }, order, services, older);
+  const unable = surveys.filter(({ movesJobs }) => movesJobs !== true).map(({ node }) => node);
+  const { design, ...checked } = await withChecks(
+    { ...outline, app: besideOlder(app, unable), directed },
+    order,
+    services,
+    older,
+  );
   const comparison = compareFindings(surveys);
   const installed = await namesInCluster(team);
   const watches = surveys.flatMap(watchesOn);
@@ -410,6 +430,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
   const module = order.module ?? moduleName(app.named[0] ?? '', taken);
   if (taken.includes(module)) throw wrongValue(module, 'a name that no module has');
   const errors = obstaclesOf(design, cluster);
+  const attachments = describeAttachments(module, design.app);
   const xml = moduleXml(design);
   // Under the name of a module of `watch`, the draft would count as a change of that module.
   const draft = moduleName(module, installed);
@@ -424,6 +445,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     ),
     ...comparison.obstacles,
     ...checked.refusals,
+    ...attachments.obstacles,
   );
   const [client] = app.presets.flatMap((one) => one.client ?? []);
   const obstacles = [
@@ -437,9 +459,10 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     ack: directories.length === 0 ? null : app.ack,
     checks: checksOf(design),
     ...(client !== undefined && { client: clientCommand(client, vips[0] ?? '', port ?? 'PORT') }),
-    steps: stepsOf(design, surveys),
+    steps: [...attachments.steps, ...stepsOf(design, surveys)],
     notes: [
       ...notesOf(design),
+      ...attachments.notes,
       ...laterPortNotes(design),
       ...delivery.notes,
       ...checked.notes,

@@ -47,6 +47,19 @@ export const answersAt = ({ addrs }: ServicePort, vips: readonly string[]): bool
 export const mayAnswerAt = (port: ServicePort, vips: readonly string[]): boolean =>
   answersAt(port, vips) || (port.addrs.some(isLoopback) && !port.addrs.every(isLoopback));
 
+/**
+ * Returns the ports for clients. A service such as DHCP binds each address of one device. Before it has
+ * started beside the virtual IP, that looks like a fixed address, so it counts only if nothing else does.
+ */
+export function servedPorts(ports: readonly ServicePort[], vips: readonly string[]): ServicePort[] {
+  const served = ports.filter((one) => mayAnswerAt(one, vips));
+  if (served.length > 0) return served;
+  return ports.filter(({ protocol, addrs }) => {
+    const own = addrs.filter((addr) => !isLoopback(addr) && !isWildcard(addr));
+    return own.length >= (protocol === 'udp' ? 1 : 2);
+  });
+}
+
 function portAt(place: string, isTcp: boolean): ServicePort[] {
   const [, addr, port] = /^\[?([\da-f.:*]+?)\]?(?:%\S+)?:(\d+)$/.exec(place) ?? [];
   if (addr === undefined) return [];

@@ -31,7 +31,7 @@ export function filesOf(
 /** A file that exists keeps its owner and its mode, because it may contain passwords. */
 export async function writePresetFile(path: string, text: string): Promise<void> {
   const former = await ifMissing<Stats | null>(stat(path), null);
-  if (former === null) return replaceFile(path, text, 0o644);
+  if (former === null) return replaceFile(path, text, text.startsWith('#!') ? 0o755 : 0o644);
   const temporary = `${path}.holdfast~`;
   const beforeRename = async (): Promise<void> => {
     await chown(temporary, former.uid, former.gid);

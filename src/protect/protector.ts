@@ -18,6 +18,7 @@ import { Turns } from '../system/keyed-queue.ts';
 import type { Paths } from '../system/paths.ts';
 import { apply, type Attempt } from './apply.ts';
 import { type FloodTrial, joinTrial } from './flood-trial.ts';
+import { JobCourier } from './job-courier.ts';
 import { LocalServer } from './local-server.ts';
 import { existingPlan, hasUnit, planFor, type Planned, tidied } from './plan.ts';
 import type { ProtectRecord } from './record.ts';
@@ -45,6 +46,7 @@ export class Protector {
   constructor({ agent, cluster, paths, journal, deployer, link }: ProtectorParts) {
     this.#team = { agent, cluster, link, local: new LocalServer(agent, paths) };
     this.#deployer = deployer ?? new Deployer({ agent, paths, journal });
+    new JobCourier(this.#team).start();
     this.#deployer.alsoSettle(() => this.#unfinished());
     if (deployer === undefined) this.#deployer.settleSoon(0);
   }

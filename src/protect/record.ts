@@ -1,5 +1,6 @@
 /** What a server was like before `protect`. It is on the disk before the first change, and until the last one is undone. */
 import * as z from 'zod';
+import { Scope } from '../agent/jobs/scope.ts';
 import type { ProtectPlan } from '../contract/protect.ts';
 import type { StoreKind } from '../system/store.ts';
 
@@ -33,6 +34,8 @@ export const Assignment = z.object({
   notReplicated: texts,
   /** Aliases and dependencies of the units on the first server. A record lists those it has added. */
   keptLinks: z.array(UnitLink).optional(),
+  /** Without this, cron jobs stay with each server. */
+  jobs: Scope.optional(),
 });
 export type Assignment = z.infer<typeof Assignment>;
 

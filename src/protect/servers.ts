@@ -14,6 +14,7 @@ export interface Team extends Servers {
 
 const limitsMs: Readonly<Partial<Record<Step['step'], number>>> = {
   state: 15_000,
+  jobs: 120_000,
   survey: 300_000,
 };
 const changeMs = 900_000;

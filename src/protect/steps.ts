@@ -1,5 +1,6 @@
 /** The steps that the server which protects an application asks of each server. */
 import * as z from 'zod';
+import { Shares } from '../agent/jobs/scope.ts';
 import { Assignment, Ending } from './record.ts';
 import { SurveyOrder } from './survey.ts';
 
@@ -20,6 +21,8 @@ export const Step = z.discriminatedUnion('step', [
   }),
   step('start', { module }),
   step('commit', { module }),
+  /** The notes of the answer are the paths that the server has refused to change. */
+  step('jobs', { module, shares: Shares, force: z.boolean() }),
   step('stop', { module }),
   step('decide', { module, ending: Ending }),
   step('release', { module, ending: Ending }),

@@ -44,3 +44,26 @@ export async function removeLinks(links: readonly UnitLink[]): Promise<void> {
     await rmdir(dirname(path)).catch(() => undefined);
   }
 }
+
+/** Generators, such as Podman's Quadlet, and packages put units into the boot here. */
+const unmanaged = ['/run/systemd/generator', '/lib/systemd/system'];
+
+/** `systemctl disable` cannot remove such links. Returns the paths at which an empty file masks them. */
+export async function bootMasks(units: readonly string[]): Promise<string[]> {
+  const masks = new Set<string>();
+  for (const dir of unmanaged) {
+    for (const folder of await ifMissing(readdir(dir), [])) {
+      const target = /^(.+\.target)\.(?:wants|requires|upholds)$/.exec(folder)?.[1];
+      if (target === undefined || units.includes(target)) continue;
+      for (const name of await readdir(join(dir, folder))) {
+        const path = join(enabledIn, folder, name);
+        const isLink = (await readlink(path).catch(() => null)) !== null;
+        if (units.includes(name) && !isLink) masks.add(path);
+      }
+    }
+  }
+  return [...masks];
+}
+
+export const isBootMask = (path: string): boolean =>
+  /\.target\.(?:wants|requires|upholds)$/.test(dirname(path));

@@ -3,6 +3,7 @@ import { accessSync, constants, realpathSync, statfsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { RiskFinding, Trait } from '../../contract/protection.ts';
 import { isSameReason, type Reason, reason } from '../../messages/reason.ts';
+import { inspectAttachments } from './attachments.ts';
 import { traitsOfPath } from './checksums.ts';
 import { findLinks, isLeftOut, reportedMax, type Scope } from './links.ts';
 import { isWithin, type Mount, needsNoCopy, orNull, readMounts, replicatedType } from './places.ts';
@@ -57,6 +58,7 @@ export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
   const shortages = [...dirs, order.state].flatMap((dir) => shortagesAt(dir, mounts, order));
   const findings = [
     ...units.lacks.map((lack) => ({ reason: lack, blocksSwap: role === 'standby' })),
+    ...(await inspectAttachments({ ...order, dirs, units: units.names })),
     ...shortages,
     ...unwritableState(order),
     ...mountsInside(scope, mounts),

@@ -6,7 +6,7 @@ export interface ServedVip extends Pick<PartVip, 'addr' | 'farmMac'> {
   /** Reading its name is a call into the filter, so that is left to those who need it. */
   readonly device: { readonly name: string };
   /** Returns a bucket whose packets of this kind are answered here, or null if there is none. */
-  bucketFor(proto: 'tcp' | 'icmp' | 'arp', port?: number): number | null;
+  bucketFor(proto: 'tcp' | 'udp' | 'icmp' | 'arp', port?: number): number | null;
 }
 
 export function servedVips(

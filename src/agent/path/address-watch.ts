@@ -4,9 +4,11 @@ import type { ModuleConfig } from '../../config/model.ts';
 import { probeOf } from '../../config/probe.ts';
 import { assess, isRouted, nothingProven, provenAfter } from '../../core/path/assess.ts';
 import { evidenceOf, noSeries, seriesAfter } from '../../core/path/evidence.ts';
-import { type PathEvidence, pingPort, type Round } from '../../core/path/types.ts';
+import { type PathEvidence, pingPort, type Round, type UdpPort } from '../../core/path/types.ts';
+import { listeningSockets } from '../../system/sockets.ts';
 import type { ServedVip } from '../network/served-vips.ts';
 import { Arrivals } from './arrivals.ts';
+import { hasRequest, udpPortsAt } from './datagrams.ts';
 import { portsMax, type ProbeOrder, requestMsMax } from './orders.ts';
 import { type PortFacts, targetsOf, usesUdp } from './targets.ts';
 
@@ -31,6 +33,8 @@ const requestMsMin = 3000;
 const confirmAfterMs = 300;
 /** What has never worked is tried this rarely, so that the probes do not fill the logs. */
 const restMs = 5 * 60_000;
+/** Time servers limit the rate of a client, so a UDP port that has replied is left alone this long. */
+const replyValidMs = 10_000;
 
 export class AddressWatch {
   readonly #config: ModuleConfig;
@@ -40,6 +44,8 @@ export class AddressWatch {
   #series = noSeries;
   /** The ports that are left alone for a while, or get only a handshake. */
   readonly #resting = new Map<number, { readonly isOpen: boolean; readonly untilMs: number }>();
+  /** Until when the last reply of each UDP port counts. */
+  readonly #replied = new Map<number, number>();
   #turn = 0;
   /** Changes with each move, so that a probe from before it is ignored. */
   #spell = 0;
@@ -64,6 +70,7 @@ export class AddressWatch {
     this.#series = noSeries;
     this.#isAdopted = false;
     this.#resting.clear();
+    this.#replied.clear();
     this.#arrivals = new Arrivals();
   }
 
@@ -112,7 +119,14 @@ export class AddressWatch {
     const pingBucket = ports.length === 0 ? vip.bucketFor('icmp') : null;
     if (pingBucket !== null) ports.push({ port: pingPort, bucket: pingBucket, request: null });
     const timeoutMs = Math.max(requestMsMin, ...targets.map((one) => one.timeoutMs));
+    const hasUdp = usesUdp(this.#config, facts);
+    const sockets = hasUdp && pingBucket !== null ? await listeningSockets(['udp']) : [];
+    const udp = udpPortsAt(addr, facts.application, sockets)
+      .filter(({ port }) => vip.bucketFor('udp', port) !== null)
+      .map((one) => ({ ...one, hasReplied: nowMs() < (this.#replied.get(one.port) ?? 0) }));
+    const due = udp.filter(({ port, hasReplied }) => hasRequest(port) && !hasReplied);
     const order = {
+      ...(due.length > 0 && { datagrams: due.map(({ port }) => port) }),
       addr,
       macs: macs(vip),
       arpBucket: vip.bucketFor('arp'),
@@ -131,7 +145,11 @@ export class AddressWatch {
       required,
       observation,
       routers,
-      usesUdp: usesUdp(this.#config, facts),
+      usesUdp: hasUdp,
+      udpPorts: udp.map(({ hasReplied, ...one }): UdpPort => {
+        const result = observation?.datagrams?.find(({ port }) => port === one.port);
+        return { ...one, outcome: hasReplied ? 'answered' : (result?.outcome ?? null) };
+      }),
       seemsServed: false,
     };
   }
@@ -139,6 +157,8 @@ export class AddressWatch {
   #learn(round: Round, { state }: PathEvidence): void {
     this.#proven = provenAfter(this.#proven, round);
     if (state !== 'answered') return;
+    for (const { port, outcome } of round.observation?.datagrams ?? [])
+      if (outcome === 'answered') this.#replied.set(port, this.#ports.nowMs() + replyValidMs);
     const untilMs = this.#ports.nowMs() + restMs;
     for (const { port, outcome } of round.observation?.ports ?? []) {
       if (outcome === 'declined' || outcome === 'silent')

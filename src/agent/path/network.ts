@@ -7,6 +7,7 @@ import { listeningSockets } from '../../system/sockets.ts';
 import type { ServedVip } from '../network/served-vips.ts';
 import type { NodeContext } from '../node-parts.ts';
 import { runningServices } from '../watch/discovery.ts';
+import { askDatagram } from './datagrams.ts';
 import { blind, Probe } from './observer.ts';
 import { type ProbeOrder, ProbeOrders } from './orders.ts';
 import { pingRouters } from './routers.ts';
@@ -129,13 +130,17 @@ export class ProbeNetwork {
     const config = module(device?.moduleOf(order.addr) ?? '')?.config;
     const origin = this.#around().originFor(order.addr, device?.name);
     if (origin === null) return blind;
-    return new Probe(order, {
+    const seen = await new Probe(order, {
       ...origin,
       tagOf: (bucket) => fabric.probeTag(origin.addr, bucket),
       isFiltered: device !== undefined,
       isMember: (mac) =>
         (config === undefined || isShared(config)) && fabric.serverOf(mac) !== null,
     }).run();
+    // A server that has the address would only ask itself.
+    if (order.datagrams === undefined || (config !== undefined && isShared(config))) return seen;
+    const asked = order.datagrams.map((port) => askDatagram(order.addr, port));
+    return { ...seen, datagrams: await Promise.all(asked) };
   }
 
   #around(): Surroundings {

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { type GreetingProtocol, greetingPorts } from '../../config/model.ts';
 import type { PeerChannel } from '../../contract/agent.ts';
-import { type Observation, portOutcomes, ways } from '../../core/path/types.ts';
+import { datagramOutcomes, type Observation, portOutcomes, ways } from '../../core/path/types.ts';
 import { within } from '../../system/time-limit.ts';
 import { macSchema } from '../state/runtime.ts';
 
@@ -36,6 +36,8 @@ const order = z.object({
   arpBucket: bucket.nullable(),
   /** Without a request, or with one of a later version, there is only a handshake. */
   ports: z.array(z.object({ port, bucket, request: request.nullable().catch(null) })).max(portsMax),
+  /** The UDP ports whose requests are to be sent. */
+  datagrams: z.array(port).max(portsMax).optional(),
   timeoutMs: z.number().min(0).max(requestMsMax),
 });
 export type ProbeOrder = z.infer<typeof order>;
@@ -44,6 +46,7 @@ const observation: z.ZodType<Observation> = z.object({
   way: z.enum(ways),
   stranger: macSchema.nullable(),
   ports: z.array(z.object({ port, outcome: z.enum(portOutcomes), detail: text })),
+  datagrams: z.array(z.object({ port, outcome: z.enum(datagramOutcomes) })).optional(),
 });
 
 const Message = z.discriminatedUnion('what', [

@@ -10,6 +10,7 @@ import {
   pingPort,
   type PortResult,
   type Round,
+  type UdpPort,
 } from './types.ts';
 
 /** What has worked at least once under the present configuration. */
@@ -28,6 +29,7 @@ export const nothingProven: Proven = {
 };
 
 type Finding = readonly [PathState, CodedReason];
+type Names = Readonly<Record<'node' | 'addr' | 'observer', string>>;
 type Seen = NonNullable<Round['observation']>;
 
 export const isOpen = ({ outcome }: PortResult): boolean =>
@@ -110,16 +112,24 @@ function portFinding(round: Round, { observer, ports }: Seen, proven: Proven): F
     outcome,
     detail = '',
   } = good.find((one) => one.outcome === 'answered') ?? good[0] ?? {};
-  if (port === pingPort && round.usesUdp) return ['unobserved', reason('HF-PATH-013', names)];
+  if (port === pingPort && round.usesUdp) return udpFinding(round, names);
   if (port === pingPort) return ['answered', reason('probeReached', names)];
   if (outcome !== 'answered') return ['answered', reason('probeAccepted', { ...names, port })];
   return ['answered', reason('probeAnswered', { ...names, port, request: detail })];
 }
 
-function portFault(
-  { port, outcome, detail }: PortResult,
-  names: Readonly<Record<'node' | 'addr' | 'observer', string>>,
-): CodedReason {
+/** A reply is the best evidence. Without a known request, the socket must rule out a wrong source. */
+function udpFinding({ udpPorts = [] }: Round, names: Names): Finding {
+  const having = (outcome: UdpPort['outcome']) => udpPorts.find((one) => one.outcome === outcome);
+  const [wrong, answered, unasked] = [having('misaddressed'), having('answered'), having(null)];
+  if (wrong) return ['doubtful', reason('HF-PATH-020', { ...names, port: wrong.port })];
+  if (answered) return ['answered', reason('probeDatagram', { ...names, port: answered.port })];
+  if (unasked && udpPorts.every(({ outcome, hasRightSource }) => !outcome && hasRightSource))
+    return ['answered', reason('probeListening', { ...names, port: unasked.port })];
+  return ['unobserved', reason('HF-PATH-013', names)];
+}
+
+function portFault({ port, outcome, detail }: PortResult, names: Names): CodedReason {
   if (port === pingPort) return reason('HF-PATH-012', names);
   if (outcome !== 'silent' && outcome !== 'refused')
     return reason('HF-PATH-002', { ...names, port, reason: detail });

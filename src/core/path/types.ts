@@ -30,12 +30,31 @@ export interface PortResult {
  */
 export const ways = ['direct', 'router', 'unresolved', 'undelivered', 'blind'] as const;
 
+/** `misaddressed`: the reply has come from another address than the one that was asked. */
+export const datagramOutcomes = ['answered', 'misaddressed', 'silent'] as const;
+
+export interface DatagramResult {
+  readonly port: number;
+  readonly outcome: (typeof datagramOutcomes)[number];
+}
+
+/** A UDP port of the application that is open at the virtual IP. */
+export interface UdpPort {
+  readonly port: number;
+  /** True if its replies can only come from the virtual IP, or if their source does not matter. */
+  readonly hasRightSource: boolean;
+  /** Null if no request was sent. */
+  readonly outcome: DatagramResult['outcome'] | null;
+}
+
 /** What another server has seen. */
 export interface Observation {
   readonly way: (typeof ways)[number];
   /** The MAC address of a machine that answers for the address, and should not. */
   readonly stranger: string | null;
   readonly ports: readonly PortResult[];
+  /** Missing if the observer cannot send datagrams to the address. */
+  readonly datagrams?: readonly DatagramResult[] | undefined;
 }
 
 /** The result of pinging a router from the virtual IP. */
@@ -53,6 +72,7 @@ export interface Round {
   /** The ports that the configuration names. The others count once they have answered. */
   readonly required: readonly number[];
   readonly usesUdp: boolean;
+  readonly udpPorts?: readonly UdpPort[];
   /** Null if no other server has reported. */
   readonly observation: (Observation & { readonly observer: string }) | null;
   /** Null if they were not asked. */

@@ -36,9 +36,14 @@ const addons = readdirSync(dirname(builtFile('holdfastd'))).filter((name) =>
   name.endsWith('.node'),
 );
 const files = [
-  ...[...programs, 'holdfast-mosquitto.so', 'lab_tool', 'replica_tool', ...addons].map((name) =>
-    builtFile(name),
-  ),
+  ...[
+    ...programs,
+    'holdfast-mosquitto.so',
+    'holdfast-host-name.so',
+    'lab_tool',
+    'replica_tool',
+    ...addons,
+  ].map((name) => builtFile(name)),
   'node_modules/fs-ext/build/Release/fs_ext.node',
   'node_modules/raw-socket/build/Release/raw.node',
   'node_modules/cap/build/Release/cap.node',

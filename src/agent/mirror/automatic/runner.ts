@@ -29,6 +29,7 @@ import type {
 import type { Handover } from '../engine/backlog-wait.ts';
 import { Followers } from '../hooks/hooks.ts';
 import { checkStopped, type Hosted } from '../../hosted-module.ts';
+import { PrimaryMark } from '../../jobs/guard.ts';
 import type { MirrorRecord } from '../state.ts';
 import { askRegister, type Question } from './arbiter-query.ts';
 import { Supervisor } from '../../app/supervisor.ts';
@@ -89,6 +90,7 @@ export class AutomaticMirror implements Hosted {
   readonly #data: AutomaticData;
   readonly #links: LinkWatch;
   readonly #waiter: StateWaiter;
+  readonly #mark: PrimaryMark;
   #config: ModuleConfig;
   /** The state that a previous agent left, until it is taken over. */
   #former: AutomaticMemory | null = null;
@@ -109,6 +111,7 @@ export class AutomaticMirror implements Hosted {
     const { mirror } = ports;
     this.#waiter = new StateWaiter(mirror.nowMs);
     this.#runtime = new MemoryFile(mirror.paths.run, config.name);
+    this.#mark = new PrimaryMark(mirror.paths.run, config.name);
     const current = (): ModuleConfig => this.#config;
     this.#engine = new AutomaticEngine(current, epochs, mirror, peer, {
       news: (event) => this.#loop.take(event),
@@ -501,6 +504,8 @@ export class AutomaticMirror implements Hosted {
     const { state, idle } = this.#loop;
     if (!this.#abandoned) tellAlerts(this.name, state, this.stopped, this.#ports.mirror.alert);
     if (!this.#abandoned && this.#former === null) {
+      // The lease ends before the other server can take over, so no job starts on both.
+      this.#mark.set(state.phase === 'prim' && !state.lapsed);
       // Until the effects have been performed, a new epoch may not be durable.
       if (idle) this.#followers.follow(momentOf(state), followRole(state));
       else this.#followers.limit(followRole(state));

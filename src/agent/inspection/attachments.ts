@@ -1,0 +1,80 @@
+/** Finds the jobs, sockets and names of a mirror of `protect` that would not move with it. */
+import { existsSync } from 'node:fs';
+import { hostname } from 'node:os';
+import type { RiskFinding } from '../../contract/protection.ts';
+import { type Reason, reason } from '../../messages/reason.ts';
+import { readUnits } from '../../system/units.ts';
+import { CronJobs } from '../jobs/cron-jobs.ts';
+import { findJobs, packagedJobs } from '../jobs/find.ts';
+import type { Scope } from '../jobs/scope.ts';
+import type { FilesOrder } from './files.ts';
+import { namedAfter, nameLibrary } from './host-name.ts';
+import { isWithin, textOf } from './places.ts';
+import { socketOwners } from './socket-owners.ts';
+
+/** `units` are the full names, with those of the workers. */
+type Order = Pick<
+  FilesOrder,
+  'module' | 'role' | 'state' | 'units' | 'dirs' | 'ignored' | 'compared'
+>;
+
+export async function inspectAttachments(order: Order): Promise<RiskFinding[]> {
+  const { module, role, state } = order;
+  const jobs = role === 'idle' ? null : await CronJobs.open(state, module);
+  if (jobs === null) return [];
+  const scope = { ...jobs.scope, ignored: [...jobs.scope.ignored, ...order.ignored] };
+  const reasons = [
+    ...(await jobs.changed()).map((path) => reason('HF-RISK-130', { module, path })),
+    ...(role === 'serving' ? await newcomers(order, scope) : await cronFaults(module, jobs)),
+    ...(await nameFaults(order, scope)),
+  ];
+  return reasons.map((why) => ({ reason: why, blocksSwap: false }));
+}
+
+async function cronFaults(module: string, jobs: CronJobs): Promise<Reason[]> {
+  if (!jobs.hasAgreed) return [reason('HF-RISK-136', { module })];
+  // Packages bring their cron files even to servers that have no cron.
+  const paths = Object.keys((await jobs.offer()).shares);
+  const isOwn = (path: string): boolean =>
+    !jobs.scope.packaged.includes(path.replace('/.holdfast/', '/'));
+  if (!paths.some(isOwn)) return [];
+  const names = ['cron.service', 'crond.service', 'cronie.service', 'cron.target'];
+  const daemons = await readUnits(names, { properties: ['ActiveState'] });
+  return daemons.some(({ isActive }) => isActive) ? [] : [reason('HF-RISK-133', { module })];
+}
+
+async function newcomers(order: Order, scope: Scope): Promise<Reason[]> {
+  const { module, units, dirs, compared } = order;
+  const packaged = packagedJobs(scope.packages);
+  const found = await findJobs({ module, units, dirs, scope: { ...scope, packaged } });
+  const shipped = packaged.filter((path) => !scope.packaged.includes(path));
+  const others = [
+    ...found.timers.map(({ id, path }) => ({ unit: id, path })),
+    ...found.cronFiles.flatMap((path) => (shipped.includes(path) ? { unit: path, path } : [])),
+    ...(await socketOwners(dirs, scope.ignored)),
+  ];
+  return [
+    ...others
+      .filter(({ unit }) => !units.includes(unit))
+      .map((one) => reason('HF-RISK-131', { module, ...one })),
+    ...found.used
+      .filter((path) => !isWithin(path, compared))
+      .map((path) => reason('HF-RISK-132', { module, path })),
+  ];
+}
+
+async function nameFaults({ module, role, units, dirs }: Order, scope: Scope): Promise<Reason[]> {
+  const { hostName, seeksName, ignored } = scope;
+  if (hostName === null) {
+    const path = seeksName && role === 'serving' ? namedAfter(hostname(), dirs, ignored) : null;
+    return path === null ? [] : [reason('HF-RISK-134', { module, path })];
+  }
+  const all = await readUnits(units, { properties: ['MainPID', 'Environment'] });
+  return all
+    .filter(({ field }) => field('Environment').includes('HOLDFAST_HOST_NAME='))
+    .filter(({ field }) => {
+      const maps = textOf(`/proc/${field('MainPID')}/maps`);
+      return !existsSync(nameLibrary) || (maps !== '' && !maps.includes(nameLibrary));
+    })
+    .map(({ id: unit }) => reason('HF-RISK-135', { unit, name: hostName.name }));
+}

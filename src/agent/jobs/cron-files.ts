@@ -1,0 +1,74 @@
+/** Finds, reads and writes the files of cron. Their bytes are kept as Latin-1, whatever they mean. */
+import { existsSync, type Stats } from 'node:fs';
+import { chmod, chown, mkdir, readdir, readFile, realpath, stat, utimes } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { answerOf } from '../../system/answer.ts';
+import { ifMissing, replaceFile } from '../../system/durable.ts';
+import { Crontab } from './crontab.ts';
+
+export const spool = '/var/spool/cron/crontabs';
+const periods = ['hourly', 'daily', 'weekly', 'monthly', 'yearly'].map((one) => `/etc/cron.${one}`);
+
+/** cron and run-parts skip other names, such as those of backups. */
+const isRun = (path: string): boolean => /^[\w-]+$/.test(basename(path));
+const ownerOf = (path: string): string | null => (dirname(path) === spool ? basename(path) : null);
+
+export const isCronScript = (path: string): boolean =>
+  periods.includes(dirname(path)) && isRun(path);
+
+export const isCrontab = (path: string): boolean =>
+  path === '/etc/crontab' ||
+  (dirname(path) === '/etc/cron.d' && isRun(path)) ||
+  /^(?!tmp\.)\w/.test(ownerOf(path) ?? '');
+
+async function filesIn(dirs: readonly string[]): Promise<string[]> {
+  const lists = dirs.map(async (dir) =>
+    (await ifMissing(readdir(dir, { withFileTypes: true }), []))
+      .filter((entry) => !entry.isDirectory())
+      .map(({ name }) => join(dir, name)),
+  );
+  return (await Promise.all(lists)).flat().sort();
+}
+
+export const cronScripts = async (): Promise<string[]> =>
+  (await filesIn(periods)).filter(isCronScript);
+
+export const readText = (path: string): Promise<string> => ifMissing(readFile(path, 'latin1'), '');
+
+export const readCrontab = async (path: string): Promise<Crontab> =>
+  new Crontab(await readText(path), ownerOf(path));
+
+/** Returns all crontabs by their paths. Those of `more` are empty if they do not exist. */
+export async function readCrontabs(more: readonly string[] = []): Promise<Map<string, Crontab>> {
+  const paths = ['/etc/crontab', ...(await filesIn(['/etc/cron.d', spool])), ...more];
+  const tables = new Map<string, Crontab>();
+  for (const path of new Set(paths.filter(isCrontab))) tables.set(path, await readCrontab(path));
+  return tables;
+}
+
+/** cron refuses a user's crontab that has another owner or mode. */
+async function accessOf(path: string, mode: number): Promise<Pick<Stats, 'uid' | 'gid' | 'mode'>> {
+  if (existsSync(path)) return stat(path);
+  await mkdir(dirname(path), { recursive: true });
+  const owner = ownerOf(path);
+  if (owner === null) return { uid: 0, gid: 0, mode };
+  const uid = Number(await answerOf('id', ['-u', '--', owner]));
+  return { uid, gid: (await stat(spool)).gid, mode: 0o600 };
+}
+
+/** Rejects if somebody has changed the file since it was `former`. `newMode` is for a new file. */
+export async function writeText(path: string, former: string, text: string, newMode = 0o644) {
+  if (text === former) return;
+  const real = await ifMissing(realpath(path), path);
+  const { uid, gid, mode } = await accessOf(real, newMode);
+  const temporary = join(dirname(real), `.${basename(real)}.holdfast`);
+  const beforeRename = async (): Promise<void> => {
+    await chown(temporary, uid, gid);
+    await chmod(temporary, mode);
+    if ((await readText(path)) !== former) throw new Error(`${path} is being edited`);
+  };
+  await replaceFile(real, Buffer.from(text, 'latin1'), 0o600, { temporary, beforeRename });
+  // cron compares whole seconds, and may have read the former text in this very one.
+  const next = new Date(Date.now() + 1000);
+  if (isCrontab(path)) for (const one of [real, dirname(path)]) await utimes(one, next, next);
+}

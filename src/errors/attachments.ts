@@ -1,0 +1,34 @@
+/** Why the jobs, the sockets or the host name of an application would not move with it. */
+const again = 'Run `holdfast protect {module}`';
+const orIgnore = '`holdfast protect {module} --ignore {path}` leaves it out.';
+
+export const attachmentErrors = {
+  'HF-RISK-130': {
+    sentence: 'the cron jobs in {path} have changed, but not on the other server',
+    hint: `A change on the primary follows within seconds, unless the secondary's file was edited too. ${again}, which gives both servers the jobs of the primary.`,
+  },
+  'HF-RISK-131': {
+    sentence: '{unit} works for the application, but would not move with it',
+    hint: `${again}, which adds it. ${orIgnore}`,
+  },
+  'HF-RISK-132': {
+    sentence: 'a job of the application uses {path}, which the other server may lack',
+    hint: `${again}, which keeps it equal. ${orIgnore}`,
+  },
+  'HF-RISK-133': {
+    sentence: 'cron does not run, so a takeover would end the jobs of {module}',
+    hint: 'Install cron on that server, and run `systemctl enable --now cron`.',
+  },
+  'HF-RISK-134': {
+    sentence: '{path} is named after the host, and the other server has another name',
+    hint: `${again}, which restarts the application with one host name for both servers. ${orIgnore}`,
+  },
+  'HF-RISK-135': {
+    sentence: '{unit} does not load the library that shows it the host name {name}',
+    hint: 'Check that /usr/lib/holdfast-host-name.so exists, and that nothing resets LD_PRELOAD. Or set that name in the configuration of the application, and accept this risk.',
+  },
+  'HF-RISK-136': {
+    sentence: 'the primary of {module} has not sent its cron jobs yet',
+    hint: `This ends within a minute. ${again} to send them now, or to see the cause.`,
+  },
+} as const;
