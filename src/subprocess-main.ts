@@ -29,6 +29,7 @@ const tasks: Readonly<Record<TaskName, Task>> = {
   restore: restoreFiles,
   scripts: examineScripts,
   trace: async (order) => (await import('./trace/capture.ts')).capture(order),
+  use: async (order) => (await import('./agent/drill/data-use.ts')).examineUse(order),
 };
 
 interface Order {

@@ -19,6 +19,7 @@ import type {
   MaintenanceOrder,
   RunningService,
 } from '../contract/agent.ts';
+import { Proofs } from './drill/proofs.ts';
 import { Rehearsals } from './drill/rehearsal.ts';
 import { FarmOrders } from './farm/orders.ts';
 import type { Hosted } from './hosted-module.ts';
@@ -49,6 +50,7 @@ export class HostNode implements Agent {
   readonly release: ReleaseWatch = new ReleaseWatch(() => this.status().modules);
   readonly protection: ProtectionService;
   readonly observation: Observation;
+  readonly proofs: Proofs;
   readonly #context: NodeContext;
   readonly #table: ModuleTable;
   readonly #cluster: ActiveCluster;
@@ -82,6 +84,7 @@ export class HostNode implements Agent {
     this.#groups = runners.groups;
     this.#farms = new FarmOrders(context);
     this.#rehearsals = new Rehearsals(context);
+    this.proofs = new Proofs(context);
     const configured = (this.#configured = new Configured({
       ...context,
       modules,
@@ -102,7 +105,8 @@ export class HostNode implements Agent {
     this.protection = new ProtectionService({
       ...judging,
       probes: this.#probes,
-      inspect: (module) => this.inspect(module),
+      proofs: this.proofs,
+      inspect: async (module) => this.proofs.complete(module, await this.inspect(module)),
     });
   }
 
@@ -201,7 +205,7 @@ export class HostNode implements Agent {
   readonly failover: Agent['failover'] = (...order) => this.#mirrors.failover(...order);
   readonly resync: Agent['resync'] = (...order) => this.#mirrors.resync(...order);
   readonly verify: Agent['verify'] = (...order) => this.#mirrors.verify(...order);
-  readonly rehearse: Rehearsals['run'] = (module) => this.#rehearsals.run(module);
+  readonly rehearse: Rehearsals['run'] = (...order) => this.#rehearsals.run(...order);
 
   readonly installModule: Agent['installModule'] = (...what) => this.#installer.install(...what);
   readonly updateModule: Agent['updateModule'] = (...what) => this.#installer.update(...what);

@@ -1,6 +1,7 @@
 /** Finds processes through /proc, and notices their end at once. */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { setImmediate as turn } from 'node:timers/promises';
+import { isOfRehearsal } from '../core/checks/services.ts';
 import { posixRegex } from '../config/posix.ts';
 import { CommandLines } from './commands.ts';
 import type { Timers } from './poll.ts';
@@ -119,8 +120,12 @@ export class ProcessTable {
   #real(processes: readonly Process[]): readonly Process[] {
     return processes.filter(({ id }) => {
       try {
-        const root = readlinkSync(`${this.#folder}/${Number.parseInt(id, 10)}/root`);
-        return !root.startsWith(rehearsalRoot);
+        const folder = `${this.#folder}/${Number.parseInt(id, 10)}`;
+        const root = readlinkSync(`${folder}/root`);
+        return (
+          !root.startsWith(rehearsalRoot) &&
+          !isOfRehearsal(readFileSync(`${folder}/cgroup`, 'utf8'))
+        );
       } catch {
         return true;
       }

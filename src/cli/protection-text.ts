@@ -34,11 +34,12 @@ export function verdictText(
   return headline(module, protection, color) + lines.join('');
 }
 
-/** Returns the verdict with all risks, their ids and their remedies, and what the probes have seen. */
+/** Returns the verdict with all risks, their ids and their remedies, and the evidence. */
 export function risksText(
   module: string,
   protection: Protection | undefined,
   color: boolean,
+  nowMs = Date.now(),
 ): string {
   if (protection === undefined) return '';
   const lines = protection.risks.map((risk) => {
@@ -48,7 +49,12 @@ export function risksText(
   const probes = (protection.probes ?? [])
     .filter(({ text }) => protection.risks.every((risk) => !risk.text.endsWith(text)))
     .map(({ text }) => `  path probe: ${text}\n`);
-  return headline(module, protection, color) + [...lines, ...probes].join('');
+  const proofs = (protection.proofs ?? []).map(({ node, kind, wallMs, isCurrent }) => {
+    const what = kind === 'service' ? 'served the application' : 'passed a rehearsal';
+    const age = duration(Math.max(1000, nowMs - wallMs));
+    return `  proof: ${node} ${what} ${age} ago${isCurrent ? '' : ', but has changed since'}\n`;
+  });
+  return headline(module, protection, color) + [...lines, ...proofs, ...probes].join('');
 }
 
 export function acceptancesText({ acceptances }: RiskList, nowMs: number): string {

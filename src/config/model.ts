@@ -23,6 +23,10 @@ export interface DrillConfig {
   readonly backlogBytes: number;
   /** A folder for the changes of a rehearsal. Without one, they are kept in memory. */
   readonly scratch?: string;
+  /** The limit of its memory. By default, that is half of what is available. */
+  readonly memoryBytes?: number;
+  /** The module is at risk until its secondary is proven, and rehearses whenever it is not. */
+  readonly proof?: boolean;
 }
 
 /** How other servers observe the virtual IPs of a module. */

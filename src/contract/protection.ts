@@ -1,7 +1,8 @@
 /** Whether a module would survive the failure of a server, and the evidence for that. */
 import type { PathEvidence } from '../core/path/types.ts';
+import type { DataUse } from '../core/protection/data-use.ts';
 import type { Stock } from '../core/protection/needs.ts';
-import type { RiskFinding, Trait, Verdict } from '../core/protection/types.ts';
+import type { Proof, RiskFinding, Trait, Verdict } from '../core/protection/types.ts';
 import type { CodedReason } from '../messages/reason.ts';
 
 export type { RiskFinding, Stock, Trait, Verdict };
@@ -24,6 +25,11 @@ export interface ProbeResult extends PathEvidence {
   readonly text: string;
 }
 
+/** The proof of one server. */
+export interface ServerProof extends Proof {
+  readonly node: string;
+}
+
 /** The verdict on a module, with its reasons. */
 export interface Protection {
   readonly verdict: Verdict;
@@ -33,6 +39,8 @@ export interface Protection {
   readonly lastDrill: DrillReport | null;
   /** Servers with older versions do not report them. */
   readonly probes?: readonly ProbeResult[];
+  /** For a mirror of units: the servers on which its application is known to have run. */
+  readonly proofs?: readonly ServerProof[];
 }
 
 /** A risk that an administrator has accepted. It need not exist at present. */
@@ -70,6 +78,8 @@ export interface Inspection {
   readonly wallMs: number;
   readonly findings: readonly RiskFinding[];
   readonly traits: readonly Trait[];
+  /** On the primary of a mirror: the data that its units use. */
+  readonly use?: DataUse | undefined;
   /** What the server needs of the others, and what it has. */
   readonly stocks?: readonly Stock[] | undefined;
   /** A part of it has failed, so a trait that is not listed may still be there. */

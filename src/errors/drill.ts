@@ -24,6 +24,10 @@ export const liveDrillReasons = {
     sentence: 'the service moved, but its virtual IP did not answer there: {reason}',
     hint: 'Clients would not be served after a takeover. Check the firewalls, and whether the network follows gratuitous ARP. Then repeat the drill.',
   },
+  'HF-DRILL-070': {
+    sentence: 'the service moved to {node}, but did not pass its checks there: {reason}',
+    hint: '`holdfast events -H {node}` shows what happened. Remove the cause, and repeat the drill.',
+  },
   'HF-DRILL-065': {
     sentence: 'the drill could not continue on {node}: {reason}',
     hint: 'Remove the cause, and repeat the drill.',

@@ -1,8 +1,8 @@
 /** Errors of the area HF-DRILL: why a rehearsal cannot begin, has failed, or has given way. */
 export const rehearsalErrors = {
   'HF-DRILL-001': {
-    sentence: '{module} does not declare itself fit for rehearsals',
-    hint: 'A rehearsal needs a mirror with <rfs> and a start script that runs the application without systemd. Add <drill/> to the <service> of such a module, or use `holdfast drill {module} --live`.',
+    sentence: '{module} cannot be rehearsed, because it names no systemd units to start',
+    hint: '`holdfast drill {module} --live` tries a real move instead. If you have written a start script that runs the application itself, add <drill/> to its <service>.',
     http: 409,
   },
   'HF-DRILL-002': {
@@ -58,5 +58,26 @@ export const rehearsalErrors = {
   'HF-DRILL-013': {
     sentence: 'the rehearsal ended without a result',
     hint: 'The secondary may be short of memory, or its disk may hang. Look at `dmesg` there, and repeat the drill.',
+  },
+  'HF-DRILL-014': {
+    sentence: 'the application cannot be confined for a rehearsal: {reason}',
+    hint: 'Run `holdfast drill --live {module}` at a quiet time. It moves the service to the secondary and back.',
+  },
+  'HF-DRILL-015': {
+    sentence:
+      'the application answers, but not with the data that {other} uses: it has {path} instead of {original}',
+    hint: 'After a takeover, clients would miss their data. If the configuration differs, run `holdfast sync {module}`. If the path contains the host name, give the application a name that is the same on both servers.',
+  },
+  'HF-DRILL-016': {
+    sentence: 'the rehearsal needed more than its {limit} of memory',
+    hint: 'Raise memory in <drill> if the secondary can spare it, or run `holdfast drill --live {module}`.',
+  },
+  'HF-DRILL-017': {
+    sentence: 'the primary has not reported which data the application uses',
+    hint: 'Repeat the drill when the application answers there. `holdfast risk list {module}` shows what is in the way.',
+  },
+  'HF-DRILL-018': {
+    sentence: 'the rehearsal gave way to an order of an operator',
+    hint: 'It is repeated by itself.',
   },
 } as const;

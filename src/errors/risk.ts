@@ -97,6 +97,20 @@ export const riskErrors = {
     sentence: 'the check {name} fails on {node}',
     hint: '`holdfast why {module} -H {node}` shows the reason. Repair what it checks, or correct the check.',
   },
+  'HF-RISK-120': {
+    sentence: '{node} is not yet proven: {reason}',
+    hint: 'A rehearsal follows by itself. `holdfast drill {module}` runs one now, and `holdfast drill --live {module}` proves it with a real move.',
+  },
+  'HF-RISK-121': {
+    sentence:
+      '{node} is not yet proven, and the application cannot be confined for a rehearsal: {reason}',
+    hint: 'Run `holdfast drill --live {module}` at a quiet time. It moves the service there and back.',
+  },
+  'HF-RISK-122': {
+    sentence:
+      '{node} does not serve the data that {other} served: the application uses {path} instead of {original}',
+    hint: 'The former data is still there, but what clients write now is kept apart from it. Move back with `holdfast swap {module}`, or configure the application to use that data. If this is intended, move {original} away.',
+  },
   'HF-RISK-040': {
     sentence:
       '{module} is not moved, because it would fail or lack data on the other server: {reason}',

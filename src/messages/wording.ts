@@ -38,6 +38,8 @@ const phrases = {
   fileTrait: 'the file {path}',
   directoryTrait: 'the directory {path}',
   firewallTrait: 'the firewall for port {port} of {addr}',
+  notRehearsed: 'the application has neither run nor been rehearsed there',
+  setupChanged: 'its packages or the configuration have changed since the last proof',
   stoppedEverywhere: 'the module is stopped',
   nobodyReady: 'the application is not ready anywhere',
   nobodyHolds: 'none of them has its virtual IP',

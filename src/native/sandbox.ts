@@ -1,4 +1,6 @@
 /** The typed interface to native/replica/worker/sandbox.h: a program on a disposable view of this server. */
+import { randomUUID } from 'node:crypto';
+import { availableParallelism } from 'node:os';
 import { createInterface } from 'node:readline';
 import { start } from '../system/spawn.ts';
 import { encodeValue, replicaProgram } from './replica.ts';
@@ -12,6 +14,8 @@ export interface SandboxOptions {
   readonly memoryBytes: number;
   /** A folder for the changes in `dirs`, which is created and removed. */
   readonly scratch: string | null;
+  /** Lets the command boot a systemd. The server's own ends the sandbox after this time. */
+  readonly systemd?: { readonly limitMs: number };
 }
 
 export interface Sandbox {
@@ -27,6 +31,26 @@ export interface Sandbox {
 
 const notMade = 3;
 
+/** Returns the command that runs a program in a control group of its own, with limits. */
+function inScope(memoryBytes: number, limitMs: number): string[] {
+  const properties = {
+    Delegate: 'yes',
+    MemoryMax: memoryBytes,
+    MemorySwapMax: 0,
+    CPUQuota: `${Math.max(100, 50 * availableParallelism())}%`,
+    CPUWeight: 25,
+    IOWeight: 25,
+    TasksMax: '25%',
+    RuntimeMaxSec: Math.ceil(limitMs / 1000),
+    KillSignal: 'SIGKILL',
+  };
+  return [
+    ...['systemd-run', '--scope', '--quiet', '--collect', '--nice=5'],
+    ...[`--unit=holdfast-rehearsal-${randomUUID()}`, '--description=Holdfast rehearsal'],
+    ...Object.entries(properties).map(([name, value]) => `--property=${name}=${value}`),
+  ];
+}
+
 export function openSandbox(options: SandboxOptions): Sandbox {
   const words = Object.entries({
     dir: options.dirs,
@@ -34,19 +58,31 @@ export function openSandbox(options: SandboxOptions): Sandbox {
     address: options.addresses,
     memory: [String(options.memoryBytes)],
     scratch: options.scratch === null ? [] : [options.scratch],
+    systemd: options.systemd === undefined ? [] : ['/lib/systemd/systemd'],
   }).flatMap(([key, values]) => values.map((value) => `${key}=${encodeValue(value)}`));
-  const args = ['--sandbox', `sandbox ${words.join(' ')}`, ...options.command];
+  // systemd-run would expand variables.
+  const request = `sandbox ${words.join(' ')}`.replaceAll('$', '%24');
+  const scope = options.systemd ? inScope(options.memoryBytes, options.systemd.limitMs) : [];
+  const [program = '', ...args] = [
+    ...scope,
+    replicaProgram,
+    '--sandbox',
+    request,
+    ...options.command,
+  ];
   const { LANG, HOLDFAST_ROOT } = process.env;
   const env = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LANG, HOLDFAST_ROOT };
-  const child = start(replicaProgram, args, { cwd: '/', detached: true, env });
+  const child = start(program, args, { cwd: '/', detached: true, env });
   let said = '';
   child.stderr
     ?.setEncoding('utf8')
     .on('data', (text: string) => (said = (said + text).slice(-900)));
   child.stdin?.on('error', () => undefined); // 'close' follows
+  let hasBegun = false;
+  child.stdout?.once('data', () => (hasBegun = true));
   const ended = new Promise<string | null>((resolve) => {
     child.on('error', (error) => resolve(error.message));
-    child.on('close', (code) => resolve(code === notMade ? said.trim() : null));
+    child.on('close', (code) => resolve(code === notMade || !hasBegun ? said.trim() : null));
   });
   const lines = child.stdout && createInterface(child.stdout)[Symbol.asyncIterator]();
   const nextLine = async (): Promise<string | null> => {

@@ -77,6 +77,10 @@ function mirrorXml(design: Design): Lines {
 export const hasDynamicPorts = ({ app, checks }: Design): boolean =>
   app.mode === 'farm' && app.hasUnknown && checks?.isPartial === false;
 
+/** Older servers refuse this setting too. */
+export const needsProof = ({ app, checks }: Design): boolean =>
+  app.mode === 'mirror' && checks?.isPartial === false;
+
 function farmXml(design: Design): Lines {
   const { vips, devices, served } = design;
   const interfaces = unique(devices).map((name) => {
@@ -120,6 +124,7 @@ export function moduleXml(design: Design): string {
     'service',
     { mode: app.mode, boot: 'auto' },
     app.mode === 'mirror' ? mirrorXml(design) : farmXml(design),
+    needsProof(design) ? element('drill', { proof: 'on', every: '7d' }) : [],
     unlessEmpty(element('check', {}, ...monitors)),
     unlessEmpty(
       element('inspect', {}, paths('compare', app.compared), paths('ignore', app.ignored)),

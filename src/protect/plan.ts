@@ -19,6 +19,7 @@ import { commandFile, commandScript } from './checks-xml.ts';
 import { chooseChecks, parseHealth } from './checks.ts';
 import { unique } from './commands.ts';
 import { type Application, type discover, wrongValue } from './discover.ts';
+import { rehearsalSteps } from './first-rehearsal.ts';
 import { chooseDelivery } from './flood-trial.ts';
 import { type ServerSurvey, surveyMs } from './local-server.ts';
 import { type Design, hasDynamicPorts, moduleXml, type Ready } from './design.ts';
@@ -459,7 +460,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     ack: directories.length === 0 ? null : app.ack,
     checks: checksOf(design),
     ...(client !== undefined && { client: clientCommand(client, vips[0] ?? '', port ?? 'PORT') }),
-    steps: [...attachments.steps, ...stepsOf(design, surveys)],
+    steps: [...attachments.steps, ...stepsOf(design, surveys), ...rehearsalSteps(design)],
     notes: [
       ...notesOf(design),
       ...attachments.notes,

@@ -17,6 +17,8 @@ import { HoldfastError, messageOf } from '../errors.ts';
 import { Turns } from '../system/keyed-queue.ts';
 import type { Paths } from '../system/paths.ts';
 import { apply, type Attempt } from './apply.ts';
+import { needsProof } from './design.ts';
+import { rehearse } from './first-rehearsal.ts';
 import { type FloodTrial, joinTrial } from './flood-trial.ts';
 import { JobCourier } from './job-courier.ts';
 import { LocalServer } from './local-server.ts';
@@ -75,6 +77,7 @@ export class Protector {
   async protect(given: ProtectOrder): Promise<Protected> {
     const { agent } = this.#team;
     const order = tidied(given, agent.cluster().config, agent.node);
+    let isRehearsed = false;
     // Two plans that were made at the same time could choose the same name or address.
     const plan = await this.#turns.take('', async () => {
       const existing = await existingPlan(this.#team, order);
@@ -83,12 +86,22 @@ export class Protector {
       const [error] = planned.plan.obstacles;
       if (error !== undefined) throw errorFrom(error);
       await this.#deployer.inTurn(planned.plan.module, () => this.#attempt(planned, order.units));
+      isRehearsed = needsProof(planned.design);
       return planned.plan;
     });
     const { module, exists } = plan;
     if (!exists) await this.#untilSettled(module);
+    if (isRehearsed) await this.#rehearse(plan);
     const protection = await agent.protection?.inspect(module).catch(() => null);
     return { changed: !exists, module, plan, protection: protection ?? null };
+  }
+
+  async #rehearse(plan: ProtectPlan): Promise<void> {
+    const { module, servers } = plan;
+    const text = `rehearsing a takeover on ${servers[1]}`;
+    const progress = { module, step: 'inspect', text, copy: null } as const;
+    this.#running.set(module, { abort: new AbortController(), progress });
+    await rehearse(this.#team, plan).finally(() => this.#running.delete(module));
   }
 
   /** The servers of a farm are ready a moment before they have shared out its clients. */

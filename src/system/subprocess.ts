@@ -24,7 +24,8 @@ export type TaskName =
   | 'rename'
   | 'restore'
   | 'scripts'
-  | 'trace';
+  | 'trace'
+  | 'use';
 export type Task = (input: never) => Promise<unknown>;
 
 export interface Answer {

@@ -8,7 +8,9 @@
 #include <spawn.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <sys/wait.h>
@@ -19,6 +21,7 @@
 #include <csignal>
 #include <cstdio>
 #include <cstring>
+#include <fstream>
 
 #include "replica/worker/control.h"
 #include "replica/worker/holder.h"
@@ -32,7 +35,8 @@ constexpr int not_made = 3;
 /**
  * The view lies in this folder of its mount namespace. For the rest of the server, /proc therefore
  * shows all its paths with this prefix, so that scripts which find their application by its folder
- * do not find this one. src/checkers/processes.ts knows the name too.
+ * do not find this one. src/checkers/processes.ts knows the name too. A sandbox with systemd has no
+ * such prefix, because a chroot forbids PrivateUsers=. It is recognised by its control group.
  */
 const std::string view = "holdfast-rehearsal";
 
@@ -55,6 +59,15 @@ constexpr int kept_capabilities[] = {
 
 void require(bool done, const std::string& what) {
   if (!done) give_up(what + ": " + strerror(errno));
+}
+
+void write_file(const std::string& path, const std::string& text) {
+  const Fd file(open(path.c_str(), O_WRONLY | O_CLOEXEC));
+  require(file.valid() && write(file.get(), text.data(), text.size()) >= 0, path);
+}
+
+bool boots(const Request& request) {
+  return !request.get("systemd").empty();
 }
 
 bool is_below(const std::string& path, const std::string& folder) {
@@ -84,10 +97,11 @@ void bind_read_only(const std::string& from, const std::string& to) {
 }
 
 /** Shows a folder of the server in the view, with its changes in the new folder `layer`. */
-bool overlay(const std::string& path, const std::string& layer) {
+bool overlay(const std::string& path, const std::string& layer, bool is_copy = false) {
   const Fd lower = open_path(path);
   struct stat is;
-  if (!lower.valid() || fstat(lower.get(), &is) != 0) return false;
+  struct statvfs mounted;
+  if (fstat(lower.get(), &is) != 0 || fstatvfs(lower.get(), &mounted) != 0) return false;
   // Containers mount single files, such as /etc/hosts.
   if (S_ISREG(is.st_mode)) return bind_read_only(path, view + path), true;
   const std::string upper = layer + "/upper", work = layer + "/work";
@@ -98,8 +112,15 @@ bool overlay(const std::string& path, const std::string& layer) {
     return false;
   // With the last two options, folders can be renamed, and chown copies no data.
   const std::string options = "lowerdir=" + path_of(lower) + ",upperdir=" + upper +
-                              ",workdir=" + work + ",index=off,redirect_dir=on,metacopy=on";
-  return mount("overlay", (view + path).c_str(), "overlay", MS_NODEV, options.c_str()) == 0;
+                              ",workdir=" + work + ",redirect_dir=on,metacopy=on";
+  // A secondary's copy is read-only only until it takes over.
+  const unsigned long kept = mounted.f_flag & (MS_NOSUID | MS_NOEXEC | (is_copy ? 0 : MS_RDONLY));
+  const auto mount_with = [&](const char* index) {
+    const std::string all = options + index;
+    return mount("overlay", (view + path).c_str(), "overlay", MS_NODEV | kept, all.c_str()) == 0;
+  };
+  // The index keeps hard links together. Not every file system allows one.
+  return mount_with(",index=on") || mount_with(",index=off");
 }
 
 void show_files(const Request& request, const Fd& scratch) {
@@ -114,13 +135,14 @@ void show_files(const Request& request, const Fd& scratch) {
   types.erase("/");
   require(overlay("/", "0"), "mounting an overlay of /");
   std::vector<std::string> left_out = {"/proc", "/sys", "/dev"};
+  if (boots(request)) left_out.insert(left_out.end(), {"/run/systemd", "/run/credentials"});
   int layers = 0;
   for (const auto& entry : types) {
     const std::string &path = entry.first, &type = entry.second;
     const std::string layer = std::to_string(++layers);
     const auto hides = [&](const std::string& folder) { return is_below(path, folder); };
     if (type.empty()) {
-      require(overlay(path, scratch.valid() ? path_of(scratch) + "/" + layer : layer),
+      require(overlay(path, scratch.valid() ? path_of(scratch) + "/" + layer : layer, true),
               "mounting an overlay of " + path);
       // A primary does not show this file to its application either.
       unlink((view + path + "/.holdfast-copy").c_str());
@@ -148,6 +170,19 @@ void show_kernel() {
           "mounting /dev");
 }
 
+/** Adds what systemd expects of a container. All of it belongs to the sandbox's namespaces. */
+void show_container() {
+  mount_new("cgroup2", view + "/sys/fs/cgroup", MS_NOSUID | MS_NODEV | MS_NOEXEC);
+  const std::string network = view + "/proc/sys/net";
+  require(mount(network.c_str(), network.c_str(), nullptr, MS_BIND, nullptr) == 0 &&
+              mount("", network.c_str(), nullptr, MS_REMOUNT | MS_BIND, nullptr) == 0,
+          "mounting " + network);
+  require(mkdir("dev/pts", 0755) == 0 && symlink("pts/ptmx", "dev/ptmx") == 0 &&
+              mknod("dev/tty", S_IFCHR | 0666, makedev(5, 0)) == 0,
+          "creating terminals");
+  mount_new("devpts", view + "/dev/pts", MS_NOSUID | MS_NOEXEC, "ptmxmode=0666,mode=0620,gid=5");
+}
+
 /** Makes the view the root, and lets go of all mounts of the server. */
 void enter_view(const Request& request) {
   require(mount("", "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == 0, "making the mounts private");
@@ -158,9 +193,13 @@ void enter_view(const Request& request) {
   require(chdir("/sys") == 0 && mkdir(view.c_str(), 0755) == 0, "creating the view");
   show_files(request, scratch);
   show_kernel();
+  if (boots(request)) {
+    show_container();
+    require(chdir(view.c_str()) == 0, "entering the view");
+  }
   umask(mask);
   require(syscall(SYS_pivot_root, ".", ".") == 0 && umount2(".", MNT_DETACH) == 0, "pivot_root");
-  require(chroot(view.c_str()) == 0 && chdir("/") == 0, "chroot");
+  require((boots(request) || chroot(view.c_str()) == 0) && chdir("/") == 0, "chroot");
 }
 
 /** Returns true if the command exits with 0. Reaps orphans meanwhile. */
@@ -196,18 +235,99 @@ void drop_capabilities() {
   require(syscall(SYS_capset, &header, sets) == 0, "capset");
 }
 
-[[noreturn]] void be_init(const Request& request, char** command) {
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
-  // When memory is short, the kernel ends these processes first.
-  require(write(Fd(open("/proc/self/oom_score_adj", O_WRONLY)).get(), "1000", 4) == 4, "oom_score");
-  require(unshare(CLONE_NEWNET | CLONE_NEWIPC | CLONE_NEWUTS) == 0, "creating namespaces");
-  make_network(request);
+void enter_view_when_told(const Request& request) {
   char byte;
   if (read(STDIN_FILENO, &byte, 1) != 1) _exit(0);
   require(unshare(CLONE_NEWNS) == 0, "creating a mount namespace");
   enter_view(request);
+}
+
+/** The first process of a sandbox, and the one that ends with its command. */
+struct Processes {
+  pid_t init, command;
+};
+
+Processes start_plain(const Request& request, char** command) {
+  require(unshare(CLONE_NEWPID) == 0, "creating a PID namespace");
+  const pid_t init = fork();
+  require(init >= 0, "fork");
+  if (init > 0) return {init, init};
+  prctl(PR_SET_PDEATHSIG, SIGKILL);
+  require(unshare(CLONE_NEWNET | CLONE_NEWIPC | CLONE_NEWUTS) == 0, "creating namespaces");
+  make_network(request);
+  enter_view_when_told(request);
   drop_capabilities();
   _exit(run(command) ? 0 : 1);
+}
+
+/** Returns the folder of this process's control group. */
+std::string own_cgroup() {
+  std::ifstream groups("/proc/self/cgroup");
+  for (std::string line; std::getline(groups, line);) {
+    if (!line.starts_with("0::")) continue;
+    for (const MountInfo& each : read_mounts().value)
+      if (each.type == "cgroup2" && is_below(each.point, "/sys/fs/cgroup"))
+        return each.point + line.substr(3);
+  }
+  give_up("cgroup2 is not mounted");
+}
+
+/** Waits for SIGUSR1 from the command, and becomes systemd in the view of that process. */
+[[noreturn]] void be_systemd(const std::string& program) {
+  prctl(PR_SET_PDEATHSIG, SIGKILL);
+  sigset_t wanted;
+  sigemptyset(&wanted);
+  sigaddset(&wanted, SIGUSR1);
+  sigprocmask(SIG_BLOCK, &wanted, nullptr);
+  siginfo_t sender;
+  while (sigwaitinfo(&wanted, &sender) < 0) continue;
+  require(setns(open_pidfd(sender.si_pid).value.get(), CLONE_NEWNS) == 0, "entering the view");
+  const Fd null(open("/dev/null", O_RDWR | O_CLOEXEC));
+  for (const int fd : {STDIN_FILENO, STDOUT_FILENO}) dup2(null.get(), fd);
+  const char* variables[] = {"container=holdfast", nullptr};
+  execle(program.c_str(), program.c_str(), "--unit=basic.target", "--log-target=journal", nullptr,
+         variables);
+  give_up(program + ": " + strerror(errno));
+}
+
+/** Lets units have the limits that the server's systemd could give them. */
+void raise_limits() {
+  rlimit limit;
+  if (prlimit(1, RLIMIT_NOFILE, nullptr, &limit) == 0) setrlimit(RLIMIT_NOFILE, &limit);
+}
+
+/**
+ * systemd needs capabilities that the plain sandbox drops. In a user namespace, they apply only to
+ * the sandbox's own namespaces. Users keep their numbers, so files keep their owners.
+ */
+Processes start_container(const Request& request, char** command) {
+  constexpr int spaces = CLONE_NEWNET | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWCGROUP;
+  raise_limits();
+  // The limits are those of the outer group, which the sandbox cannot see.
+  const std::string outer = own_cgroup(), inner = outer + "/sandbox";
+  require(mkdir(inner.c_str(), 0755) == 0, inner);
+  write_file(inner + "/cgroup.procs", "0");
+  const auto init = static_cast<pid_t>(
+      syscall(SYS_clone, CLONE_NEWUSER | CLONE_NEWPID | spaces | SIGCHLD, 0, 0, 0, 0));
+  require(init >= 0, "creating a user namespace");
+  if (init == 0) be_systemd(std::string(request.get("systemd")));
+  for (const char* map : {"/uid_map", "/gid_map"})
+    write_file("/proc/" + std::to_string(init) + map, "0 0 4294967295");
+  const Fd first = open_pidfd(init).value;
+  require(setns(first.get(), CLONE_NEWPID) == 0, "entering the PID namespace");
+  const pid_t child = fork();
+  require(child >= 0, "fork");
+  if (child > 0) {
+    write_file(outer + "/cgroup.procs", "0");
+    return {init, child};
+  }
+  require(setns(first.get(), spaces) == 0, "entering the namespaces");
+  enter_view_when_told(request);
+  // The kernel locks the mounts that a user namespace inherits: none can be removed or made
+  // writable, and no other /proc or /sys can be mounted that would show more.
+  require(setns(first.get(), CLONE_NEWUSER) == 0 && unshare(CLONE_NEWNS) == 0, "locking the view");
+  execvp(command[0], command);
+  give_up(std::string(command[0]) + ": " + strerror(errno));
 }
 
 /** Unlike st_dev, this is the same for all subvolumes of a btrfs. */
@@ -244,18 +364,18 @@ int run_sandbox(const char* line, char** command) {
   require(syscall(SYS_close_range, 3, ~0u, 0) == 0, "close_range");
   const std::string scratch(request.get("scratch"));
   if (!scratch.empty()) make_scratch(request, scratch);
-  require(unshare(CLONE_NEWPID) == 0, "creating a PID namespace");
-  const pid_t init = fork();
-  require(init >= 0, "fork");
-  if (init == 0) be_init(request, command);
-  const auto process = open_pidfd(init);
+  // When memory is short, the kernel ends these processes first.
+  write_file("/proc/self/oom_score_adj", "1000");
+  const auto [init, last] = (boots(request) ? start_container : start_plain)(request, command);
+  const auto process = open_pidfd(last);
   require(process.ok(), "pidfd_open");
   dprintf(STDOUT_FILENO, "%d\n", init);
   pollfd ends[] = {{STDIN_FILENO, POLLRDHUP, 0}, {process.value.get(), POLLIN, 0}};
   while (poll(ends, 2, -1) < 0 && errno == EINTR) continue;
   kill(init, SIGKILL);
   int status = 0;
-  waitpid(init, &status, 0);
+  waitpid(last, &status, 0);
+  if (int own = 0; init != last && waitpid(init, &own, 0) > 0 && WIFEXITED(own)) status = own;
   if (!scratch.empty()) remove_tree(scratch);
   return WIFEXITED(status) ? WEXITSTATUS(status) : 1;
 }

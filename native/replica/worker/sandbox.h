@@ -12,6 +12,10 @@ namespace holdfast::replica {
  * instead, which is created and removed, and must not share a file system with a `dir` or `state`.
  * The addresses are given to the loopback device, which is the only one.
  *
+ * With `systemd=PROGRAM`, the sandbox also has user and cgroup namespaces, and the caller must be
+ * in a delegated control group. The command then sets up the network itself, prepares the view, and
+ * sends SIGUSR1 to process 1, which becomes that program.
+ *
  * Prints the pid of the sandbox's first process, whose death ends all others, and waits for a byte
  * on stdin before it looks at any `dir`. Everything ends with the command, or when stdin is closed.
  * Returns 3 if the sandbox could not be made; stderr then says why.

@@ -4,7 +4,7 @@ import { startReadyGate } from '../../checkers/checker.ts';
 import { systemTimers } from '../../checkers/poll.ts';
 import { probeScript } from '../../checkers/probes.ts';
 import type { DrillConfig, ReadyConfig } from '../../config/model.ts';
-import { formatDuration } from '../../config/values.ts';
+import { bytesText, formatDuration } from '../../config/values.ts';
 import type { DrillReport } from '../../contract/protection.ts';
 import { messageOf } from '../../errors.ts';
 import type { CodedReason } from '../../messages/reason.ts';
@@ -13,6 +13,8 @@ import { failure, runScript, succeeded } from '../../module/scripts.ts';
 import { readOutput } from '../../module/userlog.ts';
 import type { Paths } from '../../system/paths.ts';
 import { within } from '../../system/time-limit.ts';
+import { oomKills, untilMemoryExceeds } from './memory.ts';
+import { UnitSteps, type UnitsOrder } from './unit-steps.ts';
 
 export interface RehearsalOrder {
   readonly paths: Paths;
@@ -21,12 +23,16 @@ export interface RehearsalOrder {
   readonly ready: ReadyConfig | null;
   readonly scriptTimeoutMs: number;
   readonly dirs: readonly string[];
+  /** Present if the application consists of systemd units. */
+  readonly units?: UnitsOrder;
 }
 
 export type RehearsalResult = Pick<DrillReport, 'outcome' | 'recoveryMs' | 'reason' | 'log'>;
 
 const outputBytes = 4096;
 const spaceEveryMs = 20;
+const ofSystemd =
+  /^(?:\S+\.service: (?!Failed (?:at|to))|(?:St\w+|Finished|Failed to start|Listening on) \S+\.s\w+)/;
 
 /** Resolves with null when the health gate opens, or with its last reason after the limit. */
 function whyNotReady(
@@ -62,12 +68,15 @@ function whyProbeFails(
   return within(limitMs, probing.catch(messageOf), () => `bin/${file} exceeded the time limit`);
 }
 
-async function takeSteps(order: RehearsalOrder): Promise<RehearsalResult> {
+async function takeSteps(
+  order: RehearsalOrder,
+  log: string[] = [],
+  units?: UnitSteps,
+): Promise<RehearsalResult> {
   const { paths, module, drill, ready } = order;
   const begunMs = performance.now();
   const spentMs = (): number => Math.round(performance.now() - begunMs);
   const leftMs = (): number => Math.max(1, drill.timeoutMs - spentMs());
-  const log: string[] = [];
   let recoveryMs: number | null = null;
   const started = await runScript({
     paths,
@@ -97,23 +106,71 @@ async function takeSteps(order: RehearsalOrder): Promise<RehearsalResult> {
     return failed('HF-DRILL-006', { reason });
   }
   log.push(`bin/${started.script} ended after ${spentMs()} ms`);
-  if (ready !== null) {
-    const limitMs = Math.min(drill.timeoutMs, ready.startTimeoutMs || Infinity);
-    const reason = await whyNotReady(order, ready, Math.min(limitMs, leftMs()));
-    if (reason !== null) return failed('HF-DRILL-007', { reason, limit: formatDuration(limitMs) });
+  const ended = units === undefined ? [] : [units.untilEnded()];
+  for (const request of [...(ready === null ? [] : [ready]), ...(order.units?.requests ?? [])]) {
+    const limitMs = Math.min(drill.timeoutMs, ready?.startTimeoutMs || Infinity);
+    const reason = await Promise.race([
+      whyNotReady(order, request, Math.min(limitMs, leftMs())),
+      ...ended,
+    ]);
+    if (typeof reason === 'string')
+      return failed('HF-DRILL-007', { reason, limit: formatDuration(limitMs) });
+    if (reason !== null) return failed(reason.code, reason.values);
   }
   recoveryMs = spentMs();
   log.push(
     ready === null
-      ? 'the module has no <ready> to wait for'
+      ? 'the module has no health gate to wait for'
       : `the application was ready after ${recoveryMs} ms`,
   );
+  const fault = await units?.judge();
+  if (fault) return failed(fault.code, fault.values);
   if (drill.probe !== null) {
+    const probedMs = spentMs();
     const reason = await whyProbeFails(order, drill.probe, leftMs());
     if (reason !== null) return failed('HF-DRILL-008', { reason });
-    log.push(`bin/${drill.probe} passed in ${spentMs() - recoveryMs} ms`);
+    log.push(`bin/${drill.probe} passed in ${spentMs() - probedMs} ms`);
   }
   return { outcome: 'passed', recoveryMs, reason: null, log };
+}
+
+/** The last lines of a failed start are those of systemd, which do not name the cause. */
+function withOwnWords(result: RehearsalResult, messages: readonly string[]): RehearsalResult {
+  const own = messages.filter((line) => !ofSystemd.test(line)).slice(-3);
+  if (result.reason?.code !== 'HF-DRILL-006' || own.length === 0) return result;
+  return { ...result, reason: { ...result.reason, values: { reason: own.join(' | ') } } };
+}
+
+/** Takes the steps under systemd. A failure that the sandbox has caused is no result. */
+async function takeUnitSteps(order: RehearsalOrder, units: UnitsOrder): Promise<RehearsalResult> {
+  const log: string[] = [];
+  const steps = new UnitSteps(units, log);
+  const interrupted = (code: string, values: CodedReason['values']): RehearsalResult => ({
+    outcome: 'interrupted',
+    recoveryMs: null,
+    reason: { code, values },
+    log,
+  });
+  const outOfMemory = interrupted('HF-DRILL-016', { limit: bytesText(units.memoryBytes) });
+  const formerKills = oomKills();
+  const run = async (): Promise<RehearsalResult> => {
+    await steps.boot();
+    let result: RehearsalResult;
+    do result = await takeSteps(order, log, steps);
+    while (result.outcome === 'failed' && (await steps.prepareRetry()));
+    if (result.outcome === 'passed' || result.reason?.code === 'HF-DRILL-015') return result;
+    if (oomKills() > formerKills) return outOfMemory;
+    const { messages, doubt } = await steps.explainFailure();
+    const judged =
+      doubt === null
+        ? withOwnWords(result, messages)
+        : interrupted('HF-DRILL-014', { reason: doubt });
+    return { ...judged, log: [...new Set([...result.log, ...messages])] };
+  };
+  return Promise.race([run(), untilMemoryExceeds(units.memoryBytes).then(() => outOfMemory)]).catch(
+    (error: unknown) =>
+      interrupted('HF-DRILL-005', { module: order.module.name, reason: messageOf(error) }),
+  );
 }
 
 function isNearlyFull(dir: string): boolean {
@@ -127,7 +184,8 @@ export async function rehearseInside(order: RehearsalOrder): Promise<RehearsalRe
   let wasFull = false;
   const look = (): boolean => (wasFull ||= ['/', ...order.dirs].some(isNearlyFull));
   const timer = setInterval(look, spaceEveryMs);
-  const result = await takeSteps(order).finally(() => clearInterval(timer));
+  const steps = order.units === undefined ? takeSteps(order) : takeUnitSteps(order, order.units);
+  const result = await steps.finally(() => clearInterval(timer));
   const lackedSpace = look() || JSON.stringify(result).includes('No space left on device');
   if (result.outcome === 'passed' || !lackedSpace) return result;
   return { ...result, outcome: 'interrupted', reason: { code: 'HF-DRILL-012', values: {} } };

@@ -1,31 +1,54 @@
 /**
  * Rehearses a takeover on a secondary (docs/decisions/a-rehearsal-runs-on-overlays.md). No takeover waits for anything
- * in this file: the engine ends its pause by itself, and kills the sandbox.
+ * in this file: the engine ends its pause by itself, and kills the sandbox. Without replicated
+ * directories, there is no engine, and the first change of phase ends it.
  */
 import { freemem, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { engineStatus } from '../../native/engine-status.ts';
 import { virtualAddrsOf } from '../../config/conflicts.ts';
-import type { ModuleConfig } from '../../config/model.ts';
+import { leaderOf } from '../../config/dependencies.ts';
+import type { ModuleConfig, ReadyConfig } from '../../config/model.ts';
 import type { DrillReport } from '../../contract/protection.ts';
 import { type ErrorCode, HoldfastError } from '../../errors.ts';
+import { type Reason, reason } from '../../messages/reason.ts';
 import { scriptTimeoutMs } from '../../module/scripts.ts';
 import { openSandbox, type Sandbox } from '../../native/sandbox.ts';
 import type { Paths } from '../../system/paths.ts';
 import { within } from '../../system/time-limit.ts';
 import { packageRoot } from '../../system/version.ts';
+import type { Journal } from '../history/journal.ts';
 import type { Hosted } from '../hosted-module.ts';
 import { controlSocket, type EngineAccess, type EngineClient } from '../mirror/engine/process.ts';
 import { engineFolder } from '../mirror/ports.ts';
+import type { UseOrder } from './data-use.ts';
 import type { RehearsalOrder, RehearsalResult } from './rehearsal-steps.ts';
+import { dirsOf, drillOf, runsUnits } from './settings.ts';
+import { surroundingsOf } from './surroundings.ts';
+import type { UnitsOrder } from './unit-steps.ts';
 
 export interface RehearsalPorts {
   readonly paths: Paths;
   readonly node: string;
   readonly engine: Pick<EngineAccess, 'connect'>;
   readonly hosted: (module: string) => Pick<Hosted, 'config' | 'status'>;
+  readonly journal?: Pick<Journal, 'onEvent'>;
 }
+
+export interface RehearsalOptions {
+  /** Without it, no systemd is booted. */
+  readonly use?: UseOrder;
+  /** The folder of a staged change, which is applied to the view first. */
+  readonly candidate?: string;
+  /** A rehearsal of this module has passed before. */
+  readonly hasPassed?: boolean;
+  /** The application has really run on this server as it is now. */
+  readonly hasServed?: boolean;
+  readonly signal?: AbortSignal | undefined;
+}
+
+type Request = Omit<ReadyConfig, 'addr' | 'port' | 'path' | 'startTimeoutMs'> & { path?: string };
 
 /** The version of the control socket that added `pause`. */
 const sinceVersion = 5;
@@ -43,10 +66,15 @@ const interruptions: Readonly<Record<string, ErrorCode>> = {
   failure: 'HF-DRILL-011',
 };
 
-function interrupted(pause: string): RehearsalResult {
-  const reason = { code: interruptions[pause] ?? 'HF-DRILL-013', values: {} };
-  return { outcome: 'interrupted', recoveryMs: null, reason, log: [] };
-}
+const unfinished = (why: Reason): RehearsalResult => ({
+  outcome: 'interrupted',
+  recoveryMs: null,
+  reason: why,
+  log: [],
+});
+
+const interrupted = (pause: string): RehearsalResult =>
+  unfinished({ code: interruptions[pause] ?? 'HF-DRILL-013', values: {} });
 
 async function pauseOf(engine: EngineClient): Promise<string> {
   const status = await engine.request('status', []).catch(() => ({}));
@@ -55,8 +83,9 @@ async function pauseOf(engine: EngineClient): Promise<string> {
 
 /** Throws HF-DRILL-001 unless the module is fit. */
 function orderFor({ paths, node }: RehearsalPorts, config: ModuleConfig): RehearsalOrder {
-  const { name, drill, rfs, ready, user } = config;
-  if (drill === undefined || rfs === null || user === null) {
+  const { name, ready, user } = config;
+  const drill = drillOf(config);
+  if (drill === undefined || user === null) {
     throw new HoldfastError('HF-DRILL-001', { module: name });
   }
   return {
@@ -65,11 +94,48 @@ function orderFor({ paths, node }: RehearsalPorts, config: ModuleConfig): Rehear
     drill,
     ready,
     scriptTimeoutMs: scriptTimeoutMs(user, false),
-    dirs: rfs.directories.map(({ dir }) => dir),
+    dirs: dirsOf(config),
   };
 }
 
-function sandboxFor(config: ModuleConfig, { paths, dirs, drill }: RehearsalOrder): Sandbox {
+const memoryOf = ({ drill }: ModuleConfig): number =>
+  drill?.memoryBytes ?? Math.ceil(freemem() / 2);
+
+/** Returns what the sandbox must know about the units, or why they cannot be rehearsed. */
+async function unitsOrderFor(
+  config: ModuleConfig,
+  options: RehearsalOptions,
+): Promise<UnitsOrder | Reason | null> {
+  const { use, candidate = null, hasPassed = false, hasServed = false } = options;
+  if (use === undefined) return null;
+  if (config.user?.vars['SERVICES'] === '' && config.rfs === null)
+    return reason('HF-DRILL-014', { reason: 'it starts no unit, and the kernel does its work' });
+  if (!runsUnits(config)) return null;
+  const around = await surroundingsOf(use.units, virtualAddrsOf(config));
+  if (around.obstacle !== null) return reason('HF-DRILL-014', { reason: around.obstacle });
+  if (config.drill?.proof === true && use.dirs.length > 0 && use.reference === null)
+    return reason('HF-DRILL-017');
+  const leader = leaderOf(config);
+  const doubt =
+    around.doubt ??
+    (leader && `it needs the module ${leader}`) ??
+    (hasServed && candidate === null ? 'it has served here, but fails in the sandbox' : null);
+  // The sandbox has no way to other machines, so it runs only the requests to this one.
+  const own = ['localhost', '127.0.0.1', '::1', ...virtualAddrsOf(config)];
+  const requests = config.checks.flatMap((one): Request[] => {
+    if (!['prim', 'both'].includes(one.when) || one.action === 'noaction') return [];
+    if (one.kind === 'script')
+      return one.exec.startsWith('presets/') ? [{ ...one, path: one.exec }] : [];
+    const isRequest = one.kind === 'tcp' || one.kind === 'http' || one.kind === 'greeting';
+    return isRequest && own.includes(one.addr) ? [one] : [];
+  });
+  return {
+    ...{ use, candidate, hasPassed, around: { ...around, doubt }, memoryBytes: memoryOf(config) },
+    requests: requests.map((one) => ({ addr: '', port: 0, path: '', startTimeoutMs: 0, ...one })),
+  };
+}
+
+function sandboxFor(config: ModuleConfig, { paths, dirs, drill, units }: RehearsalOrder): Sandbox {
   const own = Object.values(networkInterfaces())
     .flatMap((addresses) => addresses ?? [])
     .flatMap(({ internal, address }) => (internal || address.startsWith('fe80:') ? [] : [address]));
@@ -79,8 +145,12 @@ function sandboxFor(config: ModuleConfig, { paths, dirs, drill }: RehearsalOrder
     dirs,
     state: engineFolder(paths, config.name),
     addresses: [...new Set([...virtualAddrsOf(config), ...own])],
-    memoryBytes: Math.ceil(freemem() / 2),
-    scratch: scratch === undefined ? null : join(scratch, `holdfast-rehearsal-${config.name}`),
+    memoryBytes: memoryOf(config),
+    ...(units && { systemd: { limitMs: drill.timeoutMs + 2 * setupMs } }),
+    scratch:
+      scratch === undefined || dirs.length === 0
+        ? null
+        : join(scratch, `holdfast-rehearsal-${config.name}`),
   });
 }
 
@@ -101,13 +171,13 @@ async function whilePaused(
   const answer = await sandbox.run(JSON.stringify(order));
   // A result counts only if the files have not changed beneath the application.
   pause = await pauseOf(engine);
-  if (answer === null || pause !== 'held') return interrupted(pause);
+  if (pause !== 'held') return interrupted(pause);
   sandbox.end();
   // The next rehearsal may follow at once.
   for (let leftMs = endMs; leftMs > 0 && (await pauseOf(engine)) === 'held'; leftMs -= lookMs) {
     await delay(lookMs);
   }
-  return JSON.parse(answer) as RehearsalResult;
+  return answer === null ? interrupted('exit') : (JSON.parse(answer) as RehearsalResult);
 }
 
 export class Rehearsals {
@@ -120,30 +190,67 @@ export class Rehearsals {
   }
 
   /** Resolves with the report, whatever its outcome. Throws HF-DRILL-001 to -005 if no rehearsal can begin. */
-  async run(module: string): Promise<DrillReport> {
-    const { node } = this.#ports;
-    const hosted = this.#ports.hosted(module);
-    const order = orderFor(this.#ports, hosted.config);
-    const { state, replica } = hosted.status();
-    const where = { module, node };
-    const { state: copy, controlHighest = 1 } = engineStatus(replica?.engine);
-    if (state !== 'SECOND' || copy !== 'in_sync') {
-      throw new HoldfastError('HF-DRILL-002', where);
-    }
-    if (controlHighest < sinceVersion) {
-      throw new HoldfastError('HF-DRILL-003', where);
-    }
-    if (this.#running.has(module)) throw new HoldfastError('HF-DRILL-004', where);
+  async run(module: string, options: RehearsalOptions = {}): Promise<DrillReport> {
+    const { config } = this.#ports.hosted(module);
+    const order = orderFor(this.#ports, config);
     const beganWallMs = Date.now();
-    const sandbox = sandboxFor(hosted.config, order);
+    const units = await unitsOrderFor(config, options);
+    this.#checkStandby(module);
+    const result =
+      units !== null && 'code' in units
+        ? unfinished(units)
+        : await this.#confine(config, { ...order, ...(units && { units }) }, options.signal);
+    const { node } = this.#ports;
+    return { module, node, kind: 'rehearsal', beganWallMs, endedWallMs: Date.now(), ...result };
+  }
+
+  #checkStandby(module: string): void {
+    const hosted = this.#ports.hosted(module);
+    const { state, replica } = hosted.status();
+    const where = { module, node: this.#ports.node };
+    const { state: copy, controlHighest = 1 } = engineStatus(replica?.engine);
+    const hasCopy = hosted.config.rfs !== null;
+    if (state !== 'SECOND' || (hasCopy && copy !== 'in_sync'))
+      throw new HoldfastError('HF-DRILL-002', where);
+    if (hasCopy && controlHighest < sinceVersion) throw new HoldfastError('HF-DRILL-003', where);
+    if (this.#running.has(module)) throw new HoldfastError('HF-DRILL-004', where);
+  }
+
+  async #confine(
+    config: ModuleConfig,
+    order: RehearsalOrder,
+    signal = new AbortController().signal,
+  ): Promise<RehearsalResult> {
+    const { name: module, rfs } = config;
+    const gaveWay = unfinished(reason('HF-DRILL-018'));
+    if (signal.aborted) return gaveWay;
+    const sandbox = sandboxFor(config, order);
+    signal.addEventListener('abort', () => sandbox.end());
     this.#running.add(module);
     const ended = sandbox.ended.finally(() => this.#running.delete(module));
-    const [result] = await Promise.allSettled([this.#inSandbox(sandbox, order)]);
+    const [result] = await Promise.allSettled([
+      rfs === null ? this.#whileStandby(sandbox, order) : this.#inSandbox(sandbox, order),
+    ]);
     sandbox.end();
-    const reason = await within(endMs, ended, () => null);
-    if (reason !== null) throw new HoldfastError('HF-DRILL-005', { module, reason });
+    const fault = await within(endMs, ended, () => null);
+    if (signal.aborted) return gaveWay;
+    if (fault !== null) throw new HoldfastError('HF-DRILL-005', { module, reason: fault });
     if (result.status === 'rejected') throw result.reason;
-    return { ...where, kind: 'rehearsal', beganWallMs, endedWallMs: Date.now(), ...result.value };
+    return result.value;
+  }
+
+  async #whileStandby(sandbox: Sandbox, order: RehearsalOrder): Promise<RehearsalResult> {
+    let cause = 'exit';
+    const unsubscribe = this.#ports.journal?.onEvent(({ module, kind }) => {
+      if (module !== order.module.name || kind !== 'transition') return;
+      cause = 'takeover';
+      sandbox.end();
+    });
+    const running = sandbox.pid.then(() => sandbox.run(JSON.stringify(order)));
+    const answer = await within(order.drill.timeoutMs + setupMs, running, () => null).finally(
+      unsubscribe,
+    );
+    return answer === null ? interrupted(cause) : (JSON.parse(answer) as RehearsalResult);
   }
 
   async #inSandbox(sandbox: Sandbox, order: RehearsalOrder): Promise<RehearsalResult> {

@@ -108,8 +108,8 @@ function roleOf(hosted: Hosted): Role | null {
 }
 
 /** Runs work with a signal that is aborted when the module changes its phase. */
-function untilTransition<T>(
-  { journal }: InspectionPorts,
+export function untilTransition<T>(
+  { journal }: Pick<InspectionPorts, 'journal'>,
   module: string,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {

@@ -50,7 +50,7 @@ export function livePlan(module: string, copies: Copies): LivePlan {
   const consequence =
     standby === null
       ? `One server of ${module} after the other (${nodes.join(', ')}) gives its new clients to the others for a few seconds. Open connections stay.`
-      : `${module} moves from ${first} to ${standby}, and back. Both times, clients lose their connections and wait until the application has started. No acknowledged write is lost.`;
+      : `${module} moves from ${first} to ${standby}, and back. Both times, clients lose their connections and wait until the application has started. What they write to ${standby} returns with the service only if the application uses the replicated data there.`;
   return { nodes, consequence };
 }
 

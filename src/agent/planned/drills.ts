@@ -4,10 +4,13 @@ import type { Preview } from '../../contract/answers/operation.ts';
 import type { DrillCommands, ExplainedDrill } from '../../contract/planned-work.ts';
 import type { DrillReport } from '../../contract/protection.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
-import { reason } from '../../messages/reason.ts';
+import { reasonOfError } from '../../messages/explain.ts';
+import { asReason, reason } from '../../messages/reason.ts';
 import { within } from '../../system/time-limit.ts';
 import type { Entry } from '../configuration/active-config.ts';
 import { followerObstacle } from '../dependencies/plan.ts';
+import type { Proofs } from '../drill/proofs.ts';
+import type { RehearsalOptions } from '../drill/rehearsal.ts';
 import { swapBlocker } from '../protection/swap.ts';
 import { askOthers, checkIdle, modulePath } from '../upgrade/moves.ts';
 import { asServers, type Copies, isDue, isStandby, livePlan, standbyOf } from './drill-plan.ts';
@@ -16,12 +19,17 @@ import { LiveDrill } from './live-drill.ts';
 import { checkNoUpgrade, during, inspectAgain, ownStatus, type PlannedPorts } from './ports.ts';
 
 export interface DrillPorts extends PlannedPorts {
-  readonly rehearse: (module: string) => Promise<DrillReport>;
+  readonly rehearse: (module: string, options?: RehearsalOptions) => Promise<DrillReport>;
+  readonly proofs?: Pick<Proofs, 'of' | 'open'>;
+  /** Tells the other servers about new evidence. */
+  readonly publish?: () => void;
   /** Returns the folder with the state of a module. */
   readonly folderOf: (module: string) => string;
 }
 
-const scheduleMs = 5000;
+const scheduleMs = 2000;
+/** How long a rehearsal waits for the inspections that say what it must find. */
+const inspectMs = 180_000;
 /** A scheduled rehearsal waits until the standby has been at rest for this long, also after an attempt in vain. */
 const restMs = 10 * 60_000;
 /** How long the answer waits for the disk, and for the other servers to fetch a report. */
@@ -35,6 +43,8 @@ export class Drills implements DrillCommands {
   readonly #stores = new WeakMap<Entry, Promise<DrillReports>>();
   readonly #restsSinceMs = new WeakMap<Entry, number>();
   readonly #hasFetched = new WeakSet<Entry>();
+  /** The rehearsals that nobody has ordered, and that give way to one that somebody has. */
+  readonly #automatic = new Map<string, { abort: AbortController; ended(): Promise<unknown> }>();
 
   constructor(ports: DrillPorts) {
     this.#ports = ports;
@@ -104,9 +114,82 @@ export class Drills implements DrillCommands {
     );
   }
 
-  #rehearse(module: string): Promise<ExplainedDrill> {
-    return during(this.#ports, 'rehearsal', [module], async () =>
-      this.#keep(await this.#ports.rehearse(module)),
+  /**
+   * Rehearses on this secondary with the staged change in `folder`, and calls `apply` if that
+   * passes. Any other outcome says nothing about the secondary as it is, and is not kept.
+   */
+  async rehearseChange(
+    module: string,
+    folder: string,
+    apply: () => Promise<void>,
+  ): Promise<ExplainedDrill> {
+    await this.#endAutomatic(module);
+    return this.#givingWay(module, async (signal) => {
+      const { proof, options } = await this.#prepare(module);
+      const report = await this.#ports.rehearse(module, { ...options, signal, candidate: folder });
+      if (report.outcome !== 'passed') return explained(report);
+      await apply();
+      await proof?.carryOver(() => this.#ports.inspect(module, inspectMs));
+      return this.#keep(report);
+    });
+  }
+
+  async #rehearse(module: string): Promise<ExplainedDrill> {
+    await this.#endAutomatic(module);
+    return during(this.#ports, 'rehearsal', [module], () => this.#prove(module));
+  }
+
+  async #prepare(module: string) {
+    const proof = await this.#ports.proofs?.open(module);
+    if (proof === undefined) return { proof, options: {} };
+    await this.#ports.inspect(module, inspectMs);
+    const { all } = await this.#store(module);
+    const hasPassed = all.some(({ kind, outcome }) => kind === 'rehearsal' && outcome === 'passed');
+    return { proof, options: { use: proof.useOrder, hasPassed, hasServed: proof.hasServed } };
+  }
+
+  async #prove(module: string, signal?: AbortSignal): Promise<ExplainedDrill> {
+    const { proof, options } = await this.#prepare(module);
+    const setup = proof?.setup;
+    const report = await this.#ports
+      .rehearse(module, { ...options, signal })
+      .catch((error: unknown) => {
+        proof?.rehearsed({ outcome: 'interrupted', reason: asReason(reasonOfError(error)) }, setup);
+        throw error;
+      });
+    if (signal?.aborted === true) return explained(report);
+    proof?.rehearsed(report, setup);
+    return this.#keep(report);
+  }
+
+  #givingWay(
+    module: string,
+    work: (signal: AbortSignal) => Promise<ExplainedDrill>,
+  ): Promise<ExplainedDrill> {
+    const abort = new AbortController();
+    const done: Promise<ExplainedDrill> = during(this.#ports, 'rehearsal', [module], () => {
+      const look = async () => (await this.#isBusy(module).catch(() => true)) && abort.abort();
+      const timer = setInterval(() => void look(), scheduleMs);
+      this.#automatic.set(module, { abort, ended: () => done.catch(() => null) });
+      return work(abort.signal).finally(() => {
+        clearInterval(timer);
+        this.#automatic.delete(module);
+      });
+    });
+    return done;
+  }
+
+  async #endAutomatic(module: string): Promise<void> {
+    const running = this.#automatic.get(module);
+    running?.abort.abort();
+    await running?.ended();
+  }
+
+  /** Returns whether a move is under way, or a comparison, which would wait for a rehearsal. */
+  async #isBusy(module: string): Promise<boolean> {
+    return (await this.#copies(module)).some(
+      ([, { activity = 'rehearsal', replica }]) =>
+        activity !== 'rehearsal' || replica?.verify?.running === true,
     );
   }
 
@@ -196,6 +279,7 @@ export class Drills implements DrillCommands {
     const written = areNew ? store.add(reports) : store.merge(reports);
     const { table, agent } = this.#ports;
     table.entry(module).lastDrills = store.lastOf(agent.node);
+    if (areNew) this.#ports.publish?.();
     const trouble = await within(spreadMs, written, () => null);
     if (trouble !== null) this.#ports.record(module, trouble.line());
     return store.all;
@@ -230,14 +314,22 @@ export class Drills implements DrillCommands {
   async #rehearseIfDue(module: string, entry: Entry): Promise<void> {
     const { agent, nowMs } = this.#ports;
     const everyMs = entry.hosted?.config.drill?.everyMs ?? null;
-    if (everyMs === null) return;
+    const needsProof = entry.hosted?.config.drill?.proof === true;
+    if (needsProof ? !this.#ports.proofs?.of(module)?.isDue : everyMs === null) return;
     const status = ownStatus(this.#ports, module);
     const rests = isStandby(status) && !status.maintenance && entry.activity === undefined;
+    if (needsProof || everyMs === null) return rests ? this.#rehearseUnasked(module) : undefined;
     const sinceMs = (rests ? this.#restsSinceMs.get(entry) : null) ?? nowMs();
     this.#restsSinceMs.set(entry, sinceMs);
     if (nowMs() - sinceMs < Math.min(restMs, everyMs / 4)) return;
     if (!isDue((await this.#store(module)).all, agent.node, everyMs, Date.now())) return;
     this.#restsSinceMs.delete(entry);
-    await this.run(module, false, false);
+    await this.#rehearseUnasked(module);
+  }
+
+  async #rehearseUnasked(module: string): Promise<void> {
+    if ((await this.#isBusy(module)) || this.#ports.table.entry(module).activity !== undefined)
+      return;
+    await this.#givingWay(module, (signal) => this.#prove(module, signal));
   }
 }

@@ -10,9 +10,11 @@ import type { ModuleStatus } from '../../contract/agent.ts';
 import type { DrillReport } from '../../contract/protection.ts';
 import { bucketCount } from '../../core/farm/types.ts';
 import { isFailure } from '../../core/path/assess.ts';
+import { otherDataCode } from '../../core/protection/risks.ts';
 import { messageOf } from '../../errors.ts';
 import { type Reason, reason } from '../../messages/reason.ts';
 import { within } from '../../system/time-limit.ts';
+import { runsUnits } from '../drill/settings.ts';
 import { orderer, unordered } from '../history/order-context.ts';
 import { hasNotStarted } from '../hosted-module.ts';
 import { type Ran, ranSchema } from '../state/former-run.ts';
@@ -32,6 +34,9 @@ const returnMs = 10 * 60_000;
 /** How long the path probes may take to confirm a move. */
 const probeMs = 15_000;
 
+/** How long the inspection of the new primary may take. */
+const inspectMs = 120_000;
+
 const noteSchema = z.object({ beganWallMs: z.number(), ran: ranSchema });
 
 export class LiveDrill {
@@ -44,6 +49,8 @@ export class LiveDrill {
   /** Whether the path probes were answered before the drill, and why they were not after the move. */
   #wasObserved = false;
   #unanswered: Reason | null = null;
+  /** Why the new primary has not passed the checks of a rehearsal. */
+  #unproven: Reason | null = null;
   /** When the drill's own last order took effect. The inspection before a swap is not part of the recovery. */
   #orderedMs = 0;
   /** The orders that operators have given for the module since the drill began. */
@@ -92,7 +99,7 @@ export class LiveDrill {
           'interrupted',
           reason('HF-DRILL-063', { node: this.#node }),
         );
-      const failure = unmoved ?? this.#unanswered;
+      const failure = unmoved ?? this.#unanswered ?? this.#unproven;
       return this.#report(beganWallMs, failure === null ? 'passed' : 'failed', failure);
     } finally {
       stopListening();
@@ -104,6 +111,7 @@ export class LiveDrill {
     const { agent, nowMs } = this.#ports;
     const node = this.#node;
     const epoch = this.#status().pair?.record?.epoch;
+    const proofMs = this.#proofOf(peer)?.wallMs;
     this.#say(`the service moves from ${node} to ${peer}`);
     try {
       // If this copy followed at once, `defaultprim` could bring the service back before it has been seen to answer.
@@ -111,6 +119,7 @@ export class LiveDrill {
       this.#recoveryMs = Math.round(nowMs() - this.#orderedMs);
       this.#say(`${peer} serves after ${duration(this.#recoveryMs)}`);
       await this.#observe(probeMs);
+      await this.#compareData(peer, proofMs);
     } catch (error) {
       const { pair } = this.#status();
       if (pair?.phase === 'prim' && pair.record?.epoch === epoch) throw error;
@@ -150,6 +159,33 @@ export class LiveDrill {
       this.#unanswered ??= reason('HF-DRILL-069', { reason: why });
       this.#recoveryMs = null;
     }
+  }
+
+  #proofOf(peer: string) {
+    return this.#status().protection?.proofs?.find(({ node }) => node === peer);
+  }
+
+  /** Has the new primary judged as in a rehearsal. `formerMs` is the date of its last proof. */
+  async #compareData(peer: string, formerMs: number | undefined): Promise<void> {
+    const { config } = this.#ports.table.hosted(this.#module);
+    const isRequired = config.drill?.proof === true;
+    if (!isRequired && !runsUnits(config)) return;
+    const risks = () => this.#status().protection?.risks.filter(({ node }) => node === peer) ?? [];
+    const otherData = () => risks().find(({ id }) => id === otherDataCode);
+    const isProven = (): boolean => (this.#proofOf(peer)?.wallMs ?? formerMs) !== formerMs;
+    await this.#until(isRequired ? probeMs : 0, async () => {
+      await this.#ports.inspect(this.#module, inspectMs);
+      return isProven() || otherData() !== undefined;
+    });
+    const found = otherData();
+    if (found !== undefined) this.#unproven = { ...found.reason, code: 'HF-DRILL-015' };
+    else if (isProven()) this.#say(`${peer} passes its checks, and uses no other data`);
+    else if (!isRequired) this.#say(`the data that ${peer} uses could not be compared`);
+    else
+      this.#unproven = reason('HF-DRILL-070', {
+        node: peer,
+        reason: risks()[0]?.text ?? 'it was not inspected',
+      });
   }
 
   /** Waits until the mirror is ready and `isSo`. Rejects with what keeps it from that. */

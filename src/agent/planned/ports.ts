@@ -51,7 +51,7 @@ export async function during<T>(
 ): Promise<T> {
   const entries = modules.map((module) => {
     const entry = table.entry(module);
-    const givesWay = entry.activity === 'rehearsal' && activity === 'evacuation';
+    const givesWay = entry.activity === 'rehearsal' && activity !== 'rehearsal';
     if (entry.activity === undefined || givesWay) return entry;
     throw new HoldfastError('HF-DRILL-050', {
       module,

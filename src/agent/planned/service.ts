@@ -28,7 +28,9 @@ export function openPlannedWork(
   const folderOf = (module: string): string => moduleDirs(paths, module).state;
   const drills = new Drills({
     ...ports,
-    rehearse: (module) => node.rehearse(module),
+    rehearse: node.rehearse,
+    proofs: node.proofs,
+    publish: () => node.protection.step(),
     folderOf,
   });
   drills.start();

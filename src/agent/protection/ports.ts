@@ -1,5 +1,6 @@
 /** Gives the verdict access to the mirrors and the heartbeats of a node. */
 import { moduleFlag } from '../../native/beat.ts';
+import { drillOf } from '../drill/settings.ts';
 import { AutomaticMirror } from '../mirror/automatic/runner.ts';
 import { moduleKey } from '../network/fabric.ts';
 import type { NodeContext } from '../node-parts.ts';
@@ -26,14 +27,18 @@ export function protectionPorts(context: NodeContext): Omit<ProtectionPorts, 'st
       leader?.state.phase === 'second' && isInSync(leader.state) && refusalOf(leader.name) === null;
     return refusesClaim(isComing ? { ...state, hold: null } : state);
   };
+  /** Otherwise, a failed rehearsal could never be repeated, and would count for ever. */
+  const isRehearsable = (module: string): boolean => {
+    const hosted = context.module(module);
+    return hosted !== null && drillOf(hosted.config) !== undefined;
+  };
   return {
     ...context,
     names: () => [...table.keys()],
     pairOf: (module) => context.module(module)?.config.servers ?? null,
-    // Without <drill>, a failed rehearsal could never be repeated, and would count for ever.
     lastDrills: (module) =>
       (table.get(module)?.lastDrills ?? []).filter(
-        ({ kind }) => kind === 'live' || context.module(module)?.config.drill !== undefined,
+        ({ kind }) => kind === 'live' || isRehearsable(module),
       ),
     refusalOf,
     // With fencing, the register is the other server, and a mere probe must never lead to switching it off.

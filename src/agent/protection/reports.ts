@@ -3,9 +3,10 @@ import * as z from 'zod';
 import type { PeerChannel } from '../../contract/agent.ts';
 import type { DrillReport } from '../../contract/protection.ts';
 import { pathStates } from '../../core/path/types.ts';
-import type { Condition, InspectionResult } from '../../core/protection/types.ts';
+import type { Condition, InspectionResult, Standing } from '../../core/protection/types.ts';
 import type { CodedReason } from '../../messages/reason.ts';
 import { within } from '../../system/time-limit.ts';
+import { dataUse, datedProof } from '../drill/proof-file.ts';
 import { type Decision, Decisions } from './acceptances.ts';
 
 /** What a server tells the others about one of its modules. */
@@ -16,6 +17,7 @@ export interface Report {
   readonly lastDrill: DrillReport | null;
   /** Its last rehearsal, and the last live drill that it knows. An older server sends only `lastDrill`. */
   readonly lastDrills?: readonly DrillReport[] | undefined;
+  readonly standing?: Standing | undefined;
 }
 
 const [text, flag, number] = [z.string(), z.boolean(), z.number()];
@@ -47,6 +49,7 @@ const inspection = z.object({
     .array(z.object({ word: z.enum(['needs', 'has']), kind: text, names: z.array(text) }))
     .optional(),
   isPartial: flag.optional(),
+  use: dataUse.optional(),
   failure: text.nullable(),
 });
 const drill = z.looseObject({
@@ -67,6 +70,9 @@ const report: z.ZodType<Report> = z.object({
   isOutdated: flag,
   lastDrill: drill.nullable(),
   lastDrills: z.array(drill).optional(),
+  standing: z
+    .object({ proof: datedProof.extend({ isCurrent: flag }).nullable(), lack: reason.nullable() })
+    .optional(),
 });
 const Message = z.discriminatedUnion('what', [
   // A report that cannot be read must not leave the previous one in force.

@@ -22,6 +22,7 @@ import { sentenceOf } from '../../messages/wording.ts';
 import type { Logger } from '../../system/logger.ts';
 import type { Paths } from '../../system/paths.ts';
 import { within } from '../../system/time-limit.ts';
+import type { Proofs } from '../drill/proofs.ts';
 import { unordered } from '../history/order-context.ts';
 import type { PathProbes } from '../path/service.ts';
 import { byRecency } from '../planned/drill-reports.ts';
@@ -47,6 +48,7 @@ export interface ProtectionPorts extends InspectorPorts, RiskAlertPorts {
   readonly record: (module: string, ...event: NewEvent) => void;
   readonly cluster: () => ClusterConfig;
   readonly probes?: Pick<PathProbes, 'modeOf' | 'evidence' | 'probe'>;
+  readonly proofs?: Pick<Proofs, 'of'>;
   /** Returns the names of the installed modules. */
   readonly names: () => readonly string[];
   /** Returns the two servers of a mirror, or null if it has no valid configuration. */
@@ -153,7 +155,16 @@ export class ProtectionService implements ProtectionCommands {
       .filter(({ id }) => id !== me && !peer(id, module).isLost)
       .map(({ id }) => this.#reports.ask(id, module, limitMs, onlyProbe));
     await Promise.all([within(limitMs, this.#renewHere(module, onlyProbe), () => null), ...asked]);
+    this.#learnUse(status(module));
     return this.#judge(status(module)).shown;
+  }
+
+  /** A secondary notes which data the primary uses, because it cannot ask after a takeover. */
+  #learnUse({ name, state }: ModuleStatus): void {
+    for (const id of state === 'SECOND' ? (this.#ports.pairOf(name) ?? []) : []) {
+      const use = this.#reports.heard(id, name)?.report.inspection?.use;
+      if (use !== undefined) this.#ports.proofs?.of(name)?.learn(use);
+    }
   }
 
   /** Inspects the servers of a mirror before an operator's swap. Rejects with HF-RISK-040 or -041. */
@@ -224,6 +235,7 @@ export class ProtectionService implements ProtectionCommands {
     const own = new Map(shared.map((status) => [status.name, this.#report(status)]));
     this.#reports.publish(own, this.#acceptances.all());
     for (const status of all) {
+      this.#learnUse(status);
       const { alert } = this.#watch(status.name);
       alert.update(this.#judge(status).judgement, this.#accepted(status.name));
     }
@@ -283,11 +295,23 @@ export class ProtectionService implements ProtectionCommands {
       refusal: refusalOf(status.name),
       probeFault: inspector.arbiterFault,
     });
-    const lastDrills = this.#ports.lastDrills(status.name).map((one) => ({ ...one, log: [] }));
+    const proof = this.#ports.proofs?.of(status.name);
+    const lastDrills = this.#ports
+      .lastDrills(status.name)
+      .filter(
+        (one) => one.kind === 'live' || one.outcome === 'passed' || (proof?.hasFailed ?? true),
+      )
+      .map((one) => ({ ...one, log: [] }));
     const own = cluster().nodes.find(({ id }) => id === me);
     const lastDrill = lastDrills.find(({ node }) => node === own?.name) ?? null;
     const paths = condition.serves ? this.#ports.probes?.evidence(status.name) : [];
-    return { condition: { ...condition, paths }, ...inspector.last(status), lastDrill, lastDrills };
+    return {
+      condition: { ...condition, paths },
+      ...inspector.last(status),
+      lastDrill,
+      lastDrills,
+      standing: proof?.standing,
+    };
   }
 
   /** Sorts the servers that have a module, or should have it, by whether their report can be relied on. */
@@ -351,7 +375,17 @@ export class ProtectionService implements ProtectionCommands {
     const probes = reports.flatMap(({ node, condition: { paths = [] } }) =>
       paths.map((path) => ({ node, ...path, text: sentenceOf(path.reason) })),
     );
-    const shown = { verdict, risks, inspectedWallMs, lastDrill, probes };
+    const proofs = reports.flatMap(({ node, standing }) =>
+      standing?.proof ? { node, ...standing.proof } : [],
+    );
+    const shown = {
+      verdict,
+      risks,
+      inspectedWallMs,
+      lastDrill,
+      probes,
+      ...(proofs.length > 0 && { proofs }),
+    };
     watched.cached = { key, judgement, shown };
     return watched.cached;
   }

@@ -82,8 +82,9 @@ function reportText(report: ExplainedDrill): string {
     outcome === 'passed' && recoveryMs !== null
       ? `, recovery took ${recoveryText(recoveryMs)}`
       : '';
+  const result = reason?.code === 'HF-DRILL-014' ? 'not possible' : outcome;
   return [
-    `${timestamp(report.beganWallMs).slice(0, -4)}  ${what}: ${outcome}${took}\n`,
+    `${timestamp(report.beganWallMs).slice(0, -4)}  ${what}: ${result}${took}\n`,
     ...report.log.map((line) => `  ${line}\n`),
     reason === null ? '' : `  [${reason.code}] ${text}\n`,
     remedy && `  hint: ${remedy}\n`,

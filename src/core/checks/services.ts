@@ -65,6 +65,7 @@ export function parseCgroup(text: string): Belonging {
   for (const line of text.split('\n')) {
     if (!/^0:|:name=systemd:/.test(line)) continue;
     const parts = line.split('/');
+    if (isOfRehearsal(line)) return null;
     if (parts.includes('user.slice')) return 'session';
     // A unit may have control groups of its own below.
     const unit = parts.find((part) => part.endsWith('.service'));
@@ -72,6 +73,9 @@ export function parseCgroup(text: string): Belonging {
   }
   return null;
 }
+
+/** The units of a rehearsal have the names of the real ones, below a scope of their own. */
+export const isOfRehearsal = (cgroup: string): boolean => cgroup.includes('/holdfast-rehearsal-');
 
 const listening = { tcp: '0A', udp: '07' };
 

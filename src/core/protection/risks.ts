@@ -5,6 +5,7 @@ import type { CodedReason } from '../../messages/reason.ts';
 import type { JudgedRisk } from './types.ts';
 
 export const downCode = 'HF-RISK-001';
+export const otherDataCode = 'HF-RISK-122';
 
 /** The topics of the alerts under which a failure might not be survived, whatever the states say. */
 export const endangering: readonly string[] = kinds
@@ -48,7 +49,8 @@ const incidental = new Set([
 /** Returns the code, followed by a hash (FNV-1a) of what the risk is about. Acceptances are stored under it. */
 function idOf({ code, values }: CodedReason): string {
   const names = Object.keys(values).filter((name) => !incidental.has(name));
-  if (names.length === 0) return code;
+  // The files that show other data are only examples.
+  if (names.length === 0 || code === otherDataCode) return code;
   let hash = 0x811c9dc5;
   for (const letter of JSON.stringify(names.sort().map((name) => values[name]))) {
     hash = Math.imul(hash ^ (letter.codePointAt(0) ?? 0), 0x01000193);

@@ -1,6 +1,7 @@
 /** The evidence from which the verdict on a module follows. */
 import type { CodedReason } from '../../messages/reason.ts';
 import type { PathEvidence } from '../path/types.ts';
+import type { DataUse } from './data-use.ts';
 import type { Stock } from './needs.ts';
 
 /** `protected`: clients are served, and would be again after a failure. `atRisk`: they are served. `down`: they are not. */
@@ -62,11 +63,28 @@ export interface InspectionResult {
   readonly stocks?: readonly Stock[] | undefined;
   /** A part of it has failed, so a trait that is not listed may still be there. */
   readonly isPartial?: boolean | undefined;
+  readonly use?: DataUse | undefined;
   /** Why the inspection has failed. The findings and traits are then those of the previous one. */
   readonly failure: string | null;
 }
 
+/** The last time that the application of a mirror has answered on a server, with the right data. */
+export interface Proof {
+  /** `service` means that the server was the primary. */
+  readonly kind: 'rehearsal' | 'service';
+  readonly wallMs: number;
+  /** False if its packages or the configuration have changed since, so that a rehearsal is due. */
+  readonly isCurrent: boolean;
+}
+
+export interface Standing {
+  readonly proof: Proof | null;
+  /** The risk of a server that needs a current proof and has none. */
+  readonly lack: CodedReason | null;
+}
+
 export interface ReportingServer {
+  readonly standing?: Standing | undefined;
   readonly node: string;
   readonly condition: Condition;
   /** Null if there has been none since the server got its present role and configuration. */

@@ -3,7 +3,7 @@ import { traitText } from './traits.ts';
 import { reason } from '../../messages/reason.ts';
 import { unmetNeeds } from './needs.ts';
 import { lacksEvidence, pathRisks } from './path.ts';
-import { downCode, endangering, reportedBy, risk } from './risks.ts';
+import { downCode, endangering, otherDataCode, reportedBy, risk } from './risks.ts';
 import type { Evidence, JudgedRisk, Judgement, ReportingServer, UnknownServer } from './types.ts';
 
 export function judge(evidence: Evidence): Judgement {
@@ -32,6 +32,7 @@ export function judge(evidence: Evidence): Judgement {
     ...[...servers, ...idle].flatMap(faultRisks),
     ...arbiterRisks(evidence),
     ...lacking,
+    ...servers.flatMap(proofRisks),
     // A server that is left alone has no observer either, which need not be said twice.
     ...(weaknesses.length === 0 ? observed.filter(lacksEvidence) : []),
   ];
@@ -147,6 +148,13 @@ function conditionRisks(server: ReportingServer, all: readonly ReportingServer[]
   return risks;
 }
 
+/** A standby that is not ready, or has failed its rehearsal, has a risk that says more. */
+function proofRisks({ node, condition, standing, drillBlocksSwap }: ReportingServer): JudgedRisk[] {
+  const isStandby = condition.state === 'SECOND' && condition.readiness === 'Ready';
+  if (!isStandby || !standing?.lack || drillBlocksSwap === true) return [];
+  return [risk(standing.lack.code, node, standing.lack.values, { alerts: 'late' })];
+}
+
 /** Returns the failed checks and the alerts of a server, even if a farm serves without it. */
 function faultRisks(server: ReportingServer): JudgedRisk[] {
   if (isStopped(server)) return [];
@@ -188,7 +196,8 @@ function findingRisks({ node, inspection, isOutdated }: ReportingServer): Judged
   if (inspection === null || isOutdated) return [];
   return inspection.findings.map(({ reason: { code, values }, blocksSwap }) => {
     // A finding outlasts the alert that has reported its cause, and must not take its place then.
-    const alerts = blocksSwap && !(code in reportedBy) ? 'now' : 'soon';
+    const isUrgent = code === otherDataCode || (blocksSwap && !(code in reportedBy));
+    const alerts = isUrgent ? 'now' : 'soon';
     return risk(code, node, values, { blocksSwap, alerts, isInspected: true });
   });
 }

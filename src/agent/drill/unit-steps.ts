@@ -1,0 +1,154 @@
+/** What a rehearsal of systemd units does before and after the steps that all rehearsals share. */
+import { setTimeout as delay } from 'node:timers/promises';
+import type { ReadyConfig } from '../../config/model.ts';
+import { redirectedSetting } from '../../core/protection/data-use.ts';
+import { type Reason, reason } from '../../messages/reason.ts';
+import { execute } from '../../system/spawn.ts';
+import { isWithin } from '../inspection/places.ts';
+import { bootSystemd } from './boot.ts';
+import { copyAt, examineUse, pathSettings, type UseOrder, withWorkers } from './data-use.ts';
+import { startOnDemand } from './helpers.ts';
+import { soughtAddresses } from './network.ts';
+import type { Surroundings } from './surroundings.ts';
+
+const applyCandidate = (folder: string): Promise<void> =>
+  Promise.reject(new Error(`${folder} cannot be applied`));
+
+export interface UnitsOrder {
+  readonly around: Surroundings;
+  readonly use: UseOrder;
+  /** The requests that must be answered besides that of the health gate. */
+  readonly requests: readonly ReadyConfig[];
+  readonly memoryBytes: number;
+  /** The folder of a staged change, which is applied to the view first. */
+  readonly candidate: string | null;
+  /** The units are known to run in a sandbox, so a failure is their own. */
+  readonly hasPassed: boolean;
+}
+
+/** An application may answer before it has opened its data, or end right after its start. */
+const settleMs = 1000;
+const lookMs = 1000;
+/** A unit may need another start, for example after it has removed a stale lock. */
+const restartsMax = 1;
+const refusal =
+  /^.*(?:\/sys\/.*Read-only file system|\/dev\/\w.*No such file|status=\d+\/(?:NAMESPACE|LIMITS|BPF)).*$/m;
+
+export class UnitSteps {
+  readonly #order: UnitsOrder;
+  readonly #log: string[];
+  readonly #newHelpers: Promise<void>[] = [];
+  #redirected: Reason | null = null;
+
+  constructor(order: UnitsOrder, log: string[]) {
+    this.#order = order;
+    this.#log = log;
+  }
+
+  async boot(): Promise<void> {
+    const { around, candidate } = this.#order;
+    const beganMs = performance.now();
+    if (candidate !== null) await this.#apply(candidate);
+    await bootSystemd(around);
+    await startOnDemand(around.listeners, (unit, started) => {
+      this.#log.push(`${unit} was started on demand`);
+      this.#newHelpers.push(started);
+    });
+    this.#log.push(`systemd booted in ${Math.round(performance.now() - beganMs)} ms`);
+  }
+
+  /**
+   * On the server, the helpers would have been running. Returns true if one was started only during
+   * a failed attempt; the units are then stopped for another.
+   */
+  async prepareRetry(): Promise<boolean> {
+    if (this.#newHelpers.length === 0) return false;
+    await Promise.all(this.#newHelpers.splice(0));
+    await execute('systemctl', ['stop', '--', ...this.#order.use.units]);
+    return true;
+  }
+
+  /** Resolves when a unit has ended for good, so that nobody waits for its answer. */
+  async untilEnded(): Promise<Reason> {
+    for (;;) {
+      await delay(lookMs, null, { ref: false });
+      const why = await this.#whyEnded(false).catch(() => null);
+      if (why !== null) return why;
+    }
+  }
+
+  /** Returns why an application that has answered does not pass, or null. */
+  async judge(): Promise<Reason | null> {
+    await delay(settleMs);
+    const why = (await this.#whyEnded(true)) ?? this.#redirected;
+    const { reference, dirs } = this.#order.use;
+    if (why !== null || dirs.length === 0) return why;
+    if (reference === null) {
+      this.#log.push('its data was not compared, because the primary has not said what it uses');
+      return null;
+    }
+    const { use, substitute } = await examineUse(this.#order.use);
+    const { node: other, files } = reference;
+    if (substitute !== null) return reason('HF-DRILL-015', { ...substitute, other });
+    const shared = use.files.find(
+      ({ path }) => isWithin(path, dirs) && files.some((one) => one.path === path),
+    );
+    this.#log.push(
+      shared === undefined
+        ? `it uses nothing in the place of the data of ${other}`
+        : `it uses the same data as ${other}, such as ${shared.path}`,
+    );
+    return null;
+  }
+
+  /** Returns the last messages of the units, and why the sandbox may be to blame. */
+  async explainFailure(): Promise<{ messages: readonly string[]; doubt: string | null }> {
+    const { around, use, hasPassed } = this.#order;
+    const units = (await withWorkers(use.units, [])).map(({ id }) => `--unit=${id}`);
+    const args = [...units, '--lines=20', '--output=cat', '--no-pager', '--quiet'];
+    const { stdout } = await execute('journalctl', args, { timeout: 20_000 });
+    const messages = stdout.match(/^.{1,300}/gm) ?? [];
+    if (hasPassed) return { messages, doubt: null };
+    const [sought] = await soughtAddresses();
+    const doubt = around.doubt ?? refusal.exec(stdout)?.[0];
+    return {
+      messages,
+      doubt: doubt ?? (sought ? `it fails without an answer from ${sought}` : null),
+    };
+  }
+
+  /** The primary's files have the same change, so only the former settings show what it moves. */
+  async #apply(candidate: string): Promise<void> {
+    const { configuration, reference, dirs } = this.#order.use;
+    const before = { files: reference?.files ?? [], settings: pathSettings(configuration) };
+    await applyCandidate(candidate);
+    const copy = copyAt(dirs);
+    const moved = redirectedSetting(
+      before,
+      { files: [], settings: pathSettings(configuration) },
+      copy,
+    );
+    if (moved !== null && reference !== null && !isWithin(moved.path, copy.dirs))
+      this.#redirected = reason('HF-DRILL-015', { ...moved, other: reference.node });
+  }
+
+  async #whyEnded(isFinal: boolean): Promise<Reason | null> {
+    const { units: names } = this.#order.use;
+    const all = await withWorkers(names, ['SubState', 'Type', 'NRestarts', 'TriggeredBy']);
+    const ended = all.filter(({ id, field }) => {
+      if (field('ActiveState') === 'failed' || Number(field('NRestarts')) > restartsMax)
+        return true;
+      if (field('SubState') === 'auto-restart') return isFinal;
+      const mayRest =
+        !id.endsWith('.service') || field('Type') === 'oneshot' || field('TriggeredBy') !== '';
+      return !mayRest && field('ActiveState') === 'inactive';
+    });
+    // As in a takeover, one of several workers may be broken. The checks tell whether it matters.
+    const found = all.slice(0, names.length).find((unit) => {
+      const workers = ['oneshot', ''].includes(unit.field('Type')) ? unit.words('ConsistsOf') : [];
+      const hasEnded = (name: string): boolean => ended.some(({ id }) => id === name);
+      return hasEnded(unit.id) || (workers.length > 0 && workers.every(hasEnded));
+    });
+    return found === undefined ? null : reason('HF-DRILL-006', { reason: `${found.id} has ended` });
+  }
+}
