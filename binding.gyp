@@ -13,6 +13,7 @@
     'native/replica/replica.gypi',
     'native/witness/witness.gypi',
     'native/probe/probe.gypi',
+    'native/observer/observer.gypi',
     'native/mosquitto/mosquitto.gypi',
     'native/host_name/host_name.gypi',
     'native/lab/lab.gypi',

@@ -8,6 +8,7 @@ import { dependencyErrors } from './errors/dependencies.ts';
 import { dnsErrors } from './errors/dns.ts';
 import { attachmentErrors } from './errors/attachments.ts';
 import { inspectionErrors } from './errors/inspection.ts';
+import { observationErrors } from './errors/observation.ts';
 import { drillErrors } from './errors/drill.ts';
 import { evacuationErrors } from './errors/evacuation.ts';
 import { floatingErrors } from './errors/floating.ts';
@@ -57,6 +58,7 @@ export const errorRegistry = {
   ...dnsErrors,
   ...attachmentErrors,
   ...inspectionErrors,
+  ...observationErrors,
   ...drillErrors,
   ...evacuationErrors,
   ...floatingErrors,

@@ -8,6 +8,7 @@ import { examineScripts } from './agent/float/script-faults.ts';
 import { inspectFiles } from './agent/inspection/files.ts';
 import { searchLinks } from './agent/inspection/links.ts';
 import { restoreFiles, viewQuarantine } from './agent/mirror/quarantine/listing.ts';
+import { usageOf } from './agent/observation/usage.ts';
 
 // Loading the library for certificates takes longer than a whole inspection.
 const pki = () => import('./cluster/certificates/pki.ts');
@@ -29,6 +30,7 @@ const tasks: Readonly<Record<TaskName, Task>> = {
   restore: restoreFiles,
   scripts: examineScripts,
   trace: async (order) => (await import('./trace/capture.ts')).capture(order),
+  observation: async (order) => usageOf(order, []),
   use: async (order) => (await import('./agent/drill/data-use.ts')).examineUse(order),
 };
 

@@ -78,8 +78,9 @@ export class HostNode implements Agent {
       numbers: () => numbersOf(modules, parts.me),
     }));
     const lifecycle = (this.#lifecycle = new Lifecycle(context, exchange));
-    this.observation = new Observation(context);
-    const runners = new Runners({ ...context, clusterOf, exchange }, lifecycle);
+    const onLearned = (module: string): void => this.protection.makeDue(module);
+    const observation = (this.observation = new Observation({ ...context, onLearned }));
+    const runners = new Runners({ ...context, clusterOf, exchange, observation }, lifecycle);
     this.#mirrors = runners.mirrors;
     this.#groups = runners.groups;
     this.#farms = new FarmOrders(context);
@@ -155,6 +156,7 @@ export class HostNode implements Agent {
     reboots.start();
     for (const { name, config } of booting) starts.atBoot(name, config.service.bootDelayMs);
     this.#installer.findUpdates();
+    this.observation.start();
     this.#probes.start();
     this.protection.start();
   }
@@ -243,7 +245,8 @@ export class HostNode implements Agent {
   readonly why: Agent['why'] = (module) => this.#lifecycle.why(module);
 
   /** Finds out what on this server would endanger a module after a failure. */
-  readonly inspect = (module: string) => inspectModule(this.#context, module);
+  readonly inspect = (module: string) =>
+    inspectModule({ ...this.#context, observation: this.observation }, module);
 
   timing(query: TimingQuery): readonly TimingRow[] {
     return timingChains(this.cluster().config, this.#table.values(), query);

@@ -21,6 +21,7 @@ import { ModuleWhereabouts } from './dependencies/whereabouts.ts';
 
 interface RunnerPorts extends NodeContext, Pick<Configured, 'clusterOf'> {
   readonly exchange: Exchange;
+  readonly observation?: CheckPorts['observation'];
 }
 
 export class Runners {
@@ -34,6 +35,7 @@ export class Runners {
     this.groups = new Groups(ports);
     this.#checks = {
       ...openCheckPorts(ports, (module, by) => lifecycle.reboots?.want(module, by)),
+      observation: ports.observation,
       members: new MemberHealth(ports.channel, (module) => servingMembers(ports, module)),
       whereabouts: new ModuleWhereabouts(ports),
       untilFollowersStop: (module, signal) => this.groups.untilFollowersStop(module, signal),

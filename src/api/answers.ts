@@ -27,6 +27,7 @@ import type { Deployed } from '../contract/deployment.ts';
 import type { Protected, ProtectPlan, ProtectProgress, Unprotected } from '../contract/protect.ts';
 import type { Protection, RiskList } from '../contract/protection.ts';
 import type { EvacuationPlan, ExplainedDrill } from '../contract/planned-work.ts';
+import type { UsedFiles } from '../contract/observation.ts';
 import type { UpgradeStatus } from '../contract/upgrade.ts';
 import type { ModuleUpdate } from '../contract/module-update.ts';
 import type { BundlePart, TimedCheckup } from '../contract/doctor.ts';
@@ -227,6 +228,7 @@ export interface JsonAnswers {
   readonly Unprotected: Unprotected;
   readonly Protection: Protection;
   readonly RiskList: RiskList;
+  readonly UsedFiles: UsedFiles;
   readonly VerifyStatus: VerifyStatus;
   readonly WatchedService: WatchedService;
   readonly WitnessAnswer: WitnessAnswer;

@@ -19,7 +19,7 @@ const groups: readonly (readonly [string, readonly string[]])[] = [
   ],
   [
     'See what happens',
-    ['status', 'doctor', 'why', 'trace', 'risk', 'events', 'log', 'alert', 'console'],
+    ['status', 'doctor', 'why', 'trace', 'risk', 'files', 'events', 'log', 'alert', 'console'],
   ],
   ['Start and stop modules', ['start', 'stop', 'restart', 'stopstart', 'forcestop']],
   ['Farms', ['farm']],

@@ -25,6 +25,7 @@ import { observeCommands } from './commands/observe.ts';
 import { pairCommands } from './commands/pair.ts';
 import { protectCommands } from './commands/protect.ts';
 import { quarantineCommands } from './commands/quarantine.ts';
+import { filesCommand } from './commands/files.ts';
 import { riskCommands } from './commands/risk.ts';
 import { statusCommand } from './commands/status.ts';
 import { upgradeCommands } from './commands/upgrade.ts';
@@ -62,6 +63,7 @@ export async function buildProgram(run: Run, withLab: boolean, asJson = false): 
   controlCommands(program, run);
   statusCommand(program, run);
   riskCommands(program, run);
+  filesCommand(program, run);
   doctorCommand(program, run);
   traceCommand(program, run);
   watchCommands(program, run);

@@ -420,6 +420,8 @@ export interface FailoverConfig {
 
 /** The `<inspect>` of a module. Its paths are absolute, without a trailing slash. */
 export interface InspectConfig {
+  /** The files that the units use are recorded, and each of them must be accounted for. */
+  readonly observes?: boolean;
   /** Files and directories that must be the same on all servers. */
   readonly compared: readonly string[];
   /** Files and directories that may differ, and need no replication. */

@@ -351,7 +351,13 @@ function readInspect(element: Element | undefined, fields: Fields): Pick<ModuleC
   if (element === undefined) return {};
   const pathsOf = (name: string): string[] =>
     childrenOf(element, name).map((child) => resolve('/', fields.text(child, 'path')));
-  return { inspect: { compared: pathsOf('compare'), ignored: pathsOf('ignore') } };
+  return {
+    inspect: {
+      compared: pathsOf('compare'),
+      ignored: pathsOf('ignore'),
+      ...(fields.on(element, 'observe') && { observes: true }),
+    },
+  };
 }
 
 function readHostnames(element: Element | undefined, fields: Fields): VirtualHostname[] {

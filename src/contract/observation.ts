@@ -10,8 +10,44 @@ export interface KeptEqual {
   readonly packages: readonly string[];
 }
 
+export type FileRule =
+  | 'written'
+  | 'stray'
+  | 'tooMany'
+  | 'replicated'
+  | 'otherMirror'
+  | 'compared'
+  | 'read'
+  | 'ignored'
+  | 'identity'
+  | 'system'
+  | 'package'
+  | 'generated'
+  | 'disposable';
+
+/** A file, or a directory with what the application uses in it. */
+export interface UsedFile {
+  readonly path: string;
+  readonly treatment: 'atRisk' | 'replicated' | 'keptEqual' | 'ignored';
+  /** The reason for the treatment. */
+  readonly rule: FileRule;
+  /** That reason in words. */
+  readonly text: string;
+}
+
+/** What one server knows about the files of an application. */
+export interface UsedFiles {
+  readonly node: string;
+  /** How much it has seen since the start. With `opensOnly`, it misses renames and deletions. */
+  readonly observation: 'complete' | 'opensOnly' | 'incomplete' | 'off';
+  readonly files: readonly UsedFile[];
+  /** The packages whose files the application has used. */
+  readonly packages: readonly string[];
+}
+
 /** Each of these throws HF-AGENT-003 if the module is not installed. */
 export interface ObservationCommands {
   /** Includes all that this server has seen until now, and what the others have told it. */
   keptEqual(module: string): Promise<KeptEqual>;
+  files(module: string): Promise<UsedFiles>;
 }

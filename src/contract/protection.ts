@@ -82,6 +82,8 @@ export interface Inspection {
   readonly use?: DataUse | undefined;
   /** What the server needs of the others, and what it has. */
   readonly stocks?: readonly Stock[] | undefined;
+  /** A checksum of the list of observed files that it has compared. */
+  readonly scope?: string | undefined;
   /** A part of it has failed, so a trait that is not listed may still be there. */
   readonly isPartial?: boolean | undefined;
 }

@@ -2,6 +2,7 @@
 import { agentErrors } from '../errors/agent.ts';
 import { attachmentErrors } from '../errors/attachments.ts';
 import { inspectionErrors } from '../errors/inspection.ts';
+import { observationErrors } from '../errors/observation.ts';
 import { liveDrillReasons } from '../errors/drill.ts';
 import { mirrorErrors } from '../errors/mirror.ts';
 import { pathErrors } from '../errors/path.ts';
@@ -170,6 +171,7 @@ const errors = () => ({
   'HF-MIRROR-064': mirrorErrors['HF-MIRROR-064'],
   ...attachmentErrors,
   ...inspectionErrors,
+  ...observationErrors,
   ...pathErrors,
   'HF-AGENT-026': agentErrors['HF-AGENT-026'],
   'HF-AGENT-027': agentErrors['HF-AGENT-027'],

@@ -1,10 +1,11 @@
 /** Runs the programs with which `protect` looks at a server and changes it. */
 import { HoldfastError } from '../errors.ts';
 import { answerOf, isCutShort, NoAnswer } from '../system/answer.ts';
+import { quoted } from '../system/shell-word.ts';
 import { execute } from '../system/spawn.ts';
 import { readUnit, readUnits as readEach, type Unit } from '../system/units.ts';
 
-export { readUnit, type Unit };
+export { quoted, readUnit, type Unit };
 
 const env = { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', HOME: '/root' };
 const options = { env, cwd: '/', timeout: 20_000, maxBuffer: 16 << 20 };
@@ -12,10 +13,6 @@ const changeMs = 600_000;
 
 export const unique = <T>(all: readonly T[]): T[] => [...new Set(all)];
 const linesIn = (text: string): string[] => text.split('\n').filter((line) => line !== '');
-
-/** Returns a text as one word of a shell command. */
-export const quoted = (word: string): string =>
-  /^[\w/.@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 
 /** With these exit statuses, programs say that they do not know one of the names. */
 const notFound: Readonly<Record<string, number>> = { getent: 2, 'dpkg-query': 1 };

@@ -81,6 +81,10 @@ export const hasDynamicPorts = ({ app, checks }: Design): boolean =>
 export const needsProof = ({ app, checks }: Design): boolean =>
   app.mode === 'mirror' && checks?.isPartial === false;
 
+/** Nor do they know this one. */
+export const isObserved = ({ app, checks }: Design): boolean =>
+  app.units.length > 0 && checks?.isPartial === false;
+
 function farmXml(design: Design): Lines {
   const { vips, devices, served } = design;
   const interfaces = unique(devices).map((name) => {
@@ -120,15 +124,15 @@ export function moduleXml(design: Design): string {
     SERVICES: app.units.join(' '),
     ...(ready !== null && 'port' in ready && { PORT: ready.port }),
   };
+  const inspect = (settings: Readonly<Record<string, string>>): Lines =>
+    element('inspect', settings, paths('compare', app.compared), paths('ignore', app.ignored));
   const service = element(
     'service',
     { mode: app.mode, boot: 'auto' },
     app.mode === 'mirror' ? mirrorXml(design) : farmXml(design),
     needsProof(design) ? element('drill', { proof: 'on', every: '7d' }) : [],
     unlessEmpty(element('check', {}, ...monitors)),
-    unlessEmpty(
-      element('inspect', {}, paths('compare', app.compared), paths('ignore', app.ignored)),
-    ),
+    isObserved(design) ? inspect({ observe: 'on' }) : unlessEmpty(inspect({})),
     element(
       'user',
       {},

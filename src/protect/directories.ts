@@ -1,9 +1,13 @@
 /** Finds the directories in which an application keeps its state. */
-import { existsSync, realpathSync, statSync } from 'node:fs';
+import { realpathSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { isDisposable, isWithin, orNull } from '../agent/inspection/places.ts';
 import { findWrites } from '../agent/inspection/writes.ts';
+import { Packages } from '../agent/observation/packages.ts';
+import { belongsToServer } from '../agent/observation/rules.ts';
 import type { PlannedDirectory } from '../contract/protect.ts';
+import { readUnits as readEach } from '../system/units.ts';
+import { dataPlaces, definitionOf, sitePlaces, writableBy } from './belongings.ts';
 import { linesOf, readUnits, type Unit } from './commands.ts';
 
 export interface FoundDirectory extends PlannedDirectory {
@@ -11,15 +15,10 @@ export interface FoundDirectory extends PlannedDirectory {
   readonly given: string;
 }
 
-/** These directories are shared by many programs, but one below them may belong to an application. */
-const shared =
-  /^\/(?:etc|opt|mnt|media|root|tmp|usr(?:\/(?:local|lib|share))?|var(?:\/(?:cache|lib|lib\/(?:private|misc)|local|log|opt|spool|tmp))?)?$/;
-const ofSystem =
-  /^\/(?:boot|dev|proc|run|sys|(?:usr\/)?(?:s?bin|lib\/(?:modules|systemd))|etc\/(?:network|ssh|systemd)|var\/lib\/(?:apt|dpkg|systemd))(?:\/|$)/;
 const usualForState = /^\/(?:srv|var\/(?:lib|spool))\/[^/]/;
 const homeSource = 'the home of its user';
 
-export const belongsToServer = (path: string): boolean => shared.test(path) || ofSystem.test(path);
+export { belongsToServer };
 
 export const realOf = (path: string): string | null => orNull(() => realpathSync.native(path));
 
@@ -42,14 +41,10 @@ export function outermost(all: readonly FoundDirectory[]): FoundDirectory[] {
 const writtenBy = (unit: string): string[] =>
   findWrites({ dirs: [], skip: [], ignored: [] }, { module: '', log: '\0', units: [unit] }, []);
 
-async function packagedWith({ field }: Unit): Promise<string[]> {
-  const file = field('FragmentPath').replace(/^\/usr/, '');
-  if (!file.startsWith('/lib/') || !existsSync('/var/lib/dpkg')) return [];
-  const found = await linesOf('dpkg-query', '--search', file, `/usr${file}`);
-  const owner = found.find((line) => !/^(?:local )?diversion /.test(line));
-  return owner === undefined
-    ? []
-    : linesOf('dpkg-query', '--listfiles', owner.split(/[:,] /)[0] ?? '');
+function packagedWith(unit: Unit): string[] {
+  const dpkg = new Packages();
+  const owners = [...dpkg.ownersOf([definitionOf(unit)]).values()].flat();
+  return owners.flatMap((name) => dpkg.pathsOf(name));
 }
 
 async function guessesFor(unit: Unit, users: readonly string[]): Promise<FoundDirectory[]> {
@@ -59,9 +54,7 @@ async function guessesFor(unit: Unit, users: readonly string[]): Promise<FoundDi
       .words('WorkingDirectory', 'ReadWritePaths', 'ExecStart')
       .map((word) => word.replace(/^[^/]*[=!+-]/, '')),
     [homeSource]: accounts.map((line) => line.split(':')[5] ?? ''),
-    'part of its package': await packagedWith(unit),
-    'named after its user': users.map((user) => `/var/lib/${user}`),
-    'named after the unit': [`/var/lib/${unit.id.replace(/\.\w+$/, '')}`],
+    'part of its package': packagedWith(unit),
   };
   return Object.entries(sources).flatMap(([source, paths]) =>
     paths
@@ -109,4 +102,24 @@ export async function stateOf(
     ),
     ...writtenBy(unit.id).flatMap((file) => directoryAt(dirname(file), `${file} is open`)),
   ];
+}
+
+/** Returns the directories in which the `users` may write, unless one of the `others` uses them. */
+export async function ownedBy(
+  users: readonly string[],
+  others: readonly string[],
+): Promise<FoundDirectory[]> {
+  const peers = users.length === 0 ? [] : await readEach(others, { properties: ['User'] });
+  const found: FoundDirectory[] = [];
+  for (const user of users) {
+    // What several services may write belongs to none of them, but helpers share a site's user.
+    const isShared = peers.some(({ field }) => field('User') === user);
+    const paths = await writableBy(user, isShared ? sitePlaces : dataPlaces);
+    found.push(...paths.flatMap((path) => directoryAt(path, `${user} may write there`)));
+  }
+  if (found.length === 0) return [];
+  const sharing = peers.filter(({ field }) => users.includes(field('User'))).map(({ id }) => id);
+  const tenants = await tenantsOf(found, users, sharing);
+  const taken = [...others.flatMap(writtenBy), ...tenants.map(({ dir }) => dir)];
+  return found.filter(({ path }) => !taken.some((one) => isWithin(one, [path])));
 }

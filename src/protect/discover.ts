@@ -2,6 +2,8 @@
 import { existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { isWithin, orNull, textOf } from '../agent/inspection/places.ts';
+import { outermostOf } from '../agent/observation/learned.ts';
+import { isCommonFolder, treeOf } from '../agent/observation/rules.ts';
 import type { RunningService } from '../contract/agent.ts';
 import type { ProtectOrder } from '../contract/protect.ts';
 import { HoldfastError } from '../errors.ts';
@@ -10,12 +12,14 @@ import { inspectPreset } from '../presets/ask.ts';
 import { namesUnit, presetOf, readPresets } from '../presets/catalogue.ts';
 import type { Preset } from '../presets/preset.ts';
 import type { Attachments } from './attachments.ts';
+import { definitionOf, isOfServer, packagedConfiguration, packagesOf } from './belongings.ts';
 import { linesOf, readUnits, type Unit, unique } from './commands.ts';
 import {
   belongsToServer,
   directoryAt,
   type FoundDirectory,
   outermost,
+  ownedBy,
   realOf,
   stateOf,
   tenantsOf,
@@ -112,15 +116,17 @@ function filesOf({ words }: Unit): string[] {
     .filter((path) => /^\/(?:etc|opt|usr)\//.test(path) && orNull(() => statSync(path).isFile()));
 }
 
-function configurationOf(unit: Unit): string[] {
-  const name = unit.id.replace(/(?:-server)?(?:@.*)?\.\w+$/, '');
-  const paths = [
-    `/etc/${name}`,
-    `/etc/${name}.conf`,
-    ...unit.words('EnvironmentFiles'),
+/** Returns the configuration and the code that units and their packages name. */
+function configurationOf(units: readonly Unit[]): string[] {
+  const named = units.flatMap((unit) => [
+    ...unit.words('ConfigurationDirectory').map((name) => `/etc/${name}`),
+    ...unit.words('EnvironmentFiles', 'WorkingDirectory'),
     ...filesOf(unit),
+  ]);
+  return [
+    ...packagedConfiguration(units.map(definitionOf)),
+    ...named.filter((path) => /^\/(?:etc|opt)\//.test(path)).map(treeOf),
   ];
-  return paths.filter((path) => path.startsWith('/etc/'));
 }
 
 export async function discover({ order, services }: DiscoveryOrder) {
@@ -161,7 +167,18 @@ export async function discover({ order, services }: DiscoveryOrder) {
   const searched = await Promise.all(
     unknown.map(async (unit) => stateOf(unit, await usersOf(unit, services), others)),
   );
-  const found = [...known, ...searched.flat()];
+  const usersIn = async (some: readonly Unit[]): Promise<string[]> =>
+    unique((await Promise.all(some.map((unit) => usersOf(unit, services)))).flat());
+  // The preset of a web server knows nothing about the data of its sites.
+  const hosts = working.filter((unit) => presetFor(unit)?.mode === 'farm');
+  const needless = presets.flatMap((one) => one.ignore ?? []);
+  const owned = await ownedBy(await usersIn([...unknown, ...hosts]), others);
+  const found = [
+    ...known,
+    ...searched.flat(),
+    ...owned.filter(({ path }) => !isWithin(path, needless)),
+  ];
+  const unshared = isFarm ? outermost(found).map(({ path }) => path) : [];
   const left = (order.ignore ?? []).map((path) => realOf(path) ?? resolve('/', path));
   const { all: directories, given } = chosenDirectories(isFarm ? [] : found, order, left);
   const isLocal = (path: string): boolean =>
@@ -170,14 +187,16 @@ export async function discover({ order, services }: DiscoveryOrder) {
       path,
       directories.map((one) => one.path),
     );
-  const pids = answers.flatMap(([, { processes = [] }]) => processes);
-  const users = unique((await Promise.all(working.map((unit) => usersOf(unit, services)))).flat());
+  const pids = answers.flatMap(([, finding]) => finding.processes ?? []);
+  const users = await usersIn(working);
+  const processes = services
+    .filter(({ unit }) => idsOf(working).includes(unit ?? ''))
+    .flatMap((one) => one.processes.map(({ pid }) => pid));
   const compared = [
     ...presets.flatMap((one) => one.compare ?? []),
     ...answers.flatMap(([, finding]) => finding.compared ?? []),
-    ...unknown.flatMap(configurationOf),
-    ...(hasUnknown ? users.map((user) => `/etc/${user}`) : []),
-  ];
+    ...configurationOf(unknown),
+  ].filter((path) => !isOfServer(path) && !isCommonFolder(path));
   const certain = [...given, ...known].map(({ path }) => path);
   const guessed = directories.filter(({ path }) => !certain.includes(path));
   const syncs =
@@ -199,7 +218,7 @@ export async function discover({ order, services }: DiscoveryOrder) {
     /** Other services that would lose a directory on the secondary, where it is read-only. */
     tenants: await tenantsOf(guessed, users, others),
     /** The state that each server of a farm keeps for itself. */
-    unshared: isFarm ? outermost(found).map(({ path }) => path) : [],
+    unshared,
     stopped: idsOf(named.filter(({ isActive }) => !isActive)),
     /** These may end when they are idle, because a socket starts them again. */
     onDemand: idsOf(
@@ -212,7 +231,9 @@ export async function discover({ order, services }: DiscoveryOrder) {
     users,
     ports: await portsOf(working, services, pids),
     needed: unique(working.flatMap(filesOf)).filter(isLocal),
-    compared: unique(compared).filter(isLocal),
-    ignored: unique([...presets.flatMap((one) => one.ignore ?? []), ...left]),
+    compared: outermostOf(compared).filter(isLocal),
+    // With --farm, the administrator has chosen that each server keeps its own state.
+    ignored: unique([...needless, ...left, ...(order.farm === true ? unshared : [])]),
+    ...({ packages: packagesOf(working, processes) } as { packages?: string[] }),
   };
 }

@@ -22,7 +22,7 @@ import { type Application, type discover, wrongValue } from './discover.ts';
 import { rehearsalSteps } from './first-rehearsal.ts';
 import { chooseDelivery } from './flood-trial.ts';
 import { type ServerSurvey, surveyMs } from './local-server.ts';
-import { type Design, hasDynamicPorts, moduleXml, type Ready } from './design.ts';
+import { type Design, hasDynamicPorts, isObserved, moduleXml, type Ready } from './design.ts';
 import { differences, doubts, obstaclesOn } from './obstacles.ts';
 import {
   isFixed,
@@ -465,6 +465,11 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
       ...notesOf(design),
       ...attachments.notes,
       ...laterPortNotes(design),
+      ...(isObserved(design)
+        ? [
+            `From the restart on, Holdfast observes which files the application uses. \`holdfast files ${module}\` lists them.`,
+          ]
+        : []),
       ...delivery.notes,
       ...checked.notes,
       ...comparison.notes,

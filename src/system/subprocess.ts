@@ -25,6 +25,7 @@ export type TaskName =
   | 'restore'
   | 'scripts'
   | 'trace'
+  | 'observation'
   | 'use';
 export type Task = (input: never) => Promise<unknown>;
 

@@ -47,6 +47,9 @@ export interface CheckPorts extends Omit<CheckerDeps, 'report' | 'state' | 'modu
   readonly reboot: (module: ModuleConfig, by: Why) => void;
   /** Without it, no health gate fails open. */
   readonly members?: MemberHealth;
+  readonly observation?:
+    | { beforeScript(config: ModuleConfig, script: string): Promise<void> }
+    | undefined;
   /** Resolves when the applications that run with a module have stopped. */
   readonly untilFollowersStop?: (module: string, signal: AbortSignal) => Promise<void>;
 }

@@ -35,6 +35,7 @@ export class Supervisor {
   readonly #gate: ReadyWatch;
   readonly #checks: ModuleChecks;
   readonly #members: CheckPorts['members'];
+  readonly #observation: CheckPorts['observation'];
   readonly #beforeStop: (signal: AbortSignal) => Promise<void>;
 
   constructor(
@@ -45,6 +46,7 @@ export class Supervisor {
   ) {
     this.#config = config;
     this.#members = checks.members;
+    this.#observation = checks.observation;
     this.#beforeStop = async (signal) => checks.untilFollowersStop?.(config().name, signal);
     this.#scripts = new ModuleScripts(config, ports, tell);
     this.#checks = new ModuleChecks(config(), checks, {
@@ -84,7 +86,8 @@ export class Supervisor {
     switch (effect.kind) {
       case 'run': {
         const isOrderlyStop = effect.script === 'stop_prim' && !effect.force;
-        return this.#scripts.run(effect, isOrderlyStop ? this.#beforeStop : undefined);
+        const observe = async () => this.#observation?.beforeScript(this.#config(), effect.script);
+        return this.#scripts.run(effect, isOrderlyStop ? this.#beforeStop : observe);
       }
       case 'cancel':
         return this.#scripts.cancel();

@@ -6,8 +6,7 @@ import { trait } from '../../core/protection/traits.ts';
 import type { Trait } from '../../contract/protection.ts';
 import { isWithin, orNull } from './places.ts';
 
-/** These limits apply to each compared path. Files beyond the limit of bytes are compared by their size. */
-const entriesMax = 1000;
+/** This applies to each compared path. Files beyond it are compared by their size. */
 const bytesMax = 8 << 20;
 /** A directory with more files is described by one trait, because traits travel between the servers. */
 const namedMax = 100;
@@ -34,6 +33,7 @@ export function traitsOfPath(
   label: string,
   ignored: readonly string[],
   key: string,
+  entriesMax = 1000,
 ): readonly Trait[] | null {
   const traits: Trait[] = [];
   const paths = [root];

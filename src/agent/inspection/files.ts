@@ -4,6 +4,9 @@ import { dirname, join } from 'node:path';
 import type { RiskFinding, Trait } from '../../contract/protection.ts';
 import { isSameReason, type Reason, reason } from '../../messages/reason.ts';
 import { inspectAttachments } from './attachments.ts';
+import { quoted } from '../../system/shell-word.ts';
+import { keptEqualBy } from '../observation/learned.ts';
+import { type Usage, type UsageOrder, usageOf } from '../observation/usage.ts';
 import { traitsOfPath } from './checksums.ts';
 import { findLinks, isLeftOut, reportedMax, type Scope } from './links.ts';
 import { isWithin, type Mount, needsNoCopy, orNull, readMounts, replicatedType } from './places.ts';
@@ -26,6 +29,8 @@ export interface FilesOrder extends Scope, Application {
   readonly key: string;
   /** What earlier inspections have found. */
   readonly known: Known;
+  /** Present if the application is observed. */
+  readonly observed?: UsageOrder | undefined;
 }
 
 export interface Known {
@@ -40,10 +45,13 @@ export interface FilesAnswer {
   readonly known: Known;
   /** What to search for links in the background, or null if nothing is left. */
   readonly unsearched: Scope | null;
+  readonly usage?: Usage | undefined;
 }
 
 /** So many directory entries are read at each inspection. */
 const entriesMax = 5000;
+/** So many entries may be in one compared path of an observed module, which includes its code. */
+const treeEntriesMax = 50_000;
 
 export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
   const { role, root, key, known } = order;
@@ -55,6 +63,8 @@ export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
   const escapes = links?.escapes ?? [];
   const app = { ...order, units: units.names };
   const writes = role === 'serving' && dirs.length > 0 ? findWrites(scope, app, known.writes) : [];
+  const usage = order.observed && usageOf(order.observed, writes);
+  const equal = usage && keptEqualBy(order, usage.learned);
   const shortages = [...dirs, order.state].flatMap((dir) => shortagesAt(dir, mounts, order));
   const findings = [
     ...units.lacks.map((lack) => ({ reason: lack, blocksSwap: role === 'standby' })),
@@ -66,23 +76,29 @@ export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
       reason: reason('HF-RISK-070', { link, path }),
       blocksSwap: isData,
     })),
-    ...writes.map((file) => ({
+    ...(usage ? [] : writes).map((file) => ({
       reason: reason('HF-RISK-072', { file, path: dirname(file) }),
       blocksSwap: false,
     })),
   ];
   const traits = [...units.traits];
   // The configuration that is in force is compared by its signature, and replicated files by `verify`.
-  const ignored = [...order.ignored, ...dirs, join(root, 'conf/userconfig.xml')];
-  for (const label of ['bin', 'conf', ...order.compared]) {
+  const ignored = [...(equal ?? order).ignored, ...dirs, join(root, 'conf/userconfig.xml')];
+  for (const label of ['bin', 'conf', ...(equal?.paths ?? order.compared)]) {
     const path = label.startsWith('/') ? label : join(root, label);
-    const found = traitsOfPath(path, label, ignored, key);
+    const found = traitsOfPath(path, label, ignored, key, usage && treeEntriesMax);
     if (found !== null) traits.push(...found);
-    else findings.push({ reason: reason('HF-RISK-065', { path }), blocksSwap: false });
+    else {
+      const why = usage
+        ? reason('HF-RISK-105', { path: quoted(path) })
+        : reason('HF-RISK-065', { path });
+      findings.push({ reason: why, blocksSwap: false });
+    }
   }
   return {
     findings,
     traits,
+    usage,
     known: {
       links: escapes.map(({ link }) => link),
       writes,

@@ -17,6 +17,10 @@ import { listedUnits } from '../app/listed-units.ts';
 import { ineffectiveTracks } from '../float/trial.ts';
 import type { Hosted } from '../hosted-module.ts';
 import type { NodeContext } from '../node-parts.ts';
+import { doubtAbout, findingsOf } from '../observation/findings.ts';
+import { isObserved } from '../observation/recorder.ts';
+import type { Observation } from '../observation/service.ts';
+import { checksumOf } from './checksums.ts';
 import type { inspectFiles, Known, Role } from './files.ts';
 import type { Scope, searchLinks } from './links.ts';
 import { inspectDevices, inspectFirewall, inspectPort } from './network.ts';
@@ -26,7 +30,9 @@ import { judgePrerequisites } from './script.ts';
 export type InspectionPorts = Pick<
   NodeContext,
   'paths' | 'node' | 'fabric' | 'journal' | 'secret' | 'hosted' | 'modules'
->;
+> & {
+  readonly observation?: Pick<Observation, 'prepare' | 'learn'>;
+};
 
 type Part = Omit<Inspection, 'wallMs'>;
 
@@ -95,6 +101,7 @@ async function inspectIfSteady(ports: InspectionPorts, module: string): Promise<
       findings: parts.flatMap((one) => one.findings),
       traits: [...traits.values()],
       ...(parts[0].stocks && { stocks: parts[0].stocks }),
+      ...(parts[1].scope && { scope: parts[1].scope }),
       isPartial: parts.some((one) => one.isPartial),
     };
   });
@@ -165,7 +172,9 @@ async function lookAtFiles(look: Look): Promise<Part> {
   const { state, log: logs } = ports.paths;
   const { root, log } = moduleDirs(ports.paths, module);
   const others = [...ports.modules()].flatMap(([, one]) => (one === hosted ? [] : dirsOf(one)));
+  const prepared = isObserved(config) ? await ports.observation?.prepare(hosted) : undefined;
   const order = {
+    observed: prepared?.order,
     ...{ module, role, key, root, log, state },
     dirs: dirsOf(hosted),
     skip: config.rfs?.directories[0]?.skip ?? [],
@@ -180,7 +189,16 @@ async function lookAtFiles(look: Look): Promise<Part> {
     memory.known = answer.known;
     memory.fileTraits = answer.traits;
     if (answer.unsearched !== null) void searchAll(look, answer.unsearched);
-    return answer;
+    const { usage } = answer;
+    if (prepared === undefined || usage === undefined) return answer;
+    await ports.observation?.learn(hosted, usage.learned);
+    const doubt = role === 'serving' ? doubtAbout(config, usage, prepared.failure) : null;
+    const doubts = doubt === null ? [] : [{ reason: doubt, blocksSwap: false }];
+    return {
+      ...answer,
+      findings: [...answer.findings, ...findingsOf(config, usage), ...doubts],
+      scope: checksumOf(key, JSON.stringify(usage.learned)),
+    };
   } catch (error) {
     const why = reason('HF-RISK-050', { reason: messageOf(error) });
     const findings = [{ reason: why, blocksSwap: false }];

@@ -9,14 +9,15 @@ const identity = anyOf(String.raw`
   /etc/(?:passwd|group|g?shadow|sub[ug]id)[-+]? /etc/krb5\.keytab /etc/ssh/ssh_host_[^/]*
   /etc/(?:network|netplan|NetworkManager|systemd/network|resolv\.conf|resolvconf|udev|cloud)
   /etc/(?:lvm|mdadm|iscsi/initiatorname\.iscsi|nvme) /etc/ssl/\w+/ssl-cert-snakeoil\.\w+
-  /(?:etc|var/lib)/holdfast(?:-witness)? /var/lib/(?:dbus|systemd) /root/\.ssh /boot`);
+  /(?:etc|var/lib)/holdfast(?:-witness)? /var/lib/(?:dbus|systemd) /(?:root|home/[^/]+)/\.ssh /boot`);
 
 const system = anyOf(String.raw`
   /etc/(?:localtime|timezone|environment|profile|profile\.d|bash\.bashrc|shells|motd|networks)
   /etc/(?:nsswitch|host|gai|locale|ld\.so)\.conf /etc/(?:default/locale|locale\.gen|login\.defs)
   /etc/(?:pam\.d/common-[^/]*|selinux|apt|dpkg|rc.\.d|os-release|debian_version)
   /etc/systemd/(?:\w+\.conf|system/[^/]*\.(?:wants|requires)) /root/\.(?:profile|bashrc)
-  /var/lib/(?:apt|dpkg|rpm|ucf|sss|sudo) /usr/lib/(?:holdfast|modules) /usr/sbin/policy-rc\.d`);
+  /var/lib/(?:apt|dpkg|rpm|ucf|sss|sudo) /usr/lib/(?:holdfast[^/]*|modules) /usr/sbin/policy-rc\.d
+  /etc/cron(?:tab|\.\w+) /var/(?:spool/cron|backups) /usr/local/(?:lib/systemd|bin/holdfast[^/]*)`);
 
 const generated = anyOf(String.raw`
   /etc/(?:ld\.so\.cache|alternatives|\.java) /usr/lib/(?:locale|udev/hwdb\.bin) /usr/share/mime
@@ -40,3 +41,14 @@ export const isGenerated = (path: string): boolean => generated.test(path);
 
 /** Returns true for a directory that cannot be replicated, because the secondary needs it too. */
 export const belongsToServer = (path: string): boolean => shared.test(path) || ofSystem.test(path);
+
+const common =
+  /^\/(?:srv|home(?:\/[^/]+)?|etc\/(?:default|ssl(?:\/(?:certs|private))?)|usr\/local\/(?:s?bin|etc|lib|share))$/;
+
+/** Returns true for a directory that is never taken as a whole, unless the administrator says so. */
+export const isCommonFolder = (path: string): boolean => belongsToServer(path) || common.test(path);
+
+const tree = /^\/(?:opt|srv|var\/www|usr\/local\/(?:lib|share))\/[^/]+/;
+
+/** Code and pages are read on demand, so one of their files stands for the whole installation. */
+export const treeOf = (path: string): string => tree.exec(path)?.[0] ?? path;

@@ -48,6 +48,7 @@ const inspection = z.object({
   stocks: z
     .array(z.object({ word: z.enum(['needs', 'has']), kind: text, names: z.array(text) }))
     .optional(),
+  scope: text.optional(),
   isPartial: flag.optional(),
   use: dataUse.optional(),
   failure: text.nullable(),

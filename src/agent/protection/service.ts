@@ -139,8 +139,19 @@ export class ProtectionService implements ProtectionCommands {
     return { ...status, protection: this.#judge(status).shown };
   }
 
-  inspect(module: string, limitMs = inspectionLimitMs + tickMs): Promise<Protection> {
-    return this.#renew(module, limitMs, false);
+  async inspect(module: string, limitMs = inspectionLimitMs + tickMs): Promise<Protection> {
+    const endMs = this.#ports.nowMs() + limitMs;
+    const first = await this.#renew(module, limitMs, false);
+    const leftMs = endMs - this.#ports.nowMs();
+    // The servers inspect at the same time, so what one of them has learned needs another round.
+    const isBehind = first.risks.some(({ id }) => id === 'HF-RISK-106');
+    return isBehind && leftMs > 0 ? this.#renew(module, leftMs, false) : first;
+  }
+
+  /** Has a module inspected again on this server, as soon as that disturbs nothing. */
+  makeDue(module: string): void {
+    this.#watched.get(module)?.inspector.makeDue();
+    this.#changed();
   }
 
   /** Probes the virtual IPs of a module on all of its servers now. */

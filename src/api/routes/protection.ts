@@ -26,6 +26,17 @@ export function protectionRoutes({ agent }: RouteContext): Route[] {
       audit: 'console',
       handle: async ({ params }) => json(await commands().inspect(of(params))),
     }),
+    route({
+      method: 'GET',
+      path: '/modules/:module/files',
+      role: 'control',
+      summary: 'The files that the application uses on this server, and what becomes of each',
+      answer: 'UsedFiles',
+      async handle({ params }) {
+        if (agent.observation === undefined) throw new HoldfastError('HF-RISK-045');
+        return json(await agent.observation.files(of(params)));
+      },
+    }),
     {
       method: 'GET',
       path: '/modules/:module/risks',

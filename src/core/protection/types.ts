@@ -56,6 +56,8 @@ export interface Condition {
 }
 
 export interface InspectionResult {
+  /** A checksum of the list of observed files that it has compared. */
+  readonly scope?: string | undefined;
   readonly wallMs: number;
   readonly findings: readonly RiskFinding[];
   readonly traits: readonly Trait[];

@@ -33,6 +33,7 @@ export function judge(evidence: Evidence): Judgement {
     ...arbiterRisks(evidence),
     ...lacking,
     ...servers.flatMap(proofRisks),
+    ...(haveOneScope(servers) ? [] : [risk('HF-RISK-106', null, {}, { alerts: 'late' })]),
     // A server that is left alone has no observer either, which need not be said twice.
     ...(weaknesses.length === 0 ? observed.filter(lacksEvidence) : []),
   ];
@@ -202,11 +203,18 @@ function findingRisks({ node, inspection, isOutdated }: ReportingServer): Judged
   });
 }
 
+/** Returns false while one server has compared a file of which another has not heard yet. */
+function haveOneScope(servers: readonly ReportingServer[]): boolean {
+  const running = servers.filter((one) => !isStopped(one) && !one.isOutdated);
+  return new Set(running.flatMap(({ inspection }) => inspection?.scope ?? [])).size <= 1;
+}
+
 /** Returns one risk for each trait in which the servers differ, or that only some of them have. */
 function traitRisks(servers: readonly ReportingServer[]): JudgedRisk[] {
   const known = servers.flatMap(({ node, inspection, isOutdated }) => {
     if (inspection === null || isOutdated) return [];
-    const isWhole = inspection.failure === null && inspection.isPartial !== true;
+    const isWhole =
+      inspection.failure === null && inspection.isPartial !== true && haveOneScope(servers);
     return { node, isWhole, traits: new Map(inspection.traits.map((one) => [one.name, one])) };
   });
   const names = new Set(known.flatMap(({ traits }) => [...traits.keys()]));

@@ -31,7 +31,13 @@ function isTooNew(symbol: string): boolean {
   return limit === undefined || version.localeCompare(limit, 'en', { numeric: true }) > 0;
 }
 
-const programs = ['holdfastd', 'holdfast-probe', 'holdfast-replica', 'holdfast-witness'];
+const programs = [
+  'holdfastd',
+  'holdfast-observer',
+  'holdfast-probe',
+  'holdfast-replica',
+  'holdfast-witness',
+];
 const addons = readdirSync(dirname(builtFile('holdfastd'))).filter((name) =>
   name.endsWith('.node'),
 );

@@ -1,0 +1,44 @@
+/** files: shows what the application of a module uses, and what becomes of it at a takeover. */
+import type { Command } from 'commander';
+import type { UsedFile, UsedFiles } from '../../contract/observation.ts';
+import { table } from '../format.ts';
+import {
+  act,
+  chosenModule,
+  type CommonOptions,
+  oneAgent,
+  printJson,
+  type Run,
+  withModuleOnOneNode,
+} from '../run.ts';
+
+const treatments: Readonly<Record<UsedFile['treatment'], string>> = {
+  atRisk: 'at risk',
+  replicated: 'replicated',
+  keptEqual: 'kept equal',
+  ignored: 'ignored',
+};
+
+const extents: Readonly<Record<UsedFiles['observation'], string>> = {
+  complete: 'has observed the application since its start',
+  opensOnly: 'sees which files are opened, but its kernel does not show renames and deletions',
+  incomplete: 'has not observed the application since its start, so this list may lack files',
+  off: 'does not observe the application; that needs units in SERVICES, and <inspect observe="on">',
+};
+
+export function filesCommand(program: Command, run: Run): void {
+  const command = program
+    .command('files')
+    .description("show which of an application's files are replicated, kept equal or ignored");
+  act(run, withModuleOnOneNode(command), async (options: CommonOptions, argument) => {
+    const { io } = run;
+    const client = oneAgent(run, options, 'files');
+    const module = await chosenModule(client, 'files', options.module ?? argument);
+    const path = `/modules/${encodeURIComponent(module)}/files`;
+    const used: UsedFiles = await client.ask({ method: 'GET', path, timeoutMs: 120_000 });
+    if (options.json === true) return printJson(io, used);
+    const rows = used.files.map((one) => [treatments[one.treatment], one.path, one.text]);
+    io.out(table(['TREATMENT', 'PATH', 'WHY'], rows, io.color));
+    io.out(`${used.node} ${extents[used.observation]}.\n`);
+  });
+}

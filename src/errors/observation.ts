@@ -1,0 +1,34 @@
+/** What observing an application can find. Each {path} is a word of the shell. */
+const ignore = '`holdfast protect {module} --ignore {path}`';
+
+export const observationErrors = {
+  'HF-RISK-100': {
+    sentence: 'the files that the application uses cannot be observed: {reason}',
+    hint: 'The observer needs cgroup v2, fanotify, and BPF with BTF. If this server cannot have them, check `holdfast files {module}` yourself, and run `holdfast risk accept HF-RISK-100 {module}`.',
+  },
+  'HF-RISK-101': {
+    sentence:
+      'the application was not observed all the time since its start, so it may use unknown files',
+    hint: 'Run `holdfast restart {module}` on that server when a restart suits you.',
+  },
+  'HF-RISK-102': {
+    sentence: 'the application writes in {path}, which is not replicated',
+    hint: `Run \`holdfast protect {module} --dir {path}\`. If a takeover does not need these files, run ${ignore} instead.`,
+  },
+  'HF-RISK-103': {
+    sentence: 'the application writes in {path}, and the other servers do not get these files',
+    hint: `If each server may have its own, run ${ignore}. Otherwise, the application needs a mirror: unprotect it, and protect it again with --dir.`,
+  },
+  'HF-RISK-104': {
+    sentence: 'the application writes {path}, whose directory belongs to the whole server',
+    hint: `If a takeover does not need the file, run ${ignore}. Otherwise, let the application keep it in a replicated directory.`,
+  },
+  'HF-RISK-105': {
+    sentence: 'the application reads from {path}, which has too many files to be kept equal',
+    hint: `For a mirror, run \`holdfast protect {module} --dir {path}\`. If you deploy these files to all servers yourself, run ${ignore}.`,
+  },
+  'HF-RISK-106': {
+    sentence: 'the application uses new files, which not all servers have compared yet',
+    hint: 'This ends by itself. `holdfast risk list {module}` compares them now.',
+  },
+} as const;
