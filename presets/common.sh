@@ -207,9 +207,22 @@ value_of() {
     printf '%s\n' "$2" | sed -n "s/^$1\s\s*//p"
 }
 
-# expect_port APPLICATION PORTS: reports that the module's port is not among these.
+# has_other_server PATTERN: succeeds if the module also has a server with another command.
+has_other_server() {
+    printf '%s\n' "$SERVICES" | grep -q '[^ ,;][ ,;][ ,;]*[^ ,;]' || return
+    for candidate in $(printf %s "$SERVICES" | tr ',;' '  '); do
+        case $(unit_property Type "$candidate") in
+            '' | oneshot) ;;
+            *) unit_property ExecStart "$candidate" | grep -qE "$1" || return 0 ;;
+        esac
+    done
+    return 1
+}
+
+# expect_port APPLICATION PORTS PATTERN: reports that the module's port is not among these, unless
+# it may be that of another program, such as a web server.
 expect_port() {
-    [ -z "$PORT" ] || printf '%s\n' "$2" | grep -qwE "$PORT|unknown" ||
+    [ -z "$PORT" ] || printf '%s\n' "$2" | grep -qwE "$PORT|unknown" || has_other_server "$3" ||
         problem "At its next start, $1 will not listen on the port that the module checks." \
             "Set its port to $PORT again, or change the port in the module's userconfig.xml."
 }
