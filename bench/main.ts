@@ -52,6 +52,10 @@ const benches: Readonly<Record<string, Entry>> = {
     question: 'what do the path probes cost each server?',
     load: () => import('./probe-cost.ts'),
   },
+  'observe-cost': {
+    question: 'what does observing their files cost PostgreSQL and nginx?',
+    load: () => import('./observe-cost.ts'),
+  },
   'dead-port': {
     question: 'how long do clients wait when a switch port dies with its link up?',
     load: () => import('./dead-port.ts'),

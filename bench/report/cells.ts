@@ -22,6 +22,7 @@ const places: readonly (readonly [id: RegExp, row: string, column: string])[] = 
   [/^mirror-keepalived-(.+)$/, 'power: Holdfast $1', 'x keepalived'],
   [/^mirror-power-p50-(.+)$/, 'power: Holdfast $1', 'p50'],
   [/^mirror-power-(.+)$/, 'power: Holdfast $1', 'max'],
+  [/^observe-cost-(.+)$/, '$1', 'cost %'],
   [/^probe-cost$/, '', 'probes'],
   [/^resync-loaded-(.+)$/, '$1 %', 'of idle'],
   [/^resync-speed-(.+)$/, '$1 %', 'of limit'],

@@ -73,6 +73,11 @@ const goals: readonly Goal[] = [
     ids: ['probe-cost'],
   },
   {
+    what: 'observing the files of PostgreSQL and of a static nginx',
+    toReach: '<= 2 % of their throughput',
+    ids: ['observe-cost'],
+  },
+  {
     what: 'PostgreSQL: from a power failure to the first commit',
     toReach: '<= 0.2 x Patroni at its shortest timeouts',
     ids: ['first-commit'],

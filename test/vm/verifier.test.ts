@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { collect } from '../../src/lab/tool.ts';
+import { hooks } from '../../src/native/observer.ts';
 import { packageRoot } from '../../src/system/version.ts';
 import { compileBpf } from './compile.ts';
 import { machine, qemu, vmFolder } from './qemu.ts';
@@ -26,30 +27,50 @@ load() {
     echo "refused $1"
   fi
 }
+busybox mount -t sysfs sysfs /sys
 # All objects but one must load without nf_conntrack.
 for object in *.bpf.o; do
   [ $object = farm_conntrack.bpf.o ] || load $object
 done
-busybox mount -t sysfs sysfs /sys
 for module in crc32c_generic libcrc32c nf_defrag_ipv4 nf_defrag_ipv6 nf_conntrack; do
   busybox insmod $series.modules/$module.ko
 done
 load farm_conntrack.bpf.o
+# These kernels lack the observer's tracepoint, so this is where its kprobe is tested.
+for type in proc cgroup2 tmpfs; do busybox mount -t $type $type /$type; done
+unit=/cgroup2/system.slice/app.service
+busybox mkdir -p $unit /tmpfs/in
+echo >/tmpfs/in/key; echo >/tmpfs/old; busybox ln -s in/key /tmpfs/link
+{
+  printf 'watch\\t/accesses\\tapp.service\\nstart\\t/accesses\\n'
+  for _ in $(busybox seq 120); do [ -s /accesses ] || busybox sleep 1; done
+  sh -c "echo 0 >$unit/cgroup.procs; busybox cat /tmpfs/link >>/tmpfs/old; busybox rm /tmpfs/link"
+  busybox rm /lock
+} | ./holdfast-observer /lock /cgroup2 observer.bpf.o ${hooks.join(' ')}
+busybox cat /accesses
 # This waits until the console has sent everything.
 stty sane
 `;
 
+const observed = [
+  'ok kprobe',
+  'read /tmpfs/in/key\t/tmpfs/link',
+  'write /tmpfs/old',
+  'write /tmpfs/link',
+];
+
 const pack = `
 programs="/bin/sh $(which bpftool busybox stty tail uname)"
-cp -L --parents $programs $(ldd $programs 2>/dev/null | grep -o '/[^ :]* ' | sort -u) .
+cp -L --parents $programs $(ldd $programs holdfast-observer 2>/dev/null | grep -o '/[^ :]* ' | sort -u) .
 cp -r "$1"/*.modules .
-mkdir pins sys
+mkdir pins sys proc cgroup2 tmpfs
 find . ! -name initrd | cpio --quiet -o -H newc >initrd`;
 
 describe("the verifiers of Debian's kernels", { concurrency: true }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-verifier-'));
   before(() => {
-    for (const name of objects) copyFileSync(join(built, name), join(folder, name));
+    for (const name of [...objects, 'holdfast-observer'])
+      copyFileSync(join(built, name), join(folder, name));
     compileBpf('unchecked', folder);
     writeFileSync(join(folder, 'init'), init, { mode: 0o755 });
     execFileSync('sh', ['-ec', pack, 'sh', join(vmFolder, 'kernels')], { cwd: folder });
@@ -71,7 +92,7 @@ describe("the verifiers of Debian's kernels", { concurrency: true }, () => {
       );
       assert.ok(objects.includes('farm.bpf.o'));
       const verdicts = [...objects.map((name) => `accepted ${name}`), 'refused unchecked.bpf.o'];
-      for (const line of [`Linux ${series}.`, ...verdicts]) {
+      for (const line of [`Linux ${series}.`, ...verdicts, ...observed]) {
         assert.ok(stdout.includes(line), `"${line}" is missing:\n${stdout}${stderr}`);
       }
     });

@@ -46,6 +46,7 @@ describe('protect', { skip: lacksForSystemd('nginx', 'busybox-static') }, () => 
       openssl req -x509 -newkey ed25519 -nodes -subj /CN=site -keyout - -out - >/opt/site.pem
       ${unit('app', 'ExecStart=/bin/busybox httpd -f -p 127.0.0.1:9000 -h /etc')}
       systemctl enable --now app nginx`);
+    standby.writeFile('/opt/site.pem', world.primary.readFile('/opt/site.pem'));
     assert.match(await holdfast('protect nginx --vip 10.50.1.1'), /nginx is protected/);
     await untilAnswering('/', 's1,s2');
 
