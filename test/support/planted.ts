@@ -14,7 +14,7 @@ export interface PlantedBug {
   readonly name: string;
   /** Replaces a text that occurs exactly once in a script or a compiled file. */
   readonly edit?: readonly [file: string, right: string, wrong: string];
-  /** A library of the build that is compiled again, because the edited file is its only source. */
+  /** A library or BPF object that is compiled again, because the edited file is its only source. */
   readonly rebuilds?: string;
   /** A bug of holdfast-replica-faulty, for tests that start their engines themselves. */
   readonly engine?: string;
@@ -25,6 +25,11 @@ export interface PlantedBug {
   /** Matches the expected failure, so that a failure for another reason does not count. */
   readonly seen: RegExp;
 }
+
+const bpfFlags = [
+  ...['-O2', '-g', '-target', 'bpf', '-mcpu=v3', '-c'],
+  ...[`-I${packageRoot}/native`, '-I/usr/include/x86_64-linux-gnu'],
+];
 
 /** The bundler appends a number to a name that another module uses too. An edit holds for any such number. */
 function edited([file, right, wrong]: NonNullable<PlantedBug['edit']>): string {
@@ -54,7 +59,9 @@ function plant({ edit, rebuilds, engine, preload }: PlantedBug, layer: string): 
     if (rebuilds !== undefined) {
       const library = join(layer, relative(packageRoot, builtFile(rebuilds)));
       mkdirSync(dirname(library), { recursive: true });
-      execFileSync('g++', ['-std=c++20', '-shared', '-fPIC', '-o', library, join(layer, file)]);
+      const files = ['-o', library, join(layer, file)];
+      if (rebuilds.endsWith('.bpf.o')) execFileSync('clang', [...bpfFlags, ...files]);
+      else execFileSync('g++', ['-std=c++20', '-shared', '-fPIC', ...files]);
     }
   }
   if (preload !== undefined) {

@@ -24,6 +24,7 @@ const shop = `mkdir -p /opt/shop/cgi-bin /etc/acme/live /etc/acme/archive /mnt/q
   ${page('lazy', 'cat /etc/lazy.conf /etc/hostname >/tmp/scratch')}
   ${page('queue', 'echo >/mnt/queue/job; rm /mnt/queue/job')}
   ${page('disk', 'echo >/mnt/disk/file')}
+  mkdir -pm 700 /srv/private /var/lib/private; mount --bind /srv/private /var/lib/private
   chmod +x /opt/shop/cgi-bin/*
   ${unit(
     'shop',
