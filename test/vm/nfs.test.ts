@@ -71,11 +71,11 @@ describe('the preset nfs keeps the contract', () => {
     const [first] = cluster.guests;
     const vip = cluster.lab.vip(1);
     await first.sh(`echo before >${share}/old`);
-    t.diagnostic(
-      await first.sh(
-        `holdfast protect nfs-server --vip ${vip},${cluster.lab.vip(2)} --timing vm -m ${module}`,
-      ),
+    const said = await first.sh(
+      `holdfast protect nfs-server --vip ${vip},${cluster.lab.vip(2)} --timing vm -m ${module}`,
     );
+    t.diagnostic(said);
+    assert.match(said, /cannot be confined.*runs in the kernel/);
     // The client sends its copies all the time, instead of every half a minute.
     await client.sh('sysctl vm.dirty_expire_centisecs=100 vm.dirty_writeback_centisecs=100');
     for (const version of versions) {

@@ -122,15 +122,25 @@ function usedFiles(order: UseOrder, pids: readonly string[], startedWallMs: numb
   return [...found.values()];
 }
 
+/** Reads files without their comments. Whole applications are compared too, so /etc comes first. */
+function* textsOf(roots: readonly string[]) {
+  const rank = (path: string): number => Number(!path.startsWith('/etc/'));
+  let bytesLeft = 8 * limits.bytes;
+  for (const root of roots.toSorted((a, b) => rank(a) - rank(b))) {
+    for (const { path, stat } of filesBelow(real(root))) {
+      if (stat.size > limits.bytes) continue;
+      if ((bytesLeft -= stat.size) < 0) return;
+      yield [path, textOf(path).replace(/^[ \t]*(?:[#;%]|--|\/\/).*/gm, '')] as const;
+    }
+  }
+}
+
 /** Returns the paths that configuration files name, and those that processes were started with. */
 export function pathSettings(
   configuration: readonly string[],
   pids: readonly string[] = [],
 ): PathSetting[] {
-  const files = configuration
-    .flatMap((root) => [...filesBelow(real(root))])
-    .filter(({ stat }) => stat.size <= limits.bytes)
-    .map(({ path }) => [path, textOf(path).replace(/^[ \t]*(?:[#;%]|--|\/\/).*/gm, '')] as const);
+  const files = [...textsOf(configuration)];
   const started = pids.flatMap((pid) =>
     ['cmdline', 'environ'].map(
       (name) => [name, textOf(`/proc/${pid}/${name}`).replaceAll('\0', ' ')] as const,

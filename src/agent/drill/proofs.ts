@@ -113,10 +113,15 @@ export class ModuleProof {
     return failed !== null && (!this.#isRequired || isSameSetup(failed, this.#setup));
   }
 
+  /** Why the sandbox is known to be the cause of failed starts, or null. */
+  get obstacle(): string | null {
+    return this.#stored.obstacle;
+  }
+
   /** Whether the application has really run here as it is now. */
   get hasServed(): boolean {
     const { proof } = this.#stored;
-    return proof?.kind === 'service' && !proof.isUntried && isSameSetup(proof.setup, this.#setup);
+    return proof?.kind === 'service' && isSameSetup(proof.setup, this.#setup);
   }
 
   get isDue(): boolean {

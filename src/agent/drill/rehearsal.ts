@@ -43,8 +43,8 @@ export interface RehearsalOptions {
   readonly candidate?: string;
   /** A rehearsal of this module has passed before. */
   readonly hasPassed?: boolean;
-  /** The application has really run on this server as it is now. */
-  readonly hasServed?: boolean;
+  /** Why a failed start is known to be caused by the sandbox. */
+  readonly obstacle?: string | null;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -106,7 +106,7 @@ async function unitsOrderFor(
   config: ModuleConfig,
   options: RehearsalOptions,
 ): Promise<UnitsOrder | Reason | null> {
-  const { use, candidate = null, hasPassed = false, hasServed = false } = options;
+  const { use, candidate = null, hasPassed = false, obstacle = null } = options;
   if (use === undefined) return null;
   if (config.user?.vars['SERVICES'] === '' && config.rfs === null)
     return reason('HF-DRILL-014', { reason: 'it starts no unit, and the kernel does its work' });
@@ -116,10 +116,7 @@ async function unitsOrderFor(
   if (config.drill?.proof === true && use.dirs.length > 0 && use.reference === null)
     return reason('HF-DRILL-017');
   const leader = leaderOf(config);
-  const doubt =
-    around.doubt ??
-    (leader && `it needs the module ${leader}`) ??
-    (hasServed && candidate === null ? 'it has served here, but fails in the sandbox' : null);
+  const doubt = around.doubt ?? (leader && `it needs the module ${leader}`) ?? obstacle;
   // The sandbox has no way to other machines, so it runs only the requests to this one.
   const own = ['localhost', '127.0.0.1', '::1', ...virtualAddrsOf(config)];
   const requests = config.checks.flatMap((one): Request[] => {
@@ -130,7 +127,13 @@ async function unitsOrderFor(
     return isRequest && own.includes(one.addr) ? [one] : [];
   });
   return {
-    ...{ use, candidate, hasPassed, around: { ...around, doubt }, memoryBytes: memoryOf(config) },
+    ...{
+      use,
+      candidate,
+      hasPassed: hasPassed && obstacle === null,
+      around: { ...around, doubt },
+      memoryBytes: memoryOf(config),
+    },
     requests: requests.map((one) => ({ addr: '', port: 0, path: '', startTimeoutMs: 0, ...one })),
   };
 }

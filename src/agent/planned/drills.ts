@@ -143,9 +143,15 @@ export class Drills implements DrillCommands {
     const proof = await this.#ports.proofs?.open(module);
     if (proof === undefined) return { proof, options: {} };
     await this.#ports.inspect(module, inspectMs);
-    const { all } = await this.#store(module);
-    const hasPassed = all.some(({ kind, outcome }) => kind === 'rehearsal' && outcome === 'passed');
-    return { proof, options: { use: proof.useOrder, hasPassed, hasServed: proof.hasServed } };
+    const store = await this.#store(module);
+    const last = store.lastOf(this.#ports.agent.node).find(({ kind }) => kind === 'rehearsal');
+    const isRefuted = last?.outcome === 'failed' && proof.hasServed;
+    const obstacle =
+      proof.obstacle ?? (isRefuted ? 'it has served here, but fails in a sandbox' : null);
+    const hasPassed = store.all.some(
+      ({ kind, outcome }) => kind === 'rehearsal' && outcome === 'passed',
+    );
+    return { proof, options: { use: proof.useOrder, hasPassed, obstacle } };
   }
 
   async #prove(module: string, signal?: AbortSignal): Promise<ExplainedDrill> {

@@ -71,7 +71,9 @@ function substituteIn(dir: string, there: DataUse, here: DataUse, copy: Copy): S
 
   // So short a name may be part of a path by chance.
   const isDistinct = here.identity.every((name) => name === '' || name.length > 2);
-  const namesakes = fresh
+  // The application may see this server's name on both, or keep data about each of them.
+  const usesOurName = originals.some(({ path }) => asNamedThere(path, dir, here, there) !== path);
+  const namesakes = (usesOurName ? [] : fresh)
     .filter(({ path }) => isBelow(path, dir) && !isLog(path.slice(dir.length)))
     .map(({ path }) => ({ path, original: asNamedThere(path, dir, here, there) }))
     .filter(({ original }) => (isDistinct || theirs.has(original)) && isLeft(original));

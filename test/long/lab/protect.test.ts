@@ -194,7 +194,10 @@ describe('protect', { skip: lacksForSystemd() }, () => {
     await sh(s1, 'mkdir /srv/tally');
     await send('10.50.0.1', 'a');
     await untilStored(s1, 'a');
-    assert.match(await protect('count', 8), /count is at risk\n.*UDP.*\n +HF-PATH-013.*$/);
+    assert.match(
+      await protect('count', 8),
+      /count is at risk\n.*UDP.*\n +HF-PATH-013.*(\n +proof: .*)*$/,
+    );
     assert.equal(await stateOf(s2, 'count.socket'), 'disabled inactive');
     await sh(s1, 'holdfast swap count');
     await send('10.50.1.8', 'b');

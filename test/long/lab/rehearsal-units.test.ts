@@ -125,6 +125,14 @@ describe('a rehearsal of units', { skip: lacksForSystemd('busybox-static') }, ()
     await holdfast('unprotect shut');
   });
 
+  test('keeps read-only mounts and hard links', async () => {
+    await protect('like', 8);
+    await sh(world.standby, 'mount -t tmpfs -o ro none /media; cd /run; echo old >one; ln one two');
+    await onStandby('like', 'echo new >/run/one; grep new /run/two && ! touch /media/file || exit');
+    assertOutcome(await drill('like'), 'passed');
+    await holdfast('unprotect like');
+  });
+
   test('fails beside the data of the primary, as a live drill does', async () => {
     assert.match(await protect('shop', 3), /shop is protected/);
     await onStandby('shop', 'DATA=/srv/shop/fresh');

@@ -71,7 +71,10 @@ class Contract {
     await this.#settled();
     if (running === undefined) await sh(world.primary, fill);
     await this.client.isServed();
-    if (mode !== 'light') await world.untilProtected(this.#name);
+    if (this.#row.isUnconfinable === true) {
+      const onlyRisk = /^.* is not yet proven, and the application cannot be confined.*$/;
+      await world.until(async () => assert.match(await world.inspected(this.#name), onlyRisk));
+    } else if (mode !== 'light') await world.untilProtected(this.#name);
     await sh(world.witness, this.#row.transfer?.begin ?? '');
   }
 
@@ -100,6 +103,9 @@ class Contract {
       await sh(primary, `holdfast swap ${this.#name}`);
       await this.#settled();
       assert.equal(world.primary.name, standby.name);
+      await world.until(async () =>
+        assert.doesNotMatch(await world.inspected(this.#name), /proven|the data that|drill/),
+      );
     } else if (this.#row.mode === 'farm') {
       await sh(standby, `holdfast stop ${this.#name}`);
       await this.client.isServed();

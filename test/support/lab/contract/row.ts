@@ -26,6 +26,8 @@ export interface Row {
   readonly frozen?: RegExp | null;
   /** The risk that they cause, if clients do not need them, so that nothing is restarted. */
   readonly frozenRisk?: RegExp;
+  /** No sandbox can run it, so only the power cut proves its standby. */
+  readonly isUnconfinable?: boolean;
   /** Prepares a host outside the cluster. */
   readonly remote?: string;
   /** A transfer that the client begins before the power cut, and that must be intact after the swap. */

@@ -145,6 +145,7 @@ export const presetRows = {
   podman: {
     ...shopClient,
     mode: 'mirror',
+    isUnconfinable: true,
     packages: ['podman', 'busybox-static'],
     // The root of a server is an overlay, which cannot hold another one. Nor may the server raise its limits,
     // which crun does for a container that has a control group of its own.
@@ -160,6 +161,7 @@ export const presetRows = {
   },
   gateway: {
     mode: 'mirror',
+    isUnconfinable: true,
     packages: ['conntrackd', 'busybox-static'],
     // The download lasts until the client asks for its checksum.
     remote: `ip addr add ${remote}/32 dev lo

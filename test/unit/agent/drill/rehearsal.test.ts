@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Rehearsals } from '../../../../src/agent/drill/rehearsal.ts';
+import { drillDefaults } from '../../../../src/config/drill.ts';
 import { parseClusterConfig, parseModuleConfig } from '../../../../src/config/index.ts';
 import type { ModuleStatus } from '../../../../src/contract/agent.ts';
 import { pathsBelow } from '../../../../src/system/paths.ts';
@@ -15,6 +16,7 @@ const parse = (drill: string) =>
 test('<drill> has defaults and limits', () => {
   const preset = { probe: null, everyMs: null, timeoutMs: 600_000, backlogBytes: 64 * 2 ** 20 };
   assert.deepEqual(config(parse('<drill/>')).drill, preset);
+  assert.deepEqual(drillDefaults, preset);
   assert.deepEqual(config(parse('<drill probe=" p " every=" 1d " scratch="/s"/>')).drill, {
     ...preset,
     probe: 'p',
@@ -28,6 +30,7 @@ test('<drill> has defaults and limits', () => {
     'timeout="0"',
     'backlog="1k"',
     'scratch="s"',
+    'memory="1m"',
   ]) {
     assert.equal(parse(`<drill ${wrong}/>`).errors.length, 1, wrong);
   }
