@@ -20,7 +20,7 @@ import type { ConsoleSocket } from './api/server.ts';
 import { clusterKeys, keyFiles, loadKeys, type NodeKeys } from './cluster/certificates/pki.ts';
 import { Authority } from './cluster/certificates/authority.ts';
 import { followRename } from './cluster/membership/rename-files.ts';
-import type { ProtectorParts } from './protect/protector.ts';
+import type { SyncParts } from './sync/parts.ts';
 import { ServerService } from './cluster/membership/server-commands.ts';
 import { TokenStore } from './cluster/membership/join-token.ts';
 import type { ClusterConfig } from './config/model.ts';
@@ -257,12 +257,14 @@ async function main(): Promise<void> {
     // for it.
     const { startApi } = await import('./api/server.ts');
     const { link } = fabric;
-    const setUp = await openSetUp({ agent: node, cluster: service, paths, journal, link });
+    const planned = openPlannedWork({ paths, node, beat, service, alertDesk, journal });
+    const { drills } = planned;
+    const setUp = await openSetUp({ agent: node, cluster: service, paths, journal, link, drills });
     const api = await startApi(node, {
       keys,
       cluster: service,
       ...{ servers, people, past, audit, alerts, alertDesk },
-      ...openPlannedWork({ paths, node, beat, service, alertDesk, journal }),
+      ...planned,
       ...{ replacement, ...setUp, tracer: new Tracer(node, fabric, paths.bpf) },
       ...{ serverPaths: paths, socketPath: paths.agentSocket },
       console: consoleSocket(paths, clusterNow, alerts),
@@ -294,11 +296,16 @@ async function main(): Promise<void> {
 }
 
 /** Loads what installs and protects modules. Only the API needs it. */
-async function openSetUp(parts: ProtectorParts) {
+async function openSetUp(parts: Omit<SyncParts, 'local' | 'deployer'>) {
   const { Deployer } = await import('./cluster/modules/deployer.ts');
   const { Protector } = await import('./protect/protector.ts');
+  const { LocalServer } = await import('./protect/local-server.ts');
+  const { SyncService } = await import('./sync/service.ts');
   const deployer = new Deployer(parts);
-  return { deployer, protector: new Protector({ ...parts, deployer }) };
+  const shared = { ...parts, deployer, local: new LocalServer(parts.agent, parts.paths) };
+  const sync = new SyncService(shared);
+  sync.start();
+  return { deployer, sync, protector: new Protector({ ...shared, sync }) };
 }
 
 /** Finds out whether this agent could take over from the running one, and changes nothing. */

@@ -31,6 +31,7 @@ import { rollingErrors } from './errors/rolling.ts';
 import { packageErrors } from './errors/package.ts';
 import { setupErrors } from './errors/setup.ts';
 import { serverErrors } from './errors/servers.ts';
+import { syncErrors } from './errors/sync.ts';
 import { traceErrors } from './errors/trace.ts';
 import { vipErrors } from './errors/vip.ts';
 
@@ -81,6 +82,7 @@ export const errorRegistry = {
   ...setupErrors,
   ...packageErrors,
   ...serverErrors,
+  ...syncErrors,
   ...traceErrors,
   ...vipErrors,
 } as const satisfies Record<string, ErrorSpec>;

@@ -29,6 +29,7 @@ const tasks: Readonly<Record<TaskName, Task>> = {
   rename: async (input) => (await pki()).signRenamed(input),
   restore: restoreFiles,
   scripts: examineScripts,
+  sync: async (order) => (await import('./agent/sync/tasks.ts')).carryOutTask(order),
   trace: async (order) => (await import('./trace/capture.ts')).capture(order),
   observation: async (order) => usageOf(order, []),
   use: async (order) => (await import('./agent/drill/data-use.ts')).examineUse(order),

@@ -32,6 +32,7 @@ import { ReleaseWatch } from './upgrade/running-release.ts';
 import { timingChains } from './configuration/deadlines.ts';
 import { runningServices, withModules } from './watch/discovery.ts';
 import { startUpkeep } from './network/upkeep.ts';
+import type { Inspection } from '../contract/protection.ts';
 import type { TimingQuery, TimingRow, DetectionStatus } from '../contract/timing.ts';
 import { ActiveCluster } from './configuration/active-cluster.ts';
 import { inspectModule } from './inspection/inspect.ts';
@@ -43,6 +44,7 @@ import { protectionPorts } from './protection/ports.ts';
 import { ProtectionService } from './protection/service.ts';
 import { Runners } from './runners.ts';
 
+type Review = (module: string, inspection: Inspection) => Promise<Inspection>;
 type CheckWord = readonly [resource: string, state: 'up' | 'down', reason: string];
 
 export class HostNode implements Agent {
@@ -63,6 +65,7 @@ export class HostNode implements Agent {
   readonly #configured: Configured;
   readonly #installer: Installer;
   readonly #probes: PathProbes;
+  #review: Review = async (_, inspection) => inspection;
   readonly #startedWallMs = Date.now();
 
   constructor(parts: NodeParts) {
@@ -107,7 +110,7 @@ export class HostNode implements Agent {
       ...judging,
       probes: this.#probes,
       proofs: this.proofs,
-      inspect: async (module) => this.proofs.complete(module, await this.inspect(module)),
+      inspect: async (module) => this.#review(module, await this.proofs.complete(module, await this.inspect(module))),
     });
   }
 
@@ -247,6 +250,11 @@ export class HostNode implements Agent {
   /** Finds out what on this server would endanger a module after a failure. */
   readonly inspect = (module: string) =>
     inspectModule({ ...this.#context, observation: this.observation }, module);
+
+  /** Lets `sync`, which is loaded later, add to the inspections on which the verdict rests. */
+  reviewInspections(review: Review): void {
+    this.#review = review;
+  }
 
   timing(query: TimingQuery): readonly TimingRow[] {
     return timingChains(this.cluster().config, this.#table.values(), query);

@@ -25,6 +25,7 @@ import type {
 } from '../contract/alert-delivery.ts';
 import type { Deployed } from '../contract/deployment.ts';
 import type { Protected, ProtectPlan, ProtectProgress, Unprotected } from '../contract/protect.ts';
+import type { Synced } from '../contract/sync.ts';
 import type { Protection, RiskList } from '../contract/protection.ts';
 import type { EvacuationPlan, ExplainedDrill } from '../contract/planned-work.ts';
 import type { UsedFiles } from '../contract/observation.ts';
@@ -225,6 +226,7 @@ export interface JsonAnswers {
   readonly ProtectPlan: ProtectPlan;
   readonly 'ProtectProgress[]': readonly ProtectProgress[];
   readonly ProtectStep: Readonly<Record<string, unknown>>;
+  readonly Synced: Synced;
   readonly Unprotected: Unprotected;
   readonly Protection: Protection;
   readonly RiskList: RiskList;

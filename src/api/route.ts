@@ -13,6 +13,7 @@ import type { ClusterService } from '../cluster/membership/service.ts';
 import type { Deployer } from '../cluster/modules/deployer.ts';
 import type { Paths } from '../system/paths.ts';
 import type { Protector } from '../protect/protector.ts';
+import type { SyncService } from '../sync/service.ts';
 import type { Tracer } from '../trace/tracer.ts';
 import type { Views } from './views.ts';
 import type { PeopleService } from '../cluster/users/service.ts';
@@ -124,6 +125,7 @@ export interface RouteContext {
   /** Missing where the agent has no socket of its own. */
   readonly deployer?: Deployer;
   readonly protector?: Protector;
+  readonly sync?: SyncService;
   readonly tracer?: Tracer;
   readonly drills?: DrillCommands;
   readonly evacuation?: EvacuationCommands;

@@ -16,6 +16,7 @@ import { drillRoutes, evacuationRoutes } from './routes/planned-work.ts';
 import { templateRoutes } from './routes/templates.ts';
 import { peopleRoutes } from './routes/users.ts';
 import { protectRoutes } from './routes/protect.ts';
+import { syncRoutes } from './routes/sync.ts';
 import { protectionRoutes } from './routes/protection.ts';
 import { readerRoutes } from './routes/readers.ts';
 import { successionRoutes } from './routes/agent-replacement.ts';
@@ -32,6 +33,7 @@ export function routes(context: RouteContext): Route[] {
     ...moduleRoutes(context),
     ...protectionRoutes(context),
     ...protectRoutes(context),
+    ...syncRoutes(context),
     ...watchRoutes(context),
     ...clusterRoutes(context),
     ...serverRoutes(context),

@@ -9,6 +9,7 @@ const groups: readonly (readonly [string, readonly string[]])[] = [
       'cluster',
       'protect',
       'unprotect',
+      'sync',
       'module',
       'config',
       'confcheck',

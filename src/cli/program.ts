@@ -23,6 +23,7 @@ import { moduleCommands } from './commands/module.ts';
 import { namesCommand } from './commands/names.ts';
 import { observeCommands } from './commands/observe.ts';
 import { pairCommands } from './commands/pair.ts';
+import { syncCommands } from './commands/sync.ts';
 import { protectCommands } from './commands/protect.ts';
 import { quarantineCommands } from './commands/quarantine.ts';
 import { filesCommand } from './commands/files.ts';
@@ -68,6 +69,7 @@ export async function buildProgram(run: Run, withLab: boolean, asJson = false): 
   traceCommand(program, run);
   watchCommands(program, run);
   protectCommands(program, run);
+  syncCommands(program, run);
   observeCommands(program, run);
   detectionCommand(program, run);
   configCommands(program, run);

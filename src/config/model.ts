@@ -422,6 +422,8 @@ export interface FailoverConfig {
 export interface InspectConfig {
   /** The files that the units use are recorded, and each of them must be accounted for. */
   readonly observes?: boolean;
+  /** A mirror's standby adopts the primary's edits once a rehearsal has passed with them. */
+  readonly follows?: boolean;
   /** Files and directories that must be the same on all servers. */
   readonly compared: readonly string[];
   /** Files and directories that may differ, and need no replication. */

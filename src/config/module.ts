@@ -356,6 +356,7 @@ function readInspect(element: Element | undefined, fields: Fields): Pick<ModuleC
       compared: pathsOf('compare'),
       ignored: pathsOf('ignore'),
       ...(fields.on(element, 'observe') && { observes: true }),
+      ...(fields.on(element, 'follow') && { follows: true }),
     },
   };
 }

@@ -31,6 +31,8 @@ export interface ProtectOrder {
   /** The name of a preset, or `none`. By default, it is recognised from the units. */
   readonly preset?: string | undefined;
   readonly module?: string | undefined;
+  /** Installs the packages and locales that the other servers lack. */
+  readonly install?: boolean | undefined;
   /** How quickly a silent server of a mirror counts as failed. */
   readonly timing?: 'default' | 'fast' | 'vm' | 'wan' | undefined;
 }

@@ -57,11 +57,11 @@ export const inspectionErrors = {
   },
   'HF-RISK-063': {
     sentence: '{unit} needs the program {path}, which is missing',
-    hint: 'Install the same packages as on the other servers.',
+    hint: '`holdfast sync {module} --install` copies it, or installs its package.',
   },
   'HF-RISK-064': {
     sentence: '{unit} needs the user {user}, who does not exist',
-    hint: 'Create the user with the same numbers as on the other servers, where `id {user}` shows them.',
+    hint: '`holdfast sync {module}` creates the user with the same numbers as on the primary.',
   },
   'HF-RISK-065': {
     sentence: '{path} has too many files to be compared between the servers',
@@ -69,7 +69,7 @@ export const inspectionErrors = {
   },
   'HF-RISK-068': {
     sentence: 'the application needs {what}, which is missing',
-    hint: 'Install it on that server as on the others.',
+    hint: 'Run `holdfast sync {module} --install`, or install it on that server as on the others.',
   },
   'HF-RISK-069': {
     sentence: 'a takeover may lose confirmed data: {text}',

@@ -35,7 +35,7 @@ export const protectErrors = {
   },
   'HF-PROTECT-009': {
     sentence: 'the {kind} {name} has the number {number} here, but {other} on {node}',
-    hint: 'Replicated files keep the numbers of their owners. On {where}, run `{command}`. Give any other files with the former number to {name} too.',
+    hint: 'Replicated files keep the numbers of their owners. Update Holdfast on {node} and repeat the command, which then changes the number there.',
   },
   'HF-PROTECT-010': { sentence: '{node} is not ready: {problem}', hint: '{remedy}' },
   'HF-PROTECT-011': {
@@ -57,7 +57,7 @@ export const protectErrors = {
   },
   'HF-PROTECT-015': {
     sentence: '{path}, which the application needs, is missing on {node}',
-    hint: 'Copy it to that server.',
+    hint: 'Install its package there. Other files are copied unless they are ignored, or contain the name or the address of this server.',
   },
   'HF-PROTECT-016': {
     sentence: '{node} runs a version of Holdfast that does not know `protect`',
@@ -65,7 +65,7 @@ export const protectErrors = {
   },
   'HF-PROTECT-017': {
     sentence: 'the {kind} {name} does not exist on {node}',
-    hint: 'Create it there with `{command}`.',
+    hint: 'Update Holdfast on {node} and repeat the command, which then creates it there.',
   },
   'HF-PROTECT-018': {
     sentence: '{unit} may keep its data in {dir} too, which is read-only on the secondary',
@@ -131,7 +131,7 @@ export const protectErrors = {
   },
   'HF-PROTECT-042': {
     sentence: 'the application needs {what}, which {node} lacks',
-    hint: 'Install it there as on this server, and repeat the command.',
+    hint: 'Repeat the command with --install, or install it there as on this server.',
   },
   'HF-PROTECT-043': {
     sentence:

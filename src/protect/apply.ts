@@ -79,7 +79,7 @@ async function copyProgress(
 
 async function install(
   team: Team,
-  { plan, design, folders }: Planned,
+  { plan, design, folders, equaliser }: Planned,
   attempt: Attempt,
 ): Promise<void> {
   const { module, servers } = plan;
@@ -99,6 +99,7 @@ async function install(
   };
   const archive = Buffer.from(await moduleArchive(design)).toString('base64');
   const files = [...filesOf(app.presets, app.units, plan.vips), ...filesFor(module, app)];
+  await equaliser?.beforeStart(assignment, (text) => tell('prepare', text));
   for (const node of servers) {
     tell('prepare', `installing the module on ${node}`);
     await ask(team, node, { step: 'take', module, assignment, archive, files, lan: lans[0] ?? '' });
@@ -133,15 +134,20 @@ export function apply(
   undo: Deployment['undo'] = async (cause) => cause,
 ): Promise<void> {
   const { module, servers, mode } = planned.plan;
+  const secondSync: Stage = {
+    nodes: mode === 'farm' ? servers : [],
+    start: async () => planned.equaliser?.afterStart((text) => attempt.tell('prepare', text)),
+  };
   return deploy({
     signal: attempt.signal,
     install: () => install(team, planned, attempt),
     // A farm is tried where it has no clients yet. A mirror touches the other server's files only
     // once it runs here.
     stages: async () =>
-      (mode === 'farm' ? servers.toReversed() : servers).map((node) =>
+      (mode === 'farm' ? servers.toReversed() : servers).flatMap((node) => [
         stageOn(node, team, planned, attempt),
-      ),
+        ...(node === team.agent.node ? [secondSync] : []),
+      ]),
     status: async (node) => (await ask(team, node, { step: 'state', module })).status,
     notReady,
     async commit() {

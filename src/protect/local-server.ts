@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { listedUnits } from '../agent/app/listed-units.ts';
 import { CronJobs, type Remainder } from '../agent/jobs/cron-jobs.ts';
 import { refuseHolders } from '../agent/mirror/engine/directory-holders.ts';
+import { closeSync } from '../agent/sync/run.ts';
 import { removeOnly } from '../agent/watch/remove.ts';
 import { hasNamesake } from '../cluster/modules/first-start.ts';
 import { stopOn } from '../cluster/modules/undo.ts';
@@ -160,10 +161,18 @@ export class LocalServer {
   async #change(step: Exclude<Step, StepOf<'survey' | 'state'>>): Promise<readonly string[]> {
     const { module } = step;
     const record = await this.#read(module);
-    if (step.step === 'take') {
-      if (record !== null) throw new HoldfastError('HF-PROTECT-024', { module });
-      await this.#take(step);
-    } else if (record === null) return [];
+    if (step.step === 'take' || step.step === 'reserve') {
+      const isReserved = record?.stage === 'reserved' && record.id === step.assignment.id;
+      if (record !== null && !isReserved) throw new HoldfastError('HF-PROTECT-024', { module });
+      await (step.step === 'take' ? this.#take(step) : this.#reserve(step));
+    } else if (step.step === 'join') await this.#join(step, record);
+    else if (record === null) return [];
+    else if (step.step === 'members')
+      await this.#write({
+        ...record,
+        nodes: step.nodes,
+        plan: { ...record.plan, servers: step.servers },
+      });
     else if (step.step === 'start') await this.#start(record);
     else if (step.step === 'commit') await this.#write({ ...record, isDone: true });
     else if (step.step === 'jobs') return this.#acceptJobs(record, step);
@@ -173,8 +182,47 @@ export class LocalServer {
     return [];
   }
 
+  async #reserve({ assignment }: StepOf<'reserve'>): Promise<void> {
+    const before = await statesOf([...assignment.plan.units, ...assignment.everywhere]);
+    const untouched = { aside: null, files: [], links: [], keptLinks: [], watches: [] };
+    await this.#write({
+      ...assignment,
+      ...untouched,
+      before,
+      stage: 'reserved',
+      isDone: false,
+      ending: null,
+    });
+  }
+
+  async #join(step: StepOf<'join'>, former: ProtectRecord | null): Promise<void> {
+    const { module, assignment, archive } = step;
+    if (former !== null && (former.id !== assignment.id || former.ending !== null))
+      throw new HoldfastError('HF-PROTECT-024', { module });
+    const isInstalled = this.#status(module)?.mode === assignment.plan.mode;
+    if (former === null && isInstalled) await this.#agent.uninstallModule(module);
+    // Half of `take` is undone first, so that the next record describes the server as it was.
+    const isHalfTaken = former?.stage === 'joining' && former.aside === null && !isInstalled;
+    if (isHalfTaken)
+      await this.#release({ ...former, ending: { keeper: null, copy: 'deleted' } }, true);
+    if (former === null || isHalfTaken) await this.#take(step);
+    else if (!isInstalled)
+      await this.#agent.installModule(module, Buffer.from(archive, 'base64'), false);
+    const taken = await this.#read(module);
+    if (taken !== null && this.#status(module)?.state === 'STOP') await this.#start(taken);
+    const started = await this.#read(module);
+    if (started !== null) await this.#write({ ...started, stage: undefined });
+  }
+
   /** Installs the module, and takes the units out of the boot. They keep running. */
-  async #take({ module, assignment, archive, lan, files: wanted }: StepOf<'take'>): Promise<void> {
+  async #take({
+    step,
+    module,
+    assignment,
+    archive,
+    lan,
+    files: wanted,
+  }: StepOf<'take' | 'join'>): Promise<void> {
     const agent = this.#agent;
     const { plan, everywhere } = assignment;
     const files = await filledIn(wanted, plan, {
@@ -194,7 +242,9 @@ export class LocalServer {
     const record: ProtectRecord = {
       ...assignment,
       keptLinks,
-      isDone: false,
+      // A server that fails to join must not undo the module on the others.
+      isDone: step === 'join',
+      ...(step === 'join' && { stage: 'joining' }),
       ending: null,
       aside: null,
       before,
@@ -280,14 +330,14 @@ export class LocalServer {
   }
 
   async #follow(record: ProtectRecord): Promise<void> {
-    const folder = quarantineName(Date.now());
-    const filled: string[] = [];
     await createMissing(record.folders);
-    await this.#write({ ...record, aside: { folder, filled, isReplaced: false } });
-    for (const dir of dirsOf(record)) {
-      if (await setAside(dir, folder, record.notReplicated)) filled.push(dir);
+    if (record.aside?.isReplaced !== true) {
+      const folder = record.aside?.folder ?? quarantineName(Date.now());
+      await this.#write({ ...record, aside: { folder, filled: [], isReplaced: false } });
+      for (const dir of dirsOf(record)) await setAside(dir, folder, record.notReplicated);
+      const filled = dirsOf(record).filter((dir) => existsSync(filesIn(dir, folder)));
+      await this.#write({ ...record, aside: { folder, filled, isReplaced: true } });
     }
-    await this.#write({ ...record, aside: { folder, filled, isReplaced: true } });
     await this.#agent.second(record.plan.module, dirsOf(record).length > 0 ? 'fullsync' : 'plain');
   }
 
@@ -298,7 +348,7 @@ export class LocalServer {
     await stopOn(this.#agent, plan.module);
   }
 
-  async #release(record: ProtectRecord): Promise<readonly string[]> {
+  async #release(record: ProtectRecord, keepsSync = false): Promise<readonly string[]> {
     const { plan, ending, before, everywhere } = record;
     const { node } = this.#agent;
     await this.#stop(record);
@@ -323,6 +373,9 @@ export class LocalServer {
       if (path.startsWith('/etc/systemd/system/'))
         await rmdir(dirname(path)).catch(() => undefined);
     }
+    // Its own data needs its own configuration. Without data, only what `protect` brought is undone.
+    const revert = dirs === '' ? 'ifPrepared' : 'always';
+    if (!keepsSync) await closeSync(this.#paths, plan.module, isAsBefore ? revert : 'never');
     await relink(record);
     await removeLinks(record.keptLinks ?? []);
     await reloadFor(record);

@@ -4,52 +4,26 @@ import { bytesText } from '../config/values.ts';
 import { nameOf } from '../core/checks/services.ts';
 import { HoldfastError } from '../errors.ts';
 import { sentenceOf } from '../messages/wording.ts';
-import { quoted, unique } from './commands.ts';
 import type { Application } from './discover.ts';
 import type { ServerSurvey } from './local-server.ts';
 import { isWildcard, portText } from './ports.ts';
 
 const namedMax = 5;
 
+/** `sync` settles the accounts, unless the server is too old for it. */
 function accountObstacles(
-  app: Application,
   here: ServerSurvey,
-  there: ServerSurvey,
+  { node, accounts }: ServerSurvey,
   kind: 'user' | 'group',
 ): HoldfastError[] {
-  const { node } = there;
-  const [own, theirs] = [here.accounts[kind], there.accounts[kind]];
-  const taken = new Set([...own, ...theirs].map(({ number }) => number));
-  const [option, colon] = kind === 'user' ? ['-u', ''] : ['-g', ':'];
-  const units = app.units.map(quoted).join(' ');
-  const places = ['/etc', '/run', '/var', ...app.directories.map(({ path }) => quoted(path))];
-  return own
+  return here.accounts[kind]
     .filter(({ name }) => here.owners[kind].includes(name))
     .flatMap(({ name, number }): HoldfastError[] => {
-      const other = theirs.find((one) => one.name === name)?.number;
-      if (other === number) return [];
-      const isFree = theirs.every((one) => one.number !== number);
-      const word = quoted(name);
-      if (other === undefined) {
-        const command = `${kind}add --system ${kind === 'user' ? '-N ' : ''}${isFree ? `${option} ${number} ` : ''}${word}`;
-        return [new HoldfastError('HF-PROTECT-017', { kind, name, node, command })];
-      }
-      let next = isFree ? number : 500;
-      if (!isFree) while (taken.has(next)) next++;
-      taken.add(next);
-      const command = [
-        `old=$(getent ${kind === 'user' ? 'passwd' : kind} ${word} | cut -d: -f3)`,
-        // The stop of a unit such as postgresql.service does not wait for its workers.
-        `systemctl stop ${unique([...app.units, ...there.names])
-          .map(quoted)
-          .join(' ')}`,
-        `${kind}mod ${option} ${next} ${word} && chown -fhR --from=${colon}$old ${colon}${word} ${places.join(' ')}`,
-        ...(isFree ? [] : [`systemctl start ${units}`]),
-      ].join('; ');
-      const where = isFree ? node : 'both servers';
-      return [
-        new HoldfastError('HF-PROTECT-009', { kind, name, number, other, node, where, command }),
-      ];
+      const other = accounts[kind].find((one) => one.name === name)?.number;
+      if (other === undefined) return [new HoldfastError('HF-PROTECT-017', { kind, name, node })];
+      return other === number
+        ? []
+        : [new HoldfastError('HF-PROTECT-009', { kind, name, number, other, node })];
     });
 }
 
@@ -108,8 +82,8 @@ export function obstaclesOn(
   const found = [
     ...own,
     ...missing.map((path) => new HoldfastError('HF-PROTECT-015', { path, node })),
-    ...accountObstacles(app, here, there, 'group'),
-    ...accountObstacles(app, here, there, 'user'),
+    ...accountObstacles(here, there, 'group'),
+    ...accountObstacles(here, there, 'user'),
     ...placeObstacles(app, here, there),
     ...portObstacles(app, there),
   ];
@@ -120,7 +94,7 @@ export function obstaclesOn(
   );
 }
 
-/** Returns a note if the units or the configuration differ. That may be intended, so it is left to the verdict. */
+/** Returns a note if a server that is too old for `sync` has other units or another configuration. */
 export function differences(here: ServerSurvey, there: ServerSurvey): string[] {
   const valueOn = ({ traits }: ServerSurvey, name: string) =>
     traits.find((one) => one.name === name)?.value;
@@ -131,7 +105,7 @@ export function differences(here: ServerSurvey, there: ServerSurvey): string[] {
   if (names.length === 0 || there.unusable.length > 0) return [];
   const more = names.length > namedMax ? ` and ${names.length - namedMax} more` : '';
   return [
-    `${there.node} differs in ${names.slice(0, namedMax).join(', ')}${more}. Configuration is not copied, and the module is at risk until it is equal.`,
+    `${there.node} differs in ${names.slice(0, namedMax).join(', ')}${more}. The module is at risk until you update Holdfast there and run \`holdfast sync\`.`,
   ];
 }
 

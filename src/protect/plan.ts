@@ -23,7 +23,8 @@ import { rehearsalSteps } from './first-rehearsal.ts';
 import { chooseDelivery } from './flood-trial.ts';
 import { type ServerSurvey, surveyMs } from './local-server.ts';
 import { type Design, hasDynamicPorts, isObserved, moduleXml, type Ready } from './design.ts';
-import { differences, doubts, obstaclesOn } from './obstacles.ts';
+import { Equaliser } from './equalise.ts';
+import { doubts, obstaclesOn } from './obstacles.ts';
 import {
   isFixed,
   isWildcard,
@@ -42,6 +43,7 @@ export interface Planned {
   readonly plan: ProtectPlan;
   readonly design: Design;
   readonly folders: Folder[];
+  readonly equaliser?: Equaliser;
   /** The size of the first copy. */
   readonly bytes?: number;
 }
@@ -424,7 +426,6 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     services,
     older,
   );
-  const comparison = compareFindings(surveys);
   const installed = await namesInCluster(team);
   const watches = surveys.flatMap(watchesOn);
   const taken = installed.filter((name) => !watches.includes(name));
@@ -435,12 +436,20 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
   const xml = moduleXml(design);
   // Under the name of a module of `watch`, the draft would count as a change of that module.
   const draft = moduleName(module, installed);
+  const install = order.install === true;
+  const equaliser = await Equaliser.plan(
+    team,
+    { module, app, here, step, install },
+    servers.slice(1),
+  );
+  const expected = surveys.map((one) => equaliser.expected(one));
+  const comparison = compareFindings(expected);
   const reviews = [];
   // Servers that probe an address at the same time would take each other for its owner.
   for (const node of errors.length === 0 ? servers : [])
     reviews.push(await review(team, node, draft, xml));
   errors.push(
-    ...surveys.flatMap((one) => obstaclesOn(app, here, one)),
+    ...expected.flatMap((one) => obstaclesOn(app, here, one)),
     ...(app.doubts ?? []).map(
       (one) => new HoldfastError('HF-PROTECT-010', { ...one, node: agent.node }),
     ),
@@ -451,6 +460,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
   const [client] = app.presets.flatMap((one) => one.client ?? []);
   const obstacles = [
     ...errors.map((one) => one.toRecord()),
+    ...equaliser.obstacles,
     ...reviews.flatMap((one) => one.obstacles),
   ];
   const plan: ProtectPlan = {
@@ -460,7 +470,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     ack: directories.length === 0 ? null : app.ack,
     checks: checksOf(design),
     ...(client !== undefined && { client: clientCommand(client, vips[0] ?? '', port ?? 'PORT') }),
-    steps: [...attachments.steps, ...stepsOf(design, surveys), ...rehearsalSteps(design)],
+    steps: [...equaliser.steps, ...attachments.steps, ...stepsOf(design, surveys), ...rehearsalSteps(design)],
     notes: [
       ...notesOf(design),
       ...attachments.notes,
@@ -473,7 +483,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
       ...delivery.notes,
       ...checked.notes,
       ...comparison.notes,
-      ...surveys.flatMap((one) => differences(here, one)),
+      ...surveys.flatMap((one) => equaliser.notesOn(one)),
       ...surveys.slice(1).flatMap((one) => doubts(here, one)),
       ...reviews.flatMap((one) => one.notes),
     ],
@@ -482,6 +492,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
   return {
     plan,
     design,
+    equaliser,
     folders: here.places.flatMap(({ folders }) => folders),
     bytes: bytesOf(surveys),
   };

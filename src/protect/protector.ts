@@ -33,7 +33,7 @@ const passing = ['HF-RISK-001', 'HF-RISK-004', 'HF-RISK-006', 'HF-RISK-007'];
 const settleMs = 15_000;
 const lookMs = 250;
 
-export interface ProtectorParts extends Servers, Pick<Team, 'link'> {
+export interface ProtectorParts extends Servers, Partial<Pick<Team, 'link' | 'local' | 'sync'>> {
   readonly paths: Paths;
   readonly journal: Pick<Journal, 'append'>;
   readonly deployer?: Deployer;
@@ -45,8 +45,8 @@ export class Protector {
   readonly #turns = new Turns(Infinity);
   readonly #running = new Map<string, { progress: ProtectProgress; abort: AbortController }>();
 
-  constructor({ agent, cluster, paths, journal, deployer, link }: ProtectorParts) {
-    this.#team = { agent, cluster, link, local: new LocalServer(agent, paths) };
+  constructor({ agent, cluster, paths, journal, deployer, link, local, sync }: ProtectorParts) {
+    this.#team = { agent, cluster, link, sync, local: local ?? new LocalServer(agent, paths) };
     this.#deployer = deployer ?? new Deployer({ agent, paths, journal });
     new JobCourier(this.#team).start();
     this.#deployer.alsoSettle(() => this.#unfinished());

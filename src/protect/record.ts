@@ -50,6 +50,8 @@ export type Ending = z.infer<typeof Ending>;
 
 const ProtectRecord = Assignment.extend({
   isDone: z.boolean(),
+  /** `reserved`: the step `take` is still to come. `joining`: the step `join` is not complete. */
+  stage: z.enum(['reserved', 'joining']).optional(),
   ending: Ending.nullable(),
   before: UnitStates,
   /** The files of presets, each with its former text if there was one. */

@@ -1,13 +1,27 @@
 /** Asks a server for a step, be it this one or another. */
+import type { Scope } from '../agent/sync/snapshot.ts';
 import type { Servers } from '../cluster/modules/cluster-modules.ts';
 import { unlessSilent } from '../cluster/modules/reach.ts';
+import type { SyncedServer, SyncOrder } from '../contract/sync.ts';
 import { HoldfastError } from '../errors.ts';
 import type { Link } from '../native/link.ts';
 import type { LocalServer, ServerState, ServerSurvey } from './local-server.ts';
 import type { Step, StepOf } from './steps.ts';
 
+export interface Synchroniser {
+  /** Makes a server equal that has no clients of the module yet. The scope null is the module's. */
+  prepare(
+    module: string,
+    node: string,
+    scope: Scope | null,
+    order: SyncOrder,
+  ): Promise<SyncedServer>;
+}
+
 export interface Team extends Servers {
   readonly local: LocalServer;
+  /** Without it, the servers must be equal already. */
+  readonly sync?: Synchroniser | undefined;
   /** Without it, the switch of a farm is not tried. */
   readonly link?: Link | undefined;
 }

@@ -8,17 +8,24 @@ const module = z.string().min(1).max(64);
 const step = <Name extends string, Shape extends z.ZodRawShape>(name: Name, shape: Shape) =>
   z.object({ step: z.literal(name), ...shape });
 
+const taking = {
+  module,
+  assignment: Assignment,
+  /** The module in base64. */
+  archive: z.string(),
+  lan: z.string(),
+  files: z.array(z.object({ path: z.string(), text: z.string(), unless: z.string().optional() })),
+};
+
 export const Step = z.discriminatedUnion('step', [
   step('survey', { order: SurveyOrder }),
   step('state', { module }),
-  step('take', {
-    module,
-    assignment: Assignment,
-    /** The module in base64. */
-    archive: z.string(),
-    lan: z.string(),
-    files: z.array(z.object({ path: z.string(), text: z.string(), unless: z.string().optional() })),
-  }),
+  /** Writes a bare record, by which changes before `take` can be undone. */
+  step('reserve', { module, assignment: Assignment }),
+  step('take', taking),
+  /** Takes and starts a module that the other servers already run. It can be repeated. */
+  step('join', taking),
+  step('members', { module, servers: z.array(z.string()), nodes: z.array(z.int()) }),
   step('start', { module }),
   step('commit', { module }),
   /** The notes of the answer are the paths that the server has refused to change. */

@@ -4,6 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import * as z from 'zod';
 import { traitsOfPath } from '../agent/inspection/checksums.ts';
 import { inspectUnits } from '../agent/inspection/units.ts';
+import { isDynamic } from '../agent/sync/accounts.ts';
 import { checkFileSystem, checkFuse } from '../doctor/platform.ts';
 import type { Finding } from '../module/prerequisites.ts';
 import { inspectPreset } from '../presets/ask.ts';
@@ -31,9 +32,6 @@ export const SurveyOrder = z.object({
 });
 export type SurveyOrder = z.infer<typeof SurveyOrder>;
 export type Survey = Awaited<ReturnType<typeof survey>>;
-
-/** systemd takes the numbers of DynamicUser= from this range, and corrects the owner of the files at each start. */
-const isDynamic = (number: number): boolean => number >= 61_184 && number <= 65_519;
 
 /** Returns the numbers of all users or groups. A directory service may tell only those that are asked for. */
 async function accountsIn(database: string, names: readonly string[]) {

@@ -24,6 +24,7 @@ export type TaskName =
   | 'rename'
   | 'restore'
   | 'scripts'
+  | 'sync'
   | 'trace'
   | 'observation'
   | 'use';

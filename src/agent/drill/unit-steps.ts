@@ -8,11 +8,9 @@ import { isWithin } from '../inspection/places.ts';
 import { bootSystemd } from './boot.ts';
 import { copyAt, examineUse, pathSettings, type UseOrder, withWorkers } from './data-use.ts';
 import { startOnDemand } from './helpers.ts';
+import { applyCandidate } from '../sync/candidate.ts';
 import { soughtAddresses } from './network.ts';
 import type { Surroundings } from './surroundings.ts';
-
-const applyCandidate = (folder: string): Promise<void> =>
-  Promise.reject(new Error(`${folder} cannot be applied`));
 
 export interface UnitsOrder {
   readonly around: Surroundings;

@@ -12,7 +12,7 @@ const bytesMax = 8 << 20;
 const namedMax = 100;
 
 /** What editors, package managers and interpreters leave behind. */
-const leftover =
+export const leftover =
   /~$|^#.*#$|^(?:__pycache__|\.git)$|\.(?:sw[op]|bak|old|orig|tmp|pid|log|(?:dpkg|ucf)-\w+|rpm(?:new|save))$/;
 
 /** The key keeps those who see the checksum of a file from guessing a password in it. */
@@ -39,11 +39,14 @@ export function traitsOfPath(
   const paths = [root];
   const entered = new Set<string>();
   let bytesLeft = bytesMax;
+  let newestMs = 0;
   for (const path of paths) {
     if (isWithin(path, ignored)) continue;
     const real = orNull(() => realpathSync.native(path));
     if (real === null || entered.has(real) || isWithin(real, ignored)) continue;
     const stat = orNull(() => statSync(real));
+    const modifiedWallMs = Math.round(stat?.mtimeMs ?? 0);
+    newestMs = Math.max(newestMs, modifiedWallMs);
     if (stat?.isDirectory() === true) {
       entered.add(real);
       const names = namesIn(real);
@@ -55,11 +58,12 @@ export function traitsOfPath(
       bytesLeft -= content?.length ?? 0;
       const what = content === null ? `${stat.size} bytes` : checksumOf(key, content);
       const value = (stat.mode & 0o100) === 0 ? what : `${what} (executable)`;
-      traits.push(trait('fileTrait', { path: label + path.slice(root.length) }, value));
+      const found = trait('fileTrait', { path: label + path.slice(root.length) }, value);
+      traits.push({ ...found, modifiedWallMs });
     }
   }
   if (traits.length <= namedMax) return traits;
   // Every version must arrive at the same checksum, so it covers only these fields.
   const value = checksumOf(key, JSON.stringify(traits, ['name', 'value', 'blocksSwap']));
-  return [trait('directoryTrait', { path: label }, value)];
+  return [{ ...trait('directoryTrait', { path: label }, value), modifiedWallMs: newestMs }];
 }

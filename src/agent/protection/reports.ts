@@ -44,7 +44,16 @@ const condition = z.object({
 const inspection = z.object({
   wallMs: number,
   findings: z.array(z.object({ reason, blocksSwap: flag })),
-  traits: z.array(z.object({ key: reason.optional(), name: text, value: text, blocksSwap: flag })),
+  traits: z.array(
+    z.object({
+      key: reason.optional(),
+      name: text,
+      value: text,
+      modifiedWallMs: number.optional(),
+      blocksSwap: flag,
+    }),
+  ),
+  equivalent: z.array(text).optional(),
   stocks: z
     .array(z.object({ word: z.enum(['needs', 'has']), kind: text, names: z.array(text) }))
     .optional(),

@@ -22,6 +22,7 @@ const Order = z.strictObject({
   check: z.string().max(4096).optional(),
   preset: name.optional(),
   module: name.optional(),
+  install: z.boolean().optional(),
   timing: z.enum(['default', 'fast', 'vm', 'wan']).optional(),
 });
 const Undo = z.strictObject({
@@ -51,7 +52,7 @@ export function protectRoutes({ protector, agent, serverPaths = paths() }: Route
         'Turns services of this server into a mirror or a farm, and returns after the first copy; a failure is undone',
       answer: 'Protected',
       body: Order,
-      shown: ['units', 'vips', 'dirs', 'servers'],
+      shown: ['units', 'vips', 'dirs', 'servers', 'install'],
       handle: async ({ body }) => json(await service().protect(body)),
     }),
     {

@@ -22,7 +22,7 @@ interface ProtectOptions
   extends CommonOptions,
     Pick<
       ProtectOrder,
-      'farm' | 'servers' | 'port' | 'health' | 'check' | 'preset' | 'timing' | 'ignore'
+      'farm' | 'servers' | 'port' | 'health' | 'check' | 'preset' | 'timing' | 'ignore' | 'install'
     > {
   readonly vip: readonly string[];
   readonly dir?: readonly string[];
@@ -35,8 +35,11 @@ const lookMs = 300;
 /** The figures of the copy are printed at this interval. */
 const figuresMs = 3000;
 
-const collect = (text: string, former: readonly string[] = []): string[] => [...former, text];
-const collectPath = (text: string, former?: readonly string[]): string[] => {
+export const collect = (text: string, former: readonly string[] = []): string[] => [
+  ...former,
+  text,
+];
+export const collectPath = (text: string, former?: readonly string[]): string[] => {
   if (text.trim() === '') throw new InvalidArgumentError('The path is empty.');
   return collect(resolve(text), former);
 };
@@ -82,6 +85,7 @@ export function protectCommands(program: Command, run: Run): void {
       ]),
     )
     .option('-m, --module <name>', 'a name for the new module (default: that of the first unit)')
+    .option('--install', 'install the packages and locales that the other servers lack')
     .option('--dry-run', 'only print the plan');
   act(run, command, (options: ProtectOptions, units) =>
     protect(run.io, options, units as unknown as readonly string[]),

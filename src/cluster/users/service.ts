@@ -84,7 +84,10 @@ export class PeopleService {
     const console = new ConsoleProcess({
       program: join(packageRoot, 'dist/programs/console.js'),
       env: root === undefined ? {} : { HOLDFAST_ROOT: root },
-      account: consoleAccount(),
+      // `holdfast sync` may give the account another number.
+      get account() {
+        return consoleAccount();
+      },
       port: () => consoleOf(cluster()).port,
       alerts,
       logger,

@@ -22,6 +22,8 @@ export interface Trait {
   readonly name: string;
   /** Servers of different versions compare it, so its form must not change either. */
   readonly value: string;
+  /** When a file, or anything in a directory, was last changed. It is shown, but not compared. */
+  readonly modifiedWallMs?: number | undefined;
   /** True if a difference would make the service fail after a move. */
   readonly blocksSwap: boolean;
 }
@@ -63,6 +65,8 @@ export interface InspectionResult {
   readonly traits: readonly Trait[];
   /** A server before 0.3.0 reports none. */
   readonly stocks?: readonly Stock[] | undefined;
+  /** Files that differ between the servers only because each was made for its own server. */
+  readonly equivalent?: readonly string[] | undefined;
   /** A part of it has failed, so a trait that is not listed may still be there. */
   readonly isPartial?: boolean | undefined;
   readonly use?: DataUse | undefined;

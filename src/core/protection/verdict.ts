@@ -1,5 +1,5 @@
 /** Decides whether a module would survive the failure of a server. */
-import { traitText } from './traits.ts';
+import { covers, traitText, valueText } from './traits.ts';
 import { reason } from '../../messages/reason.ts';
 import { unmetNeeds } from './needs.ts';
 import { lacksEvidence, pathRisks } from './path.ts';
@@ -218,15 +218,19 @@ function traitRisks(servers: readonly ReportingServer[]): JudgedRisk[] {
     return { node, isWhole, traits: new Map(inspection.traits.map((one) => [one.name, one])) };
   });
   const names = new Set(known.flatMap(({ traits }) => [...traits.keys()]));
+  const equivalent = servers.flatMap(({ inspection, isOutdated }) =>
+    isOutdated ? [] : (inspection?.equivalent ?? []),
+  );
   return [...names].flatMap((name) => {
     const [first, ...rest] = known
       .filter(({ isWhole, traits }) => isWhole || traits.has(name))
       .map(({ node, traits }) => ({ node, ...traits.get(name) }));
     const other = rest.find(({ value }) => value !== first?.value);
     if (first === undefined || other === undefined) return [];
+    if (equivalent.some((path) => covers(first.key, path))) return [];
     const values = {
-      ...{ name, one: first.node, value: first.value ?? reason('absent') },
-      ...{ other: other.node, otherValue: other.value ?? reason('absent') },
+      ...{ name, one: first.node, value: valueText(first, other) },
+      ...{ other: other.node, otherValue: valueText(other, first) },
     };
     // A server that lacks something essential says so in a finding. It must remain possible to leave that server.
     const isComparable = first.value !== undefined && other.value !== undefined;

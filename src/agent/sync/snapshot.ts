@@ -1,0 +1,146 @@
+/** Describes, on the server whose files count, all that another server needs of a module. */
+import { dirname } from 'node:path';
+import { gunzipSync, gzipSync } from 'node:zlib';
+import type { KeptEqual } from '../../contract/observation.ts';
+import type { Stock } from '../../contract/protection.ts';
+import { execute } from '../../system/spawn.ts';
+import { Packages } from '../observation/packages.ts';
+import { type Account, AccountDatabase, type AccountKind, type WantedAccount } from './accounts.ts';
+import type { Side } from './compare.ts';
+import { programOptions } from './programs.ts';
+import { type Software, softwareOf } from './software.ts';
+import { SyncStore } from './store.ts';
+import { describe, type Naming, Tree } from './tree.ts';
+import { needsOfUnits } from './units.ts';
+
+type Owners = Readonly<Record<AccountKind, readonly string[]>>;
+
+export interface Scope extends KeptEqual {
+  readonly units: readonly string[];
+  /** The users of the application's processes. */
+  readonly users: readonly string[];
+  /** The replicated directories, and the owners of their files. With null, those are searched. */
+  readonly dirs: readonly string[];
+  readonly owners: Owners | null;
+  readonly stocks: readonly Stock[];
+}
+
+export interface Snapshot extends Side {
+  readonly roots: readonly string[];
+  readonly ignored: readonly string[];
+  readonly naming: Naming;
+  readonly wanted: readonly WantedAccount[];
+  readonly accounts: readonly Account[];
+  readonly software: Software;
+}
+
+/** The agents only pass a long list on, and parsing it would hold up their other work. */
+export const pack = (value: unknown): string => gzipSync(JSON.stringify(value)).toString('base64');
+export const unpack = (text: string): unknown =>
+  JSON.parse(gunzipSync(Buffer.from(text, 'base64')).toString());
+
+/** Takes out of a tree what is as its package has shipped it, apart from the configuration. */
+export function removePackaged(tree: Tree, candidates: readonly string[]) {
+  const packages = new Packages();
+  const outside = candidates.filter(
+    (path) => !path.startsWith('/etc/') && tree.found.get(path) !== 'needed',
+  );
+  const parents = new Set([...tree.found.keys()].map((path) => dirname(path)));
+  const packaged: string[] = [];
+  const names = new Set<string>();
+  for (const [path, [owner, second]] of packages.ownersOf(outside)) {
+    const isShipped = packages.exist
+      ? owner !== undefined && !packages.isChanged(path, owner)
+      : /^\/usr\/(?!local\/)/.test(path);
+    if (!isShipped) continue;
+    if (parents.has(path)) tree.found.set(path, 'needed');
+    else {
+      tree.found.delete(path);
+      packaged.push(path);
+      if (owner !== undefined && second === undefined) names.add(owner);
+    }
+  }
+  return { packaged, names: [...names] };
+}
+
+/** In a huge directory, the search ends at its limit with the owners that it has found. */
+async function ownersIn(dirs: readonly string[]): Promise<Owners> {
+  if (dirs.length === 0) return { user: [], group: [] };
+  const upperLevels = ['-xdev', '-maxdepth', '4', '-name', '.holdfast*', '-prune', '-o'];
+  const args = [...dirs, ...upperLevels, '-printf', '%U %G\\n'];
+  const { stdout } = await execute('find', args, { ...programOptions, timeout: 45_000 });
+  const numbers = (pattern: RegExp): string[] => [...new Set(stdout.match(pattern))];
+  return { user: numbers(/\d+(?= )/g), group: numbers(/\d+(?=\n)/g) };
+}
+
+async function wantedAccounts(
+  accounts: AccountDatabase,
+  scope: Scope,
+  units: Awaited<ReturnType<typeof needsOfUnits>>,
+  files: Side['files'],
+): Promise<WantedAccount[]> {
+  const exactness = new Map<Account, boolean>();
+  const want = async (kind: AccountKind, keys: readonly (string | number)[], isExact: boolean) => {
+    for (const key of new Set(keys)) {
+      const one = await accounts.find(kind, key);
+      if (one === undefined || one.number === 0) continue;
+      exactness.set(one, isExact || exactness.get(one) === true);
+      if (kind === 'user') await want('group', [one.gid], isExact);
+    }
+  };
+  const running = [...scope.users, ...units.users].filter((name) => name !== 'root');
+  const membersOf = ({ members }: Account) => members.filter((name) => running.includes(name));
+  const joined = accounts.known.filter((one) => membersOf(one).length > 0).map(({ name }) => name);
+  const owners = scope.owners ?? (await ownersIn(scope.dirs));
+  const entries = Object.values(files);
+  // Numbers matter only to replicated files.
+  await want('user', [...running, ...owners.user], scope.dirs.length > 0);
+  await want('group', [...units.groups, ...owners.group], scope.dirs.length > 0);
+  await want(
+    'user',
+    entries.map(({ user }) => user),
+    false,
+  );
+  await want(
+    'group',
+    [...entries.map(({ group }) => group), ...units.otherGroups, ...joined],
+    false,
+  );
+  return [...exactness].map(([one, isExact]) => ({ ...one, isExact, members: membersOf(one) }));
+}
+
+export interface SnapshotOrder {
+  readonly folder: string;
+  readonly scope: Scope;
+  readonly naming: Naming;
+  readonly isFirst: boolean;
+}
+
+const watchedMax = 2000;
+
+/** Returns the packed snapshot, and the paths in /etc whose changes are worth watching. */
+export async function takeSnapshot({ folder, scope, naming, isFirst }: SnapshotOrder) {
+  const store = new SyncStore(folder);
+  const accounts = new AccountDatabase();
+  const units = await needsOfUnits(scope.units);
+  const ignored = [...scope.ignored, ...scope.dirs];
+  const tree = new Tree(ignored);
+  for (const path of [...scope.paths, ...units.files]) tree.follow(path);
+  for (const path of units.folders) tree.follow(path, 'needed');
+  if (isFirst) tree.followReferences();
+  const { packaged, names } = removePackaged(tree, [...tree.found.keys()]);
+  const files = await describe(tree.found, accounts, naming, store.cache);
+  const snapshot: Snapshot = {
+    ...{ files, ignored, naming },
+    excluded: packaged,
+    roots: [...tree.roots],
+    baseline: store.baseline(),
+    wanted: await wantedAccounts(accounts, scope, units, files),
+    accounts: accounts.known,
+    software: await softwareOf([...scope.packages, ...names], units.locales, scope.stocks),
+  };
+  const watched = Object.keys(files).filter(
+    (path) => path.startsWith('/etc/') && files[path]?.role !== 'needed',
+  );
+  return { packed: pack(snapshot), watched: watched.slice(0, watchedMax) };
+}

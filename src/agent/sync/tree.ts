@@ -1,0 +1,152 @@
+/** Finds and describes the files that a module keeps equal. This blocks, so it runs in a subprocess. */
+import * as fs from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import { HoldfastError } from '../../errors.ts';
+import { leftover } from '../inspection/checksums.ts';
+import { isWithin, needsNoCopy, orNull, readMounts, textOf, typeAt } from '../inspection/places.ts';
+import { belongsToServer, isGenerated, isIdentity } from '../observation/rules.ts';
+import type { AccountDatabase } from './accounts.ts';
+import type { FoundEntry } from './compare.ts';
+import { entryAt, isAbsent, plainFile, sha256, withFile } from './entry.ts';
+import { NameExchange, type ServerNames } from './mentions.ts';
+
+const entriesMax = 100_000;
+/** A larger file is not searched for names. */
+const searchedMax = 4 << 20;
+const linksMax = 40;
+/** A file may change again within one tick of its clock. */
+const settledMs = 2000;
+const volatile = ['/dev', '/proc', '/sys', '/run'];
+/** Holdfast writes these on each server, and a copied cron job would run twice. */
+const managed =
+  /^\/(?:etc\/cron(?:tab|\.\w+)|var\/spool\/cron|(?:usr\/lib|usr\/local\/bin|opt)\/holdfast[^/]*)(?:\/|$)|^\/etc\/systemd\/.*\.d\/[^/]*holdfast[^/]*$/;
+
+function statOf(path: string): fs.Stats | null {
+  try {
+    return fs.lstatSync(path);
+  } catch (error) {
+    if (isAbsent(error)) return null;
+    throw error;
+  }
+}
+
+export class Tree {
+  /** The paths that exist. */
+  readonly found = new Map<string, FoundEntry['role']>();
+  /** Within these, whatever has not been found does not exist. */
+  readonly roots = new Set<string>();
+  readonly #ignored: readonly string[];
+  readonly #mounts = readMounts();
+
+  constructor(ignored: readonly string[]) {
+    this.#ignored = [...ignored, ...volatile];
+  }
+
+  excludes(path: string): boolean {
+    if (isIdentity(path) || isGenerated(path) || managed.test(path)) return true;
+    return isWithin(path, this.#ignored) || needsNoCopy(typeAt(this.#mounts, path));
+  }
+
+  /** Adds a path with all that is in it, the links on the way to it, and where links lead. */
+  follow(given: string, role?: 'needed', hops = 0): void {
+    if (hops > linksMax || isWithin(given, this.#ignored) || isIdentity(given)) return;
+    const names = given.split('/').slice(1);
+    for (let at = 1; at <= names.length; at++) {
+      const path = `/${names.slice(0, at).join('/')}`;
+      if (needsNoCopy(typeAt(this.#mounts, path))) return;
+      const stat = statOf(path);
+      if (stat === null) break;
+      if (stat.isSymbolicLink()) {
+        // How a server arranges its disks, as with /opt -> /data/opt, is its own affair.
+        if (role !== undefined || (at < names.length && at <= 2)) this.need(path);
+        else this.read(path);
+        const target = resolve(dirname(path), fs.readlinkSync(path), ...names.slice(at));
+        const isScratch = role === undefined && /^\/var\/(?:log|cache|tmp)\b/.test(target);
+        const isShared = belongsToServer(target) && statOf(target)?.isDirectory() === true;
+        return isScratch || isShared ? undefined : this.follow(target, role, hops + 1);
+      }
+      if (at < names.length || role !== undefined) this.need(path);
+    }
+    if (role === undefined) for (const link of this.read(given)) this.follow(link, role, hops + 1);
+  }
+
+  /** Adds a path that merely has to exist. */
+  need(path: string): void {
+    if (!this.found.has(path) && !this.excludes(path)) this.found.set(path, 'needed');
+  }
+
+  /** Adds a path with all that is in it, but follows no link. Returns the links that are new. */
+  read(root: string): string[] {
+    const links: string[] = [];
+    const paths = [root];
+    for (const path of paths) {
+      const isRead = this.found.has(path) && this.found.get(path) !== 'needed';
+      if (isRead || this.excludes(path)) continue;
+      if (path === root) this.roots.add(root);
+      const stat = statOf(path);
+      if (stat === null) continue;
+      const text = /^(.+)\.(?:db|lmdb|cdb)$/.exec(path)?.[1];
+      this.found.set(path, text && statOf(text)?.isFile() ? 'compiled' : undefined);
+      if (stat.isSymbolicLink()) links.push(path);
+      if (!stat.isDirectory()) continue;
+      for (const name of fs.readdirSync(path))
+        if (!leftover.test(name)) paths.push(join(path, name));
+      if (paths.length > entriesMax)
+        throw new HoldfastError('HF-SYNC-010', { path: root, max: entriesMax });
+    }
+    return links;
+  }
+
+  /** Adds the files in /etc that the configuration names, for a start that nobody has observed yet. */
+  followReferences(): void {
+    for (const path of this.found.keys()) {
+      const stat = path.startsWith('/etc/') ? statOf(path) : null;
+      if (!stat?.isFile() || stat.size > searchedMax) continue;
+      const settings = textOf(path).replace(/#.*|^\s*;.*/gm, '');
+      for (const named of settings.match(/(?<![\w.])\/etc\/[\w./@+-]+/g) ?? []) {
+        const isFile = orNull(() => fs.statSync(named).isFile());
+        if (isFile && !leftover.test(basename(named))) this.follow(resolve(named), 'needed');
+      }
+    }
+  }
+}
+
+export interface Naming {
+  readonly own: ServerNames;
+  readonly other: ServerNames;
+}
+
+/** Describes these paths. The file `cache` saves reading those that have not changed. */
+export async function describe(
+  paths: Tree['found'],
+  accounts: AccountDatabase,
+  naming: Naming,
+  cache: string | null,
+): Promise<Record<string, FoundEntry>> {
+  const exchange = new NameExchange(naming.own, naming.other);
+  const context = sha256(JSON.stringify([naming, accounts.known.filter((one) => one.isLocal)]));
+  const stored = cache === null ? '' : textOf(cache);
+  const former = orNull(() => JSON.parse(stored) as Record<string, FoundEntry>) ?? {};
+  const next: Record<string, FoundEntry> = {};
+  const files: Record<string, FoundEntry> = {};
+  const read = async (path: string, size: number): Promise<FoundEntry | null> => {
+    const entry = await entryAt(path, accounts);
+    if (entry?.kind !== 'file' || size > searchedMax) return entry;
+    const content = withFile(path, plainFile, (fd) => fs.readFileSync(fd));
+    if (sha256(content) !== entry.content) throw new HoldfastError('HF-SYNC-005', { path });
+    return { ...entry, ...exchange.mentionsIn(content) };
+  };
+  for (const [path, role] of paths) {
+    const stat = statOf(path);
+    if (stat === null) continue;
+    const key = [context.slice(0, 12), stat.ino, stat.size, stat.ctimeMs, path].join();
+    const entry = former[key] ?? (await read(path, stat.size));
+    if (entry === null) continue;
+    if (stat.isFile() && Date.now() - stat.ctimeMs > settledMs) next[key] = entry;
+    files[path] = { ...entry, role };
+  }
+  const text = JSON.stringify(next);
+  if (cache !== null && text !== stored)
+    orNull(() => fs.writeFileSync(cache, text, { mode: 0o600 }));
+  return files;
+}

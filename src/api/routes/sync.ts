@@ -1,0 +1,51 @@
+/** Routes that make the other servers of a module equal. Both are for administrators alone. */
+import * as z from 'zod';
+import { HoldfastError } from '../../errors.ts';
+import type { SyncService } from '../../sync/service.ts';
+import { SyncStep } from '../../sync/steps.ts';
+import { json, maxArchiveBytes, name, of, type Route, route, type RouteContext } from '../route.ts';
+import { checked } from '../validation.ts';
+
+const texts = z.array(z.string().min(1).max(4096)).max(1000);
+const flag = z.boolean().optional();
+const Order = z.strictObject({
+  dryRun: flag,
+  from: name.optional(),
+  to: texts.min(1).optional(),
+  install: flag,
+  overwrite: flag,
+  copy: texts.optional(),
+  adapt: texts.optional(),
+  force: flag,
+});
+
+export function syncRoutes({ sync }: RouteContext): Route[] {
+  const service = (): SyncService => {
+    if (sync === undefined) throw new HoldfastError('HF-SYNC-003', { node: 'this server' });
+    return sync;
+  };
+  return [
+    route({
+      method: 'POST',
+      path: '/modules/:module/sync',
+      summary:
+        'Brings configuration, units and accounts to the other servers, and the module to a new one',
+      answer: 'Synced',
+      body: Order,
+      shown: ['dryRun', 'from', 'to', 'install', 'overwrite', 'copy', 'adapt', 'force'],
+      handle: async ({ params, body }) => json(await service().sync(of(params), body)),
+    }),
+    route({
+      method: 'POST',
+      path: '/sync/step',
+      summary: 'One step of `sync`, which the servers ask of each other',
+      answer: 'ProtectStep',
+      body: z.looseObject({ step: name }),
+      limit: maxArchiveBytes,
+      audit: 'console',
+      shown: ['step', 'module'],
+      handle: async ({ body }) =>
+        json({ ...(await service().step(checked(SyncStep, body, 'body') as SyncStep)) }),
+    }),
+  ];
+}

@@ -1,0 +1,100 @@
+/** Why `sync` refuses, fails, or leaves a difference, and the risks of changes that do not follow. */
+const overwrite =
+  '`holdfast sync {module} --overwrite` then replaces the file on {target}, and keeps its former version.';
+
+export const syncErrors = {
+  'HF-SYNC-001': {
+    sentence: 'no server that answers serves {module}, so it is unknown whose files count',
+    hint: 'Check the name in `holdfast status`, and start the module on the server that has the right files.',
+    http: 409,
+  },
+  'HF-SYNC-002': {
+    sentence: '"{value}" is not {expected}',
+    hint: '`holdfast sync --help` explains the options.',
+    exit: 64,
+  },
+  'HF-SYNC-003': {
+    sentence: '{node} runs a version of Holdfast that does not know `sync`',
+    hint: 'Upgrade it first.',
+    http: 409,
+  },
+  'HF-SYNC-004': {
+    sentence: '{node} has become the primary of {module}, and is therefore not changed',
+    hint: 'Look at `holdfast status`, and repeat the command.',
+    http: 409,
+  },
+  'HF-SYNC-005': {
+    sentence: '{path} has changed since the servers were compared',
+    hint: 'Repeat the command when nobody is editing it.',
+    http: 409,
+  },
+  'HF-SYNC-006': {
+    sentence: '{path} is not written, because {reason}',
+    hint: 'Correct this on that server, or leave the path out with <ignore> in <inspect>.',
+    http: 409,
+  },
+  'HF-SYNC-007': {
+    sentence: '`{command}` has failed: {reason}',
+    hint: 'Remove the cause on the server that is being changed, and repeat the command, which continues where it has stopped.',
+    http: 409,
+  },
+  'HF-SYNC-008': {
+    sentence: 'the {kind} {name} needs another number on {node}, but {reason}',
+    hint: 'Remove that cause, and repeat the command.',
+    http: 409,
+  },
+  'HF-SYNC-009': {
+    sentence: '{node} lacks the {kind} {name}',
+    hint: 'Repeat the command with --install, or install it there yourself.',
+    http: 409,
+  },
+  'HF-SYNC-010': {
+    sentence: '{path} has more than {max} files, which is too many to keep equal',
+    hint: 'List smaller directories in <compare>, leave parts out with <ignore>, or replicate it.',
+    http: 409,
+  },
+  'HF-SYNC-011': {
+    sentence: '{module} is installed on {node}, but does not become ready there: {reason}',
+    hint: '`holdfast why {module} -H {node}` shows the next step. The other servers are not affected.',
+    http: 409,
+  },
+  'HF-SYNC-012': {
+    sentence: 'the changes could not be rehearsed on {target}: {reason}',
+    hint: 'Repeat the command later, or copy them without a rehearsal with --force.',
+    http: 409,
+  },
+  'HF-RISK-110': {
+    sentence: 'changes are waiting for a rehearsal on {target}: {reason}',
+    hint: 'They follow by themselves when it has passed. `holdfast sync {module}` waits for that.',
+  },
+  'HF-RISK-111': {
+    sentence: 'changes have not reached {target}, because the rehearsal with them fails: {reason}',
+    hint: 'Correct the edit on {source}, where the next start may fail too. If it is right, `holdfast sync {module} --force` copies it without a rehearsal.',
+    http: 409,
+  },
+  'HF-RISK-112': {
+    sentence: '{path} was edited on both {source} and {target}, so no file is copied',
+    hint: `Merge the edits on {source}. ${overwrite}`,
+  },
+  'HF-RISK-113': {
+    sentence: '{path} has an edit on {target} that {source} lacks',
+    hint: `If you need it, make it on {source} too. ${overwrite}`,
+  },
+  'HF-RISK-114': {
+    sentence:
+      '{path} is not copied to {target} unasked, because it contains {value}, which belongs to one server',
+    hint: '`holdfast sync {module} --adapt {word}` copies it with the name and addresses of {target}, and --copy instead of --adapt copies it as it is. <ignore> in <inspect> leaves it out.',
+  },
+  'HF-RISK-115': {
+    sentence: '{path} is a directory on only one of {source} and {target}',
+    hint: 'Move it out of the way on {target}, and run `holdfast sync {module}`.',
+  },
+  'HF-RISK-116': {
+    sentence: 'changes cannot follow to {target} by themselves: {reason}',
+    hint: '`holdfast sync {module}` brings them over, or tells what stands in the way.',
+  },
+  'HF-RISK-117': {
+    sentence: '{path} is not copied to {target} unasked, because it was made for {value}',
+    hint: '`holdfast sync {module} --copy {word}` copies it, and a certificate together with its key. <ignore> in <inspect> leaves it out.',
+  },
+} as const;

@@ -1,0 +1,158 @@
+/** The place of `sync` in the plan and in the sequence of `protect`. */
+import type { Scope } from '../agent/sync/snapshot.ts';
+import { errorFrom } from '../cluster/modules/deploy-request.ts';
+import type { SyncedServer } from '../contract/sync.ts';
+import { HoldfastError, messageOf } from '../errors.ts';
+import type { Application } from './discover.ts';
+import type { ServerSurvey } from './local-server.ts';
+import { differences, obstaclesOn } from './obstacles.ts';
+import { compareFindings, problemsIn } from './preset-findings.ts';
+import type { Assignment } from './record.ts';
+import { ask, type Team } from './servers.ts';
+import type { StepOf } from './steps.ts';
+
+const listedMax = 12;
+
+export interface EqualiserOrder {
+  readonly module: string;
+  readonly app: Application;
+  /** The survey of this server, and the question that the others have answered. */
+  readonly here: ServerSurvey;
+  readonly step: StepOf<'survey'>;
+  readonly install: boolean;
+}
+
+const isSoftware = ({ kind }: { kind: string }): boolean => kind === 'package' || kind === 'locale';
+/** A file that is held back merely leaves the module at risk. */
+const isRisk = ({ code }: { code: string }): boolean => code.startsWith('HF-RISK-');
+
+export class Equaliser {
+  readonly #team: Team;
+  readonly #order: EqualiserOrder;
+  readonly #scope: Scope;
+  /** A server that is too old for `sync` has none. */
+  readonly #previews: SyncedServer[] = [];
+
+  private constructor(team: Team, order: EqualiserOrder) {
+    const { app, here } = order;
+    this.#team = team;
+    this.#order = order;
+    this.#scope = {
+      paths: [...app.compared, ...app.needed],
+      ignored: app.ignored,
+      packages: [],
+      units: [...app.units, ...app.everywhere],
+      users: app.users,
+      dirs: app.directories.map(({ path }) => path),
+      owners: here.owners,
+      stocks: (here.findings ?? []).flatMap(({ stocks = [] }) => stocks),
+    };
+  }
+
+  /** Finds out what would change on these servers. */
+  static async plan(team: Team, order: EqualiserOrder, nodes: readonly string[]) {
+    const { module, install } = order;
+    const made = new Equaliser(team, order);
+    for (const node of nodes) {
+      try {
+        const preview = await team.sync?.prepare(module, node, made.#scope, {
+          install,
+          dryRun: true,
+        });
+        if (preview !== undefined) made.#previews.push(preview);
+      } catch (error) {
+        if (!(error instanceof HoldfastError) || error.code !== 'HF-SYNC-003') throw error;
+      }
+    }
+    return made;
+  }
+
+  get steps(): string[] {
+    return this.#previews.flatMap(({ node, changes }) => {
+      const files = changes.filter(({ kind }) => kind === 'file');
+      const rest = new Set(files.slice(listedMax));
+      return [
+        ...changes.filter((one) => !rest.has(one)).map(({ text }) => `On ${node}, ${text}.`),
+        ...(rest.size > 0 ? [`On ${node}, change ${rest.size} more files.`] : []),
+        `After the restart, copy to ${node} what else the application reads. ${node} keeps every file that is replaced.`,
+      ];
+    });
+  }
+
+  get obstacles() {
+    return this.#previews
+      .flatMap(({ remaining }) => remaining.filter((one) => !isRisk(one)))
+      .map(({ code, message, hint }) => ({ code, message, hint }));
+  }
+
+  notesOn(there: ServerSurvey): string[] {
+    const preview = this.#previews.find(({ node }) => node === there.node);
+    if (preview === undefined) return differences(this.#order.here, there);
+    const { problems } = this.expected(there);
+    return [
+      ...preview.notes,
+      ...preview.remaining
+        .filter(isRisk)
+        .map(({ message, hint }) => `${message}. Afterwards, ${hint}`),
+      ...there.problems
+        .filter((one) => !problems.includes(one))
+        .map(({ problem }) => `${there.node} is checked again after its changes: ${problem}`),
+    ];
+  }
+
+  /** Returns a survey without what the changes may mend. `beforeStart` checks that they have. */
+  expected(there: ServerSurvey): ServerSurvey {
+    const preview = this.#previews.find(({ node }) => node === there.node);
+    if (preview === undefined) return there;
+    const { accounts, findings: ours = [] } = this.#order.here;
+    if (preview.changes.length === 0) return { ...there, accounts };
+    const { findings = [] } = there;
+    const ofPresets = findings.flatMap(problemsIn).map(({ problem }) => problem);
+    const isIncomplete = ofPresets.length > 0 || preview.changes.some(isSoftware);
+    return {
+      ...{ ...there, accounts, lacks: [], missing: [] },
+      unusable: there.unusable.filter(({ state }) => state === 'masked' || state === 'transient'),
+      problems: there.problems.filter(({ problem }) => !ofPresets.includes(problem)),
+      findings: isIncomplete ? ours : findings.map((one) => ({ ...one, shared: [] })),
+    };
+  }
+
+  /** Changes the other servers while the application still runs as before. */
+  async beforeStart(assignment: Assignment, tell: (text: string) => void): Promise<void> {
+    const team = this.#team;
+    const { module, app, here, step, install } = this.#order;
+    const nodes = this.#previews.flatMap(({ node, changes }) => (changes.length > 0 ? node : []));
+    if (nodes.length === 0) return;
+    // With these records, the changes are undone after a crash too.
+    for (const node of [here.node, ...nodes])
+      await ask(team, node, { step: 'reserve', module, assignment });
+    for (const node of nodes) {
+      tell(`making ${node} equal to ${here.node}`);
+      const done = await team.sync?.prepare(module, node, this.#scope, { install });
+      const failure = done?.remaining.find((one) => !isRisk(one));
+      if (failure !== undefined) throw errorFrom(failure);
+      const there = await ask(team, node, step);
+      const [obstacle] = [
+        ...obstaclesOn(app, here, there),
+        ...compareFindings([here, there]).obstacles,
+      ];
+      if (obstacle !== undefined)
+        throw new Error(`${obstacle.message.replace(/\.$/, '')}. ${obstacle.hint}`);
+    }
+  }
+
+  /** Brings over what the application has read at its start. The verdict reports what remains. */
+  async afterStart(tell: (text: string) => void): Promise<void> {
+    const { sync, cluster } = this.#team;
+    const { module, app, install } = this.#order;
+    for (const { node } of this.#previews) {
+      tell(`copying to ${node} what the application has read`);
+      const done = await sync
+        ?.prepare(module, node, null, { install })
+        .catch((error: unknown) => void tell(`${node} still differs: ${messageOf(error)}`));
+      // The other members of a farm have started first.
+      if (app.mode === 'farm' && done?.changes.length)
+        await cluster.client(node).command(module, 'restart');
+    }
+  }
+}

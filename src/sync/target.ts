@@ -1,0 +1,182 @@
+/** Carries out the steps of `sync` on the server that is made equal. */
+import { existsSync } from 'node:fs';
+import { appendFile, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { listedUnits } from '../agent/app/listed-units.ts';
+import { contentsIn } from '../agent/sync/candidate.ts';
+import { runTask, syncFolderOf, syncHome } from '../agent/sync/run.ts';
+import { SyncStore } from '../agent/sync/store.ts';
+import { journalBeside } from '../agent/sync/tasks.ts';
+import { fullUnitName } from '../core/checks/unit-properties.ts';
+import { HoldfastError, messageOf } from '../errors.ts';
+import { isModuleName } from '../module/name.ts';
+import { systemctl } from '../protect/commands.ts';
+import { statesOf } from '../protect/local-server.ts';
+import { makePrivateFolder } from '../system/durable.ts';
+import { Turns } from '../system/keyed-queue.ts';
+import {
+  configOf,
+  dirsOf,
+  isPrimary,
+  leftOut,
+  ownNames,
+  recordOf,
+  statusOf,
+  type SyncParts,
+} from './parts.ts';
+import type { Applied, Member, SyncStep, SyncStepOf } from './steps.ts';
+
+/** With these, waiting would not make a rehearsal possible. */
+const unfit = ['HF-DRILL-001', 'HF-DRILL-003', 'HF-DRILL-005', 'HF-DRILL-012', 'HF-DRILL-014'];
+
+export class Target {
+  readonly #parts: SyncParts;
+  readonly #turns = new Turns(Infinity);
+  /** The id of each module's staged change. */
+  readonly #staged = new Map<string, string | null>();
+
+  constructor(parts: SyncParts) {
+    this.#parts = parts;
+  }
+
+  /** Completes what a crash has interrupted. Never rejects. */
+  async resume(): Promise<void> {
+    const { paths } = this.#parts;
+    for (const module of (await readdir(syncHome(paths)).catch(() => [])).filter(isModuleName)) {
+      const isRenumbering = existsSync(journalBeside(syncFolderOf(paths, module)));
+      if (!isRenumbering && this.#store(module).unfinished().length === 0) continue;
+      await runTask(paths, module, 'resume', {}).then(
+        () => this.#record(module, 'an interrupted sync has been completed'),
+        (error: unknown) => this.#record(module, `an interrupted sync fails: ${messageOf(error)}`),
+      );
+    }
+  }
+
+  async describe(module: string): Promise<Member> {
+    const status = statusOf(this.#parts, module);
+    const record = await recordOf(this.#parts, module);
+    const hasNeverRun = status?.state === 'STOP' && this.#hasNoCopy(module);
+    const isNew = status === null || record?.stage === 'joining' || hasNeverRun;
+    return { node: this.#parts.agent.node, names: ownNames(this.#parts), status, isNew };
+  }
+
+  carryOut(step: SyncStep): Promise<object> {
+    if (step.step === 'describe') return this.describe(step.module);
+    if (step.step === 'compare' && step.purpose !== 'stage') return this.#compare(step);
+    return this.#turns.take(step.module, async (): Promise<object> => {
+      this.#refusePrimary(step.module);
+      if (step.step === 'compare') return this.#compare(step);
+      if (step.step === 'install') return this.#install(step);
+      if (step.step === 'renumber') return this.#renumber(step);
+      if (this.#staged.get(step.module) !== step.id)
+        throw new HoldfastError('HF-SYNC-005', { path: this.#store(step.module).staged });
+      return step.step === 'upload' ? this.#upload(step) : this.#apply(step);
+    });
+  }
+
+  #refusePrimary(module: string): void {
+    if (isPrimary(statusOf(this.#parts, module)))
+      throw new HoldfastError('HF-SYNC-004', { module, node: this.#parts.agent.node });
+  }
+
+  #hasNoCopy(module: string): boolean {
+    const config = configOf(this.#parts, module);
+    const { state, pair } = statusOf(this.#parts, module) ?? {};
+    const dirs = config === undefined ? [] : dirsOf(config);
+    if (state !== 'STOP' || pair?.copy !== 'none' || pair.promised > 0) return false;
+    return dirs.length > 0 && !dirs.some((dir) => existsSync(join(dir, '.holdfast-copy')));
+  }
+
+  /** Until its first copy, the directories of a module hold this server's own files. */
+  #surroundings(module: string) {
+    const { agent } = this.#parts;
+    const all = agent.configs().map((config) => ({
+      module: config.name,
+      dirs: this.#hasNoCopy(config.name) ? [] : dirsOf(config),
+      units: config.service.mode === 'light' ? [] : listedUnits(config).map(fullUnitName),
+    }));
+    const others = all.filter((one) => one.module !== module);
+    return { node: agent.node, others, replicas: all.flatMap(({ dirs }) => dirs) };
+  }
+
+  async #compare({ module, ...step }: SyncStepOf<'compare'>) {
+    const own = configOf(this.#parts, module)?.inspect?.ignored ?? [];
+    const ignored = [...own, ...(await leftOut(this.#parts))];
+    const order = { ...step, ...this.#surroundings(module), ignored };
+    const difference = await runTask(this.#parts.paths, module, 'difference', order);
+    if (step.purpose === 'stage') this.#staged.set(module, difference.id);
+    return difference;
+  }
+
+  async #install({ module, lacks }: SyncStepOf<'install'>) {
+    const { replicas } = this.#surroundings(module);
+    const config = configOf(this.#parts, module);
+    try {
+      await runTask(this.#parts.paths, module, 'install', { lacks, replicas });
+    } finally {
+      // A package enables its units, but only the module may start them.
+      if (config) await systemctl('disable', (await statesOf(listedUnits(config))).enabled);
+    }
+    this.#record(module, `sync has installed ${lacks.map(({ name }) => name).join(', ')}`);
+    return {};
+  }
+
+  async #renumber({ module, renumberings }: SyncStepOf<'renumber'>) {
+    const { paths } = this.#parts;
+    makePrivateFolder(syncFolderOf(paths, module));
+    const order = { ...this.#surroundings(module), renumberings };
+    const failed = await runTask(paths, module, 'renumber', order);
+    for (const { kind, name, from, to } of renumberings)
+      this.#record(module, `sync has renumbered the ${kind} ${name} from ${from} to ${to}`);
+    return { failed };
+  }
+
+  async #upload({ module, parts }: SyncStepOf<'upload'>) {
+    const folder = contentsIn(this.#store(module).staged);
+    for (const { checksum, data } of parts)
+      await appendFile(join(folder, checksum), Buffer.from(data, 'base64'), { mode: 0o600 });
+    return {};
+  }
+
+  async #apply({ module, rehearsal }: SyncStepOf<'apply'>): Promise<Applied> {
+    const isStandby = statusOf(this.#parts, module)?.state === 'SECOND';
+    if (rehearsal === 'required' || (rehearsal === 'ifPossible' && isStandby)) {
+      const result = await this.#rehearse(module);
+      if (rehearsal === 'required' || result.outcome !== 'impossible') return result;
+    }
+    return { outcome: 'unrehearsed', keptIn: await this.#commit(module) };
+  }
+
+  async #rehearse(module: string): Promise<Applied> {
+    const { paths, drills } = this.#parts;
+    await runTask(paths, module, 'check', {});
+    let committing: Promise<string | null> | undefined;
+    const commit = async () => void (await (committing = this.#commit(module)));
+    const { outcome, reason, text } = await drills
+      .rehearseChange(module, this.#store(module).staged, commit)
+      .catch((error: unknown) => {
+        if (!(error instanceof HoldfastError)) throw error;
+        return { outcome: 'interrupted', reason: error as HoldfastError, text: error.message };
+      });
+    if (committing !== undefined) return { outcome: 'rehearsed', keptIn: await committing };
+    if (unfit.includes(reason?.code ?? '')) return { outcome: 'impossible', reason: text };
+    return { outcome: outcome === 'failed' ? 'failed' : 'postponed', reason: text };
+  }
+
+  async #commit(module: string): Promise<string | null> {
+    this.#refusePrimary(module);
+    this.#staged.delete(module);
+    const keptIn = await runTask(this.#parts.paths, module, 'commit', {});
+    const kept = keptIn === null ? '' : `, and has kept the former files in ${keptIn}`;
+    this.#record(module, `sync has changed this server${kept}`);
+    return keptIn;
+  }
+
+  #store(module: string): SyncStore {
+    return new SyncStore(syncFolderOf(this.#parts.paths, module));
+  }
+
+  #record(module: string, text: string): void {
+    this.#parts.journal.append({ module, kind: 'config', text, data: {} });
+  }
+}

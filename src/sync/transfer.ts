@@ -1,0 +1,162 @@
+/** Compares one other server with this one, and sends it what it lacks. */
+import { open } from 'node:fs/promises';
+import { setTimeout as delay } from 'node:timers/promises';
+import { listedUnits } from '../agent/app/listed-units.ts';
+import type { Choices } from '../agent/sync/compare.ts';
+import type { Difference } from '../agent/sync/difference.ts';
+import { plainFile } from '../agent/sync/entry.ts';
+import { NameExchange } from '../agent/sync/mentions.ts';
+import { runTask } from '../agent/sync/run.ts';
+import type { Scope } from '../agent/sync/snapshot.ts';
+import { throwErrors } from '../cluster/modules/deploy-request.ts';
+import type { SyncedServer, SyncOrder } from '../contract/sync.ts';
+import { HoldfastError } from '../errors.ts';
+import { dirsOf, leftOut, ownNames, recordOf, type SyncParts } from './parts.ts';
+import { installation, reportOf, type Subject } from './report.ts';
+import { type Applied, askStep, type Member, type SyncStepOf } from './steps.ts';
+
+const partBytes = 1 << 20;
+/** How often, and at what interval, a command asks again while another drill is under way. */
+const patience = { tries: 90, everyMs: 2000 };
+
+/** Returns what an installed module keeps equal. It touches no replicated directory. */
+export async function scopeOf(parts: SyncParts, module: string): Promise<Scope> {
+  const { config } = parts.agent.table.hosted(module);
+  const record = await recordOf(parts, module);
+  return {
+    ...(await parts.agent.observation.keptEqual(module)),
+    units: [...listedUnits(config), ...(record?.everywhere ?? [])],
+    users: record?.plan.users ?? [],
+    dirs: dirsOf(config),
+    owners: { user: [], group: [] },
+    stocks: [],
+  };
+}
+
+export class Transfer {
+  readonly subject: Subject;
+  /** The paths in /etc that the last comparison has covered. */
+  watched: readonly string[] = [];
+  readonly #parts: SyncParts;
+  readonly #scope: Scope;
+  readonly #target: Member;
+
+  /** If the target is new, this server's files replace even those that were edited there. */
+  constructor(parts: SyncParts, module: string, scope: Scope, target: Member) {
+    this.subject = { module, source: parts.agent.node, target: target.node };
+    this.#parts = parts;
+    this.#scope = scope;
+    this.#target = target;
+  }
+
+  async compare(purpose: SyncStepOf<'compare'>['purpose'], choices: Choices = {}) {
+    const parts = this.#parts;
+    const { module, target } = this.subject;
+    const isFirst = this.#target.isNew;
+    const scope = { ...this.#scope, ignored: [...this.#scope.ignored, ...(await leftOut(parts))] };
+    const naming = { own: ownNames(parts), other: this.#target.names };
+    const taken = await runTask(parts.paths, module, 'snapshot', { scope, naming, isFirst });
+    this.watched = taken.watched;
+    const order = { module, snapshot: taken.packed, choices, isFirst, purpose };
+    const difference = await askStep(parts, target, { step: 'compare', ...order });
+    if (purpose !== 'look') await this.#remember(difference.agreed);
+    return difference;
+  }
+
+  /** Sends the files of a staged change. The target checks them against their checksums. */
+  async upload(id: string, { uploads }: Difference): Promise<void> {
+    const { module, target } = this.subject;
+    const exchange = new NameExchange(ownNames(this.#parts), this.#target.names);
+    const parts: SyncStepOf<'upload'>['parts'] = [];
+    const send = () =>
+      askStep(this.#parts, target, { step: 'upload', module, id, parts: parts.splice(0) });
+    let bytes = 0;
+    for (const { path, checksum, isAdapted } of uploads) {
+      const file = await open(path, plainFile).catch(() => {
+        throw new HoldfastError('HF-SYNC-005', { path });
+      });
+      try {
+        const chunks = isAdapted
+          ? [exchange.adapted(await file.readFile())]
+          : (file.createReadStream() as AsyncIterable<Buffer>);
+        // An empty file has no chunk.
+        parts.push({ checksum, data: '' });
+        for await (const chunk of chunks) {
+          parts.push({ checksum, data: chunk.toString('base64') });
+          bytes += chunk.length + checksum.length;
+          if (bytes < partBytes) continue;
+          bytes = 0;
+          await send();
+        }
+      } finally {
+        await file.close();
+      }
+    }
+    await send();
+  }
+
+  async apply(
+    id: string,
+    { agreedAfter }: Difference,
+    rehearsal: SyncStepOf<'apply'>['rehearsal'],
+  ): Promise<Applied> {
+    const { module, target } = this.subject;
+    const ask = () => askStep(this.#parts, target, { step: 'apply', module, id, rehearsal });
+    let applied = await ask();
+    for (let tries = 1; applied.outcome === 'postponed' && tries < patience.tries; tries++) {
+      await delay(patience.everyMs);
+      applied = await ask();
+    }
+    if ('keptIn' in applied) await this.#remember(agreedAfter);
+    return applied;
+  }
+
+  /** Installs what the target lacks, and returns that. */
+  async #install() {
+    const { module, target } = this.subject;
+    const lacks = (await this.compare('look')).lacks.filter((one) => one.isInstallable);
+    if (lacks.length > 0) await askStep(this.#parts, target, { step: 'install', module, lacks });
+    return lacks;
+  }
+
+  /** Does all that an order asks for. Packages come first, because they bring users and files. */
+  async carryOut(order: SyncOrder): Promise<SyncedServer> {
+    const { subject } = this;
+    const { module, target } = subject;
+    if (order.dryRun) return reportOf(subject, await this.compare('look', order), order);
+    const installed = order.install ? await this.#install() : [];
+    const difference = await this.compare('stage', order);
+    const { id, renumberings, obstacles } = difference;
+    throwErrors(obstacles.slice(0, 1));
+    const report = reportOf(subject, difference, {});
+    const done = { ...report, changes: [...installed.map(installation), ...report.changes] };
+    const notes = [...report.notes];
+    if (renumberings.length > 0) {
+      const { failed } = await askStep(this.#parts, target, {
+        step: 'renumber',
+        module,
+        renumberings,
+      });
+      notes.push(...failed.map((unit) => `${unit} has not started again on ${target}.`));
+    }
+    if (id === null) return { ...done, notes };
+    await this.upload(id, difference);
+    const applied = await this.apply(id, difference, order.force ? 'none' : 'ifPossible');
+    if ('reason' in applied) {
+      const code = applied.outcome === 'failed' ? 'HF-RISK-111' : 'HF-SYNC-012';
+      throw new HoldfastError(code, { ...subject, reason: applied.reason });
+    }
+    if (applied.outcome === 'rehearsed') notes.push('A rehearsal has passed with these changes.');
+    else if (this.#target.status?.state === 'UP')
+      notes.push(
+        `Reload the application there, or run \`holdfast restart ${module} -H ${target}\`.`,
+      );
+    else if (!this.#target.isNew) notes.push('These changes have not been rehearsed.');
+    return { ...done, notes, keptIn: applied.keptIn };
+  }
+
+  async #remember(agreed: string | null): Promise<void> {
+    if (agreed !== null)
+      await runTask(this.#parts.paths, this.subject.module, 'remember', { agreed });
+  }
+}
