@@ -1,0 +1,90 @@
+/** Tests how `sync` changes real files. One folder plays the primary first, and then the standby. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test, type TestContext } from 'node:test';
+import { AccountDatabase } from '../../../src/agent/sync/accounts.ts';
+import { contentsIn } from '../../../src/agent/sync/candidate.ts';
+import { compare } from '../../../src/agent/sync/compare.ts';
+import { SyncStore } from '../../../src/agent/sync/store.ts';
+import { describe, Tree } from '../../../src/agent/sync/tree.ts';
+
+const primary = `mkdir -p conf/new archive; echo 2 >conf/main; echo key >archive/2; : >conf/new/empty
+  chmod 600 archive/2; chmod 750 conf; ln -s ../archive/2 conf/live`;
+const standby = 'mkdir -p conf/old; echo 1 >conf/main; echo 1 >conf/old/site; echo own >conf/live';
+
+async function staged(t: TestContext, reload = async () => {}) {
+  const home = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'holdfast-sync-')));
+  t.after(() => fs.rmSync(home, { recursive: true }));
+  const sh = (script: string): string =>
+    execFileSync('sh', ['-ec', `mkdir -p server; cd server; ${script}`], { cwd: home, encoding: 'utf8' });
+  const listing = () => sh(`{ find . -printf '%p %y %m %l\\n'; grep -r . .; } | sort`);
+  const side = async (script: string) => {
+    sh(script);
+    const tree = new Tree([]);
+    tree.follow(join(home, 'server/conf'));
+    const files = await describe(tree.found, new AccountDatabase(), { own: {}, other: {} }, null);
+    return { files, roots: [...tree.roots], excluded: [], baseline: {}, listing: listing() };
+  };
+  const source = await side(primary);
+  fs.renameSync(join(home, 'server'), join(home, 'primary'));
+  const target = await side(standby);
+  const { changes } = compare(source, target, { overwrite: true });
+  const store = new SyncStore(join(home, 'state'), reload);
+  const additions = { groups: [], users: [], memberships: [] };
+  store.stage({ version: 1, isFirst: true, additions, changes, baseline: {} });
+  for (const { path, after } of changes) {
+    if (after?.kind !== 'file') continue;
+    const from = path.replace(join(home, 'server'), join(home, 'primary'));
+    fs.copyFileSync(from, join(contentsIn(store.staged), after.content));
+  }
+  return { sh, listing, store, wanted: source.listing, former: target.listing };
+}
+
+test('files, links, modes and deletions arrive, and what they replace is kept', async (t) => {
+  const { sh, listing, store, wanted, former } = await staged(t);
+  const kept = await store.commit();
+  assert.equal(listing(), wanted);
+  assert.ok(kept !== null, 'the former files must be kept');
+  assert.equal(sh(`cd ${kept}$PWD/conf; cat main live old/site; stat -c %a ${kept}`), '1\nown\n1\n700\n');
+  await store.close('always');
+  assert.equal(listing(), former);
+});
+
+test('an interrupted change is completed, and can still be undone', async (t) => {
+  let crashes = 1;
+  const { sh, listing, store, wanted, former } = await staged(t, async () => assert.ok(crashes-- < 1));
+  await assert.rejects(store.commit());
+  sh('echo 1 >conf/main; rm -r conf/new; echo half >conf/.holdfast-sync~');
+  await store.finish();
+  assert.equal(listing(), wanted);
+  assert.deepEqual(store.unfinished(), []);
+  await store.close('always');
+  assert.equal(listing(), former);
+});
+
+test('an edit during the rehearsal, or a torn upload, stops the change', async (t) => {
+  for (const script of ['echo 3 >conf/main', 'truncate -s 1 ../state/staged/new/*']) {
+    const { sh, listing, store } = await staged(t);
+    sh(script);
+    const before = listing();
+    await assert.rejects(store.commit(), { code: 'HF-SYNC-005' });
+    assert.equal(listing(), before);
+  }
+});
+
+test('undoing leaves a later edit alone', async (t) => {
+  const { sh, store } = await staged(t);
+  await store.commit();
+  sh('echo mine >conf/main');
+  await store.close('always');
+  assert.equal(sh('cat conf/main conf/live'), 'mine\nown\n');
+});
+
+test("a server's identity is never among the files", () => {
+  const tree = new Tree([]);
+  for (const path of ['/etc/passwd', '/etc/hosts', '/etc/crontab']) tree.read(path);
+  assert.deepEqual([...tree.roots], []);
+});
