@@ -110,7 +110,8 @@ export class HostNode implements Agent {
       ...judging,
       probes: this.#probes,
       proofs: this.proofs,
-      inspect: async (module) => this.#review(module, await this.proofs.complete(module, await this.inspect(module))),
+      inspect: async (module) =>
+        this.#review(module, await this.proofs.complete(module, await this.inspect(module))),
     });
   }
 

@@ -132,7 +132,9 @@ export function moduleXml(design: Design): string {
     app.mode === 'mirror' ? mirrorXml(design) : farmXml(design),
     needsProof(design) ? element('drill', { proof: 'on', every: '7d' }) : [],
     unlessEmpty(element('check', {}, ...monitors)),
-    isObserved(design) ? inspect({ observe: 'on', ...(needsProof(design) && { follow: 'on' }) }) : unlessEmpty(inspect({})),
+    isObserved(design)
+      ? inspect({ observe: 'on', ...(needsProof(design) && { follow: 'on' }) })
+      : unlessEmpty(inspect({})),
     element(
       'user',
       {},

@@ -470,7 +470,12 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     ack: directories.length === 0 ? null : app.ack,
     checks: checksOf(design),
     ...(client !== undefined && { client: clientCommand(client, vips[0] ?? '', port ?? 'PORT') }),
-    steps: [...equaliser.steps, ...attachments.steps, ...stepsOf(design, surveys), ...rehearsalSteps(design)],
+    steps: [
+      ...equaliser.steps,
+      ...attachments.steps,
+      ...stepsOf(design, surveys),
+      ...rehearsalSteps(design),
+    ],
     notes: [
       ...notesOf(design),
       ...attachments.notes,

@@ -52,14 +52,25 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
     const owner = (id: number) => `groupadd -g ${id} dba; useradd -u ${id} -g dba -G ssl-cert dba`;
     const psql = 'runuser -u dba -- psql -h /tmp -d postgres -XAtc';
     await sh(s1, owner(4100));
-    await sh(s2, `${owner(4101)}; useradd -u 4100 monitor; ${service('monitor', 8000, 'User=monitor')}
-      install -o monitor -g monitor -m 2755 /bin/true /srv/monitor/tool`);
+    await sh(
+      s2,
+      `${owner(4101)}; useradd -u 4100 monitor; ${service('monitor', 8000, 'User=monitor')}
+      install -o monitor -g monitor -m 2755 /bin/true /srv/monitor/tool`,
+    );
     await world.onBoth(`rm -rf /etc/postgresql/*; pg_createcluster -u dba -d /srv/pg 15 main -- --no-sync
       systemctl daemon-reload; systemctl enable postgresql`);
-    await sh(s1, `cd /etc/postgresql/15/main; echo "listen_addresses = '*'" >conf.d/net.conf
-      echo 'host all all 10.0.0.0/8 trust' >>pg_hba.conf`);
-    await world.onBoth(`systemctl start postgresql postgresql@15-main; ${psql} "CREATE TABLE t AS SELECT '$(hostname)' v"`);
-    assert.match(await protect('postgresql', 1), /renumber the user dba[^]*postgresql is protected/);
+    await sh(
+      s1,
+      `cd /etc/postgresql/15/main; echo "listen_addresses = '*'" >conf.d/net.conf
+      echo 'host all all 10.0.0.0/8 trust' >>pg_hba.conf`,
+    );
+    await world.onBoth(
+      `systemctl start postgresql postgresql@15-main; ${psql} "CREATE TABLE t AS SELECT '$(hostname)' v"`,
+    );
+    assert.match(
+      await protect('postgresql', 1),
+      /renumber the user dba[^]*postgresql is protected/,
+    );
     assert.equal(await sh(s1, 'grep -c "ready to accept" /var/log/postgresql/*15-main.log'), '2');
     assert.equal(await sh(s2, 'id -u dba; id -g dba'), '4100\n4100');
     const tool = await sh(s2, 'stat -c %U:%G:%a /srv/monitor/tool');
@@ -75,19 +86,28 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
   test('after a failed protect, the standby has its own configuration again', async () => {
     await world.onBoth(service('picky', 8002));
     await sh(s1, `echo 'if grep "picky fuse" /proc/mounts; then exit 1; fi' >/etc/picky/main`);
-    assert.match(await protect('picky --dir /srv/picky', 2), /replace \/etc\/picky\/main[^]*HF-PROTECT-020/);
+    assert.match(
+      await protect('picky --dir /srv/picky', 2),
+      /replace \/etc\/picky\/main[^]*HF-PROTECT-020/,
+    );
     assert.equal(await sh(s2, 'cat /etc/picky/main'), 'X=1', 'the former file must be back');
     assert.equal(await get('10.50.0.2:8002/v'), 'data');
   });
 
   test('edits follow, unless they are broken or would overwrite one', async () => {
-    await sh(s1, `groupadd keys; useradd -u 4200 -G keys shop; ${service('shop', 8003, 'User=shop')}`);
+    await sh(
+      s1,
+      `groupadd keys; useradd -u 4200 -G keys shop; ${service('shop', 8003, 'User=shop')}`,
+    );
     await world.onBoth('mkdir -p /etc/shop; echo "node = $(hostname)" >/etc/shop/node');
     assert.match(await protect('shop --dir /srv/shop', 3), /shop is protected/);
     assert.equal(await sh(s2, 'id -nG shop; cat /etc/shop/node'), 'shop keys\nnode = s2');
     const onStandby = () => sh(s2, 'cat /etc/shop/main');
 
-    await sh(s1, 'echo X=hunter2 >/etc/shop/main; chgrp keys /etc/shop/main; chmod 640 /etc/shop/main');
+    await sh(
+      s1,
+      'echo X=hunter2 >/etc/shop/main; chgrp keys /etc/shop/main; chmod 640 /etc/shop/main',
+    );
     await world.until(async () => assert.equal(await onStandby(), 'X=hunter2'));
     assert.equal(await sh(s2, 'stat -c %G:%a /etc/shop/main'), 'keys:640');
     await world.untilProtected('shop');
@@ -95,7 +115,10 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
     await sh(s1, 'echo mistyped >/etc/shop/main');
     await untilRisk('shop', /fails|has failed/);
     assert.equal(await onStandby(), 'X=hunter2', 'a broken edit must not arrive');
-    assert.match(await world.inspected('shop'), /have not reached s2.*mistyped[^]*newer on s1, but older on s2/);
+    assert.match(
+      await world.inspected('shop'),
+      /have not reached s2.*mistyped[^]*newer on s1, but older on s2/,
+    );
     assert.match(await said(s2, 'sync shop'), /HF-RISK-111/);
 
     await sh(s2, 'echo X=standby >/etc/shop/main');
@@ -107,7 +130,9 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
     assert.equal(await onStandby(), 'X=primary');
     assert.equal(await sh(s2, `cat ${synced.servers[0]?.keptIn}/etc/shop/main`), 'X=standby');
     assert.equal(synced.protection?.verdict, 'protected');
-    await world.onBoth('! grep -r hunter2 /var/log/holdfast /var/lib/holdfast/journal /var/lib/holdfast/audit');
+    await world.onBoth(
+      '! grep -r hunter2 /var/log/holdfast /var/lib/holdfast/journal /var/lib/holdfast/audit',
+    );
     await sh(s1, 'holdfast unprotect shop');
     assert.equal(await sh(s2, 'ls /etc/shop /usr/local/bin | grep -xE "main|shop"', false), '');
   });
@@ -130,10 +155,13 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
   test('a replaced server needs one command, and serves a renewed certificate', async () => {
     const renew = (name: string) => `openssl req -x509 -newkey ed25519 -nodes -subj /CN=${name} \\
       -keyout /etc/ssl/private/site.key -out /etc/ssl/certs/site.pem`;
-    await sh(s1, `${renew('former')}; mkdir /srv/www; echo data >/srv/www/index.html; rm /etc/nginx/sites-enabled/*
+    await sh(
+      s1,
+      `${renew('former')}; mkdir /srv/www; echo data >/srv/www/index.html; rm /etc/nginx/sites-enabled/*
       echo 'server { listen 443 ssl; root /srv/www; ssl_certificate /etc/ssl/certs/site.pem;
         ssl_certificate_key /etc/ssl/private/site.key; }' >/etc/nginx/conf.d/site.conf
-      systemctl enable --now nginx`);
+      systemctl enable --now nginx`,
+    );
     assert.match(await protect('nginx --dir /srv/www', 5), /nginx is protected/);
     await s2.power();
     await world.until(() => sh(s1, 'holdfast why nginx | grep ALONE'));

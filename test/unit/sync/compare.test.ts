@@ -3,7 +3,13 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { describe, test } from 'node:test';
 import { type Account, planAccounts } from '../../../src/agent/sync/accounts.ts';
-import { agreements, type Baseline, type Choices, compare, type Side } from '../../../src/agent/sync/compare.ts';
+import {
+  agreements,
+  type Baseline,
+  type Choices,
+  compare,
+  type Side,
+} from '../../../src/agent/sync/compare.ts';
 import { sha256 } from '../../../src/agent/sync/entry.ts';
 import { NameExchange } from '../../../src/agent/sync/mentions.ts';
 import { valueText } from '../../../src/core/protection/traits.ts';
@@ -22,10 +28,19 @@ class Server {
 
   #side(other: Server): Side {
     const exchange = new NameExchange(this.names, other.names);
-    const usual = { kind: 'file', mode: 0o644, user: 'root', group: 'root', modifiedMs: this.modifiedMs } as const;
+    const usual = {
+      kind: 'file',
+      mode: 0o644,
+      user: 'root',
+      group: 'root',
+      modifiedMs: this.modifiedMs,
+    } as const;
     const entries = Object.entries(this.files).map(([name, text]) => {
       const role = name.endsWith('.db') ? 'compiled' : undefined;
-      return [`/${name}`, { ...usual, role, content: sha256(text), ...exchange.mentionsIn(Buffer.from(text)) }] as const;
+      return [
+        `/${name}`,
+        { ...usual, role, content: sha256(text), ...exchange.mentionsIn(Buffer.from(text)) },
+      ] as const;
     });
     return { files: Object.fromEntries(entries), excluded: [], baseline: this.baseline };
   }
@@ -38,7 +53,10 @@ class Server {
     for (const { path, isAdapted } of changes) {
       const text = this.files[path.slice(1)];
       if (text === undefined) delete other.files[path.slice(1)];
-      else other.files[path.slice(1)] = isAdapted ? exchange.adapted(Buffer.from(text)).toString() : text;
+      else
+        other.files[path.slice(1)] = isAdapted
+          ? exchange.adapted(Buffer.from(text)).toString()
+          : text;
     }
     const next = agreements(source, target, agreed, changes);
     Object.assign(this.baseline, next.source);
@@ -127,7 +145,10 @@ describe('who has edited', () => {
   });
 
   test('the verdict says which file is newer', () => {
-    const [one, other] = [{ value: 'checksum 1', modifiedWallMs: 2 }, { value: 'checksum 2', modifiedWallMs: 1 }];
+    const [one, other] = [
+      { value: 'checksum 1', modifiedWallMs: 2 },
+      { value: 'checksum 2', modifiedWallMs: 1 },
+    ];
     assert.deepEqual([valueText(one, other), valueText(other, one)], ['newer', 'older']);
     assert.equal(valueText(one, { value: 'checksum 2' }), 'checksum 1');
   });
@@ -141,7 +162,13 @@ describe("a server's own name", () => {
   });
 
   test('words, comments and other addresses are not mistaken for it', () => {
-    for (const x of ['this is a test', '# host a', '10.0.0.100 110.0.0.1', 'host a.shop.example', '<a href>'])
+    for (const x of [
+      'this is a test',
+      '# host a',
+      '10.0.0.100 110.0.0.1',
+      'host a.shop.example',
+      '<a href>',
+    ])
       assert.deepEqual(pair({ x }, {}).b.files, { x });
   });
 
@@ -171,9 +198,22 @@ describe("a server's own name", () => {
 
 describe('accounts', () => {
   const users = (numbers: Record<string, number>, isLocal = true): Account[] =>
-    Object.entries(numbers).map(([name, number]) => ({ kind: 'user', name, number, isLocal, gid: 0, home: '/', shell: '', members: [] }));
+    Object.entries(numbers).map(([name, number]) => ({
+      kind: 'user',
+      name,
+      number,
+      isLocal,
+      gid: 0,
+      home: '/',
+      shell: '',
+      members: [],
+    }));
   const planned = (source: Account[], target: Account[], isExact = true): string[] => {
-    const plan = planAccounts(source.map((one) => ({ ...one, isExact })), source, target);
+    const plan = planAccounts(
+      source.map((one) => ({ ...one, isExact })),
+      source,
+      target,
+    );
     return [
       ...plan.renumberings.map(({ name, to }) => `${name} ${to}`),
       ...plan.additions.users.map(({ name, number }) => `new ${name} ${number}`),
@@ -185,18 +225,32 @@ describe('accounts', () => {
     const db = users({ db: 101 });
     assert.deepEqual(planned(db, users({ db: 102, mon: 101, x: 500 })), ['mon 501', 'db 101']);
     assert.deepEqual(planned(db, users({ mon: 101 })), ['mon 500', 'new db 101']);
-    assert.deepEqual(planned(users({ db: 1, web: 2 }), users({ db: 2, web: 1 })), ['db 1', 'web 2']);
+    assert.deepEqual(planned(users({ db: 1, web: 2 }), users({ db: 2, web: 1 })), [
+      'db 1',
+      'web 2',
+    ]);
     assert.ok(planned(db, users({ ldap: 101 }, false)).includes('not ldap'));
   });
 
   test('nobody is renumbered for files that are not replicated', () => {
-    assert.deepEqual(planned(users({ db: 101, web: 102 }), users({ db: 102 }), false), ['new web 500']);
+    assert.deepEqual(planned(users({ db: 101, web: 102 }), users({ db: 102 }), false), [
+      'new web 500',
+    ]);
   });
 });
 
 test('an order is accepted as people write it', () => {
-  const { from, to, copy } = tidied({ from: ' A', to: ['b, C', 'b'], copy: ['/etc//x/'] }, ['a', 'b', 'c']);
+  const { from, to, copy } = tidied({ from: ' A', to: ['b, C', 'b'], copy: ['/etc//x/'] }, [
+    'a',
+    'b',
+    'c',
+  ]);
   assert.deepEqual([from, to, copy], ['a', ['b', 'c'], ['/etc/x']]);
-  for (const order of [{ to: [','] }, { from: 'z' }, { copy: ['x'] }, { copy: ['/x'], adapt: ['/x'] }])
+  for (const order of [
+    { to: [','] },
+    { from: 'z' },
+    { copy: ['x'] },
+    { copy: ['/x'], adapt: ['/x'] },
+  ])
     assert.throws(() => tidied(order, ['a']), { code: 'HF-SYNC-002' });
 });

@@ -19,7 +19,10 @@ async function staged(t: TestContext, reload = async () => {}) {
   const home = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'holdfast-sync-')));
   t.after(() => fs.rmSync(home, { recursive: true }));
   const sh = (script: string): string =>
-    execFileSync('sh', ['-ec', `mkdir -p server; cd server; ${script}`], { cwd: home, encoding: 'utf8' });
+    execFileSync('sh', ['-ec', `mkdir -p server; cd server; ${script}`], {
+      cwd: home,
+      encoding: 'utf8',
+    });
   const listing = () => sh(`{ find . -printf '%p %y %m %l\\n'; grep -r . .; } | sort`);
   const side = async (script: string) => {
     sh(script);
@@ -48,14 +51,19 @@ test('files, links, modes and deletions arrive, and what they replace is kept', 
   const kept = await store.commit();
   assert.equal(listing(), wanted);
   assert.ok(kept !== null, 'the former files must be kept');
-  assert.equal(sh(`cd ${kept}$PWD/conf; cat main live old/site; stat -c %a ${kept}`), '1\nown\n1\n700\n');
+  assert.equal(
+    sh(`cd ${kept}$PWD/conf; cat main live old/site; stat -c %a ${kept}`),
+    '1\nown\n1\n700\n',
+  );
   await store.close('always');
   assert.equal(listing(), former);
 });
 
 test('an interrupted change is completed, and can still be undone', async (t) => {
   let crashes = 1;
-  const { sh, listing, store, wanted, former } = await staged(t, async () => assert.ok(crashes-- < 1));
+  const { sh, listing, store, wanted, former } = await staged(t, async () =>
+    assert.ok(crashes-- < 1),
+  );
   await assert.rejects(store.commit());
   sh('echo 1 >conf/main; rm -r conf/new; echo half >conf/.holdfast-sync~');
   await store.finish();
