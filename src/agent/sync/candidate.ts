@@ -12,6 +12,7 @@ import { Baseline, FileChange } from './compare.ts';
 import {
   checksumOfFile,
   chunksOf,
+  differInKind,
   type Entry,
   entryAt,
   fingerprintOf,
@@ -116,11 +117,11 @@ async function carryOut(
 
 async function keep(folder: string, { path, before }: FileChange, accounts: AccountDatabase) {
   if (before === null || before.kind === 'directory') return;
-  const kept = join(replacedIn(folder), path);
+  const kept = join(folder, path);
   const owner = await ownerOf(path, before, accounts);
   makePrivateFolder(dirname(kept));
   inParent(path, (at) => place(kept, before, owner, at));
-  for (let dir = dirname(kept); dir !== folder; ) syncFolder((dir = dirname(dir)));
+  for (let dir = dirname(kept); dir !== dirname(folder); ) syncFolder((dir = dirname(dir)));
 }
 
 const stagedIn = (folder: string, { content }: Entry): string =>
@@ -145,18 +146,26 @@ export async function applyCandidate(folder: string): Promise<void> {
   await addAccounts(additions);
   const accounts = new AccountDatabase();
   const due = await stillDue(changes, accounts);
-  for (const one of due) await keep(folder, one, accounts);
+  for (const one of due) await keep(replacedIn(folder), one, accounts);
   await carryOut(due, accounts, (_, entry) => stagedIn(folder, entry));
 }
 
-/** Brings the former files back, except where somebody has edited or removed something since. */
+/** Brings all former files back, because they belong together. Later edits are kept in `edited`. */
 export async function revertCandidate(folder: string): Promise<void> {
   const accounts = new AccountDatabase();
   const keptAt = (path: string): string => join(replacedIn(folder), path);
-  const inverse = readCandidate(folder)
-    .changes.map((one) => ({ ...one, before: one.after, after: one.before }))
-    .filter(({ path, after }) => after?.kind !== 'file' || fs.existsSync(keptAt(path)));
-  const due = await stillDue(inverse, accounts);
+  const due: FileChange[] = [];
+  for (const change of readCandidate(folder).changes) {
+    const { path, before: former, after: written } = change;
+    const present = await entryAt(path, accounts);
+    const isPurged = former?.kind === 'file' && !fs.existsSync(keptAt(path));
+    if (isPurged || differInKind(present, former)) continue;
+    if (fingerprintOf(present) === fingerprintOf(former)) continue;
+    const inverse = { ...change, before: present, after: former };
+    if (fingerprintOf(present) !== fingerprintOf(written))
+      await keep(join(folder, 'edited'), inverse, accounts);
+    due.push(inverse);
+  }
   const hasParent = ({ path }: FileChange): boolean =>
     fs.existsSync(dirname(path)) || due.some((one) => one.path === dirname(path) && hasParent(one));
   await carryOut(due.filter(hasParent), accounts, keptAt);

@@ -1,7 +1,7 @@
 /** Decides for each path whether it is copied, from both servers' files and their baselines. */
 import * as z from 'zod';
 import { isWithin } from '../inspection/places.ts';
-import { Entry, fingerprintOf, Path } from './entry.ts';
+import { differInKind, Entry, fingerprintOf, Path } from './entry.ts';
 import type { Mentions } from './mentions.ts';
 
 /**
@@ -102,8 +102,7 @@ function outcomeAt(path: string, source: Side, target: Side, choices: Choices): 
   const [ours, theirs] = [source.files[path], target.files[path]];
   if (ours?.role === 'needed' && theirs !== undefined) return 'skipped';
   if (fingerprintOf(ours) === fingerprintOf(theirs)) return 'equal';
-  if (ours && theirs && (ours.kind === 'directory') !== (theirs.kind === 'directory'))
-    return 'otherKind';
+  if (differInKind(ours, theirs)) return 'otherKind';
   if (ours?.role === 'compiled') return !theirs || wasEdited(source, path) ? 'copy' : 'equal';
   if (ours === undefined && theirs?.kind === 'directory') return 'skipped';
   // A file that was agreed on may be deleted, whatever names it contains.

@@ -31,6 +31,10 @@ export function fingerprintOf(entry: Entry | null | undefined): string {
   return sha256(JSON.stringify([kind, content, mode, user, group])).slice(0, 32);
 }
 
+/** No rename can put a directory in the place of something else, or the reverse. */
+export const differInKind = (one?: Entry | null, other?: Entry | null): boolean =>
+  Boolean(one && other) && (one?.kind === 'directory') !== (other?.kind === 'directory');
+
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK } = fs.constants;
 /** Opens a file for reading, without following a link or waiting for a pipe. */
 export const plainFile = O_NOFOLLOW | O_NONBLOCK;

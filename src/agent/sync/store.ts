@@ -91,7 +91,8 @@ export class SyncStore {
         await applyCandidate(folder);
       } catch (error) {
         await revertCandidate(folder);
-        fs.rmSync(folder, { recursive: true });
+        for (const path of [listIn(folder), contentsIn(folder)])
+          fs.rmSync(path, { recursive: true });
         throw error;
       }
       await this.#reload();

@@ -49,15 +49,19 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
   });
 
   test('a PostgreSQL with its own configuration and number needs one command and one restart', async () => {
-    const owner = (id: number) => `groupadd -g ${id} dba; useradd -u ${id} -g dba -G ssl-cert dba`;
-    const psql = 'runuser -u dba -- psql -h /tmp -d postgres -XAtc';
-    await sh(s1, owner(4100));
+    const psql = 'runuser -u postgres -- psql -XAtc';
+    await sh(
+      s1,
+      `rm -rf /var/lib/postgresql/* /run/postgresql; usermod -u 4100 postgres; groupmod -g 4100 postgres
+      install -d -o postgres -g postgres /run/postgresql`,
+    );
     await sh(
       s2,
-      `${owner(4101)}; useradd -u 4100 monitor; ${service('monitor', 8000, 'User=monitor')}
+      `useradd -u 4100 monitor; ${service('monitor', 8000, 'User=monitor')}
       install -o monitor -g monitor -m 2755 /bin/true /srv/monitor/tool`,
     );
-    await world.onBoth(`rm -rf /etc/postgresql/*; pg_createcluster -u dba -d /srv/pg 15 main -- --no-sync
+    await world.onBoth(`rm -rf /etc/postgresql/* /var/log/postgresql/*; chown postgres: /etc/postgresql
+      pg_createcluster -d /srv/pg 15 main -- --no-sync
       systemctl daemon-reload; systemctl enable postgresql`);
     await sh(
       s1,
@@ -65,14 +69,14 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
       echo 'host all all 10.0.0.0/8 trust' >>pg_hba.conf`,
     );
     await world.onBoth(
-      `systemctl start postgresql postgresql@15-main; ${psql} "CREATE TABLE t AS SELECT '$(hostname)' v"`,
+      `timeout 20 systemctl start postgresql postgresql@15-main; ${psql} "CREATE TABLE t AS SELECT '$(hostname)' v"`,
     );
     assert.match(
       await protect('postgresql', 1),
-      /renumber the user dba[^]*postgresql is protected/,
+      /renumber the user postgres[^]*postgresql is protected/,
     );
     assert.equal(await sh(s1, 'grep -c "ready to accept" /var/log/postgresql/*15-main.log'), '2');
-    assert.equal(await sh(s2, 'id -u dba; id -g dba'), '4100\n4100');
+    assert.equal(await sh(s2, 'id -u postgres; id -g postgres'), '4100\n4100');
     const tool = await sh(s2, 'stat -c %U:%G:%a /srv/monitor/tool');
     assert.equal(tool, 'monitor:monitor:2755', 'the other user must keep its files');
     assert.equal(await sh(s2, 'ps -o user= $(systemctl show -P MainPID monitor)'), 'monitor');

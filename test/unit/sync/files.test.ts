@@ -83,12 +83,12 @@ test('an edit during the rehearsal, or a torn upload, stops the change', async (
   }
 });
 
-test('undoing leaves a later edit alone', async (t) => {
+test('undoing keeps a later edit too', async (t) => {
   const { sh, store } = await staged(t);
   await store.commit();
   sh('echo mine >conf/main');
   await store.close('always');
-  assert.equal(sh('cat conf/main conf/live'), 'mine\nown\n');
+  assert.equal(sh('cat conf/main ../state/kept/*/edited$PWD/conf/main'), '1\nmine\n');
 });
 
 test("a server's identity is never among the files", () => {
