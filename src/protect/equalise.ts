@@ -1,4 +1,5 @@
 /** The place of `sync` in the plan and in the sequence of `protect`. */
+import { existsSync } from 'node:fs';
 import type { Scope } from '../agent/sync/snapshot.ts';
 import { errorFrom } from '../cluster/modules/deploy-request.ts';
 import type { SyncedServer } from '../contract/sync.ts';
@@ -26,6 +27,12 @@ const isSoftware = ({ kind }: { kind: string }): boolean => kind === 'package' |
 /** A file that is held back merely leaves the module at risk. */
 const isRisk = ({ code }: { code: string }): boolean => code.startsWith('HF-RISK-');
 
+/** The other members of a farm start before this one has been observed. */
+function usualPaths({ mode, units }: Application): string[] {
+  const names = mode === 'farm' ? units.map((unit) => unit.replace(/(?:@.*)?\.\w+$/, '')) : [];
+  return names.flatMap((name) => [`/etc/${name}`, `/etc/${name}.conf`]).filter(existsSync);
+}
+
 export class Equaliser {
   readonly #team: Team;
   readonly #order: EqualiserOrder;
@@ -38,7 +45,7 @@ export class Equaliser {
     this.#team = team;
     this.#order = order;
     this.#scope = {
-      paths: [...app.compared, ...app.needed],
+      paths: [...app.compared, ...app.needed, ...usualPaths(app)],
       ignored: app.ignored,
       packages: [],
       units: [...app.units, ...app.everywhere],

@@ -18,7 +18,7 @@ import { scopeOf, Transfer } from './transfer.ts';
 /** A first copy may take days. */
 const orderMs = 14 * 86_400_000;
 /** The risks of a server that has only just changed, and how long the answer waits for their end. */
-const passing = ['HF-RISK-004', 'HF-RISK-011', 'HF-RISK-019', 'HF-RISK-120'];
+const passing = ['HF-RISK-004', 'HF-RISK-011', 'HF-RISK-019', 'HF-RISK-106', 'HF-RISK-120'];
 const settleMs = 60_000;
 
 const wrong = (value: string, expected: string) =>

@@ -97,12 +97,13 @@ export class Tree {
     return links;
   }
 
-  /** Adds the files in /etc that the configuration names, for a start that nobody has observed yet. */
+  /** Adds the files in /etc that settings and scripts name, for a start that is not observed yet. */
   followReferences(): void {
     for (const path of this.found.keys()) {
-      const stat = path.startsWith('/etc/') ? statOf(path) : null;
+      const stat = path.startsWith('/etc/') || this.roots.has(path) ? statOf(path) : null;
       if (!stat?.isFile() || stat.size > searchedMax) continue;
       const settings = textOf(path).replace(/#.*|^\s*;.*/gm, '');
+      if (settings.includes('\0')) continue;
       for (const named of settings.match(/(?<![\w.])\/etc\/[\w./@+-]+/g) ?? []) {
         const isFile = orNull(() => fs.statSync(named).isFile());
         if (isFile && !leftover.test(basename(named))) this.follow(resolve(named), 'needed');

@@ -147,28 +147,27 @@ describe('protect', { skip: lacksForSystemd() }, () => {
     await world.until(() => assertAsBefore('crash'), 60_000);
   });
 
-  test('obstacles are named, and the command for unequal users works', async () => {
+  test('obstacles are named, and a dry run changes nothing', async () => {
     await sh(s1, 'useradd -N -u 4001 till');
     await sh(s2, 'useradd -N -u 4002 till');
     await webServer('till', 8006, 'User=till');
     await webServer('shy', '127.0.0.1:8007');
     await sh(
       s2,
-      'systemctl disable --now shy; rm /etc/systemd/system/shy.service; systemctl daemon-reload',
+      'systemctl disable --now shy; rm /etc/systemd/system/shy.service; systemctl mask shy',
     );
     assert.match(await protect('shy', 6), /HF-PROTECT-008.*127.0.0.1:8007[^]*HF-PROTECT-001.*s2/);
     assert.match(await protect('till --dir /var', 6), /HF-PROTECT-007/);
     assert.match(await protect('systemd-journald', 6), /HF-PROTECT-003/);
     const output = await said(s1, 'protect till --vip 10.50.0.3');
-    assert.match(output, /4001 here, but 4002 on s2[^]*10.50.0.3 belongs to another machine/);
+    assert.match(output, /from 4002 to 4001[^]*10.50.0.3 belongs to another machine/);
     await assertAsBefore('till');
-    await sh(s2, /On s2, run `(.*)`/.exec(output)?.[1] ?? '', false);
-    await sh(s1, 'echo a >/etc/till.conf');
     assert.match(
       await protect('till --dry-run', 6),
-      /differs in the file \/etc\/till.conf[^]*nothing was changed$/,
+      /renumber the user till[^]*nothing was changed$/,
     );
-    await assertAsBefore('till', [s1]);
+    assert.equal(await sh(s2, 'id -u till'), '4002');
+    await assertAsBefore('till');
   });
 
   test('a directory that another service shares is taken only together with that one', async () => {

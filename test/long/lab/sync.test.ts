@@ -88,7 +88,7 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
   });
 
   test('after a failed protect, the standby has its own configuration again', async () => {
-    await world.onBoth(service('picky', 8002));
+    await world.onBoth(service('picky', 8002, 'EnvironmentFile=/etc/picky/main'));
     await sh(s1, `echo 'if grep "picky fuse" /proc/mounts; then exit 1; fi' >/etc/picky/main`);
     assert.match(
       await protect('picky --dir /srv/picky', 2),
@@ -99,11 +99,11 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
   });
 
   test('edits follow, unless they are broken or would overwrite one', async () => {
+    await world.onBoth('mkdir -p /etc/shop; echo "node = $(hostname)" >/etc/shop/node');
     await sh(
       s1,
-      `groupadd keys; useradd -u 4200 -G keys shop; ${service('shop', 8003, 'User=shop')}`,
+      `groupadd keys; useradd -u 4200 -G keys shop; ${service('shop', 8003, 'User=shop', 'EnvironmentFile=/etc/shop/node')}`,
     );
-    await world.onBoth('mkdir -p /etc/shop; echo "node = $(hostname)" >/etc/shop/node');
     assert.match(await protect('shop --dir /srv/shop', 3), /shop is protected/);
     assert.equal(await sh(s2, 'id -nG shop; cat /etc/shop/node'), 'shop keys\nnode = s2');
     const onStandby = () => sh(s2, 'cat /etc/shop/main');
