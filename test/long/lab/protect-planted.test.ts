@@ -1,5 +1,5 @@
 /** Tests that the tests of `protect` fail if one of its safety rules is broken. */
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { packageRoot } from '../../../src/system/version.ts';
@@ -8,12 +8,20 @@ import { assertFound, type PlantedBug } from '../../support/planted.ts';
 
 const programs = readdirSync(join(packageRoot, 'dist/programs'));
 const protector = `dist/programs/${programs.find((name) => /^protector-.*\.js$/.test(name))}`;
+const localServer =
+  programs
+    .map((name) => `dist/programs/${name}`)
+    .find(
+      (file) =>
+        file.endsWith('.js') &&
+        readFileSync(join(packageRoot, file)).includes('// dist/src/protect/local-server.js'),
+    ) ?? '';
 
 const bugs: readonly PlantedBug[] = [
   {
     name: 'an alias is lost',
     edit: [
-      protector,
+      localServer,
       'await addLinks(keptLinks);',
       "await addLinks(keptLinks.filter((one) => one.path.includes('.wants/')));",
     ],
@@ -32,7 +40,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'the service stays stopped after a failure',
-    edit: [protector, 'await systemctl("start", active)', ''],
+    edit: [localServer, 'await systemctl("start", active)', ''],
     test: ['long/lab/protect', 'a failed start is undone'],
     seen: /picky must run as before/,
   },
