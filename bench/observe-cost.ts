@@ -14,7 +14,7 @@ const settleMs = 50;
 const unit = 'app.service';
 const asPostgres = 'setpriv --reuid postgres --regid postgres --clear-groups';
 const pgBin = '$(ls -d /usr/lib/postgresql/*/bin | tail -n 1)';
-const pgbench = 'pgbench -h 127.0.0.1 -U postgres';
+const pgbench = 'env PGDATABASE=postgres pgbench -h 127.0.0.1 -U postgres';
 /** These are Debian's settings, with one worker. */
 const nginxConf = `daemon off; master_process off; pid /srv/pid; error_log stderr; events {}
   http { sendfile on; tcp_nopush on; access_log /srv/access.log; server { root /srv; } }`;
@@ -57,7 +57,7 @@ async function startLoad(host: Host, group: string, { serve, prepare, load }: Wo
   const server = await host.spawn(['sh', '-ec', `cd /; read go; exec >/dev/null 2>&1; ${serve}`]);
   writeFileSync(join(group, 'cgroup.procs'), String(server.pid));
   server.child.stdin?.end('\n');
-  await host.exec(['sh', '-c', `until ${prepare}; do sleep 0.5; done`], { timeoutMs: 120_000 });
+  await host.exec(['sh', '-c', `until ${prepare}; do sleep 0.5; done`], { timeoutMs: 40_000 });
   return host.spawn(['sh', '-c', `exec ${load}`], { stdio: 'ignore' });
 }
 

@@ -57,8 +57,6 @@ int Mounts::refresh() {
     }
     if (local) mounts_.push_back({major << 20 | minor, decoded(words[3]), point, line});
   }
-  // A file has its own path in the mount that shows the most, and other paths in bind mounts.
-  std::ranges::stable_sort(mounts_, {}, [](const Mount& one) { return one.root.size(); });
   return mark_new(lines);
 }
 
@@ -83,12 +81,16 @@ int Mounts::mark_new(const std::vector<std::string>& lines) {
 }
 
 std::string Mounts::path_of(uint32_t device, const std::string& inner) const {
+  // Of several paths, the shortest is the usual one. Others lead through a chroot, or through the
+  // top volume of Btrfs. Among equals, the earlier mount is the original.
+  const auto depth = [](const std::string& path) { return std::ranges::count(path, '/'); };
+  std::string best;
   for (const Mount& mount : mounts_) {
-    if (mount.device == device && is_within(inner, mount.root)) {
-      return mount.point + inner.substr(mount.root.size());
-    }
+    if (mount.device != device || !is_within(inner, mount.root)) continue;
+    const std::string path = mount.point + inner.substr(mount.root.size());
+    if (best.empty() || depth(path) < depth(best)) best = path;
   }
-  return "";
+  return best;
 }
 
 }  // namespace holdfast::observer

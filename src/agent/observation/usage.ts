@@ -129,7 +129,11 @@ function ofReads({ reads }: AccessLog, data: readonly string[], order: UsageOrde
     if (isCommonFolder(path)) return path === read ? [] : [{ path, rule: 'tooMany' }];
     return [{ path: treeOf(sourceOf(path)), rule: 'read' }];
   };
-  const entries = [...reads].flatMap(([path, names]) => {
+  const entries = [...reads].flatMap(([path, names]): Entry[] => {
+    // A chroot, or a layer of an overlay, shows the server's identity under another path.
+    if (names.some((name) => path.endsWith(name) && isIdentity(name))) {
+      return [byName(path, order) ?? { path, rule: 'identity' }];
+    }
     const found = entryOf(path);
     if (pathsWith(found, 'read', 'compared').length === 0) return found;
     const given = names.filter((name) => !isChrooted(path, name));

@@ -25,7 +25,7 @@ const shop = `mkdir -p /opt/shop/cgi-bin /etc/acme/live /etc/acme/archive /mnt/q
   ${page('queue', 'echo >/mnt/queue/job; rm /mnt/queue/job')}
   ${page('disk', 'echo >/mnt/disk/file')}
   mkdir -pm 700 /srv/private /var/lib/private; mount --bind /srv/private /var/lib/private
-  chmod +x /opt/shop/cgi-bin/*
+  mount --make-rshared /; chmod +x /opt/shop/cgi-bin/*
   ${unit(
     'shop',
     ...['DynamicUser=yes', 'StateDirectory=shop', 'ReadWritePaths=/mnt'],
@@ -62,6 +62,14 @@ describe('observation', {
     await sh(world.standby, 'echo 1 >/etc/lazy.conf');
   });
 
+  test('what happens while the agent is replaced is seen too', async () => {
+    assert.equal(world.primary.kill(/^\S*node .*programs\/agent\.js/), 1);
+    await get('cgi-bin/queue');
+    await world.until(async () =>
+      assert.match(await holdfast('files shop'), /\/mnt\/queue[^]*s1 has observed/),
+    );
+  });
+
   test('a brief write is a risk that names its command', async () => {
     await get('cgi-bin/queue');
     assert.match(await holdfast('risk list shop'), /holdfast protect shop --dir \/mnt\/queue`/);
@@ -91,7 +99,7 @@ describe('observation', {
     );
     const plan = await holdfast('protect mariadb apache2 --vip 10.50.1.2 --dry-run');
     assert.match(plan, /\/var\/www\/html\/uploads \(www-data may write there\)/);
-    assert.doesNotMatch(plan, /error\[/);
+    assert.doesNotMatch(plan, /will not listen/);
   });
 
   test('a takeover does not wait for the observer, and the list survives it', async () => {

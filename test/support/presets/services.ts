@@ -208,6 +208,18 @@ const podman: Subject = {
       env: `${onSecondary} SERVICES=other`,
       problem: /^.*--replace.*$/,
     },
+    'single files are mounted, and an anonymous volume lasts': {
+      given: `mkdir /srv/single; touch /srv/single/shop.db /etc/shop.ini
+        podman create --name kept --network host --cgroups disabled --ulimit nofile=1024 \\
+          --ulimit nproc=4096 -v /srv/single/shop.db:/db -v /etc/shop.ini:/ini:ro -v /unnamed \\
+          localhost/shop /bin/busybox sleep 999
+        ${unit('kept', 'ExecStart=/usr/bin/podman start -a kept', 'KillSignal=SIGKILL')}
+        systemctl start kept; until podman ps | grep kept; do systemctl is-active kept; done`,
+      env: 'SERVICES=kept',
+      data: ['/srv/single'],
+      prints: /^compare \/etc\/shop\.ini$/m,
+      problem: /keeps an anonymous volume/,
+    },
     'Podman fails': {
       given: 'echo [ >/etc/containers/storage.conf',
       problem: /does not list its containers/,

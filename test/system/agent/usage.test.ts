@@ -40,10 +40,14 @@ function judged(t: TestContext, script: string, lines: readonly string[]) {
 
 describe('the files of an application', { skip: lacksForLab() }, () => {
   test("a server's identity is never kept equal, not even through a link", (t) => {
-    const { equal, having } = judged(t, 'touch former; ln -s /etc/shadow link', [
-      ...['read /etc/passwd', 'read /etc/ssh/ssh_host_rsa_key', 'read ~/former\t~/link'],
-      ...['read /etc/*', 'read /etc/ssl/private/*'],
-    ]);
+    const { equal, having } = judged(
+      t,
+      'mkdir etc; touch former etc/hosts; ln -s /etc/shadow link',
+      [
+        ...['read /etc/passwd', 'read /etc/ssh/ssh_host_rsa_key', 'read ~/former\t~/link'],
+        ...['read ~/etc/hosts\t/etc/hosts', 'read /etc/*', 'read /etc/ssl/private/*'],
+      ],
+    );
     assert.deepEqual(equal, ['~/former', '~/link']);
     assert.deepEqual(having('tooMany'), ['/etc', '/etc/ssl/private']);
   });
