@@ -119,10 +119,12 @@ export function moduleXml(design: Design): string {
   ];
   // The command of `--check` is usually one of the application's own tools.
   const hostName = design.command === undefined ? null : app.attachments?.scope?.hostName;
+  const udp = design.served.every(({ protocol }) => protocol === 'udp') && design.served[0];
   const vars = {
     ...(hostName && nameVariables(hostName)),
     SERVICES: app.units.join(' '),
     ...(ready !== null && 'port' in ready && { PORT: ready.port }),
+    ...(udp && { UDP_PORT: udp.port }),
   };
   const inspect = (settings: Readonly<Record<string, string>>): Lines =>
     element('inspect', settings, paths('compare', app.compared), paths('ignore', app.ignored));

@@ -36,6 +36,7 @@ export interface Rulesets {
 export interface Service {
   readonly addr: string;
   readonly ports: readonly (readonly [low: number, high: number])[];
+  readonly isUdp?: boolean;
 }
 
 export function servicesOf({ vip }: Pick<ModuleConfig, 'vip'>): readonly Service[] {
@@ -63,16 +64,17 @@ export function missingRules(
 }
 
 function missingFor(
-  { addr, ports }: Service,
+  { addr, ports, isUdp = false }: Service,
   rulesets: Rulesets,
   isSyn: boolean,
 ): readonly string[] {
   const family = isIPv4(addr) ? 4 : 6;
   const state = isSyn || rulesets.isLoose ? 'new' : 'invalid';
   const tool = family === 4 ? 'iptables' : 'ip6tables';
+  const proto = isUdp ? 'udp' : 'tcp';
   const tries = ports.length === 0 ? [null] : ports.map(([low]) => low);
   return tries.flatMap((port, at) => {
-    const sent: Stray = { addr, family, port, state, isSyn };
+    const sent: Stray = { addr, family, port, state, isSyn, isUdp };
     const mayBeTranslated =
       mayTranslate(readIptables(rulesets[tool], sent, 'nat')) ||
       readNft(rulesets.nft || '{}', sent).some(({ chains }) => mayTranslate(chains));
@@ -83,10 +85,10 @@ function missingFor(
       for (const base of bases.filter((name) => isDropped(chains, name))) {
         // firewalld may forbid others to change its table.
         if (table === 'inet firewalld' && state === 'new' && port !== null) {
-          found.push(`firewall-cmd --add-port=${range.join('-')}/tcp`);
+          found.push(`firewall-cmd --add-port=${range.join('-')}/${proto}`);
           continue;
         }
-        const to = port === null ? '' : ` tcp dport ${range.join('-')}`;
+        const to = port === null ? '' : ` ${proto} dport ${range.join('-')}`;
         const ip = family === 4 ? 'ip' : 'ip6';
         const only = isSyn ? 'accept' : 'tcp flags & (syn | ack) == ack accept';
         found.push(`nft 'insert rule ${table} ${base} ${ip} daddr ${addr}${to} ${only}'`);
@@ -95,7 +97,7 @@ function missingFor(
     if (isDropped(readIptables(rulesets[tool], stray), 'INPUT')) {
       const to = port === null ? '' : ` --dport ${range.join(':')}`;
       const only = isSyn ? '' : ' --tcp-flags SYN,ACK ACK';
-      found.push(`${tool} -I INPUT -d ${addr} -p tcp${to}${only} -j ACCEPT`);
+      found.push(`${tool} -I INPUT -d ${addr} -p ${proto}${to}${only} -j ACCEPT`);
     }
     return found;
   });

@@ -18,6 +18,8 @@ export interface Stray {
   readonly state: 'new' | 'invalid';
   /** Asks about the first packet of a new connection instead. */
   readonly isSyn?: boolean;
+  /** Asks about a UDP datagram instead. */
+  readonly isUdp?: boolean;
   /** A rule may change its destination, as for the published port of a container. */
   readonly mayBeTranslated?: boolean;
 }

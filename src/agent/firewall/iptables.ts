@@ -71,7 +71,7 @@ function answerOf(option: string, values: readonly string[], stray: Stray): Answ
   const list = first.split(',');
   switch (option) {
     case '-p':
-      return ['tcp', '6', 'all'].includes(first);
+      return [...(stray.isUdp ? ['udp', '17'] : ['tcp', '6']), 'all'].includes(first);
     case '-i':
       return first === 'lo' ? false : null;
     case '-d':

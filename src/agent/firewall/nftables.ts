@@ -98,7 +98,8 @@ function answerOf({ op, left, right }: Json, stray: Stray): Answer {
   const { payload, meta, ct, fib } = objectOf(operand);
   const { protocol, field } = objectOf(payload);
   // A test of a header that the packet lacks fails even if it is negated.
-  const headers = ['ether', 'vlan', stray.family === 4 ? 'ip' : 'ip6', 'tcp', 'th'];
+  const transport = stray.isUdp ? 'udp' : 'tcp';
+  const headers = ['ether', 'vlan', stray.family === 4 ? 'ip' : 'ip6', transport, 'th'];
   if (typeof protocol === 'string' && !headers.includes(protocol)) return false;
   const { flags, result } = objectOf(fib);
   const words = [protocol, field, ct && 'ct', objectOf(meta ?? ct)['key'], flags, result];
@@ -136,7 +137,7 @@ function equals(name: string, right: unknown, stray: Stray): Answer {
     case 'l4proto':
     case 'ip protocol':
     case 'ip6 nexthdr':
-      return anyOf([isAmong(right, 'tcp'), isAmong(right, 6)]);
+      return anyOf((stray.isUdp ? ['udp', 17] : ['tcp', 6]).map((one) => isAmong(right, one)));
     case 'nfproto':
       return isAmong(right, `ipv${stray.family}`);
     case 'protocol':
@@ -157,6 +158,7 @@ function equals(name: string, right: unknown, stray: Stray): Answer {
     case 'ip6 daddr':
       return some((network) => isSentTo(network, stray));
     case 'tcp dport':
+    case 'udp dport':
     case 'th dport':
       return stray.port === null ? null : isAmong(right, stray.port);
     default:

@@ -1,6 +1,7 @@
 /** Inspects whether clients could reach a module on this server: its devices, its port and the firewall. */
 import { trait } from '../../core/protection/traits.ts';
 import { virtualAddrsOf } from '../../config/conflicts.ts';
+import { virtualAddrsOf } from '../../config/conflicts.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import { nearest } from '../../config/reach.ts';
 import type { RiskFinding, Trait } from '../../contract/protection.ts';
@@ -46,6 +47,11 @@ export async function inspectFirewall(config: ModuleConfig, role: Role, read = r
     const guessed = [...new Set([declared, checked])].filter((port) => port > 0);
     return guessed.map((port) => ({ addr, port, isPublic: port === declared }));
   });
+  // The probes cannot always tell whether a datagram arrives. `protect` sets this variable.
+  const udpPort = Number(config.user?.vars['UDP_PORT']);
+  const isUdp = wanted.length === 0 && udpPort > 0;
+  for (const addr of isUdp ? virtualAddrsOf(config) : [])
+    wanted.push({ addr, port: udpPort, isPublic: true });
   if (wanted.length === 0) return { findings, traits };
   const rulesets = await read();
   if (rulesets.failure !== undefined) {
@@ -54,7 +60,7 @@ export async function inspectFirewall(config: ModuleConfig, role: Role, read = r
     return { findings, traits, isPartial: true };
   }
   for (const { addr, port, isPublic } of wanted) {
-    const command = missingRules([{ addr, ports: [[port, port]] }], rulesets, true).join('; ');
+    const command = missingRules([{ addr, ports: [[port, port]], isUdp }], rulesets, true).join('; ');
     const isClosed = command !== '';
     if (isClosed && isPublic) {
       findings.push({ reason: reason('HF-RISK-055', { addr, port, command }), blocksSwap: false });

@@ -119,8 +119,9 @@ export class AddressWatch {
     const pingBucket = ports.length === 0 ? vip.bucketFor('icmp') : null;
     if (pingBucket !== null) ports.push({ port: pingPort, bucket: pingBucket, request: null });
     const timeoutMs = Math.max(requestMsMin, ...targets.map((one) => one.timeoutMs));
-    const hasUdp = usesUdp(this.#config, facts);
-    const sockets = hasUdp && pingBucket !== null ? await listeningSockets(['udp']) : [];
+    // With this variable, the inspections check that the firewalls admit the datagrams.
+    const hasUdpPort = this.#config.user?.vars['UDP_PORT'] !== undefined;
+    const sockets = hasUdpPort && pingBucket !== null ? await listeningSockets(['udp']) : [];
     const udp = udpPortsAt(addr, facts.application, sockets)
       .filter(({ port }) => vip.bucketFor('udp', port) !== null)
       .map((one) => ({ ...one, hasReplied: nowMs() < (this.#replied.get(one.port) ?? 0) }));
@@ -145,7 +146,7 @@ export class AddressWatch {
       required,
       observation,
       routers,
-      usesUdp: hasUdp,
+      usesUdp: hasUdpPort || usesUdp(this.#config, facts),
       udpPorts: udp.map(({ hasReplied, ...one }): UdpPort => {
         const result = observation?.datagrams?.find(({ port }) => port === one.port);
         return { ...one, outcome: hasReplied ? 'answered' : (result?.outcome ?? null) };

@@ -36,6 +36,7 @@ const programs = {
   podman: '/usr/bin/podman',
   'busybox-static': '/bin/busybox',
   conntrackd: '/usr/sbin/conntrackd',
+  cron: '/usr/sbin/cron',
   pebble: '/usr/bin/pebble',
   certbot: '/usr/bin/certbot',
   bindfs: '/usr/bin/bindfs',
