@@ -50,7 +50,8 @@ async function timersOf({ units, scope }: Subject) {
   );
   return timers.flatMap(({ id, field }, at) => {
     const [service, path] = [services[at], field('FragmentPath')];
-    if (service === undefined || isWithin(path, scope.ignored)) return [];
+    const isIgnored = [path, asShipped(path)].some((one) => isWithin(one, scope.ignored));
+    if (service === undefined || isIgnored) return [];
     const isRelated =
       scope.users.includes(service.field('User')) ||
       scope.packaged.includes(asShipped(path)) ||

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { assess, nothingProven, provenAfter } from '../../../src/core/path/assess.ts';
 import { evidenceOf, noSeries, seriesAfter } from '../../../src/core/path/evidence.ts';
-import type { PathState, PortResult, Round, RouterEcho } from '../../../src/core/path/types.ts';
+import type { PathState, PortResult, Round, RouterEcho, UdpPort } from '../../../src/core/path/types.ts';
 import type { Condition } from '../../../src/core/protection/types.ts';
 import { judge } from '../../../src/core/protection/verdict.ts';
 
@@ -22,6 +22,11 @@ const seen = (
 });
 const router = (outcome: RouterEcho['outcome']) => ({
   routers: [{ router: '10.0.0.254', isDefault: true, outcome }],
+});
+const udp = (outcome: UdpPort['outcome'], hasRightSource: boolean) => ({
+  ...seen({ 0: 'accepted' }),
+  usesUdp: true,
+  udpPorts: [{ port: 123, outcome, hasRightSource }],
 });
 const mistyped = { router: '10.0.0.245', isDefault: false, outcome: 'unresolved' } as const;
 const healthy: Round = {
@@ -42,6 +47,11 @@ const rows: readonly (readonly [string, Partial<Round>, atFirst: PathState, late
   ['a port that nobody named is closed', seen({ 80: 'answered', 81: 'silent' }), 'answered', 'partial', 'HF-PATH-001'],
   ['the only guessed port is closed', { ...seen({ 81: 'silent' }), required: [] }, 'doubtful', 'failed', 'HF-PATH-001'],
   ['only the address of a UDP service answers', { ...seen({ 0: 'accepted' }), usesUdp: true }, 'unobserved', 'unobserved', 'HF-PATH-013'],
+  ['a UDP service replies', udp('answered', false), 'answered', 'answered', 'probeDatagram'],
+  ['a UDP service replies from another address', udp('misaddressed', false), 'doubtful', 'doubtful', 'HF-PATH-020'],
+  ['a UDP service does not reply', udp('silent', true), 'unobserved', 'unobserved', 'HF-PATH-013'],
+  ['an unknown UDP service is bound to the address', udp(null, true), 'answered', 'answered', 'probeListening'],
+  ['an unknown UDP service listens on all addresses', udp(null, false), 'unobserved', 'unobserved', 'HF-PATH-013'],
   ['the request fails', seen({ 80: 'failed' }), 'failed', 'failed', 'HF-PATH-002'],
   ['the page is forbidden', seen({ 80: 'declined' }), 'answered', 'failed', 'HF-PATH-002'],
   ['a stranger answers too', seen({ 80: 'answered' }, { stranger: 'x' }), 'partial', 'partial', 'HF-PATH-003'],
