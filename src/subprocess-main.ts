@@ -20,6 +20,7 @@ const tasks: Readonly<Record<TaskName, Task>> = {
   bundle: async (order) => (await import('./doctor/collect.ts')).collectFiles(order),
   doctor: async (order) => (await import('./doctor/server.ts')).checkServer(order),
   discovery: async (order) => (await import('./protect/attachments.ts')).discoverAll(order),
+  additions: async (order) => (await import('./protect/additions.ts')).findAdditions(order),
   survey: async (order) => (await import('./protect/survey.ts')).survey(order),
   directories: lookAtDirectories,
   inspection: inspectFiles,

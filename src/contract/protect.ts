@@ -13,6 +13,7 @@ import type { Protection } from './protection.ts';
 export interface ProtectOrder {
   /** The systemd units, in the order in which they start. */
   readonly units: readonly string[];
+  /** Empty if the order adds to the module that one of the units already has. */
   readonly vips: readonly string[];
   /** Directories to replicate in addition to those that are found. */
   readonly dirs?: readonly string[] | undefined;

@@ -147,4 +147,28 @@ export const protectErrors = {
       '{path} is named after the host, and the host name {name} cannot move with the application, because {reason}',
     hint: "Set {name} as a fixed name in the application's own configuration, so that it finds its data on both servers. Then repeat the command with `--ignore {path}`; the data is still replicated.",
   },
+  'HF-PROTECT-061': {
+    sentence: '{units} is not protected on this server yet, so the option --vip is required',
+    hint: 'Name a free address for the clients. To add to a module instead, name one of its units first.',
+    exit: 64,
+  },
+  'HF-PROTECT-062': {
+    sentence: 'nothing was added to {module}, which has its former settings again: {reason}',
+    hint: 'Remove the cause, and repeat the command. `holdfast log {module}` shows the output of the scripts.',
+    http: 409,
+  },
+  'HF-PROTECT-063': {
+    sentence: '{module} has the additions on {node}, but not on all its servers yet: {reason}',
+    hint: '{node} keeps trying, also after a restart. `holdfast why {module}` shows what is missing.',
+    http: 409,
+  },
+  'HF-PROTECT-064': {
+    sentence: '{dir} contains {inner}, which {module} already replicates',
+    hint: 'Name the other directories in it instead. Or run `holdfast unprotect {module}`, and protect the application again with `--dir {dir}`.',
+  },
+  'HF-PROTECT-065': {
+    sentence: 'nothing can be added to {module}, because {reason}',
+    hint: "Nothing was changed. `holdfast status {module} -H '*'` shows its state on all servers.",
+    http: 409,
+  },
 } as const;

@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { folderEntries } from '../module/package.ts';
 import { templateFolder } from '../module/templates.ts';
-import { writeZip } from '../module/zip.ts';
+import { writeZip, type ZipEntry } from '../module/zip.ts';
 import { shippedPresets } from './catalogue.ts';
 import { hookNames, type Preset } from './preset.ts';
 
@@ -48,9 +48,11 @@ export async function presetFiles(presets: readonly Preset[], hasHooks: boolean)
 
 /** Packs a ready-made module with these files, which replace its own. */
 export async function templateWith(template: string, files: Files): Promise<Uint8Array> {
-  const own = (await folderEntries(templateFolder(template))).filter(
-    ({ name }) => !(name in files),
-  );
+  return packedWith(await folderEntries(templateFolder(template)), files);
+}
+
+export function packedWith(entries: readonly ZipEntry[], files: Files): Uint8Array {
+  const own = entries.filter(({ name }) => !(name in files));
   const added = Object.entries(files).map(([name, text]) => ({
     name,
     directory: false,

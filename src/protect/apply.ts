@@ -38,7 +38,7 @@ export interface Attempt {
 const lookMs = 500;
 const bindMs = 10_000;
 
-const notReady = (node: string, reason: string): HoldfastError =>
+export const notReady = (node: string, reason: string): HoldfastError =>
   new HoldfastError('HF-PROTECT-023', { node, reason });
 
 /** Throws HF-PROTECT-008 if an application that binds single addresses has not taken the virtual IP. */
@@ -57,9 +57,9 @@ async function untilBound({ served, vips }: Design): Promise<void> {
 }
 
 /** Reports the figures of the first copy. Returns whether it is under way. */
-async function copyProgress(
+export async function copyProgress(
   team: Team,
-  { plan: { module }, bytes = 0 }: Planned,
+  { plan: { module }, bytes = 0 }: Pick<Planned, 'plan' | 'bytes'>,
   to: string,
   { tell }: Attempt,
 ): Promise<boolean> {

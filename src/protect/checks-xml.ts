@@ -2,6 +2,7 @@
 import {
   checkXml,
   type HealthCheck,
+  moduleName,
   requestAttributes,
   scriptOf,
 } from '../agent/watch/service-module.ts';
@@ -50,3 +51,9 @@ function gateRules(isFarm: boolean, mayFailOpen: boolean) {
 
 export const monitorsXml = (monitors: readonly HealthCheck[]): Lines =>
   monitors.flatMap((one) => checkXml(one, { when: 'prim' }));
+
+/** Returns a monitor that only reports the state of a unit. */
+export function unitMonitorXml(name: string, when: 'prim' | 'both'): Lines {
+  const ident = moduleName(name, []).replaceAll('.', '-');
+  return element('unit', { ident, name, when, action: 'noaction' });
+}

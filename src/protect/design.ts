@@ -1,6 +1,5 @@
 /** Writes the module for an application: the generic mirror or farm, with its own userconfig.xml. */
 import { protectComments, userconfig } from '../agent/templates/history.ts';
-import { moduleName } from '../agent/watch/service-module.ts';
 import { element, type Lines, unlessEmpty, userconfigFile } from '../config/xml-writer.ts';
 import type { ServicePort } from '../core/checks/services.ts';
 import { presetFiles, templateWith } from '../presets/module-files.ts';
@@ -12,6 +11,7 @@ import {
   monitorsXml,
   plainGateXml,
   type Ready,
+  unitMonitorXml,
 } from './checks-xml.ts';
 import type { Checks } from './checks.ts';
 import { unique } from './commands.ts';
@@ -110,12 +110,10 @@ function farmXml(design: Design): Lines {
 
 export function moduleXml(design: Design): string {
   const { app, ready, checks } = design;
-  const monitor = (name: string, more: Readonly<Record<string, string>>): Lines =>
-    element('unit', { ident: moduleName(name, []).replaceAll('.', '-'), name, ...more });
   const monitors = [
     monitorsXml(checks?.monitors ?? []),
-    ...app.onDemand.map((name) => monitor(name, { when: 'prim', action: 'noaction' })),
-    ...app.everywhere.map((name) => monitor(name, { when: 'both', action: 'noaction' })),
+    ...app.onDemand.map((name) => unitMonitorXml(name, 'prim')),
+    ...app.everywhere.map((name) => unitMonitorXml(name, 'both')),
   ];
   // The command of `--check` is usually one of the application's own tools.
   const hostName = design.command === undefined ? null : app.attachments?.scope?.hostName;

@@ -139,7 +139,7 @@ export async function discover({ order, services }: DiscoveryOrder) {
   const moving = await withRelatives(wanted.filter(({ id }) => !everywhere.includes(id)));
   const units = idsOf(moving);
   const working = [...moving, ...(await workersOf(moving))];
-  if (everywhere.length === 0 && !working.some(({ isActive }) => isActive)) {
+  if (named.length > 0 && everywhere.length === 0 && !working.some(({ isActive }) => isActive)) {
     throw new HoldfastError('HF-PROTECT-002', { units: idsOf(named).join(' ') });
   }
   const isUnknown = (unit: Unit): boolean => {

@@ -75,13 +75,20 @@ export class Equaliser {
   }
 
   get steps(): string[] {
+    const later = this.#previews.map(
+      ({ node }) =>
+        `After the restart, copy to ${node} what else the application reads. ${node} keeps every file that is replaced.`,
+    );
+    return [...this.changes, ...later];
+  }
+
+  get changes(): string[] {
     return this.#previews.flatMap(({ node, changes }) => {
       const files = changes.filter(({ kind }) => kind === 'file');
       const rest = new Set(files.slice(listedMax));
       return [
         ...changes.filter((one) => !rest.has(one)).map(({ text }) => `On ${node}, ${text}.`),
         ...(rest.size > 0 ? [`On ${node}, change ${rest.size} more files.`] : []),
-        `After the restart, copy to ${node} what else the application reads. ${node} keeps every file that is replaced.`,
       ];
     });
   }
@@ -125,14 +132,14 @@ export class Equaliser {
   }
 
   /** Changes the other servers while the application still runs as before. */
-  async beforeStart(assignment: Assignment, tell: (text: string) => void): Promise<void> {
+  async beforeStart(assignment: Assignment | null, tell: (text: string) => void): Promise<void> {
     const team = this.#team;
     const { module, app, here, step, install } = this.#order;
     const nodes = this.#previews.flatMap(({ node, changes }) => (changes.length > 0 ? node : []));
     if (nodes.length === 0) return;
-    // With these records, the changes are undone after a crash too.
+    // With these records, the changes are undone after a crash too. An extension already has them.
     for (const node of [here.node, ...nodes])
-      await ask(team, node, { step: 'reserve', module, assignment });
+      if (assignment !== null) await ask(team, node, { step: 'reserve', module, assignment });
     for (const node of nodes) {
       tell(`making ${node} equal to ${here.node}`);
       const done = await team.sync?.prepare(module, node, this.#scope, { install });

@@ -18,7 +18,7 @@ export async function rehearse(
   { agent, cluster }: Team,
   { module, servers }: ProtectPlan,
 ): Promise<void> {
-  const [, node = ''] = servers;
+  const node = servers.find((name) => name !== agent.node) ?? '';
   const call = {
     method: 'POST',
     path: `${modulePath(module)}/drill`,

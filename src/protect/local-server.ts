@@ -1,8 +1,8 @@
 /** Carries out the steps of `protect` and `unprotect` on this server. Those that undo something can be repeated. */
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile, readlink, rm, rmdir, symlink } from 'node:fs/promises';
+import { mkdir, readdir, readFile, symlink } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { listedUnits } from '../agent/app/listed-units.ts';
 import { CronJobs, type Remainder } from '../agent/jobs/cron-jobs.ts';
 import { refuseHolders } from '../agent/mirror/engine/directory-holders.ts';
@@ -22,9 +22,10 @@ import { Turns } from '../system/keyed-queue.ts';
 import type { Paths } from '../system/paths.ts';
 import { DurableFile } from '../system/store.ts';
 import { inSubprocess } from '../system/subprocess.ts';
-import { isEnabled, readUnits, run, systemctl, unique } from './commands.ts';
+import { run, systemctl } from './commands.ts';
+import { ExtensionSteps } from './extension-steps.ts';
 import { installNameLibrary, isNameFile } from './host-name.ts';
-import { filledIn, writePresetFile } from './preset-files.ts';
+import { filledIn, formerTexts, restoreFiles, writeFiles } from './preset-files.ts';
 import { type ProtectRecord, recordKind, type UnitStates } from './record.ts';
 import {
   bringBack,
@@ -37,8 +38,10 @@ import {
 } from './set-aside.ts';
 import type { Step, StepOf } from './steps.ts';
 import type { survey, SurveyOrder } from './survey.ts';
-import { addLinks, isBootMask, removeLinks } from './unit-links.ts';
-import { workersOf } from './units.ts';
+import { addLinks, isBootMask, linkedFiles, missingLinks, removeLinks } from './unit-links.ts';
+import { statesOf, withHelpers, withoutLostTimers } from './unit-states.ts';
+
+export { statesOf };
 
 export type ServerSurvey = Awaited<ReturnType<LocalServer['survey']>>;
 
@@ -48,27 +51,13 @@ export interface ServerState {
   readonly status: ModuleStatus | null;
   readonly record: Pick<ProtectRecord, 'id' | 'isDone' | 'ending'> | null;
   readonly notes: readonly string[];
+  /** A server that cannot extend a module omits this. */
+  readonly isExtending?: boolean;
 }
 
 export const surveyMs = 180_000;
 
 const dirsOf = ({ plan }: ProtectRecord): string[] => plan.directories.map(({ path }) => path);
-
-/** Adds the workers of these units, and whatever would start them on this server. */
-async function withHelpers(names: readonly string[]): Promise<string[]> {
-  const units = await readUnits(names);
-  const workers = (await workersOf(units)).map(({ id }) => id);
-  return unique([...units.flatMap(({ words }) => words('TriggeredBy')), ...names, ...workers]);
-}
-
-export async function statesOf(names: readonly string[]): Promise<UnitStates> {
-  const units = await readUnits(await withHelpers(names));
-  const enabled = await Promise.all(units.map(isEnabled));
-  return {
-    enabled: units.filter((_, at) => enabled[at]).map(({ id }) => id),
-    active: units.filter(({ isActive }) => isActive).map(({ id }) => id),
-  };
-}
 
 async function relink({ links }: ProtectRecord): Promise<void> {
   for (const { path, target } of links) if (!existsSync(path)) await symlink(target, path);
@@ -111,6 +100,8 @@ export class LocalServer {
         vips: config === null ? [] : virtualAddrsOf(config),
         dirs: config?.rfs?.directories.map(({ dir }) => dir) ?? [],
         ignored: config?.inspect?.ignored ?? [],
+        compared: config?.inspect?.compared ?? [],
+        ack: config?.rfs?.ack ?? null,
         timing: config?.heart?.timing ?? null,
         readyPort: config?.ready?.port || null,
         readyPath: config?.ready?.path ?? null,
@@ -129,7 +120,7 @@ export class LocalServer {
     const modules = await this.modules();
     const replicated = modules.flatMap(({ dirs }) => dirs);
     const found = await inSubprocess<typeof survey>('survey', { ...order, replicated }, surveyMs);
-    // An earlier version omits this. It knows neither the step `jobs` nor `extend`.
+    // An earlier version omits this. It does not know the step `jobs`.
     const abilities: { movesJobs?: boolean } = { movesJobs: true };
     return {
       ...found,
@@ -148,6 +139,15 @@ export class LocalServer {
     });
   }
 
+  /** Throws HF-PROTECT-024 if `unprotect` has come in between. */
+  withExtension(module: string, work: (steps: ExtensionSteps) => Promise<void>): Promise<void> {
+    return this.#turns.take(module, async () => {
+      const record = await this.#read(module);
+      if (record?.ending !== null) throw new HoldfastError('HF-PROTECT-024', { module });
+      await work(this.#extensionSteps(record));
+    });
+  }
+
   async carryOut(step: Step): Promise<ServerState | ServerSurvey> {
     if (step.step === 'survey') return this.survey(step.order);
     const { module } = step;
@@ -155,7 +155,13 @@ export class LocalServer {
       step.step === 'state' ? [] : await this.#turns.take(module, () => this.#change(step));
     const found = await this.#read(module);
     const record = found && { id: found.id, isDone: found.isDone, ending: found.ending };
-    return { node: this.#agent.node, status: this.#status(module), record, notes };
+    return {
+      node: this.#agent.node,
+      status: this.#status(module),
+      record,
+      notes,
+      isExtending: found?.open !== undefined,
+    };
   }
 
   async #change(step: Exclude<Step, StepOf<'survey' | 'state'>>): Promise<readonly string[]> {
@@ -176,6 +182,7 @@ export class LocalServer {
     else if (step.step === 'start') await this.#start(record);
     else if (step.step === 'commit') await this.#write({ ...record, isDone: true });
     else if (step.step === 'jobs') return this.#acceptJobs(record, step);
+    else if (step.step === 'extend') await this.#extensionSteps(record).adopt(step.extension);
     else if (step.step === 'stop') await this.#stop(record);
     else if (step.step === 'decide') await this.#write({ ...record, ending: step.ending });
     else return this.#release({ ...record, ending: step.ending });
@@ -238,30 +245,19 @@ export class LocalServer {
       throw new HoldfastError('HF-MODULE-003', { name: module });
     }
     const before = await statesOf([...plan.units, ...everywhere]);
-    const keptLinks = (assignment.keptLinks ?? []).filter(({ path }) => !existsSync(path));
     const record: ProtectRecord = {
       ...assignment,
-      keptLinks,
+      keptLinks: missingLinks(assignment.keptLinks),
       // A server that fails to join must not undo the module on the others.
       isDone: step === 'join',
       ...(step === 'join' && { stage: 'joining' }),
       ending: null,
       aside: null,
       before,
-      files: [],
-      links: [],
+      files: await formerTexts(files),
+      links: await linkedFiles(before.enabled),
       watches: [],
     };
-    for (const { path } of files) {
-      record.files.push({
-        path,
-        former: await ifMissing<string | null>(readFile(path, 'utf8'), null),
-      });
-    }
-    for (const path of before.enabled.map((unit) => `/etc/systemd/system/${unit}`)) {
-      const target = await readlink(path).catch(() => null);
-      if (target !== null) record.links.push({ path, target });
-    }
     for (const { name } of watching) {
       const packed = Buffer.from(await agent.packageModule(name)).toString('base64');
       record.watches.push({
@@ -272,26 +268,32 @@ export class LocalServer {
     }
     await this.#write(record);
     for (const { name } of watching) await removeOnly(agent, this.#paths, name);
-    await this.#takeJobs(record, plan.servers[0] === agent.node);
-    await addLinks(keptLinks);
-    await systemctl(
-      'disable',
-      before.enabled.filter((unit) => units.includes(unit)),
-    );
-    await relink(record);
-    for (const { path, text } of files) {
-      await mkdir(dirname(path), { recursive: true });
-      await writePresetFile(path, text);
-    }
+    await this.#claim(record, plan.servers[0] === agent.node);
+    await writeFiles(files);
     await reloadFor(record);
     await systemctl('enable', everywhere);
     await systemctl(files.length > 0 ? 'restart' : 'start', everywhere);
     await agent.installModule(module, Buffer.from(archive, 'base64'), false);
   }
 
-  async #takeJobs({ plan, jobs }: ProtectRecord, isFirst: boolean): Promise<void> {
+  /** Guards the jobs of a record, and takes its units out of the boot. Can be repeated. */
+  async #claim(record: ProtectRecord, isSource: boolean): Promise<void> {
+    const { plan, jobs } = record;
     if (jobs?.hostName) await installNameLibrary();
-    if (jobs !== undefined) await CronJobs.take(this.#paths.state, plan.module, jobs, isFirst);
+    if (jobs !== undefined) await CronJobs.take(this.#paths.state, plan.module, jobs, isSource);
+    const keptLinks = missingLinks(record.keptLinks);
+    await addLinks(keptLinks);
+    await systemctl('disable', (await statesOf(plan.units)).enabled);
+    await relink(record);
+  }
+
+  #extensionSteps(record: ProtectRecord): ExtensionSteps {
+    return new ExtensionSteps(record, {
+      agent: this.#agent,
+      paths: this.#paths,
+      write: (next) => this.#write(next),
+      claim: (next, isSource) => this.#claim(next, isSource).then(() => reloadFor(next)),
+    });
   }
 
   async #acceptJobs({ ending }: ProtectRecord, { module, shares, force }: StepOf<'jobs'>) {
@@ -354,7 +356,8 @@ export class LocalServer {
     await this.#stop(record);
     if (this.#status(plan.module)?.mode === plan.mode)
       await this.#agent.uninstallModule(plan.module);
-    for (const dir of dirsOf(record)) await unmark(dir);
+    for (const dir of [...dirsOf(record), ...(record.open?.extension.dirs ?? [])])
+      await unmark(dir);
     const dirs = dirsOf(record).join(', ');
     const isKeeper = ending?.keeper === node;
     const isAsBefore = !isKeeper && (dirs === '' || (await this.#returnFiles(record)));
@@ -369,9 +372,7 @@ export class LocalServer {
         notes.push(`${path} stays on ${node}, and keeps that unit out of the boot.`);
         continue;
       }
-      await (former === null ? rm(path, { force: true }) : writePresetFile(path, former));
-      if (path.startsWith('/etc/systemd/system/'))
-        await rmdir(dirname(path)).catch(() => undefined);
+      await restoreFiles([{ path, former }]);
     }
     // Its own data needs its own configuration. Without data, only what `protect` brought is undone.
     const revert = dirs === '' ? 'ifPrepared' : 'always';
@@ -423,7 +424,7 @@ export class LocalServer {
         [0, 1000]
           .map((ms) => quarantineName(Date.now() + ms))
           .find((name) => name !== aside.folder) ?? '';
-      for (const dir of dirsOf(record)) {
+      for (const dir of dirsOf(record).filter((one) => !record.unmoved?.includes(one))) {
         await (ending.copy === 'deleted'
           ? deleteCopy(dir, notReplicated)
           : setAside(dir, folder, notReplicated));
@@ -435,10 +436,8 @@ export class LocalServer {
   }
 
   /** Gives the units back to systemd, and to the modules of `watch`. */
-  async #resume(
-    { watches, ending, plan }: ProtectRecord,
-    { enabled, active }: UnitStates,
-  ): Promise<string[]> {
+  async #resume({ watches, ending, plan }: ProtectRecord, states: UnitStates): Promise<string[]> {
+    const { enabled, active } = await withoutLostTimers(states);
     const { node } = this.#agent;
     await systemctl('enable', enabled);
     await systemctl('reset-failed', active).catch(() => undefined);

@@ -74,7 +74,7 @@ export function tidied(order: ProtectOrder, cluster: ClusterConfig, node: string
     if (address === null) throw wrongValue(text, 'an IP address');
     return address.text;
   });
-  if (vips.length === 0) throw wrongValue('', 'an IP address');
+  if (vips.length === 0 && order.vips.length > 0) throw wrongValue('', 'an IP address');
   const known = cluster.nodes.map(({ name }) => name);
   const named = wordsIn(order.servers ?? []).map((text) => {
     const name = known.find((one) => one.toLowerCase() === text.toLowerCase());
@@ -220,7 +220,7 @@ export function obstaclesOf(
   ];
 }
 
-const watchesOn = ({ modules, names }: ServerSurvey): string[] =>
+export const watchesOn = ({ modules, names }: ServerSurvey): string[] =>
   modules
     .filter(({ isWatch, units }) => isWatch && units.some((unit) => names.includes(unit)))
     .map(({ name }) => name);
@@ -391,19 +391,16 @@ function checksOf(design: Design): string[] {
   return [...(gate === null ? plainGate : [gate]), ...monitors].map(checkText);
 }
 
-export async function planFor(team: Team, order: ProtectOrder): Promise<Planned> {
-  const { agent } = team;
-  const cluster = agent.cluster().config;
-  const services = await agent.processes();
-  const found = await inSubprocess<typeof discover>('discovery', { order, services }, surveyMs);
-  const outline = designOf(found, order, cluster, agent.node);
-  const { app, servers, vips } = outline;
-  const port = mainPortOf(outline);
-  const { mode, units, users, ports, directories, needed, compared, ignored } = app;
-  const presets = app.presets.map(({ name }) => name);
+export async function surveyAll(
+  team: Team,
+  app: Application,
+  others: readonly string[],
+  port: number | undefined,
+) {
+  const { units, directories, needed, compared, ignored } = app;
   const question = {
     units: [...units, ...app.everywhere],
-    presets,
+    presets: app.presets.map(({ name }) => name),
     port,
     directories,
     needed,
@@ -413,10 +410,21 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
   };
   const here = await team.local.survey({ ...question, owners: null });
   const step = { step: 'survey', order: { ...question, owners: here.owners } } as const;
-  const surveys = [
-    here,
-    ...(await Promise.all(servers.slice(1).map((node) => ask(team, node, step)))),
-  ];
+  const surveys = [here, ...(await Promise.all(others.map((node) => ask(team, node, step))))];
+  return { here, step, surveys };
+}
+
+export async function planFor(team: Team, order: ProtectOrder): Promise<Planned> {
+  const { agent } = team;
+  const cluster = agent.cluster().config;
+  const services = await agent.processes();
+  const found = await inSubprocess<typeof discover>('discovery', { order, services }, surveyMs);
+  const outline = designOf(found, order, cluster, agent.node);
+  const { app, servers, vips } = outline;
+  const port = mainPortOf(outline);
+  const { mode, units, users, ports, directories } = app;
+  const presets = app.presets.map(({ name }) => name);
+  const { here, step, surveys } = await surveyAll(team, app, servers.slice(1), port);
   const older = surveys.filter(({ findings }) => findings === undefined).map(({ node }) => node);
   const { directed, ...delivery } = await chooseDelivery(team, outline);
   const unable = surveys.filter(({ movesJobs }) => movesJobs !== true).map(({ node }) => node);

@@ -1,6 +1,7 @@
 /** Fills in the files that presets need on this server. */
 import type { Stats } from 'node:fs';
-import { chmod, chown, stat } from 'node:fs/promises';
+import { chmod, chown, mkdir, readFile, rm, rmdir, stat } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import type { ClusterConfig } from '../config/model.ts';
 import type { ProtectPlan } from '../contract/protect.ts';
 import type { Preset, PresetFile } from '../presets/preset.ts';
@@ -8,6 +9,7 @@ import { ifMissing, replaceFile } from '../system/durable.ts';
 import { packageBase, packageRoot } from '../system/version.ts';
 import { shell } from './commands.ts';
 import { ownAddresses } from './ports.ts';
+import type { FormerText } from './record.ts';
 
 export function filesOf(
   presets: readonly Preset[],
@@ -38,6 +40,25 @@ export async function writePresetFile(path: string, text: string): Promise<void>
     await chmod(temporary, former.mode);
   };
   await replaceFile(path, text, 0o600, { temporary, beforeRename });
+}
+
+export async function writeFiles(files: readonly PresetFile[]): Promise<void> {
+  for (const { path, text } of files) {
+    await mkdir(dirname(path), { recursive: true });
+    await writePresetFile(path, text);
+  }
+}
+
+export function formerTexts(files: readonly PresetFile[]): Promise<FormerText[]> {
+  const read = (path: string) => ifMissing<string | null>(readFile(path, 'utf8'), null);
+  return Promise.all(files.map(async ({ path }) => ({ path, former: await read(path) })));
+}
+
+export async function restoreFiles(files: readonly FormerText[]): Promise<void> {
+  for (const { path, former } of files) {
+    await (former === null ? rm(path, { force: true }) : writePresetFile(path, former));
+    if (path.startsWith('/etc/systemd/system/')) await rmdir(dirname(path)).catch(() => undefined);
+  }
 }
 
 export async function filledIn(

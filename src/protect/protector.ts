@@ -5,6 +5,8 @@ import type { Journal } from '../agent/history/journal.ts';
 import type { Servers } from '../cluster/modules/cluster-modules.ts';
 import { errorFrom } from '../cluster/modules/deploy-request.ts';
 import { Deployer, type Unfinished } from '../cluster/modules/deployer.ts';
+import { unlessSilent } from '../cluster/modules/reach.ts';
+import { elementsIn, spell, valueIn } from '../config/spelling.ts';
 import type {
   Protected,
   ProtectOrder,
@@ -18,11 +20,13 @@ import { Turns } from '../system/keyed-queue.ts';
 import type { Paths } from '../system/paths.ts';
 import { apply, type Attempt } from './apply.ts';
 import { needsProof } from './design.ts';
+import { extend, settleExtension } from './extension.ts';
+import { planExtension, type Repetition, repetitionOf } from './extension-plan.ts';
 import { rehearse } from './first-rehearsal.ts';
 import { type FloodTrial, joinTrial } from './flood-trial.ts';
 import { JobCourier } from './job-courier.ts';
 import { LocalServer } from './local-server.ts';
-import { existingPlan, hasUnit, planFor, type Planned, tidied } from './plan.ts';
+import { hasUnit, planFor, type Planned, tidied } from './plan.ts';
 import type { ProtectRecord } from './record.ts';
 import { ask, type Team } from './servers.ts';
 import type { Step } from './steps.ts';
@@ -32,6 +36,8 @@ import { undo } from './undo.ts';
 const passing = ['HF-RISK-001', 'HF-RISK-004', 'HF-RISK-006', 'HF-RISK-007'];
 const settleMs = 15_000;
 const lookMs = 250;
+/** A first copy may take days. */
+const orderMs = 14 * 86_400_000;
 
 export interface ProtectorParts extends Servers, Partial<Pick<Team, 'link' | 'local' | 'sync'>> {
   readonly paths: Paths;
@@ -71,17 +77,38 @@ export class Protector {
   async plan(given: ProtectOrder): Promise<ProtectPlan> {
     const { agent } = this.#team;
     const order = tidied(given, agent.cluster().config, agent.node);
-    return (await existingPlan(this.#team, order)) ?? (await planFor(this.#team, order)).plan;
+    const again = await repetitionOf(this.#team, order);
+    if (again === null) return (await planFor(this.#team, order)).plan;
+    const passed = await this.#passOn<ProtectPlan>(again, '/protect/plan', order);
+    return passed ?? (await planExtension(this.#team, again)).plan;
+  }
+
+  /** Only the primary sees the application. Resolves with null if no other server needs to be asked. */
+  async #passOn<T>(again: Repetition | null, path: string, json: ProtectOrder): Promise<T | null> {
+    const { agent, cluster } = this.#team;
+    const node = again?.source ?? agent.node;
+    if (node === agent.node) return null;
+    const call = { method: 'POST', path, json, timeoutMs: orderMs } as const;
+    return unlessSilent(agent, node, cluster.client(node).ask<T>(call));
   }
 
   async protect(given: ProtectOrder): Promise<Protected> {
     const { agent } = this.#team;
     const order = tidied(given, agent.cluster().config, agent.node);
+    // An order that is under way may still remove an obstacle, so that is judged in its turn.
+    const seen = await repetitionOf(this.#team, order).catch(() => null);
+    const passed = await this.#passOn<Protected>(seen, '/protect', order);
+    if (passed !== null) return passed;
     let isRehearsed = false;
     // Two plans that were made at the same time could choose the same name or address.
     const plan = await this.#turns.take('', async () => {
-      const existing = await existingPlan(this.#team, order);
-      if (existing !== null) return existing;
+      const again = await repetitionOf(this.#team, order);
+      if (again !== null) {
+        const next = await this.#extend(again);
+        const drills = next.exists ? [] : elementsIn(spell(next.xml), 'drill');
+        isRehearsed = drills.some((one) => valueIn(one, 'proof') === 'on');
+        return next;
+      }
       const planned = await planFor(this.#team, order);
       const [error] = planned.plan.obstacles;
       if (error !== undefined) throw errorFrom(error);
@@ -98,7 +125,7 @@ export class Protector {
 
   async #rehearse(plan: ProtectPlan): Promise<void> {
     const { module, servers } = plan;
-    const text = `rehearsing a takeover on ${servers[1]}`;
+    const text = `rehearsing a takeover on ${servers.find((name) => name !== this.#team.agent.node)}`;
     const progress = { module, step: 'inspect', text, copy: null } as const;
     this.#running.set(module, { abort: new AbortController(), progress });
     await rehearse(this.#team, plan).finally(() => this.#running.delete(module));
@@ -143,12 +170,38 @@ export class Protector {
     return { changed, module, server, notes };
   }
 
-  async #attempt(planned: Planned, names: readonly string[]): Promise<void> {
-    const { module } = planned.plan;
+  #begin(module: string, names: readonly string[]): Attempt {
     const [id, abort] = [randomUUID(), new AbortController()];
     const tell: Attempt['tell'] = (step, text, copy = null) => {
       this.#running.set(module, { abort, progress: { module, step, text, copy } });
     };
+    return { id, names, tell, signal: abort.signal };
+  }
+
+  async #extend(again: Repetition): Promise<ProtectPlan> {
+    const { plan, work } = await planExtension(this.#team, again);
+    const { module, obstacles } = plan;
+    if (work === null) return plan;
+    if (obstacles[0] !== undefined) throw errorFrom(obstacles[0]);
+    const attempt = this.#begin(module, again.order.units);
+    const tell = (text: string): void => attempt.tell('prepare', text);
+    try {
+      await this.#deployer.inTurn(module, async () => {
+        await work.equaliser?.beforeStart(null, tell);
+        await extend(this.#team, work.extension, attempt);
+      });
+    } finally {
+      this.#running.delete(module);
+      this.#deployer.settleSoon();
+    }
+    this.#deployer.record(module, 'protect has added to the module');
+    return plan;
+  }
+
+  async #attempt(planned: Planned, names: readonly string[]): Promise<void> {
+    const { module } = planned.plan;
+    const attempt = this.#begin(module, names);
+    const { id, tell } = attempt;
     const takeBack = async (cause: unknown): Promise<HoldfastError> => {
       const reason = messageOf(cause);
       tell('undo', 'undoing the changes');
@@ -162,7 +215,7 @@ export class Protector {
       return error;
     };
     try {
-      await apply(this.#team, planned, { id, names, tell, signal: abort.signal }, takeBack);
+      await apply(this.#team, planned, attempt, takeBack);
       this.#deployer.record(module, 'protect is complete');
     } finally {
       this.#running.delete(module);
@@ -183,7 +236,7 @@ export class Protector {
 
   async #unfinished(): Promise<Unfinished[]> {
     return (await this.#team.local.records())
-      .filter(({ isDone, ending }) => !isDone || ending !== null)
+      .filter(({ isDone, ending, open }) => !isDone || ending !== null || open !== undefined)
       .map(({ id, plan }) => ({ module: plan.module, settle: () => this.#settle(id) }));
   }
 
@@ -191,7 +244,8 @@ export class Protector {
   async #settle(id: string): Promise<void> {
     const team = this.#team;
     const record = await this.#find(id);
-    if (record === undefined || (record.isDone && record.ending === null)) return;
+    if (record === undefined) return;
+    if (record.isDone && record.ending === null) return settleExtension(team, record.plan.module);
     const {
       module,
       servers: [first = ''],

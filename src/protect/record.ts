@@ -39,6 +39,47 @@ export const Assignment = z.object({
 });
 export type Assignment = z.infer<typeof Assignment>;
 
+const FormerText = z.object({ path: z.string(), former: z.string().nullable() });
+export type FormerText = z.infer<typeof FormerText>;
+
+export const WantedFile = z.object({
+  path: z.string(),
+  text: z.string(),
+  unless: z.string().optional(),
+});
+
+/** What a further order adds to a module. */
+export const Extension = z.object({
+  id: z.string(),
+  /** The whole assignment, with the additions. */
+  assignment: Assignment,
+  units: texts,
+  dirs: texts,
+  /** The number of directories that the module had before. */
+  position: z.int(),
+  files: z.array(WantedFile),
+  lan: z.string(),
+  /** New texts, by their paths in the module. */
+  moduleFiles: z.record(z.string(), z.string()),
+  restarts: z.boolean(),
+  /** True if cron jobs that were edited on the secondary give way. */
+  replacesJobs: z.boolean(),
+});
+export type Extension = z.infer<typeof Extension>;
+
+/** An extension that this server has begun. After its trial, the others still have to learn the outcome. */
+const OpenExtension = z.object({
+  phase: z.enum(['trial', 'committed', 'undone']),
+  extension: Extension,
+  /** The fields of the record, the texts of the extension's files, and the module before the trial. */
+  former: z.object({
+    serving: UnitStates,
+    files: z.array(FormerText),
+    texts: z.array(FormerText),
+    archive: z.string(),
+  }),
+});
+
 /** How a module ends. It is decided once, because the evidence disappears with the module. */
 export const Ending = z.object({
   /** The server with the newest data; null for a farm, or if nobody knows. */
@@ -55,13 +96,18 @@ const ProtectRecord = Assignment.extend({
   ending: Ending.nullable(),
   before: UnitStates,
   /** The files of presets, each with its former text if there was one. */
-  files: z.array(z.object({ path: z.string(), former: z.string().nullable() })),
+  files: z.array(FormerText),
   /** Unit files that are links, which `systemctl disable` removes. */
   links: z.array(UnitLink),
   /** The modules of `watch` that have made way, as archives in base64. */
   watches: z.array(z.object({ name: z.string(), archive: z.string(), wasStarted: z.boolean() })),
   /** Where this server's own files are. Once `isReplaced`, the directories contain only the copy. */
   aside: z.object({ folder: z.string(), isReplaced: z.boolean(), filled: texts }).nullable(),
+  /** The added directories in which this server's own files have stayed in place. */
+  unmoved: texts.optional(),
+  open: OpenExtension.optional(),
+  /** The last extension that this record includes. */
+  extended: z.object({ id: z.string(), isDone: z.boolean() }).optional(),
 });
 export type ProtectRecord = z.infer<typeof ProtectRecord>;
 

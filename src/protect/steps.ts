@@ -1,7 +1,7 @@
 /** The steps that the server which protects an application asks of each server. */
 import * as z from 'zod';
 import { Shares } from '../agent/jobs/scope.ts';
-import { Assignment, Ending } from './record.ts';
+import { Assignment, Ending, Extension, WantedFile } from './record.ts';
 import { SurveyOrder } from './survey.ts';
 
 const module = z.string().min(1).max(64);
@@ -14,7 +14,7 @@ const taking = {
   /** The module in base64. */
   archive: z.string(),
   lan: z.string(),
-  files: z.array(z.object({ path: z.string(), text: z.string(), unless: z.string().optional() })),
+  files: z.array(WantedFile),
 };
 
 export const Step = z.discriminatedUnion('step', [
@@ -30,6 +30,7 @@ export const Step = z.discriminatedUnion('step', [
   step('commit', { module }),
   /** The notes of the answer are the paths that the server has refused to change. */
   step('jobs', { module, shares: Shares, force: z.boolean() }),
+  step('extend', { module, extension: Extension }),
   step('stop', { module }),
   step('decide', { module, ending: Ending }),
   step('release', { module, ending: Ending }),

@@ -2,6 +2,7 @@
  * Keeps the links that `systemctl disable` removes although they have nothing to do with the boot:
  * aliases, and those by which one unit of an application pulls in another.
  */
+import { lstatSync } from 'node:fs';
 import { mkdir, readdir, readlink, rm, rmdir, symlink } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { ifMissing, syncDirectory } from '../system/durable.ts';
@@ -67,3 +68,16 @@ export async function bootMasks(units: readonly string[]): Promise<string[]> {
 
 export const isBootMask = (path: string): boolean =>
   /\.target\.(?:wants|requires|upholds)$/.test(dirname(path));
+
+export const missingLinks = (links: readonly UnitLink[] = []): UnitLink[] =>
+  links.filter(({ path }) => lstatSync(path, { throwIfNoEntry: false }) === undefined);
+
+/** Returns the files of these units that are links, which `systemctl disable` removes too. */
+export async function linkedFiles(units: readonly string[]): Promise<UnitLink[]> {
+  const links: UnitLink[] = [];
+  for (const path of units.map((unit) => join(enabledIn, unit))) {
+    const target = await readlink(path).catch(() => null);
+    if (target !== null) links.push({ path, target });
+  }
+  return links;
+}

@@ -11,6 +11,7 @@ import { whileWorking } from './work-limit.ts';
 
 /** The tasks in subprocess-main.ts. */
 export type TaskName =
+  | 'additions'
   | 'bundle'
   | 'certificate'
   | 'doctor'

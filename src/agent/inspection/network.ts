@@ -1,7 +1,6 @@
 /** Inspects whether clients could reach a module on this server: its devices, its port and the firewall. */
 import { trait } from '../../core/protection/traits.ts';
 import { virtualAddrsOf } from '../../config/conflicts.ts';
-import { virtualAddrsOf } from '../../config/conflicts.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import { nearest } from '../../config/reach.ts';
 import type { RiskFinding, Trait } from '../../contract/protection.ts';
@@ -60,7 +59,9 @@ export async function inspectFirewall(config: ModuleConfig, role: Role, read = r
     return { findings, traits, isPartial: true };
   }
   for (const { addr, port, isPublic } of wanted) {
-    const command = missingRules([{ addr, ports: [[port, port]], isUdp }], rulesets, true).join('; ');
+    const command = missingRules([{ addr, ports: [[port, port]], isUdp }], rulesets, true).join(
+      '; ',
+    );
     const isClosed = command !== '';
     if (isClosed && isPublic) {
       findings.push({ reason: reason('HF-RISK-055', { addr, port, command }), blocksSwap: false });

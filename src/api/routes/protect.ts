@@ -12,7 +12,7 @@ import { checked } from '../validation.ts';
 const texts = z.array(z.string().min(1).max(4096)).max(64);
 const Order = z.strictObject({
   units: texts.min(1),
-  vips: texts.min(1),
+  vips: texts,
   dirs: texts.optional(),
   ignore: texts.optional(),
   farm: z.boolean().optional(),

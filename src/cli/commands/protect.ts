@@ -24,7 +24,7 @@ interface ProtectOptions
       ProtectOrder,
       'farm' | 'servers' | 'port' | 'health' | 'check' | 'preset' | 'timing' | 'ignore' | 'install'
     > {
-  readonly vip: readonly string[];
+  readonly vip?: readonly string[];
   readonly dir?: readonly string[];
   readonly dryRun?: boolean;
 }
@@ -59,9 +59,9 @@ export function protectCommands(program: Command, run: Run): void {
       '<units...>',
       'the systemd units of one application, in the order in which they start',
     )
-    .requiredOption(
+    .option(
       '--vip <addresses>',
-      'free addresses for the clients, separated by commas',
+      'free addresses for the clients, separated by commas; not needed to add to a module',
       collect,
     )
     .option('--dir <directory>', 'replicate this directory too; can be repeated', collectPath)
@@ -115,7 +115,7 @@ const post = <T>(client: AgentClient, path: string, json: unknown): Promise<T> =
   client.ask<T>({ method: 'POST', path, json, timeoutMs });
 
 async function protect(io: Io, options: ProtectOptions, units: readonly string[]): Promise<void> {
-  const { vip: vips, dir: dirs, dryRun = false, json = false, ...rest } = options;
+  const { vip: vips = [], dir: dirs, dryRun = false, json = false, ...rest } = options;
   const order: ProtectOrder = { ...rest, units, vips, dirs };
   const client = io.connect();
   const plan = await post<ProtectPlan>(client, '/protect/plan', order);

@@ -108,6 +108,8 @@ start_services() {
         order start "$service" || {
             # An administrator's stop is no failure. The monitor of the unit starts it later.
             [ $? != 2 ] || continue
+            # A timer that was masked or removed must not keep its application from serving.
+            [ "$service" = "${service%.timer}" ] || continue
             # systemctl names only the commands that would show the cause.
             journalctl --unit="$service" --boot --lines=5 --output=cat --no-pager 2>/dev/null
             return 1

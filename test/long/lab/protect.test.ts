@@ -2,59 +2,56 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { Host } from '../../../src/lab/host.ts';
-import { sh, World } from '../../support/lab/spoiled/world.ts';
+import {
+  holding,
+  killAgent,
+  onDisk,
+  ProtectWorld,
+  said,
+  stateOf,
+  unitFile,
+} from '../../support/lab/protect.ts';
+import { sh } from '../../support/lab/spoiled/world.ts';
 import { lacksForSystemd, type SystemdHost } from '../../support/lab/systemd-host.ts';
 
-const world = new World();
+const world = new ProtectWorld();
 let s1: SystemdHost;
 let s2: SystemdHost;
 
-const said = (host: Host, command: string) => sh(host, `holdfast ${command} 2>&1`, false);
-const protect = (words: string, n: number, host: Host = s1) =>
-  said(host, `protect ${words} --vip 10.50.1.${n} --timing vm`);
-const get = (place: string) => sh(world.witness, `curl -fsS --noproxy '*' -m 5 http://${place}`);
-const untilServed = (place: string, text: string) =>
-  world.until(async () => assert.equal(await get(place), text), 30_000);
-const stateOf = (host: Host, unit: string) =>
-  sh(host, `echo $(systemctl is-enabled ${unit}) $(systemctl is-active ${unit})`);
-const unitFile = (name: string, ...lines: string[]): string =>
-  `cat >/etc/systemd/system/${name} <<'END'\n${lines.join('\n')}\n[Install]\nWantedBy=multi-user.target\nEND\n`;
+const protect = world.protect.bind(world);
+const get = world.get.bind(world);
+const untilServed = world.untilServed.bind(world);
+const webServer = world.webServer.bind(world);
+const assertAsBefore = world.assertAsBefore.bind(world);
+const heldProtect = (name: string, n: number) => world.held(() => protect(name, n));
 
-/** The root of a server is an overlay, which cannot hold a mirror. This puts a directory on its real disk. */
-const onDisk = (dir: string): string =>
-  `mountpoint -q ${dir} || { mkdir -p ${dir} /srv${dir}; cp -aT ${dir} /srv${dir}
-    echo '/srv${dir} ${dir} none bind' >>/etc/fstab; mount ${dir}; }`;
-
-/** Starts a web server on both servers, whose file `v` contains the name of the server. */
-function webServer(name: string, listen: number | string, ...settings: string[]): Promise<void> {
-  const start = `ExecStart=/bin/busybox httpd -f -p ${listen} -h /var/lib/${name}`;
-  return world.onBoth(`${unitFile(`${name}.service`, '[Service]', 'Type=exec', `StateDirectory=${name}`, start, ...settings)}
-    ${onDisk(settings.includes('DynamicUser=yes') ? '/var/lib/private' : `/var/lib/${name}`)}
-    systemctl enable --now ${name}; cp /etc/hostname /var/lib/${name}/v`);
+/** Starts a web server that has an alias, a cron job, and data that is named after the host. */
+async function wholeService(name: string, port: number): Promise<() => Promise<void>> {
+  await world.onBoth(
+    `useradd -N -u ${port} ${name}; echo "@yearly echo $(hostname)" | crontab -u ${name} -`,
+  );
+  const start = ['ExecStart=', `ExecStart=/usr/bin/python3 -m http.server ${port}`];
+  await webServer(
+    name,
+    port,
+    holding,
+    `User=${name}`,
+    ...start,
+    '[Install]',
+    `Alias=${name}d.service`,
+  );
+  await sh(s1, `mkdir /var/lib/${name}/node@s1`);
+  return async () => {
+    await assertAsBefore(name);
+    for (const host of [s1, s2]) {
+      assert.equal(await sh(host, `crontab -u ${name} -l`), `@yearly echo ${host.name}`);
+      assert.equal(await host.property(name, 'Environment'), '');
+      assert.equal(await host.property(`${name}d`, 'ActiveState'), 'active');
+    }
+  };
 }
 
-async function assertAsBefore(name: string, hosts = [s1, s2]): Promise<void> {
-  for (const host of hosts) {
-    assert.equal(await stateOf(host, name), 'enabled active', `${name} must run as before`);
-    assert.equal(await sh(host, `cat /var/lib/${name}/v`), host.name);
-    assert.equal(
-      await sh(host, `ls /etc/holdfast/modules /var/lib/holdfast/protect | grep ${name}`, false),
-      '',
-    );
-  }
-}
-
-/** With this setting, a start on a server waits while it has the file /run/hold. */
-const holding = `ExecStartPre=/bin/sh -c 'while [ -e /run/hold ]; do touch /run/held; sleep 0.2; done'`;
-
-async function heldProtect(name: string, n: number) {
-  await sh(s1, 'rm -f /run/held; touch /run/hold');
-  const output = protect(name, n);
-  await world.until(() => sh(s1, 'test -e /run/held'));
-  return { output };
-}
-
-describe('protect', { skip: lacksForSystemd() }, () => {
+describe('protect', { skip: lacksForSystemd('cron') }, () => {
   before(async () => {
     await world.up();
     [s1, s2] = [world.primary, world.standby];
@@ -75,7 +72,7 @@ describe('protect', { skip: lacksForSystemd() }, () => {
     assert.equal(await stateOf(s2, 'shop'), 'disabled inactive');
     assert.match(await protect('shop.service --json', 1, s2), /"changed": ?false/);
     assert.match(await protect('shop', 99), /HF-PROTECT-011/);
-    for (const other of ['--ignore /etc/shop.key', '--port 80', '--preset samba', '--timing wan']) {
+    for (const other of ['--port 80', '--preset samba', '--timing wan']) {
       const words = `protect shop --vip 10.50.1.1 ${other}`;
       assert.match(await said(s1, words), /HF-PROTECT-011/, other);
     }
@@ -137,14 +134,11 @@ describe('protect', { skip: lacksForSystemd() }, () => {
   });
 
   test('the next agent undoes what a killed one has begun', async () => {
-    await webServer('crash', 8005, holding);
+    const assertWhole = await wholeService('crash', 8005);
     const { output } = await heldProtect('crash', 5);
-    await sh(
-      s1,
-      `kill -9 $(grep 'agent started' /var/log/holdfast/holdfast.log | tail -n 1 | sed -E 's/.*pid[^0-9]*([0-9]+).*/\\1/'); rm /run/hold`,
-    );
+    await sh(s1, `${killAgent}; rm /run/hold`);
     assert.match(await output, /HF-PROTECT-025/);
-    await world.until(() => assertAsBefore('crash'), 60_000);
+    await world.until(assertWhole, 60_000);
   });
 
   test('obstacles are named, and a dry run changes nothing', async () => {
@@ -250,7 +244,7 @@ describe('protect', { skip: lacksForSystemd() }, () => {
   });
 
   test('a server that fails half-way undoes its part when it returns', async () => {
-    await webServer('half', 8010, holding);
+    const assertWhole = await wholeService('half', 8010);
     const { output } = await heldProtect('half', 10);
     await s2.power();
     try {
@@ -262,7 +256,7 @@ describe('protect', { skip: lacksForSystemd() }, () => {
       await sh(s2, 'mount -a');
       await s2.startAgent();
     }
-    await world.until(() => assertAsBefore('half'), 60_000);
+    await world.until(assertWhole, 60_000);
   });
 
   const curl = `curl -fsS --noproxy '*' -m 5 http://$ADDR`;

@@ -3,7 +3,13 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { assess, nothingProven, provenAfter } from '../../../src/core/path/assess.ts';
 import { evidenceOf, noSeries, seriesAfter } from '../../../src/core/path/evidence.ts';
-import type { PathState, PortResult, Round, RouterEcho, UdpPort } from '../../../src/core/path/types.ts';
+import type {
+  PathState,
+  PortResult,
+  Round,
+  RouterEcho,
+  UdpPort,
+} from '../../../src/core/path/types.ts';
 import type { Condition } from '../../../src/core/protection/types.ts';
 import { judge } from '../../../src/core/protection/verdict.ts';
 

@@ -1,0 +1,75 @@
+/** Adds to the userconfig.xml of a module. Everything that is there keeps its spelling. */
+import {
+  changeValue,
+  editXml,
+  elementsIn,
+  nameIn,
+  spell,
+  type Spelled,
+  valueIn,
+} from '../config/spelling.ts';
+import { element, type Lines } from '../config/xml-writer.ts';
+
+export interface XmlAdditions {
+  readonly dirs: readonly string[];
+  readonly notReplicated: readonly string[];
+  readonly isStrict: boolean;
+  /** The units that start before the present ones, and those that start after them. */
+  readonly units: { readonly first: readonly string[]; readonly last: readonly string[] };
+  readonly monitors: Lines;
+  readonly compared: readonly string[];
+  readonly ignored: readonly string[];
+}
+
+/** Returns the line break and the blanks before an element. */
+const marginOf = ({ lead }: Spelled): string => /\r?\n[ \t]*$/.exec(lead)?.[0] ?? '\n';
+
+function adopt(parent: Spelled, children: readonly Spelled[]): void {
+  if (children.length > 0 && parent.tail === '')
+    [parent.tagEnd, parent.tail] = ['>', `${marginOf(parent)}</${parent.name}>`];
+  parent.children.push(...children);
+}
+
+function append(parent: Spelled, lines: Lines): Spelled[] {
+  const text = lines.map((line) => `${marginOf(parent)}  ${line.replaceAll('%', '%%')}`).join('');
+  const { children } = spell(text);
+  adopt(parent, children);
+  return children;
+}
+
+const childOf = (parent: Spelled, name: string): Spelled =>
+  parent.children.find((one) => one.name === name) ??
+  append(parent, element(name, {}))[0] ??
+  parent;
+
+const paths = (name: string, all: Lines): Lines => all.flatMap((path) => element(name, { path }));
+
+function addDirectories(rfs: Spelled, { dirs, notReplicated, isStrict }: XmlAdditions): void {
+  if (isStrict) rfs.attributes.set('ack', ' ack="strict"');
+  // All directories of a mirror must leave out the same names.
+  const [first = rfs] = elementsIn(rfs, 'replicated');
+  const skipped = elementsIn(first, 'notreplicated');
+  // The engine knows the directories by their positions, so new ones come last.
+  for (const dir of dirs) {
+    for (const added of append(rfs, element('replicated', { dir }))) adopt(added, skipped);
+  }
+  const more = notReplicated.filter((path) =>
+    skipped.every((one) => valueIn(one, 'path') !== path),
+  );
+  for (const one of elementsIn(rfs, 'replicated')) append(one, paths('notreplicated', more));
+}
+
+export function extendedXml(xml: string, additions: XmlAdditions): string {
+  const { dirs, units, monitors, compared, ignored } = additions;
+  return editXml(xml, (file) => {
+    const [service = file] = elementsIn(file, 'service');
+    if (dirs.length > 0) addDirectories(childOf(service, 'rfs'), additions);
+    if (monitors.length > 0) append(childOf(service, 'check'), monitors);
+    const inspected = [...paths('compare', compared), ...paths('ignore', ignored)];
+    if (inspected.length > 0) append(childOf(service, 'inspect'), inspected);
+    for (const one of elementsIn(service, 'var')) {
+      if (nameIn(one) === 'SERVICES')
+        changeValue(one, 'value', (value) => [...units.first, value, ...units.last].join(' '));
+    }
+  });
+}

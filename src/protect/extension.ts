@@ -1,0 +1,80 @@
+/**
+ * Carries out an extension of a module. The server that serves tries it first, and undoes it after a
+ * failure or a crash. Once it serves with it, the others owe it, and are asked until they have it.
+ */
+import { deploy, type Observer, runStage } from '../cluster/modules/deployment.ts';
+import { HoldfastError, messageOf } from '../errors.ts';
+import { type Attempt, copyProgress, notReady } from './apply.ts';
+import { deliverJobs } from './job-courier.ts';
+import type { Extension } from './record.ts';
+import { ask, type Team } from './servers.ts';
+
+/** Continues or undoes what the record of this server has open. Rejects while a server is silent. */
+export async function settleExtension(team: Team, module: string): Promise<void> {
+  const { local, agent } = team;
+  await local.withExtension(module, (steps) => steps.takeBack());
+  const record = (await local.records()).find(({ plan }) => plan.module === module);
+  if (record?.open === undefined) return;
+  const { extension, phase } = record.open;
+  const others = record.plan.servers.filter((node) => node !== agent.node);
+  if (phase === 'committed') {
+    for (const node of [agent.node, ...others])
+      await ask(team, node, { step: 'extend', module, extension });
+  } else if (extension.restarts) {
+    for (const node of others) await team.cluster.client(node).command(module, 'start');
+  }
+  await local.withExtension(module, (steps) => steps.close());
+}
+
+export async function extend(team: Team, extension: Extension, attempt: Attempt): Promise<void> {
+  const { local, agent } = team;
+  const { module, servers } = extension.assignment.plan;
+  const { restarts, units } = extension;
+  const others = servers.filter((node) => node !== agent.node);
+  const observer: Observer = {
+    signal: attempt.signal,
+    status: async (node) => (await ask(team, node, { step: 'state', module })).status,
+    notReady,
+  };
+  const nodes = [agent.node];
+  // The arbiter must know that the secondary has left, or it could take over without the new data.
+  const leaving = {
+    nodes,
+    start: () => Promise.all(others.map((node) => ask(team, node, { step: 'stop', module }))),
+    isReady: ({ state }: { readonly state: string }) => state === 'ALONE',
+  };
+  const trial = {
+    nodes: restarts || units.length > 0 ? nodes : [],
+    start() {
+      attempt.tell('start', `${restarts ? 'restarting' : 'changing the module'} on ${agent.node}`);
+      return local.withExtension(module, (steps) => steps.attempt(extension));
+    },
+  };
+  await deploy({
+    ...observer,
+    install: () => local.withExtension(module, (steps) => steps.open(extension)),
+    stages: async () => (restarts ? [leaving, trial] : [trial]),
+    commit: () => local.withExtension(module, (steps) => steps.commit()),
+    async undo(cause) {
+      attempt.tell('undo', 'undoing the changes');
+      const values = { module, reason: messageOf(cause) };
+      const rest = await settleExtension(team, module).then(() => null, messageOf);
+      return rest === null
+        ? new HoldfastError('HF-PROTECT-062', values, null, cause)
+        : new HoldfastError('HF-PROTECT-021', { ...values, rest }, null, cause);
+    },
+  });
+  try {
+    await settleExtension(team, module);
+    for (const node of others) {
+      await runStage(observer, {
+        nodes: restarts ? [node] : [],
+        start: () => deliverJobs(team, module, node, extension.replacesJobs),
+        advance: () => copyProgress(team, extension.assignment, node, attempt),
+      });
+    }
+  } catch (cause) {
+    const values = { module, node: agent.node, reason: messageOf(cause) };
+    throw new HoldfastError('HF-PROTECT-063', values, null, cause);
+  }
+}
