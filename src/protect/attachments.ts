@@ -1,6 +1,6 @@
 /** Adds to an application what must move with it: its jobs, its host name, and units with sockets in its directories. */
 import { socketOwners } from '../agent/inspection/socket-owners.ts';
-import { familyOf, findJobs, packagedJobs } from '../agent/jobs/find.ts';
+import { familyOf, findJobs, packagedJobs, runsCron } from '../agent/jobs/find.ts';
 import { environmentOf, guardOf } from '../agent/jobs/guard.ts';
 import type { Scope } from '../agent/jobs/scope.ts';
 import type { RunningService } from '../contract/agent.ts';
@@ -84,6 +84,7 @@ export async function withAttachments(
     ...{ packages, ignored, seeksName, hostName: null },
     users: app.users.filter((user) => !sharedUsers.includes(user)),
     packaged: packagedJobs(packages),
+    hasCron: await runsCron(),
   };
   const { timers, used, ...jobs } = await findJobs({ module, units: ids, dirs, scope });
   const added = timers.map(({ id }) => id).filter((id) => !ids.includes(id));

@@ -62,9 +62,9 @@ export class ExtensionSteps {
     else if (restarts) await agent.command(this.#module, 'start');
   }
 
-  async commit(): Promise<void> {
+  async enter(phase: 'trial' | 'committed'): Promise<void> {
     const { open } = this.#record;
-    if (open !== undefined) await this.#change({ open: { ...open, phase: 'committed' } });
+    if (open !== undefined) await this.#change({ open: { ...open, phase } });
   }
 
   close(): Promise<void> {
@@ -101,7 +101,7 @@ export class ExtensionSteps {
   /** Makes a committed extension part of this server. Can be repeated. */
   async adopt(extension: Extension): Promise<void> {
     const { agent, claim } = this.#ports;
-    const { id, restarts, units, dirs } = extension;
+    const { id, units, dirs } = extension;
     if (this.#record.id !== extension.assignment.id || this.#record.ending !== null) return;
     if (this.#record.extended?.id === id && this.#record.extended.isDone) return;
     const isSource = this.#record.open?.extension.id === id;
@@ -110,11 +110,13 @@ export class ExtensionSteps {
     if (!isSource) {
       const archive = await this.#prepare(extension);
       const { state } = agent.status().modules.find(({ name }) => name === this.#module) ?? {};
+      const serves = ['UP', 'PRIM', 'ALONE'].includes(state ?? '');
+      const restarts = extension.restarts && !serves;
       await createMissing(extension.assignment.folders);
       if (restarts) await this.#vacate(units, dirs);
-      else if (['UP', 'PRIM', 'ALONE'].includes(state ?? '')) await systemctl('start', units);
+      else if (serves) await systemctl('start', units);
       else await systemctl('stop', await withHelpers(units));
-      await this.#setAside(dirs);
+      if (restarts) await this.#setAside(dirs);
       await agent.installModule(this.#module, archive, true);
       if (restarts) await agent.second(this.#module, dirs.length > 0 ? 'fullsync' : 'plain');
     }

@@ -5,9 +5,20 @@
 import { deploy, type Observer, runStage } from '../cluster/modules/deployment.ts';
 import { HoldfastError, messageOf } from '../errors.ts';
 import { type Attempt, copyProgress, notReady } from './apply.ts';
+import { isPrimary } from './ending.ts';
 import { deliverJobs } from './job-courier.ts';
+import type { ServerState } from './local-server.ts';
 import type { Extension } from './record.ts';
 import { ask, type Team } from './servers.ts';
+
+/**
+ * Decides about a committed extension that replaces the other server's copy. While this server was
+ * down, an operator may have made that one primary, and its data is then the newer.
+ */
+export function courseOf(own: ServerState, other: ServerState): 'deliver' | 'takeBack' | 'wait' {
+  if (!isPrimary(other)) return isPrimary(own) ? 'deliver' : 'wait';
+  return own.status?.signature === other.status?.signature ? 'deliver' : 'takeBack';
+}
 
 /** Continues or undoes what the record of this server has open. Rejects while a server is silent. */
 export async function settleExtension(team: Team, module: string): Promise<void> {
@@ -18,7 +29,16 @@ export async function settleExtension(team: Team, module: string): Promise<void>
   const { extension, phase } = record.open;
   const others = record.plan.servers.filter((node) => node !== agent.node);
   if (phase === 'committed') {
-    for (const node of [agent.node, ...others])
+    const stateOf = (node: string) => ask(team, node, { step: 'state', module });
+    for (const node of extension.restarts ? others : []) {
+      const other = await stateOf(node);
+      const course = courseOf(await stateOf(agent.node), other);
+      if (course === 'wait') throw notReady(agent.node, 'it is not primary');
+      if (course === 'deliver') continue;
+      await local.withExtension(module, (steps) => steps.enter('trial'));
+      return settleExtension(team, module);
+    }
+    for (const node of [...others, agent.node])
       await ask(team, node, { step: 'extend', module, extension });
   } else if (extension.restarts) {
     for (const node of others) await team.cluster.client(node).command(module, 'start');
@@ -54,7 +74,7 @@ export async function extend(team: Team, extension: Extension, attempt: Attempt)
     ...observer,
     install: () => local.withExtension(module, (steps) => steps.open(extension)),
     stages: async () => (restarts ? [leaving, trial] : [trial]),
-    commit: () => local.withExtension(module, (steps) => steps.commit()),
+    commit: () => local.withExtension(module, (steps) => steps.enter('committed')),
     async undo(cause) {
       attempt.tell('undo', 'undoing the changes');
       const values = { module, reason: messageOf(cause) };

@@ -4,8 +4,9 @@ import { hostname } from 'node:os';
 import type { RiskFinding } from '../../contract/protection.ts';
 import { type Reason, reason } from '../../messages/reason.ts';
 import { readUnits } from '../../system/units.ts';
+import { spool } from '../jobs/cron-files.ts';
 import { CronJobs } from '../jobs/cron-jobs.ts';
-import { findJobs, packagedJobs } from '../jobs/find.ts';
+import { findJobs, packagedJobs, runsCron } from '../jobs/find.ts';
 import type { Scope } from '../jobs/scope.ts';
 import type { FilesOrder } from './files.ts';
 import { namedAfter, nameLibrary } from './host-name.ts';
@@ -33,14 +34,9 @@ export async function inspectAttachments(order: Order): Promise<RiskFinding[]> {
 
 async function cronFaults(module: string, jobs: CronJobs): Promise<Reason[]> {
   if (!jobs.hasAgreed) return [reason('HF-RISK-136', { module })];
-  // Packages bring their cron files even to servers that have no cron.
   const paths = Object.keys((await jobs.offer()).shares);
-  const isOwn = (path: string): boolean =>
-    !jobs.scope.packaged.includes(path.replace('/.holdfast/', '/'));
-  if (!paths.some(isOwn)) return [];
-  const names = ['cron.service', 'crond.service', 'cronie.service', 'cron.target'];
-  const daemons = await readUnits(names, { properties: ['ActiveState'] });
-  return daemons.some(({ isActive }) => isActive) ? [] : [reason('HF-RISK-133', { module })];
+  const isNeeded = paths.some((path) => jobs.scope.hasCron === true || isWithin(path, [spool]));
+  return isNeeded && !(await runsCron()) ? [reason('HF-RISK-133', { module })] : [];
 }
 
 async function newcomers(order: Order, scope: Scope): Promise<Reason[]> {

@@ -47,20 +47,20 @@ export async function readCrontabs(more: readonly string[] = []): Promise<Map<st
 }
 
 /** cron refuses a user's crontab that has another owner or mode. */
-async function accessOf(path: string, mode: number): Promise<Pick<Stats, 'uid' | 'gid' | 'mode'>> {
+async function accessOf(path: string): Promise<Pick<Stats, 'uid' | 'gid' | 'mode'>> {
   if (existsSync(path)) return stat(path);
   await mkdir(dirname(path), { recursive: true });
   const owner = ownerOf(path);
-  if (owner === null) return { uid: 0, gid: 0, mode };
+  if (owner === null) return { uid: 0, gid: 0, mode: 0o644 };
   const uid = Number(await answerOf('id', ['-u', '--', owner]));
   return { uid, gid: (await stat(spool)).gid, mode: 0o600 };
 }
 
-/** Rejects if somebody has changed the file since it was `former`. `newMode` is for a new file. */
-export async function writeText(path: string, former: string, text: string, newMode = 0o644) {
+/** Rejects if somebody has changed the file since it was `former`. */
+export async function writeText(path: string, former: string, text: string) {
   if (text === former) return;
   const real = await ifMissing(realpath(path), path);
-  const { uid, gid, mode } = await accessOf(real, newMode);
+  const { uid, gid, mode } = await accessOf(real);
   const temporary = join(dirname(real), `.${basename(real)}.holdfast`);
   const beforeRename = async (): Promise<void> => {
     await chown(temporary, uid, gid);

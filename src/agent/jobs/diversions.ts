@@ -3,7 +3,7 @@
  * an edit, and stop an upgrade with a question. Each function can be repeated after a crash.
  */
 import { existsSync } from 'node:fs';
-import { rename, rm, rmdir, stat } from 'node:fs/promises';
+import { chmod, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { answerOf } from '../../system/answer.ts';
 import { readCrontab, readText, writeText } from './cron-files.ts';
@@ -25,7 +25,8 @@ const dpkgDivert = (verb: string, path: string): Promise<string> =>
 
 async function divert(path: string, text: string): Promise<void> {
   const copy = divertedOf(path);
-  await writeText(copy, await readText(copy), text, (await stat(path)).mode);
+  await writeText(copy, await readText(copy), text);
+  await chmod(copy, (await stat(path)).mode);
   await dpkgDivert('--add', path);
 }
 

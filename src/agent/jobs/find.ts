@@ -34,6 +34,12 @@ export const packagedJobs = (packages: readonly string[]): string[] =>
     .flatMap((name) => new Packages().pathsOf(name))
     .filter((path) => isCrontab(path) || isCronScript(path) || path.endsWith('.timer'));
 
+export async function runsCron(): Promise<boolean> {
+  const names = ['cron.service', 'crond.service', 'cronie.service', 'cron.target'];
+  const daemons = await readUnits(names, { properties: ['ActiveState'], timeoutMs: timeout });
+  return daemons.some(({ isActive }) => isActive);
+}
+
 /** Returns the active units of a type. */
 export async function activeUnits(type: string, properties: readonly string[]): Promise<Unit[]> {
   const args = ['list-units', `--type=${type}`, '--state=active', '--plain', '--no-legend'];

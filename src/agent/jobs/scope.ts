@@ -15,6 +15,8 @@ export const Scope = z.object({
   packages: texts,
   /** The cron files and timers of these packages. */
   packaged: texts,
+  /** Packages bring their cron files even to servers that have no cron. */
+  hasCron: z.boolean().optional(),
   /** The files whose jobs stay with each server. */
   ignored: texts,
   /** The name that the application sees on both servers. */

@@ -95,7 +95,7 @@ describe('protect, run again', { skip: lacksForSystemd() }, () => {
     await s2.boot();
     await world.rejoin(s2);
     await world.untilProtected('bare');
-    await sh(s1, 'echo newest >/srv/last/v');
+    await sh(s1, 'holdfast verify bare; echo newest >/srv/last/v');
     await s1.power();
     await world.untilServed('10.50.1.3:8003/last/v', 'newest');
     await world.untilServed('10.50.1.3:8003/pages/v', 's1');

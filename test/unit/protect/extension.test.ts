@@ -1,7 +1,9 @@
-/** Tests what a further order adds to a userconfig.xml. */
+/** Tests what a further order adds to a userconfig.xml, and when it may replace a copy. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { courseOf } from '../../../src/protect/extension.ts';
 import { extendedXml } from '../../../src/protect/extension-xml.ts';
+import type { ServerState } from '../../../src/protect/local-server.ts';
 
 const none = {
   ...{ dirs: [], notReplicated: [], monitors: [], compared: [], ignored: [] },
@@ -34,3 +36,12 @@ for (const end of ['\n', '\r\n']) {
     assert.equal(extendedXml(xml, more), expected.replaceAll('\n', end));
   });
 }
+
+test('an extension never replaces data that may be newer', () => {
+  const server = (role: string, signature: string) =>
+    ({ status: { signature, pair: { role } } }) as unknown as ServerState;
+  assert.equal(courseOf(server('primary', 'new'), server('none', 'old')), 'deliver');
+  assert.equal(courseOf(server('none', 'new'), server('none', 'old')), 'wait');
+  assert.equal(courseOf(server('none', 'new'), server('primary', 'old')), 'takeBack');
+  assert.equal(courseOf(server('secondary', 'new'), server('primary', 'new')), 'deliver');
+});
