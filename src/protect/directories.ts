@@ -29,11 +29,18 @@ export function directoryAt(given: string, source: string): FoundDirectory[] {
   return [{ path, source, given: resolve(given) }];
 }
 
+/** A bind mount gives one directory a second path. */
+function identityOf({ path }: FoundDirectory): string {
+  const stat = orNull(() => statSync(path, { bigint: true }));
+  return stat === null ? path : `${stat.dev}:${stat.ino}`;
+}
+
 /** Drops repetitions, and the directories that lie within others. */
 export function outermost(all: readonly FoundDirectory[]): FoundDirectory[] {
+  const ids = all.map(identityOf);
   return all.filter(({ path }, at) =>
     all.every((other, index) =>
-      other.path === path ? index >= at : !isWithin(path, [other.path]),
+      ids[index] === ids[at] ? index >= at : !isWithin(path, [other.path]),
     ),
   );
 }

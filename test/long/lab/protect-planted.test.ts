@@ -8,14 +8,15 @@ import { assertFound, type PlantedBug } from '../../support/planted.ts';
 
 const programs = readdirSync(join(packageRoot, 'dist/programs'));
 const protector = `dist/programs/${programs.find((name) => /^protector-.*\.js$/.test(name))}`;
-const localServer =
+const chunkOf = (source: string): string =>
   programs
     .map((name) => `dist/programs/${name}`)
     .find(
       (file) =>
         file.endsWith('.js') &&
-        readFileSync(join(packageRoot, file)).includes('// dist/src/protect/local-server.js'),
+        readFileSync(join(packageRoot, file)).includes(`// dist/src/${source}.js`),
     ) ?? '';
+const localServer = chunkOf('protect/local-server');
 
 const bugs: readonly PlantedBug[] = [
   {
@@ -60,8 +61,50 @@ const bugs: readonly PlantedBug[] = [
     test: ['unit/protect/protect', 'the server with the newest data'],
     seen: /a,quarantined/,
   },
+  {
+    name: 'the secondary runs the jobs too',
+    edit: [chunkOf('agent/mirror/automatic/runner'), 'this.#mark.set(', 'this.#mark.set(true || '],
+    test: ['long/lab/protect-jobs', 'jobs run on the primary only'],
+    seen: /a secondary runs no job/,
+  },
+  {
+    name: "a job's edit on the secondary is overwritten",
+    edit: [chunkOf('agent/jobs/cron-jobs'), 'edited.includes(path) && !force', 'false'],
+    test: ['long/lab/protect-jobs', 'jobs run on the primary only'],
+    seen: /an edit must not be overwritten/,
+  },
+  {
+    name: 'a generated unit stays in the boot',
+    edit: [chunkOf('protect/unit-links'), 'return [...masks];', 'return [];'],
+    test: ['long/lab/protect-jobs', 'after a power cut'],
+    seen: /mill must leave the boot/,
+  },
+  {
+    name: 'unprotect takes the host name away from the data',
+    edit: [localServer, '&& isNameFile(', '&& false && isNameFile('],
+    test: ['long/lab/protect-jobs', 'after a power cut'],
+    seen: /needs the host name s1/,
+  },
+  {
+    name: 'a failed extension stays',
+    edit: [chunkOf('protect/extension-steps'), 'async takeBack() {', 'async takeBack() { return;'],
+    test: ['long/lab/protect-again', 'gets its first directory'],
+    seen: /the change must be undone/,
+  },
+  {
+    name: 'a late extension replaces newer data',
+    edit: ['dist/src/protect/extension.js', '=== other.status?.signature', '!== null'],
+    test: ['unit/protect/extension', 'never replaces data'],
+    seen: /takeBack/,
+  },
+  {
+    name: 'any open UDP socket counts as evidence',
+    edit: ['dist/src/core/path/assess.js', '!outcome && hasRightSource', '!outcome'],
+    test: ['unit/core/path', 'listens on all addresses'],
+    seen: /unobserved/,
+  },
 ];
 
-describe('planted bugs of protect', { skip: lacksForSystemd() }, () => {
+describe('planted bugs of protect', { skip: lacksForSystemd('cron') }, () => {
   for (const bug of bugs) test(bug.name, (t) => assertFound(t, bug));
 });
