@@ -49,7 +49,7 @@ async function whyDeaf(pid: number): Promise<string | null> {
   const maps = textOf(`/proc/${pid}/maps`);
   const program = await open(`/proc/${pid}/exe`).catch(() => null);
   if (program === null) return null;
-  const { buffer } = await program.read().finally(() => program.close());
+  const buffer = Buffer.concat(await program.createReadStream({ end: 16 << 10 }).toArray());
   // This begins the note with the build id of Go, which makes its system calls itself.
   if (buffer.includes('\x04\0\0\0Go\0\0') || !/\/libc[.-]/.test(maps))
     return 'does not ask the C library for it';

@@ -292,7 +292,7 @@ export class LocalServer {
       agent: this.#agent,
       paths: this.#paths,
       write: (next) => this.#write(next),
-      claim: (next, isSource) => this.#claim(next, isSource).then(() => reloadFor(next)),
+      claim: (wider, isSource) => this.#claim(wider, isSource).then(() => reloadFor(wider)),
     });
   }
 

@@ -95,6 +95,8 @@ describe('protect', { skip: lacksForSystemd('cron') }, () => {
       /keeps its own \/var\/lib\/site[^]*site is protected/,
     );
     assert.match(await get('10.50.1.2:8002/v'), /^s[12]$/);
+    await sh(s2, 'holdfast protect site --ignore /etc/site.key');
+    await world.onBoth('grep site.key /etc/holdfast/modules/site/conf/userconfig.xml');
     await sh(s1, 'holdfast unprotect site');
     const { mode, state } = await world.cluster.client(s1).module('site');
     assert.deepEqual([mode, state], ['light', 'UP']);
