@@ -4,6 +4,7 @@ import { answerOf } from '../../system/answer.ts';
 import { readUnits, type Unit } from '../../system/units.ts';
 import { isDisposable, isWithin, orNull } from '../inspection/places.ts';
 import { Packages } from '../observation/packages.ts';
+import { isIdentity, isOfSystem } from '../observation/rules.ts';
 import { cronScripts, isCronScript, isCrontab, readCrontabs, readText } from './cron-files.ts';
 import { isAtBoot } from './crontab.ts';
 import { belongs, type Scope } from './scope.ts';
@@ -80,6 +81,7 @@ const pathsIn = (latin1: string): string[] =>
 /** Returns whether a file is a program or a setting that no package brings to the other server. */
 function isOwnScript(path: string): boolean {
   if (/^\/(?:usr\/(?!local\/)|s?bin\/|lib)/.test(path) || isDisposable(path)) return false;
+  if (isIdentity(path) || isOfSystem(path)) return false;
   const stat = orNull(() => statSync(path));
   const isSource = /\.(?:sh|py|php|pl|rb|m?js|jar|conf|cfg|ini|env)$/.test(path);
   return stat?.isFile() === true && (isSource || (stat.mode & 0o111) !== 0);
