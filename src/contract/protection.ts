@@ -84,6 +84,8 @@ export interface Inspection {
   readonly stocks?: readonly Stock[] | undefined;
   /** A checksum of the list of observed files that it has compared. */
   readonly scope?: string | undefined;
+  /** Which of the packages that the application has used are installed. */
+  readonly packages?: readonly string[] | undefined;
   /** Files that differ between the servers only because each was made for its own server. */
   readonly equivalent?: readonly string[] | undefined;
   /** A part of it has failed, so a trait that is not listed may still be there. */

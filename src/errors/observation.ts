@@ -31,4 +31,8 @@ export const observationErrors = {
     sentence: 'the application uses new files, which not all servers have compared yet',
     hint: 'This ends by itself. `holdfast risk list {module}` compares them now.',
   },
+  'HF-RISK-107': {
+    sentence: '{node} lacks packages that the application has used: {names}',
+    hint: 'Run `holdfast sync {module} --install`.',
+  },
 } as const;

@@ -101,7 +101,7 @@ async function inspectIfSteady(ports: InspectionPorts, module: string): Promise<
       findings: parts.flatMap((one) => one.findings),
       traits: [...traits.values()],
       ...(parts[0].stocks && { stocks: parts[0].stocks }),
-      ...(parts[1].scope && { scope: parts[1].scope }),
+      ...(parts[1].scope && { scope: parts[1].scope, packages: parts[1].packages }),
       isPartial: parts.some((one) => one.isPartial),
     };
   });
@@ -197,6 +197,7 @@ async function lookAtFiles(look: Look): Promise<Part> {
     return {
       ...answer,
       findings: [...answer.findings, ...findingsOf(config, usage), ...doubts],
+      packages: usage.installed,
       scope: checksumOf(key, JSON.stringify(usage.learned)),
     };
   } catch (error) {

@@ -51,6 +51,13 @@ export class Packages {
     return all.filter(({ source }) => sources.includes(source)).map(({ name }) => name);
   }
 
+  /** Returns those of these packages that are installed, or on their way to it. */
+  installedOf(names: readonly string[]): string[] {
+    const state = /^Package: (\S+)\n(?:.+\n)*?Status: \S+ \S+ (?!config-files|not-installed)/gm;
+    const installed = new Set(Array.from(this.#records().matchAll(state), ([, name]) => name));
+    return names.filter((name) => installed.has(name));
+  }
+
   /** Returns true if a file is no longer as its package has shipped it. */
   isChanged(path: string, name: string): boolean {
     const shipped = this.#sumOfConffile(path) ?? this.#sumIfTouched(path, name);

@@ -17,12 +17,14 @@ const system = anyOf(String.raw`
   /etc/(?:pam\.d/common-[^/]*|selinux|apt|dpkg|rc.\.d|os-release|debian_version)
   /etc/systemd/(?:\w+\.conf|system/[^/]*\.(?:wants|requires)) /root/\.(?:profile|bashrc)
   /var/lib/(?:apt|dpkg|rpm|ucf|sss|sudo) /usr/lib/(?:holdfast[^/]*|modules) /usr/sbin/policy-rc\.d
-  /etc/cron(?:tab|\.\w+) /var/(?:spool/cron|backups) /usr/local/(?:lib/systemd|bin/holdfast[^/]*)`);
+  /etc/cron(?:tab|\.\w+) /var/(?:spool/cron|backups) /usr/local/(?:lib/systemd|bin/holdfast[^/]*)
+  /usr/lib/(?:lsb/init-functions\.d|[^/]+/(?:libnss_|security/pam_(?:systemd|cap))[^/]*)
+  /etc/locale\.alias /usr/share/locale`);
 
 const generated = anyOf(String.raw`
   /etc/(?:ld\.so\.cache|alternatives|\.java) /usr/lib/(?:locale|udev/hwdb\.bin) /usr/share/mime
   /etc/ssl/certs/(?:ca-certificates\.crt|java|[0-9a-f]{8}\.\d) /etc/pki/ca-trust/extracted
-  /usr/.*\.(?:cache|jsa|compiled) .*/__pycache__ .*/\.rnd`);
+  /usr/.*\.(?:cache|jsa|compiled) .*/__pycache__ .*/\.rnd .*/\.well-known/acme-challenge`);
 
 /** These directories are shared by many programs, but one below them may belong to an application. */
 const shared =

@@ -27,6 +27,8 @@ export interface Usage {
   readonly entries: readonly Entry[];
   /** It includes that of the order. */
   readonly learned: KeptEqual;
+  /** Those of its packages that this server has. */
+  readonly installed: readonly string[];
   readonly isComplete: boolean;
   readonly isEmpty: boolean;
 }
@@ -182,6 +184,7 @@ export function usageOf(order: UsageOrder, open: readonly string[], dpkg = new P
   return {
     entries: [...new Map(entries.map((one) => [one.rule + one.path, one])).values()],
     learned,
+    installed: dpkg.installedOf(learned.packages),
     isComplete: log.isComplete,
     isEmpty: log.reads.size === 0,
   };

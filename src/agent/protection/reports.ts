@@ -58,6 +58,7 @@ const inspection = z.object({
     .array(z.object({ word: z.enum(['needs', 'has']), kind: text, names: z.array(text) }))
     .optional(),
   scope: text.optional(),
+  packages: z.array(text).optional(),
   isPartial: flag.optional(),
   use: dataUse.optional(),
   failure: text.nullable(),

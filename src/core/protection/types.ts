@@ -60,6 +60,8 @@ export interface Condition {
 export interface InspectionResult {
   /** A checksum of the list of observed files that it has compared. */
   readonly scope?: string | undefined;
+  /** Which of the packages that the application has used are installed. */
+  readonly packages?: readonly string[] | undefined;
   readonly wallMs: number;
   readonly findings: readonly RiskFinding[];
   readonly traits: readonly Trait[];

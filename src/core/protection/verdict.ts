@@ -33,7 +33,9 @@ export function judge(evidence: Evidence): Judgement {
     ...arbiterRisks(evidence),
     ...lacking,
     ...servers.flatMap(proofRisks),
-    ...(haveOneScope(servers) ? [] : [risk('HF-RISK-106', null, {}, { alerts: 'late' })]),
+    ...(haveOneScope(servers)
+      ? packageRisks(servers)
+      : [risk('HF-RISK-106', null, {}, { alerts: 'late' })]),
     // A server that is left alone has no observer either, which need not be said twice.
     ...(weaknesses.length === 0 ? observed.filter(lacksEvidence) : []),
   ];
@@ -200,6 +202,17 @@ function findingRisks({ node, inspection, isOutdated }: ReportingServer): Judged
     const isUrgent = code === otherDataCode || (blocksSwap && !(code in reportedBy));
     const alerts = isUrgent ? 'now' : 'soon';
     return risk(code, node, values, { blocksSwap, alerts, isInspected: true });
+  });
+}
+
+/** A rehearsal misses a plug-in that is loaded only for certain requests. */
+function packageRisks(servers: readonly ReportingServer[]): JudgedRisk[] {
+  const running = servers.filter((one) => !isStopped(one) && !one.isOutdated);
+  const serving = running.filter(({ condition }) => condition.serves);
+  const used = [...new Set(serving.flatMap(({ inspection }) => inspection?.packages ?? []))];
+  return running.flatMap(({ node, inspection }) => {
+    const names = used.filter((name) => inspection?.packages?.includes(name) === false).join(', ');
+    return names === '' ? [] : risk('HF-RISK-107', node, { names }, { isInspected: true });
   });
 }
 

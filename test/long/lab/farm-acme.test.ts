@@ -72,7 +72,7 @@ describe('ACME on a farm', { skip: lacksForSystemd('nginx', 'pebble', 'certbot')
       host.writeFile('/etc/letsencrypt/cli.ini', certbotSettings);
     }
     await world.onBoth('echo page >/var/www/html/index.html; systemctl start nginx');
-    await sh(world.primary, `holdfast protect nginx --vip ${vip}`);
+    await sh(world.primary, `holdfast protect nginx --vip ${vip} --ignore /etc/letsencrypt`);
   });
   after(() => world.down());
 

@@ -71,7 +71,6 @@ describe('observation', {
   });
 
   test('a brief write is a risk that names its command', async () => {
-    await get('cgi-bin/queue');
     assert.match(await holdfast('risk list shop'), /holdfast protect shop --dir \/mnt\/queue`/);
     await sh(world.primary, 'rmdir /mnt/queue');
   });

@@ -94,6 +94,13 @@ describe('the files of an application', { skip: lacksForLab() }, () => {
     assert.deepEqual([equal, packages], [['~/edited', '~/patched'], ['app']]);
   });
 
+  test('a removed package does not count as installed', (t) => {
+    const script = `printf 'Package: %s\\nEssential: no\\nStatus: install ok %s\\n\\n' \\
+      removed config-files present installed >dpkg/status`;
+    const { dpkg } = judged(t, script, []);
+    assert.deepEqual(dpkg.installedOf(['removed', 'present', 'unknown']), ['present']);
+  });
+
   test('a line that a power cut has torn names no directory', (t) => {
     assert.deepEqual(judged(t, 'mkdir keys', ['read ~/keys\0']).equal, []);
   });

@@ -16,7 +16,13 @@ const config = {
   inspect: { observes: true },
   user: { vars: { SERVICES: 'shop' } },
 } as unknown as ModuleConfig;
-const usage = { entries: [], learned: nothingLearned, isComplete: true, isEmpty: false };
+const usage = {
+  entries: [],
+  installed: [],
+  learned: nothingLearned,
+  isComplete: true,
+  isEmpty: false,
+};
 
 test('an observer that has failed, missed something or seen nothing is a risk', () => {
   assert.equal(doubtAbout(config, usage, null), null);
@@ -34,7 +40,12 @@ test('the command of a risk can be pasted, whatever the directory is called', ()
   assert.match(errorOf(found.reason, 'shop')?.hint ?? '', /protect shop --dir '\/srv\/a \$\(b\)'`/);
 });
 
-function server(node: string, scope: string, files: readonly string[]): ReportingServer {
+function server(
+  node: string,
+  scope: string,
+  files: readonly string[],
+  packages = ['php-gd'],
+): ReportingServer {
   const traits = files.map((name) => ({ name, value: '1', blocksSwap: false }));
   const condition = {
     ...{ state: 'UP', readiness: 'Ready', serves: true, draining: false, groups: [], alerts: [] },
@@ -46,7 +57,7 @@ function server(node: string, scope: string, files: readonly string[]): Reportin
       probeFailed: false,
     },
   };
-  const inspection = { wallMs: 0, findings: [], failure: null, traits, scope };
+  const inspection = { wallMs: 0, findings: [], failure: null, traits, scope, packages };
   return { node, condition, inspection, isOutdated: false, drillFailure: null };
 }
 
@@ -59,6 +70,7 @@ test('servers that have compared different lists are neither different nor prote
   assert.deepEqual(codesWith(server('b', 'old', [])), ['HF-RISK-106']);
   assert.deepEqual(codesWith(server('b', 'new', [])), ['HF-RISK-022']);
   assert.deepEqual(codesWith(server('b', 'new', ['key'])), []);
+  assert.deepEqual(codesWith(server('b', 'new', ['key'], [])), ['HF-RISK-107']);
 });
 
 test('the start of an application does not wait for the observer', async () => {
