@@ -47,7 +47,7 @@ export class Equaliser {
     this.#scope = {
       paths: [...app.compared, ...app.needed, ...usualPaths(app)],
       ignored: app.ignored,
-      packages: [],
+      packages: app.packages ?? [],
       units: [...app.units, ...app.everywhere],
       users: app.users,
       dirs: app.directories.map(({ path }) => path),
