@@ -469,8 +469,8 @@ export class Exchange {
     if (kind === 'alerts' || kind === 'connections' || kind === 'protection') return;
     // So do the health gates of farms.
     if (kind === 'health') return;
-    // So do the path probes.
-    if (kind === 'path') return;
+    // So do the path probes, and the observation of files.
+    if (kind === 'path' || kind === 'learned') return;
     if (kind === 'register' && this.registers.onMessage(from, inner)) return;
     if (kind === 'switchPorts' && this.switchPorts.onMessage(from, inner)) return;
     const inquiry = kind === 'inquiry' ? parseInquiry(inner) : null;
