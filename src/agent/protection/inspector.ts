@@ -87,7 +87,7 @@ export class Inspector {
 
   async #run(): Promise<void> {
     const { nowMs, status, inspect } = this.#ports;
-    this.#dueMs = nowMs() + inspectEveryMs;
+    this.#dueMs = Infinity;
     let basis = '';
     let result: InspectionResult;
     try {
@@ -103,5 +103,7 @@ export class Inspector {
       result = { wallMs: Date.now(), findings, traits, failure: messageOf(error) };
     }
     this.#last = { result, basis, atMs: nowMs() };
+    // Counted from its beginning, a slow inspection would be followed by the next one at once.
+    this.#dueMs = Math.min(this.#dueMs, nowMs() + inspectEveryMs);
   }
 }
