@@ -45,6 +45,22 @@ export interface UsedFiles {
   readonly packages: readonly string[];
 }
 
+/** The treatments in words. */
+export const treatments: Readonly<Record<UsedFile['treatment'], string>> = {
+  atRisk: 'at risk',
+  replicated: 'replicated',
+  keptEqual: 'kept equal',
+  ignored: 'ignored',
+};
+
+/** Each of these follows the name of a server. */
+export const extents: Readonly<Record<UsedFiles['observation'], string>> = {
+  complete: 'has observed the application since its start',
+  opensOnly: 'sees which files are opened, but its kernel does not show renames and deletions',
+  incomplete: 'has not observed the application since its start, so this list may lack files',
+  off: 'does not observe the application; that needs units in SERVICES, and <inspect observe="on">',
+};
+
 /** Each of these throws HF-AGENT-003 if the module is not installed. */
 export interface ObservationCommands {
   /** Includes all that this server has seen until now, and what the others have told it. */

@@ -1,6 +1,6 @@
 /** files: shows what the application of a module uses, and what becomes of it at a takeover. */
 import type { Command } from 'commander';
-import type { UsedFile, UsedFiles } from '../../contract/observation.ts';
+import { extents, treatments, type UsedFiles } from '../../contract/observation.ts';
 import { table } from '../format.ts';
 import {
   act,
@@ -11,20 +11,6 @@ import {
   type Run,
   withModuleOnOneNode,
 } from '../run.ts';
-
-const treatments: Readonly<Record<UsedFile['treatment'], string>> = {
-  atRisk: 'at risk',
-  replicated: 'replicated',
-  keptEqual: 'kept equal',
-  ignored: 'ignored',
-};
-
-const extents: Readonly<Record<UsedFiles['observation'], string>> = {
-  complete: 'has observed the application since its start',
-  opensOnly: 'sees which files are opened, but its kernel does not show renames and deletions',
-  incomplete: 'has not observed the application since its start, so this list may lack files',
-  off: 'does not observe the application; that needs units in SERVICES, and <inspect observe="on">',
-};
 
 export function filesCommand(program: Command, run: Run): void {
   const command = program

@@ -8,6 +8,7 @@ import { allServers, cell, names, server } from '../lib/live.ts';
 import { link } from '../lib/route.ts';
 import { may } from '../lib/session.ts';
 import { Drills } from '../parts/drills.tsx';
+import { Files } from '../parts/files.tsx';
 import { marked, upper } from '../parts/notice.tsx';
 import { Orders } from '../parts/order.tsx';
 import { Risks } from '../parts/risks.tsx';
@@ -84,6 +85,7 @@ export function ModulePage({
           </div>
           <Risks name={name} />
           <Drills name={name} />
+          <Files key={name} name={name} />
         </>
       )}
     </>

@@ -8,7 +8,7 @@ import { copiesOf, protectionOf } from '../words.ts';
 import { RecordText, upper } from './notice.tsx';
 import { Confirm } from './order.tsx';
 import { Mark } from './state.tsx';
-import { Time } from './time.tsx';
+import { Since, Time } from './time.tsx';
 
 export function Risks({ name }: { readonly name: string }) {
   const [asked, setAsked] = useState<Risk | null>(null);
@@ -63,6 +63,13 @@ export function Risks({ name }: { readonly name: string }) {
           </li>
         ))}
       </ul>
+      {protection.proofs?.map(({ node, kind, wallMs, isCurrent }) => (
+        <p class="muted" key={node}>
+          Proof: {node} {kind === 'service' ? 'served the application' : 'passed a rehearsal'}{' '}
+          <Since from={performance.now() - (Date.now() - wallMs)} /> ago
+          {isCurrent ? '.' : ', but has changed since.'}
+        </p>
+      ))}
       {protection.probes
         ?.filter(({ state }) => state === 'answered')
         .map(({ node, addr, text }) => (

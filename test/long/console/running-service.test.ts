@@ -54,6 +54,8 @@ describe('running services in the console', {
     await visit('new');
     await follow('Protect a service');
     await page.getByRole('combobox', { name: 'Server' }).selectOption('s1');
+    await shows('shop.service');
+    assert.equal(await page.getByRole('link', { name: /Choose (systemd-|dbus)/ }).count(), 0);
     await follow('Choose shop');
     await button('Show the plan').click();
     await shows('Fill in "Virtual IP"');
@@ -74,7 +76,7 @@ describe('running services in the console', {
   test('a failed order names its cause, and leads back to the settings', async () => {
     await button('Show the plan').click();
     await button('Protect shop').waitFor();
-    await sh(world.standby, 'mv /etc/systemd/system/shop.service /run; systemctl daemon-reload');
+    await sh(world.standby, 'mv /etc/systemd/system/shop.service /run; systemctl mask shop');
     await button('Protect shop').click();
     await shows('shop could not be protected');
     const said = await page.innerText('main');
@@ -93,6 +95,25 @@ describe('running services in the console', {
     await shows('shop is protected');
     await assertLooksWell(page, 'protect/verdict');
     assert.equal(await pageAt(world.witness, `${world.lab.vip(1)}:8080`), 's1');
+  });
+
+  test('its page shows the proof with its age, the files, and how the standby differs', async () => {
+    await follow('Open shop');
+    await shows(/Proof: s2 passed a rehearsal \d.* ago\./);
+    await button('List the files').click();
+    await shows('Replicated: ', page.getByRole('listitem').filter({ hasText: '/var/lib/shop' }));
+    await assertLooksWell(page, 'protect/files');
+    const client = world.cluster.client(world.primary);
+    const xml = await sh(world.primary, 'cat /etc/holdfast/modules/shop/conf/userconfig.xml');
+    await client.applyConfig('shop', xml.replace(' follow="on"', ''));
+    const unit = '/etc/systemd/system/shop.service';
+    await sh(world.primary, `sed -i '/^.Service/a Nice=1' ${unit}; systemctl daemon-reload`);
+    await button('Compare the servers').click();
+    await shows('s2 differs from s1');
+    await assertLooksWell(page, 'protect/differences');
+    await button('Make these changes').click();
+    await shows('s2 is equal to s1');
+    await sh(world.standby, `grep Nice=1 ${unit}`);
   });
 
   test('a floating address has a holder and a green standby, and moves', async () => {

@@ -25,8 +25,7 @@ export function Protect({ parts }: { readonly parts: readonly string[] }) {
       </p>
       <h1 tabIndex={-1}>Protect a service</h1>
       <p class="muted">
-        Choose it on the server that has its data. It must be installed on the other server too. You
-        see the plan before anything changes.
+        Choose it on the server that has its data. You see the plan before anything changes.
       </p>
       <OnServer>
         {(at) => <Services key={at} node={at} action={(service) => choice(at, service)} />}
@@ -64,6 +63,7 @@ const blank = {
   check: '',
   module: '',
   timing: '',
+  install: '',
 };
 type Setting = keyof typeof blank;
 type Draft = Readonly<typeof blank> & { readonly others?: readonly string[] };
@@ -121,6 +121,12 @@ const fields: Readonly<Record<Setting, FieldText>> = {
     help: 'How quickly a silent server of a mirror counts as failed.',
     choices: { '': 'Default', fast: 'Fast', vm: 'For virtual machines', wan: 'For distant sites' },
   },
+  install: {
+    label: 'Missing packages',
+    option: '--install',
+    help: 'The other servers need the packages and locales that the application uses.',
+    choices: { '': 'Only name them', yes: 'Install them' },
+  },
 };
 const advanced = [
   'units',
@@ -131,6 +137,7 @@ const advanced = [
   'check',
   'module',
   'timing',
+  'install',
 ] as const;
 
 /** Throws a Refusal for what the API would reject only in technical terms. */
@@ -153,6 +160,7 @@ function orderOf(unit: string, servers: readonly string[], draft: Draft): Protec
     check: draft.check.trim() || undefined,
     module: draft.module.trim() || undefined,
     timing: (draft.timing || undefined) as ProtectOrder['timing'],
+    install: draft.install !== '' || undefined,
   };
 }
 
