@@ -14,7 +14,7 @@ export const riskErrors = {
   },
   'HF-RISK-004': {
     sentence: '{node} has not reported on this module',
-    hint: 'Install the module on {node}. If it is there, check in `holdfast status` that the channel to {node} is open.',
+    hint: '`holdfast sync {module}` installs the module on {node}. If it is there, check in `holdfast status` that the channel to {node} is open.',
   },
   'HF-RISK-005': {
     sentence: 'no other server takes over a light module if {node} fails',

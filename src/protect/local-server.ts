@@ -216,7 +216,8 @@ export class LocalServer {
     else if (!isInstalled)
       await this.#agent.installModule(module, Buffer.from(archive, 'base64'), false);
     const taken = await this.#read(module);
-    if (taken !== null && this.#status(module)?.state === 'STOP') await this.#start(taken);
+    if (taken !== null && this.#status(module)?.state === 'STOP')
+      await this.#start({ ...taken, plan: assignment.plan, nodes: assignment.nodes });
     const started = await this.#read(module);
     if (started !== null) await this.#write({ ...started, stage: undefined });
   }

@@ -8,6 +8,7 @@ import type { SyncChange } from '../contract/sync.ts';
 import { HoldfastError } from '../errors.ts';
 import { engineStatus } from '../native/engine-status.ts';
 import { readPresets } from '../presets/catalogue.ts';
+import { deliverJobs } from '../protect/job-courier.ts';
 import { filesOf } from '../protect/preset-files.ts';
 import { Assignment, type ProtectRecord } from '../protect/record.ts';
 import { ask } from '../protect/servers.ts';
@@ -65,6 +66,7 @@ async function repeatProtect(parts: SyncParts, record: ProtectRecord, node: stri
     files: await writtenFiles(record),
     lan: /<heartbeat name="([^"]*)"/.exec(xml)?.[1] ?? cluster.lans[0]?.name ?? '',
   });
+  await deliverJobs(parts, module, node);
 }
 
 export async function enlist(parts: SyncParts, module: string, { node, status }: Member) {

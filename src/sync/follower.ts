@@ -199,9 +199,10 @@ export class Follower {
     );
     const obstacle = obstacles[0]?.message ?? numbers;
     if (obstacle !== undefined) return report(why('HF-RISK-116', obstacle));
+    if (followed.refused?.id !== id) followed.refused = null;
     if (id === null) return report();
     const { refused } = followed;
-    if (refused?.id === id && performance.now() < refused.untilMs) return report(refused.why);
+    if (refused !== null && performance.now() < refused.untilMs) return report(refused.why);
     report(why('HF-RISK-110', summaryOf(difference)));
     onCompared();
     const applied = await transfer
@@ -209,7 +210,6 @@ export class Follower {
       .then(() => transfer.apply(id, difference, 'required'))
       .catch((error: unknown) => ({ outcome: 'postponed', reason: messageOf(error) }) as const);
     followed.restsUntilMs = 0;
-    followed.refused = null;
     if ('reason' in applied) {
       const error = why(
         applied.outcome === 'failed' ? 'HF-RISK-111' : 'HF-RISK-116',
@@ -218,7 +218,12 @@ export class Follower {
       const pauseMs = applied.outcome === 'postponed' ? restMs.following : retryMs;
       followed.refused = { id, why: error, untilMs: performance.now() + pauseMs };
       report(error);
-    } else report();
+    } else {
+      // Something on the standby may undo the change, and must not cause endless rehearsals.
+      const error = why('HF-RISK-116', 'they have been made, but have not lasted');
+      followed.refused = { id, why: error, untilMs: performance.now() + retryMs };
+      report();
+    }
     return true;
   }
 }

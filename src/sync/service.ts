@@ -10,7 +10,7 @@ import { unique } from '../protect/commands.ts';
 import type { Synchroniser } from '../protect/servers.ts';
 import { enlist, enlistment } from './enlist.ts';
 import { Follower } from './follower.ts';
-import { isPrimary, recordOf, type SyncParts } from './parts.ts';
+import { isPrimary, recordOf, statusOf, type SyncParts } from './parts.ts';
 import { askStep, type Member, post, type SyncStep } from './steps.ts';
 import { Target } from './target.ts';
 import { scopeOf, Transfer } from './transfer.ts';
@@ -118,7 +118,7 @@ export class SyncService implements Synchroniser {
       ? await work()
       : await deployer.inTurn(module, () => this.#follower.pausedFor(module, work));
     const changed = servers.some(({ changes }) => changes.length > 0);
-    const protection = order.dryRun ? null : await this.#verdict(module).catch(() => null);
+    const protection = order.dryRun ? null : await this.#verdict(module, changed).catch(() => null);
     return { changed, module, source, servers, protection };
   }
 
@@ -190,17 +190,17 @@ export class SyncService implements Synchroniser {
     return { ...report, changes: [...report.changes, ...enlistment(config)] };
   }
 
-  async #verdict(module: string): Promise<Protection> {
+  async #verdict(module: string, hasChanged: boolean): Promise<Protection> {
     const { protection } = this.#parts.agent;
     let verdict = await protection.inspect(module);
     const isSettling = ({ risks }: Protection): boolean =>
-      risks.length > 0 && risks.every(({ reason }) => passing.includes(reason.code));
+      hasChanged && risks.length > 0 && risks.every(({ reason }) => passing.includes(reason.code));
     for (
       const endMs = performance.now() + settleMs;
       isSettling(verdict) && performance.now() < endMs;
     ) {
       await delay(250);
-      verdict = protection.risks(module);
+      verdict = statusOf(this.#parts, module)?.protection ?? verdict;
     }
     return verdict;
   }

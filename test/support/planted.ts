@@ -2,7 +2,15 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -30,6 +38,14 @@ const bpfFlags = [
   ...['-O2', '-g', '-target', 'bpf', '-mcpu=v3', '-c'],
   ...[`-I${packageRoot}/native`, '-I/usr/include/x86_64-linux-gnu'],
 ];
+
+/** The bundler decides which file of the programs has a piece of code. */
+export function inPrograms(right: string, wrong: string): NonNullable<PlantedBug['edit']> {
+  const file = readdirSync(join(packageRoot, 'dist/programs'))
+    .map((name) => `dist/programs/${name}`)
+    .find((path) => path.endsWith('.js') && readFileSync(join(packageRoot, path)).includes(right));
+  return [file ?? 'dist/programs/agent.js', right, wrong];
+}
 
 /** The bundler appends a number to a name that another module uses too. An edit holds for any such number. */
 function edited([file, right, wrong]: NonNullable<PlantedBug['edit']>): string {

@@ -1,18 +1,7 @@
 /** Tests that the tests of deployments fail if one of the rules of an undo is broken. */
-import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { packageRoot } from '../../../src/system/version.ts';
 import { lacksForSystemd } from '../../support/lab/systemd-host.ts';
-import { assertFound, type PlantedBug } from '../../support/planted.ts';
-
-/** The bundler decides which file of the programs has a piece of code. */
-function inPrograms(right: string, wrong: string): NonNullable<PlantedBug['edit']> {
-  const file = readdirSync(join(packageRoot, 'dist/programs'))
-    .map((name) => `dist/programs/${name}`)
-    .find((path) => path.endsWith('.js') && readFileSync(join(packageRoot, path)).includes(right));
-  return [file ?? 'dist/programs/agent.js', right, wrong];
-}
+import { assertFound, inPrograms, type PlantedBug } from '../../support/planted.ts';
 
 const file = 'system/lab/deployment';
 const bugs: readonly PlantedBug[] = [

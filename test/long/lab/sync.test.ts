@@ -87,8 +87,21 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
     await world.onBoth('systemctl disable --now postgresql');
   });
 
-  test('after a failed protect, the standby has its own configuration again', async () => {
-    await world.onBoth(service('picky', 8002, 'EnvironmentFile=/etc/picky/main'));
+  test('after a crash or a failed start, the standby runs with its own configuration', async () => {
+    await sh(s1, 'useradd -N -u 4300 picky');
+    await sh(s2, 'useradd -N -u 4301 picky; useradd -N -u 4300 other');
+    await world.onBoth(`${service('picky', 8002, 'User=picky', 'EnvironmentFile=/etc/picky/main', 'ExecStartPre=-+/srv/crash')}
+      chown -R picky /srv/picky`);
+    // The agent dies when the files have their new numbers, but the journal is still there.
+    await sh(
+      s2,
+      `pid=$(grep 'agent started' /var/log/holdfast/holdfast.log | sed -nE '$s/.*pid[^0-9]*([0-9]+).*/\\1/p')
+      printf '%s\\n' '#!/bin/sh' "rm /srv/crash; kill -9 $pid; sleep 1" >/srv/crash; chmod +x /srv/crash`,
+    );
+    assert.match(await protect('picky --dir /srv/picky', 2), /HF-PROTECT-02[01]/);
+    await world.until(() => world.onBoth('! ls /var/lib/holdfast/protect | grep picky'));
+    assert.equal(await sh(s2, 'stat -c %U:%u /srv/picky/v'), 'picky:4300');
+
     await sh(s1, `echo 'if grep "picky fuse" /proc/mounts; then exit 1; fi' >/etc/picky/main`);
     assert.match(
       await protect('picky --dir /srv/picky', 2),
@@ -106,6 +119,14 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
     );
     assert.match(await protect('shop --dir /srv/shop', 3), /shop is protected/);
     assert.equal(await sh(s2, 'id -nG shop; cat /etc/shop/node'), 'shop keys\nnode = s2');
+    const step = `curl -s --unix-socket /run/holdfast/agent.sock http://agent/api/v1/sync/step \\
+      --json '{"step": "renumber", "module": "shop", "renumberings": []}'`;
+    assert.match(await sh(s1, step), /HF-SYNC-004/, 'the primary must refuse changes');
+    const operator = `-H 'holdfast-person: operator' -H 'holdfast-role: control'`;
+    assert.match(
+      await sh(s2, `${step.replace('/holdfast/', '/holdfast-console/')} ${operator}`),
+      /HF-API-014/,
+    );
     const onStandby = () => sh(s2, 'cat /etc/shop/main');
 
     await sh(

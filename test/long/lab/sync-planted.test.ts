@@ -1,0 +1,79 @@
+/** Tests that the tests of `sync` fail if one of its safety rules is broken. */
+import { describe, test } from 'node:test';
+import { lacksForSystemd } from '../../support/lab/systemd-host.ts';
+import { assertFound, inPrograms, type PlantedBug } from '../../support/planted.ts';
+
+const file = (name: string): string => `dist/src/agent/sync/${name}.js`;
+
+const bugs: readonly PlantedBug[] = [
+  {
+    name: "the standby's edit is overwritten",
+    edit: [file('compare'), 'wasEdited(target, path) ? loss : null', 'null'],
+    test: ['unit/sync/compare', 'survives a takeover'],
+    seen: /x targetEdited/,
+  },
+  {
+    name: 'other files are copied despite a conflict',
+    edit: [file('compare'), 'return hasConflict ?', 'return false ?'],
+    test: ['unit/sync/compare', 'an edit on both sides'],
+    seen: /the standby must stay as it is/,
+  },
+  {
+    name: 'an outdated member wins',
+    edit: [file('compare'), 'other.serial > (', '0 > ('],
+    test: ['unit/sync/compare', 'has missed a change'],
+    seen: /x targetEdited/,
+  },
+  {
+    name: "a server's address is copied unasked",
+    edit: [file('compare'), 'ours.lines === theirs.lines', 'true'],
+    test: ['unit/sync/compare', 'needs an answer'],
+    seen: /bind 10.0.0.1/,
+  },
+  {
+    name: 'a key is copied without its certificate',
+    edit: [file('compare'), 'joinRelated(outcomes, source, target);', ''],
+    test: ['unit/sync/compare', 'stay with their keys'],
+    seen: /the key must stay/,
+  },
+  {
+    name: "a server's identity is copied",
+    edit: [file('tree'), 'isIdentity(path) ||', ''],
+    test: ['unit/sync/files', 'identity is never'],
+    seen: /passwd/,
+  },
+  {
+    name: 'replaced files are not kept',
+    edit: [file('candidate'), 'await keep(replacedIn(folder), one, accounts)', ''],
+    test: ['unit/sync/files', 'what they replace is kept'],
+    seen: /the former files must be kept/,
+  },
+  {
+    name: 'a change is made although its files have changed',
+    edit: [file('store'), 'await checkCandidate(this.staged);', ''],
+    test: ['unit/sync/files', 'stops the change'],
+    seen: /Missing expected rejection/,
+  },
+  {
+    name: 'in a lab, an edit follows without a rehearsal',
+    edit: inPrograms('difference, "required")', 'difference, "none")'),
+    test: ['long/lab/sync', 'edits follow'],
+    seen: /a broken edit must not arrive/,
+  },
+  {
+    name: 'in a lab, the primary accepts changes',
+    edit: inPrograms('this.#refusePrimary(step', 'void (step'),
+    test: ['long/lab/sync', 'edits follow'],
+    seen: /the primary must refuse changes/,
+  },
+  {
+    name: "in a lab, the standby keeps the primary's configuration after a failure",
+    edit: inPrograms('isAsBefore ? revert', 'false ? revert'),
+    test: ['long/lab/sync', 'a failed start'],
+    seen: /the former file must be back/,
+  },
+];
+
+describe('planted bugs of sync', { skip: lacksForSystemd() }, () => {
+  for (const bug of bugs) test(bug.name, (t) => assertFound(t, bug));
+});
