@@ -41,6 +41,7 @@ const restMs = { following: 100_000, otherwise: 3_600_000 };
 /** A change that has failed is tried again, because the cause may have been on the standby. */
 const retryMs = 600_000;
 const namedMax = 5;
+const unproven = ['HF-RISK-019', 'HF-RISK-106', 'HF-RISK-120'];
 
 const findingOf = ({ code, values }: HoldfastError): RiskFinding => ({
   reason: { code, values },
@@ -57,6 +58,7 @@ export class Follower {
   readonly #turns = new Turns(Infinity);
   readonly #modules = new Map<string, Followed>();
   readonly #paused = new Set<string>();
+  readonly #justPrepared = new Set<string>();
 
   constructor(parts: SyncParts) {
     this.#parts = parts;
@@ -72,6 +74,11 @@ export class Follower {
     } finally {
       this.#paused.delete(module);
     }
+  }
+
+  /** `protect` has just compared the servers, so the next pass can wait for its rehearsal. */
+  onPrepared(module: string): void {
+    this.#justPrepared.add(module);
   }
 
   #forget(module: string): void {
@@ -96,8 +103,12 @@ export class Follower {
     const differs =
       followed.outcome.findings.length + followed.outcome.equivalent.length > 0 ||
       protection?.risks.some(({ reason, accepted }) => reason.code === 'HF-RISK-022' && !accepted);
-    const rests = traits === followed.traits && performance.now() < followed.restsUntilMs;
+    const isUnproven = protection?.risks.some(({ reason }) => unproven.includes(reason.code));
+    const rests =
+      (follows && isUnproven && this.#justPrepared.has(module)) ||
+      (traits === followed.traits && performance.now() < followed.restsUntilMs);
     if (followed.compared === null && !this.#paused.has(module) && (differs || !rests)) {
+      this.#justPrepared.delete(module);
       followed.traits = traits;
       followed.restsUntilMs = performance.now() + (follows ? restMs.following : restMs.otherwise);
       unordered(() => this.#begin(module, followed, follows, isJudged));

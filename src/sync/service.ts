@@ -87,6 +87,7 @@ export class SyncService implements Synchroniser {
 
   async prepare(module: string, node: string, given: Scope | null, order: SyncOrder) {
     const member = { ...(await this.#describe(module, node)), isNew: true };
+    if (given === null) this.#follower.onPrepared(module);
     const scope = given ?? (await scopeOf(this.#parts, module));
     return new Transfer(this.#parts, module, scope, member).carryOut({ ...order, force: true });
   }

@@ -148,8 +148,7 @@ export class Target {
   }
 
   async #rehearse(module: string): Promise<Applied> {
-    const { paths, drills } = this.#parts;
-    await runTask(paths, module, 'check', {});
+    const { drills } = this.#parts;
     let committing: Promise<string | null> | undefined;
     const commit = async () => void (await (committing = this.#commit(module)));
     const { outcome, reason, text } = await drills

@@ -113,14 +113,19 @@ async function ownSide(source: Snapshot, accounts: AccountDatabase, order: Diffe
   const store = new SyncStore(order.folder);
   const tree = new Tree([...source.ignored, ...order.ignored, ...order.replicas]);
   for (const root of source.roots) tree.read(root);
-  for (const path of Object.keys(source.files)) tree.need(path);
+  const folders = new Tree(order.replicas);
+  // This server decides what it never accepts, also where one of its own links leads there.
+  const refuses = (path: string): boolean => {
+    const { role, kind } = source.files[path] ?? {};
+    const rules = role === 'needed' && kind === 'directory' ? folders : tree;
+    return rules.excludes(path) || rules.excludes(join(leadsTo(dirname(path)), basename(path)));
+  };
+  for (const path of Object.keys(source.files))
+    if (!tree.found.has(path) && !refuses(path)) tree.found.set(path, 'needed');
   for (const path of source.excluded) tree.found.delete(path);
   const additional = [...tree.found.keys()].filter((path) => source.files[path] === undefined);
   const { packaged } = removePackaged(tree, additional);
-  // This server decides what it never accepts, also where one of its own links leads there.
-  const refused = [...Object.keys(source.files), ...additional].filter(
-    (path) => tree.excludes(path) || tree.excludes(join(leadsTo(dirname(path)), basename(path))),
-  );
+  const refused = [...Object.keys(source.files), ...additional].filter(refuses);
   const naming = { own: source.naming.other, other: source.naming.own };
   const files = await describe(tree.found, accounts, naming, store.cache);
   return { files, excluded: [...packaged, ...refused], baseline: store.baseline() } satisfies Side;

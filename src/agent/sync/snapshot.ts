@@ -1,4 +1,5 @@
 /** Describes, on the server whose files count, all that another server needs of a module. */
+import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { KeptEqual } from '../../contract/observation.ts';
@@ -126,7 +127,13 @@ export async function takeSnapshot({ folder, scope, naming, isFirst }: SnapshotO
   const ignored = [...scope.ignored, ...scope.dirs];
   const tree = new Tree(ignored);
   for (const path of [...scope.paths, ...units.files]) tree.follow(path);
-  for (const path of units.folders) tree.follow(path, 'needed');
+  // A unit needs its working directory even if each server keeps its own files there.
+  const folders = new Tree(scope.dirs);
+  for (const path of units.folders) folders.follow(path, 'needed');
+  for (const path of folders.found.keys()) {
+    const isFolder = statSync(path, { throwIfNoEntry: false })?.isDirectory();
+    if (isFolder && !tree.found.has(path)) tree.found.set(path, 'needed');
+  }
   if (isFirst) tree.followReferences();
   const { packaged, names } = removePackaged(tree, [...tree.found.keys()]);
   const files = await describe(tree.found, accounts, naming, store.cache);

@@ -1,6 +1,5 @@
 /** The parts of `sync` that touch disks. Each runs in a subprocess, with its module's folder. */
 import { dirname, join } from 'node:path';
-import { checkCandidate } from './candidate.ts';
 import { Baseline } from './compare.ts';
 import { type DifferenceOrder, findDifference } from './difference.ts';
 import { finishRenumbering, renumber, type RenumberOrder } from './renumber.ts';
@@ -36,7 +35,6 @@ export const syncTasks = {
     await resume(order);
     return renumber(order, journalBeside(order.folder));
   },
-  check: ({ folder }: Place) => checkCandidate(new SyncStore(folder).staged),
   commit: ({ folder }: Place) => new SyncStore(folder).commit(),
   async close({ folder, revert }: Place & { revert: Parameters<SyncStore['close']>[0] }) {
     await finishRenumbering(journalBeside(folder));
