@@ -465,7 +465,8 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     ...checked.refusals,
     ...attachments.obstacles,
   );
-  const [client] = app.presets.flatMap((one) => one.client ?? []);
+  // With several presets, the main port may belong to any of them.
+  const client = app.presets.length === 1 ? app.presets[0]?.client : undefined;
   const obstacles = [
     ...errors.map((one) => one.toRecord()),
     ...equaliser.obstacles,
