@@ -35,4 +35,8 @@ export const observationErrors = {
     sentence: '{node} lacks packages that the application has used: {names}',
     hint: 'Run `holdfast sync {module} --install`.',
   },
+  'HF-RISK-108': {
+    sentence: "the application checks the server's own passwords, and {node} lacks {what}",
+    hint: 'Holdfast copies no passwords. Create the user there if it is missing, and give it the same one with `passwd`. If no client logs in as that user, accept this risk.',
+  },
 } as const;

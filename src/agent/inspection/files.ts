@@ -1,11 +1,12 @@
 /** The part of an inspection that touches disks, and therefore runs in a process of its own (system/subprocess.ts). */
 import { accessSync, constants, realpathSync, statfsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { RiskFinding, Trait } from '../../contract/protection.ts';
+import type { RiskFinding, Stock, Trait } from '../../contract/protection.ts';
 import { isSameReason, type Reason, reason } from '../../messages/reason.ts';
 import { inspectAttachments } from './attachments.ts';
 import { quoted } from '../../system/shell-word.ts';
 import { keptEqualBy } from '../observation/learned.ts';
+import { loginStocks } from '../observation/logins.ts';
 import { type Usage, type UsageOrder, usageOf } from '../observation/usage.ts';
 import { traitsOfPath } from './checksums.ts';
 import { findLinks, isLeftOut, reportedMax, type Scope } from './links.ts';
@@ -46,6 +47,7 @@ export interface FilesAnswer {
   /** What to search for links in the background, or null if nothing is left. */
   readonly unsearched: Scope | null;
   readonly usage?: Usage | undefined;
+  readonly stocks?: readonly Stock[] | undefined;
 }
 
 /** So many directory entries are read at each inspection. */
@@ -99,6 +101,7 @@ export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
     findings,
     traits,
     usage,
+    stocks: usage && loginStocks(usage.entries),
     known: {
       links: escapes.map(({ link }) => link),
       writes,

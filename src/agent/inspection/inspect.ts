@@ -6,7 +6,7 @@ import { createHmac } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Inspection } from '../../contract/protection.ts';
+import type { Inspection, Stock } from '../../contract/protection.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { reason } from '../../messages/reason.ts';
 import { scriptEnvironment } from '../../module/environment.ts';
@@ -42,6 +42,7 @@ interface Memory {
   /** The traits stay in force while they cannot be read, so that a known difference is not forgotten. */
   fileTraits: Part['traits'];
   scriptTraits: Part['traits'];
+  logins: readonly Stock[];
   /** What the last search of the whole directories has found, and when the next one may begin. */
   deepLinks: readonly string[];
   searchAtMs: number;
@@ -81,7 +82,14 @@ async function inspectIfSteady(ports: InspectionPorts, module: string): Promise<
   const role = roleOf(hosted);
   if (role === null) return null;
   const known = { links: [], writes: [], shortages: [] };
-  const blank = { known, fileTraits: [], scriptTraits: [], deepLinks: [], searchAtMs: 0 };
+  const blank = {
+    known,
+    fileTraits: [],
+    scriptTraits: [],
+    logins: [],
+    deepLinks: [],
+    searchAtMs: 0,
+  };
   const memory = memories.get(hosted) ?? blank;
   memories.set(hosted, memory);
   const key = createHmac('sha256', ports.secret).update('inspection').digest('hex');
@@ -100,7 +108,7 @@ async function inspectIfSteady(ports: InspectionPorts, module: string): Promise<
       wallMs,
       findings: parts.flatMap((one) => one.findings),
       traits: [...traits.values()],
-      ...(parts[0].stocks && { stocks: parts[0].stocks }),
+      ...(parts[0].stocks && { stocks: [...parts[0].stocks, ...memory.logins] }),
       ...(parts[1].scope && { scope: parts[1].scope, packages: parts[1].packages }),
       isPartial: parts.some((one) => one.isPartial),
     };
@@ -188,6 +196,7 @@ async function lookAtFiles(look: Look): Promise<Part> {
     const answer = await inSubprocess<typeof inspectFiles>('inspection', order, filesMs, signal);
     memory.known = answer.known;
     memory.fileTraits = answer.traits;
+    memory.logins = answer.stocks ?? [];
     if (answer.unsearched !== null) void searchAll(look, answer.unsearched);
     const { usage } = answer;
     if (prepared === undefined || usage === undefined) return answer;

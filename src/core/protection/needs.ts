@@ -7,6 +7,9 @@ export interface Stock {
   readonly names: readonly string[];
 }
 
+/** The kind whose names are the users who can log in with a password. */
+export const loginKind = 'a password for the user';
+
 export interface StockedServer {
   readonly node: string;
   readonly stocks?: readonly Stock[] | undefined;

@@ -1,7 +1,7 @@
 /** Decides whether a module would survive the failure of a server. */
 import { covers, traitText, valueText } from './traits.ts';
 import { reason } from '../../messages/reason.ts';
-import { unmetNeeds } from './needs.ts';
+import { loginKind, unmetNeeds } from './needs.ts';
 import { lacksEvidence, pathRisks } from './path.ts';
 import { downCode, endangering, otherDataCode, reportedBy, risk } from './risks.ts';
 import type { Evidence, JudgedRisk, Judgement, ReportingServer, UnknownServer } from './types.ts';
@@ -191,7 +191,9 @@ function needRisks(servers: readonly ReportingServer[]): JudgedRisk[] {
     inspection?.stocks === undefined || isOutdated ? [] : { node, stocks: inspection.stocks },
   );
   return unmetNeeds(known).map(({ node, what }) =>
-    risk('HF-RISK-068', node, { what }, { blocksSwap: true, isInspected: true }),
+    what.startsWith(loginKind)
+      ? risk('HF-RISK-108', node, { what }, { isInspected: true })
+      : risk('HF-RISK-068', node, { what }, { blocksSwap: true, isInspected: true }),
   );
 }
 

@@ -30,6 +30,7 @@ const shop = `mkdir -p /opt/shop/cgi-bin /etc/acme/live /etc/acme/archive /mnt/q
     'shop',
     ...['DynamicUser=yes', 'StateDirectory=shop', 'ReadWritePaths=/mnt'],
     'ExecStartPre=/bin/cat /etc/acme/live/site.pem',
+    'ExecReload=+/bin/grep -q root /etc/shadow',
     'ExecStart=/bin/busybox httpd -f -p 8080 -h /opt/shop',
   )}
   systemctl enable --now shop`;
@@ -60,6 +61,16 @@ describe('observation', {
     await sh(world.standby, 'echo 2 >/etc/lazy.conf');
     assert.match(await world.inspected('shop'), /\/etc\/lazy\.conf/);
     await sh(world.standby, 'echo 1 >/etc/lazy.conf');
+  });
+
+  test("a service that checks the server's passwords needs its users on the standby", async () => {
+    const addUser = 'useradd -u 4711 -p hash plum';
+    await sh(world.primary, addUser);
+    assert.doesNotMatch(await world.inspected('shop'), /plum/);
+    await sh(world.primary, 'systemctl reload shop');
+    assert.match(await world.inspected('shop'), /s2 lacks a password for the user plum/);
+    await sh(world.standby, addUser);
+    assert.doesNotMatch(await world.inspected('shop'), /plum/);
   });
 
   test('what happens while the agent is replaced is seen too', async () => {
