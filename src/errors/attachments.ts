@@ -5,7 +5,7 @@ const orIgnore = '`holdfast protect {module} --ignore {path}` leaves it out.';
 export const attachmentErrors = {
   'HF-RISK-130': {
     sentence: 'the cron jobs in {path} have changed, but not on the other server',
-    hint: `A change on the primary follows within seconds, unless the secondary's file was edited too. ${again}, which gives both servers the jobs of the primary.`,
+    hint: `A change on the primary follows within seconds, unless the secondary's file was edited too. Make sure that the primary has all the jobs that you need. ${again}, which gives them to both servers. On a server that was restored from a backup, stop the module and run \`holdfast sync {module}\` instead.`,
   },
   'HF-RISK-131': {
     sentence: '{unit} works for the application, but would not move with it',
@@ -30,5 +30,9 @@ export const attachmentErrors = {
   'HF-RISK-136': {
     sentence: 'the primary of {module} has not sent its cron jobs yet',
     hint: `This ends within a minute. ${again} to send them now, or to see the cause.`,
+  },
+  'HF-RISK-137': {
+    sentence: 'a cron job in {path} works on the data of {module}, but moves with another module',
+    hint: "On that module's primary, remove the job. On the primary of {module}, add it with the name {module} in its guard.",
   },
 } as const;

@@ -97,4 +97,8 @@ export const syncErrors = {
     sentence: '{path} is not copied to {target} unasked, because it was made for {value}',
     hint: '`holdfast sync {module} --copy {word}` copies it, and a certificate together with its key. <ignore> in <inspect> leaves it out.',
   },
+  'HF-RISK-118': {
+    sentence: '{path} is not changed on {target}, because another module serves with it there',
+    hint: 'If the change suits that module too, run `holdfast sync {module} --overwrite`.',
+  },
 } as const;

@@ -18,7 +18,9 @@ export async function deliverJobs(team: Team, module: string, to: string, force 
     shares: offer.shares,
     force,
   });
-  if (record !== null) await team.local.withJobs(module, (jobs) => jobs.settle(offer, notes));
+  await team.local.withJobs(module, (jobs) =>
+    record === null ? jobs.unsettle() : jobs.settle(offer, notes),
+  );
 }
 
 export class JobCourier {

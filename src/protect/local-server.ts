@@ -377,7 +377,9 @@ export class LocalServer {
     }
     // Its own data needs its own configuration. Without data, only what `protect` brought is undone.
     const revert = dirs === '' ? 'ifPrepared' : 'always';
-    if (!keepsSync) await closeSync(this.#paths, plan.module, isAsBefore ? revert : 'never');
+    const spared = isAsBefore ? await this.#filesOfModules() : [];
+    if (!keepsSync)
+      await closeSync(this.#paths, plan.module, { revert: isAsBefore ? revert : 'never', spared });
     await relink(record);
     await removeLinks(record.keptLinks ?? []);
     await reloadFor(record);
@@ -411,6 +413,17 @@ export class LocalServer {
     if (!outcome.ok) throw outcome.error;
     await syncDirectory(this.#folder);
     return notes;
+  }
+
+  /** Returns what the installed modules replicate or keep equal. */
+  async #filesOfModules(): Promise<string[]> {
+    const files: string[] = [];
+    for (const { name, dirs } of await this.modules()) {
+      // A module without a valid configuration has no such list, and must not hold up this one.
+      const equal = await this.#agent.observation?.keptEqual(name).catch(() => undefined);
+      files.push(...dirs, ...(equal?.paths ?? []));
+    }
+    return files;
   }
 
   /** Returns true if the directories contain this server's own files again. */

@@ -18,6 +18,7 @@ const codes = {
   namesServer: 'HF-RISK-114',
   otherKind: 'HF-RISK-115',
   madeForServer: 'HF-RISK-117',
+  inUse: 'HF-RISK-118',
 } as const satisfies Record<HeldFile['cause'], string>;
 
 export const whyHeld = (subject: Subject, { path, cause, name = '' }: HeldFile): HoldfastError =>

@@ -169,7 +169,9 @@ export class SyncService implements Synchroniser {
     order: SyncOrder,
   ): Promise<SyncedServer> {
     const parts = this.#parts;
-    const member = await this.#describe(module, node);
+    const found = await this.#describe(module, node);
+    const isRestored = !found.hasRecord && (await recordOf(parts, module)) !== undefined;
+    const member = isRestored && found.status?.state === 'STOP' ? { ...found, isNew: true } : found;
     const transfer = new Transfer(parts, module, scope, member);
     if (!member.isNew) {
       const report = await transfer.carryOut(order);

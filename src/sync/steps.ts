@@ -38,6 +38,8 @@ export interface Member {
   readonly status: ModuleStatus | null;
   /** True if it lacks the module, or has not completed taking it. */
   readonly isNew: boolean;
+  /** Whether it has a record of `protect`, which a restored server lacks. */
+  readonly hasRecord: boolean;
 }
 
 export type Applied =

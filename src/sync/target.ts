@@ -57,7 +57,8 @@ export class Target {
     const record = await recordOf(this.#parts, module);
     const hasNeverRun = status?.state === 'STOP' && this.#hasNoCopy(module);
     const isNew = status === null || record?.stage === 'joining' || hasNeverRun;
-    return { node: this.#parts.agent.node, names: ownNames(this.#parts), status, isNew };
+    const hasRecord = record !== undefined;
+    return { node: this.#parts.agent.node, names: ownNames(this.#parts), status, isNew, hasRecord };
   }
 
   carryOut(step: SyncStep): Promise<object> {
@@ -103,9 +104,24 @@ export class Target {
     const own = configOf(this.#parts, module)?.inspect?.ignored ?? [];
     const ignored = [...own, ...(await leftOut(this.#parts))];
     const order = { ...step, ...this.#surroundings(module), ignored };
-    const difference = await runTask(this.#parts.paths, module, 'difference', order);
+    const look = (inUse: readonly string[]) =>
+      runTask(this.#parts.paths, module, 'difference', { ...order, inUse });
+    const first = await look([]);
+    const inUse = first.id === null || step.choices.overwrite ? [] : await this.#inUse(module);
+    const difference = inUse.length === 0 ? first : await look(inUse);
     if (step.purpose === 'stage') this.#staged.set(module, difference.id);
     return difference;
+  }
+
+  /** Returns the files of the other modules that serve here. */
+  async #inUse(module: string): Promise<string[]> {
+    const { agent } = this.#parts;
+    const files: string[] = [];
+    for (const one of agent.status().modules) {
+      if (one.name !== module && (isPrimary(one) || (one.mode === 'farm' && one.state === 'UP')))
+        files.push(...(await agent.observation.keptEqual(one.name)).paths);
+    }
+    return files;
   }
 
   async #install({ module, lacks }: SyncStepOf<'install'>) {

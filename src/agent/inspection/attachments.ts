@@ -53,6 +53,7 @@ async function newcomers(order: Order, scope: Scope): Promise<Reason[]> {
     ...others
       .filter(({ unit }) => !units.includes(unit))
       .map((one) => reason('HF-RISK-131', { module, ...one })),
+    ...found.misguarded.map((path) => reason('HF-RISK-137', { module, path })),
     ...found.used
       .filter((path) => !isWithin(path, compared))
       .map((path) => reason('HF-RISK-132', { module, path })),

@@ -51,7 +51,8 @@ async function accessOf(path: string): Promise<Pick<Stats, 'uid' | 'gid' | 'mode
   if (existsSync(path)) return stat(path);
   await mkdir(dirname(path), { recursive: true });
   const owner = ownerOf(path);
-  if (owner === null) return { uid: 0, gid: 0, mode: 0o644 };
+  // A job's line may contain a password.
+  if (owner === null) return { uid: 0, gid: 0, mode: 0o600 };
   const uid = Number(await answerOf('id', ['-u', '--', owner]));
   return { uid, gid: (await stat(spool)).gid, mode: 0o600 };
 }

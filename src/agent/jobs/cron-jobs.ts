@@ -98,10 +98,16 @@ export class CronJobs {
     return this.#agree(files, refused);
   }
 
+  /** Notes that the other server has none of the jobs. */
+  unsettle(): Promise<void> {
+    return this.#agree(new Map(), []);
+  }
+
   /** Takes the primary's jobs. Returns the paths that stay, because they were edited here. */
   async accept(shares: Shares, force: boolean): Promise<string[]> {
     const module = this.#module;
-    const edited = this.hasAgreed ? await this.changed() : [];
+    // At first, the primary's jobs count, but a file that it lacks may hold the only ones.
+    const edited = (await this.changed()).filter((path) => this.hasAgreed || !shares[path]);
     const files = await this.#files(Object.keys(shares));
     const refused: string[] = [];
     for (const [path, file] of files) {
@@ -109,7 +115,8 @@ export class CronJobs {
       if (next.meaning(module) === file.meaning(module)) continue;
       if (edited.includes(path) && !force) refused.push(path);
       else {
-        if (edited.includes(path)) await this.#keep(path, file.text);
+        if (edited.includes(path) || (!this.hasAgreed && file.text !== ''))
+          await this.#keep(path, file.text);
         const own = { [path]: file.share(module), ...this.#record.own };
         await this.#store({ ...this.#record, own });
         await this.#write(path, await readText(path), next.text);

@@ -92,6 +92,8 @@ export async function findJobs(subject: Subject) {
   const jobs: { place: string; text: string; isOurs: boolean }[] = [];
   /** The files with `@reboot` lines of the application's users. */
   const atBoot = new Set<string>();
+  const misguarded = new Set<string>();
+  const touches = (text: string): boolean => pathsIn(text).some((path) => isWithin(path, dirs));
   for (const [place, table] of await readCrontabs()) {
     for (const job of table.jobs) {
       const isOurs = belongs(job, place, scope, module);
@@ -99,6 +101,7 @@ export async function findJobs(subject: Subject) {
       const text = scope.packaged.includes(place) ? '' : job.command;
       if (isAtBoot(job) && scope.users.includes(job.user)) atBoot.add(place);
       else if (isOurs || job.module === null) jobs.push({ place, text, isOurs });
+      else if (touches(text) && !isWithin(place, scope.ignored)) misguarded.add(place);
     }
   }
   for (const place of await cronScripts()) {
@@ -118,10 +121,11 @@ export async function findJobs(subject: Subject) {
     ...timers.flatMap(({ files }) => files.filter(isOwnUnit)),
   ];
   const placesOf = (some: typeof jobs): string[] => [...new Set(some.map(({ place }) => place))];
-  const touches = (text: string): boolean => pathsIn(text).some((path) => isWithin(path, dirs));
   return {
     timers,
     atBoot: [...atBoot],
+    /** The files with another module's jobs that mention one of the directories. */
+    misguarded: [...misguarded],
     cronFiles: placesOf(ours).filter((place) => place.startsWith('/')),
     /** The files that the other server needs to run the jobs. */
     used: [...new Set(used)].filter((path) => !isWithin(path, [...dirs, ...scope.ignored])),

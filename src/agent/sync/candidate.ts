@@ -7,6 +7,7 @@ import { basename, dirname, join } from 'node:path';
 import * as z from 'zod';
 import { HoldfastError } from '../../errors.ts';
 import { errnoOf, makePrivateFolder, syncFolder } from '../../system/durable.ts';
+import { isWithin } from '../inspection/places.ts';
 import { AccountDatabase, addAccounts, Additions } from './accounts.ts';
 import { Baseline, FileChange } from './compare.ts';
 import {
@@ -150,20 +151,26 @@ export async function applyCandidate(folder: string): Promise<void> {
   await carryOut(due, accounts, (_, entry) => stagedIn(folder, entry));
 }
 
-/** Brings all former files back, because they belong together. Later edits are kept in `edited`. */
-export async function revertCandidate(folder: string): Promise<void> {
+/**
+ * Brings the former files back, apart from the `spared` ones. The present files are kept in
+ * `edited`, because the server that they came from may no longer exist.
+ */
+export async function revertCandidate(
+  folder: string,
+  spared: readonly string[] = [],
+): Promise<void> {
   const accounts = new AccountDatabase();
   const keptAt = (path: string): string => join(replacedIn(folder), path);
   const due: FileChange[] = [];
   for (const change of readCandidate(folder).changes) {
-    const { path, before: former, after: written } = change;
+    const { path, before: former } = change;
+    if (isWithin(path, spared) || spared.some((one) => isWithin(one, [path]))) continue;
     const present = await entryAt(path, accounts);
     const isPurged = former?.kind === 'file' && !fs.existsSync(keptAt(path));
     if (isPurged || differInKind(present, former)) continue;
     if (fingerprintOf(present) === fingerprintOf(former)) continue;
     const inverse = { ...change, before: present, after: former };
-    if (fingerprintOf(present) !== fingerprintOf(written))
-      await keep(join(folder, 'edited'), inverse, accounts);
+    await keep(join(folder, 'edited'), inverse, accounts);
     due.push(inverse);
   }
   const hasParent = ({ path }: FileChange): boolean =>

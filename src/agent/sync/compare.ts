@@ -21,6 +21,8 @@ export interface Side {
   /** Paths that are left alone, such as the files that only their packages change. */
   readonly excluded: readonly string[];
   readonly baseline: Baseline;
+  /** The files of other modules that serve there. No rehearsal tries a change with those. */
+  readonly inUse?: readonly string[] | undefined;
 }
 
 export const FileChange = z.object({
@@ -39,7 +41,13 @@ export interface Choices {
 
 export interface HeldFile {
   readonly path: string;
-  readonly cause: 'bothEdited' | 'targetEdited' | 'namesServer' | 'madeForServer' | 'otherKind';
+  readonly cause:
+    | 'bothEdited'
+    | 'targetEdited'
+    | 'namesServer'
+    | 'madeForServer'
+    | 'otherKind'
+    | 'inUse';
   /** The name or the address that it contains. */
   readonly name?: string | undefined;
 }
@@ -163,6 +171,8 @@ export function compare(
     .sort();
   const outcomes = new Map(paths.map((path) => [path, outcomeAt(path, source, target, choices)]));
   joinRelated(outcomes, source, target);
+  for (const [path, outcome] of outcomes)
+    if (isChange(outcome) && isWithin(path, target.inUse ?? [])) outcomes.set(path, 'inUse');
   const result: Comparison = { changes: [], held: [], equivalent: [], agreed: [] };
   for (const [path, outcome] of outcomes) {
     const [after = null, before = null] = [source.files[path], target.files[path]];

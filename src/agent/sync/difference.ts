@@ -27,6 +27,7 @@ export interface DifferenceOrder extends Omit<RenumberOrder, 'renumberings'> {
   readonly snapshot: string;
   /** What this server leaves out, in addition to what the other one does. */
   readonly ignored: readonly string[];
+  readonly inUse?: Side['inUse'];
   readonly choices: Choices;
   readonly isFirst: boolean;
   /** `look` stores nothing, `remember` notes what is equal, and `stage` also prepares the change. */
@@ -141,7 +142,11 @@ export async function findDifference(order: DifferenceOrder): Promise<Difference
   const accounts = new AccountDatabase();
   const target = await ownSide(source, accounts, order);
   const choices = { ...order.choices, ...(isFirst && { overwrite: true }) };
-  const { changes, held, equivalent, agreed } = compare(source, target, choices);
+  const { changes, held, equivalent, agreed } = compare(
+    source,
+    { ...target, inUse: order.inUse },
+    choices,
+  );
   const { additions, renumberings, obstacles, ...settled } = await settleAccounts(
     source,
     accounts,

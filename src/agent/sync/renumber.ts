@@ -53,14 +53,19 @@ const renumbered = (all: readonly Renumbering[], kind: AccountKind, number: numb
 function processesOf(renumberings: readonly Renumbering[]) {
   const namespaceOf = (pid: string) => orNull(() => fs.readlinkSync(`/proc/${pid}/ns/pid`));
   return fs.readdirSync('/proc').flatMap((pid) => {
-    if (!/^\d+$/.test(pid) || namespaceOf(pid) !== namespaceOf('self')) return [];
+    if (!/^\d+$/.test(pid)) return [];
+    const group = textOf(`/proc/${pid}/cgroup`);
+    // A container keeps its numbers, so it would lose access to a volume that is renumbered.
+    const isContained = namespaceOf(pid) !== namespaceOf('self');
+    if (isContained && !/docker[-/]|libpod-|lxc\.payload|kubepods/.test(group)) return [];
     const status = textOf(`/proc/${pid}/status`);
     const numbersIn = (lines: RegExp) => status.match(lines)?.join().match(/\d+/g)?.map(Number);
     const numbers = { user: numbersIn(/^Uid:.*/gm), group: numbersIn(/^(?:Gid|Groups):.*/gm) };
     const account = renumberings.find(({ kind, from }) => numbers[kind]?.includes(from));
     if (account === undefined || /^State:\s+Z/m.test(status)) return [];
-    const group = textOf(`/proc/${pid}/cgroup`);
-    const unit = /^(?:0:|\d+:name=systemd):.*?\/([^/\n]+\.service)(?:\/|$)/m.exec(group)?.[1];
+    const unit = isContained
+      ? undefined
+      : /^(?:0:|\d+:name=systemd):.*?\/([^/\n]+\.service)(?:\/|$)/m.exec(group)?.[1];
     return { pid: Number(pid), account, unit, program: textOf(`/proc/${pid}/comm`).trim() };
   });
 }

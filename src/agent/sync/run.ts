@@ -35,6 +35,6 @@ export function runTask<Name extends keyof SyncTasks>(
 }
 
 /** Ends what `sync` knows of a module, and may give this server its former files back. */
-export async function closeSync(paths: Paths, module: string, revert: OrderOf<'close'>['revert']) {
-  if (existsSync(syncFolderOf(paths, module))) await runTask(paths, module, 'close', { revert });
+export async function closeSync(paths: Paths, module: string, order: OrderOf<'close'>) {
+  if (existsSync(syncFolderOf(paths, module))) await runTask(paths, module, 'close', order);
 }

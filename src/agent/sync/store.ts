@@ -103,13 +103,16 @@ export class SyncStore {
   }
 
   /** Ends the module's history. The files that were replaced stay in `kept` in any case. */
-  async close(revert: 'always' | 'ifPrepared' | 'never'): Promise<void> {
+  async close(
+    revert: 'always' | 'ifPrepared' | 'never',
+    spared: readonly string[] = [],
+  ): Promise<void> {
     const folders = this.#changes();
     const wasPrepared = folders.some((folder) => readCandidate(folder).isFirst);
     const reverts = revert === 'always' || (revert === 'ifPrepared' && wasPrepared);
     for (const folder of folders.toReversed()) {
       fs.rmSync(contentsIn(folder), { recursive: true, force: true });
-      if (reverts) await revertCandidate(folder);
+      if (reverts) await revertCandidate(folder, spared);
       if (reverts && folder === folders[0]) await this.#reload();
       fs.rmSync(listIn(folder));
     }

@@ -11,6 +11,12 @@ interface Place {
   readonly folder: string;
 }
 
+interface Closing extends Place {
+  readonly revert: Parameters<SyncStore['close']>[0];
+  /** What other modules replicate or use. */
+  readonly spared: readonly string[];
+}
+
 /** Accounts belong to the whole server. No module can have this name. */
 export const journalBeside = (folder: string): string => join(dirname(folder), '.renumbering');
 
@@ -36,9 +42,9 @@ export const syncTasks = {
     return renumber(order, journalBeside(order.folder));
   },
   commit: ({ folder }: Place) => new SyncStore(folder).commit(),
-  async close({ folder, revert }: Place & { revert: Parameters<SyncStore['close']>[0] }) {
+  async close({ folder, revert, spared }: Closing) {
     await finishRenumbering(journalBeside(folder));
-    await new SyncStore(folder).close(revert);
+    await new SyncStore(folder).close(revert, spared);
   },
 };
 export type SyncTasks = typeof syncTasks;

@@ -7,6 +7,18 @@ const file = (name: string): string => `dist/src/agent/sync/${name}.js`;
 
 const bugs: readonly PlantedBug[] = [
   {
+    name: "unprotect removes another module's files",
+    edit: [file('store'), 'revertCandidate(folder, spared)', 'revertCandidate(folder)'],
+    test: ['unit/sync/files', 'spares the files'],
+    seen: /files must stay/,
+  },
+  {
+    name: 'a file of a module that serves is replaced',
+    edit: [file('compare'), 'target.inUse ?? []', '[]'],
+    test: ['unit/sync/compare', 'another module serves'],
+    seen: /shared inUse/,
+  },
+  {
     name: "the standby's edit is overwritten",
     edit: [file('compare'), 'wasEdited(target, path) ? loss : null', 'null'],
     test: ['unit/sync/compare', 'survives a takeover'],

@@ -20,6 +20,7 @@ class Server {
   readonly files: Record<string, string>;
   readonly baseline: Baseline = {};
   modifiedMs = 0;
+  inUse: string[] = [];
 
   constructor(host: string, number: number, files: Record<string, string>) {
     this.names = { host, lan: `10.0.0.${number}` };
@@ -42,7 +43,12 @@ class Server {
         { ...usual, role, content: sha256(text), ...exchange.mentionsIn(Buffer.from(text)) },
       ] as const;
     });
-    return { files: Object.fromEntries(entries), excluded: [], baseline: this.baseline };
+    return {
+      files: Object.fromEntries(entries),
+      excluded: [],
+      baseline: this.baseline,
+      inUse: this.inUse,
+    };
   }
 
   /** Returns what is held back. */
@@ -253,4 +259,12 @@ test('an order is accepted as people write it', () => {
     { copy: ['/x'], adapt: ['/x'] },
   ])
     assert.throws(() => tidied(order, ['a']), { code: 'HF-SYNC-002' });
+});
+
+test('a file with which another module serves stays as it is', () => {
+  const { a, b } = pair({ shared: '1', own: '1' });
+  b.inUse = ['/shared'];
+  a.edit({ shared: '2', own: '2' });
+  assert.equal(a.syncTo(b), '/shared inUse');
+  assert.deepEqual(b.files, { shared: '1', own: '2' });
 });

@@ -91,6 +91,15 @@ test('undoing keeps a later edit too', async (t) => {
   assert.equal(sh('cat conf/main ../state/kept/*/edited$PWD/conf/main'), '1\nmine\n');
 });
 
+test('undoing keeps what it takes away, and spares the files of other modules', async (t) => {
+  const { sh, store } = await staged(t);
+  await store.commit();
+  const [main, added] = [sh('cat conf/main'), sh('ls conf/new')];
+  await store.close('always', [sh('printf %s $PWD/conf/new')]);
+  assert.equal(sh('ls conf/new || true'), added, "another module's files must stay");
+  assert.equal(sh('cat ../state/kept/*/edited$PWD/conf/main'), main);
+});
+
 test("a server's identity is never among the files", () => {
   const tree = new Tree([]);
   for (const path of ['/etc/passwd', '/etc/hosts', '/etc/crontab']) tree.read(path);
