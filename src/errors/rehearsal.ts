@@ -80,4 +80,8 @@ export const rehearsalErrors = {
     sentence: 'the rehearsal gave way to an order of an operator',
     hint: 'It is repeated by itself.',
   },
+  'HF-DRILL-019': {
+    sentence: 'the application uses {unit}, whose data in {path} is not replicated',
+    hint: 'Run `holdfast protect {module} {unit}`, so that both move together. If each server may have its own data there, run `holdfast protect {module} --ignore {path}`.',
+  },
 } as const;

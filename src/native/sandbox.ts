@@ -56,7 +56,8 @@ export function openSandbox(options: SandboxOptions): Sandbox {
     dir: options.dirs,
     state: [options.state],
     address: options.addresses,
-    memory: [String(options.memoryBytes)],
+    // The limit of a scope includes the changed files, and must leave room for the processes.
+    memory: [String(Math.floor(options.memoryBytes * (options.systemd ? 0.6 : 1)))],
     scratch: options.scratch === null ? [] : [options.scratch],
     systemd: options.systemd === undefined ? [] : ['/lib/systemd/systemd'],
   }).flatMap(([key, values]) => values.map((value) => `${key}=${encodeValue(value)}`));

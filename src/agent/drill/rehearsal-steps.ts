@@ -158,7 +158,8 @@ async function takeUnitSteps(order: RehearsalOrder, units: UnitsOrder): Promise<
     let result: RehearsalResult;
     do result = await takeSteps(order, log, steps);
     while (result.outcome === 'failed' && (await steps.prepareRetry()));
-    if (result.outcome === 'passed' || result.reason?.code === 'HF-DRILL-015') return result;
+    const hasOtherData = ['HF-DRILL-015', 'HF-DRILL-019'].includes(result.reason?.code ?? '');
+    if (result.outcome === 'passed' || hasOtherData) return result;
     if (oomKills() > formerKills) return outOfMemory;
     const { messages, doubt } = await steps.explainFailure();
     const judged =

@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { parseCgroup } from '../../core/checks/services.ts';
 import { answerOf } from '../../system/answer.ts';
+import { readMounts } from '../../system/mounts.ts';
 import { readUnits, type Unit } from '../../system/units.ts';
 import { type Network, readNetwork } from './network.ts';
 
@@ -128,6 +129,9 @@ async function readListeners(): Promise<Listener[]> {
   return found;
 }
 
+const ofOtherMachines =
+  /^(?:nfs4?|cifs|smb3|ceph|gfs2|ocfs2|fuse\.(?:sshfs|glusterfs|s3fs|rclone))$/;
+
 export async function surroundingsOf(
   units: readonly string[],
   vips: readonly string[],
@@ -146,6 +150,7 @@ export async function surroundingsOf(
       .map((name) => `${id} needs ${name}`),
   );
   const banned = needed.flatMap(({ id }) => (isBanned(id) ? `${id} acts on the whole server` : []));
+  const remote = readMounts().find(({ type }) => ofOtherMachines.test(type));
   const isHelper = ({ unit }: Listener): boolean =>
     !isBanned(unit) && needed.every(({ id }) => id !== unit);
   return {
@@ -156,6 +161,7 @@ export async function surroundingsOf(
     unitFiles: needed.flatMap(filesOf),
     listeners: (await readListeners()).filter(isHelper),
     obstacle: [...matching(obstacles), ...devices, ...banned][0] ?? null,
-    doubt: matching(doubts)[0] ?? null,
+    doubt:
+      matching(doubts)[0] ?? (remote ? `it may need ${remote.point}, which a sandbox lacks` : null),
   };
 }

@@ -1,15 +1,18 @@
 /** What a rehearsal of systemd units does before and after the steps that all rehearsals share. */
+import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ReadyConfig } from '../../config/model.ts';
 import { redirectedSetting } from '../../core/protection/data-use.ts';
 import { type Reason, reason } from '../../messages/reason.ts';
 import { execute } from '../../system/spawn.ts';
 import { isWithin } from '../inspection/places.ts';
+import { isIdentity, isOfSystem } from '../observation/rules.ts';
 import { bootSystemd } from './boot.ts';
 import { copyAt, examineUse, pathSettings, type UseOrder, withWorkers } from './data-use.ts';
 import { startOnDemand } from './helpers.ts';
 import { applyCandidate } from '../sync/candidate.ts';
 import { soughtAddresses } from './network.ts';
+import { spareDatabaseFiles } from './postgresql.ts';
 import type { Surroundings } from './surroundings.ts';
 
 export interface UnitsOrder {
@@ -35,6 +38,7 @@ const refusal =
 export class UnitSteps {
   readonly #order: UnitsOrder;
   readonly #log: string[];
+  readonly #helpers = new Set<string>();
   readonly #newHelpers: Promise<void>[] = [];
   #redirected: Reason | null = null;
 
@@ -48,8 +52,10 @@ export class UnitSteps {
     const beganMs = performance.now();
     if (candidate !== null) await this.#apply(candidate);
     await bootSystemd(around);
+    await spareDatabaseFiles(this.#order.use.dirs);
     await startOnDemand(around.listeners, (unit, started) => {
       this.#log.push(`${unit} was started on demand`);
+      this.#helpers.add(unit);
       this.#newHelpers.push(started);
     });
     this.#log.push(`systemd booted in ${Math.round(performance.now() - beganMs)} ms`);
@@ -78,7 +84,7 @@ export class UnitSteps {
   /** Returns why an application that has answered does not pass, or null. */
   async judge(): Promise<Reason | null> {
     await delay(settleMs);
-    const why = (await this.#whyEnded(true)) ?? this.#redirected;
+    const why = (await this.#whyEnded(true)) ?? this.#redirected ?? (await this.#dataOfHelpers());
     const { reference, dirs } = this.#order.use;
     if (why !== null || dirs.length === 0) return why;
     if (reference === null) {
@@ -128,6 +134,19 @@ export class UnitSteps {
     );
     if (moved !== null && reference !== null && !isWithin(moved.path, copy.dirs))
       this.#redirected = reason('HF-DRILL-015', { ...moved, other: reference.node });
+  }
+
+  /** The secondary's own database would answer the application, but with other data. */
+  async #dataOfHelpers(): Promise<Reason | null> {
+    const { use: order } = this.#order;
+    for (const unit of this.#helpers) {
+      const { use } = await examineUse({ ...order, units: [unit], dirs: [], reference: null });
+      const own = use.files.find(
+        ({ path }) => !isWithin(path, order.dirs) && !isOfSystem(path) && !isIdentity(path),
+      );
+      if (own !== undefined) return reason('HF-DRILL-019', { unit, path: dirname(own.path) });
+    }
+    return null;
   }
 
   async #whyEnded(isFinal: boolean): Promise<Reason | null> {

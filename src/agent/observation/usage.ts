@@ -164,7 +164,10 @@ export function usageOf(order: UsageOrder, open: readonly string[], dpkg = new P
   const { entries: reads, packages } = ofReads(log, data, order, dpkg);
   const known = order.learned.paths;
   const paths = gathered(pathsWith(reads, 'read')).filter((path) => !isWithin(path, known));
-  const [excess] = paths.splice(Math.max(0, learnedMax - known.length));
+  // The list only grows, but what has been ignored or replicated since makes room on it.
+  const settled = [...order.dirs, ...order.ignored];
+  const counted = known.filter((path) => !isWithin(path, settled));
+  const [excess] = paths.splice(Math.max(0, learnedMax - counted.length));
   // A log or a cache among an application's code would never be the same on both servers.
   const equal = [...order.compared, ...known, ...paths];
   const ignored = [...new Set(pathsWith(writes, 'disposable', 'generated'))]

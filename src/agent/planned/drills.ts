@@ -3,6 +3,7 @@ import type { ModuleStatus } from '../../contract/agent.ts';
 import type { Preview } from '../../contract/answers/operation.ts';
 import type { DrillCommands, ExplainedDrill } from '../../contract/planned-work.ts';
 import type { DrillReport } from '../../contract/protection.ts';
+import { isSameSetup } from '../../core/protection/proof.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { reasonOfError } from '../../messages/explain.ts';
 import { asReason, reason } from '../../messages/reason.ts';
@@ -157,8 +158,14 @@ export class Drills implements DrillCommands {
   async #prove(module: string, signal?: AbortSignal): Promise<ExplainedDrill> {
     const { proof, options } = await this.#prepare(module);
     const setup = proof?.setup;
+    // After a repair, an automatic rehearsal need not wait for the former setup to time out.
+    const timer = setInterval(() => {
+      if (signal && proof && setup && !isSameSetup(setup, proof.setup))
+        this.#automatic.get(module)?.abort.abort();
+    }, 1000);
     const report = await this.#ports
       .rehearse(module, { ...options, signal })
+      .finally(() => clearInterval(timer))
       .catch((error: unknown) => {
         proof?.rehearsed({ outcome: 'interrupted', reason: asReason(reasonOfError(error)) }, setup);
         throw error;

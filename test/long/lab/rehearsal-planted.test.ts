@@ -77,6 +77,12 @@ const unitBugs: readonly PlantedBug[] = [
     seen: /it reaches: boot/,
   },
   {
+    name: "the standby's own database may answer",
+    edit: [inside, 'this.#helpers.add(unit);', ''],
+    test: [units, 'runs a hardened unit'],
+    seen: /whose data in/,
+  },
+  {
     name: 'an answer suffices',
     edit: [inside, 'await units?.judge()', 'null'],
     test: [units, 'fails beside the data'],

@@ -87,6 +87,11 @@ describe('a rehearsal of units', { skip: lacksForSystemd('busybox-static') }, ()
       /hard is protected[^]*proof: s2 passed a rehearsal \d+ s ago/,
     );
     assert.match(await holdfast('drill --reports hard'), /helper.service was started on demand/);
+    const database =
+      'exec 7>>/srv/rows/db; exec busybox httpd -f -p 127.0.0.1:7100 -h /usr/share/site';
+    await world.onBoth(`mkdir /srv/rows; ${unit('helper', `ExecStart=/bin/sh -c "${database}"`)}
+      systemctl daemon-reload; systemctl restart helper`);
+    assert.match((await drill('hard')).text, /helper.service, whose data in \/srv\/rows is not/);
     await holdfast('unprotect hard');
   });
 

@@ -1,0 +1,21 @@
+/**
+ * After a crash, PostgreSQL opens each of its files for writing in order to sync it. An overlay
+ * would therefore copy the whole database into memory.
+ */
+import { appendFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { execute } from '../../system/spawn.ts';
+import { textOf } from '../inspection/places.ts';
+
+const sinceVersion = 14;
+
+/** Lets the clusters in the view's directories sync their file system as a whole instead. */
+export async function spareDatabaseFiles(dirs: readonly string[]): Promise<void> {
+  if (dirs.length === 0) return;
+  const args = ['-H', ...dirs, '-maxdepth', '3', '-name', 'postgresql.auto.conf', '-type', 'f'];
+  const { stdout } = await execute('find', args, { timeout: 10_000 });
+  for (const file of stdout.match(/.+/g) ?? []) {
+    if (Number(textOf(join(dirname(file), 'PG_VERSION'))) >= sinceVersion)
+      await appendFile(file, '\nrecovery_init_sync_method = syncfs\n');
+  }
+}
