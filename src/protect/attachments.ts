@@ -9,7 +9,7 @@ import { namesUnit } from '../presets/catalogue.ts';
 import type { PresetFile } from '../presets/preset.ts';
 import { quoted, readUnits, unique } from './commands.ts';
 import { type Application, discover, type DiscoveryOrder } from './discover.ts';
-import { nameFiles, type Naming, namingOf } from './host-name.ts';
+import { dropInName, nameFiles, type Naming, namingOf } from './host-name.ts';
 import { bootMasks } from './unit-links.ts';
 import { workersOf } from './units.ts';
 
@@ -148,7 +148,9 @@ export function describeAttachments(module: string, { attachments = none }: Appl
   if (naming === null) return { steps, notes, obstacles };
   const { name, path, obstacle: reason } = naming;
   if (reason === null) {
-    steps.push(`Show the application the host name ${name} on both servers, because of ${path}.`);
+    // An earlier order has done this already.
+    if (!path.endsWith(dropInName))
+      steps.push(`Show the application the host name ${name} on both servers, because of ${path}.`);
     notes.push(
       `Its own tools need that name too: run them as \`${environmentOf(module)} COMMAND\`.`,
     );

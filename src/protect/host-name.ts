@@ -25,7 +25,7 @@ export interface Naming extends HostName {
   readonly units: readonly { readonly id: string; readonly preload: string }[];
 }
 
-const dropInName = 'holdfast-name.conf';
+export const dropInName = 'holdfast-name.conf';
 const dropInOf = (unit: string): string => `/etc/systemd/system/${unit}.d/${dropInName}`;
 /** The entry of the auxiliary vector that makes the loader ignore LD_PRELOAD. */
 const atSecure = 23n;
