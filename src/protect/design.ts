@@ -1,4 +1,5 @@
 /** Writes the module for an application: the generic mirror or farm, with its own userconfig.xml. */
+import { needsRightSource } from '../agent/path/datagrams.ts';
 import { protectComments, userconfig } from '../agent/templates/history.ts';
 import { element, type Lines, unlessEmpty, userconfigFile } from '../config/xml-writer.ts';
 import type { ServicePort } from '../core/checks/services.ts';
@@ -17,6 +18,7 @@ import type { Checks } from './checks.ts';
 import { unique } from './commands.ts';
 import type { Application } from './discover.ts';
 import { nameVariables } from './host-name.ts';
+import { isWildcard } from './ports.ts';
 
 export type { Ready };
 
@@ -39,7 +41,22 @@ export interface Design {
   readonly command?: string | undefined;
   /** The ports for clients. */
   readonly served: readonly ServicePort[];
+  /** Whether every server can send UDP replies from the virtual IP. */
+  readonly rewritesReplies?: boolean;
 }
+
+/** Returns the UDP ports whose clients may get a reply from the server's own address, and ignore it. */
+export const wildcardUdpPorts = ({ served }: Design): ServicePort[] =>
+  served.filter(
+    ({ protocol, port, addrs }) =>
+      protocol === 'udp' && addrs.some(isWildcard) && needsRightSource(port),
+  );
+
+const tftpPort = 69;
+
+/** Returns those whose replies can be rewritten. TFTP replies from other ports. */
+export const rewritablePorts = (design: Design): ServicePort[] =>
+  wildcardUdpPorts(design).filter(({ port }) => design.app.mode === 'mirror' && port !== tftpPort);
 
 const paths = (name: string, all: Lines): Lines => all.flatMap((path) => element(name, { path }));
 
@@ -118,11 +135,13 @@ export function moduleXml(design: Design): string {
   // The command of `--check` is usually one of the application's own tools.
   const hostName = design.command === undefined ? null : app.attachments?.scope?.hostName;
   const udp = design.served.every(({ protocol }) => protocol === 'udp') && design.served[0];
+  const replyPorts = design.rewritesReplies ? rewritablePorts(design).map(({ port }) => port) : [];
   const vars = {
     ...(hostName && nameVariables(hostName)),
     SERVICES: app.units.join(' '),
     ...(ready !== null && 'port' in ready && { PORT: ready.port }),
     ...(udp && { UDP_PORT: udp.port }),
+    ...(replyPorts.length > 0 && { UDP_REPLY_PORTS: replyPorts.join(' ') }),
   };
   const inspect = (settings: Readonly<Record<string, string>>): Lines =>
     element('inspect', settings, paths('compare', app.compared), paths('ignore', app.ignored));

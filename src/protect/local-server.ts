@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { listedUnits } from '../agent/app/listed-units.ts';
 import { CronJobs, type Remainder } from '../agent/jobs/cron-jobs.ts';
 import { refuseHolders } from '../agent/mirror/engine/directory-holders.ts';
+import { hasNftables } from '../agent/mirror/vip/reply-source.ts';
 import { closeSync } from '../agent/sync/run.ts';
 import { removeOnly } from '../agent/watch/remove.ts';
 import { hasNamesake } from '../cluster/modules/first-start.ts';
@@ -120,8 +121,11 @@ export class LocalServer {
     const modules = await this.modules();
     const replicated = modules.flatMap(({ dirs }) => dirs);
     const found = await inSubprocess<typeof survey>('survey', { ...order, replicated }, surveyMs);
-    // An earlier version omits this. It does not know the step `jobs`.
-    const abilities: { movesJobs?: boolean } = { movesJobs: true };
+    // An earlier version omits these. It knows neither the step `jobs` nor UDP_REPLY_PORTS.
+    const abilities: { movesJobs?: boolean; rewritesReplies?: boolean } = {
+      movesJobs: true,
+      rewritesReplies: await hasNftables(),
+    };
     return {
       ...found,
       ...abilities,

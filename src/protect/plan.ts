@@ -22,12 +22,19 @@ import { type Application, type discover, wrongValue } from './discover.ts';
 import { rehearsalSteps } from './first-rehearsal.ts';
 import { chooseDelivery } from './flood-trial.ts';
 import { type ServerSurvey, surveyMs } from './local-server.ts';
-import { type Design, hasDynamicPorts, isObserved, moduleXml, type Ready } from './design.ts';
+import {
+  type Design,
+  hasDynamicPorts,
+  isObserved,
+  moduleXml,
+  type Ready,
+  rewritablePorts,
+  wildcardUdpPorts,
+} from './design.ts';
 import { Equaliser } from './equalise.ts';
 import { doubts, obstaclesOn } from './obstacles.ts';
 import {
   isFixed,
-  isWildcard,
   loopbackOf,
   mayAnswerAt,
   ownAddresses,
@@ -300,16 +307,23 @@ function bindingNotes(served: Design['served'], vips: readonly string[]): string
   const deaf = vips.filter(
     (vip) => served.length > 0 && !served.some((one) => mayAnswerAt(one, [vip])),
   );
-  const loose = served.filter(
-    ({ protocol, addrs }) => protocol === 'udp' && addrs.some(isWildcard),
+  return deaf.map(
+    (vip) =>
+      `Clients of ${vip} will be refused: the application listens only on ${placesText(served)}.`,
   );
-  const udp = `A UDP service on ${placesText(loose)} may reply from the server's own address, which clients ignore. Try it, and if so, bind it to the virtual IP.`;
+}
+
+function replyNotes(design: Design): string[] {
+  const rewritable = rewritablePorts(design);
+  const loose = wildcardUdpPorts(design).filter(
+    (one) => !design.rewritesReplies || !rewritable.includes(one),
+  );
+  if (loose.length === 0) return [];
+  const remedy = loose.some((one) => rewritable.includes(one))
+    ? 'First install nftables and this version of Holdfast on both servers, or bind it to the virtual IP.'
+    : 'Try it, and if so, bind it to the virtual IP.';
   return [
-    ...deaf.map(
-      (vip) =>
-        `Clients of ${vip} will be refused: the application listens only on ${placesText(served)}.`,
-    ),
-    ...(loose.length > 0 ? [udp] : []),
+    `A UDP service on ${placesText(loose)} may reply from the server's own address, which clients ignore. ${remedy}`,
   ];
 }
 
@@ -428,8 +442,9 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
   const older = surveys.filter(({ findings }) => findings === undefined).map(({ node }) => node);
   const { directed, ...delivery } = await chooseDelivery(team, outline);
   const unable = surveys.filter(({ movesJobs }) => movesJobs !== true).map(({ node }) => node);
+  const rewritesReplies = surveys.every((one) => one.rewritesReplies === true);
   const { design, ...checked } = await withChecks(
-    { ...outline, app: besideOlder(app, unable), directed },
+    { ...outline, app: besideOlder(app, unable), directed, rewritesReplies },
     order,
     services,
     older,
@@ -487,6 +502,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     ],
     notes: [
       ...notesOf(design),
+      ...replyNotes(design),
       ...attachments.notes,
       ...laterPortNotes(design),
       ...(isObserved(design)

@@ -2,6 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ModuleConfig } from '../../config/model.ts';
 import { probeOf } from '../../config/probe.ts';
+import { replyPortsOf } from '../../config/reply-ports.ts';
 import { assess, isRouted, nothingProven, provenAfter } from '../../core/path/assess.ts';
 import { evidenceOf, noSeries, seriesAfter } from '../../core/path/evidence.ts';
 import { type PathEvidence, pingPort, type Round, type UdpPort } from '../../core/path/types.ts';
@@ -122,7 +123,7 @@ export class AddressWatch {
     // With this variable, the inspections check that the firewalls admit the datagrams.
     const hasUdpPort = this.#config.user?.vars['UDP_PORT'] !== undefined;
     const sockets = hasUdpPort && pingBucket !== null ? await listeningSockets(['udp']) : [];
-    const udp = udpPortsAt(addr, facts.application, sockets)
+    const udp = udpPortsAt(addr, facts.application, sockets, replyPortsOf(this.#config))
       .filter(({ port }) => vip.bucketFor('udp', port) !== null)
       .map((one) => ({ ...one, hasReplied: nowMs() < (this.#replied.get(one.port) ?? 0) }));
     const due = udp.filter(({ port, hasReplied }) => hasRequest(port) && !hasReplied);

@@ -32,19 +32,23 @@ const anySource = [67, 547, 162, 514, 2055, 4739, 6343, 8125, 12_201, 25_826];
 const tries = 3;
 
 export const hasRequest = (port: number): boolean => port in requests;
+export const needsRightSource = (port: number): boolean => !anySource.includes(port);
 
 /** Returns the UDP ports of an application that are open at an address now. */
 export function udpPortsAt(
   addr: string,
   application: readonly ServicePort[],
   sockets: readonly Pick<Socket, 'port' | 'addr'>[],
+  replyPorts: readonly string[] = [],
 ): Omit<UdpPort, 'outcome'>[] {
   const usable = [addr, '::', isIPv6(addr) ? '::' : '0.0.0.0'];
   return application.flatMap(({ protocol, port }) => {
     const open = sockets.filter((one) => one.port === port && usable.includes(one.addr));
     if (protocol !== 'udp' || open.length === 0) return [];
     const isBound = open.some((one) => one.addr === addr);
-    return { port, hasRightSource: isBound || anySource.includes(port) };
+    // If the rules for these ports are missing, an alert puts the module at risk.
+    const isRewritten = replyPorts.includes(String(port));
+    return { port, hasRightSource: isBound || isRewritten || !needsRightSource(port) };
   });
 }
 

@@ -31,6 +31,12 @@ const bugs: readonly PlantedBug[] = [
     seen: /a write is missing|the copies differ/,
   },
   {
+    name: 'a former primary sends UDP replies from the virtual IP',
+    edit: ['dist/src/agent/mirror/vip/reply-source.js', ' fib saddr type != local drop', ''],
+    test: ['system/agent/mirror/reply-source', 'a reply comes from'],
+    seen: /a former primary must not use the address/,
+  },
+  {
     name: 'a check counts a busy application as dead',
     edit: ['dist/src/checkers/poll.js', 'instanceof Unsure', 'instanceof Unsure && !error.kind'],
     test: ['unit/checkers/poll', 'an application that is alive is never down'],

@@ -51,6 +51,13 @@ test('a mirror in a larger cluster needs the names of its servers, and its paths
   assert.match(xml, /"10.0.0.9"[^]*"fd00::9"/);
 });
 
+test('UDP replies are rewritten only where it helps, and if all servers can', () => {
+  const ports = [53, 69, 514].map((port) => ({ protocol: 'udp', port, addrs: ['::'] }) as const);
+  const mirror = design({ servers: ['b'] }, { ...app, ports });
+  assert.match(moduleXml({ ...mirror, rewritesReplies: true }), /"UDP_REPLY_PORTS" value="53"/);
+  assert.doesNotMatch(moduleXml(mirror), /UDP_REPLY_PORTS/);
+});
+
 test('wrong orders are refused', () => {
   const wrong = [
     { units: ['*'] },

@@ -21,6 +21,8 @@ test('a socket for all addresses may reply from the wrong one', () => {
   assert.equal(sourceOf(1812, vip), true);
   assert.equal(sourceOf(514, '0.0.0.0'), true);
   assert.equal(sourceOf(514, '10.0.0.1'), undefined);
+  const [rewritten] = udpPortsAt(vip, [udp(1812, '::')], [{ port: 1812, addr: '::' }], ['1812']);
+  assert.equal(rewritten?.hasRightSource, true);
 });
 
 test('a rule for TCP admits no datagrams', () => {

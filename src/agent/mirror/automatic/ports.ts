@@ -1,6 +1,7 @@
 /** What an automatic mirror needs from its node, and how its configuration is translated for the core. */
 import type { Register } from '../../../arbiter/register.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
+import { replyPortsOf } from '../../../config/reply-ports.ts';
 import {
   type Message,
   type MirrorConfig,
@@ -121,5 +122,6 @@ export function stopNeededFor(now: ModuleConfig, next: ModuleConfig): string | n
     );
   if (addresses(now) !== addresses(next))
     return 'virtual interfaces and addresses, including their hook';
+  if (differs(replyPortsOf(now), replyPortsOf(next))) return 'UDP_REPLY_PORTS';
   return null;
 }

@@ -7,6 +7,7 @@
 import { alertId } from '../../../messages/alert-ids.ts';
 import { virtualAddrsOf } from '../../../config/conflicts.ts';
 import type { ModuleConfig, VipInterface } from '../../../config/model.ts';
+import { replyPortsOf } from '../../../config/reply-ports.ts';
 import { bucketCount, nobody, tableFlag } from '../../../core/farm/types.ts';
 import type { FilterTable } from '../../../native/filter.ts';
 import type { Link } from '../../../native/link.ts';
@@ -15,6 +16,7 @@ import type { DevicePart, FarmDevice, PartRule, PartVip } from '../../network/de
 import type { Alert, AutomaticStatus } from '../../../contract/agent.ts';
 import { type Neighbour, NeighbourWatch } from '../../network/neighbours.ts';
 import { messageOf } from '../../../errors.ts';
+import { ReplySource } from './reply-source.ts';
 
 export interface MirrorVipPorts {
   readonly me: number;
@@ -77,6 +79,7 @@ export class MirrorVip {
   readonly #ports: MirrorVipPorts;
   readonly #places: readonly Place[];
   readonly #neighbours: NeighbourWatch;
+  readonly #replies: ReplySource | null;
   /** The last order, and the state of the addresses as far as known. */
   #wanted: VipOrder = 'off';
   #is: 'none' | 'off' | 'shut' | 'open' = 'none';
@@ -106,6 +109,9 @@ export class MirrorVip {
           .find(({ vips }) => vips.some((vip) => vip.addr === addr))
           ?.device.claim(config.name, addr) ?? null,
     });
+    // The secondary has the rules too, so a takeover does not wait for them.
+    this.#replies = replySourceOf(config, ports);
+    void this.#replies?.maintain();
   }
 
   /**
@@ -191,6 +197,7 @@ export class MirrorVip {
   /** Removes everything at once. */
   remove(): void {
     this.abandon();
+    void this.#replies?.remove();
     this.#ports.closeDevices(
       this.#places
         .filter(({ device }) => device.removePart(this.#config.name))
@@ -201,6 +208,7 @@ export class MirrorVip {
   /** Ends the timers and leaves everything in the kernel for the next agent. */
   abandon(): void {
     this.#abandoned = true;
+    this.#replies?.abandon();
     this.#ports.clients?.stop();
     this.#stopTimers();
     this.#neighbours.stop();
@@ -416,6 +424,16 @@ function placesOf(config: ModuleConfig, devices: readonly FarmDevice[]): readonl
     places.set(device, { ...place, vips: [...place.vips, ...vips] });
   }
   return [...places.values()];
+}
+
+function replySourceOf(config: ModuleConfig, { alert }: MirrorVipPorts): ReplySource | null {
+  const { name: module } = config;
+  const ports = replyPortsOf(config);
+  if (ports.length === 0) return null;
+  return new ReplySource(module, virtualAddrsOf(config), ports, (failure) => {
+    const text = `UDP replies of ${module} may come from the wrong address: ${failure}`;
+    alert(alertId('replies', { module }), failure !== null, 'warning', failure ? text : '');
+  });
 }
 
 /** Returns rules for all TCP, UDP and ICMP traffic to the addresses. Other protocols need none. */
