@@ -82,7 +82,7 @@ export const syncErrors = {
   },
   'HF-RISK-114': {
     sentence:
-      '{path} is not copied to {target} unasked, because it contains {value}, which belongs to one server',
+      '{path} is not copied to {target} unasked, because one of the two files contains {value}, which belongs to one server',
     hint: '`holdfast sync {module} --adapt {word}` copies it with the name and addresses of {target}, and --copy instead of --adapt copies it as it is. <ignore> in <inspect> leaves it out.',
   },
   'HF-RISK-115': {

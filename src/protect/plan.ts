@@ -442,7 +442,10 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
   const older = surveys.filter(({ findings }) => findings === undefined).map(({ node }) => node);
   const { directed, ...delivery } = await chooseDelivery(team, outline);
   const unable = surveys.filter(({ movesJobs }) => movesJobs !== true).map(({ node }) => node);
-  const rewritesReplies = surveys.every((one) => one.rewritesReplies === true);
+  // Nothing vouches for the replies of an unknown application, so it is at risk without nftables.
+  const rewritesReplies = surveys.every(
+    ({ rewritesReplies: can }) => can !== undefined && (can || app.hasUnknown),
+  );
   const { design, ...checked } = await withChecks(
     { ...outline, app: besideOlder(app, unable), directed, rewritesReplies },
     order,
@@ -502,7 +505,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     ],
     notes: [
       ...notesOf(design),
-      ...replyNotes(design),
+      ...replyNotes({ ...design, rewritesReplies: surveys.every((one) => one.rewritesReplies) }),
       ...attachments.notes,
       ...laterPortNotes(design),
       ...(isObserved(design)

@@ -15,6 +15,7 @@ import type {
   Unprotected,
   UnprotectOrder,
 } from '../contract/protect.ts';
+import type { Protection } from '../contract/protection.ts';
 import { HoldfastError, messageOf } from '../errors.ts';
 import { Turns } from '../system/keyed-queue.ts';
 import type { Paths } from '../system/paths.ts';
@@ -35,6 +36,8 @@ import { undo } from './undo.ts';
 /** The risks of a module that has only just started, and how long they may last. */
 const passing = ['HF-RISK-001', 'HF-RISK-004', 'HF-RISK-006', 'HF-RISK-007'];
 const settleMs = 15_000;
+const lateCheck = 'HF-PATH-011';
+const recoverMs = 60_000;
 const lookMs = 250;
 /** A first copy may take days. */
 const orderMs = 14 * 86_400_000;
@@ -119,8 +122,17 @@ export class Protector {
     const { module, exists } = plan;
     if (!exists) await this.#untilSettled(module);
     if (isRehearsed) await this.#rehearse(plan);
-    const protection = await agent.protection?.inspect(module).catch(() => null);
+    const protection = await this.#verdict(module).catch(() => null);
     return { changed: !exists, module, plan, protection: protection ?? null };
+  }
+
+  /** On a slow server, the inspection's own load can make a health check late. */
+  async #verdict(module: string): Promise<Protection | undefined> {
+    const { agent } = this.#team;
+    const inspected = await agent.protection?.inspect(module);
+    if (!inspected?.risks.some(({ reason }) => reason.code === lateCheck)) return inspected;
+    await this.#untilSettled(module, [lateCheck], recoverMs);
+    return agent.status().modules.find(({ name }) => name === module)?.protection ?? inspected;
   }
 
   async #rehearse(plan: ProtectPlan): Promise<void> {
@@ -132,12 +144,12 @@ export class Protector {
   }
 
   /** The servers of a farm are ready a moment before they have shared out its clients. */
-  async #untilSettled(module: string): Promise<void> {
+  async #untilSettled(module: string, codes = passing, limitMs = settleMs): Promise<void> {
     const isSettling = (): boolean | undefined =>
       this.#team.agent.protection
         ?.risks(module)
-        .risks.some(({ reason }) => passing.includes(reason.code));
-    const endMs = performance.now() + settleMs;
+        .risks.some(({ reason }) => codes.includes(reason.code));
+    const endMs = performance.now() + limitMs;
     while (isSettling() === true && performance.now() < endMs) await delay(lookMs);
   }
 
