@@ -46,7 +46,7 @@ async function observed(t: TestContext, tried: readonly Hook[] = hooks) {
     signal: (name: NodeJS.Signals) => process.kill(Number(observer.pid), name),
     run: (group: string, script: string) =>
       sh(`mkdir -p ${cgroup}/${group}; echo 0 >${cgroup}/${group}/cgroup.procs; ${script}`),
-    async seen(by = observer) {
+    seen: async (by = observer) => {
       await by.watch(logs);
       const { reads, writes, isComplete } = parseAccessLog(readFileSync(log, 'utf8'));
       return { reads: below(reads.keys()), writes: below(writes), isComplete, names: reads };
