@@ -161,9 +161,10 @@ export class Equaliser {
     const { module, app, install } = this.#order;
     for (const { node } of this.#previews) {
       tell(`copying to ${node} what the application has read`);
-      const done = await sync
-        ?.prepare(module, node, null, { install })
-        .catch((error: unknown) => void tell(`${node} still differs: ${messageOf(error)}`));
+      const done = await sync?.prepare(module, node, null, { install }).catch((error: unknown) => {
+        tell(`${node} still differs: ${messageOf(error)}`);
+        return null;
+      });
       // The other members of a farm have started first.
       if (app.mode === 'farm' && done?.changes.length)
         await cluster.client(node).command(module, 'restart');

@@ -35,7 +35,11 @@ export const syncTasks = {
   remember: async ({ folder, agreed }: Place & { agreed: string }) =>
     new SyncStore(folder).remember(Baseline.parse(unpack(agreed))),
   async install({ lacks, replicas }: Place & { lacks: Lack[]; replicas: string[] }) {
-    await install(lacks, replicas).finally(reloadUnits);
+    try {
+      await install(lacks, replicas);
+    } finally {
+      await reloadUnits();
+    }
   },
   async renumber(order: Place & RenumberOrder) {
     await resume(order);

@@ -47,7 +47,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'servers that have compared different lists count as equal',
-    edit: ['dist/src/core/protection/verdict.js', 'haveOneScope(servers) ?', 'true ?'],
+    edit: ['dist/src/core/protection/verdict.js', '...(haveOneScope(servers)', '...(true'],
     test: ['unit/agent/observation', 'different lists'],
     seen: /HF-RISK-106/,
   },
