@@ -146,7 +146,10 @@ describe('what moves with a service', { skip: lacksForSystemd('cron') }, () => {
       )} systemctl daemon-reload`;
     await world.onBoth(`${echo('')}; systemctl start echo`);
     await world.until(() => sh(s1, 'ss -uln | grep :3478'));
-    assert.match(await world.protect('echo', 4), /echo is at risk[^]*HF-PATH-020/);
+    assert.match(await world.protect('echo', 4), /echo is protected[^]*from UDP port 3478/);
+    await sh(s1, 'mv /usr/sbin/nft /usr/sbin/nft.away; nft.away flush ruleset');
+    await world.until(async () => assert.match(await said(s1, 'risk list echo'), /HF-PATH-020/));
+    await sh(s1, 'mv /usr/sbin/nft.away /usr/sbin/nft');
     await world.onBoth(echo('10.50.1.4'));
     await sh(s1, 'holdfast restart echo');
     await world.untilProtected('echo');

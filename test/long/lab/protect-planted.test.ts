@@ -27,7 +27,7 @@ const bugs: readonly PlantedBug[] = [
       "await addLinks(keptLinks.filter((one) => one.path.includes('.wants/')));",
     ],
     test: ['long/lab/protect', 'keeps its worker and an alias'],
-    seen: /is-active oven/,
+    seen: /is-active stove/,
   },
   {
     name: "the other server's data wins",

@@ -189,10 +189,7 @@ describe('protect', { skip: lacksForSystemd('cron') }, () => {
     await sh(s1, 'mkdir /srv/tally');
     await send('10.50.0.1', 'a');
     await untilStored(s1, 'a');
-    assert.match(
-      await protect('count', 8),
-      /count is at risk\n.*UDP.*\n +HF-PATH-013.*(\n +proof: .*)*$/,
-    );
+    assert.match(await protect('count', 8), /count is protected/);
     assert.equal(await stateOf(s2, 'count.socket'), 'disabled inactive');
     await sh(s1, 'holdfast swap count');
     await send('10.50.1.8', 'b');
@@ -206,20 +203,20 @@ describe('protect', { skip: lacksForSystemd('cron') }, () => {
     const start = 'ExecStart=/bin/busybox httpd -f -p 8030 -h /srv/bakery';
     await world.onBoth(`${unitFile('bakery.target', '[Unit]')}
       printf '%s\\n' [Unit] PartOf=bakery.target [Service] '${start}' \\
-        [Install] WantedBy=bakery.target Alias=oven.service >/etc/systemd/system/baker.service`);
+        [Install] WantedBy=bakery.target Alias=stove.service >/etc/systemd/system/baker.service`);
     await sh(
       s1,
       'mkdir /srv/bakery; echo bread >/srv/bakery/v; systemctl enable --now baker bakery.target',
     );
     assert.match(await protect('bakery.target -m bakery', 30), /bakery is protected/);
-    assert.equal(await sh(s1, 'systemctl is-active oven'), 'active');
+    assert.equal(await sh(s1, 'systemctl is-active stove'), 'active');
     await sh(s1, 'holdfast swap bakery');
     await untilServed('10.50.1.30:8030/v', 'bread');
     assert.equal(await stateOf(s1, 'baker'), 'disabled inactive');
-    assert.equal(await sh(s2, 'systemctl is-active oven'), 'active');
+    assert.equal(await sh(s2, 'systemctl is-active stove'), 'active');
     assert.match(await said(s2, 'unprotect bakery'), /runs on s2/);
     assert.equal(await stateOf(s2, 'baker'), 'enabled active');
-    assert.equal(await sh(s2, 'systemctl is-active oven'), 'active');
+    assert.equal(await sh(s2, 'systemctl is-active stove'), 'active');
     for (const host of [s1, s2])
       assert.equal(await sh(host, 'find /usr/local/lib/systemd -type l'), '');
   });

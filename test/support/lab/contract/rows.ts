@@ -115,7 +115,12 @@ export const presetRows = {
     running: 'postfix dovecot',
     command: protect('postfix dovecot --ignore /home'),
     request: `printf 'Subject: %s\\r\\n\\r\\nHello\\r\\n' $N | ${curl} smtp://$HOST/client.test --mail-from ann@mail.test --mail-rcpt ann@mail.test -T -`,
-    stored: `${curl} -u ann:secret imap://$HOST/INBOX -X 'FETCH 1:* ENVELOPE' -v 2>&1 | sed -nE 's/.*ENVELOPE \\((NIL|"[^"]*") "([0-9]+)".*/\\2/p'`,
+    // curl can hang on the long answer to such a request.
+    stored: `python3 -c 'import imaplib, sys
+client = imaplib.IMAP4(sys.argv[1], timeout=15)
+client.login("ann", "secret"); client.select()
+for part in client.fetch("1:*", "BODY.PEEK[HEADER.FIELDS (SUBJECT)]")[1]:
+    if type(part) is tuple: print(part[1].decode())' $HOST`,
     processes: /postfix\/sbin\/master|sbin\/dovecot/,
   },
   samba: {

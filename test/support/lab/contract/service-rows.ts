@@ -48,7 +48,7 @@ export const movedMail = (debian: Debian): Row => ({
     } >/etc/dovecot/dovecot.conf`,
   onDisk: '',
   command: protect('postfix --ignore /var/mail'),
-  stored: mail.stored.replace('imap://', '-k imaps://'),
+  stored: mail.stored.replace('IMAP4', 'IMAP4_SSL'),
   frozen: /sbin\/dovecot/,
 });
 
