@@ -1,7 +1,13 @@
 /** Finds the directories in which an application keeps its state. */
 import { realpathSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { isDisposable, isWithin, orNull } from '../agent/inspection/places.ts';
+import {
+  isDisposable,
+  isWithin,
+  needsNoCopy,
+  orNull,
+  readMounts,
+} from '../agent/inspection/places.ts';
 import { findWrites } from '../agent/inspection/writes.ts';
 import { Packages } from '../agent/observation/packages.ts';
 import { belongsToServer } from '../agent/observation/rules.ts';
@@ -30,9 +36,22 @@ export function directoryAt(given: string, source: string): FoundDirectory[] {
 }
 
 /** A bind mount gives one directory a second path. */
-function identityOf({ path }: FoundDirectory): string {
+function identityOf({ path }: Pick<FoundDirectory, 'path'>): string {
   const stat = orNull(() => statSync(path, { bigint: true }));
   return stat === null ? path : `${stat.dev}:${stat.ino}`;
+}
+
+/** Returns the path at which a bind mount shows a directory, because the application uses that one. */
+function asMounted(path: string): string {
+  const points = readMounts().flatMap(({ point, type }) =>
+    needsNoCopy(type) || belongsToServer(point) ? [] : point,
+  );
+  for (let source = path; source !== '/' && !points.includes(source); source = dirname(source)) {
+    const identity = identityOf({ path: source });
+    const point = points.find((one) => identityOf({ path: one }) === identity);
+    if (point !== undefined) return point + path.slice(source.length);
+  }
+  return path;
 }
 
 /** Drops repetitions, and the directories that lie within others. */
@@ -122,7 +141,7 @@ export async function ownedBy(
     // What several services may write belongs to none of them, but helpers share a site's user.
     const isShared = peers.some(({ field }) => field('User') === user);
     const paths = await writableBy(user, isShared ? sitePlaces : dataPlaces);
-    found.push(...paths.flatMap((path) => directoryAt(path, `${user} may write there`)));
+    found.push(...paths.flatMap((path) => directoryAt(asMounted(path), `${user} may write there`)));
   }
   if (found.length === 0) return [];
   const sharing = peers.filter(({ field }) => users.includes(field('User'))).map(({ id }) => id);
