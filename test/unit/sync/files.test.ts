@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { AccountDatabase } from '../../../src/agent/sync/accounts.ts';
@@ -16,7 +15,8 @@ const primary = `mkdir -p conf/new archive; echo 2 >conf/main; echo key >archive
 const standby = 'mkdir -p conf/old; echo 1 >conf/main; echo 1 >conf/old/site; echo own >conf/live';
 
 async function staged(t: TestContext, reload = async () => {}) {
-  const home = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'holdfast-sync-')));
+  // The usual folder of the tests may be below /dev, from which nothing is copied.
+  const home = fs.realpathSync(fs.mkdtempSync('/var/tmp/holdfast-sync-'));
   t.after(() => fs.rmSync(home, { recursive: true }));
   const sh = (script: string): string =>
     execFileSync('sh', ['-ec', `mkdir -p server; cd server; ${script}`], {

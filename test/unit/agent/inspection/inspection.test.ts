@@ -47,7 +47,10 @@ test('only links to data outside are reported, and a known one is found beyond t
 
 test('checksums depend on the content and the key, but not on leftovers', (t) => {
   const traits = (files: Readonly<Record<string, string>>, key = 'key') =>
-    traitsOfPath(folderWith(t, files), '/etc/app', [], key);
+    traitsOfPath(folderWith(t, files), '/etc/app', [], key)?.map(({ name, value }) => [
+      name,
+      value,
+    ]);
   const plain = { aliases: 'one', again: '-> .' };
   assert.deepEqual(traits({ ...plain, 'aliases~': 'x', 'aliases.db': 'x' }), traits(plain));
   assert.notDeepEqual(traits({ ...plain, aliases: 'two' }), traits(plain));
