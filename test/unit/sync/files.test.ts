@@ -16,7 +16,7 @@ const standby = 'mkdir -p conf/old; echo 1 >conf/main; echo 1 >conf/old/site; ec
 
 async function staged(t: TestContext, reload = async () => {}) {
   // The usual folder of the tests may be below /dev, from which nothing is copied.
-  const home = fs.realpathSync(fs.mkdtempSync('/var/tmp/holdfast-sync-'));
+  const home = fs.realpathSync(fs.mkdtempSync('/tmp/holdfast-sync-'));
   t.after(() => fs.rmSync(home, { recursive: true }));
   const sh = (script: string): string =>
     execFileSync('sh', ['-ec', `mkdir -p server; cd server; ${script}`], {
