@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, realpathSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { until } from '../../../src/lab/tool.ts';
@@ -18,7 +17,8 @@ import { lacksForLab } from '../../support/privileges.ts';
 const app = 'system.slice/app.service';
 
 async function observed(t: TestContext, tried: readonly Hook[] = hooks) {
-  const dir = realpathSync(mkdtempSync(join(tmpdir(), 'holdfast-observer-')));
+  // The usual folder of the tests may be below /dev, which is not observed.
+  const dir = realpathSync(mkdtempSync('/tmp/holdfast-observer-'));
   const cgroup = join(cgroupMount(), basename(dir));
   const [lock, log] = [join(dir, 'lock'), join(dir, 'accesses')];
   const logs = new Map([[log, ['app.service', 'worker@*.service']]]);
