@@ -111,7 +111,8 @@ describe('what moves with a service', { skip: lacksForSystemd('cron') }, () => {
     const names = await sh(s2, `holdfast-env-mill sh -c 'hostname -f; hostname -i'`);
     assert.equal(names, 's1.example.test\n10.50.0.2');
     await s1.boot();
-    assert.equal(await stateOf(s1, 'mill'), 'generated inactive', 'mill must leave the boot');
+    assert.equal(await s1.property('mill', 'WantedBy'), '', 'mill must leave the boot');
+    assert.equal(await stateOf(s1, 'mill'), 'generated inactive');
     assert.equal(await jobsOn(s1, 'mill'), '');
     await world.rejoin(s1);
     await world.untilServed('10.50.1.2:8102/job', 's2', 90_000);

@@ -61,11 +61,11 @@ describe('protect', { skip: lacksForSystemd('cron') }, () => {
   test("this server's data wins, and unprotect gives the other one its own back", async () => {
     await webServer('shop', 8001, 'DynamicUser=yes', 'Restart=always');
     const output = await protect('shop', 1);
+    assert.equal(await get('10.50.1.1:8001/v'), 's1', 'the data of s1 must be served');
     assert.match(
       output,
       /\/var\/lib\/private\/shop \(StateDirectory=\)\n +ack +strict[^]*shop is protected/,
     );
-    assert.equal(await get('10.50.1.1:8001/v'), 's1', 'the data of s1 must be served');
     const kept = await sh(s2, 'cat /var/lib/shop/.holdfast-quarantine/*/files/v', false);
     assert.equal(kept, 's2', 'the data of s2 must be in the quarantine');
     assert.match(await said(s2, 'quarantine list -m shop'), /epoch0/);
