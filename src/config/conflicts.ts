@@ -101,6 +101,9 @@ export function virtualAddrsOf(module: ModuleConfig): readonly string[] {
   return vipsOf(module, null).map(({ addr }) => addr);
 }
 
+export const replicatedDirsOf = ({ rfs }: ModuleConfig): string[] =>
+  rfs?.directories.map(({ dir }) => dir) ?? [];
+
 /** Finds mirrors that replicate the same files or use the same replication port. */
 function sharedReplicas(modules: readonly ModuleConfig[]): HoldfastError[] {
   const errors: HoldfastError[] = [];

@@ -1,8 +1,9 @@
 /** Collects what the servers of an application must have in common. It runs on each of them, in a process of its own. */
 import { existsSync, statfsSync, statSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import * as z from 'zod';
 import { traitsOfPath } from '../agent/inspection/checksums.ts';
+import { leadsTo } from '../agent/inspection/places.ts';
 import { inspectUnits } from '../agent/inspection/units.ts';
 import { isDynamic } from '../agent/sync/accounts.ts';
 import { checkFileSystem, checkFuse } from '../doctor/platform.ts';
@@ -12,7 +13,6 @@ import { isOwn, ownPresets, readPresets } from '../presets/catalogue.ts';
 import { checksumOf } from '../presets/module-files.ts';
 import { linesOf, readUnits, scan, unique } from './commands.ts';
 import { contentsOf } from './contents.ts';
-import { realOf } from './directories.ts';
 import { problemsIn } from './preset-findings.ts';
 
 const texts = z.array(z.string()).readonly();
@@ -46,9 +46,6 @@ async function accountsIn(database: string, names: readonly string[]) {
 }
 
 const above = (path: string): string[] => (path === '/' ? [] : [...above(dirname(path)), path]);
-/** Resolves the links in a path whose end may not exist yet. */
-const leadsTo = (path: string): string =>
-  realOf(path) ?? join(leadsTo(dirname(path)), basename(path));
 
 function placeOf({ path, given }: SurveyOrder['directories'][number], bytes = 0) {
   const existing = above(path).filter((one) => existsSync(one));

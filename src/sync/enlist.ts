@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { idOf } from '../agent/configuration/active-cluster.ts';
 import { runStage } from '../cluster/modules/deployment.ts';
 import { statusOn } from '../cluster/modules/reach.ts';
+import { replicatedDirsOf } from '../config/conflicts.ts';
 import type { ModuleConfig } from '../config/model.ts';
 import type { SyncChange } from '../contract/sync.ts';
 import { HoldfastError } from '../errors.ts';
@@ -13,12 +14,15 @@ import { filesOf } from '../protect/preset-files.ts';
 import { Assignment, type ProtectRecord } from '../protect/record.ts';
 import { ask } from '../protect/servers.ts';
 import { ifMissing } from '../system/durable.ts';
-import { dirsOf, recordOf, statusOf, type SyncParts } from './parts.ts';
+import { recordOf, statusOf, type SyncParts } from './parts.ts';
 import type { Member } from './steps.ts';
 
 export function enlistment(config: ModuleConfig): SyncChange[] {
   const copy = (dir: string) => `move its own files in ${dir} to the quarantine, and copy the data`;
-  const texts = [`install and start the module ${config.name}`, ...dirsOf(config).map(copy)];
+  const texts = [
+    `install and start the module ${config.name}`,
+    ...replicatedDirsOf(config).map(copy),
+  ];
   return texts.map((text) => ({ kind: 'module', subject: config.name, text }));
 }
 
@@ -54,7 +58,7 @@ async function repeatProtect(parts: SyncParts, record: ProtectRecord, node: stri
   const tell = (name: string) => ask(parts, name, { step: 'members', module, servers, nodes });
   await tell(agent.node);
   await Promise.allSettled(servers.filter((name) => name !== agent.node).map(tell));
-  const directories = dirsOf(config).map(
+  const directories = replicatedDirsOf(config).map(
     (path) => record.plan.directories.find((one) => one.path === path) ?? { path, source: '--dir' },
   );
   const plan = { ...record.plan, servers, directories };

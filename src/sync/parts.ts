@@ -6,7 +6,7 @@ import type { HostNode } from '../agent/node.ts';
 import type { Drills } from '../agent/planned/drills.ts';
 import type { ServerNames } from '../agent/sync/mentions.ts';
 import type { Deployer } from '../cluster/modules/deployer.ts';
-import { virtualAddrsOf } from '../config/conflicts.ts';
+import { replicatedDirsOf, virtualAddrsOf } from '../config/conflicts.ts';
 import type { ModuleConfig } from '../config/model.ts';
 import type { ModuleStatus } from '../contract/agent.ts';
 import type { Team } from '../protect/servers.ts';
@@ -29,16 +29,13 @@ export const configOf = ({ agent }: SyncParts, module: string): ModuleConfig | u
 export const recordOf = async ({ local }: SyncParts, module: string) =>
   (await local.records()).find(({ plan }) => plan.module === module);
 
-export const dirsOf = ({ rfs }: ModuleConfig): string[] =>
-  rfs?.directories.map(({ dir }) => dir) ?? [];
-
 export const isPrimary = (status: ModuleStatus | null): boolean =>
   status?.state === 'PRIM' || status?.state === 'ALONE' || status?.pair?.role === 'primary';
 
 /** Returns the replicated directories, and the files that `protect` has written for this server. */
 export async function leftOut({ agent, local }: SyncParts): Promise<string[]> {
   const written = (await local.records()).flatMap(({ files }) => files.map(({ path }) => path));
-  return [...written, ...agent.configs().flatMap(dirsOf)];
+  return [...written, ...agent.configs().flatMap(replicatedDirsOf)];
 }
 
 export function ownNames({ agent }: SyncParts): ServerNames {

@@ -9,9 +9,10 @@ import { NameExchange } from '../agent/sync/mentions.ts';
 import { runTask } from '../agent/sync/run.ts';
 import type { Scope } from '../agent/sync/snapshot.ts';
 import { throwErrors } from '../cluster/modules/deploy-request.ts';
+import { replicatedDirsOf } from '../config/conflicts.ts';
 import type { SyncedServer, SyncOrder } from '../contract/sync.ts';
 import { HoldfastError } from '../errors.ts';
-import { dirsOf, leftOut, ownNames, recordOf, type SyncParts } from './parts.ts';
+import { leftOut, ownNames, recordOf, type SyncParts } from './parts.ts';
 import { installation, reportOf, type Subject } from './report.ts';
 import { type Applied, askStep, type Member, type SyncStepOf } from './steps.ts';
 
@@ -27,7 +28,7 @@ export async function scopeOf(parts: SyncParts, module: string): Promise<Scope> 
     ...(await parts.agent.observation.keptEqual(module)),
     units: [...listedUnits(config), ...(record?.everywhere ?? [])],
     users: record?.plan.users ?? [],
-    dirs: dirsOf(config),
+    dirs: replicatedDirsOf(config),
     owners: { user: [], group: [] },
     stocks: [],
   };

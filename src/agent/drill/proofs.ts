@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { replicatedDirsOf } from '../../config/conflicts.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import type { DrillReport, Inspection, Trait } from '../../contract/protection.ts';
 import type { DataUse } from '../../core/protection/data-use.ts';
@@ -30,7 +31,7 @@ import type { NodeContext } from '../node-parts.ts';
 import { serves } from '../protection/condition.ts';
 import type { examineUse, UseOrder } from './data-use.ts';
 import { noProof, proofKind, type StoredProof } from './proof-file.ts';
-import { dirsOf, runsUnits } from './settings.ts';
+import { runsUnits } from './settings.ts';
 
 type ProofPorts = Pick<NodeContext, 'paths' | 'node' | 'table' | 'journal' | 'nowMs' | 'record'>;
 
@@ -139,7 +140,7 @@ export class ModuleProof {
     return {
       node: this.#ports.node,
       units: listedUnits(config),
-      dirs: dirsOf(config),
+      dirs: replicatedDirsOf(config),
       ignored: config.inspect?.ignored ?? [],
       configuration: this.#configuration,
       reference: this.#stored.reference,

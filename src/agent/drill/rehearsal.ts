@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { engineStatus } from '../../native/engine-status.ts';
 import { virtualAddrsOf } from '../../config/conflicts.ts';
+import { replicatedDirsOf } from '../../config/conflicts.ts';
 import { leaderOf } from '../../config/dependencies.ts';
 import type { ModuleConfig, ReadyConfig } from '../../config/model.ts';
 import type { DrillReport } from '../../contract/protection.ts';
@@ -24,7 +25,7 @@ import { controlSocket, type EngineAccess, type EngineClient } from '../mirror/e
 import { engineFolder } from '../mirror/ports.ts';
 import type { UseOrder } from './data-use.ts';
 import type { RehearsalOrder, RehearsalResult } from './rehearsal-steps.ts';
-import { dirsOf, drillOf, runsUnits } from './settings.ts';
+import { drillOf, runsUnits } from './settings.ts';
 import { surroundingsOf } from './surroundings.ts';
 import type { UnitsOrder } from './unit-steps.ts';
 
@@ -94,7 +95,7 @@ function orderFor({ paths, node }: RehearsalPorts, config: ModuleConfig): Rehear
     drill,
     ready,
     scriptTimeoutMs: scriptTimeoutMs(user, false),
-    dirs: dirsOf(config),
+    dirs: replicatedDirsOf(config),
   };
 }
 

@@ -13,6 +13,3 @@ export const runsUnits = (config: ModuleConfig): boolean =>
 /** A mirror of units is fit without saying so. */
 export const drillOf = (config: ModuleConfig): DrillConfig | undefined =>
   config.drill ?? (runsUnits(config) ? drillDefaults : undefined);
-
-export const dirsOf = ({ rfs }: ModuleConfig): string[] =>
-  rfs?.directories.map(({ dir }) => dir) ?? [];

@@ -6,6 +6,7 @@ import { createHmac } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { replicatedDirsOf } from '../../config/conflicts.ts';
 import type { Inspection, Stock } from '../../contract/protection.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { reason } from '../../messages/reason.ts';
@@ -158,7 +159,7 @@ async function askScript({ ports, hosted, memory, role, key, signal }: Look): Pr
   };
 }
 
-const dirsOf = (one: Hosted): string[] => one.config.rfs?.directories.map(({ dir }) => dir) ?? [];
+const dirsOf = (one: Hosted): string[] => replicatedDirsOf(one.config);
 
 /** Returns a finding for each of a mirror's data directories that the other server would not have. */
 function strayData(ports: InspectionPorts, hosted: Hosted, paths: readonly string[]) {

@@ -1,5 +1,6 @@
 /** Tells from a path and from the table of mounts whether data in that place would survive a takeover. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, realpathSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 import { type Mount, mountAt } from '../../core/checks/filesystem.ts';
 import { readMounts as readTable } from '../../system/mounts.ts';
 
@@ -17,6 +18,10 @@ export function orNull<T>(read: () => T): T | null {
 }
 
 export const textOf = (file: string): string => orNull(() => readFileSync(file, 'utf8')) ?? '';
+
+/** Resolves the links in a path whose end may not exist yet. */
+export const leadsTo = (path: string): string =>
+  orNull(() => realpathSync.native(path)) ?? join(leadsTo(dirname(path)), basename(path));
 
 export const isWithin = (path: string, folders: readonly string[]): boolean =>
   folders.some((folder) => folder === '/' || path === folder || path.startsWith(`${folder}/`));

@@ -1,6 +1,7 @@
 /** Keeps track of the files that applications use, and shares what it learns with other servers. */
 import { join } from 'node:path';
 import * as z from 'zod';
+import { replicatedDirsOf } from '../../config/conflicts.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import type { KeptEqual, ObservationCommands, UsedFiles } from '../../contract/observation.ts';
 import { moduleDirs } from '../../module/name.ts';
@@ -31,10 +32,10 @@ const learnedKind: StoreKind<KeptEqual> = {
 };
 const usageMs = 20_000;
 
-const settingsOf = ({ rfs, inspect }: ModuleConfig): Settings => ({
-  dirs: rfs?.directories.map(({ dir }) => dir) ?? [],
-  compared: inspect?.compared ?? [],
-  ignored: inspect?.ignored ?? [],
+const settingsOf = (config: ModuleConfig): Settings => ({
+  dirs: replicatedDirsOf(config),
+  compared: config.inspect?.compared ?? [],
+  ignored: config.inspect?.ignored ?? [],
 });
 
 export class Observation implements ObservationCommands {
@@ -78,7 +79,7 @@ export class Observation implements ObservationCommands {
       ...settingsOf(hosted.config),
       log: isOn ? this.#recorder.logOf(hosted.name) : '/dev/null',
       foreign: [...modules()].flatMap(([, one]) =>
-        one === hosted ? [] : settingsOf(one.config).dirs,
+        one === hosted ? [] : replicatedDirsOf(one.config),
       ),
       own: [own.etc, own.state, own.log, join(packageRoot, '.')],
       learned: isOn ? (await this.#storeOf(hosted)).value : nothingLearned,

@@ -1,9 +1,9 @@
 /** Compares this server with the snapshot of another one, and stages what would make it equal. */
-import { existsSync, realpathSync } from 'node:fs';
+import { realpathSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { SyncChange } from '../../contract/sync.ts';
 import { type ErrorRecord, HoldfastError } from '../../errors.ts';
-import { orNull } from '../inspection/places.ts';
+import { leadsTo, orNull } from '../inspection/places.ts';
 import { AccountDatabase, type AccountPlan, planAccounts, type Renumbering } from './accounts.ts';
 import { Candidate } from './candidate.ts';
 import {
@@ -106,9 +106,6 @@ async function settleAccounts(source: Snapshot, accounts: AccountDatabase, order
   const obstacles = errors.map((one) => one.toRecord());
   return { ...plan, obstacles, changes: accountChanges(plan, units) };
 }
-
-const leadsTo = (path: string): string =>
-  existsSync(path) ? realpathSync.native(path) : join(leadsTo(dirname(path)), basename(path));
 
 async function ownSide(source: Snapshot, accounts: AccountDatabase, order: DifferenceOrder) {
   const store = new SyncStore(order.folder);
