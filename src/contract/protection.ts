@@ -86,7 +86,7 @@ export interface Inspection {
   readonly scope?: string | undefined;
   /** Which of the packages that the application has used are installed. */
   readonly packages?: readonly string[] | undefined;
-  /** Files that differ between the servers only because each was made for its own server. */
+  /** Files whose difference is explained: each was made for its own server, or a finding names it. */
   readonly equivalent?: readonly string[] | undefined;
   /** A part of it has failed, so a trait that is not listed may still be there. */
   readonly isPartial?: boolean | undefined;

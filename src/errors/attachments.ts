@@ -35,4 +35,8 @@ export const attachmentErrors = {
     sentence: 'a cron job in {path} works on the data of {module}, but moves with another module',
     hint: "On that module's primary, remove the job. On the primary of {module}, add it with the name {module} in its guard.",
   },
+  'HF-RISK-138': {
+    sentence: '{file} points at {unit}, which would not move with the application',
+    hint: 'Run `holdfast protect {module} {unit}`. If each server may have its own, or the application does not use it, accept this risk.',
+  },
 } as const;

@@ -1,5 +1,6 @@
 /** What a server can find out about a module by inspecting itself. */
-const orIgnore = 'If a takeover does not need it, add <ignore path="{path}"/> to <inspect>.';
+const orIgnore =
+  'If a takeover does not need it, run `holdfast protect {module} --ignore {path}`, or add <ignore path="{path}"/> to <inspect>.';
 
 export const inspectionErrors = {
   'HF-RISK-050': {

@@ -37,6 +37,10 @@ export const observationErrors = {
   },
   'HF-RISK-108': {
     sentence: "the application checks the server's own passwords, and {node} lacks {what}",
-    hint: 'Holdfast copies no passwords. Create the user there if it is missing, and give it the same one with `passwd`. If no client logs in as that user, accept this risk.',
+    hint: 'Holdfast copies no passwords. Give the user the same one there with `passwd`. If the user is missing, `holdfast sync {module}` creates the owners of replicated files, and `adduser` any other. If no client logs in as that user, accept this risk.',
+  },
+  'HF-RISK-109': {
+    sentence: 'the application uses PAM, and {node} lacks {what}',
+    hint: 'Holdfast does not copy the settings for logins. Make the same change to /etc/nsswitch.conf or /etc/pam.d there. If no client logs in that way, accept this risk.',
   },
 } as const;

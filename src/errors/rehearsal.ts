@@ -84,4 +84,8 @@ export const rehearsalErrors = {
     sentence: 'the application uses {unit}, whose data in {path} is not replicated',
     hint: 'Run `holdfast protect {module} {unit}`, so that both move together. If each server may have its own data there, run `holdfast protect {module} --ignore {path}`.',
   },
+  'HF-DRILL-020': {
+    sentence: 'the application starts, but reports an error in {path}: {reason}',
+    hint: 'It probably runs without what that file provides. Correct the file on the primary.',
+  },
 } as const;

@@ -45,7 +45,7 @@ export const syncErrors = {
   },
   'HF-SYNC-009': {
     sentence: '{node} lacks the {kind} {name}',
-    hint: 'Repeat the command with --install, or install it there yourself.',
+    hint: 'Repeat the command with --install, or install what is missing yourself.',
     http: 409,
   },
   'HF-SYNC-010': {
@@ -83,7 +83,7 @@ export const syncErrors = {
   'HF-RISK-114': {
     sentence:
       '{path} is not copied to {target} unasked, because one of the two files contains {value}, which belongs to one server',
-    hint: '`holdfast sync {module} --adapt {word}` copies it with the name and addresses of {target}, and --copy instead of --adapt copies it as it is. <ignore> in <inspect> leaves it out.',
+    hint: '`holdfast sync {module} --adapt {word}` copies it with the name and addresses of {target}, and --copy instead of --adapt copies it as it is. `holdfast protect {module} --ignore {word}` leaves it out.',
   },
   'HF-RISK-115': {
     sentence: '{path} is a directory on only one of {source} and {target}',

@@ -82,12 +82,19 @@ async function guessesFor(unit: Unit, users: readonly string[]): Promise<FoundDi
     [homeSource]: accounts.map((line) => line.split(':')[5] ?? ''),
     'part of its package': packagedWith(unit),
   };
+  // In other places, such as /home or /data, only an argument that the unit's user owns counts.
+  const owners = accounts.map((line) => Number(line.split(':')[2]));
+  const isOwnArgument = (path: string): boolean =>
+    /^\/(?!etc\/|opt\/|usr\/)/.test(path) &&
+    path !== unit.field('WorkingDirectory') &&
+    sources['named in the unit'].includes(path) &&
+    owners.includes(orNull(() => statSync(path).uid) ?? -1);
   return Object.entries(sources).flatMap(([source, paths]) =>
     paths
       // BIND keeps zones and keys in its home, although that is below /var/cache.
       .filter(
         (path) =>
-          (usualForState.test(path) && !isDisposable(path)) ||
+          ((usualForState.test(path) || isOwnArgument(path)) && !isDisposable(path)) ||
           (source === homeSource && path.startsWith('/var/cache/')),
       )
       .flatMap((path) => directoryAt(path, source)),

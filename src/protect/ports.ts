@@ -4,11 +4,8 @@ import { networkInterfaces } from 'node:os';
 import type { OwnAddress } from '../config/reach.ts';
 import type { RunningService } from '../contract/agent.ts';
 import type { ServicePort } from '../core/checks/services.ts';
-import { listeningSockets, socketInodes } from '../system/sockets.ts';
+import { isEphemeral, listeningSockets, socketInodes } from '../system/sockets.ts';
 import { type Unit, unique } from './commands.ts';
-
-/** From this port on, the kernel chooses ports; they differ after each start. */
-const chosenFrom = 32_768;
 
 export const isLoopback = (addr: string): boolean => /^(?:::1$|(?:::ffff:)?127\.)/.test(addr);
 export const isWildcard = (addr: string): boolean => addr === '0.0.0.0' || addr === '::';
@@ -95,4 +92,4 @@ export async function portsOf(
   return [...merged.values()].toSorted((a, b) => a.port - b.port);
 }
 
-export const isFixed = ({ port }: ServicePort): boolean => port < chosenFrom;
+export const isFixed = ({ port }: ServicePort): boolean => !isEphemeral(port);

@@ -198,7 +198,11 @@ export class Follower {
     followed.watch.set(transfer.watched);
     const report = (...more: readonly HoldfastError[]): false => {
       const all = [...more, ...held.slice(0, namedMax).map((one) => whyHeld(subject, one))];
-      const equivalent = all.length === 0 ? difference.equivalent : [];
+      // A file that one of these risks accounts for needs no second risk as a mere difference.
+      const waiting = more.some(({ code }) => code === 'HF-RISK-110') ? difference.changes : [];
+      const named = [...held.map(({ path }) => path), ...waiting.map((one) => one.subject)];
+      const isWhole = held.length <= namedMax && (more.length === 0 || waiting.length > 0);
+      const equivalent = isWhole ? [...difference.equivalent, ...named] : [];
       followed.outcome = { findings: all.map(findingOf), equivalent };
       return false;
     };

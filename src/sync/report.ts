@@ -30,6 +30,15 @@ export const installation = ({ kind, name, version }: Lack): SyncChange => ({
   text: `install the ${kind} ${name} ${version}`.trim(),
 });
 
+/** Returns one error for all that is missing of each kind. */
+function lackErrors(node: string, missing: readonly Lack[]) {
+  return [...new Set(missing.map(({ kind }) => kind))].map((kind) => {
+    const names = missing.flatMap((one) => (one.kind === kind ? one.name : []));
+    const values = { node, kind: names.length > 1 ? `${kind}s` : kind, name: names.join(', ') };
+    return { ...new HoldfastError('HF-SYNC-009', values).toRecord(), subject: values.name };
+  });
+}
+
 export function reportOf(
   subject: Subject,
   { changes, held, equivalent, lacks, obstacles }: Difference,
@@ -50,10 +59,7 @@ export function reportOf(
     changes: [...installed.map(installation), ...changes],
     remaining: [
       ...obstacles.map((one) => ({ ...one, subject: node })),
-      ...missing.map(({ kind, name }) => ({
-        ...new HoldfastError('HF-SYNC-009', { node, kind, name }).toRecord(),
-        subject: name,
-      })),
+      ...lackErrors(node, missing),
       ...held.map((one) => ({ ...whyHeld(subject, one).toRecord(), subject: one.path })),
     ],
     notes: [

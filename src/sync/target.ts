@@ -8,6 +8,7 @@ import { runTask, syncFolderOf, syncHome } from '../agent/sync/run.ts';
 import { SyncStore } from '../agent/sync/store.ts';
 import { journalBeside } from '../agent/sync/tasks.ts';
 import { fullUnitName } from '../core/checks/unit-properties.ts';
+import { replicatedDirsOf } from '../config/conflicts.ts';
 import { HoldfastError, messageOf } from '../errors.ts';
 import { isModuleName } from '../module/name.ts';
 import { systemctl } from '../protect/commands.ts';
@@ -16,7 +17,6 @@ import { makePrivateFolder } from '../system/durable.ts';
 import { Turns } from '../system/keyed-queue.ts';
 import {
   configOf,
-  dirsOf,
   isPrimary,
   leftOut,
   ownNames,
@@ -83,7 +83,7 @@ export class Target {
   #hasNoCopy(module: string): boolean {
     const config = configOf(this.#parts, module);
     const { state, pair } = statusOf(this.#parts, module) ?? {};
-    const dirs = config === undefined ? [] : dirsOf(config);
+    const dirs = config === undefined ? [] : replicatedDirsOf(config);
     if (state !== 'STOP' || pair?.copy !== 'none' || pair.promised > 0) return false;
     return dirs.length > 0 && !dirs.some((dir) => existsSync(join(dir, '.holdfast-copy')));
   }
@@ -93,7 +93,7 @@ export class Target {
     const { agent } = this.#parts;
     const all = agent.configs().map((config) => ({
       module: config.name,
-      dirs: this.#hasNoCopy(config.name) ? [] : dirsOf(config),
+      dirs: this.#hasNoCopy(config.name) ? [] : replicatedDirsOf(config),
       units: config.service.mode === 'light' ? [] : listedUnits(config).map(fullUnitName),
     }));
     const others = all.filter((one) => one.module !== module);

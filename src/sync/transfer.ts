@@ -10,6 +10,7 @@ import { runTask } from '../agent/sync/run.ts';
 import type { Scope } from '../agent/sync/snapshot.ts';
 import { throwErrors } from '../cluster/modules/deploy-request.ts';
 import { replicatedDirsOf } from '../config/conflicts.ts';
+import { replyPortsOf } from '../config/reply-ports.ts';
 import type { SyncedServer, SyncOrder } from '../contract/sync.ts';
 import { HoldfastError } from '../errors.ts';
 import { leftOut, ownNames, recordOf, type SyncParts } from './parts.ts';
@@ -24,8 +25,10 @@ const patience = { tries: 90, everyMs: 2000 };
 export async function scopeOf(parts: SyncParts, module: string): Promise<Scope> {
   const { config } = parts.agent.table.hosted(module);
   const record = await recordOf(parts, module);
+  const equal = await parts.agent.observation.keptEqual(module);
   return {
-    ...(await parts.agent.observation.keptEqual(module)),
+    ...equal,
+    packages: [...equal.packages, ...(replyPortsOf(config).length > 0 ? ['nftables'] : [])],
     units: [...listedUnits(config), ...(record?.everywhere ?? [])],
     users: record?.plan.users ?? [],
     dirs: replicatedDirsOf(config),

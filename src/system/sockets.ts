@@ -1,5 +1,5 @@
 /** Reads the kernel's tables of TCP and UDP sockets. */
-import { createReadStream, existsSync, readdirSync, readlinkSync } from 'node:fs';
+import { createReadStream, existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { endianness } from 'node:os';
 import { join } from 'node:path';
 import { parseSockets, type Socket } from '../core/checks/services.ts';
@@ -9,6 +9,14 @@ type Protocol = Socket['protocol'];
 /** An application opens its listening sockets before those of its clients. */
 const descriptorsMax = 1000;
 const connected = /^ *\d+: \S+ \w+:(?!0000)/m;
+
+/** Returns true if the kernel may have chosen this port, which then differs after each start. */
+export function isEphemeral(port: number): boolean {
+  if (port < 32_768) return false;
+  const range = '/proc/sys/net/ipv4/ip_local_port_range';
+  const [, last = 65_535] = unlessGone(() => readFileSync(range, 'utf8').split(/\s+/));
+  return port <= Number(last);
+}
 
 /** A kernel without IPv6 lacks the second table. */
 function tablesOf(protocol: Protocol, root: string): string[] {

@@ -1,8 +1,7 @@
 /** Finds out which data the units of a module use. It touches disks, so the agent never runs it. */
 import { createHash } from 'node:crypto';
-import { lstatSync, opendirSync, readdirSync, readlinkSync, realpathSync, statSync } from 'node:fs';
+import { lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { join } from 'node:path';
 import { parseCgroup } from '../../core/checks/services.ts';
 import {
   type Copy,
@@ -21,6 +20,7 @@ import {
   textOf,
   typeAt,
 } from '../inspection/places.ts';
+import { filesBelow, isTransient, textsOf } from '../inspection/samples.ts';
 
 export interface UseOrder {
   readonly node: string;
@@ -35,15 +35,13 @@ export interface UseOrder {
   readonly openedWallMs: number | null;
 }
 
-const limits = { entries: 2000, inFolder: 200, processes: 100, descriptors: 500, bytes: 1 << 18 };
+const limits = { settings: 2000, processes: 100, descriptors: 500 };
 /** So many files of each directory, and so many settings, travel to the other server. */
 const reportedMax = 60;
 /** The times of files come from a coarse clock. */
 const tickMs = 20;
 
 const real = (path: string): string => orNull(() => realpathSync.native(path)) ?? path;
-const isTransient = (path: string): boolean =>
-  /\/(?:te?mp|\.?cache|\.holdfast[^/]*)(?:\/|$)|[/._-](?:pid|lock|lck|tmp)$/i.test(path);
 
 export const copyAt = (dirs: readonly string[]): Copy => ({
   dirs: dirs.map(real),
@@ -64,23 +62,6 @@ export async function withWorkers(
       query,
     )),
   ];
-}
-
-/** Lists a sample of the files below a path, those nearest to it first. */
-function* filesBelow(root: string) {
-  const paths = [root];
-  for (const path of paths) {
-    const stat = orNull(() => lstatSync(path));
-    if (stat?.isFile()) yield { path, stat };
-    if (!stat?.isDirectory() || isTransient(path.slice(root.length))) continue;
-    orNull(() => {
-      const folder = opendirSync(path);
-      const end = Math.min(limits.entries, paths.length + limits.inFolder);
-      for (let one; paths.length < end && (one = folder.readSync()); )
-        paths.push(join(path, one.name));
-      folder.closeSync();
-    });
-  }
 }
 
 /** Returns what a process has open in the directories, and what it can write to elsewhere. */
@@ -122,19 +103,6 @@ function usedFiles(order: UseOrder, pids: readonly string[], startedWallMs: numb
   return [...found.values()];
 }
 
-/** Reads files without their comments. Whole applications are compared too, so /etc comes first. */
-function* textsOf(roots: readonly string[]) {
-  const rank = (path: string): number => Number(!path.startsWith('/etc/'));
-  let bytesLeft = 8 * limits.bytes;
-  for (const root of roots.toSorted((a, b) => rank(a) - rank(b))) {
-    for (const { path, stat } of filesBelow(real(root))) {
-      if (stat.size > limits.bytes) continue;
-      if ((bytesLeft -= stat.size) < 0) return;
-      yield [path, textOf(path).replace(/^[ \t]*(?:[#;%]|--|\/\/).*/gm, '')] as const;
-    }
-  }
-}
-
 /** Returns the paths that configuration files name, and those that processes were started with. */
 export function pathSettings(
   configuration: readonly string[],
@@ -152,7 +120,7 @@ export function pathSettings(
     for (const [, word, named = ''] of text.matchAll(
       /\b(\w+)[ \t"'=:>(,]+(?=\/*((?:\/[\w.@+-]+)+))/g,
     )) {
-      if (found.size >= limits.entries) break;
+      if (found.size >= limits.settings) break;
       const key = createHash('sha256').update(`${source} ${word}`).digest('hex').slice(0, 6);
       // A file system of another server may hang.
       found.set(key + named, {

@@ -9,7 +9,7 @@ import { pipeline } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import { execute } from '../../system/spawn.ts';
 import { orNull } from '../inspection/places.ts';
-import type { Listener } from './surroundings.ts';
+import type { Listener } from '../inspection/listeners.ts';
 
 /** A service may listen only some time after its start. */
 const patience = { tries: 600, everyMs: 100 };

@@ -29,6 +29,8 @@ export interface RehearsalOrder {
 
 export type RehearsalResult = Pick<DrillReport, 'outcome' | 'recoveryMs' | 'reason' | 'log'>;
 
+/** These are found in an application that answers, so the sandbox is not their cause. */
+const ownFaults = ['HF-DRILL-015', 'HF-DRILL-019', 'HF-DRILL-020'];
 const outputBytes = 4096;
 const spaceEveryMs = 20;
 const ofSystemd =
@@ -158,8 +160,8 @@ async function takeUnitSteps(order: RehearsalOrder, units: UnitsOrder): Promise<
     let result: RehearsalResult;
     do result = await takeSteps(order, log, steps);
     while (result.outcome === 'failed' && (await steps.prepareRetry()));
-    const hasOtherData = ['HF-DRILL-015', 'HF-DRILL-019'].includes(result.reason?.code ?? '');
-    if (result.outcome === 'passed' || hasOtherData) return result;
+    const isOwnFault = ownFaults.includes(result.reason?.code ?? '');
+    if (result.outcome === 'passed' || isOwnFault) return result;
     if (oomKills() > formerKills) return outOfMemory;
     const { messages, doubt } = await steps.explainFailure();
     const judged =

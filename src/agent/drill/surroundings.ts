@@ -1,17 +1,11 @@
 /** Finds out what the units of a module need of this server, so that a sandbox can provide it. */
 import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { parseCgroup } from '../../core/checks/services.ts';
 import { answerOf } from '../../system/answer.ts';
 import { readMounts } from '../../system/mounts.ts';
 import { readUnits, type Unit } from '../../system/units.ts';
+import { type Listener, readListeners } from '../inspection/listeners.ts';
 import { type Network, readNetwork } from './network.ts';
-
-/** A socket on which another service of this server listens. */
-export interface Listener {
-  readonly unit: string;
-  readonly at: { readonly path: string } | { readonly host: string; readonly port: number };
-}
 
 export interface Surroundings {
   readonly hostname: string;
@@ -112,21 +106,6 @@ async function activeSockets(): Promise<string[]> {
   return sockets.flatMap(({ id, field }) =>
     id === 'dbus.socket' || (field('DefaultDependencies') === 'yes' && !isBanned(id)) ? id : [],
   );
-}
-
-async function readListeners(): Promise<Listener[]> {
-  const lines = await answerOf('ss', ['-Hlnp', '-A', 'tcp,unix_stream'], { timeout: timeoutMs });
-  const found: Listener[] = [];
-  for (const [line, place = '', pid] of lines.matchAll(
-    /LISTEN +\d+ +\d+ +(\S+) .*?,pid=(\d+),.*/g,
-  )) {
-    const group = parseCgroup(await textAt(`/proc/${pid}/cgroup`));
-    if (group === null || group === 'session' || line.includes(',pid=1,')) continue;
-    const [, host, port] = /^\[?([\da-f.:*]+?)\]?:(\d+)$/.exec(place) ?? [];
-    if (host !== undefined) found.push({ ...group, at: { host, port: Number(port) } });
-    else if (/^\/(?!run\/systemd\/)/.test(place)) found.push({ ...group, at: { path: place } });
-  }
-  return found;
 }
 
 const ofOtherMachines =

@@ -10,7 +10,7 @@ import { isIdentity, isOfSystem } from '../observation/rules.ts';
 import { bootSystemd } from './boot.ts';
 import { copyAt, examineUse, pathSettings, type UseOrder, withWorkers } from './data-use.ts';
 import { startOnDemand } from './helpers.ts';
-import { applyCandidate } from '../sync/candidate.ts';
+import { applyCandidate, readCandidate } from '../sync/candidate.ts';
 import { soughtAddresses } from './network.ts';
 import { spareDatabaseFiles } from './postgresql.ts';
 import type { Surroundings } from './surroundings.ts';
@@ -32,6 +32,7 @@ const settleMs = 1000;
 const lookMs = 1000;
 /** A unit may need another start, for example after it has removed a stale lock. */
 const restartsMax = 1;
+const errorWord = /(?<![\w/.-])(?:error|fatal|invalid)(?![\w/-]|\.\w)/i;
 const refusal =
   /^.*(?:\/sys\/.*Read-only file system|\/dev\/\w.*No such file|status=\d+\/(?:NAMESPACE|LIMITS|BPF)).*$/m;
 
@@ -41,6 +42,7 @@ export class UnitSteps {
   readonly #helpers = new Set<string>();
   readonly #newHelpers: Promise<void>[] = [];
   #redirected: Reason | null = null;
+  #changed: readonly string[] = [];
 
   constructor(order: UnitsOrder, log: string[]) {
     this.#order = order;
@@ -84,7 +86,11 @@ export class UnitSteps {
   /** Returns why an application that has answered does not pass, or null. */
   async judge(): Promise<Reason | null> {
     await delay(settleMs);
-    const why = (await this.#whyEnded(true)) ?? this.#redirected ?? (await this.#dataOfHelpers());
+    const why =
+      (await this.#whyEnded(true)) ??
+      this.#redirected ??
+      (await this.#complaint()) ??
+      (await this.#dataOfHelpers());
     const { reference, dirs } = this.#order.use;
     if (why !== null || dirs.length === 0) return why;
     if (reference === null) {
@@ -107,10 +113,8 @@ export class UnitSteps {
 
   /** Returns the last messages of the units, and why the sandbox may be to blame. */
   async explainFailure(): Promise<{ messages: readonly string[]; doubt: string | null }> {
-    const { around, use, hasPassed } = this.#order;
-    const units = (await withWorkers(use.units, [])).map(({ id }) => `--unit=${id}`);
-    const args = [...units, '--lines=20', '--output=cat', '--no-pager', '--quiet'];
-    const { stdout } = await execute('journalctl', args, { timeout: 20_000 });
+    const { around, hasPassed } = this.#order;
+    const stdout = await this.#journal('--lines=20');
     const messages = stdout.match(/^.{1,300}/gm) ?? [];
     if (hasPassed) return { messages, doubt: null };
     const [sought] = await soughtAddresses();
@@ -121,11 +125,36 @@ export class UnitSteps {
     };
   }
 
+  async #journal(...filters: readonly string[]): Promise<string> {
+    const units = (await withWorkers(this.#order.use.units, [])).map(({ id }) => `--unit=${id}`);
+    const args = [...units, ...filters, '--output=cat', '--no-pager', '--quiet'];
+    return (await execute('journalctl', args, { timeout: 20_000 })).stdout;
+  }
+
+  /** An application may skip a broken file and run without it, as a name server does with a zone. */
+  async #complaint(): Promise<Reason | null> {
+    if (this.#changed.length === 0) return null;
+    const errors = [
+      ...(await this.#journal('--lines=1000', '--priority=err')).split('\n'),
+      // What a program merely prints has no priority.
+      ...(await this.#journal('--lines=1000')).split('\n').filter((line) => errorWord.test(line)),
+    ];
+    for (const line of errors) {
+      const words = line.match(/[\w./@+-]*\w/g) ?? [];
+      const isNamed = (path: string): boolean =>
+        words.some((word) => /[./]/.test(word) && (word === path || path.endsWith(`/${word}`)));
+      const path = this.#changed.find(isNamed);
+      if (path !== undefined) return reason('HF-DRILL-020', { path, reason: line.slice(0, 300) });
+    }
+    return null;
+  }
+
   /** The primary's files have the same change, so only the former settings show what it moves. */
   async #apply(candidate: string): Promise<void> {
     const { configuration, reference, dirs } = this.#order.use;
     const before = { files: reference?.files ?? [], settings: pathSettings(configuration) };
     await applyCandidate(candidate);
+    this.#changed = readCandidate(candidate).changes.map(({ path }) => path);
     const copy = copyAt(dirs);
     const moved = redirectedSetting(
       before,
@@ -151,7 +180,8 @@ export class UnitSteps {
 
   async #whyEnded(isFinal: boolean): Promise<Reason | null> {
     const { units: names } = this.#order.use;
-    const all = await withWorkers(names, ['SubState', 'Type', 'NRestarts', 'TriggeredBy']);
+    const properties = ['SubState', 'Type', 'NRestarts', 'TriggeredBy', 'ExecMainStatus'];
+    const all = await withWorkers(names, properties);
     const ended = all.filter(({ id, field }) => {
       if (field('ActiveState') === 'failed' || Number(field('NRestarts')) > restartsMax)
         return true;
@@ -166,6 +196,9 @@ export class UnitSteps {
       const hasEnded = (name: string): boolean => ended.some(({ id }) => id === name);
       return hasEnded(unit.id) || (workers.length > 0 && workers.every(hasEnded));
     });
-    return found === undefined ? null : reason('HF-DRILL-006', { reason: `${found.id} has ended` });
+    if (found === undefined) return null;
+    const status = Number(found.field('ExecMainStatus'));
+    const how = status > 0 ? ` with status ${status}` : '';
+    return reason('HF-DRILL-006', { reason: `${found.id} has ended${how}` });
   }
 }

@@ -8,6 +8,7 @@ import { spool } from '../jobs/cron-files.ts';
 import { CronJobs } from '../jobs/cron-jobs.ts';
 import { findJobs, packagedJobs, runsCron } from '../jobs/find.ts';
 import type { Scope } from '../jobs/scope.ts';
+import { type BackendSearch, backendsOf } from './backends.ts';
 import type { FilesOrder } from './files.ts';
 import { namedAfter, nameLibrary } from './host-name.ts';
 import { isWithin, textOf } from './places.ts';
@@ -16,8 +17,9 @@ import { socketOwners } from './socket-owners.ts';
 /** `units` are the full names, with those of the workers. */
 type Order = Pick<
   FilesOrder,
-  'module' | 'role' | 'state' | 'units' | 'dirs' | 'ignored' | 'compared'
->;
+  'module' | 'role' | 'state' | 'units' | 'dirs' | 'ignored' | 'compared' | 'foreign'
+> &
+  Pick<BackendSearch, 'configuration'>;
 
 export async function inspectAttachments(order: Order): Promise<RiskFinding[]> {
   const { module, role, state } = order;
@@ -49,7 +51,10 @@ async function newcomers(order: Order, scope: Scope): Promise<Reason[]> {
     ...found.cronFiles.flatMap((path) => (shipped.includes(path) ? { unit: path, path } : [])),
     ...(await socketOwners(dirs, scope.ignored)),
   ];
+  const settled = [...dirs, ...scope.ignored, ...order.foreign];
+  const backends = await backendsOf({ ...order, users: scope.users, settled });
   return [
+    ...backends.map((one) => reason('HF-RISK-138', { module, ...one })),
     ...others
       .filter(({ unit }) => !units.includes(unit))
       .map((one) => reason('HF-RISK-131', { module, ...one })),

@@ -67,10 +67,11 @@ export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
   const writes = role === 'serving' && dirs.length > 0 ? findWrites(scope, app, known.writes) : [];
   const usage = order.observed && usageOf(order.observed, writes);
   const equal = usage && keptEqualBy(order, usage.learned);
+  const configuration = equal?.paths ?? order.compared;
   const shortages = [...dirs, order.state].flatMap((dir) => shortagesAt(dir, mounts, order));
   const findings = [
     ...units.lacks.map((lack) => ({ reason: lack, blocksSwap: role === 'standby' })),
-    ...(await inspectAttachments({ ...order, dirs, units: units.names })),
+    ...(await inspectAttachments({ ...app, dirs, configuration })),
     ...shortages,
     ...unwritableState(order),
     ...mountsInside(scope, mounts),
@@ -86,7 +87,7 @@ export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
   const traits = [...units.traits];
   // The configuration that is in force is compared by its signature, and replicated files by `verify`.
   const ignored = [...(equal ?? order).ignored, ...dirs, join(root, 'conf/userconfig.xml')];
-  for (const label of ['bin', 'conf', ...(equal?.paths ?? order.compared)]) {
+  for (const label of ['bin', 'conf', ...configuration]) {
     const path = label.startsWith('/') ? label : join(root, label);
     const found = traitsOfPath(path, label, ignored, key, usage && treeEntriesMax);
     if (found !== null) traits.push(...found);
@@ -101,7 +102,7 @@ export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
     findings,
     traits,
     usage,
-    stocks: usage && loginStocks(usage.entries),
+    stocks: usage && loginStocks(usage.entries, order.dirs),
     known: {
       links: escapes.map(({ link }) => link),
       writes,

@@ -12,7 +12,7 @@ const identity = anyOf(String.raw`
   /(?:etc|var/lib)/holdfast(?:-witness)? /var/lib/(?:dbus|systemd) /(?:root|home/[^/]+)/\.ssh /boot`);
 
 const system = anyOf(String.raw`
-  /etc/(?:localtime|timezone|environment|profile|profile\.d|bash\.bashrc|shells|motd|networks)
+  /etc/(?:localtime|timezone|environment|profile|profile\.d|bash\.bashrc|motd|networks)
   /etc/(?:nsswitch|host|gai|locale|ld\.so)\.conf /etc/(?:default/locale|locale\.gen|login\.defs)
   /etc/(?:pam\.d/common-[^/]*|selinux|apt|dpkg|rc.\.d|os-release|debian_version)
   /etc/systemd/(?:\w+\.conf|system/[^/]*\.(?:wants|requires)) /root/\.(?:profile|bashrc)
@@ -28,7 +28,7 @@ const generated = anyOf(String.raw`
 
 /** These directories are shared by many programs, but one below them may belong to an application. */
 const shared =
-  /^\/(?:etc|opt|mnt|media|root|tmp|usr(?:\/(?:local|lib|share))?|var(?:\/(?:cache|lib|lib\/(?:private|misc)|local|log|opt|spool|tmp))?)?$/;
+  /^\/(?:etc|opt|mnt|media|root|tmp|usr(?:\/(?:local|lib|share))?|var(?:\/(?:cache|lib|lib\/private|local|log|opt|spool|tmp))?)?$/;
 const ofSystem =
   /^\/(?:boot|dev|proc|run|sys|(?:usr\/)?(?:s?bin|lib\/(?:modules|systemd))|etc\/(?:network|ssh|systemd)|var\/lib\/(?:apt|dpkg|systemd))(?:\/|$)/;
 

@@ -4,6 +4,7 @@ import { dirname, join, resolve } from 'node:path';
 import type { FileRule, KeptEqual } from '../../contract/observation.ts';
 import { type AccessLog, parseAccessLog } from '../../native/observer.ts';
 import { isDisposable, isWithin, orNull, textOf } from '../inspection/places.ts';
+import { textsOf } from '../inspection/samples.ts';
 import { keptEqualBy, merged, outermostOf, type Settings, stepsTo } from './learned.ts';
 import { Packages, plainName } from './packages.ts';
 import { isCommonFolder, isGenerated, isIdentity, isOfSystem, treeOf } from './rules.ts';
@@ -112,8 +113,12 @@ function sourceOf(path: string): string {
 
 function ofReads({ reads }: AccessLog, data: readonly string[], order: UsageOrder, dpkg: Packages) {
   const unsettled = [...reads.keys()].filter((path) => byName(path, order) === null);
-  const owners = dpkg.ownersOf(unsettled.map(withoutStar));
-  const packages = new Set<string>();
+  const owners = dpkg.ownersOf([...unsettled.map(withoutStar), ...order.dirs]);
+  // A package that alone provides a replicated directory probably has the code for that data.
+  const providers = order.dirs
+    .map((dir) => owners.get(dir) ?? [])
+    .filter(({ length }) => length === 1);
+  const packages = new Set(providers.flat().map(plainName));
   const entryOf = (read: string): Entry[] => {
     const named = byName(read, order);
     if (named !== null) return [named];
@@ -144,6 +149,15 @@ function ofReads({ reads }: AccessLog, data: readonly string[], order: UsageOrde
   return { entries, packages: [...packages] };
 }
 
+/** Returns the administrator's own files that settings name. They may be read only on demand. */
+function namedIn(files: readonly string[], isSettled: (path: string) => boolean, dpkg: Packages) {
+  const named = [...textsOf(files)]
+    .flatMap(([, text]) => text.match(/(?<![\w./])\/(?:etc|var\/www)\/[\w./@+-]+/g) ?? [])
+    .map((path) => resolve(path))
+    .filter((path) => !isSettled(path) && !isCommonFolder(path) && existsSync(path));
+  return [...dpkg.ownersOf(named)].flatMap(([path, owners]) => (owners.length > 0 ? [] : path));
+}
+
 /** Returns those of the paths that still exist, with their directory in the place of many files. */
 function gathered(paths: readonly string[]): string[] {
   const present = [...new Set(paths)].filter((path) => statOf(path) !== null);
@@ -163,7 +177,16 @@ export function usageOf(order: UsageOrder, open: readonly string[], dpkg = new P
   const data = outermostOf(pathsWith(writes, 'written', 'stray'));
   const { entries: reads, packages } = ofReads(log, data, order, dpkg);
   const known = order.learned.paths;
-  const paths = gathered(pathsWith(reads, 'read')).filter((path) => !isWithin(path, known));
+  const used = [...new Set(pathsWith(reads, 'read', 'compared'))];
+  const named = namedIn(
+    [...log.reads.keys()].filter((path) => path.startsWith('/etc/') && isWithin(path, used)),
+    (path) =>
+      byName(path, order) !== null || isWithin(path, [...order.compared, ...known, ...data]),
+    dpkg,
+  );
+  const paths = gathered([...pathsWith(reads, 'read'), ...named]).filter(
+    (path) => !isWithin(path, known),
+  );
   // The list only grows, but what has been ignored or replicated since makes room on it.
   const settled = [...order.dirs, ...order.ignored];
   const counted = known.filter((path) => !isWithin(path, settled));

@@ -3,7 +3,7 @@ import type { ClusterNode, ModuleConfig } from '../../config/model.ts';
 import { probeOf } from '../../config/probe.ts';
 import type { Service, ServicePort, Socket } from '../../core/checks/services.ts';
 import type { Observation, Round } from '../../core/path/types.ts';
-import { listeningSockets } from '../../system/sockets.ts';
+import { isEphemeral, listeningSockets } from '../../system/sockets.ts';
 import type { ServedVip } from '../network/served-vips.ts';
 import type { NodeContext } from '../node-parts.ts';
 import { runningServices } from '../watch/discovery.ts';
@@ -12,7 +12,7 @@ import { blind, Probe } from './observer.ts';
 import { type ProbeOrder, ProbeOrders } from './orders.ts';
 import { pingRouters } from './routers.ts';
 import { Surroundings } from './surroundings.ts';
-import { applicationPorts, chosenFrom, serviceNames } from './targets.ts';
+import { applicationPorts, serviceNames } from './targets.ts';
 
 export interface NetworkPorts
   extends Pick<NodeContext, 'me' | 'nowMs' | 'cluster' | 'channel' | 'fabric' | 'module'> {
@@ -63,7 +63,7 @@ export class ProbeNetwork {
   async applicationPorts(config: ModuleConfig): Promise<readonly ServicePort[]> {
     const names = serviceNames(config);
     if (names.length === 0) return [];
-    const fixed = (await this.listeners(false)).filter(({ port }) => port < chosenFrom);
+    const fixed = (await this.listeners(false)).filter(({ port }) => !isEphemeral(port));
     const key = fixed.map(({ inode }) => inode).join();
     if (this.#services?.key !== key)
       this.#services = { key, value: runningServices().catch(() => []) };

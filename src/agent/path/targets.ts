@@ -3,6 +3,7 @@ import type { CheckConfig, ModuleConfig, ReadyConfig } from '../../config/model.
 import type { Service, ServicePort, Socket } from '../../core/checks/services.ts';
 import { fullUnitName } from '../../core/checks/unit-properties.ts';
 import { pingPort } from '../../core/path/types.ts';
+import { isEphemeral } from '../../system/sockets.ts';
 import { listedUnits } from '../app/listed-units.ts';
 import type { ProbeRequest } from './orders.ts';
 
@@ -79,16 +80,13 @@ export function serviceNames(config: ModuleConfig): readonly string[] {
   return mainPort(config) > 0 ? [] : [...words, ...listedUnits(config)];
 }
 
-/** From here on, the kernel chooses ports, which differ after each start. */
-export const chosenFrom = 32_768;
-
 export function applicationPorts(names: readonly string[], services: readonly Service[]) {
   const isNamed = ({ unit, aliases, main }: Service): boolean =>
     names.some((name) => name === main.name || [unit, ...aliases].includes(fullUnitName(name)));
   return services
     .filter(isNamed)
     .flatMap(({ ports }) => ports)
-    .filter(({ port, addrs }) => port < chosenFrom && !addrs.every(isLocal));
+    .filter(({ port, addrs }) => !isEphemeral(port) && !addrs.every(isLocal));
 }
 
 /** Returns whether clients are known to use UDP. */

@@ -5,6 +5,7 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import type { KeptEqual } from '../../contract/observation.ts';
 import type { Stock } from '../../contract/protection.ts';
 import { execute } from '../../system/spawn.ts';
+import { residentsOf } from '../observation/logins.ts';
 import { Packages } from '../observation/packages.ts';
 import { type Account, AccountDatabase, type AccountKind, type WantedAccount } from './accounts.ts';
 import type { Side } from './compare.ts';
@@ -97,11 +98,8 @@ async function wantedAccounts(
   // Numbers matter only to replicated files.
   await want('user', [...running, ...owners.user], scope.dirs.length > 0);
   await want('group', [...units.groups, ...owners.group], scope.dirs.length > 0);
-  await want(
-    'user',
-    entries.map(({ user }) => user),
-    false,
-  );
+  const residents = residentsOf(scope.dirs).map(({ name }) => name);
+  await want('user', [...entries.map(({ user }) => user), ...residents], false);
   await want(
     'group',
     [...entries.map(({ group }) => group), ...units.otherGroups, ...joined],
@@ -129,7 +127,8 @@ export async function takeSnapshot({ folder, scope, naming, isFirst }: SnapshotO
   for (const path of [...scope.paths, ...units.files]) tree.follow(path);
   // A unit needs its working directory even if each server keeps its own files there.
   const folders = new Tree(scope.dirs);
-  for (const path of units.folders) folders.follow(path, 'needed');
+  const homes = residentsOf(scope.dirs).map(({ home }) => home);
+  for (const path of [...units.folders, ...homes]) folders.follow(path, 'needed');
   for (const path of folders.found.keys()) {
     const isFolder = statSync(path, { throwIfNoEntry: false })?.isDirectory();
     if (isFolder && !tree.found.has(path)) tree.found.set(path, 'needed');
@@ -146,8 +145,9 @@ export async function takeSnapshot({ folder, scope, naming, isFirst }: SnapshotO
     accounts: accounts.known,
     software: await softwareOf([...scope.packages, ...names], units.locales, scope.stocks),
   };
-  const watched = Object.keys(files).filter(
-    (path) => path.startsWith('/etc/') && files[path]?.role !== 'needed',
-  );
+  // A root may not exist yet, like a unit's first drop-in, and a directory may still be empty.
+  const watched = [...new Set([...tree.roots, ...Object.keys(files)])]
+    .filter((path) => path.startsWith('/etc/') && files[path]?.role !== 'needed')
+    .flatMap((path) => (files[path]?.kind === 'directory' ? [path, `${path}/.`] : path));
   return { packed: pack(snapshot), watched: watched.slice(0, watchedMax) };
 }

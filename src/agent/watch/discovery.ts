@@ -129,8 +129,10 @@ async function socketsOf(root: string): Promise<Map<number, Socket>> {
   const all = await listeningSockets(['tcp', 'udp'], root);
   // Programs also use such UDP sockets to ask others, from ports that the kernel chooses.
   const range = await readOr(join(root, 'proc/sys/net/ipv4/ip_local_port_range'), '32768');
-  const chosen = Number.parseInt(range, 10);
-  const kept = all.filter(({ protocol, port }) => protocol === 'tcp' || port < chosen);
+  const [first = 0, last = 65_535] = range.match(/\d+/g)?.map(Number) ?? [];
+  const kept = all.filter(
+    ({ protocol, port }) => protocol === 'tcp' || port < first || port > last,
+  );
   return new Map(kept.map((socket) => [socket.inode, socket]));
 }
 

@@ -12,6 +12,7 @@ import { HoldfastError } from '../../errors.ts';
 import type { RunningService } from '../../contract/agent.ts';
 import { presetOf, readPresets } from '../../presets/catalogue.ts';
 import type { Request } from '../../presets/preset.ts';
+import { isEphemeral } from '../../system/sockets.ts';
 import type { PortCheck } from './service-module.ts';
 
 export interface PortWishes {
@@ -23,8 +24,6 @@ export interface PortWishes {
 }
 
 const answerMs = 5000;
-/** From this port on, the kernel chooses ports; they differ after each start. */
-const chosenFrom = 32_768;
 const checksMax = 8;
 
 /** These tell what an application without a preset probably speaks. */
@@ -50,7 +49,7 @@ export async function choosePortChecks(
   }
   const wanted =
     wishes.ports === null
-      ? open.filter(({ port }) => port < chosenFrom).slice(0, checksMax)
+      ? open.filter(({ port }) => !isEphemeral(port)).slice(0, checksMax)
       : open.filter(({ port }) => wishes.ports?.includes(port));
   const wish = wishedRequest(wishes);
   const requests = wish ?? presetOf(await readPresets(), service.unit, service.main.name)?.checks;

@@ -9,6 +9,8 @@ export interface Stock {
 
 /** The kind whose names are the users who can log in with a password. */
 export const loginKind = 'a password for the user';
+/** The kind whose names are further sources of users and passwords, such as `ldap`. */
+export const loginSourceKind = 'the source of logins';
 
 export interface StockedServer {
   readonly node: string;

@@ -1,7 +1,7 @@
 /** Decides whether a module would survive the failure of a server. */
 import { covers, traitText, valueText } from './traits.ts';
 import { reason } from '../../messages/reason.ts';
-import { loginKind, unmetNeeds } from './needs.ts';
+import { loginKind, loginSourceKind, unmetNeeds } from './needs.ts';
 import { lacksEvidence, pathRisks } from './path.ts';
 import { downCode, endangering, otherDataCode, reportedBy, risk } from './risks.ts';
 import type { Evidence, JudgedRisk, Judgement, ReportingServer, UnknownServer } from './types.ts';
@@ -190,11 +190,13 @@ function needRisks(servers: readonly ReportingServer[]): JudgedRisk[] {
   const known = servers.flatMap(({ node, inspection, isOutdated }) =>
     inspection?.stocks === undefined || isOutdated ? [] : { node, stocks: inspection.stocks },
   );
-  return unmetNeeds(known).map(({ node, what }) =>
-    what.startsWith(loginKind)
-      ? risk('HF-RISK-108', node, { what }, { isInspected: true })
-      : risk('HF-RISK-068', node, { what }, { blocksSwap: true, isInspected: true }),
-  );
+  return unmetNeeds(known).map(({ node, what }) => {
+    const isInspected = true;
+    if (what.startsWith(loginKind)) return risk('HF-RISK-108', node, { what }, { isInspected });
+    if (what.startsWith(loginSourceKind))
+      return risk('HF-RISK-109', node, { what }, { isInspected });
+    return risk('HF-RISK-068', node, { what }, { blocksSwap: true, isInspected });
+  });
 }
 
 function findingRisks({ node, inspection, isOutdated }: ReportingServer): JudgedRisk[] {

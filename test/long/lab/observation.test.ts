@@ -30,7 +30,7 @@ const shop = `mkdir -p /opt/shop/cgi-bin /etc/acme/live /etc/acme/archive /mnt/q
     'shop',
     ...['DynamicUser=yes', 'StateDirectory=shop', 'ReadWritePaths=/mnt'],
     'ExecStartPre=/bin/cat /etc/acme/live/site.pem',
-    'ExecReload=+/bin/grep -q root /etc/shadow',
+    'ExecReload=+/bin/grep -c root /etc/shadow /etc/shells /etc/pam.d/common-auth',
     'ExecStart=/bin/busybox httpd -f -p 8080 -h /opt/shop',
   )}
   systemctl enable --now shop`;
@@ -63,6 +63,13 @@ describe('observation', {
     await sh(world.standby, 'echo 1 >/etc/lazy.conf');
   });
 
+  test('a folder that a setting names is kept equal before it is read', async () => {
+    await world.onBoth(`mkdir /etc/guests /etc/former
+      printf '%s\\n' 'users=/etc/guests/' '# users=/etc/former' apt=/etc/apt >/etc/lazy.conf`);
+    const rules = await rulesOn();
+    assert.deepEqual([rules['/etc/guests'], rules['/etc/former']], ['read', undefined]);
+  });
+
   test("a service that checks the server's passwords needs its users on the standby", async () => {
     const addUser = 'useradd -u 4711 -p hash plum';
     await sh(world.primary, addUser);
@@ -71,6 +78,12 @@ describe('observation', {
     assert.match(await world.inspected('shop'), /s2 lacks a password for the user plum/);
     await sh(world.standby, addUser);
     assert.doesNotMatch(await world.inspected('shop'), /plum/);
+    assert.equal((await rulesOn())['/etc/shells'], 'read');
+    const addSource = "sed -i '/^passwd:/s/$/ ldap/' /etc/nsswitch.conf";
+    await sh(world.primary, addSource);
+    assert.match(await world.inspected('shop'), /s2 lacks the source of logins ldap/);
+    await sh(world.standby, addSource);
+    assert.doesNotMatch(await world.inspected('shop'), /ldap/);
   });
 
   test('what happens while the agent is replaced is seen too', async () => {

@@ -138,6 +138,28 @@ describe('what moves with a service', { skip: lacksForSystemd('cron') }, () => {
     );
   });
 
+  test('a backend that the configuration names is a risk until it moves too', async () => {
+    await world.onBoth(`useradd -N -u 4105 site; mkdir /etc/site
+      echo 'proxy 127.0.0.1:8106; metrics localhost:8107' >/etc/site/main`);
+    await world.webServer('site', 64_105, 'User=site', 'ConfigurationDirectory=site');
+    await world.webServer('pages', 8106, 'User=site');
+    await world.webServer('gauge', 8107);
+    const output = await world.protect('site', 5);
+    assert.match(output, /checks +port 64105[^]*`holdfast protect site pages.service`/);
+    assert.doesNotMatch(output, /gauge/);
+    assert.match(await said(s1, 'protect site pages.service'), /site is protected/);
+    await sh(s1, 'holdfast swap site');
+    await world.untilServed('10.50.1.5:8106/v', 's1');
+    await sh(s1, 'holdfast unprotect site');
+  });
+
+  test("a directory in the command line is data if the unit's user owns it", async () => {
+    const start = 'ExecStart=/bin/busybox httpd -f -p 8108 -h /mnt/vault';
+    await world.onBoth(`useradd -N -u 4108 vault; install -d -o vault /mnt/vault`);
+    await world.webServer('vault', 8108, 'User=vault', 'ExecStart=', start);
+    assert.match(await world.protect('vault --dry-run', 6), /\/mnt\/vault \(named in the unit\)/);
+  });
+
   test('a UDP service is protected only if it replies from the virtual IP', async () => {
     const echo = (addr: string) =>
       `${unitFile(

@@ -84,6 +84,12 @@ const bugs: readonly PlantedBug[] = [
     test: ['long/lab/sync', 'a failed start'],
     seen: /the former file must be back/,
   },
+  {
+    name: 'a file that the application skips as broken follows',
+    edit: inPrograms('this.#changed.length === 0', 'true'),
+    test: ['long/lab/sync', 'edits follow'],
+    seen: /reports an error in/,
+  },
 ];
 
 describe('planted bugs of sync', { skip: lacksForSystemd() }, () => {

@@ -137,6 +137,18 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
     assert.equal(await sh(s2, 'stat -c %G:%a /etc/shop/main'), 'keys:640');
     await world.untilProtected('shop');
 
+    // Nobody asks for an inspection here, and the next regular one is two minutes away.
+    await sh(
+      s1,
+      `useradd -u 4201 -d /srv/shop/guest -p x guest; cd /etc/systemd/system; mkdir shop.service.d
+      printf '%s\\n' [Service] Nice=3 >shop.service.d/own.conf; systemctl daemon-reload`,
+    );
+    await world.until(async () => assert.equal(await s2.property('shop', 'Nice'), '3'));
+    assert.equal(await sh(s2, 'id -u guest'), '4201');
+    await untilRisk('shop', /a password for the user guest/);
+    await sh(s2, 'usermod -p x guest');
+    await world.untilProtected('shop');
+
     await sh(s1, 'echo mistyped >/etc/shop/main');
     await untilRisk('shop', /fails|has failed/);
     assert.equal(await onStandby(), 'X=hunter2', 'a broken edit must not arrive');
@@ -146,9 +158,14 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
     );
     assert.match(await said(s2, 'sync shop'), /HF-RISK-111/);
 
+    await sh(s1, 'echo "echo Error in /etc/shop/main, line 1." >/etc/shop/main');
+    assert.match(await said(s2, 'sync shop'), /reports an error in \/etc\/shop\/main/);
+    assert.equal(await onStandby(), 'X=hunter2');
+
     await sh(s2, 'echo X=standby >/etc/shop/main');
     await sh(s1, 'echo X=primary >/etc/shop/main');
     await untilRisk('shop', /main was edited on both/);
+    assert.doesNotMatch(await world.inspected('shop'), /the servers differ/);
     await assert.rejects(sh(s2, 'holdfast sync shop'));
     assert.equal(await onStandby(), 'X=standby');
     const synced = JSON.parse(await sh(s2, 'holdfast sync shop --overwrite --json')) as Synced;
