@@ -43,4 +43,8 @@ export const observationErrors = {
     sentence: 'the application uses PAM, and {node} lacks {what}',
     hint: 'Holdfast does not copy the settings for logins. Make the same change to /etc/nsswitch.conf or /etc/pam.d there. If no client logs in that way, accept this risk.',
   },
+  'HF-RISK-119': {
+    sentence: 'the application reads /etc/hosts, and {node} lacks {what}',
+    hint: 'Add that line to /etc/hosts there. If the application needs none of these entries, run `holdfast protect {module} --ignore /etc/hosts`.',
+  },
 } as const;

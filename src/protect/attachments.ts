@@ -86,7 +86,12 @@ export async function withAttachments(
     packaged: packagedJobs(packages),
     hasCron: await runsCron(),
   };
-  const { timers, used, ...jobs } = await findJobs({ module, units: ids, dirs, scope });
+  const { timers, used, cronFiles, atBoot, foreign } = await findJobs({
+    module,
+    units: ids,
+    dirs,
+    scope,
+  });
   const added = timers.map(({ id }) => id).filter((id) => !ids.includes(id));
   const timed = timers.map(({ service }) => service).filter((id) => !ids.includes(id));
   const unknown = [...working, ...(await readUnits(timed))].filter(
@@ -101,7 +106,7 @@ export async function withAttachments(
     // A timer that somebody has stopped is no reason to restart the application.
     onDemand: [...app.onDemand, ...added],
     compared: unique([...compared, ...used]),
-    attachments: { ...jobs, naming, masks, scope: { ...scope, hostName } },
+    attachments: { cronFiles, atBoot, foreign, naming, masks, scope: { ...scope, hostName } },
   };
 }
 

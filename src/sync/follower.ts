@@ -30,7 +30,11 @@ interface Followed {
   restsUntilMs: number;
   /** The outcome that the last inspection has included. */
   shown: string;
-  refused: { readonly id: string; readonly why: HoldfastError; readonly untilMs: number } | null;
+  refused: {
+    readonly attempt: string;
+    readonly why: HoldfastError;
+    readonly untilMs: number;
+  } | null;
 }
 
 const nothing: Outcome = { findings: [], equivalent: [] };
@@ -214,7 +218,9 @@ export class Follower {
     );
     const obstacle = obstacles[0]?.message ?? numbers;
     if (obstacle !== undefined) return report(why('HF-RISK-116', obstacle));
-    if (followed.refused?.id !== id) followed.refused = null;
+    // A change may succeed with other settings of the module, such as a further directory.
+    const attempt = `${id} ${configOf(this.#parts, subject.module)?.signature}`;
+    if (followed.refused?.attempt !== attempt) followed.refused = null;
     if (id === null) return report();
     const { refused } = followed;
     if (refused !== null && performance.now() < refused.untilMs) return report(refused.why);
@@ -231,12 +237,12 @@ export class Follower {
         applied.reason,
       );
       const pauseMs = applied.outcome === 'postponed' ? restMs.following : retryMs;
-      followed.refused = { id, why: error, untilMs: performance.now() + pauseMs };
+      followed.refused = { attempt, why: error, untilMs: performance.now() + pauseMs };
       report(error);
     } else {
       // Something on the standby may undo the change, and must not cause endless rehearsals.
       const error = why('HF-RISK-116', 'they have been made, but have not lasted');
-      followed.refused = { id, why: error, untilMs: performance.now() + retryMs };
+      followed.refused = { attempt, why: error, untilMs: performance.now() + retryMs };
       report();
     }
     return true;

@@ -7,6 +7,7 @@ import { readUnits } from '../../system/units.ts';
 import { spool } from '../jobs/cron-files.ts';
 import { CronJobs } from '../jobs/cron-jobs.ts';
 import { findJobs, packagedJobs, runsCron } from '../jobs/find.ts';
+import { inputsOf } from '../jobs/inputs.ts';
 import type { Scope } from '../jobs/scope.ts';
 import { type BackendSearch, backendsOf } from './backends.ts';
 import type { FilesOrder } from './files.ts';
@@ -21,17 +22,22 @@ type Order = Pick<
 > &
   Pick<BackendSearch, 'configuration'>;
 
-export async function inspectAttachments(order: Order): Promise<RiskFinding[]> {
+/** Also returns the files that the jobs will read. */
+export async function inspectAttachments(
+  order: Order,
+): Promise<{ findings: RiskFinding[]; inputs: string[] }> {
   const { module, role, state } = order;
   const jobs = role === 'idle' ? null : await CronJobs.open(state, module);
-  if (jobs === null) return [];
+  if (jobs === null) return { findings: [], inputs: [] };
   const scope = { ...jobs.scope, ignored: [...jobs.scope.ignored, ...order.ignored] };
+  const found = role === 'serving' ? await newcomers(order, scope) : null;
   const reasons = [
     ...(await jobs.changed()).map((path) => reason('HF-RISK-130', { module, path })),
-    ...(role === 'serving' ? await newcomers(order, scope) : await cronFaults(module, jobs)),
+    ...(found?.reasons ?? (await cronFaults(module, jobs))),
     ...(await nameFaults(order, scope)),
   ];
-  return reasons.map((why) => ({ reason: why, blocksSwap: false }));
+  const findings = reasons.map((why) => ({ reason: why, blocksSwap: false }));
+  return { findings, inputs: found?.inputs ?? [] };
 }
 
 async function cronFaults(module: string, jobs: CronJobs): Promise<Reason[]> {
@@ -41,7 +47,7 @@ async function cronFaults(module: string, jobs: CronJobs): Promise<Reason[]> {
   return isNeeded && !(await runsCron()) ? [reason('HF-RISK-133', { module })] : [];
 }
 
-async function newcomers(order: Order, scope: Scope): Promise<Reason[]> {
+async function newcomers(order: Order, scope: Scope) {
   const { module, units, dirs, compared } = order;
   const packaged = packagedJobs(scope.packages);
   const found = await findJobs({ module, units, dirs, scope: { ...scope, packaged } });
@@ -53,7 +59,7 @@ async function newcomers(order: Order, scope: Scope): Promise<Reason[]> {
   ];
   const settled = [...dirs, ...scope.ignored, ...order.foreign];
   const backends = await backendsOf({ ...order, users: scope.users, settled });
-  return [
+  const reasons = [
     ...backends.map((one) => reason('HF-RISK-138', { module, ...one })),
     ...others
       .filter(({ unit }) => !units.includes(unit))
@@ -63,6 +69,7 @@ async function newcomers(order: Order, scope: Scope): Promise<Reason[]> {
       .filter((path) => !isWithin(path, compared))
       .map((path) => reason('HF-RISK-132', { module, path })),
   ];
+  return { reasons, inputs: inputsOf(found.commands, found.used) };
 }
 
 async function nameFaults({ module, role, units, dirs }: Order, scope: Scope): Promise<Reason[]> {

@@ -5,6 +5,7 @@ import type { RiskFinding, Stock, Trait } from '../../contract/protection.ts';
 import { isSameReason, type Reason, reason } from '../../messages/reason.ts';
 import { inspectAttachments } from './attachments.ts';
 import { quoted } from '../../system/shell-word.ts';
+import { hostStocks } from '../observation/hosts.ts';
 import { keptEqualBy } from '../observation/learned.ts';
 import { loginStocks } from '../observation/logins.ts';
 import { type Usage, type UsageOrder, usageOf } from '../observation/usage.ts';
@@ -65,13 +66,15 @@ export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
   const escapes = links?.escapes ?? [];
   const app = { ...order, units: units.names };
   const writes = role === 'serving' && dirs.length > 0 ? findWrites(scope, app, known.writes) : [];
-  const usage = order.observed && usageOf(order.observed, writes);
+  const { observed } = order;
+  const configuration = observed ? keptEqualBy(order, observed.learned).paths : order.compared;
+  const attached = await inspectAttachments({ ...app, dirs, configuration });
+  const usage = observed && usageOf({ ...observed, expected: attached.inputs }, writes);
   const equal = usage && keptEqualBy(order, usage.learned);
-  const configuration = equal?.paths ?? order.compared;
   const shortages = [...dirs, order.state].flatMap((dir) => shortagesAt(dir, mounts, order));
   const findings = [
     ...units.lacks.map((lack) => ({ reason: lack, blocksSwap: role === 'standby' })),
-    ...(await inspectAttachments({ ...app, dirs, configuration })),
+    ...attached.findings,
     ...shortages,
     ...unwritableState(order),
     ...mountsInside(scope, mounts),
@@ -87,7 +90,7 @@ export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
   const traits = [...units.traits];
   // The configuration that is in force is compared by its signature, and replicated files by `verify`.
   const ignored = [...(equal ?? order).ignored, ...dirs, join(root, 'conf/userconfig.xml')];
-  for (const label of ['bin', 'conf', ...configuration]) {
+  for (const label of ['bin', 'conf', ...(equal?.paths ?? order.compared)]) {
     const path = label.startsWith('/') ? label : join(root, label);
     const found = traitsOfPath(path, label, ignored, key, usage && treeEntriesMax);
     if (found !== null) traits.push(...found);
@@ -102,7 +105,10 @@ export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
     findings,
     traits,
     usage,
-    stocks: usage && loginStocks(usage.entries, order.dirs),
+    stocks: usage && [
+      ...loginStocks(usage.entries, order.dirs),
+      ...hostStocks(usage.entries, observed?.servers ?? []),
+    ],
     known: {
       links: escapes.map(({ link }) => link),
       writes,

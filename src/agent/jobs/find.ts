@@ -129,6 +129,7 @@ export async function findJobs(subject: Subject) {
     cronFiles: placesOf(ours).filter((place) => place.startsWith('/')),
     /** The files that the other server needs to run the jobs. */
     used: [...new Set(used)].filter((path) => !isWithin(path, [...dirs, ...scope.ignored])),
+    commands: ours.map(({ text }) => text),
     /** The jobs of others, usually root, that mention one of the directories. */
     foreign: placesOf(counted.filter(({ isOurs, text }) => !isOurs && touches(text))),
   };

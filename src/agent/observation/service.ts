@@ -72,7 +72,7 @@ export class Observation implements ObservationCommands {
 
   /** Returns what a subprocess needs to judge all that has been seen until now. */
   async prepare(hosted: Hosted) {
-    const { paths: own, modules } = this.#ports;
+    const { paths: own, modules, cluster } = this.#ports;
     const isOn = isObserved(hosted.config);
     const state = isOn ? await this.#recorder.update(hosted.config) : { hook: null, failure: null };
     const order: UsageOrder = {
@@ -81,6 +81,7 @@ export class Observation implements ObservationCommands {
       foreign: [...modules()].flatMap(([, one]) =>
         one === hosted ? [] : replicatedDirsOf(one.config),
       ),
+      servers: cluster().lans.flatMap(({ nodes }) => nodes.map(({ laddr }) => laddr)),
       own: [own.etc, own.state, own.log, join(packageRoot, '.')],
       learned: isOn ? (await this.#storeOf(hosted)).value : nothingLearned,
     };

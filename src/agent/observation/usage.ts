@@ -17,6 +17,10 @@ export interface UsageOrder extends Settings {
   /** The folders of Holdfast. */
   readonly own: readonly string[];
   readonly learned: KeptEqual;
+  /** Further files that count as read. */
+  readonly expected?: readonly string[];
+  /** The addresses of the cluster's servers. */
+  readonly servers?: readonly string[];
 }
 
 export interface Entry {
@@ -111,7 +115,12 @@ function sourceOf(path: string): string {
   return source !== path && statOf(source)?.isFile() ? source : path;
 }
 
-function ofReads({ reads }: AccessLog, data: readonly string[], order: UsageOrder, dpkg: Packages) {
+function ofReads(
+  reads: AccessLog['reads'],
+  data: readonly string[],
+  order: UsageOrder,
+  dpkg: Packages,
+) {
   const unsettled = [...reads.keys()].filter((path) => byName(path, order) === null);
   const owners = dpkg.ownersOf([...unsettled.map(withoutStar), ...order.dirs]);
   // A package that alone provides a replicated directory probably has the code for that data.
@@ -175,7 +184,13 @@ export function usageOf(order: UsageOrder, open: readonly string[], dpkg = new P
   const log = parseAccessLog(textOf(order.log));
   const writes = [...log.writes, ...open].flatMap((path) => byName(path, order) ?? ofWrite(path));
   const data = outermostOf(pathsWith(writes, 'written', 'stray'));
-  const { entries: reads, packages } = ofReads(log, data, order, dpkg);
+  const expected = (order.expected ?? []).map((path) => [path, []] as const);
+  const { entries: reads, packages } = ofReads(
+    new Map([...expected, ...log.reads]),
+    data,
+    order,
+    dpkg,
+  );
   const known = order.learned.paths;
   const used = [...new Set(pathsWith(reads, 'read', 'compared'))];
   const named = namedIn(
@@ -205,7 +220,8 @@ export function usageOf(order: UsageOrder, open: readonly string[], dpkg = new P
     ...each('read', keptEqualBy(order, learned).paths.slice(order.compared.length)),
     ...each('tooMany', excess === undefined ? [] : [dirname(excess)]),
     ...writes.filter(({ path, rule }) => rule !== 'written' || data.includes(path)),
-    ...reads.filter(({ rule }) => rule !== 'read'),
+    // Python has byte code in every folder, which would fill the list.
+    ...reads.filter(({ path, rule }) => rule !== 'read' && !path.endsWith('/__pycache__')),
   ];
   return {
     entries: [...new Map(entries.map((one) => [one.rule + one.path, one])).values()],

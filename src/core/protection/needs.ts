@@ -11,6 +11,8 @@ export interface Stock {
 export const loginKind = 'a password for the user';
 /** The kind whose names are further sources of users and passwords, such as `ldap`. */
 export const loginSourceKind = 'the source of logins';
+/** The kind whose names are addresses with their host names, from /etc/hosts. */
+export const hostKind = 'the hosts entry';
 
 export interface StockedServer {
   readonly node: string;

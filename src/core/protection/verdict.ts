@@ -1,7 +1,7 @@
 /** Decides whether a module would survive the failure of a server. */
 import { covers, traitText, valueText } from './traits.ts';
 import { reason } from '../../messages/reason.ts';
-import { loginKind, loginSourceKind, unmetNeeds } from './needs.ts';
+import { hostKind, loginKind, loginSourceKind, unmetNeeds } from './needs.ts';
 import { lacksEvidence, pathRisks } from './path.ts';
 import { downCode, endangering, otherDataCode, reportedBy, risk } from './risks.ts';
 import type { Evidence, JudgedRisk, Judgement, ReportingServer, UnknownServer } from './types.ts';
@@ -185,17 +185,21 @@ function inspectionRisks(server: ReportingServer): JudgedRisk[] {
   return [];
 }
 
+/** The application may well do without these, so they do not block a swap. */
+const possibleNeeds = {
+  [loginKind]: 'HF-RISK-108',
+  [loginSourceKind]: 'HF-RISK-109',
+  [hostKind]: 'HF-RISK-119',
+};
+
 /** Returns a risk for each thing that one server needs and another lacks. */
 function needRisks(servers: readonly ReportingServer[]): JudgedRisk[] {
   const known = servers.flatMap(({ node, inspection, isOutdated }) =>
     inspection?.stocks === undefined || isOutdated ? [] : { node, stocks: inspection.stocks },
   );
   return unmetNeeds(known).map(({ node, what }) => {
-    const isInspected = true;
-    if (what.startsWith(loginKind)) return risk('HF-RISK-108', node, { what }, { isInspected });
-    if (what.startsWith(loginSourceKind))
-      return risk('HF-RISK-109', node, { what }, { isInspected });
-    return risk('HF-RISK-068', node, { what }, { blocksSwap: true, isInspected });
+    const code = Object.entries(possibleNeeds).find(([kind]) => what.startsWith(kind))?.[1];
+    return risk(code ?? 'HF-RISK-068', node, { what }, { blocksSwap: !code, isInspected: true });
   });
 }
 

@@ -30,7 +30,7 @@ const shop = `mkdir -p /opt/shop/cgi-bin /etc/acme/live /etc/acme/archive /mnt/q
     'shop',
     ...['DynamicUser=yes', 'StateDirectory=shop', 'ReadWritePaths=/mnt'],
     'ExecStartPre=/bin/cat /etc/acme/live/site.pem',
-    'ExecReload=+/bin/grep -c root /etc/shadow /etc/shells /etc/pam.d/common-auth',
+    'ExecReload=+/bin/grep -c root /etc/shadow /etc/hosts /etc/shells /etc/pam.d/common-auth',
     'ExecStart=/bin/busybox httpd -f -p 8080 -h /opt/shop',
   )}
   systemctl enable --now shop`;
@@ -84,6 +84,16 @@ describe('observation', {
     assert.match(await world.inspected('shop'), /s2 lacks the source of logins ldap/);
     await sh(world.standby, addSource);
     assert.doesNotMatch(await world.inspected('shop'), /ldap/);
+  });
+
+  test('the standby needs the entries of /etc/hosts, apart from those of the servers', async () => {
+    await sh(
+      world.primary,
+      `printf '%s\\n' '10.9.0.1 Printer # hall' '10.50.0.2 twin' >>/etc/hosts`,
+    );
+    assert.match(await world.inspected('shop'), /s2 lacks the hosts entry "10.9.0.1 printer"/);
+    await sh(world.standby, 'echo " 10.9.0.1  laser printer" >>/etc/hosts');
+    assert.doesNotMatch(await world.inspected('shop'), /hosts entry/);
   });
 
   test('what happens while the agent is replaced is seen too', async () => {

@@ -72,7 +72,8 @@ describe('what moves with a service', { skip: lacksForSystemd('cron') }, () => {
       s1,
       `printf '%s\\n' [Service] User=press ExecStart=/usr/local/bin/fold-up >/etc/systemd/system/fold.service
       ${unitFile('fold.timer', '[Timer]', 'OnCalendar=yearly')}
-      cp /bin/true /usr/local/bin/fold-up; systemctl enable --now fold.timer`,
+      printf '%s\\n' '#!/bin/sh -e' '. /etc/fold' 'echo | xz >/dev/null' >/usr/local/bin/fold-up
+      chmod +x /usr/local/bin/fold-up; touch /etc/fold; systemctl enable --now fold.timer`,
     );
     const risks = await world.inspected('press');
     for (const one of [/crontabs\/press have changed/, /fold.timer works/, /uses \S+fold-up/])
@@ -82,6 +83,7 @@ describe('what moves with a service', { skip: lacksForSystemd('cron') }, () => {
     assert.equal(await s1.property('press', 'MainPID'), pid);
     assert.equal(await stateOf(s2, 'fold.timer'), 'disabled inactive');
     await sh(s2, 'systemctl start fold');
+    assert.match(await said(s1, 'files press --json'), /"\/etc\/fold"[^]*"xz-utils"/);
 
     assert.match(await said(s1, 'unprotect press'), /runs on s1/);
     assert.equal(await sh(s1, 'crontab -u press -l'), '@yearly echo first\n@yearly echo later');

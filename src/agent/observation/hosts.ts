@@ -1,0 +1,32 @@
+/** /etc/hosts belongs to each server, but its entries for other machines serve the application. */
+import { networkInterfaces } from 'node:os';
+import { hostKind, type Stock } from '../../core/protection/needs.ts';
+import { textOf } from '../inspection/places.ts';
+import type { Entry } from './usage.ts';
+
+const hosts = '/etc/hosts';
+/** The entries travel with each report. */
+const entriesMax = 500;
+const special = /^(?:127\.|0\.0\.0\.0$|::1?$|f[ef]0\d::)/;
+
+/** Returns each name with its address, unless that is special or one of `own`. */
+function hostEntries(text: string, own: readonly string[]): string[] {
+  const lines = text.toLowerCase().replace(/#.*/g, '').split('\n');
+  const entries = lines.flatMap((line) => {
+    const [addr = '', ...names] = line.trim().split(/\s+/);
+    return special.test(addr) || own.includes(addr) ? [] : names.map((name) => `"${addr} ${name}"`);
+  });
+  return [...new Set(entries)].sort().slice(0, entriesMax);
+}
+
+/** `servers` are the addresses of the cluster's servers. */
+export function hostStocks(used: readonly Entry[], servers: readonly string[]): Stock[] {
+  const text = textOf(hosts);
+  const has = { word: 'has', kind: hostKind, names: hostEntries(text, servers) } as const;
+  if (!used.some(({ path, rule }) => path === hosts && rule === 'identity')) return [has];
+  const own = Object.values(networkInterfaces()).flatMap((all = []) =>
+    all.map((one) => one.address),
+  );
+  const names = has.names.filter((entry) => !own.some((addr) => entry.startsWith(`"${addr} `)));
+  return [has, { ...has, word: 'needs', names }];
+}
