@@ -216,9 +216,9 @@ export class Guest {
   }
 
   /** Runs a script as root, and returns its output. Rejects if it fails. */
-  async sh(script: string, input = ''): Promise<string> {
+  async sh(script: string, input = '', timeoutMs = limitMs): Promise<string> {
     const argv = [...this.#ssh(), `set -e; exec 2>&1; ${script}`];
-    return (await this.host.exec(argv, { input, timeoutMs: limitMs })).stdout.trim();
+    return (await this.host.exec(argv, { input, timeoutMs })).stdout.trim();
   }
 
   /** Starts a command as root, with pipes for its input and output. */

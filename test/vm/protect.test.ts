@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { GuestCluster } from './cluster.ts';
+import { limitMs } from './guest.ts';
 
 const module = 'db';
 const configuration = '/etc/postgresql/15/main';
@@ -25,6 +26,9 @@ describe('protect on Linux 6.1', () => {
   test('one command ends with the verdict "protected"', async (t) => {
     const said = await cluster.guests[0].sh(
       `holdfast protect postgresql --vip ${cluster.lab.vip(1)} --timing vm -m ${module}`,
+      '',
+      // Without hardware virtualisation, each of its many subprocesses takes seconds to start.
+      2 * limitMs,
     );
     t.diagnostic(said);
     assert.match(said, /^db is protected/m);
