@@ -40,8 +40,8 @@ export const observationErrors = {
     hint: 'Holdfast copies no passwords. Give the user the same one there with `passwd`. If the user is missing, `holdfast sync {module}` creates the owners of replicated files, and `adduser` any other. If no client logs in as that user, accept this risk.',
   },
   'HF-RISK-109': {
-    sentence: 'the application uses PAM, and {node} lacks {what}',
-    hint: 'Holdfast does not copy the settings for logins. Make the same change to /etc/nsswitch.conf or /etc/pam.d there. If no client logs in that way, accept this risk.',
+    sentence: "the application reads the server's settings for logins, and {node} lacks {what}",
+    hint: 'Holdfast does not copy these. Make the same change to /etc/nsswitch.conf, /etc/pam.d or /etc/shells there. If no client logs in that way, accept this risk.',
   },
   'HF-RISK-119': {
     sentence: 'the application reads /etc/hosts, and {node} lacks {what}',

@@ -1,17 +1,12 @@
 /** Finds the directories in which an application keeps its state. */
 import { realpathSync, statSync } from 'node:fs';
-import { dirname, resolve } from 'node:path';
-import {
-  isDisposable,
-  isWithin,
-  needsNoCopy,
-  orNull,
-  readMounts,
-} from '../agent/inspection/places.ts';
+import { dirname, join, relative, resolve } from 'node:path';
+import { isDisposable, isWithin, orNull, readMounts, textOf } from '../agent/inspection/places.ts';
 import { findWrites } from '../agent/inspection/writes.ts';
 import { Packages } from '../agent/observation/packages.ts';
 import { belongsToServer } from '../agent/observation/rules.ts';
 import type { PlannedDirectory } from '../contract/protect.ts';
+import { mountAt, unescapePath } from '../core/checks/filesystem.ts';
 import { readUnits as readEach } from '../system/units.ts';
 import { dataPlaces, definitionOf, sitePlaces, writableBy } from './belongings.ts';
 import { linesOf, readUnits, type Unit } from './commands.ts';
@@ -43,15 +38,25 @@ function identityOf({ path }: Pick<FoundDirectory, 'path'>): string {
 
 /** Returns the path at which a bind mount shows a directory, because the application uses that one. */
 function asMounted(path: string): string {
-  const points = readMounts().flatMap(({ point, type }) =>
-    needsNoCopy(type) || belongsToServer(point) ? [] : point,
+  // Only the table still shows a bind mount that a mirror has covered.
+  const rows = textOf('/proc/self/mountinfo').matchAll(/^\d+ \d+ (\S+) (\S+) (\S+)/gm);
+  const mounts = Array.from(rows, ([, device, root = '', point = '']) => ({
+    device,
+    root: unescapePath(root),
+    point: unescapePath(point),
+  }));
+  const top = mountAt(readMounts(), path)?.point;
+  const own = mounts.findLast(({ point }) => point === top);
+  if (own === undefined) return path;
+  const inner = join(own.root, relative(own.point, path));
+  const bound = mounts.find(
+    ({ device, root, point }) =>
+      device === own.device &&
+      root.length > own.root.length &&
+      isWithin(inner, [root]) &&
+      !belongsToServer(point),
   );
-  for (let source = path; source !== '/' && !points.includes(source); source = dirname(source)) {
-    const identity = identityOf({ path: source });
-    const point = points.find((one) => identityOf({ path: one }) === identity);
-    if (point !== undefined) return point + path.slice(source.length);
-  }
-  return path;
+  return bound === undefined ? path : join(bound.point, relative(bound.root, inner));
 }
 
 /** Drops repetitions, and the directories that lie within others. */
@@ -97,6 +102,8 @@ async function guessesFor(unit: Unit, users: readonly string[]): Promise<FoundDi
           ((usualForState.test(path) || isOwnArgument(path)) && !isDisposable(path)) ||
           (source === homeSource && path.startsWith('/var/cache/')),
       )
+      // Programs share this folder, so it counts only if the application has a file open there.
+      .filter((path) => path !== '/var/lib/misc')
       .flatMap((path) => directoryAt(path, source)),
   );
 }

@@ -218,8 +218,8 @@ export class Follower {
     );
     const obstacle = obstacles[0]?.message ?? numbers;
     if (obstacle !== undefined) return report(why('HF-RISK-116', obstacle));
-    // A change may succeed with other settings of the module, such as a further directory.
-    const attempt = `${id} ${configOf(this.#parts, subject.module)?.signature}`;
+    // A change may succeed once the module has a further directory, or another file is edited.
+    const attempt = `${id} ${configOf(this.#parts, subject.module)?.signature} ${followed.traits}`;
     if (followed.refused?.attempt !== attempt) followed.refused = null;
     if (id === null) return report();
     const { refused } = followed;

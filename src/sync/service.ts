@@ -89,7 +89,10 @@ export class SyncService implements Synchroniser {
     const member = { ...(await this.#describe(module, node)), isNew: true };
     if (given === null) this.#follower.onPrepared(module);
     const scope = given ?? (await scopeOf(this.#parts, module));
-    return new Transfer(this.#parts, module, scope, member).carryOut({ ...order, force: true });
+    const transfer = new Transfer(this.#parts, module, scope, member);
+    const work = () => transfer.carryOut({ ...order, force: true });
+    // A change that follows by itself would be staged in the same folder.
+    return order.dryRun ? work() : this.#follower.pausedFor(module, work);
   }
 
   async sync(module: string, given: SyncOrder): Promise<Synced> {

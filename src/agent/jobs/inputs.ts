@@ -1,21 +1,32 @@
 /** Tells from their text what jobs need. A nightly job would be observed too late. */
 import { statSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { basename, resolve } from 'node:path';
 import { leadsTo, orNull, textOf } from '../inspection/places.ts';
 
 const folders = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin'];
-const commandWord =
-  /(?:^|[;|&(`]|\b(?:if|then|else|do|exec|env|nice|xargs)\s)[ \t]*(?:\w+=\S*[ \t]+)*(\w[\w.+-]*)(?![^\s;|&)`])/gm;
+/** Any of the words after one of these may be the command. */
+const wrapper = /^(?:env|nice|ionice|flock|timeout|xargs|nohup|chronic|sudo|runuser|setsid)$/;
+const prefix = /^(?:[!{]|if|elif|then|else|while|until|do|exec|time|\w+=.*)$/;
 const fullPath = /(?<![\w/.}])\/(?:etc|(?:usr\/(?:local\/)?)?s?bin)\/[\w./@+-]+/g;
 const bytesMax = 1 << 18;
 
 const isFile = (path: string): boolean => orNull(() => statSync(path).isFile()) === true;
 
+function commandsIn(code: string): string[] {
+  return code
+    .split(/[\n;|&()`]/)
+    .flatMap((command) => {
+      const words = command.match(/\S+/g)?.filter((word) => !prefix.test(word)) ?? [];
+      return wrapper.test(basename(words[0] ?? '')) ? words : words.slice(0, 1);
+    })
+    .filter((word) => !word.includes('/'));
+}
+
 function namedIn(text: string, isShell: boolean): string[] {
-  const code = text.replace(/^\s*#(?!!).*|>\s*\S+/gm, '');
+  const code = text.replace(/^\s*#(?!!).*|>+&?[ \t]*[^\s;|&)]+/gm, '');
   // Of a script in another language, only the first line is a command.
   const commands = isShell ? code : (/^#!.*/.exec(code)?.[0] ?? '');
-  const programs = Array.from(commands.matchAll(commandWord), ([, word]) =>
+  const programs = commandsIn(commands).map((word) =>
     folders.map((folder) => `${folder}/${word}`).find(isFile),
   );
   return [...programs, ...(code.match(fullPath) ?? [])].flatMap((path) =>

@@ -12,7 +12,7 @@ const identity = anyOf(String.raw`
   /(?:etc|var/lib)/holdfast(?:-witness)? /var/lib/(?:dbus|systemd) /(?:root|home/[^/]+)/\.ssh /boot`);
 
 const system = anyOf(String.raw`
-  /etc/(?:localtime|timezone|environment|profile|profile\.d|bash\.bashrc|motd|networks)
+  /etc/(?:localtime|timezone|environment|profile|profile\.d|bash\.bashrc|shells|motd|networks)
   /etc/(?:nsswitch|host|gai|locale|ld\.so)\.conf /etc/(?:default/locale|locale\.gen|login\.defs)
   /etc/(?:pam\.d/common-[^/]*|selinux|apt|dpkg|rc.\.d|os-release|debian_version)
   /etc/systemd/(?:\w+\.conf|system/[^/]*\.(?:wants|requires)) /root/\.(?:profile|bashrc)

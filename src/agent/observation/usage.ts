@@ -3,8 +3,8 @@ import { existsSync, lstatSync, readlinkSync, realpathSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import type { FileRule, KeptEqual } from '../../contract/observation.ts';
 import { type AccessLog, parseAccessLog } from '../../native/observer.ts';
-import { isDisposable, isWithin, orNull, textOf } from '../inspection/places.ts';
-import { textsOf } from '../inspection/samples.ts';
+import { isDisposable, isWithin, leadsTo, orNull, textOf } from '../inspection/places.ts';
+import { filesBelow, textsOf } from '../inspection/samples.ts';
 import { keptEqualBy, merged, outermostOf, type Settings, stepsTo } from './learned.ts';
 import { Packages, plainName } from './packages.ts';
 import { isCommonFolder, isGenerated, isIdentity, isOfSystem, treeOf } from './rules.ts';
@@ -42,12 +42,18 @@ export interface Usage {
 const learnedMax = 1000;
 /** A directory from which so many files are read is kept equal as a whole. */
 const manyFiles = 20;
+/** A larger directory is kept equal only once it has been read. */
+const namedFilesMax = 200;
 const linksMax = 40;
 
 const statOf = (path: string) => orNull(() => lstatSync(path));
 const withoutStar = (path: string): string => (path.endsWith('/*') ? dirname(path) : path);
 const pathsWith = (entries: readonly Entry[], ...rules: readonly FileRule[]): string[] =>
   entries.filter(({ rule }) => rules.includes(rule)).map(({ path }) => path);
+
+/** Returns true if the application has used this file of the server, and nobody has left it out. */
+export const wasRead = (used: readonly Entry[], path: string): boolean =>
+  pathsWith(used, 'identity', 'system').includes(path);
 
 /** Returns the entry for a path whose name settles the matter, so that it need not be touched. */
 function byName(path: string, { dirs, foreign, ignored, own }: UsageOrder): Entry | null {
@@ -161,9 +167,13 @@ function ofReads(
 /** Returns the administrator's own files that settings name. They may be read only on demand. */
 function namedIn(files: readonly string[], isSettled: (path: string) => boolean, dpkg: Packages) {
   const named = [...textsOf(files)]
-    .flatMap(([, text]) => text.match(/(?<![\w./])\/(?:etc|var\/www)\/[\w./@+-]+/g) ?? [])
+    .flatMap(
+      ([, text]) =>
+        text.replace(/\s#.*/g, '').match(/(?<![\w./])\/(?:etc|var\/www)\/[\w./@+-]+/g) ?? [],
+    )
     .map((path) => resolve(path))
-    .filter((path) => !isSettled(path) && !isCommonFolder(path) && existsSync(path));
+    .filter((path) => !isSettled(path) && !isCommonFolder(path) && existsSync(path))
+    .filter((path) => [...filesBelow(leadsTo(path))].length < namedFilesMax);
   return [...dpkg.ownersOf(named)].flatMap(([path, owners]) => (owners.length > 0 ? [] : path));
 }
 

@@ -1,5 +1,5 @@
 /** Describes, on the server whose files count, all that another server needs of a module. */
-import { statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { KeptEqual } from '../../contract/observation.ts';
@@ -98,8 +98,13 @@ async function wantedAccounts(
   // Numbers matter only to replicated files.
   await want('user', [...running, ...owners.user], scope.dirs.length > 0);
   await want('group', [...units.groups, ...owners.group], scope.dirs.length > 0);
-  const residents = residentsOf(scope.dirs).map(({ name }) => name);
-  await want('user', [...entries.map(({ user }) => user), ...residents], false);
+  for (const { name, places } of residentsOf(scope.dirs))
+    await want('user', [name], places.some(existsSync));
+  await want(
+    'user',
+    entries.map(({ user }) => user),
+    false,
+  );
   await want(
     'group',
     [...entries.map(({ group }) => group), ...units.otherGroups, ...joined],

@@ -13,6 +13,16 @@ export const loginKind = 'a password for the user';
 export const loginSourceKind = 'the source of logins';
 /** The kind whose names are addresses with their host names, from /etc/hosts. */
 export const hostKind = 'the hosts entry';
+export const shellKind = 'the login shell';
+
+export const stocksOf = (
+  kind: string,
+  has: readonly string[],
+  needs: readonly string[],
+): Stock[] => [
+  { word: 'has', kind, names: has },
+  { word: 'needs', kind, names: needs },
+];
 
 export interface StockedServer {
   readonly node: string;

@@ -1,7 +1,7 @@
 /** Decides whether a module would survive the failure of a server. */
 import { covers, traitText, valueText } from './traits.ts';
 import { reason } from '../../messages/reason.ts';
-import { hostKind, loginKind, loginSourceKind, unmetNeeds } from './needs.ts';
+import { hostKind, loginKind, loginSourceKind, shellKind, unmetNeeds } from './needs.ts';
 import { lacksEvidence, pathRisks } from './path.ts';
 import { downCode, endangering, otherDataCode, reportedBy, risk } from './risks.ts';
 import type { Evidence, JudgedRisk, Judgement, ReportingServer, UnknownServer } from './types.ts';
@@ -189,6 +189,7 @@ function inspectionRisks(server: ReportingServer): JudgedRisk[] {
 const possibleNeeds = {
   [loginKind]: 'HF-RISK-108',
   [loginSourceKind]: 'HF-RISK-109',
+  [shellKind]: 'HF-RISK-109',
   [hostKind]: 'HF-RISK-119',
 };
 

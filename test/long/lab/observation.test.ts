@@ -78,12 +78,15 @@ describe('observation', {
     assert.match(await world.inspected('shop'), /s2 lacks a password for the user plum/);
     await sh(world.standby, addUser);
     assert.doesNotMatch(await world.inspected('shop'), /plum/);
-    assert.equal((await rulesOn())['/etc/shells'], 'read');
-    const addSource = "sed -i '/^passwd:/s/$/ ldap/' /etc/nsswitch.conf";
+    const addSource =
+      "sed -i '/^passwd:/s/$/ ldap/' /etc/nsswitch.conf; add-shell /usr/sbin/nologin";
     await sh(world.primary, addSource);
-    assert.match(await world.inspected('shop'), /s2 lacks the source of logins ldap/);
+    assert.match(
+      await world.inspected('shop'),
+      /s2 lacks the source of logins ldap[^]*shell \S+nologin/,
+    );
     await sh(world.standby, addSource);
-    assert.doesNotMatch(await world.inspected('shop'), /ldap/);
+    assert.doesNotMatch(await world.inspected('shop'), /ldap|nologin/);
   });
 
   test('the standby needs the entries of /etc/hosts, apart from those of the servers', async () => {

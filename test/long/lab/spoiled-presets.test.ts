@@ -41,7 +41,7 @@ const ways = {
   postgresql: [
     ['a mistyped setting', 'both', ...added(conf, 'shared_bufers = 256MB'), rejected],
     ['another port', 'both', ...added(conf, 'port = 5440'), /will not listen on the port/],
-    ['a key that only the primary has', 'both', `${secure}; [ $(hostname) = s2 ] || touch /etc/db.pem`, insecure, /^(?![^]*on s1.*the key that)[^]*on s2.*the key that postgresql.conf names/],
+    ['a key that only the primary has', 'both', `${secure}; [ $(hostname) = s2 ] || touch /etc/db.pem`, `${insecure}; rm -f /etc/db.pem`, /^(?![^]*on s1.*the key that)[^]*on s2.*the key that postgresql.conf names/],
     ['commits that are not synced', 'primary', `${sql} 'ALTER SYSTEM SET fsync = off'`, `${sql} 'ALTER SYSTEM RESET fsync'`, /fsync=off at its next start/],
     ['a locale that only the primary has', 'primary', `cp -r /usr/lib/locale/C.utf8 /usr/lib/locale/de_DE.utf8; ${sql} "CREATE DATABASE de TEMPLATE template0 LOCALE 'de_DE.UTF-8'"`, `${sql} 'DROP DATABASE de'`, /s2.*the locale de_DE.utf8/],
     ['an extension that only the primary has', 'both', `if [ $(hostname) = s1 ]; then ${sql} 'CREATE EXTENSION hstore'; else rm /usr/lib/postgresql/*/lib/hstore.so; fi`, `[ $(hostname) = s2 ] || ${sql} 'DROP EXTENSION hstore'`, /s2.*library hstore/],
