@@ -95,7 +95,7 @@ export const syncErrors = {
   },
   'HF-RISK-117': {
     sentence: '{path} is not copied to {target} unasked, because it was made for {value}',
-    hint: '`holdfast sync {module} --copy {word}` copies it, and a certificate together with its key. <ignore> in <inspect> leaves it out.',
+    hint: '`holdfast sync {module} --copy {word}` copies it, and a certificate together with its key. `holdfast protect {module} --ignore {word}` leaves it out.',
   },
   'HF-RISK-118': {
     sentence: '{path} is not changed on {target}, because another module serves with it there',

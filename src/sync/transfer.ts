@@ -1,5 +1,6 @@
 /** Compares one other server with this one, and sends it what it lacks. */
 import { open } from 'node:fs/promises';
+import { isIP } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { listedUnits } from '../agent/app/listed-units.ts';
 import type { Choices } from '../agent/sync/compare.ts';
@@ -8,11 +9,13 @@ import { plainFile } from '../agent/sync/entry.ts';
 import { NameExchange } from '../agent/sync/mentions.ts';
 import { runTask } from '../agent/sync/run.ts';
 import type { Scope } from '../agent/sync/snapshot.ts';
+import type { Naming } from '../agent/sync/tree.ts';
 import { throwErrors } from '../cluster/modules/deploy-request.ts';
 import { replicatedDirsOf } from '../config/conflicts.ts';
 import { replyPortsOf } from '../config/reply-ports.ts';
 import type { SyncedServer, SyncOrder } from '../contract/sync.ts';
 import { HoldfastError } from '../errors.ts';
+import { isNameFile } from '../protect/host-name.ts';
 import { leftOut, ownNames, recordOf, type SyncParts } from './parts.ts';
 import { installation, reportOf, type Subject } from './report.ts';
 import { type Applied, askStep, type Member, type SyncStepOf } from './steps.ts';
@@ -58,7 +61,7 @@ export class Transfer {
     const { module, target } = this.subject;
     const isFirst = this.#target.isNew;
     const scope = { ...this.#scope, ignored: [...this.#scope.ignored, ...(await leftOut(parts))] };
-    const naming = { own: ownNames(parts), other: this.#target.names };
+    const naming = await this.#naming();
     const taken = await runTask(parts.paths, module, 'snapshot', { scope, naming, isFirst });
     this.watched = taken.watched;
     const order = { module, snapshot: taken.packed, choices, isFirst, purpose };
@@ -70,7 +73,8 @@ export class Transfer {
   /** Sends the files of a staged change. The target checks them against their checksums. */
   async upload(id: string, { uploads }: Difference): Promise<void> {
     const { module, target } = this.subject;
-    const exchange = new NameExchange(ownNames(this.#parts), this.#target.names);
+    const { own, other } = await this.#naming();
+    const exchange = new NameExchange(own, other);
     const parts: SyncStepOf<'upload'>['parts'] = [];
     const send = () =>
       askStep(this.#parts, target, { step: 'upload', module, id, parts: parts.splice(0) });
@@ -157,6 +161,18 @@ export class Transfer {
       );
     else if (!this.#target.isNew) notes.push('These changes have not been rehearsed.');
     return { ...done, notes, keptIn: applied.keptIn };
+  }
+
+  /** An application that sees one host name on both servers needs that name in its files too. */
+  async #naming(): Promise<Naming> {
+    const { module } = this.subject;
+    const { files = [] } = (await recordOf(this.#parts, module)) ?? {};
+    const isPinned = files.some(({ path }) => isNameFile(path, module));
+    // Under another key, a name has no counterpart for which it would be exchanged.
+    const own = Object.entries(ownNames(this.#parts)).map(
+      ([key, name]) => [isPinned && isIP(name) === 0 ? `own ${key}` : key, name] as const,
+    );
+    return { own: Object.fromEntries(own), other: this.#target.names };
   }
 
   async #remember(agreed: string | null): Promise<void> {

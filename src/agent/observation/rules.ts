@@ -5,7 +5,7 @@ const anyOf = (patterns: string): RegExp =>
   new RegExp(`^(?:${patterns.trim().split(/\s+/).join('|')})(?:/|$)`);
 
 const identity = anyOf(String.raw`
-  /etc/(?:hostname|hostid|hosts|mailname|machine-id|machine-info|fstab|crypttab|mtab|adjtime)
+  /etc/(?:hostname|hostid|hosts|machine-id|machine-info|fstab|crypttab|mtab|adjtime)
   /etc/(?:passwd|group|g?shadow|sub[ug]id)[-+]? /etc/krb5\.keytab /etc/ssh/ssh_host_[^/]*
   /etc/(?:network|netplan|NetworkManager|systemd/network|resolv\.conf|resolvconf|udev|cloud)
   /etc/(?:lvm|mdadm|iscsi/initiatorname\.iscsi|nvme) /etc/ssl/\w+/ssl-cert-snakeoil\.\w+

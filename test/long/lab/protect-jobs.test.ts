@@ -97,17 +97,20 @@ describe('what moves with a service', { skip: lacksForSystemd('cron') }, () => {
     const generator = '/etc/systemd/system-generators/mill';
     await world.onBoth(`useradd -N -u 4101 mill; ${onDisk('/var/lib/mill')}
       echo '10.50.0.1 s1.example.test s1' >>/etc/hosts; echo '10.50.0.2 s2' >>/etc/hosts
+      hostname >/etc/mailname
       cat >${generator} <<'END'\n#!/bin/sh
         cd $1; mkdir -p multi-user.target.wants; ln -s ../mill.service multi-user.target.wants/
         printf '%s\\n' [Service] User=mill StateDirectory=mill WorkingDirectory=/var/lib/mill \\
-          ProtectHostname=yes NoNewPrivileges=yes 'ExecStartPre=sh -c "mkdir -p node@$(hostname)"' \\
+          ProtectHostname=yes NoNewPrivileges=yes 'ExecStartPre=sh -c "cat /etc/mailname; mkdir -p node@$(hostname)"' \\
           'ExecStart=sh -c "exec python3 -m http.server -d node@$(hostname) 8102"' >mill.service\nEND
       chmod +x ${generator}; systemctl daemon-reload; systemctl start mill`);
     await sh(s1, 'echo flour >/var/lib/mill/node@s1/v');
     await world.untilServed('10.50.0.1:8102/v', 'flour');
     await addJob(s1, 'mill', '* * * * * cp /etc/hostname /var/lib/mill/node@$(hostname)/job');
     await addJob(s1, 'mill', '@yearly echo ground');
-    assert.match(await world.protect('mill', 2), /host name s1 on both[^]*mill is protected/);
+    assert.match(await world.protect('mill', 2), /host name s1 on both[^]*--copy \/etc\/mailname/);
+    assert.match(await said(s1, 'sync mill --copy /etc/mailname'), /mill is protected/);
+    assert.equal(await sh(s2, 'cat /etc/mailname'), 's1');
     await s1.power();
     await world.untilServed('10.50.1.2:8102/v', 'flour');
     const names = await sh(s2, `holdfast-env-mill sh -c 'hostname -f; hostname -i'`);
