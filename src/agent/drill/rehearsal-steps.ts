@@ -31,19 +31,22 @@ export type RehearsalResult = Pick<DrillReport, 'outcome' | 'recoveryMs' | 'reas
 
 /** These are found in an application that answers, so the sandbox is not their cause. */
 const ownFaults = ['HF-DRILL-015', 'HF-DRILL-019', 'HF-DRILL-020'];
+const idleMs = 60_000;
 const outputBytes = 4096;
 const spaceEveryMs = 20;
 const ofSystemd =
   /^(?:\S+\.service: (?!Failed (?:at|to))|(?:St\w+|Finished|Failed to start|Listening on) \S+\.s\w+)/;
 
-/** Resolves with null when the health gate opens, or with its last reason after the limit. */
+/** Resolves with null when the health gate opens, or with its last reason after the limit or `idle`. */
 function whyNotReady(
   order: RehearsalOrder,
   ready: ReadyConfig,
   limitMs: number,
+  idle: Promise<void> | undefined,
 ): Promise<string | null> {
   let last = 'it gives no answer';
-  const opened = new Promise<null>((resolve) => {
+  const opened = new Promise<string | null>((resolve) => {
+    void idle?.then(() => resolve(last));
     const gate = startReadyGate(ready, {
       ...order,
       state: () => 'PRIM',
@@ -109,14 +112,17 @@ async function takeSteps(
   }
   log.push(`bin/${started.script} ended after ${spentMs()} ms`);
   const ended = units === undefined ? [] : [units.untilEnded()];
+  const idle = units?.untilIdle(Math.max(idleMs, drill.timeoutMs / 10));
   for (const request of [...(ready === null ? [] : [ready]), ...(order.units?.requests ?? [])]) {
     const limitMs = Math.min(drill.timeoutMs, ready?.startTimeoutMs || Infinity);
     const reason = await Promise.race([
-      whyNotReady(order, request, Math.min(limitMs, leftMs())),
+      whyNotReady(order, request, Math.min(limitMs, leftMs()), idle),
       ...ended,
     ]);
-    if (typeof reason === 'string')
-      return failed('HF-DRILL-007', { reason, limit: formatDuration(limitMs) });
+    if (typeof reason === 'string') {
+      const waitedMs = Math.min(limitMs, Math.ceil(spentMs() / 1000) * 1000);
+      return failed('HF-DRILL-007', { reason, limit: formatDuration(waitedMs) });
+    }
     if (reason !== null) return failed(reason.code, reason.values);
   }
   recoveryMs = spentMs();

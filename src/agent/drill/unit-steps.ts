@@ -30,6 +30,8 @@ export interface UnitsOrder {
 /** An application may answer before it has opened its data, or end right after its start. */
 const settleMs = 1000;
 const lookMs = 1000;
+/** A recovery that mostly waits for its disk still uses a larger share of a core. */
+const idleShare = 0.005;
 /** A unit may need another start, for example after it has removed a stale lock. */
 const restartsMax = 1;
 const errorWord = /(?<![\w/.-])(?:error|fatal|invalid)(?![\w/-]|\.\w)/i;
@@ -80,6 +82,21 @@ export class UnitSteps {
       await delay(lookMs, null, { ref: false });
       const why = await this.#whyEnded(false).catch(() => null);
       if (why !== null) return why;
+    }
+  }
+
+  /** Resolves when the units have rested for this long, and so are not on their way to an answer. */
+  async untilIdle(periodMs: number): Promise<void> {
+    const usedMs = async (): Promise<number> => {
+      const all = await withWorkers(this.#order.use.units, ['CPUUsageNSec']).catch(() => []);
+      const known = all.map(({ field }) => Number(field('CPUUsageNSec'))).filter((ns) => ns > 0);
+      return known.length === 0 ? Number.NaN : known.reduce((sum, ns) => sum + ns) / 1e6;
+    };
+    for (let formerMs = await usedMs(); ; ) {
+      await delay(periodMs, null, { ref: false });
+      const nowMs = await usedMs();
+      if (Math.abs(nowMs - formerMs) < periodMs * idleShare) return;
+      formerMs = nowMs;
     }
   }
 
