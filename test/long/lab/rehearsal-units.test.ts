@@ -157,6 +157,13 @@ describe('a rehearsal of units', { skip: lacksForSystemd('busybox-static') }, ()
     await holdfast('unprotect shop');
   });
 
+  test('fails long before its time limit if the units neither answer nor work', async () => {
+    await protect('mute', 9);
+    await onStandby('mute', 'sleep 900');
+    assertOutcome(await drill('mute'), 'failed', 'HF-DRILL-007');
+    await holdfast('unprotect mute');
+  });
+
   test('that cannot be confined leaves the proof to a live drill', async () => {
     await world.onBoth(
       `${unit('far', 'ExecStart=/bin/busybox httpd -f -p 7200 -h /usr/share/site')}; systemctl start far`,
