@@ -11,7 +11,7 @@ const world = new World();
 const write = (path: string, text: string): string => `cat >${path} <<'END'\n${text}\nEND\n`;
 const holdfast = (words: string) => sh(world.primary, `holdfast ${words} 2>&1`, false);
 const drill = async (words: string) =>
-  JSON.parse(await holdfast(`drill --json ${words}`)) as ExplainedDrill;
+  JSON.parse(await sh(world.primary, `holdfast drill --json ${words}`, false)) as ExplainedDrill;
 const units = '/etc/systemd/system';
 const isHeld = "pgrep -xf 'sleep 4242'";
 
@@ -216,9 +216,13 @@ describe('a rehearsal of units', { skip: lacksForSystemd('busybox-static') }, ()
 
   test('ends at a takeover, even without replicated directories', async () => {
     assert.match(await protect('bare', 7, { hasData: false }), /nothing is replicated/);
-    await holdAutomatic('bare');
+    // An automatic rehearsal has further reasons to give way, so this one is ordered.
+    await onStandby('bare', 'sleep 4242');
+    const report = sh(world.standby, 'holdfast drill bare', false).catch(String);
+    await world.until(() => sh(world.standby, `${isHeld} && rm /run/bare.sh`));
     await world.primary.power();
     await world.until(() => sh(world.witness, `${curl} -m 1 10.50.1.7:7007`));
     await untilNothingIsLeft();
+    assert.match(await report, /HF-DRILL-009/);
   });
 });
