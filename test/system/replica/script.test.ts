@@ -4,19 +4,22 @@
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { test } from 'node:test';
+import { after, test } from 'node:test';
 import { startTicks } from '../../../src/module/process.ts';
 import { leftRunning, runScript } from '../../../src/module/scripts.ts';
 import { handMade, scriptRun, temporaryPaths } from '../../support/module/helpers.ts';
 import { Duo } from '../../support/replica/duo.ts';
 import { cannotRun, Ground, until } from '../../support/replica/pair.ts';
 
+// Hooks run in the order of their registration, and the engines must end before their folder does.
+let ground: Ground | undefined;
+after(() => ground?.end());
+
 test('a script that syncs while the other server stands still', {
   skip: cannotRun,
   timeout: 60_000,
 }, async (t) => {
-  const ground = await Ground.make();
-  t.after(() => ground.end());
+  ground = await Ground.make();
   const duo = await Duo.start(ground);
   t.after(() => duo.end());
   const paths = temporaryPaths(t);
