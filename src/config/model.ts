@@ -193,6 +193,17 @@ export interface VirtualInterface {
   readonly addrs: readonly VirtualAddr[];
 }
 
+/** How clients arrive at an address. */
+export type Arrival = 'arp' | 'balancer' | 'provider' | 'route';
+
+export interface BalancerConfig {
+  /** The health port, which listens only while this server should get new clients. */
+  readonly port: number;
+  /** The address on which it listens, or null for all. */
+  readonly addr: string | null;
+  readonly mode: 'proxy' | 'passthrough';
+}
+
 export interface VipInterface {
   /** Name of the network interface. Null means the one on the network of the module's first lan. */
   readonly name: string | null;
@@ -203,6 +214,8 @@ export interface VipInterface {
   readonly cards: readonly string[];
   readonly check: boolean;
   readonly hook: 'auto' | 'tc' | 'xdp-native' | 'xdp-generic';
+  /** Absent for ARP; see `arrivalOf`. */
+  readonly arrival?: Arrival;
   readonly arpreroute: boolean;
   readonly arpIntervalMs: number;
   /** The repeated announcements of `arpreroute` end after this time. */
@@ -550,6 +563,7 @@ export interface ModuleConfig {
   readonly drill?: DrillConfig;
   /** Absent unless the file has `<probe>`; see `probeOf` for the defaults. */
   readonly probe?: ProbeConfig;
+  readonly balancer?: BalancerConfig;
   readonly user: UserConfig | null;
   readonly checks: readonly CheckConfig[];
   readonly errd: ErrdConfig | null;

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { readBalancer } from './arrival.ts';
 import { checkForm } from './check-form.ts';
 import { readChecks } from './checks.ts';
 import type { Parsed } from './cluster.ts';
@@ -146,6 +147,7 @@ function readService(
     dns: mode === 'mirror' ? readDns(element, copies, fields, cluster) : null,
     ...(mode === 'mirror' && readDrill(element, fields)),
     ...readProbe(element, fields, cluster),
+    ...readBalancer(element, fields),
     user: user === undefined ? null : readUser(user, fields),
     checks: readChecks(childOf(element, 'check'), fields),
     errd: errd === undefined ? null : readErrd(errd, fields),

@@ -1,3 +1,4 @@
+import { readArrival } from './arrival.ts';
 import { childOf, childrenOf, type Fields } from './fields.ts';
 import type {
   ClusterConfig,
@@ -131,6 +132,7 @@ class VipReader {
       cards,
       check: fields.on(element, 'check'),
       hook: fields.oneOf(element, 'hook', ['auto', 'tc', 'xdp-native', 'xdp-generic']),
+      ...readArrival(element, fields),
       arpreroute: fields.on(element, 'arpreroute'),
       arpIntervalMs: fields.msWithin(element, 'arpinterval', [1000, '1s'], [86_400_000, '1d']),
       arpElapseMs: fields.ms(element, 'arpelapse'),

@@ -1,0 +1,31 @@
+/** Reads how clients arrive at the addresses of a module. See docs/operate/clouds.md. */
+import { childOf, type Fields } from './fields.ts';
+import type { Arrival, ModuleConfig, VipInterface } from './model.ts';
+import type { Element } from './xml.ts';
+
+export const arrivals = ['arp', 'balancer', 'provider', 'route'] as const;
+
+export const arrivalOf = (iface: Pick<VipInterface, 'arrival'>): Arrival => iface.arrival ?? 'arp';
+
+/** Returns whether any address of a module gets its clients in this way. */
+export function arrivesBy({ vip }: Pick<ModuleConfig, 'vip'>, way: Arrival): boolean {
+  return vip?.interfaces.some((iface) => arrivalOf(iface) === way) ?? false;
+}
+
+export function readArrival(iface: Element, fields: Fields): Pick<VipInterface, 'arrival'> {
+  const arrival = fields.oneOf(iface, 'arrival', arrivals);
+  return arrival === 'arp' ? {} : { arrival };
+}
+
+export function readBalancer(service: Element, fields: Fields): Pick<ModuleConfig, 'balancer'> {
+  const element = childOf(service, 'balancer');
+  if (element === undefined) return {};
+  const address = fields.given(element, 'addr') ? fields.address(element, 'addr') : null;
+  return {
+    balancer: {
+      port: fields.int(element, 'port'),
+      addr: address?.text ?? null,
+      mode: fields.oneOf(element, 'mode', ['proxy', 'passthrough']),
+    },
+  };
+}
