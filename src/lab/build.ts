@@ -4,14 +4,17 @@ import { HoldfastError } from '../errors.ts';
 import { packageRoot } from '../system/version.ts';
 import {
   address,
+  addressWithPrefix,
   clientAddress,
   clientRange,
   deviceName,
+  type End,
   type Family,
   lansOf,
   macAddress,
   portName,
-  prefixLength,
+  routerEnd,
+  subnetOf,
 } from './plan.ts';
 import { aliveFile } from './locks.ts';
 import { type EndState, type LabState, labsFolder } from './state.ts';
@@ -82,6 +85,14 @@ function isBelowSrv(): boolean {
 
 export const bridgeName = (state: Pick<LabState, 'id'>, lan: number) => `hf${state.id}${lan}`;
 
+/** Returns the bridge to which an end's cable leads. */
+export function bridgeOf(state: LabState, end: End, lan: number): string {
+  const subnet = subnetOf(end, lan);
+  return subnet === undefined ? bridgeName(state, lan) : `subnet${subnet}`;
+}
+
+const bridgeOptions = 'type bridge stp_state 0 forward_delay 0 mcast_snooping 0';
+
 /**
  * Builds the switch: one bridge per network, which floods unknown and multicast MACs as a plain
  * switch does.
@@ -90,15 +101,44 @@ export async function buildSwitch(state: LabState): Promise<void> {
   const holder = switchOf(state);
   // The switch has no addresses or IP stack of its own: it must not answer or announce anything.
   await inNet('switch', holder, ['sh', '-c', sysctls({ 'ipv6/conf/default/disable_ipv6': 1 })]);
+  if (state.subnets !== undefined) return buildRouter(state, state.subnets);
   const lines: string[] = [];
   for (let lan = 0; lan < state.lans; lan++) {
     const bridge = bridgeName(state, lan);
-    lines.push(
-      `link add ${bridge} type bridge stp_state 0 forward_delay 0 mcast_snooping 0`,
-      `link set ${bridge} up`,
-    );
+    lines.push(`link add ${bridge} ${bridgeOptions}`, `link set ${bridge} up`);
   }
   await inNet('switch', holder, ['ip', '-batch', '-'], lines.join('\n'));
+}
+
+/**
+ * Builds a switch that routes between its bridges. A packet keeps its mark on that way, so cuts
+ * apply between subnets too.
+ */
+async function buildRouter(state: LabState, subnets: number): Promise<void> {
+  const holder = switchOf(state);
+  const legs = Array.from({ length: subnets + 1 }, (_, n) => ({ end: routerEnd(n), lan: 0 }));
+  if (state.lans > 1) legs.push({ end: routerEnd(), lan: 1 });
+  const settings: Record<string, number> = { 'ipv4/conf/all/rp_filter': 0 };
+  for (const family of families) {
+    settings[`ipv${family}/conf/all/forwarding`] = 1;
+    // ECMP hashes addresses, protocol and ports. Policy 1 would reuse the hash of the client's socket.
+    settings[`ipv${family}/fib_multipath_hash_fields`] = 0x37;
+    settings[`ipv${family}/fib_multipath_hash_policy`] = 3;
+  }
+  settings['ipv4/conf/all/send_redirects'] = 0;
+  const bridges: string[] = [];
+  const lines: string[] = [];
+  for (const { end, lan } of legs) {
+    const bridge = bridgeOf(state, end, lan);
+    bridges.push(`link add ${bridge} address ${macAddress(end, lan)} ${bridgeOptions}`);
+    for (const name of ['rp_filter', 'send_redirects']) settings[`ipv4/conf/${bridge}/${name}`] = 0;
+    for (const name of ['accept_dad', 'disable_ipv6']) settings[`ipv6/conf/${bridge}/${name}`] = 0;
+    lines.push(...addressLines(end, lan, bridge));
+  }
+  lines.push(...routesToClients(state, bridgeOf(state, routerEnd(), 0)));
+  await inNet('router', holder, ['ip', '-batch', '-'], bridges.join('\n'));
+  await inNet('router', holder, ['sh', '-ec', sysctls(settings)]);
+  await inNet('router', holder, ['ip', '-batch', '-'], lines.join('\n'));
 }
 
 function sysctls(values: Readonly<Record<string, number | string>>): string {
@@ -139,7 +179,7 @@ async function makeCables(
       old.push(`link del ${port}`);
       lines.push(
         `link add ${port} type veth peer name ${far}`,
-        `link set ${port} master ${bridgeName(state, lan)}`,
+        `link set ${port} master ${bridgeOf(state, end, lan)}`,
       );
     }
   }
@@ -183,16 +223,11 @@ async function setSysctls(end: EndState): Promise<void> {
 async function configureEnd(state: LabState, end: EndState): Promise<void> {
   const holder = holderOf(end);
   const lines = end.kind === 'clients' ? clientLines(state, end) : [];
-  for (const lan of lansOf(end, state.lans)) {
-    const device = deviceName(lan);
-    for (const family of families) {
-      lines.push(
-        `addr add ${address(end, lan, family)}/${prefixLength[family]} dev ${device}${nodad(family)}`,
-      );
-    }
-    lines.push(`link set ${device} up`);
-  }
-  if (end.kind === 'host') lines.push(...routesToClients(state));
+  for (const lan of lansOf(end, state.lans)) lines.push(...addressLines(end, lan, deviceName(lan)));
+  if (end.subnet !== undefined) {
+    const router = routerEnd(end.subnet);
+    lines.push(...families.map((family) => `route add default via ${address(router, 0, family)}`));
+  } else if (end.kind === 'host') lines.push(...routesToClients(state, deviceName(0)));
   await inNet(`addresses of ${end.name}`, holder, ['ip', '-batch', '-'], lines.join('\n'));
   if (!state.offloads) {
     const devices = lansOf(end, state.lans).map(deviceName);
@@ -201,6 +236,12 @@ async function configureEnd(state: LabState, end: EndState): Promise<void> {
 }
 
 const nodad = (family: Family) => (family === 6 ? ' nodad' : '');
+
+function addressLines(end: End, lan: number, device: string): string[] {
+  const add = (family: Family) =>
+    `addr add ${addressWithPrefix(end, lan, family)} dev ${device}${nodad(family)}`;
+  return [...families.map(add), `link set ${device} up`];
+}
 
 /**
  * Clients are behind their namespace as if behind a router, so that servers need a single neighbour
@@ -218,13 +259,13 @@ function clientLines(state: LabState, end: EndState): string[] {
   return lines;
 }
 
-function routesToClients(state: LabState): string[] {
+function routesToClients(state: LabState, device: string): string[] {
   return state.ends
     .filter((end) => end.kind === 'clients')
     .flatMap((end) =>
       families.map(
         (family) =>
-          `route add ${clientRange(end.index, family)} via ${address(end, 0, family)} dev ${deviceName(0)}`,
+          `route add ${clientRange(end.index, family)} via ${address(end, 0, family)} dev ${device}`,
       ),
     );
 }

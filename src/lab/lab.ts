@@ -5,7 +5,15 @@ import { buildSwitch, plug, startHolder, switchOf } from './build.ts';
 import { type LoadOptions, LoadGenerator, Sniffer } from './clients.ts';
 import { applyRules, type Direction, type Fault, type FaultKind } from './faults.ts';
 import { Host } from './host.ts';
-import { deviceName, type Family, lansOf, portName, vipAddress } from './plan.ts';
+import {
+  deviceName,
+  type Family,
+  lansOf,
+  portName,
+  routedVipAddress,
+  routerEnd,
+  vipAddress,
+} from './plan.ts';
 import { checkPercent, defaultName, type LabOptions, newState } from './options.ts';
 import { applyRelay } from './relay.ts';
 import {
@@ -160,9 +168,16 @@ export class Lab {
     return new Host(this, this.endState(name).name);
   }
 
+  /** The router of a lab with subnets. It runs commands like a host, but has no disk of its own. */
+  get router(): Host {
+    return this.host(routerEnd().name);
+  }
+
   endState(name: string): EndState {
     const end = this.state.ends.find((candidate) => candidate.name === name);
     if (end !== undefined) return end;
+    if (this.state.subnets !== undefined && name === routerEnd().name)
+      return { ...routerEnd(), process: this.state.switchProcess };
     const names = this.state.ends.map((other) => other.name).join(', ');
     throw new HoldfastError('HF-LAB-005', { lab: this.name, kind: 'host', name, names });
   }
@@ -174,11 +189,11 @@ export class Lab {
 
   /** Returns virtual IP number n, from 1 to 250. Nothing else in the lab uses these addresses. */
   vip(n = 1, family: Family = 4): string {
-    return vipAddress(n, family);
+    return (this.state.subnets === undefined ? vipAddress : routedVipAddress)(n, family);
   }
 
   get vipPrefix(): { readonly 4: number; readonly 6: number } {
-    return { 4: 16, 6: 64 };
+    return this.state.subnets === undefined ? { 4: 16, 6: 64 } : { 4: 32, 6: 128 };
   }
 
   summary(): LabSummary {

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { HoldfastError } from '../errors.ts';
-import { clientSpacesMax, clientsPerSpaceMax, hostsMax } from './plan.ts';
+import { clientSpacesMax, clientsPerSpaceMax, hostsMax, subnetsMax } from './plan.ts';
 import { type EndState, labsFolder, type LabState } from './state.ts';
 import { processId } from './tool.ts';
 
@@ -15,6 +15,11 @@ export interface LabOptions {
    * The number of networks between the servers, 1 or 2. Clients are on the first one. Default 1.
    */
   readonly lans?: number;
+  /**
+   * Divides the first network into so many subnets, to which the servers belong in turn, and one
+   * for the clients. `Lab.router` connects them. By default, nothing is routed.
+   */
+  readonly subnets?: number;
   /** The number of client namespaces (named clients, clients2, …). Default 1. */
   readonly clients?: number;
   /**
@@ -61,12 +66,17 @@ export function newState(options: LabOptions): LabState {
             ? `a client namespace has 1 to ${clientsPerSpaceMax} addresses`
             : null;
   if (reason !== null) throw new HoldfastError('HF-LAB-009', { reason });
+  const { subnets } = options;
+  if (subnets !== undefined && !(subnets >= 1 && subnets <= subnetsMax)) {
+    throw new HoldfastError('HF-LAB-009', { reason: `a lab has 1 to ${subnetsMax} subnets` });
+  }
   const name = options.name ?? `hf${id}`;
   const end = (kind: EndState['kind'], endName: string, index: number): EndState => ({
     kind,
     name: endName,
     index,
     process: null,
+    ...(subnets && { subnet: kind === 'host' ? 1 + ((index - 1) % subnets) : 0 }),
   });
   const clientName = (i: number) => (i === 0 ? 'clients' : `clients${i + 1}`);
   return {
@@ -76,6 +86,7 @@ export function newState(options: LabOptions): LabState {
     persist: options.persist ?? false,
     owner: processId(process.pid) ?? '',
     lans,
+    ...(subnets && { subnets }),
     offloads: options.offloads ?? false,
     xdpPass: options.xdpPass ?? true,
     clientAddresses,

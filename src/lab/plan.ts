@@ -14,6 +14,8 @@ export interface End {
   readonly name: string;
   /** Starts at 1 for hosts and at 0 for client namespaces. */
   readonly index: number;
+  /** Its subnet of network 0 in a routed lab. Clients are in subnet 0. */
+  readonly subnet?: number;
 }
 
 /**
@@ -25,18 +27,38 @@ export const clientSpacesMax = 9;
 /** The number of addresses in one client namespace (a /22). */
 export const clientsPerSpaceMax = 1000;
 
+export const subnetsMax = 64;
+
 const wide = (lan: number) => 50 + lan;
+
+/** Returns undefined where a network is not divided. */
+export const subnetOf = (end: End, lan: number) => (lan === 0 ? end.subnet : undefined);
+
+/** The router of a routed lab, as one of the subnets sees it. */
+export function routerEnd(subnet = 0): End {
+  return { kind: 'host', name: 'router', index: 254, subnet };
+}
 
 /** Returns the address of a host, or of a client namespace's own interface. */
 export function address(end: End, lan: number, family: Family): string {
   const last = end.kind === 'host' ? end.index : 200 + end.index;
-  if (family === 4) return `10.${wide(lan)}.0.${last}`;
-  return end.kind === 'host'
-    ? `fd00:${wide(lan)}::${end.index.toString(16)}`
-    : `fd00:${wide(lan)}::c${end.index}`;
+  const subnet = subnetOf(end, lan) ?? 0;
+  if (family === 4) return `10.${wide(lan)}.${subnet}.${last}`;
+  const network = `fd00:${wide(lan)}${subnet === 0 ? '' : `:${subnet}`}`;
+  return `${network}::${end.kind === 'host' ? end.index.toString(16) : `c${end.index}`}`;
 }
 
 export const prefixLength = { 4: 16, 6: 64 } as const;
+
+export function addressWithPrefix(end: End, lan: number, family: Family): string {
+  const isNarrow = family === 4 && subnetOf(end, lan) !== undefined;
+  return `${address(end, lan, family)}/${isNarrow ? 24 : prefixLength[family]}`;
+}
+
+/** Returns a virtual IP outside all subnets; n is from 1 to 250. */
+export function routedVipAddress(n: number, family: Family): string {
+  return family === 4 ? `192.0.2.${n}` : `2001:db8::${n.toString(16)}`;
+}
 
 /** Returns an unused address of network 0 for a virtual IP; n is from 1 to 250. */
 export function vipAddress(n: number, family: Family): string {

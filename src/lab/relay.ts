@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { HoldfastError } from '../errors.ts';
-import { bridgeName, switchOf } from './build.ts';
+import { bridgeOf, switchOf } from './build.ts';
 import { isRelay, meets } from './faults.ts';
 import { joinName, portName, relayName } from './plan.ts';
 import type { EndState, LabState } from './state.ts';
@@ -66,7 +66,7 @@ async function insert(state: LabState, end: EndState, lan: number): Promise<Proc
   const lines = [
     `link add ${outer} type veth peer name ${inner}`,
     `link set ${port} nomaster`,
-    `link set ${inner} master ${bridgeName(state, lan)}`,
+    `link set ${inner} master ${bridgeOf(state, end, lan)}`,
     `link set ${outer} up`,
     `link set ${inner} up`,
   ];
@@ -111,7 +111,7 @@ async function remove(
   await until(() => !isAlive(running), 5000);
   const lines = [`link del ${relayName(end, lan)}`];
   if (end.process !== null) {
-    lines.push(`link set ${portName(end, lan)} master ${bridgeName(state, lan)}`);
+    lines.push(`link set ${portName(end, lan)} master ${bridgeOf(state, end, lan)}`);
   }
   await inNet('relay', switchOf(state), ['ip', '-batch', '-'], lines.join('\n'));
 }

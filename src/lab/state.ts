@@ -32,6 +32,8 @@ export interface LabState {
   readonly persist: boolean;
   readonly owner: ProcessId;
   readonly lans: number;
+  /** The number of the servers' subnets. Only a routed lab has it. */
+  readonly subnets?: number;
   readonly offloads: boolean;
   readonly xdpPass: boolean;
   readonly clientAddresses: number;
