@@ -22,6 +22,7 @@ import { nativeErrors } from './errors/native.ts';
 import { notifyErrors } from './errors/notify.ts';
 import { peopleErrors } from './errors/people.ts';
 import { protectErrors } from './errors/protect.ts';
+import { providerErrors } from './errors/provider.ts';
 import { reachErrors } from './errors/reach.ts';
 import { refusalErrors } from './errors/refusal.ts';
 import { rehearsalErrors } from './errors/rehearsal.ts';
@@ -73,6 +74,7 @@ export const errorRegistry = {
   ...notifyErrors,
   ...peopleErrors,
   ...protectErrors,
+  ...providerErrors,
   ...reachErrors,
   ...refusalErrors,
   ...rehearsalErrors,

@@ -9,6 +9,7 @@ import type { RebootLimits } from '../core/recovery/reboot.ts';
 import type { Rule } from '../core/checks/failover-rules.ts';
 import type { DnsConfig } from './dns-model.ts';
 import type { FloatConfig } from './float-model.ts';
+import type { ProviderConfig } from './provider-model.ts';
 import type { ServerCheckConfig } from './server-checks.ts';
 
 export type { DefaultPrim } from '../core/mirror/types.ts';
@@ -564,6 +565,7 @@ export interface ModuleConfig {
   /** Absent unless the file has `<probe>`; see `probeOf` for the defaults. */
   readonly probe?: ProbeConfig;
   readonly balancer?: BalancerConfig;
+  readonly provider?: ProviderConfig;
   readonly user: UserConfig | null;
   readonly checks: readonly CheckConfig[];
   readonly errd: ErrdConfig | null;

@@ -6,6 +6,7 @@ import type { Parsed } from './cluster.ts';
 import { readDns } from './dns.ts';
 import { readDrill } from './drill.ts';
 import { readProbe } from './probe.ts';
+import { readProvider } from './provider.ts';
 import { readErrd, readFailover } from './errd.ts';
 import { readProtocol, readStatus } from './monitors.ts';
 import { actions, belowBin, childOf, childrenOf, Fields, signatureOf } from './fields.ts';
@@ -148,6 +149,7 @@ function readService(
     ...(mode === 'mirror' && readDrill(element, fields)),
     ...readProbe(element, fields, cluster),
     ...readBalancer(element, fields),
+    ...readProvider(element, mode === 'mirror' || floats, fields, cluster),
     user: user === undefined ? null : readUser(user, fields),
     checks: readChecks(childOf(element, 'check'), fields),
     errd: errd === undefined ? null : readErrd(errd, fields),
