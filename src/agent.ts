@@ -38,6 +38,7 @@ import { createLogger, type Logger } from './system/logger.ts';
 import { Observers } from './agent/observers.ts';
 import { HostNode } from './agent/node.ts';
 import { changeEntry } from './agent/alerts/records.ts';
+import { openSettings } from './agent/alerts/notifier.ts';
 import { AlertService } from './agent/alerts/service.ts';
 import { NodeHistory } from './agent/history/history.ts';
 import { PeerTable } from './agent/peers/peers.ts';
@@ -187,6 +188,8 @@ async function main(): Promise<void> {
   await followRename(paths);
   // Without a new name, the server keeps working under the former one.
   const formerName = await followHostName(paths).catch(() => null);
+  const settings = await openSettings({ paths, alerts });
+  const secretOf = (secret: string): string | null => settings.secret(secret);
   const { loaded, age } = await loadAged(paths);
   const cluster = loaded.config;
   const keys = loadKeys(paths);
@@ -205,7 +208,10 @@ async function main(): Promise<void> {
   const signature = (): string => node.cluster().config.signature;
   const channel = await openChannel(cluster, keys, authority, signature);
   const { clusterId } = clusterKeys(keys.secret);
-  const sender = new AlertService({ paths, me, clusterId, alerts, journal, logger }, channel);
+  const sender = new AlertService(
+    { paths, me, clusterId, alerts, journal, logger, settings },
+    channel,
+  );
   const node: HostNode = new HostNode({
     paths,
     name,
@@ -221,6 +227,7 @@ async function main(): Promise<void> {
     journal,
     logger,
     secret: keys.secret,
+    secretOf,
     keyFiles: keyFiles(paths),
     engine: engineAccess,
     moreMetrics: (page, status) => observers.write(page, status),
@@ -251,7 +258,8 @@ async function main(): Promise<void> {
   const starting = node.load().then(async () => {
     // Only the API, the console and the alerts need these files, and the modules must not wait for them.
     const [audit, deliveries] = await Promise.all([open('audit'), open('deliveries')]);
-    const alertDesk = await sender.open({ agent: node, deliveries });
+    const secretUsers = () => node.secretUsers();
+    const alertDesk = await sender.open({ agent: node, deliveries, secretUsers });
     const people = await PeopleService.open({ paths, keys, cluster: clusterNow, channel, alerts });
     // The HTTP server takes as long to load as everything else together, and the farm must not wait
     // for it.

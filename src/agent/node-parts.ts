@@ -46,6 +46,8 @@ export interface NodeParts {
   readonly remote: (node: string) => RemoteAgent;
   /** 32 bytes that all servers of the cluster share. */
   readonly secret: Uint8Array;
+  /** Returns a secret that an operator has stored, or null. */
+  readonly secretOf?: (name: string) => string | null;
   /** PEM files with this node's certificate and key, and with the CA certificate. */
   readonly keyFiles: { readonly cert: string; readonly key: string; readonly caCert: string };
   /** Adds the metrics of the parts that the node does not know. */
@@ -64,6 +66,7 @@ export function nodeContext(parts: NodeParts, table: ModuleTable, cluster: () =>
     table,
     cluster,
     node: parts.name,
+    secretOf: (name: string) => parts.secretOf?.(name) ?? null,
     nowMs: () => beat.nowMs(),
     modules: () => table.allHosted(),
     module: (name: string) => table.get(name)?.hosted ?? null,

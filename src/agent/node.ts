@@ -7,6 +7,7 @@ import { moduleDirs } from '../module/name.ts';
 import { listModules, recoverModules, writeUserconfig } from '../module/package.ts';
 import { scriptWarnings } from '../module/script-check.ts';
 import { readUserlogs } from '../module/userlog.ts';
+import type { SecretUser } from '../system/secret.ts';
 import { version } from '../system/version.ts';
 import { Configured } from './configuration/active-config.ts';
 import { detectionStatus } from './heartbeats/statistics.ts';
@@ -274,6 +275,11 @@ export class HostNode implements Agent {
   /** Returns the configurations that are in force. */
   configs(): readonly ModuleConfig[] {
     return [...this.#table.allHosted()].map(([, { config }]) => config);
+  }
+
+  /** Returns what needs secrets on this server, apart from the channels for alerts. */
+  secretUsers(): readonly SecretUser[] {
+    return [];
   }
 
   cluster(): { readonly xml: string; readonly config: ClusterConfig } {

@@ -10,7 +10,7 @@ import { startCustom } from './custom.ts';
 import { FailOpen, type FailOpenPorts, type Health } from './fail-open.ts';
 import { probeGreeting } from './greetings.ts';
 import { type Load, systemLoad } from './load.ts';
-import { type Names, probeHost, systemNames, unresolved } from './names.ts';
+import { type Names, probeHost, systemNames, unresolved } from '../system/names.ts';
 import type { Pinger } from './ping.ts';
 import { pingHosts, pingWitnesses } from './pings.ts';
 import type { ProcessTable } from './processes.ts';

@@ -1,5 +1,5 @@
 /** Pings several hosts as one check. */
-import { anyAnswer, type Names, probeHost, systemNames, unresolved } from './names.ts';
+import { anyAnswer, type Names, probeHost, systemNames, unresolved } from '../system/names.ts';
 import type { Pinger } from './ping.ts';
 
 interface PingDeps {

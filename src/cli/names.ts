@@ -1,7 +1,7 @@
 /** Finds host names in a configuration that this server cannot resolve. */
 import { isIP } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
-import { type Lookup, systemLookup } from '../checkers/names.ts';
+import { type Lookup, systemLookup } from '../system/names.ts';
 import type { CheckConfig, ModuleConfig } from '../config/index.ts';
 import type { ReachProblems } from '../config/reach.ts';
 import { HoldfastError } from '../errors.ts';

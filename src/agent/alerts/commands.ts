@@ -12,6 +12,7 @@ import type {
   ListedAlert,
   SettingChanged,
 } from '../../contract/alert-delivery.ts';
+import { SecretProblem } from '../../system/secret.ts';
 import type { Notifier, NotifierPorts } from './notifier.ts';
 import { factOf } from './records.ts';
 
@@ -108,9 +109,17 @@ export class NotifierCommands implements AlertCommands {
       const reason = value !== null && user?.secret === name ? secretProblem(user, value) : null;
       if (reason !== null) throw new HoldfastError('HF-NOTIFY-004', { name, reason });
     }
+    const others = (this.#ports.secretUsers?.() ?? []).filter((user) => user.secret === name);
+    try {
+      for (const user of others) await user.check(value);
+    } catch (error) {
+      if (!(error instanceof SecretProblem)) throw error;
+      throw new HoldfastError('HF-NOTIFY-004', { name, reason: error.message });
+    }
     const changed = await this.#set({ kind: 'secret', name, value, untilWallMs: 0, by });
     const used = [...config.channels, config.beat].flatMap((user) => user?.secret ?? []);
-    const isUnused = value !== null && used.length > 0 && !used.includes(name);
+    const isUnused =
+      value !== null && others.length === 0 && used.length > 0 && !used.includes(name);
     const doubt = `no channel uses it yet; the channels use ${[...new Set(used)].join(', ')}`;
     return { ...changed, doubt: isUnused ? doubt : null };
   }

@@ -25,6 +25,7 @@ import { LedgerCheckpoint } from './ledger-checkpoint.ts';
 import { Channels } from './channels.ts';
 import { type Notice, Noteworthy } from './derived-alerts.ts';
 import { changeEntry, messageEntry, noticeEntry, type Surroundings } from './records.ts';
+import type { SecretUser } from '../../system/secret.ts';
 import { AlertSettings } from './settings.ts';
 import type { PeerReports } from './peer-reports.ts';
 
@@ -39,6 +40,19 @@ export interface NotifierPorts {
   /** Where the attempts to deliver are recorded. */
   readonly deliveries: Journal;
   readonly words: PeerReports;
+  /** Set if they have been read already. */
+  readonly settings?: AlertSettings;
+  readonly secretUsers?: () => readonly SecretUser[];
+}
+
+const fileTrouble = (alerts: Alerts, file: string) => (error: HoldfastError | null) =>
+  alerts.set(alertId('alertsFile', { file }), error !== null, 'warning', error?.line() ?? '');
+
+/** Reads the secrets and the silences. */
+export function openSettings(
+  ports: Pick<NotifierPorts, 'paths' | 'alerts'>,
+): Promise<AlertSettings> {
+  return AlertSettings.open(ports.paths.state, fileTrouble(ports.alerts, 'settings'));
 }
 
 /** The modules are looked at this long after an event, when the agent has dealt with it. */
@@ -119,17 +133,7 @@ export class Notifier {
 
   /** Call this when the modules have been loaded, and have raised their alerts again. */
   static async open(ports: NotifierPorts): Promise<Notifier> {
-    const trouble = (file: string) => (error: HoldfastError | null) =>
-      ports.alerts.set(
-        alertId('alertsFile', { file }),
-        error !== null,
-        'warning',
-        error?.line() ?? '',
-      );
-    const notifier = new Notifier(
-      ports,
-      await AlertSettings.open(ports.paths.state, trouble('settings')),
-    );
+    const notifier = new Notifier(ports, ports.settings ?? (await openSettings(ports)));
     notifier.#configure();
     notifier.#noteworthy.look();
     notifier.#book = await LedgerCheckpoint.open({
@@ -137,7 +141,7 @@ export class Notifier {
       state: ports.paths.state,
       outbox: notifier.outbox,
       around: notifier.around,
-      onTrouble: trouble('checkpoint'),
+      onTrouble: fileTrouble(ports.alerts, 'checkpoint'),
       onGap: (channel, records) =>
         notifier.#lose(
           channel,

@@ -5,7 +5,7 @@ import type { AlertCommands } from '../../contract/alert-delivery.ts';
 import { Notifier, type NotifierPorts } from './notifier.ts';
 import { PeerReports } from './peer-reports.ts';
 
-type Late = Pick<NotifierPorts, 'agent' | 'deliveries'>;
+type Late = Pick<NotifierPorts, 'agent' | 'deliveries' | 'secretUsers'>;
 
 /** How long the end of the agent waits for deliveries. The next agent, or another server, sends the rest. */
 const lastMs = 2000;

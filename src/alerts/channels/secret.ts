@@ -1,24 +1,12 @@
 /** Reads the value of a secret. Each function returns its parts, or throws a SecretProblem. */
 import type { WebhookFormat } from '../../config/alerts-model.ts';
+import { linesOf, SecretProblem } from '../../system/secret.ts';
+
+export { SecretProblem };
 
 const pagerDutyUrl = 'https://events.pagerduty.com/v2/enqueue';
 /** RFC 3414 requires this much, and receivers refuse shorter passphrases. */
 const passphraseMin = 8;
-
-/** Says why a value cannot work, without showing any part of it. */
-export class SecretProblem extends Error {}
-
-/** Editors add a byte order mark and line ends, which are not part of the value. Spaces may be. */
-function linesOf(secret: string | null): [string, ...string[]] {
-  if (secret === null) throw new SecretProblem('it has not been set');
-  const lines = secret.replace(/^\ufeff/, '').split(/\r?\n/);
-  const [first, ...others] = lines.filter((line) => line.trim() !== '');
-  if (first === undefined) throw new SecretProblem('it is empty');
-  if (lines.some((line) => /[^\P{Cc}\t]/u.test(line))) {
-    throw new SecretProblem('it contains a control character');
-  }
-  return [first, ...others];
-}
 
 const wordsOf = (secret: string | null): string[] => linesOf(secret).join(' ').trim().split(/\s+/);
 

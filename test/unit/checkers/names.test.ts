@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Names, probeHost } from '../../../src/checkers/names.ts';
+import { Names, probeHost } from '../../../src/system/names.ts';
 
 /** Host names whose lookups the test answers. */
 function names() {

@@ -1,7 +1,7 @@
 /** Tests pings to several hosts as one check. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Names } from '../../../src/checkers/names.ts';
+import { Names } from '../../../src/system/names.ts';
 import { pingHosts, pingWitnesses } from '../../../src/checkers/pings.ts';
 
 const known: Readonly<Record<string, readonly string[]>> = { two: ['10.0.0.1', '10.0.0.8'] };

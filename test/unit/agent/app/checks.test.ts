@@ -1,7 +1,7 @@
 /** Tests what the checkers of a mirror cause: commands, holds and vetoes. */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { Names } from '../../../../src/checkers/names.ts';
+import { Names } from '../../../../src/system/names.ts';
 import { systemTimers, type Timers } from '../../../../src/checkers/poll.ts';
 import { ProcessTable } from '../../../../src/checkers/processes.ts';
 import type {

@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
-import { setTimeout as delay } from 'node:timers/promises';
+import { within } from './time-limit.ts';
 
 /** Returns the addresses of a host name; rejects if it cannot be resolved. */
 export type Lookup = (name: string) => Promise<readonly string[]>;
@@ -21,7 +21,7 @@ interface Known {
 }
 
 /**
- * Resolves the host names in checks. Two rules keep an outage of name resolution from becoming an
+ * Resolves host names for the agent. Two rules keep an outage of name resolution from becoming an
  * outage of the service. Addresses stay valid until a later lookup succeeds. And only one lookup
  * runs at a time, because each hanging lookup blocks a thread that the agent needs for file access.
  */
@@ -40,15 +40,18 @@ export class Names {
    * Returns the addresses of a name (an address is returned as it is), or null if it has never been
    * resolved.
    */
-  async find(name: string): Promise<readonly string[] | null> {
+  async find(name: string, limitMs = patienceMs): Promise<readonly string[] | null> {
     if (isIP(name) !== 0) return [name];
     // `localhost` never needs a name server (RFC 6761).
     if (name.toLowerCase() === 'localhost') return ['127.0.0.1', '::1'];
     const known = this.#refreshed(name);
-    if (known.addrs === null) {
-      await Promise.race([known.looking, delay(patienceMs)]);
-    }
+    if (known.addrs === null) await within(limitMs, known.looking, () => null);
     return known.addrs;
+  }
+
+  /** Returns the addresses that a name had at its last lookup, without starting another one. */
+  last(name: string): readonly string[] {
+    return isIP(name) === 0 ? (this.#known.get(name)?.addrs ?? []) : [name];
   }
 
   #refreshed(name: string): Known {
