@@ -12,6 +12,17 @@ export function arrivesBy({ vip }: Pick<ModuleConfig, 'vip'>, way: Arrival): boo
   return vip?.interfaces.some((iface) => arrivalOf(iface) === way) ?? false;
 }
 
+/** Returns the addresses to which clients connect, including those that only a proxy has. */
+export const clientAddrsOf = ({ proxied, virtualInterface }: VipInterface): readonly string[] =>
+  proxied ?? virtualInterface?.addrs.map(({ addr }) => addr) ?? [];
+
+export const allClientAddrsOf = ({ vip }: Pick<ModuleConfig, 'vip'>): readonly string[] =>
+  vip?.interfaces.flatMap(clientAddrsOf) ?? [];
+
+export function interfaceOf({ vip }: Pick<ModuleConfig, 'vip'>, addr: string) {
+  return vip?.interfaces.find((iface) => clientAddrsOf(iface).includes(addr));
+}
+
 export function readArrival(iface: Element, fields: Fields): Pick<VipInterface, 'arrival'> {
   const arrival = fields.oneOf(iface, 'arrival', arrivals);
   return arrival === 'arp' ? {} : { arrival };

@@ -96,7 +96,7 @@ function sharedPorts(
   );
 }
 
-/** Returns all virtual IPs of a module. */
+/** Returns all virtual IPs of a module. The address of a proxy is none, as no server has it. */
 export function virtualAddrsOf(module: ModuleConfig): readonly string[] {
   return vipsOf(module, null).map(({ addr }) => addr);
 }
@@ -163,10 +163,13 @@ function crowdedDevices(all: readonly ModuleConfig[]): HoldfastError[] {
     const on = modules.filter((module) => devicesOf(module).includes(device));
     const groups = on.flatMap((module) => module.vip?.groups ?? []);
     const mirrors = on.filter(({ service, float }) => service.mode === 'mirror' || float).length;
+    // Each health port at a balancer's address takes a rule, and all share one table.
+    const ports = on.filter(({ balancer }) => balancer?.mode === 'passthrough').length;
+    const rules = groups.flatMap((group) => group.rules).length;
     const counts = [
       ['virtual IPs', vipsMax, on.flatMap((module) => vipsOf(module, device)).length],
-      ['groups', groupsMax, groups.length + mirrors * mirrorGroups],
-      ['rules', rulesMax, groups.flatMap((group) => group.rules).length + mirrors * mirrorRules],
+      ['groups', groupsMax, groups.length + mirrors * mirrorGroups + Math.sign(ports)],
+      ['rules', rulesMax, rules + mirrors * mirrorRules + ports],
     ] as const;
     for (const [what, limit, count] of counts) {
       if (count <= limit) continue;

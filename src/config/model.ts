@@ -217,6 +217,8 @@ export interface VipInterface {
   readonly hook: 'auto' | 'tc' | 'xdp-native' | 'xdp-generic';
   /** Absent for ARP; see `arrivalOf`. */
   readonly arrival?: Arrival;
+  /** The addresses of a proxy. No server has them, so `virtualInterface` leaves them out. */
+  readonly proxied?: readonly string[];
   readonly arpreroute: boolean;
   readonly arpIntervalMs: number;
   /** The repeated announcements of `arpreroute` end after this time. */

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { withArrivals } from './arrival-checks.ts';
 import { readBalancer } from './arrival.ts';
 import { checkForm } from './check-form.ts';
 import { readChecks } from './checks.ts';
@@ -68,7 +69,9 @@ export function parseModuleConfig(xml: string, options: ModuleOptions): Parsed<M
     const fields = new Fields(schema, problems, form.bad);
     fields.preset(file.root);
     const service = childOf(file.root, 'service');
-    return service === undefined ? null : readService(service, fields, options, signatures);
+    if (service === undefined) return null;
+    const read = readService(service, fields, options, signatures);
+    return read && withArrivals(read, service, fields);
   });
   return {
     config: problems.failed ? null : config,

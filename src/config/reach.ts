@@ -2,6 +2,7 @@
  * Checks that virtual IPs belong to the networks of the server on which the configuration is
  * checked.
  */
+import { arrivalOf } from './arrival.ts';
 import { HoldfastError } from '../errors.ts';
 import type { ClusterConfig, ModuleConfig, VipInterface } from './model.ts';
 import { edgeOfNetwork, parseAddress } from './values.ts';
@@ -84,6 +85,8 @@ export function checkReach(
       if (taken !== undefined) {
         const values = { addr, device: taken.device };
         warnings.push(new HoldfastError('HF-CONFIG-140', values, place));
+      } else if (found === null && arrivalOf(iface) !== 'arp') {
+        continue;
       } else if (found === null && hasOwnNetwork(config, iface, addr)) {
         continue;
       } else if (found === null && own.length > 0 && isRouted(config, iface, addr, all)) {

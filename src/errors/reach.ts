@@ -13,7 +13,7 @@ export const reachErrors = {
   },
   'HF-CONFIG-141': {
     sentence: 'virtual IP {addr} is not in any network of {where}, so clients would not find it',
-    hint: 'Use a free address from a network that the servers are on (`ip addr` lists them), or name the device in <interface name="…">.',
+    hint: 'Use a free address from a network that the servers are on (`ip addr` lists them), or name the device in <interface name="…">. If a balancer, a provider or a route brings the clients, say so in <interface arrival="…">.',
   },
   'HF-CONFIG-142': {
     sentence: 'virtual IP {addr} already belongs to module {module}',
@@ -41,5 +41,26 @@ export const reachErrors = {
     sentence:
       'a server of the farm accepts clients before its application answers, because the module has no <ready>',
     hint: 'Write <ready kind="tcp" addr="{addr}" port="{port}"/> in <service>. The virtual IP then opens only when the application answers.',
+  },
+  'HF-CONFIG-510': {
+    sentence: 'arrival="balancer" needs a health port, by which the balancer chooses the server',
+    hint: 'Write <balancer port="9010"/> in <service>, and let the balancer check that port.',
+  },
+  'HF-CONFIG-511': {
+    sentence: 'type="vmac_invisible" relies on ARP, so it cannot work with arrival="{arrival}"',
+    hint: 'Write type="vmac_directed".',
+  },
+  'HF-CONFIG-512': {
+    sentence: 'an address with arrival="{arrival}" cannot move between network cards',
+    hint: 'Name one device. It may be a bond.',
+  },
+  'HF-CONFIG-513': {
+    sentence:
+      '<ready> asks {addr}, which belongs to a proxy that forwards nothing until the module is ready',
+    hint: 'Let the application listen on all addresses, and check it at 127.0.0.1. If the balancer leaves the packets of clients unchanged, write <balancer mode="passthrough">.',
+  },
+  'HF-CONFIG-514': {
+    sentence: 'this monitor asks {addr}, which belongs to a proxy, so another server may answer it',
+    hint: 'To monitor the application of this module, check it at 127.0.0.1.',
   },
 } as const;

@@ -128,7 +128,7 @@ function packVip(out: Uint8Array, config: FilterConfig, vip: FilterVip, index: n
   out[at + 6] = modes[vip.mode];
   out[at + 7] = vip.leaseSlot;
   const home = homeTable(config, vip, index);
-  out[at + 8] = vip.arpTable < 0 && vip.mode === 'vmac_invisible' ? none : home;
+  out[at + 8] = vip.isHidden || (vip.arpTable < 0 && vip.mode === 'vmac_invisible') ? none : home;
   out[at + 9] = home;
   out[at + 10] = vip.anyProto === true ? 1 : 0;
   out[at + 11] = vip.dynamicPorts === true ? 1 : 0;

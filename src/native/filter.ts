@@ -42,6 +42,8 @@ export interface FilterVip {
    * every live server then answers ARP and ND, with the same farm MAC.
    */
   readonly arpTable: number;
+  /** In directed mode: broadcast ARP and multicast ND for the address get no answer. */
+  readonly isHidden?: boolean;
   /** If true, the table for ICMP also decides about all other traffic that no rule names. */
   readonly anyProto?: boolean;
   /** If true, that table decides about TCP ports from 1024 up that listen on the VIP itself. */

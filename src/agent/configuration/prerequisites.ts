@@ -3,6 +3,7 @@
  * by a script that fails. What is special about an application is known to its module, in bin/prerequisites.
  */
 import { join } from 'node:path';
+import { arrivalOf, interfaceOf } from '../../config/arrival.ts';
 import { inSubprocess } from '../../system/subprocess.ts';
 import { vipsOf } from '../../config/conflicts.ts';
 import type { ModuleConfig } from '../../config/model.ts';
@@ -87,9 +88,9 @@ async function takenAddresses(
   const wanted = vipsOf(config, null).filter(({ addr }) => !known.includes(addr));
   const answers = wanted.map(async ({ addr }): Promise<readonly Prerequisite[]> => {
     const near = nearest(fabric.link.addresses(), addr);
-    const named = config.vip?.interfaces.find(({ virtualInterface }) =>
-      virtualInterface?.addrs.some((one) => one.addr === addr),
-    );
+    const named = interfaceOf(config, addr);
+    // A balancer or a provider's gateway answers for it by right.
+    if (named !== undefined && arrivalOf(named) !== 'arp') return [];
     const device = near?.device ?? (config.float && named?.cards[0]);
     // The review reports an address that is in no network of this server, or belongs to it.
     if (device === undefined || near?.addr === addr) return [];

@@ -6,6 +6,7 @@ import type {
   VirtualAddr,
   VirtualInterface,
 } from '../../config/model.ts';
+import { arrivalTraits } from '../network/arrival.ts';
 import type { BalancingRule } from '../../core/farm/balancing.ts';
 import type { PartRule, PartVip } from '../network/device.ts';
 
@@ -23,8 +24,10 @@ export function balancingOf(groups: readonly LoadGroup[]): BalancingRule[] {
 }
 
 export function partVips(config: ModuleConfig, index: number): readonly PartVip[] {
-  const virtual = config.vip?.interfaces[index]?.virtualInterface ?? null;
-  return virtual === null ? [] : virtual.addrs.map((addr) => partVip(config, virtual, addr));
+  const iface = config.vip?.interfaces[index];
+  const virtual = iface?.virtualInterface;
+  const traits = arrivalTraits(config, iface);
+  return virtual?.addrs.map((addr) => ({ ...partVip(config, virtual, addr), ...traits })) ?? [];
 }
 
 function partVip(config: ModuleConfig, virtual: VirtualInterface, addr: VirtualAddr): PartVip {

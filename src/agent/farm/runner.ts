@@ -3,6 +3,7 @@
  * effects in order on the filter, the heartbeats and the peer channel.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { allClientAddrsOf } from '../../config/arrival.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import { isEmpty, nodesOf } from '../../core/farm/bits.ts';
 import { type BalancingRule, canStandIn } from '../../core/farm/balancing.ts';
@@ -363,7 +364,7 @@ export class Farm {
         power: view?.powers[index]?.[this.#ports.me] ?? group.powers[this.#ports.me] ?? 0,
         holding: countFlag(this.#tables[index]?.flags ?? new Uint8Array(), tableFlag.hold),
       })),
-      vips: this.#places.flatMap((place) => place.vips.map((vip) => vip.addr)),
+      vips: allClientAddrsOf(this.#config),
       hook: info?.hook ?? null,
       device: info?.device ?? null,
       hookReasons: info?.reasons ?? [],

@@ -6,6 +6,8 @@ import { createHmac } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { isMovedByScript } from '../network/arrival.ts';
+import { arrivalOf } from '../../config/arrival.ts';
 import { replicatedDirsOf } from '../../config/conflicts.ts';
 import type { Inspection, Stock } from '../../contract/protection.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
@@ -255,6 +257,10 @@ async function lookAtNetwork({ ports, hosted, role }: Look): Promise<Part> {
   );
   const port =
     role === 'standby' && config.rfs !== null && !mayRun ? await inspectPort(config) : [];
-  const devices = inspectDevices(config, ports.fabric.link, role);
+  const devices = inspectDevices(config, ports.fabric.link, role, (iface) =>
+    arrivalOf(iface) !== 'arp' || isMovedByScript(config, ports.paths)
+      ? ports.fabric.deviceName(config, iface)
+      : null,
+  );
   return { ...firewall, findings: [...devices, ...port, ...findings] };
 }

@@ -1,7 +1,8 @@
 /** Inspects whether clients could reach a module on this server: its devices, its port and the firewall. */
+import { clientAddrsOf } from '../../config/arrival.ts';
 import { trait } from '../../core/protection/traits.ts';
 import { virtualAddrsOf } from '../../config/conflicts.ts';
-import type { ModuleConfig } from '../../config/model.ts';
+import type { ModuleConfig, VipInterface } from '../../config/model.ts';
 import { nearest } from '../../config/reach.ts';
 import type { RiskFinding, Trait } from '../../contract/protection.ts';
 import { reason } from '../../messages/reason.ts';
@@ -10,18 +11,21 @@ import { listeningSockets } from '../../system/sockets.ts';
 import { missingRules, readRulesets, servicesOf } from '../firewall/check.ts';
 import type { Role } from './files.ts';
 
+/** `routedDevice` returns the device of addresses that need not be in a network of this server. */
 export function inspectDevices(
   config: ModuleConfig,
   link: Pick<Link, 'devices' | 'addresses'>,
   role: Role,
+  routedDevice: (iface: VipInterface) => string | null = () => null,
 ): readonly RiskFinding[] {
   const vips = virtualAddrsOf(config);
   const own = link.addresses().filter(({ addr }) => !vips.includes(addr));
   const up = link.devices().flatMap((device) => (device.up ? [device.name] : []));
-  return (config.vip?.interfaces ?? []).flatMap(({ cards, virtualInterface }) => {
-    const addrs = virtualInterface?.addrs.map((one) => one.addr) ?? [];
+  return (config.vip?.interfaces ?? []).flatMap((iface) => {
+    const { cards } = iface;
+    const addrs = clientAddrsOf(iface);
     const [addr] = addrs;
-    const near = addrs.flatMap((one) => nearest(own, one)?.device ?? []);
+    const near = addrs.flatMap((one) => nearest(own, one)?.device ?? routedDevice(iface) ?? []);
     const names = cards.length > 0 ? cards : near;
     const [device] = names;
     if (addr === undefined || names.some((name) => up.includes(name))) return [];

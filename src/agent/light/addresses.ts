@@ -24,7 +24,9 @@ export class LightAddresses {
     this.resetClients = () => resetClients(resetAddrsOf(config), ports);
     const interfaces = config.service.mode === 'light' ? (config.vip?.interfaces ?? []) : [];
     const first = firstTable + slot * tablesPerModule;
-    this.#groups = interfaces.map((iface, n) => new MovingAddresses(iface, first + n, ports));
+    this.#groups = interfaces.flatMap((iface, n) =>
+      iface.proxied ? [] : new MovingAddresses(iface, first + n, ports),
+    );
   }
 
   start(): void {

@@ -40,6 +40,7 @@ export class CardPlace {
   readonly #cards: readonly string[];
   readonly #addrs: readonly PlacedAddress[];
   readonly #table: number;
+  readonly #announces: boolean;
   #routes: readonly Target[];
   #seen = { text: '', sinceMs: 0 };
   /** Why the kernel refused a route last time; empty if it accepted all of them. */
@@ -51,7 +52,9 @@ export class CardPlace {
     cards: readonly string[],
     addrs: readonly PlacedAddress[],
     table: number,
+    announces = true,
   ) {
+    this.#announces = announces;
     this.#link = link;
     this.#cards = cards;
     this.#addrs = addrs;
@@ -115,7 +118,7 @@ export class CardPlace {
   /** Tells the neighbours on which card the addresses are. */
   announce(card: string): void {
     const mac = this.#link.devices().find(({ name }) => name === card)?.mac;
-    if (mac === undefined) return;
+    if (mac === undefined || !this.#announces) return;
     for (const { addr } of this.#addrs) this.#link.announce(card, addr, mac);
   }
 

@@ -2,6 +2,8 @@
  * The virtual IPs of one `<interface>` of a light module. They are on this server while the module runs, on the card
  * that core/cards chooses.
  */
+import { arrivalDevice } from '../network/arrival.ts';
+import { arrivalOf } from '../../config/arrival.ts';
 import { alertId } from '../../messages/alert-ids.ts';
 import type { LinkView } from '../../checkers/address.ts';
 import type { VipInterface } from '../../config/model.ts';
@@ -168,14 +170,20 @@ export class MovingAddresses {
   #names(): readonly string[] {
     if (this.#iface.cards.length > 0) return this.#iface.cards;
     const { link, module, node } = this.#ports;
-    const near = nearestDevice(link.addresses(), this.#addrs[0] ?? '');
+    const near = this.#usesArp
+      ? nearestDevice(link.addresses(), this.#addrs[0] ?? '')
+      : arrivalDevice(link, this.#iface);
     if (near === null) throw new HoldfastError('HF-AGENT-008', { node, module });
     return [near];
   }
 
+  get #usesArp(): boolean {
+    return arrivalOf(this.#iface) === 'arp';
+  }
+
   #place(names: readonly string[]): CardPlace {
     const addrs = this.#iface.virtualInterface?.addrs ?? [];
-    return new CardPlace(this.#ports.link, names, addrs, this.#table);
+    return new CardPlace(this.#ports.link, names, addrs, this.#table, this.#usesArp);
   }
 
   #open(): Running {
@@ -198,7 +206,7 @@ export class MovingAddresses {
         return nameOf();
       },
     }));
-    const neighbours = new NeighbourWatch(module, list, {
+    const neighbours = new NeighbourWatch(module, this.#usesArp ? list : [], {
       ...this.#ports,
       owner: 'this server',
       gatewayOf: (_, addr) => place.gateway(addr),

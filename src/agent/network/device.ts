@@ -11,7 +11,7 @@
  * stay as a guard, without its addresses.
  */
 import { isIPv4 } from 'node:net';
-import { nobody } from '../../core/farm/types.ts';
+import { bucketCount, nobody, tableFlag } from '../../core/farm/types.ts';
 import {
   bucketOfHost,
   type Filter,
@@ -53,6 +53,11 @@ export interface PartVip {
   readonly anyProto?: boolean;
   /** @see FilterVip.dynamicPorts */
   readonly dynamicPorts?: boolean;
+  /** @see FilterVip.isHidden */
+  readonly isHidden?: boolean;
+  readonly isUnannounced?: boolean;
+  /** A TCP port at which each server answers for itself, whoever owns the sender's bucket. */
+  readonly healthPort?: number;
 }
 
 /** A rule in which `vips` and `group` are numbers within its module. */
@@ -287,7 +292,7 @@ export class FarmDevice {
     const mac = this.#options.link.devices().find((device) => device.name === this.name)?.mac;
     const part = this.#parts.get(module);
     if (mac === undefined || part === undefined) return;
-    for (const vip of part.vips)
+    for (const vip of part.vips.filter(({ isUnannounced }) => !isUnannounced))
       this.#options.link.announce(this.name, vip.addr, vip.farmMac ?? mac);
   }
 
@@ -457,11 +462,18 @@ export class FarmDevice {
     const places = new Map<string, PartPlace>();
     const isGuard = ([, part]: readonly [string, DevicePart]): boolean => part.isGuard === true;
     const parts = [...this.#parts].toSorted((a, b) => Number(isGuard(a)) - Number(isGuard(b)));
+    let localTable: number | undefined;
     for (const [name, part] of parts) {
       // If space is short, addresses that are in use take precedence over those that are only
       // guarded.
       if (part.isGuard && vips.length + part.vips.length > filterLimits.vips) continue;
       const firstVip = vips.length;
+      // The first matching rule decides. This one is outside the part, so checks are no clients.
+      const health = healthRule(part, firstVip);
+      if (health !== null) {
+        localTable ??= tables.push(ownedBy(this.#options.me)) - 1;
+        rules.push({ ...health, table: localTable });
+      }
       const firstTable = tables.length;
       places.set(name, { vip: firstVip, table: firstTable, rule: rules.length });
       for (const { arpGroup, ...vip } of part.vips) {
@@ -501,6 +513,23 @@ export class FarmDevice {
 function stayOf({ stay = 0 }: FilterTable, leaseSlot: number, group: number): number {
   const { leases, tables } = filterLimits;
   return stay === 0 ? 0 : (stay * leases + leaseSlot) * tables + group;
+}
+
+function healthRule(part: DevicePart, firstVip: number): Omit<FilterRule, 'table'> | null {
+  const port = part.vips.find(({ healthPort }) => healthPort)?.healthPort;
+  if (port === undefined || part.isGuard) return null;
+  const vips = part.vips.flatMap(({ healthPort }, at) => (healthPort ? firstVip + at : []));
+  return { vips, proto: 'tcp', portLow: port, portHigh: port, hash: 'on_addr' };
+}
+
+/** Returns a table in which this server, or nobody, owns all buckets. */
+export function ownedBy(node: number | null): FilterTable {
+  return {
+    flags: new Uint8Array(bucketCount).fill(node === null ? 0 : tableFlag.own),
+    owner: new Uint8Array(bucketCount).fill(node ?? nobody),
+    holder: new Uint8Array(bucketCount).fill(nobody),
+    view: 0,
+  };
 }
 
 function sameVips(a: readonly PartVip[], b: readonly PartVip[]): boolean {

@@ -5,6 +5,8 @@
 import { existsSync } from 'node:fs';
 import { isIPv4 } from 'node:net';
 import { join } from 'node:path';
+import { arrivalDevice } from './arrival.ts';
+import { arrivalOf } from '../../config/arrival.ts';
 import type { ClusterConfig, Lan, ModuleConfig, VipInterface } from '../../config/model.ts';
 import { isNear, nearest } from '../../config/reach.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
@@ -368,9 +370,15 @@ export class Fabric {
    * Chooses the device for an interface that names none. A farm uses the device on which it is
    * already running, or else the one on the farm network that contains its address, or else the one
    * on its first network. A mirror uses the device whose network contains its address, or else the
-   * one on its first network, and so do floating addresses.
+   * one on its first network, and so do floating addresses. Without ARP, the routes come first.
    */
   #deviceOf(config: ModuleConfig, iface: VipInterface, lans: readonly Lan[]): string | null {
+    if (arrivalOf(iface) !== 'arp') {
+      const routed = arrivalDevice(this.#options.link, iface);
+      // On a wrong device, clients would pass by the filter, and after a boot routes come late.
+      const mayCome = !this.#gathering && !iface.proxied && this.#options.beat.nowMs() < bootMs;
+      if (routed !== null || mayCome) return routed;
+    }
     const vip = iface.virtualInterface?.addrs[0]?.addr;
     if (config.service.mode !== 'mirror' && !config.float)
       return this.#deviceOfFarm(config, vip, lans);

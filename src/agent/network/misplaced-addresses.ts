@@ -3,6 +3,8 @@ import type { ClusterConfig } from '../../config/model.ts';
 import { checkReach, type OwnAddress } from '../../config/reach.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
 import type { Hosted } from '../hosted-module.ts';
+import type { Paths } from '../../system/paths.ts';
+import { isMovedByScript } from './arrival.ts';
 
 /**
  * An alert needs this many consecutive checks. After a boot, or while a network is being
@@ -12,6 +14,7 @@ const looksMin = 10;
 
 export interface StraysPorts {
   readonly me: number;
+  readonly paths?: Paths;
   readonly modules: () => Iterable<readonly [string, Pick<Hosted, 'config' | 'stopped'>]>;
   readonly cluster: () => ClusterConfig;
   /** Returns the addresses of this server's devices. */
@@ -34,7 +37,7 @@ export class Strays {
 
   /** Call this once a second. */
   look(): void {
-    const { me, modules, cluster, alerts } = this.#ports;
+    const { me, modules, cluster, alerts, paths } = this.#ports;
     const found = new Map<string, number>();
     let addresses: readonly OwnAddress[];
     try {
@@ -50,7 +53,8 @@ export class Strays {
       const isHere = !stopped && isOwn && !isMoving;
       const { warnings } = checkReach(config, cluster(), isHere ? addresses : [], '');
       const stray = warnings.find(({ code }) => code === 'HF-CONFIG-141');
-      const looks = stray === undefined ? 0 : (this.#found.get(name) ?? 0) + 1;
+      const isFine = stray === undefined || (paths && isMovedByScript(config, paths));
+      const looks = isFine ? 0 : (this.#found.get(name) ?? 0) + 1;
       if (looks > 0) found.set(name, looks);
       const text = `${name}: ${stray?.message} [${stray?.code}]`;
       alerts.set(alertId('reach', { module: name }), looks >= looksMin, 'warning', text);

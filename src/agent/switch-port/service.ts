@@ -4,6 +4,7 @@
  */
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { clientAddrsOf } from '../../config/arrival.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import type { PeerChannel } from '../../contract/agent.ts';
 import { hasLost, portInit } from '../../core/network/switch-port.ts';
@@ -62,7 +63,7 @@ export class SwitchPorts {
   readonly watch: WatchPorts = ({ name, vip }, devices, changed) => {
     const places = devices.flatMap((device, at) => {
       const iface = vip?.interfaces[at];
-      const vips = iface?.virtualInterface?.addrs.map(({ addr }) => addr) ?? [];
+      const vips = iface === undefined ? [] : clientAddrsOf(iface);
       return iface?.check === true && vips.length > 0 ? { device, vips } : [];
     });
     const subscriber: Subscriber = { places, changed, faults: [] };

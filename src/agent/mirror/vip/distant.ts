@@ -4,6 +4,7 @@
  * automatic until the disaster know no other address.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { arrivalOf } from '../../../config/arrival.ts';
 import { alertId } from '../../../messages/alert-ids.ts';
 import { virtualAddrsOf } from '../../../config/conflicts.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
@@ -132,7 +133,8 @@ export class DistantVip {
     if (this.#vip !== null) return true;
     const own = this.#ports.addresses();
     const addrs = virtualAddrsOf(config);
-    if (!addrs.some((addr) => nearest(own, addr) !== null)) {
+    const needsNetwork = config.vip?.interfaces.every((iface) => arrivalOf(iface) === 'arp');
+    if (needsNetwork && !addrs.some((addr) => nearest(own, addr) !== null)) {
       const text = `${addrs.join(', ')} does not belong to any network of this server; give the clients another address of this server`;
       this.#alert(text);
       return true;

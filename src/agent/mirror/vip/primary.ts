@@ -4,15 +4,21 @@
  * When the lease expires, the kernel silences them, whatever this process does. While they are removed, the
  * filter still knows them, so that no packet leaves with their address. See docs/internals/mirror-address.md.
  */
+import { arrivalTraits } from '../../network/arrival.ts';
+import { allClientAddrsOf, clientAddrsOf } from '../../../config/arrival.ts';
 import { alertId } from '../../../messages/alert-ids.ts';
 import { virtualAddrsOf } from '../../../config/conflicts.ts';
 import type { ModuleConfig, VipInterface } from '../../../config/model.ts';
 import { replyPortsOf } from '../../../config/reply-ports.ts';
-import { bucketCount, nobody, tableFlag } from '../../../core/farm/types.ts';
-import type { FilterTable } from '../../../native/filter.ts';
 import type { Link } from '../../../native/link.ts';
 import type { MirrorClients } from '../../connections/tickle.ts';
-import type { DevicePart, FarmDevice, PartRule, PartVip } from '../../network/device.ts';
+import {
+  type DevicePart,
+  type FarmDevice,
+  ownedBy,
+  type PartRule,
+  type PartVip,
+} from '../../network/device.ts';
 import type { Alert, AutomaticStatus } from '../../../contract/agent.ts';
 import { type Neighbour, NeighbourWatch } from '../../network/neighbours.ts';
 import { messageOf } from '../../../errors.ts';
@@ -99,7 +105,8 @@ export class MirrorVip {
     this.#config = config;
     this.#ports = ports;
     this.#places = placesOf(config, ports.devices);
-    this.#neighbours = new NeighbourWatch(config.name, this.#addresses(), {
+    const announced = this.#addresses(({ isUnannounced }) => !isUnannounced);
+    this.#neighbours = new NeighbourWatch(config.name, announced, {
       ...ports,
       owner: `the ${config.float ? 'holder' : 'primary'} of ${config.name}`,
       announce: () => this.#announceAll(),
@@ -174,7 +181,7 @@ export class MirrorVip {
   status(): NonNullable<AutomaticStatus['vip']> {
     const info = this.#places[0]?.device.info() ?? null;
     return {
-      addrs: this.#addresses().map(({ addr }) => addr),
+      addrs: allClientAddrsOf(this.#config),
       open: this.#is === 'open',
       device: info?.device ?? null,
       hook: info?.hook ?? null,
@@ -214,9 +221,9 @@ export class MirrorVip {
     this.#neighbours.stop();
   }
 
-  #addresses(): readonly Neighbour[] {
+  #addresses(isWanted = (_: PartVip): boolean => true): readonly Neighbour[] {
     return this.#places.flatMap(({ device, vips }) =>
-      vips.map(({ addr }) => ({ device: device.name, addr })),
+      vips.filter(isWanted).map(({ addr }) => ({ device: device.name, addr })),
     );
   }
 
@@ -409,7 +416,7 @@ function placesOf(config: ModuleConfig, devices: readonly FarmDevice[]): readonl
   for (const [index, device] of devices.entries()) {
     const iface = config.vip?.interfaces[index];
     const addrs = iface?.virtualInterface?.addrs ?? [];
-    if (iface === undefined || addrs.length === 0) continue;
+    if (iface === undefined || clientAddrsOf(iface).length === 0) continue;
     const vips = addrs.map(
       ({ addr }): PartVip => ({
         addr,
@@ -417,6 +424,7 @@ function placesOf(config: ModuleConfig, devices: readonly FarmDevice[]): readonl
         farmMac: null,
         arpGroup: 0,
         anyProto: true,
+        ...arrivalTraits(config, iface),
       }),
     );
     const before = places.get(device);
@@ -429,7 +437,7 @@ function placesOf(config: ModuleConfig, devices: readonly FarmDevice[]): readonl
 function replySourceOf(config: ModuleConfig, { alert }: MirrorVipPorts): ReplySource | null {
   const { name: module } = config;
   const ports = replyPortsOf(config);
-  if (ports.length === 0) return null;
+  if (ports.length === 0 || virtualAddrsOf(config).length === 0) return null;
   return new ReplySource(module, virtualAddrsOf(config), ports, (failure) => {
     const text = `UDP replies of ${module} may come from the wrong address: ${failure}`;
     alert(alertId('replies', { module }), failure !== null, 'warning', failure ? text : '');
@@ -440,13 +448,4 @@ function replySourceOf(config: ModuleConfig, { alert }: MirrorVipPorts): ReplySo
 function rulesFor(vips: readonly PartVip[]): readonly PartRule[] {
   const all = { vips: [...vips.keys()], portLow: 0, portHigh: 65_535, group: 0 } as const;
   return (['tcp', 'udp', 'icmp'] as const).map((proto) => ({ ...all, proto, hash: 'on_addr' }));
-}
-
-function ownedBy(node: number | null): FilterTable {
-  return {
-    flags: new Uint8Array(bucketCount).fill(node === null ? 0 : tableFlag.own),
-    owner: new Uint8Array(bucketCount).fill(node ?? nobody),
-    holder: new Uint8Array(bucketCount).fill(nobody),
-    view: 0,
-  };
 }
