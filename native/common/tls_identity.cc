@@ -4,6 +4,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include <sys/auxv.h>
 #include <unistd.h>
 
 #include <array>
@@ -76,6 +77,16 @@ LastContext& last_context() {
   return *last;
 }
 
+bool cpu_has_aes() {
+#if defined(__x86_64__)
+  return __builtin_cpu_supports("aes") != 0;
+#elif defined(__aarch64__)
+  return (getauxval(AT_HWCAP) & HWCAP_AES) != 0;
+#else
+  return true;
+#endif
+}
+
 }  // namespace
 
 TlsIdentity::~TlsIdentity() {
@@ -96,11 +107,9 @@ bool TlsIdentity::make_context() {
   SSL_CTX_set_verify(context_, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
   // 128 bits are sufficient, and AES-128 is the fastest cipher on processors with AES instructions.
   SSL_CTX_set_ciphersuites(context_, "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256");
-#if defined(__x86_64__)
-  if (__builtin_cpu_supports("aes") == 0) {
+  if (!cpu_has_aes()) {
     SSL_CTX_set_ciphersuites(context_, "TLS_CHACHA20_POLY1305_SHA256:TLS_AES_128_GCM_SHA256");
   }
-#endif
   return true;
 }
 

@@ -88,7 +88,8 @@ static __always_inline void farm_note_claim(const struct farm_config* c, __u32 v
   if (farm_mac_at(mac) == farm_mac_at(c->mac)) return;
   struct farm_claim* claim = &farm.claims[vip & (FARM_VIPS - 1)];
   __builtin_memcpy(claim->mac, mac, 6);
-  *(volatile __u64*)&claim->at_ns = bpf_ktime_get_boot_ns();
+  /* The exchange is a barrier, so whoever sees this time also sees the address. */
+  __sync_lock_test_and_set(&claim->at_ns, bpf_ktime_get_boot_ns());
 }
 
 /* Decides on an ARP frame. If the result is FARM_ANSWER, farm_answer_arp writes the answer. */

@@ -135,11 +135,16 @@ __attribute__((noinline)) __u64 farm_place(const struct farm_flow* f) {
  * hash.
  */
 static __always_inline __u64 farm_place4(__u32 side, const struct iphdr* ip) {
+#if defined(TARGET_arm64)
+  /* Only an address that depends on `side` keeps these loads behind that of `side`. */
+  const struct farm_config* c = &farm.config[side & 1];
+#else
   /*
    * This branch is always predicted correctly, whereas a multiplication would delay everything
    * after it.
    */
   const struct farm_config* c = side & 1 ? &farm.config[1] : &farm.config[0];
+#endif
   FARM_IN_REGISTER(c); /* otherwise, each field access gets its own branch */
   const struct farm_ports* ports = (const void*)(ip + 1);
   __u32 to = ip->daddr;

@@ -286,7 +286,7 @@ bool Filter::commit(std::span<const uint8_t> bytes, std::string* why) {
   __atomic_store_n(&state->side, idle, __ATOMIC_RELEASE);
   int64_t ended = boot_ns();
   state->flipped_ns = static_cast<uint64_t>(ended);
-  state->commits++;
+  __atomic_fetch_add(&state->commits, 1, __ATOMIC_RELEASE);
   last_copy_ns_ = ended - began;
   if (device_.index != former) return attach_anew(why);
   return pending_ ? replace(why) : true;

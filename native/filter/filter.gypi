@@ -3,7 +3,7 @@
     # Shared by all BPF objects. The multiarch directory contains asm/types.h.
     'bpf_clang%': 'clang',
     'bpf_cflags': ['-O2', '-g', '-Wall', '-Wextra', '-Wno-unused-parameter', '-Werror', '-target', 'bpf', '-mcpu=v3',
-                   '-ffile-prefix-map=<(module_root_dir)=.'],
+                   '-DTARGET_<(target_arch)', '-ffile-prefix-map=<(module_root_dir)=.'],
   },
   'targets': [
     {

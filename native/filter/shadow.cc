@@ -29,6 +29,7 @@ void Filter::update_shadow() {
   for (__u32 seen; (seen = __atomic_load_n(&live->commits, __ATOMIC_ACQUIRE)) != own->commits;) {
     memcpy(own, live, sizeof(*own));
     own->commits = seen;
+    __atomic_thread_fence(__ATOMIC_ACQUIRE);
   }
 }
 

@@ -43,7 +43,7 @@ int Hook::observe(const std::set<__u64>& stems) {
   for (const __u64 stem : stems) {
     if (bpf_map_update_elem(map, &stem, &yes, BPF_NOEXIST) != 0 && errno != EEXIST) return errno;
   }
-  state_->epoch = state_->epoch + 1;
+  __atomic_fetch_add(&state_->epoch, 1, __ATOMIC_RELEASE);
   return 0;
 }
 

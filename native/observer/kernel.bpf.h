@@ -64,13 +64,36 @@ struct task_struct {
   struct css_set* cgroups;
   struct files_struct* files;
 };
-/* The registers and the numbers of system calls are those of x86-64. */
 struct pt_regs {
-  unsigned long di, si, dx, cx, r8, orig_ax;
+  unsigned long di, si, dx, cx, r8, orig_ax; /* x86-64 */
+  __u64 regs[31], orig_x0;                   /* arm64 */
+  __s32 syscallno;
 };
 #pragma clang attribute pop
 
+/* The registers with the arguments of a function, and those of a system call. */
+#if defined(TARGET_arm64)
+#define ARG1 regs[0]
+#define ARG2 regs[1]
+#define ARG3 regs[2]
+#define ARG4 regs[3]
+#define ARG5 regs[4]
+#define CALL_NUMBER syscallno
+#define CALL_ARG1 orig_x0
+enum { CALL_OPENAT = 56, CALL_EXECVE = 221, CALL_OPENAT2 = 437 };
+/* This architecture has no calls of its own for these. */
+enum { CALL_OPEN = CALL_OPENAT, CALL_CREAT = CALL_OPENAT };
+#else
+#define ARG1 di
+#define ARG2 si
+#define ARG3 dx
+#define ARG4 cx
+#define ARG5 r8
+#define CALL_NUMBER orig_ax
+#define CALL_ARG1 di
 enum { CALL_OPEN = 2, CALL_EXECVE = 59, CALL_CREAT = 85, CALL_OPENAT = 257, CALL_OPENAT2 = 437 };
+#endif
+
 enum fsnotify_data_type { FSNOTIFY_EVENT_PATH };
 
 #define FS_OPEN 0x20

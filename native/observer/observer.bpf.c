@@ -114,6 +114,8 @@ static __always_inline __u64 observed_group(void) {
   volatile __u64* slot = &groups[id % CGROUP_SLOTS];
   __u64 known = *slot;
   if ((known & ~1ull) != tag) {
+    /* The exchange is a barrier, so the stems are at least as new as the epoch. */
+    __sync_lock_test_and_set(slot, 0);
     const struct observer_event* event = scratch_event();
     const __u64 stem = event && begin_with_unit() ? observer_stem(event->text) : 0;
     known = tag;
@@ -131,10 +133,10 @@ static __always_inline const struct pt_regs* call_registers(void) {
 /* Returns the path that the process has given to this system call, with its symbolic links. */
 static __always_inline const void* given_path(void) {
   const struct pt_regs* regs = call_registers();
-  if (!bpf_core_field_exists(regs->orig_ax)) return 0;
-  const long call = regs->orig_ax;
-  if (call == CALL_OPENAT || call == CALL_OPENAT2) return (void*)BPF_CORE_READ(regs, si);
-  return call == CALL_OPEN || call == CALL_EXECVE ? (void*)BPF_CORE_READ(regs, di) : 0;
+  if (!bpf_core_field_exists(regs->CALL_NUMBER)) return 0;
+  const long call = regs->CALL_NUMBER;
+  if (call == CALL_OPENAT || call == CALL_OPENAT2) return (void*)BPF_CORE_READ(regs, ARG2);
+  return call == CALL_OPEN || call == CALL_EXECVE ? (void*)BPF_CORE_READ(regs, CALL_ARG1) : 0;
 }
 
 /* While systemd sets up the directories and the output of a program, it is called "(program)". */
@@ -239,13 +241,13 @@ int tracepoint(const __u64* args) {
 
 SEC("kprobe/fsnotify")
 int kprobe(const struct pt_regs* regs) {
-  return notice(regs->di, (void*)regs->si, regs->dx, (void*)regs->cx, (void*)regs->r8);
+  return notice(regs->ARG1, (void*)regs->ARG2, regs->ARG3, (void*)regs->ARG4, (void*)regs->ARG5);
 }
 
 /* This sees only opens, and adds to the time of every system call. */
 SEC("raw_tp/sys_exit")
 int syscalls(const __u64* args) {
-  const long fd = args[1], call = call_registers()->orig_ax;
+  const long fd = args[1], call = call_registers()->CALL_NUMBER;
   const bool is_open =
       call == CALL_OPENAT || call == CALL_OPEN || call == CALL_CREAT || call == CALL_OPENAT2;
   const __u64 group = is_open && fd >= 0 ? observed_group() : 0;

@@ -63,7 +63,7 @@ int append_data(const Operation& operation, int folder) {
 int store(const Operation& operation, int folder) {
   const Fd fd(openat(folder, operation.a.c_str(), O_RDWR | O_CLOEXEC));
   if (!fd.valid()) return errno;
-  const size_t start = operation.offset & ~(page - 1);
+  const size_t start = operation.offset & ~static_cast<size_t>(getpagesize() - 1);
   const size_t length = operation.offset + operation.length - start;
   void* memory = mmap(nullptr, length, PROT_READ | PROT_WRITE, MAP_SHARED, fd.get(),
                       static_cast<off_t>(start));

@@ -15,6 +15,7 @@ namespace holdfast::replica {
 namespace {
 
 constexpr uint64_t requests_magic = 0x3130'5152'5346'4448;  // "HDFSRQ01"
+/** The smallest page. The layout is the same on kernels with larger ones. */
 constexpr size_t page = 4096;
 constexpr uint32_t waiting_slots = 16384;
 constexpr size_t kept_align = 64;
@@ -172,8 +173,10 @@ uint8_t* Requests::buffer(uint8_t volume, unsigned thread) const {
 }
 
 void Requests::touch(uint8_t* buffer) {
+  // madvise(2) insists on the start of one of the kernel's pages.
+  const size_t before = reinterpret_cast<uintptr_t>(buffer) % static_cast<size_t>(getpagesize());
   // One call is much cheaper than a fault for each page, but kernels before 5.14 do not know it.
-  if (madvise(buffer - lead, buffer_bytes, MADV_POPULATE_WRITE) == 0) return;
+  if (madvise(buffer - before, before + call_bytes, MADV_POPULATE_WRITE) == 0) return;
   const auto touch_at = [](uint8_t* at) { __atomic_fetch_or(at, 0, __ATOMIC_RELAXED); };
   for (size_t at = 0; at < call_bytes; at += page) touch_at(buffer + at);
   touch_at(buffer + call_bytes - 1);

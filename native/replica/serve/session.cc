@@ -4,6 +4,7 @@
 #include <sys/mount.h>
 #include <sys/statvfs.h>
 #include <sys/sysmacros.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -94,7 +95,7 @@ int Session::answer_init(const uint8_t* request, size_t size, Shared* shared) {
   out.max_background = 64;
   out.congestion_threshold = 48;
   out.max_write = flags & FUSE_MAX_PAGES ? fuse_max_write : 32 * 4096;
-  out.max_pages = fuse_max_write / 4096;
+  out.max_pages = static_cast<uint16_t>(fuse_max_write / sysconf(_SC_PAGESIZE));
   out.time_gran = 1;
   if (shared != nullptr) {
     shared->fuse_minor = out.minor;

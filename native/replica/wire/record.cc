@@ -1,5 +1,6 @@
 #include "replica/wire/record.h"
 
+#include <sys/auxv.h>
 #include <sys/stat.h>
 
 #include <cstring>
@@ -7,6 +8,10 @@
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
+
+#if defined(__aarch64__)
+#include <arm_acle.h>
+#endif
 
 namespace holdfast::replica {
 namespace {
@@ -51,6 +56,30 @@ uint32_t crc_by_table(uint32_t crc, const uint8_t* data, size_t size) {
 }
 
 #if defined(__x86_64__)
+#define WITH_CRC __attribute__((target("sse4.2")))
+bool cpu_has_crc() {
+  return __builtin_cpu_supports("sse4.2") != 0;
+}
+WITH_CRC uint64_t crc_word(uint64_t crc, uint64_t word) {
+  return __builtin_ia32_crc32di(crc, word);
+}
+WITH_CRC uint32_t crc_byte(uint32_t crc, uint8_t byte) {
+  return __builtin_ia32_crc32qi(crc, byte);
+}
+#elif defined(__aarch64__) && !defined(__clang__)  // clang 14 hides these without -march
+#define WITH_CRC __attribute__((target("+crc")))
+bool cpu_has_crc() {
+  return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
+}
+WITH_CRC uint64_t crc_word(uint64_t crc, uint64_t word) {
+  return __crc32cd(static_cast<uint32_t>(crc), word);
+}
+WITH_CRC uint32_t crc_byte(uint32_t crc, uint8_t byte) {
+  return __crc32cb(crc, byte);
+}
+#endif
+
+#if defined(WITH_CRC)
 /**
  * Bytes in each of the three blocks whose CRCs are computed in parallel: the instruction takes
  * three cycles, but one can start in every cycle.
@@ -79,25 +108,24 @@ struct LaneTable {
 };
 constexpr LaneTable lane_table;
 
-__attribute__((target("sse4.2"))) uint32_t crc_by_cpu(uint32_t crc, const uint8_t* data,
-                                                      size_t size) {
+WITH_CRC uint32_t crc_by_cpu(uint32_t crc, const uint8_t* data, size_t size) {
   uint64_t wide = crc;
   for (; size >= 3 * lane; size -= 3 * lane, data += 3 * lane) {
     uint64_t sums[3] = {wide, 0, 0};
     for (size_t at = 0; at < lane; at += 8) {
       uint64_t words[3];
       for (size_t i = 0; i < 3; i++) std::memcpy(&words[i], data + i * lane + at, 8);
-      for (size_t i = 0; i < 3; i++) sums[i] = __builtin_ia32_crc32di(sums[i], words[i]);
+      for (size_t i = 0; i < 3; i++) sums[i] = crc_word(sums[i], words[i]);
     }
     wide = lane_table.behind(lane_table.behind(sums[0]) ^ sums[1]) ^ sums[2];
   }
   for (; size >= 8; size -= 8, data += 8) {
     uint64_t word;
     std::memcpy(&word, data, 8);
-    wide = __builtin_ia32_crc32di(wide, word);
+    wide = crc_word(wide, word);
   }
   crc = static_cast<uint32_t>(wide);
-  for (; size > 0; size--) crc = __builtin_ia32_crc32qi(crc, *data++);
+  for (; size > 0; size--) crc = crc_byte(crc, *data++);
   return crc;
 }
 #endif
@@ -317,8 +345,8 @@ bool next_name(std::span<const uint8_t>& names, std::string_view& name) {
 
 uint32_t crc32c(uint32_t crc, const void* data, size_t size) {
   const auto* bytes = static_cast<const uint8_t*>(data);
-#if defined(__x86_64__)
-  static const bool by_cpu = __builtin_cpu_supports("sse4.2") != 0;
+#if defined(WITH_CRC)
+  static const bool by_cpu = cpu_has_crc();
   if (by_cpu) return ~crc_by_cpu(~crc, bytes, size);
 #endif
   return ~crc_by_table(~crc, bytes, size);
