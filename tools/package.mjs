@@ -1,14 +1,16 @@
 /**
- * `npm run package -- [--version V] [--node PATH] [--out DIR]`: builds the checkout, and then writes
- * holdfast_V_amd64.deb and holdfast-witness_V_amd64.deb.
+ * `npm run package -- [--arch A] [--version V] [--node PATH] [--out DIR]`: builds the checkout, and then writes
+ * holdfast_V_A.deb and holdfast-witness_V_A.deb.
  *
+ *   --arch     amd64 or arm64 (default: that of this machine)
  *   --version  the version of the packages and of their programs (default: the one in package.json)
- *   --node     the Node.js that becomes part of the package (default: the one that tools/runtime.json pins)
+ *   --node     the Node.js that becomes part of the package (default: see docs/operate/install.md)
  *   --out      the folder for the packages (default: build/packages)
  */
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { targetArch, toolGroups } from './lib/architecture.mjs';
 import { build } from './lib/build.mjs';
 import { buildPackages } from './lib/debian.mjs';
 import { root, runMain, say, StepError } from './lib/step.mjs';
@@ -16,10 +18,10 @@ import { root, runMain, say, StepError } from './lib/step.mjs';
 function readOptions() {
   const text = { type: 'string' };
   try {
-    return parseArgs({ options: { version: text, node: text, out: text } }).values;
+    return parseArgs({ options: { arch: text, version: text, node: text, out: text } }).values;
   } catch (error) {
     throw new StepError(
-      `${error.message}\nUsage: npm run package -- [--version V] [--node PATH] [--out DIR]`,
+      `${error.message}\nUsage: npm run package -- [--arch A] [--version V] [--node PATH] [--out DIR]`,
     );
   }
 }
@@ -33,11 +35,9 @@ await runMain(async () => {
   if (!/^\d+\.\d+\.\d+([+~][0-9A-Za-z.+~]+)?$/.test(version)) {
     throw new StepError(`"${version}" is not a version such as 1.2.3, 1.2.3~rc1 or 1.2.3+local1`);
   }
-  if (process.arch !== 'x64') {
-    throw new StepError(`the packages are for amd64, and this machine is ${process.arch}`);
-  }
-  await build(['build', 'package']);
+  const arch = targetArch(options.arch);
+  await build(['build', 'package', ...toolGroups(arch)]);
   const node = fromCaller(options.node);
   const out = fromCaller(options.out) ?? join(root, 'build/packages');
-  for (const file of buildPackages({ version, node, out })) say(file);
+  for (const file of buildPackages({ version, node, out, arch })) say(file);
 });

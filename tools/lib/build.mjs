@@ -139,28 +139,35 @@ function buildNative() {
   if (stampIs(stamp, hash)) return;
   // Without the stamp, an interrupted or failed build cannot pass for an up-to-date one.
   rmSync(stamp, { force: true });
-  const gyp = join(root, 'node_modules/node-gyp/bin/node-gyp.js');
   say('native build: the engines, a minute or two the first time');
-  quietly('native configure', process.execPath, [gyp, 'configure', ...headerArgs()]);
-  makeNative('native build');
+  compileNative('native build', root, []);
   writeFileSync(stamp, hash);
 }
 
+/** Compiles the engines whose sources are in a folder, with further environment variables. */
+export function compileNative(what, folder, variables) {
+  const environment = [`--chdir=${folder}`, ...variables];
+  const gyp = [process.execPath, join(root, 'node_modules/node-gyp/bin/node-gyp.js')];
+  quietly('native configure', 'env', [...environment, ...gyp, 'configure', ...headerArgs()]);
+  makeNative(what, environment);
+}
+
 /**
- * Brings all or some targets of build/Release/ up to date. First, it precompiles the header that
+ * Brings build/Release/ up to date. First, it precompiles the header that
  * most sources include. The flags must be the same as theirs, except for the macro with the name of
  * the target. The compiler looks for the `.gch` file in build/, and uses the header in native/ if
  * the file does not fit.
  */
-export function makeNative(what, ...targets) {
+export function makeNative(what, environment = []) {
   const header = 'common/precompiled.h';
   const flags = "$(filter-out '-DNODE_GYP%,$(DEFS_Release)) $(CFLAGS_Release) $(CFLAGS_CC_Release)";
   const rule =
     `${header}.gch: ../native/${header} ../native/common.gypi; ` +
     `mkdir -p $(@D) && $(CXX.target) ${flags} -x c++-header $< -o $@`;
-  const make = ['-s', '-C', 'build', 'BUILDTYPE=Release', `-j${os.availableParallelism()}`];
-  quietly('native headers', 'make', [...make, `--eval=${rule}`, `${header}.gch`]);
-  quietly(what, 'make', [...make, `CXXFLAGS.target=-include ${header}`, ...targets]);
+  const jobs = `-j${os.availableParallelism()}`;
+  const make = [...environment, 'make', '-s', '-C', 'build', 'BUILDTYPE=Release', jobs];
+  quietly('native headers', 'env', [...make, `--eval=${rule}`, `${header}.gch`]);
+  quietly(what, 'env', [...make, `CXXFLAGS.target=-include ${header}`]);
 }
 
 /** Returns the TypeScript source from which a file of dist/ was compiled. */

@@ -8,15 +8,18 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { quietly, root } from './step.mjs';
 
-/** Defines `bootstrap SUITE FOLDER [PACKAGES]`. */
-const prelude = `
+/** Defines `mirror`, which prints where this machine gets Debian from. */
+export const debianMirror = `
 set -eu
 mirror() {
   apt-get indextargets --format '$(REPO_URI)' 'Codename: bookworm' 'Created-By: Packages' 'Label: Debian' | head -1
 }
 [ -n "$(mirror)" ] || apt-get update -qq
 [ -n "$(mirror)" ] || { echo 'This machine has no apt source for Debian 12 (bookworm).' >&2; exit 1; }
+`;
 
+/** Defines `bootstrap SUITE FOLDER [PACKAGES]`. */
+const prelude = `${debianMirror}
 bootstrap() {
   rm -rf "$2"
   # A root directory that was not finished is made again, so nothing has to be synced.

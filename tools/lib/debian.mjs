@@ -10,6 +10,7 @@ import {
   statSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { enginesRoot, ownArch, sysroot } from './architecture.mjs';
 import { copy, copyLicenses, layOutRelease, write } from './release.mjs';
 import { runtimeOf } from './runtime.mjs';
 import { quietly, root, StepError } from './step.mjs';
@@ -61,8 +62,8 @@ function unit(name) {
     .replaceAll('/opt/holdfast', current);
 }
 
-function layOutServer(folder, scratch, version, node) {
-  layOutRelease(join(folder, 'usr/lib/holdfast/installed'), { version, node });
+function layOutServer(folder, scratch, { version, node, built }) {
+  layOutRelease(join(folder, 'usr/lib/holdfast/installed'), { version, node, built });
   const doc = 'usr/share/doc/holdfast';
   const files = {
     'packaging/holdfast.sh': 'usr/bin/holdfast',
@@ -91,8 +92,8 @@ function layOutServer(folder, scratch, version, node) {
 }
 
 /** Returns the witness with the version of the package in the 96 bytes that native/witness/main.cc keeps for it. */
-function witnessOf(version) {
-  const program = readFileSync(join(root, 'build/Release/holdfast-witness'));
+function witnessOf({ version, built }) {
+  const program = readFileSync(join(built, 'holdfast-witness'));
   const line = (of) => Buffer.from(`holdfast-witness ${of}\n`.padEnd(96, '\0'));
   const at = program.indexOf(line(JSON.parse(read('package.json')).version));
   if (at === -1) throw new StepError('the witness is not of this version: run `npm run build`');
@@ -100,9 +101,9 @@ function witnessOf(version) {
   return program;
 }
 
-function layOutWitness(folder, version) {
+function layOutWitness(folder, release) {
   const manual = 'docs/operate/arbiter.md';
-  write(join(folder, witnessProgram), witnessOf(version), 0o755);
+  write(join(folder, witnessProgram), witnessOf(release), 0o755);
   copy('packaging/holdfast-witness.8', join(folder, 'usr/share/man/man8/holdfast-witness.8'));
   copy(manual, join(folder, 'usr/share/doc/holdfast-witness', manual));
   write(join(folder, 'lib/systemd/system/holdfast-witness.service'), unit('holdfast-witness'));
@@ -120,11 +121,12 @@ function changelog(version, seconds) {
 }
 
 /** Returns the name of the file of a package. */
-export const debName = (name, version) => `${name}_${version}_amd64.deb`;
+export const debName = (name, version, arch = ownArch) => `${name}_${version}_${arch}.deb`;
 
-/** Builds both packages into the folder `out`, and returns their paths. Without `node`, Node.js is the pinned one. */
-export function buildPackages({ version, node, out }) {
-  const runtime = runtimeOf(node);
+/** Builds both packages into the folder `out`, and returns their paths. Without `node`, Node.js is the usual one. */
+export function buildPackages({ version, node, out, arch = ownArch }) {
+  const runtime = runtimeOf(node, arch);
+  const release = { version, node: runtime, built: join(enginesRoot(arch), 'build/Release') };
   const seconds = sourceDate();
   const scratch = mkdtempSync(join(root, 'build/package-'));
   const umask = process.umask(0o022);
@@ -132,8 +134,8 @@ export function buildPackages({ version, node, out }) {
     const source = join(scratch, 'source');
     copy('packaging/debian', join(source, 'debian'));
     write(join(source, 'debian/changelog'), changelog(version, seconds));
-    layOutServer(join(source, 'holdfast'), scratch, version, runtime);
-    layOutWitness(join(source, 'holdfast-witness'), version);
+    layOutServer(join(source, 'holdfast'), scratch, release);
+    layOutWitness(join(source, 'holdfast-witness'), release);
     // Nothing of the caller's environment may find its way into the packages.
     quietly('debhelper', 'env', [
       ...[
@@ -145,13 +147,15 @@ export function buildPackages({ version, node, out }) {
       ...[
         `SOURCE_DATE_EPOCH=${seconds}`,
         `HOLDFAST_VERSION=${version}`,
+        `NODE_DEPENDS=${runtime.depends ?? ''}`,
+        `SYSROOT=${arch === ownArch ? '' : sysroot()}`,
         'DEB_RULES_REQUIRES_ROOT=no',
       ],
-      ...['debian/rules', 'binary'],
+      ...['dpkg-architecture', '--host-arch', arch, '--command', 'debian/rules', 'binary'],
     ]);
     mkdirSync(out, { recursive: true });
     return packageNames.map((name) => {
-      const file = debName(name, version);
+      const file = debName(name, version, arch);
       copyFileSync(join(scratch, file), join(out, file));
       return join(out, file);
     });

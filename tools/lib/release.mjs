@@ -110,18 +110,13 @@ function bundleBenchmarks(folder) {
   ]);
 }
 
-/** Writes a release into a new folder. Its id is added when the package is built. */
-export function layOutRelease(folder, { version, node }) {
+/** Writes a release into a new folder, with the engines in `built`. Its id is added when the package is built. */
+export function layOutRelease(folder, { version, node, built }) {
   const { name, description, license, type } = readJson('package.json');
   const manifest = { name, version, description, license, type };
   write(join(folder, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
-  for (const path of [
-    ...folders,
-    ...benchFolders,
-    ...engines.map((engine) => `build/Release/${engine}`),
-  ]) {
-    copy(path, join(folder, path));
-  }
+  for (const path of [...folders, ...benchFolders]) copy(path, join(folder, path));
+  for (const engine of engines) cpSync(join(built, engine), join(folder, 'build/Release', engine));
   for (const path of withDependencies(unbundled)) copy(path, join(folder, path), isLoaded);
   copy('packaging/libexec', join(folder, 'libexec'));
   for (const file of readdirSync(join(root, 'bin'))) {

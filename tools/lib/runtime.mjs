@@ -1,29 +1,14 @@
 /** Provides the Node.js of a package, and the addons that must be compiled for it. The engines fit every version. */
 import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { cpSync, existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { addons, filesBelow, hashOf } from './build.mjs';
+import { compilerVariables, emulator, ownArch, sysroot } from './architecture.mjs';
+import { addons, filesBelow } from './build.mjs';
 import { fetchNode, pinsFile } from './conda.mjs';
+import { kept } from './kept.mjs';
 import { needNode } from './machine.mjs';
 import { quietly, root, StepError } from './step.mjs';
-
-const store = join(root, 'build/runtime');
-
-/** Returns a folder of build/runtime, which `make` fills unless that was done from the same sources before. */
-function kept(name, sources, make) {
-  const folder = join(store, `${name}-${hashOf(sources).slice(0, 12)}`);
-  if (existsSync(folder)) return folder;
-  mkdirSync(store, { recursive: true });
-  const scratch = mkdtempSync(join(store, 'new-'));
-  try {
-    make(scratch);
-    // Another build may have been faster.
-    if (!existsSync(folder)) renameSync(scratch, folder);
-  } finally {
-    rmSync(scratch, { recursive: true, force: true });
-  }
-  return folder;
-}
+import { unpackSysroot } from './sysroot.mjs';
 
 /** Returns the last day on which a major version of Node.js gets security fixes, by the schedule of nodejs/Release. */
 function endOfLife(major) {
@@ -42,31 +27,52 @@ export function endedWarning(version, now = new Date()) {
   );
 }
 
-const ask = (node, script, cwd = root) =>
-  spawnSync(node, ['-p', script], { cwd, encoding: 'utf8', timeout: 60_000 });
+const ask = ([command, ...args], script, cwd = root) =>
+  spawnSync(command, [...args, '-p', script], { cwd, encoding: 'utf8', timeout: 300_000 });
 
-function identify(node) {
+/** Asks a Node.js what it is. If it is for another system, `runner` is the command that runs it. */
+function identify(node, arch, runner = []) {
+  const command = [...runner, node];
   const answer = ask(
-    node,
+    command,
     '[process.versions.node, process.versions.modules, process.execPath].join("\\n")',
   );
   const [version, abi, program] = (answer.stdout ?? '').trim().split('\n');
   if (answer.status !== 0 || program === undefined) {
-    throw new StepError(`${node} is not a Node.js that runs on this machine`);
+    throw new StepError(`${node} is not a Node.js for ${arch} that runs on this machine`);
   }
   needNode(version);
-  return { version, abi, program, prefix: dirname(dirname(program)) };
+  return { version, abi, program, command, prefix: dirname(dirname(program)) };
 }
 
 function pinnedNode() {
   const folder = kept('node', [pinsFile, join(root, 'tools/lib/conda.mjs')], fetchNode);
   const libraries = filesBelow(join(folder, 'lib'));
-  return { ...identify(join(folder, 'bin/node')), libraries, license: join(folder, 'LICENSE') };
+  return {
+    ...identify(join(folder, 'bin/node'), 'amd64'),
+    libraries,
+    license: join(folder, 'LICENSE'),
+  };
 }
 
-function namedNode(path) {
-  const node = identify(path);
-  if (/libnode\b/.test(spawnSync('ldd', [node.program], { encoding: 'utf8' }).stdout ?? '')) {
+/**
+ * Returns the Node.js of Debian 13 for arm64. Its program only calls libnode, which stays Debian's.
+ * The name of that package pins the interface for which the addons are compiled.
+ */
+function debianNode() {
+  const recipes = ['runtime.mjs', 'sysroot.mjs'].map((file) => join(root, 'tools/lib', file));
+  const folder = kept('node-arm64', recipes, (to) =>
+    unpackSysroot(to, 'trixie', ['nodejs', 'libnode-dev', 'libpcap0.8t64']),
+  );
+  const node = identify(join(folder, 'usr/bin/node'), 'arm64', emulator(folder));
+  const license = join(folder, 'usr/share/doc/nodejs/copyright');
+  return { ...node, libraries: [], license, depends: `libnode${node.abi} (>= ${node.version})` };
+}
+
+function namedNode(path, arch) {
+  const node = identify(path, arch, arch === ownArch ? [] : emulator(sysroot()));
+  const linked = spawnSync('readelf', ['--dynamic', node.program], { encoding: 'utf8' });
+  if (/libnode\b/.test(linked.stdout ?? '')) {
     throw new StepError(
       `${path} needs the library libnode of its distribution, so it cannot be part of the package. ` +
         'Leave out --node, or name a build from https://nodejs.org/en/download',
@@ -84,7 +90,7 @@ function namedNode(path) {
 }
 
 /** Returns a folder whose node_modules has the addons, compiled for this Node.js. */
-function compileAddons({ version, program, prefix }) {
+function compileAddons({ version, prefix }, arch) {
   const config = join(prefix, 'include/node/config.gypi');
   if (!existsSync(config)) {
     throw new StepError(
@@ -94,7 +100,7 @@ function compileAddons({ version, program, prefix }) {
   }
   const recipes = ['package-lock.json', 'tools/lib/build.mjs', 'tools/lib/runtime.mjs'];
   const sources = [config, ...recipes.map((file) => join(root, file))];
-  return kept(`addons-${version}`, sources, (folder) => {
+  return kept(`addons-${version}-${arch}`, sources, (folder) => {
     const names = addons.map(([name]) => name);
     const modules = join(folder, 'node_modules');
     for (const name of [...names, 'nan']) {
@@ -103,9 +109,10 @@ function compileAddons({ version, program, prefix }) {
     for (const name of names) {
       // npm's variables would override the options, and assertions would contain the path of the headers.
       quietly(`${name} for Node.js ${version}`, 'env', [
-        ...['--ignore-environment', `PATH=${dirname(program)}:/usr/bin:/bin`],
+        ...['--ignore-environment', `PATH=${dirname(process.execPath)}:/usr/bin:/bin`],
+        ...compilerVariables(arch),
         `CXXFLAGS=-ffile-prefix-map=${prefix}=.`,
-        ...[program, join(root, 'node_modules/node-gyp/bin/node-gyp.js'), 'rebuild'],
+        ...[process.execPath, join(root, 'node_modules/node-gyp/bin/node-gyp.js'), 'rebuild'],
         ...[`--directory=${join(modules, name)}`, `--nodedir=${prefix}`],
       ]);
     }
@@ -113,19 +120,24 @@ function compileAddons({ version, program, prefix }) {
 }
 
 /**
- * Returns the Node.js at this path, or without a path the pinned one. Throws unless it can run a release.
+ * Returns the Node.js at this path, or without a path the usual one. Throws unless it can run a release.
  * @param {string} [path]
- * @returns {{ version: string, program: string, libraries: string[], license: string, addonsRoot: string }}
+ * @param {string} [arch]
+ * @returns {{ version: string, program: string, libraries: string[], license: string, addonsRoot: string,
+ *   depends?: string }}
  */
-export function runtimeOf(path) {
-  const node = path === undefined ? pinnedNode() : namedNode(path);
-  const isCompiled = path !== undefined && node.abi === process.versions.modules;
-  const addonsRoot = isCompiled ? root : compileAddons(node);
-  const loads = ask(node.program, addons.map(([name]) => `require('${name}')`).join(), addonsRoot);
+export function runtimeOf(path, arch = ownArch) {
+  const usualNode = arch === 'amd64' ? pinnedNode : debianNode;
+  const node = path === undefined ? usualNode() : namedNode(path, arch);
+  const isCompiled =
+    path !== undefined && arch === ownArch && node.abi === process.versions.modules;
+  const addonsRoot = isCompiled ? root : compileAddons(node, arch);
+  const loads = ask(node.command, addons.map(([name]) => `require('${name}')`).join(), addonsRoot);
   if (loads.status !== 0) {
     throw new StepError(`the addons do not load in ${node.program}:\n${loads.stderr}`);
   }
-  const warning = endedWarning(node.version);
+  // Debian's library gets its fixes through apt.
+  const warning = node.depends === undefined ? endedWarning(node.version) : null;
   if (warning !== null) process.stderr.write(`holdfast: warning: ${warning}\n`);
   return { ...node, addonsRoot };
 }

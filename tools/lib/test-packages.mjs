@@ -48,9 +48,17 @@ export function testPackages() {
   writeFileSync(stamp, hash);
 }
 
-export function lintian() {
+/** Adds the packages for arm64, which last as long as the others. */
+export function arm64TestPackages() {
+  const files = packageNames.map((name) => debName(name, version, 'arm64'));
+  if (!files.every((file) => existsSync(join(folder, file))))
+    buildPackages({ version, arch: 'arm64', out: folder });
+  lintian(files);
+}
+
+export function lintian(files = debs) {
   const options = ['--allow-root', '--no-cfg', '--fail-on', 'error'];
-  quietly('lintian', 'lintian', [...options, ...debs.map((file) => join(folder, file))]);
+  quietly('lintian', 'lintian', [...options, ...files.map((file) => join(folder, file))]);
 }
 
 /** Builds the packages from nothing but the sources, in another folder and another time zone, and compares them. */
