@@ -89,7 +89,8 @@ $(if $(forgotten),$(error Add $(forgotten) to a suite in native/Makefile))
 replica_main := replica/worker/main.cc replica/wire/faults_planted.cc
 replica := $(filter-out $(replica_main),$(wildcard replica/*/*.cc)) common/times.cc \
   common/tls_identity.cc
-beat := $(wildcard $(patsubst %,beat/%.cc,control engine* notify sockets thread wire)) common/sha256.cc
+beat := $(wildcard $(patsubst %,beat/%.cc,control engine* health_port notify offer* socket* thread \
+  wire)) common/sha256.cc
 link := $(patsubst %,link/%.cc,address announce engine frames monitor netlink notify sockets)
 filter := $(patsubst %,filter/%.cc,pins sessions sockets)
 witness := $(patsubst %,witness/%.cc,clusters connection store)

@@ -6,13 +6,13 @@
 
 /**
  * The agent's commands to holdfastd on fd 3, little-endian: a CommandHeader, then `size` bytes.
- * src/native/beat-commands.ts writes them. In the other direction, holdfastd only sends doorbells:
- * bytes whose values mean nothing except "there are events". `announce` has no content and only
- * wakes the heartbeat thread: the announcement itself is in the shared memory (shm.h).
+ * src/native/beat-commands.ts writes them. In the other direction, holdfastd sends reports on the
+ * offers, and doorbells: bytes of value 1, which mean "there are events". `announce` has no content
+ * and only wakes the heartbeat thread: the announcement itself is in the shared memory (shm.h).
  */
 namespace holdfast::beat {
 
-enum class CommandType : uint32_t { hello = 1, configure = 2, announce = 3, ready = 4 };
+enum class CommandType : uint32_t { hello = 1, configure = 2, announce = 3, ready = 4, offers = 5 };
 
 struct CommandHeader {
   uint32_t size;
@@ -55,6 +55,22 @@ struct CommandPeer {
   uint32_t ask_ms;
 };
 
+enum class OfferWish : uint8_t { off = 0, on = 1, unchanged = 2 };
+inline constexpr uint8_t no_slot = 255;
+
+/**
+ * The `offers` command is a list of these, which replaces the former one. After it, and after each
+ * change, holdfastd sends a line with "KEY ADDRESS PORT ACTIVE ERRNO," for each offer, and ";".
+ */
+struct CommandOffer {
+  char address[56];
+  uint16_t port;  // of a health port; 0 = an entry for the routing daemon
+  OfferWish wish;
+  uint8_t slot;  // the lease that it needs, or no_slot
+  uint32_t key;  // of its module
+};
+
+static_assert(sizeof(CommandOffer) == 64 && offsetof(CommandOffer, key) == 60);
 static_assert(sizeof(CommandConfigure) == 88 && offsetof(CommandConfigure, heartbeat_ns) == 56);
 static_assert(offsetof(CommandLan, key) == 60 && offsetof(CommandPeer, number) == 58);
 static_assert(sizeof(CommandLan) == 64 && sizeof(CommandPeer) == 64);

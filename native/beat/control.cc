@@ -56,7 +56,11 @@ bool Control::command(CommandType type, const uint8_t* data, size_t size) {
       return size == 0 && thread_.announced();
     case CommandType::ready:
       ready_ = true;
+      // An agent that is too old for offers could never withdraw those of its predecessor.
+      if (!has_ordered_) offers_.order({});
       return size == 0;
+    case CommandType::offers:
+      return order_offers(data, size);
   }
   return false;
 }
@@ -87,6 +91,7 @@ bool Control::configure(const uint8_t* data, size_t size) {
   wanted_.suspect_ns = static_cast<int64_t>(head.suspect_ns);
   wanted_.lease_ns = static_cast<int64_t>(head.lease_ns);
   wanted_.agent_deadline_ns = static_cast<int64_t>(head.agent_deadline_ns);
+  offers_.set_agent_deadline(wanted_.agent_deadline_ns);
   map_path_.assign(reinterpret_cast<const char*>(data) + sizeof head + lists, head.lease_map_size);
   open_sockets();
   open_map();
@@ -127,6 +132,31 @@ bool Control::parse_lans(const CommandConfigure& head, const uint8_t* data) {
   wanted_.ask_ns = static_cast<int64_t>(ask_ns);
   wanted_.lan_count = head.lan_count;
   std::copy(std::begin(lans), std::end(lans), wanted_.lans);
+  return true;
+}
+
+bool Control::order_offers(const uint8_t* data, size_t size) {
+  if (size % sizeof(CommandOffer) != 0) return false;
+  std::vector<OfferOrder> orders;
+  bool is_leased = false;
+  for (size_t at = 0; at < size; at += sizeof(CommandOffer)) {
+    CommandOffer offer;
+    std::memcpy(&offer, data + at, sizeof offer);
+    if (!terminated(offer.address, sizeof offer.address) || offer.wish > OfferWish::unchanged ||
+        (offer.slot >= max_slots && offer.slot != no_slot)) {
+      return false;
+    }
+    const auto address = parse_address(offer.address, offer.port);
+    if (!address.ok()) return false;
+    orders.push_back({offer, address.value});
+    is_leased = is_leased || offer.slot != no_slot;
+  }
+  has_ordered_ = true;
+  offers_.order(std::move(orders));
+  if (is_leased && !std::exchange(needs_leases_, true) && wanted_.configured()) {
+    open_map();
+    publish();
+  }
   return true;
 }
 
@@ -173,6 +203,9 @@ void Control::open_map() {
                              ? LeaseMap()
                              : open_lease_map(standby.c_str(), FARM_STANDBY_WORDS).value;
   wanted_.standby_map = adopt(standby_, votes);
+  wanted_.lease_copy = offers_.leases();
+  // Without a virtual IP there is no filter and no map, but a health port still follows the lease.
+  if (map_path_.empty() && needs_leases_) wanted_.lease_map = wanted_.lease_copy;
 }
 
 /** Replaces the map in use by the one that was just opened, if they differ. Returns its words. */

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "beat/command.h"
+#include "beat/offers.h"
 #include "beat/sockets.h"
 #include "beat/thread.h"
 
@@ -16,13 +17,16 @@ namespace holdfast::beat {
  */
 class Control {
  public:
-  explicit Control(HeartbeatThread& thread) : thread_(thread) {}
+  Control(HeartbeatThread& thread, Offers& offers) : thread_(thread), offers_(offers) {}
 
   enum class Outcome { more, closed, broken };
   /** Reads the data available on the agent's socket. Returns `broken` if a frame was invalid. */
   Outcome read(int socket);
   /** Discards a partly read frame, because a new agent starts with a new frame. */
-  void forget_input() { input_.clear(); }
+  void forget_input() {
+    input_.clear();
+    has_ordered_ = false;
+  }
   /**
    * Tries again to open the sockets and the lease map that could not be opened. Call it every
    * second.
@@ -50,12 +54,16 @@ class Control {
   bool command(CommandType type, const uint8_t* data, size_t size);
   bool configure(const uint8_t* data, size_t size);
   bool parse_lans(const CommandConfigure& head, const uint8_t* data);
+  bool order_offers(const uint8_t* data, size_t size);
   void open_sockets();
   void open_map();
   uint64_t* adopt(LeaseMap& used, const LeaseMap& opened);
   void publish();
 
   HeartbeatThread& thread_;
+  Offers& offers_;
+  bool has_ordered_ = false;   // the present agent has sent its offers
+  bool needs_leases_ = false;  // some offer has depended on a lease
   std::vector<uint8_t> input_;
   Config wanted_;
   std::string map_path_;

@@ -91,7 +91,8 @@ void Engine::renew_of_mirror(Module& module, int64_t now) {
     module.lease_end = module.consented_ns = 0;
     return report_lease(module, LeaseWhy::excluded_by_view, now);
   }
-  // A server without virtual IPs has no leases. Its agent only learns whether it is overtaken.
+  // A server without virtual IPs or offers has no leases. Its agent only learns whether it is
+  // overtaken.
   if (config_.lease_map == nullptr) {
     if (module.why == LeaseWhy::excluded_by_view) report_lease(module, LeaseWhy::ok, now);
     return;
@@ -189,9 +190,11 @@ Engine::Claims Engine::claims_on(const ModuleConfig& ours, int64_t now) const {
 
 void Engine::write_slots(uint64_t slots, int64_t end) {
   if (config_.lease_map == nullptr) return;
+  const auto word = static_cast<uint64_t>(std::max(end, int64_t{0}));
   each_node(slots, [&](uint32_t slot) {
-    __atomic_store_n(config_.lease_map + slot, static_cast<uint64_t>(std::max(end, int64_t{0})),
-                     __ATOMIC_RELEASE);
+    for (uint64_t* words : {config_.lease_map, config_.lease_copy}) {
+      if (words != nullptr) __atomic_store_n(words + slot, word, __ATOMIC_RELEASE);
+    }
   });
 }
 

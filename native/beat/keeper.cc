@@ -1,6 +1,7 @@
 #include "beat/keeper.h"
 
 #include <fcntl.h>
+#include <malloc.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/mman.h>
@@ -58,6 +59,7 @@ int64_t backoff_ns(uint32_t quick_deaths) {
 Keeper::~Keeper() {
   delete control_;
   delete thread_;
+  delete offers_;
 }
 
 void Keeper::log(const char* level, const char* what, const char* format, ...) const {
@@ -105,10 +107,15 @@ int Keeper::prepare() {
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0) return errno;
   doorbell_.reset(pair[0]);
   close(pair[1]);
+  // A second arena would count 64 MiB against the limit of locked memory.
+  mallopt(M_ARENA_MAX, 1);
   locked_ = mlockall(MCL_CURRENT | MCL_FUTURE) == 0;
   thread_ = new (std::nothrow) HeartbeatThread(boot, *shared_, doorbell_.get(), locked_);
   if (thread_ == nullptr) return ENOMEM;
-  control_ = new (std::nothrow) Control(*thread_);
+  offers_ = new (std::nothrow) Offers(shared_->agent_alive_ns, doorbell_.get());
+  if (offers_ == nullptr) return ENOMEM;
+  if (const int error = offers_->start(); error != 0) return error;
+  control_ = new (std::nothrow) Control(*thread_, *offers_);
   if (control_ == nullptr) return ENOMEM;
   return thread_->start();
 }

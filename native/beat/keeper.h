@@ -64,6 +64,7 @@ class Keeper {
   bool connected_ = false;
   Shared* shared_ = nullptr;
   HeartbeatThread* thread_ = nullptr;
+  Offers* offers_ = nullptr;
   Control* control_ = nullptr;
   bool locked_ = false;
   pid_t agent_ = 0;  // 0 = not running

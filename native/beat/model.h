@@ -45,6 +45,7 @@ struct Config {
   uint64_t bind_retries = 0;
   uint64_t* lease_map = nullptr;  // max_slots words; nullptr = no leases
   int lease_map_error = 0;
+  uint64_t* lease_copy = nullptr;   // max_slots words that get the same values, for the offers
   uint64_t* standby_map = nullptr;  // see common/standby_map.h; nullptr = no votes
   LanConfig lans[max_lans];
 

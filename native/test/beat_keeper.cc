@@ -87,7 +87,8 @@ struct Holder {
     REQUIRE(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, sockets) == 0);
     shared->agent_alive_ns.store(static_cast<uint64_t>(boot_ns()));
     thread.reset(new HeartbeatThread(boot, *shared, sockets[0], false));
-    control.reset(new Control(*thread));
+    offers.reset(new Offers(shared->agent_alive_ns, -1));
+    control.reset(new Control(*thread, *offers));
     REQUIRE(thread->start() == 0);
     node = me;
   }
@@ -146,6 +147,7 @@ struct Holder {
   std::unique_ptr<Shared> shared;
   int sockets[2];
   std::unique_ptr<HeartbeatThread> thread;
+  std::unique_ptr<Offers> offers;
   std::unique_ptr<Control> control;
   uint32_t node;
 };
