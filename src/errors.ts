@@ -9,6 +9,7 @@ import { dnsErrors } from './errors/dns.ts';
 import { attachmentErrors } from './errors/attachments.ts';
 import { inspectionErrors } from './errors/inspection.ts';
 import { observationErrors } from './errors/observation.ts';
+import { offerErrors } from './errors/offer.ts';
 import { drillErrors } from './errors/drill.ts';
 import { evacuationErrors } from './errors/evacuation.ts';
 import { floatingErrors } from './errors/floating.ts';
@@ -61,6 +62,7 @@ export const errorRegistry = {
   ...attachmentErrors,
   ...inspectionErrors,
   ...observationErrors,
+  ...offerErrors,
   ...drillErrors,
   ...evacuationErrors,
   ...floatingErrors,

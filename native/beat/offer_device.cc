@@ -7,6 +7,7 @@
 #include <sys/ioctl.h>
 
 #include <cerrno>
+#include <cstdio>
 
 namespace holdfast::beat {
 namespace {
@@ -19,8 +20,9 @@ constexpr char name[] = "holdfast0";
 constexpr uint8_t placeholder[] = {169, 254, 255, 72};
 
 void set_ipv6(const char* setting, char digit) {
-  const std::string path = std::string("/proc/sys/net/ipv6/conf/") + name + "/" + setting;
-  const Fd file(open(path.c_str(), O_WRONLY | O_CLOEXEC));
+  char path[64];
+  snprintf(path, sizeof path, "/proc/sys/net/ipv6/conf/%s/%s", name, setting);
+  const Fd file(open(path, O_WRONLY | O_CLOEXEC));
   // If this fails and matters, the first IPv6 entry fails too, and is reported.
   [[maybe_unused]] const ssize_t written = write(file.get(), &digit, 1);
 }

@@ -7,6 +7,7 @@ import type { ModuleStatus, ModuleVerb } from '../contract/agent.ts';
 import type { Supervisor } from './app/supervisor.ts';
 import type { Farm } from './farm/runner.ts';
 import type { PeerNews } from './mirror/automatic/peer-heartbeats.ts';
+import type { Intake } from './offers/rule.ts';
 import { asReason, type Why } from '../messages/reason.ts';
 import { sentenceOf, whyFields } from '../messages/wording.ts';
 
@@ -51,6 +52,8 @@ export interface Hosted {
   maintain(on: boolean): void;
   why(): readonly Why[];
   status(): ModuleStatus;
+  /** Returns whether this server should get new clients. */
+  intake?(): Intake;
   /** Leaves the application and the kernel as they are, so that the next agent can take over. */
   abandon(): void;
 }

@@ -40,6 +40,7 @@ import { inspectModule } from './inspection/inspect.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { ModuleTable } from './module-table.ts';
 import { Observation } from './observation/service.ts';
+import { Offers } from './offers/service.ts';
 import { PathProbes } from './path/service.ts';
 import { protectionPorts } from './protection/ports.ts';
 import { ProtectionService } from './protection/service.ts';
@@ -66,6 +67,7 @@ export class HostNode implements Agent {
   readonly #configured: Configured;
   readonly #installer: Installer;
   readonly #probes: PathProbes;
+  readonly #offers: Offers;
   #review: Review = async (_, inspection) => inspection;
   readonly #startedWallMs = Date.now();
 
@@ -84,7 +86,12 @@ export class HostNode implements Agent {
     const lifecycle = (this.#lifecycle = new Lifecycle(context, exchange));
     const onLearned = (module: string): void => this.protection.makeDue(module);
     const observation = (this.observation = new Observation({ ...context, onLearned }));
-    const runners = new Runners({ ...context, clusterOf, exchange, observation }, lifecycle);
+    this.#offers = new Offers({ ...context, leaseHeld: (module) => exchange.leaseHeld(module) });
+    const { changed } = this.#offers;
+    const runners = new Runners(
+      { ...context, changed, clusterOf, exchange, observation },
+      lifecycle,
+    );
     this.#mirrors = runners.mirrors;
     this.#groups = runners.groups;
     this.#farms = new FarmOrders(context);
@@ -149,6 +156,7 @@ export class HostNode implements Agent {
       record(hosted.name, 'transition', 'taken over from the previous agent');
     }
     fabric.release();
+    this.#offers.start();
     this.#groups.start();
     for (const { name } of adopted) await this.#configured.renew(name, this.#table.entry(name));
     maintenance.resume();
@@ -169,7 +177,7 @@ export class HostNode implements Agent {
   status(): NodeStatus {
     const modules = [...this.#table.keys()]
       .sort()
-      .map((name) => this.protection.added(this.#lifecycle.status(name)));
+      .map((name) => this.#offers.added(this.protection.added(this.#lifecycle.status(name))));
     return {
       node: this.node,
       id: this.#context.me,
@@ -322,6 +330,7 @@ export class HostNode implements Agent {
 
   /** Ends this process only. The applications and the kernel continue for the next agent. */
   abandon(): void {
+    this.#offers.abandon();
     for (const entry of this.#table.values()) entry.hosted?.abandon();
   }
 }

@@ -21,6 +21,8 @@ import { ModuleWhereabouts } from './dependencies/whereabouts.ts';
 
 interface RunnerPorts extends NodeContext, Pick<Configured, 'clusterOf'> {
   readonly exchange: Exchange;
+  /** Called when the state of a module may have changed. */
+  readonly changed?: () => void;
   readonly observation?: CheckPorts['observation'];
 }
 
@@ -104,7 +106,7 @@ export class Runners {
       replayPeers: (farm) => exchange.replayPeers(name, farm),
       silence: () => exchange.silence(name),
       alert: (...alert) => alerts.set(...alert),
-      changed: () => {},
+      changed: () => this.#ports.changed?.(),
     };
     const routes = new FloatingRoutes(name, { ...ports, links: fabric.links });
     // The previous agent may have ended while the module was stopping.

@@ -216,12 +216,14 @@ export function buildApi(options: BuildOptions): FastifyInstance {
     admit(request, { role: 'monitor', path: '/metrics' });
     return reply.type(metricsType).send(agent.metrics());
   });
-  app.get<{ Params: { module: string } }>('/var/modules/:module/ready.txt', (request, reply) => {
+  type ReadyRequest = { Params: { module: string }; Querystring: { running?: string } };
+  app.get<ReadyRequest>('/var/modules/:module/ready.txt', (request, reply) => {
     admit(request, { open: true, role: 'monitor' });
     const { module } = request.params;
     const status = agent.status().modules.find(({ name }) => name === module);
-    // A load balancer must not send clients to a secondary, even if it is healthy.
-    const isReady = status?.readiness === 'Ready' && status.state !== 'SECOND';
+    const runs = status?.readiness === 'Ready' && status.state !== 'SECOND';
+    // A module that depends on this one must not stop because this server is drained.
+    const isReady = runs && (status.takesClients !== false || request.query.running !== undefined);
     return reply
       .status(isReady ? 200 : 404)
       .type('text/plain; charset=utf-8')

@@ -337,6 +337,14 @@ function replicaRows(
   ];
 }
 
+function offerRows({ offers = [] }: ModuleStatus): readonly (readonly [string, string])[] {
+  return offers.map(({ addr, port, active }) => {
+    if (port === null) return ['route', `${addr} is ${active ? 'offered' : 'withdrawn'}`];
+    const where = addr === '::' ? '' : ` on ${addr}`;
+    return ['health port', `${port}${where} is ${active ? 'open' : 'closed'}`];
+  });
+}
+
 /** Formats one module in detail. */
 export function moduleText(module: ModuleStatus, color: boolean, detail = false): string {
   const resources = Object.entries(module.resources).map(([name, value]) => `${name} ${value}`);
@@ -344,6 +352,7 @@ export function moduleText(module: ModuleStatus, color: boolean, detail = false)
     ...(module.farm === null ? [] : farmRows(module.farm, module.float)),
     ...(module.pair === null ? [] : pairRows(module.pair)),
     ...(module.cards ?? []).map((group) => ['address', cardsText(group)] as const),
+    ...offerRows(module),
     ...(module.replica === null ? [] : replicaRows(module.replica, detail)),
     ...(resources.length === 0 ? [] : [['resources', resources.join(', ')] as const]),
     // The restart above the limit was not a restart: it stopped the module.

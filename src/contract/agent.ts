@@ -254,6 +254,14 @@ export interface ModuleStatus {
   readonly signature: string;
   readonly resources: Readonly<Record<string, 'init' | 'up' | 'down' | 'unknown'>>;
   readonly farm: FarmStatus | null;
+  /** Whether this server should get new clients. Missing if unknown, and in the answers to orders. */
+  readonly takesClients?: boolean;
+  /** The health port (`::` stands for all addresses) and the routes, which have no port. */
+  readonly offers?: readonly {
+    readonly addr: string;
+    readonly port: number | null;
+    readonly active: boolean;
+  }[];
   /** Present if the module has floating addresses. */
   readonly float?: FloatStatus;
   /** Null if the module is not a mirror, or is stopped. */

@@ -371,6 +371,7 @@ const moduleKinds = {
   gateway: ofModule(226, 'gateway.{address}', 'no', 'The gateway has not confirmed the move of a virtual IP.', 'Check whether the router accepts gratuitous ARP.'),
   delivery: ofModule(227, 'delivery.{address}', 'yes', 'The path probes of a virtual IP on this server have failed for 20 s.', '`holdfast risk list {module}` shows the remedy, and `holdfast trace {address}` where the packets go.'),
   replies: ofModule(295, 'replies', 'yes', 'The rules that send UDP replies from the virtual IP cannot be set up.', 'Install nftables, or correct UDP_REPLY_PORTS. It is tried again every ten seconds.'),
+  offer: ofModule(300, 'offer', 'yes', 'A server cannot open the health port of a module, or cannot offer its routes.', 'Do what the message says. Until then, the balancer or router sends no clients to this server.', { hold: 'short' }),
   reach: ofModule(228, 'reach', 'yes', 'A virtual IP is in none of the networks of this server.', '`holdfast status` has the details.'),
   firewall: ofModule(229, 'firewall', 'no', 'The firewall lacks a rule that a module needs.', 'Add the rules that the message names.'),
   idle: ofModule(230, 'idle', 'no', 'No client has reached a virtual IP for an unusually long time.', 'Try the address from a client. Check routers, firewalls and names.'),

@@ -1,8 +1,9 @@
 /** Writes the input of holdfastd: the frames of native/beat/command.h on fd 3, and the announcements of model.h. */
 import assert from 'node:assert';
 import type { BeatConfig, BeatModule } from './beat.ts';
+import { type OfferOrder, offersMax } from './beat-offers.ts';
 
-const types = { hello: 1, configure: 2, announce: 3, ready: 4 } as const;
+const types = { hello: 1, configure: 2, announce: 3, ready: 4, offers: 5 } as const;
 const headSize = 8;
 const configureSize = 88;
 const addressSize = 56;
@@ -84,6 +85,21 @@ export function nameKey(name: string): number {
   let hash = 0x811c9dc5;
   for (const byte of Buffer.from(name)) hash = Math.imul(hash ^ byte, 0x01000193) >>> 0;
   return hash;
+}
+
+/** Encodes all offers of this node, as CommandOffer records. */
+export function encodeOffers(offers: readonly OfferOrder[]): Buffer {
+  assert(offers.length <= offersMax, `at most ${offersMax} offers`);
+  const { bytes, body } = frame('offers', offers.length * entrySize);
+  offers.forEach(({ key, addr, port, wanted, leaseSlot }, index) => {
+    const at = index * entrySize;
+    writeAddress(bytes, headSize + at, addr);
+    body.setUint16(at + addressSize, port, true);
+    body.setUint8(at + addressSize + 2, wanted === null ? 2 : Number(wanted));
+    body.setUint8(at + addressSize + 3, leaseSlot ?? 255);
+    body.setUint32(at + addressSize + 4, key, true);
+  });
+  return bytes;
 }
 
 function writeAddress(bytes: Buffer, at: number, addr: string): void {

@@ -8,7 +8,8 @@ import assert from 'node:assert';
 import { Socket } from 'node:net';
 import { HoldfastError, messageOf } from '../errors.ts';
 import { agree, tooFarApart, type Versions } from '../system/protocol-versions.ts';
-import { encodeConfigure, encodeModules, encodeSignal } from './beat-commands.ts';
+import { encodeConfigure, encodeModules, encodeOffers, encodeSignal } from './beat-commands.ts';
+import { type BeatOffers, reportReader } from './beat-offers.ts';
 import { decodeEvents, decodeStats, layout } from './beat-records.ts';
 import { type BeatTally, decodeTally } from './beat-tally.ts';
 import { loadAddon } from './load.ts';
@@ -213,13 +214,15 @@ export interface BeatStats {
 }
 
 /** The versions of the commands and of the shared memory that this agent speaks (native/beat/shm.h). */
-const keeperVersions: Versions = [1, 2];
+const keeperVersions: Versions = [1, 3];
 
 export interface Beat {
   /** The version in which this agent and the running holdfastd speak. An update leaves holdfastd running. */
   readonly version: number;
   /** The versions of the heartbeats that the running holdfastd speaks. */
   readonly heartbeats: Versions;
+  /** Missing if the running holdfastd is too old for them. */
+  readonly offers?: BeatOffers;
   configure(config: BeatConfig): void;
   /**
    * Sets the module part of the heartbeats and the leases to renew, and sends it at once. After it returns, no
@@ -287,6 +290,7 @@ export function openBeat(fds: { socket: number; shm: number } = { socket: 3, shm
 class BeatOverShm implements Beat {
   readonly version: number;
   readonly heartbeats: Versions;
+  readonly offers?: BeatOffers;
   readonly #addon: BeatAddon;
   readonly #client: BeatClient;
   readonly #socket: Socket;
@@ -324,6 +328,11 @@ class BeatOverShm implements Beat {
     this.#socket.on('error', () => {});
     this.#socket.on('close', () => this.#lost());
     this.#socket.write(encodeSignal('hello'));
+    if (version < 3) return;
+    this.offers = {
+      order: (offers) => void this.#socket.write(encodeOffers(offers)),
+      onReport: (listener) => void this.#socket.on('data', reportReader(listener)),
+    };
   }
 
   configure(config: BeatConfig): void {

@@ -3,6 +3,7 @@ import assert from 'node:assert';
 import { isIP } from 'node:net';
 import { getSystemErrorName } from 'node:util';
 import { HoldfastError } from '../errors.ts';
+import { offerDevice } from '../system/own-interfaces.ts';
 import { loadAddon } from './load.ts';
 
 export interface LinkDevice {
@@ -204,7 +205,8 @@ class NetlinkLink implements Link {
   }
 
   devices(): readonly LinkDevice[] {
-    return this.call('to list the devices', () => this.native.devices());
+    const all = this.call('to list the devices', () => this.native.devices());
+    return all.filter(({ name }) => name !== offerDevice);
   }
 
   addresses(): readonly LinkAddress[] {
@@ -354,6 +356,7 @@ class NetlinkLink implements Link {
   private translate(event: NativeEvent): LinkEvent | null {
     const { kind, device, addr, on, index } = event;
     if (kind === 'overrun') return { kind };
+    if (device === offerDevice) return null;
     if (kind === 'addr') return { kind, device, addr, added: on };
     if (kind === 'tc') return { kind, device };
     if (this.wasUp.get(index) === on) return null;

@@ -31,6 +31,7 @@ import { FarmNews } from './view-events.ts';
 import { balancingOf, groupsOf, partRules, partVips } from './filter-rules.ts';
 import { type ClusterTimes, retimed } from './timing.ts';
 import { linkless } from '../network/interfaces.ts';
+import { memberTakesClients } from '../offers/rule.ts';
 import { StateWaiter } from '../state-waiter.ts';
 import { portError, type PortFault, type PortWatch } from '../switch-port/faults.ts';
 import type { Why } from '../../messages/reason.ts';
@@ -308,6 +309,10 @@ export class Farm {
     this.#balancing.stop();
     this.#switchPorts?.end();
     this.#abandoned = true;
+  }
+
+  get takesClients(): boolean {
+    return memberTakesClients(this.status());
   }
 
   get running(): boolean {

@@ -197,6 +197,10 @@ export class FloatFarm extends Farm {
     return { ...status, serving: status.serving && this.state.settled, groups };
   }
 
+  override get takesClients(): boolean {
+    return this.#addresses.isOpen;
+  }
+
   floatStatus(): FloatStatus {
     const { view, settled, others, nowMs } = this.state;
     const { me, nodeName } = this.#ports;

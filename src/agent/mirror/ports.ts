@@ -51,6 +51,8 @@ export interface MirrorPortsOptions {
   readonly alert: (id: string, on: boolean, severity: Alert['severity'], message: string) => void;
   /** Returns whether nothing has been heard from a server for this long. */
   readonly isSilent?: (node: number, forMs: number) => boolean;
+  /** Called when the state of the mirror may have changed. */
+  readonly changed?: (() => void) | undefined;
   /** Tests replace this, because their addresses are on no device. */
   readonly whyNotListening?: typeof whyNotListening;
 }
@@ -80,6 +82,7 @@ export class MirrorPorts {
   readonly record: MirrorPortsOptions['record'];
   readonly alert: MirrorPortsOptions['alert'];
   readonly whyNotListening: typeof whyNotListening;
+  readonly changed: MirrorPortsOptions['changed'];
   readonly #options: MirrorPortsOptions;
 
   constructor(options: MirrorPortsOptions) {
@@ -91,6 +94,7 @@ export class MirrorPorts {
     this.nowMs = options.nowMs;
     this.record = options.record;
     this.alert = options.alert;
+    this.changed = options.changed;
     this.whyNotListening = options.whyNotListening ?? whyNotListening;
   }
 

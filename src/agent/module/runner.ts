@@ -31,6 +31,7 @@ import { FloatFarm } from '../float/runner.ts';
 import { Handshakes } from '../farm/handshakes.ts';
 import { checkStopped, heldAlert, type Hosted, triesStatus } from '../hosted-module.ts';
 import type { LightAddresses } from '../light/addresses.ts';
+import type { Intake } from '../offers/rule.ts';
 import type { ModulePorts } from './ports.ts';
 import { movesClients, settingsOf, stopNeededFor } from './settings.ts';
 import { StateWaiter } from '../state-waiter.ts';
@@ -212,6 +213,20 @@ export class HostedModule implements Hosted {
       ...this.#floatStatus(readiness),
       replica: null,
       pair: null,
+    };
+  }
+
+  intake(): Intake {
+    const isServing = this.#state.phase === 'serving';
+    if (this.#config.service.mode === 'light') return { takesClients: isServing, leaseSlot: null };
+    const farm = this.#farm;
+    const isFit = farm?.status().serving === true || this.#state.phase === 'closing';
+    return {
+      takesClients: isServing && farm?.takesClients === true,
+      // Otherwise, another member receives the packets of held connections, and forwards them.
+      keepsRoutes:
+        isFit && farm !== null && farm.owned() + farm.holding() > 0 && !farm.hasStandIn(() => true),
+      leaseSlot: this.#ports.leaseSlot,
     };
   }
 

@@ -30,6 +30,7 @@ import type { Handover } from '../engine/backlog-wait.ts';
 import { Followers } from '../hooks/hooks.ts';
 import { checkStopped, type Hosted } from '../../hosted-module.ts';
 import { PrimaryMark } from '../../jobs/guard.ts';
+import { type Intake, primaryTakesClients } from '../../offers/rule.ts';
 import type { MirrorRecord } from '../state.ts';
 import { askRegister, type Question } from './arbiter-query.ts';
 import { Supervisor } from '../../app/supervisor.ts';
@@ -417,6 +418,11 @@ export class AutomaticMirror implements Hosted {
     };
   }
 
+  intake(): Intake {
+    const takesClients = primaryTakesClients(this.#loop.state, this.#vip?.status() ?? null);
+    return { takesClients, leaseSlot: this.#ports.leaseSlot };
+  }
+
   abandon(): void {
     this.#abandoned = true;
     this.#loop.end();
@@ -511,6 +517,7 @@ export class AutomaticMirror implements Hosted {
       else this.#followers.limit(followRole(state));
       this.supervisor.follow(checkedMirror(state));
     }
+    this.#ports.mirror.changed?.();
     this.#waiter.changed();
   }
 

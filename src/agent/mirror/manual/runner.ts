@@ -34,6 +34,7 @@ import type {
 } from '../../../contract/agent.ts';
 import { Followers } from '../hooks/hooks.ts';
 import { checkStopped, heldAlert, type Hosted, triesStatus } from '../../hosted-module.ts';
+import { type Intake, manualTakesClients } from '../../offers/rule.ts';
 import { MirrorEngine } from '../engine/engine.ts';
 import { isDistant } from '../endpoints.ts';
 import { engineFigures, fixedOf, type MirrorPorts } from '../ports.ts';
@@ -204,6 +205,11 @@ export class ManualMirror implements Hosted {
     };
   }
 
+  intake(): Intake {
+    const takesClients = manualTakesClients(this.#state, this.#facts());
+    return { takesClients, leaseSlot: this.#vip?.leaseSlot ?? null };
+  }
+
   abandon(): void {
     this.#take({ kind: 'abandon' });
     this.#followers.abandon();
@@ -265,6 +271,7 @@ export class ManualMirror implements Hosted {
       this.#stepping = false;
     }
     this.#supervise();
+    this.#ports.changed?.();
     clearTimeout(this.#timer);
     const atMs = manualDeadline(this.#state, beforeMs);
     if (atMs === null || this.#state.isAbandoned) return;

@@ -1,0 +1,48 @@
+/**
+ * Decides whether this server should get new clients of a module. The health port, the routes and
+ * ready.txt all follow it. holdfastd adds the lease and the life of the agent.
+ */
+import type { FarmStatus } from '../../contract/agent.ts';
+import { isSilent } from '../../core/manual/recovery.ts';
+import type { ManualFacts, ManualState } from '../../core/manual/types.ts';
+import type { MirrorState } from '../../core/mirror/machine.ts';
+
+export interface Intake {
+  /** Null while it is not known. What was offered then stays as it is. */
+  readonly takesClients: boolean | null;
+  /** True if the routes must stay all the same, because connections have no other way here. */
+  readonly keepsRoutes?: boolean;
+  /** Null if the module has no lease. */
+  readonly leaseSlot: number | null;
+}
+
+/** A member follows its buckets, and so its power. A farm without load-balancing groups has none. */
+export function memberTakesClients({ serving, draining, groups }: FarmStatus): boolean {
+  return serving && !draining && (groups.length === 0 || groups.some(({ buckets }) => buckets > 0));
+}
+
+/**
+ * `address` is null without `<vip>`. A primary whose writes wait for the arbiter keeps its clients,
+ * because the loss of a secondary must not withdraw anything. Its lease limits that.
+ */
+export function primaryTakesClients(
+  { phase }: Pick<MirrorState, 'phase'>,
+  address: { readonly open: boolean } | null,
+): boolean {
+  return phase === 'prim' && (address?.open ?? true);
+}
+
+/**
+ * A manual primary has no lease. Once it has lost its secondary, an operator may promote that one,
+ * so it takes no clients until the secondary is back or it is ordered to run alone.
+ */
+export function manualTakesClients(
+  { phase, role, goal, recovery }: ManualState,
+  { failed, connected, ready, peerConnected, settings }: ManualFacts,
+): boolean | null {
+  if (phase !== 'serving' || role !== 'prim' || goal !== 'up') return false;
+  if (failed || isSilent(recovery)) return false;
+  if (!connected) return null;
+  if (!ready && !peerConnected) return false;
+  return settings.hasHealth && recovery.gate === 'untried' ? null : true;
+}
