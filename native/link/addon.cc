@@ -453,12 +453,15 @@ class FrameSocket : public Napi::ObjectWrap<FrameSocket> {
                         InstanceMethod<&FrameSocket::release>("release")});
   }
 
-  /** new FrameSocket(index, version, listener): with the IP version 0, no port is reserved. */
+  /**
+   * new FrameSocket(index, version, listener, port): with the IP version 0, no port is reserved,
+   * and the segments for `port` are copied instead.
+   */
   explicit FrameSocket(const Napi::CallbackInfo& info)
       : Napi::ObjectWrap<FrameSocket>(info),
         listener_(Napi::Persistent(info[2].As<Napi::Function>())) {
     const int version = info[1].As<Napi::Number>().Int32Value();
-    uint16_t port = 0;
+    auto port = static_cast<uint16_t>(info[3].As<Napi::Number>().Uint32Value());
     if (version != 0 && !keep(port_, link::reserve_port(version, port))) return;
     if (!keep(tap_, link::open_tap(info[0].As<Napi::Number>().Int32Value(), port))) return;
     uv_loop_t* loop = nullptr;

@@ -39,6 +39,8 @@ export interface ProbeConfig {
   /** The TCP ports of the clients. If there are none, they are derived from the module. */
   readonly ports: readonly number[];
   readonly pingsRouters: boolean;
+  /** Absent if it follows from the arrival; see `settleMsOf`. */
+  readonly settleMs?: number;
 }
 
 export interface ClusterNode {

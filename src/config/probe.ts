@@ -14,6 +14,10 @@ const usual: ProbeConfig = {
 
 export const probeOf = (config: ModuleConfig): ProbeConfig => config.probe ?? usual;
 
+/** Returns how long the network may take to follow a move, unless clients arrive by ARP. */
+export const settleMsOf = ({ probe }: ModuleConfig, isRoute = false): number =>
+  probe?.settleMs ?? (isRoute ? 15_000 : 60_000);
+
 export function readProbe(
   service: Element,
   fields: Fields,
@@ -35,6 +39,9 @@ export function readProbe(
       observer,
       ports: [...new Set(fields.text(element, 'ports').match(/\d+/g)?.map(Number))],
       pingsRouters: fields.on(element, 'routers'),
+      ...(fields.given(element, 'settle') && {
+        settleMs: fields.msWithin(element, 'settle', [1000, '1s'], [600_000, '10m']),
+      }),
     },
   };
 }

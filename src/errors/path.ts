@@ -17,7 +17,7 @@ export const pathErrors = {
   'HF-PATH-004': {
     sentence:
       'the router {router} answers the own address of {node}, but its packets for {addr} do not arrive there',
-    hint: 'Look for an old or static ARP entry for {addr} on the router. A network that ignores announcements, as clouds do, needs `move_clients`. If the router only refuses pings from that address, set <probe routers="off">.',
+    hint: 'Look for an old or static ARP entry for {addr} on the router. A network that ignores announcements, as clouds do, needs another `arrival` in <interface>; see docs/operate/clouds.md. If the router only refuses pings from that address, set <probe routers="off">.',
   },
   'HF-PATH-005': {
     sentence: '{node} may not reach clients of {addr} behind the router {router}: {reason}',
@@ -59,5 +59,31 @@ export const pathErrors = {
   'HF-PATH-020': {
     sentence: '{node} replies to a request for UDP port {port} of {addr} from another address',
     hint: 'Most clients ignore such a reply. Configure the application to listen on {addr} itself.',
+  },
+  'HF-PATH-030': {
+    sentence: 'the {carrier} does not lead {observer} to {node} at {addr}',
+    hint: 'Check that it is set up for this address and server, that the firewalls admit {observer}, and that `arrival` in <interface> is right; see docs/operate/clouds.md. If it needs longer after a move, raise <probe settle>. If it has other ports than the application, name them in <probe ports>.',
+  },
+  'HF-PATH-031': {
+    sentence: '{observer} can connect to {addr}, but the {carrier} brings nothing to {node}',
+    hint: 'It leads to another machine or port, or `arrival` in <interface> is wrong. If clients arrive on another device of {node}, name it in <interface name>. A proxy for HTTP needs <ready kind="http">, so that the probes send a request.',
+  },
+  'HF-PATH-032': {
+    sentence: 'no balancer has been seen to check port {port} of {node}',
+    hint: 'With arrival="balancer", every server of {module} must be a target of the balancer, which checks that port at least once a minute. Otherwise, clients do not follow a move.',
+  },
+  'HF-PATH-033': {
+    sentence:
+      'the probes cannot tell whether the {carrier} leads to {node} at {addr}, because no TCP port is known, and no ping gets there',
+    hint: 'Name the ports of the clients in <probe ports>.',
+  },
+  'HF-PATH-034': {
+    sentence: 'the {carrier} has not yet been seen to lead to {node} at {addr}',
+    hint: 'After a start or a move, it gets the time of <probe settle>. docs/operate/clouds.md says how to set it up for each `arrival`.',
+  },
+  'HF-PATH-035': {
+    sentence:
+      '{node} runs at {vendor}, whose network may ignore ARP announcements, and has never been seen to answer at {addr}',
+    hint: 'Choose another `arrival` in <interface>; see docs/operate/clouds.md. If this network does honour announcements, `holdfast drill --live {module}` proves it.',
   },
 } as const;

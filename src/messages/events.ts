@@ -38,7 +38,13 @@ interface Events<Text> {
   /** The virtual IP of a mirror answers. */
   opened: { opened: true };
   /** The path probes of an address have another result. `isFirst`: it is the first since clients came here. */
-  probed: { addr: string; outcome: 'answered' | 'failed' | 'unknown'; isFirst: boolean };
+  probed: {
+    addr: string;
+    outcome: 'answered' | 'failed' | 'unknown';
+    isFirst: boolean;
+    /** True if clients do not arrive by ARP, so that opening the address does not end their wait. */
+    isCarried?: boolean;
+  };
   /** An order in the words of the command line, such as `swap nosync`, or `boot`. `by` is who gave it. */
   order: { order: string; by?: string };
   /** An automatic action follows from the check, script or rule that `by` describes. */

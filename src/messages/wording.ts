@@ -52,6 +52,7 @@ const phrases = {
   probeDatagram: '{node} replies to {observer} from UDP port {port} of {addr}',
   probeListening:
     '{node} listens on UDP port {port} of {addr}, and {observer} reaches that address',
+  probeProxied: 'the proxy in front of {node} serves {observer} at {addr}',
   probeSilent: 'there is no reply',
   probeRefused: 'the connection is refused',
   routeGone: 'no route leads there any more',

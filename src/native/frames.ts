@@ -19,6 +19,7 @@ interface Addon {
     index: number,
     family: number,
     listener: Listener,
+    port: number,
   ) => Omit<FrameSocket, 'close'> & { release(): number };
 }
 
@@ -26,17 +27,19 @@ let addon: Addon | undefined;
 
 /**
  * The listener gets ARP, neighbour discovery and echo replies, for whatever MAC address they are.
- * With an IP version, a port is reserved too. Every packet of the device passes the socket's filter,
- * so keep it open only while you need it. Throws HF-NATIVE-001 and -020.
+ * With an IP version, a port is reserved too; without one, the listener gets copies of the TCP
+ * segments for `watchedPort`. Every packet of the device passes the socket's filter, so keep it
+ * open only while you need it. Throws HF-NATIVE-001 and -020.
  */
 export function openFrames(
   device: Pick<LinkDevice, 'index' | 'name'>,
   listener: Listener,
   ipVersion?: 4 | 6,
+  watchedPort = 0,
 ): FrameSocket {
   addon ??= loadAddon('link') as Addon;
   try {
-    const native = new addon.FrameSocket(device.index, ipVersion ?? 0, listener);
+    const native = new addon.FrameSocket(device.index, ipVersion ?? 0, listener, watchedPort);
     return {
       port: native.port,
       send: (frame) => native.send(frame),

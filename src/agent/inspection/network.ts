@@ -1,5 +1,5 @@
 /** Inspects whether clients could reach a module on this server: its devices, its port and the firewall. */
-import { clientAddrsOf } from '../../config/arrival.ts';
+import { allClientAddrsOf, clientAddrsOf } from '../../config/arrival.ts';
 import { trait } from '../../core/protection/traits.ts';
 import { virtualAddrsOf } from '../../config/conflicts.ts';
 import type { ModuleConfig, VipInterface } from '../../config/model.ts';
@@ -8,7 +8,8 @@ import type { RiskFinding, Trait } from '../../contract/protection.ts';
 import { reason } from '../../messages/reason.ts';
 import type { Link } from '../../native/link.ts';
 import { listeningSockets } from '../../system/sockets.ts';
-import { missingRules, readRulesets, servicesOf } from '../firewall/check.ts';
+import { missingRules, readRulesets, type Service, servicesOf } from '../firewall/check.ts';
+import type { Fabric } from '../network/fabric.ts';
 import type { Role } from './files.ts';
 
 /** `routedDevice` returns the device of addresses that need not be in a network of this server. */
@@ -38,14 +39,22 @@ export function inspectDevices(
 
 /**
  * A closed port is a finding only if it is meant for clients: that of `<ready>` may serve only the check. A swap is
- * blocked by the trait, so that it stays possible between servers whose firewalls agree.
+ * blocked by the trait, so that it stays possible between servers whose firewalls agree. A proxy connects to `ownAddr`.
  */
-export async function inspectFirewall(config: ModuleConfig, role: Role, read = readRulesets) {
+export async function inspectFirewall(
+  config: ModuleConfig,
+  role: Role,
+  read = readRulesets,
+  ownAddr?: string,
+) {
   const findings: RiskFinding[] = [];
   const traits: Trait[] = [];
   const declared = Number(config.user?.vars['PORT']);
   const checked = config.ready?.kind === 'script' ? 0 : (config.ready?.port ?? 0);
-  const wanted = servicesOf(config).flatMap(({ addr, ports }) => {
+  const isProxied = config.vip?.interfaces.some(({ proxied }) => proxied !== undefined);
+  const behind = isProxied && ownAddr ? [{ addr: ownAddr, ports: [] }] : [];
+  const services: readonly Service[] = [...servicesOf(config), ...behind];
+  const wanted = services.flatMap(({ addr, ports }) => {
     if (ports.length > 0) return ports.map(([port]) => ({ addr, port, isPublic: true }));
     const guessed = [...new Set([declared, checked])].filter((port) => port > 0);
     return guessed.map((port) => ({ addr, port, isPublic: port === declared }));
@@ -55,6 +64,10 @@ export async function inspectFirewall(config: ModuleConfig, role: Role, read = r
   const isUdp = wanted.length === 0 && udpPort > 0;
   for (const addr of isUdp ? virtualAddrsOf(config) : [])
     wanted.push({ addr, port: udpPort, isPublic: true });
+  // Nothing listens at the health port of a standby, so no probe would find it blocked.
+  const { balancer } = config;
+  if (balancer && ownAddr)
+    wanted.push({ addr: balancer.addr ?? ownAddr, port: balancer.port, isPublic: true });
   if (wanted.length === 0) return { findings, traits };
   const rulesets = await read();
   if (rulesets.failure !== undefined) {
@@ -70,11 +83,27 @@ export async function inspectFirewall(config: ModuleConfig, role: Role, read = r
     if (isClosed && isPublic) {
       findings.push({ reason: reason('HF-RISK-055', { addr, port, command }), blocksSwap: false });
     }
-    if (config.service.mode !== 'mirror') continue;
+    if (config.service.mode !== 'mirror' || port === balancer?.port) continue;
+    // The servers compare traits by address, and each has another one of its own.
+    const [shared = addr] = addr === ownAddr ? allClientAddrsOf(config) : [];
     const value = isClosed ? 'closed' : 'open';
-    traits.push(trait('firewallTrait', { port, addr }, value, isClosed && role === 'standby'));
+    traits.push(
+      trait('firewallTrait', { port, addr: shared }, value, isClosed && role === 'standby'),
+    );
   }
   return { findings, traits };
+}
+
+/** Returns this server's own address on the device of a balancer's clients. */
+export function balancedAddress(
+  config: ModuleConfig,
+  fabric: Pick<Fabric, 'deviceName' | 'link'>,
+): string | undefined {
+  const iface = config.vip?.interfaces.find(({ arrival }) => arrival === 'balancer');
+  if (iface === undefined) return undefined;
+  const [name, vips] = [fabric.deviceName(config, iface), virtualAddrsOf(config)];
+  return fabric.link.addresses().find(({ device, addr }) => device === name && !vips.includes(addr))
+    ?.addr;
 }
 
 /** Finds a program on a secondary that would answer the readiness check in the place of the application. */

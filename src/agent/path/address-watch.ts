@@ -1,17 +1,26 @@
 /** Has one virtual IP of this server probed again and again, and keeps the evidence. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ModuleConfig } from '../../config/model.ts';
-import { probeOf } from '../../config/probe.ts';
+import { probeOf, settleMsOf } from '../../config/probe.ts';
 import { replyPortsOf } from '../../config/reply-ports.ts';
 import { assess, isRouted, nothingProven, provenAfter } from '../../core/path/assess.ts';
-import { evidenceOf, noSeries, seriesAfter } from '../../core/path/evidence.ts';
-import { type PathEvidence, pingPort, type Round, type UdpPort } from '../../core/path/types.ts';
+import { evidenceOf, noSeries, seriesAfter, settlingCode } from '../../core/path/evidence.ts';
+import {
+  type Carrier,
+  type PathEvidence,
+  pingPort,
+  type Round,
+  type UdpPort,
+} from '../../core/path/types.ts';
+import { reason } from '../../messages/reason.ts';
 import { listeningSockets } from '../../system/sockets.ts';
 import type { ServedVip } from '../network/served-vips.ts';
 import { Arrivals } from './arrivals.ts';
+import { Carriage } from './carriage.ts';
 import { hasRequest, udpPortsAt } from './datagrams.ts';
+import type { Lookout } from './lookout.ts';
 import { portsMax, type ProbeOrder, requestMsMax } from './orders.ts';
-import { type PortFacts, targetsOf, usesUdp } from './targets.ts';
+import { isShared, type PortFacts, targetsOf, usesUdp } from './targets.ts';
 
 export interface WatchPorts {
   readonly node: string;
@@ -19,6 +28,9 @@ export interface WatchPorts {
   readonly nowMs: () => number;
   /** Returns null while this server has no clients at the address. */
   readonly served: () => ServedVip | null;
+  /** Returns undefined if clients arrive by ARP. */
+  readonly carrierOf: (vip: ServedVip) => Carrier | undefined;
+  readonly lookout: (vip: ServedVip, carrier: Carrier, ports: readonly number[]) => Lookout;
   readonly macs: (vip: ServedVip) => ProbeOrder['macs'];
   /** With `isAnew`, the listeners are read now. */
   readonly portFacts: (isAnew: boolean) => Promise<Omit<PortFacts, 'proven'>>;
@@ -27,11 +39,13 @@ export interface WatchPorts {
   readonly pingRouters: (vip: ServedVip, order: ProbeOrder) => Promise<Round['routers']>;
   readonly hasClients: () => Promise<boolean>;
   /** Takes each result that counts. `isRouted`: the reply of a router has arrived at the address. */
-  readonly onResult: (evidence: PathEvidence, isRouted: boolean) => void;
+  readonly onResult: (evidence: PathEvidence, isRouted: boolean, isCarried?: boolean) => void;
 }
 
 const requestMsMin = 3000;
 const confirmAfterMs = 300;
+/** Without an observer, each round after a move waits this long for a client. */
+const clientMs = 900;
 /** What has never worked is tried this rarely, so that the probes do not fill the logs. */
 const restMs = 5 * 60_000;
 /** Time servers limit the rate of a client, so a UDP port that has replied is left alone this long. */
@@ -41,6 +55,7 @@ export class AddressWatch {
   readonly #config: ModuleConfig;
   readonly #ports: WatchPorts;
   #arrivals = new Arrivals();
+  #carriage: Carriage;
   #proven = nothingProven;
   #series = noSeries;
   /** The ports that are left alone for a while, or get only a handshake. */
@@ -58,6 +73,7 @@ export class AddressWatch {
     this.#config = config;
     this.#isAdopted = isAdopted;
     this.#ports = ports;
+    this.#carriage = new Carriage(!isAdopted);
   }
 
   get evidence(): PathEvidence {
@@ -73,6 +89,7 @@ export class AddressWatch {
     this.#resting.clear();
     this.#replied.clear();
     this.#arrivals = new Arrivals();
+    this.#carriage = new Carriage(true);
   }
 
   /** Resolves when there is a new result that counts, or when the address has gone. */
@@ -96,15 +113,28 @@ export class AddressWatch {
         evidence = { ...evidence, state: 'doubtful' };
       if (spell !== this.#spell) continue;
       this.#learn(round, evidence);
+      const { node, addr, carrier } = round;
+      if (carrier && this.#carriage.isSettling) {
+        const why = reason(settlingCode, { node, addr, carrier });
+        const pending = { addr, state: 'pending', reason: why } as const;
+        this.#series = { ...noSeries, settled: { evidence: pending, atMs: nowMs() } };
+        return onResult(evidence, false, true);
+      }
       this.#series = seriesAfter(this.#series, evidence, nowMs());
-      if (this.#series.suspected === null) return onResult(evidence, isRouted(round));
+      if (this.#series.suspected === null)
+        return onResult(
+          evidence,
+          isRouted(round) || this.#carriage.isReached,
+          carrier !== undefined,
+        );
       await delay(confirmAfterMs);
     }
     this.moved();
   }
 
   async #round(vip: ServedVip): Promise<Round> {
-    const { node, addr, nowMs, portFacts, macs, observe, pingRouters } = this.#ports;
+    const { node, addr, nowMs, portFacts, macs, pingRouters } = this.#ports;
+    const carrier = this.#ports.carrierOf(vip);
     const facts = {
       ...(await portFacts(this.#series.suspected !== null)),
       proven: this.#proven.ports,
@@ -114,7 +144,10 @@ export class AddressWatch {
       const bucket = vip.bucketFor('tcp', port);
       const rest = this.#resting.get(port);
       if (bucket === null) return [];
-      if (rest === undefined || nowMs() >= rest.untilMs) return { port, bucket, request };
+      const least = carrier === 'proxy' ? this.#carriage.requestFor(port, nowMs()) : null;
+      // A proxy for HTTP passes on nothing but a request, so even one that is declined is repeated.
+      if (rest === undefined || nowMs() >= rest.untilMs || (least && rest.isOpen))
+        return { port, bucket, request: request ?? least };
       return rest.isOpen || isRequired ? { port, bucket, request: null } : [];
     });
     const pingBucket = ports.length === 0 ? vip.bucketFor('icmp') : null;
@@ -129,20 +162,23 @@ export class AddressWatch {
     const due = udp.filter(({ port, hasReplied }) => hasRequest(port) && !hasReplied);
     const order = {
       ...(due.length > 0 && { datagrams: due.map(({ port }) => port) }),
+      ...(carrier && { carrier }),
       addr,
       macs: macs(vip),
       arpBucket: vip.bucketFor('arp'),
       ports: ports.slice(0, portsMax),
       timeoutMs: Math.min(timeoutMs, requestMsMax),
     };
-    const [observation, routers] = await Promise.all([
-      observe(order, this.#turn),
+    const [{ observation, hasArrived }, routers] = await Promise.all([
+      this.#observe(vip, order, facts),
       probeOf(this.#config).pingsRouters ? pingRouters(vip, order) : null,
     ]);
     const required = targets.filter((one) => one.isRequired).map(({ port }) => port);
     return {
       node,
       addr,
+      carrier,
+      hasArrived,
       farmMac: vip.farmMac,
       required,
       observation,
@@ -156,9 +192,41 @@ export class AddressWatch {
     };
   }
 
-  #learn(round: Round, { state }: PathEvidence): void {
+  /** Has the order carried out. Without ARP, also looks whether its packets come to this server. */
+  async #observe(
+    vip: ServedVip,
+    order: ProbeOrder,
+    facts: PortFacts,
+  ): Promise<Pick<Round, 'observation' | 'hasArrived'>> {
+    const { observe, nowMs } = this.#ports;
+    const { addr, carrier } = order;
+    if (carrier === undefined) return { observation: await observe(order, this.#turn) };
+    const carriage = this.#carriage;
+    // A proxy may have other ports than the application, and chooses any member of a farm.
+    const { probe: _probe, ...plain } = this.#config;
+    const behind = carrier === 'proxy' ? targetsOf(plain, addr, facts) : [];
+    const ports = [...order.ports, ...behind].flatMap(({ port }) =>
+      port === pingPort ? [] : port,
+    );
+    const canTell = ports.length > 0 && !(carrier === 'proxy' && isShared(this.#config));
+    const lookout = canTell ? this.#ports.lookout(vip, carrier, ports) : null;
+    try {
+      const observation = await observe(order, this.#turn);
+      if (observation === null && carriage.isSettling) await delay(clientMs);
+      return {
+        observation,
+        hasArrived: carriage.arrival(order, observation, lookout?.hasSeen, nowMs()),
+      };
+    } finally {
+      lookout?.close();
+    }
+  }
+
+  #learn(round: Round, evidence: PathEvidence): void {
+    const settleMs = settleMsOf(this.#config, round.carrier === 'route');
+    if (round.carrier) this.#carriage.learn(round, evidence, settleMs, this.#ports.nowMs());
     this.#proven = provenAfter(this.#proven, round);
-    if (state !== 'answered') return;
+    if (evidence.state !== 'answered') return;
     for (const { port, outcome } of round.observation?.datagrams ?? [])
       if (outcome === 'answered') this.#replied.set(port, this.#ports.nowMs() + replyValidMs);
     const untilMs = this.#ports.nowMs() + restMs;

@@ -1,5 +1,6 @@
 /** Keeps the evidence about the virtual IPs of one module on this server, and reports its changes. */
-import { virtualAddrsOf } from '../../config/conflicts.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { allClientAddrsOf } from '../../config/arrival.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
 import { isFailure } from '../../core/path/assess.ts';
@@ -7,15 +8,18 @@ import type { PathEvidence } from '../../core/path/types.ts';
 import { alertId } from '../../messages/alert-ids.ts';
 import type { HoldfastEvent } from '../../messages/events.ts';
 import { errorOf } from '../../messages/explain.ts';
-import { reason } from '../../messages/reason.ts';
+import { type CodedReason, reason } from '../../messages/reason.ts';
 import { sentenceOf } from '../../messages/wording.ts';
+import type { ServedVip } from '../network/served-vips.ts';
 import type { NodeContext } from '../node-parts.ts';
 import { serves } from '../protection/condition.ts';
 import { AddressWatch } from './address-watch.ts';
+import { type DoubtPorts, MoveDoubts } from './move-doubts.ts';
 import type { ProbeNetwork } from './network.ts';
 
 export interface ModuleWatchPorts
-  extends Pick<NodeContext, 'node' | 'nowMs' | 'module' | 'modules' | 'alerts' | 'record'> {
+  extends DoubtPorts,
+    Pick<NodeContext, 'module' | 'modules' | 'alerts' | 'record'> {
   readonly status: (module: string) => ModuleStatus;
   readonly network: ProbeNetwork;
   readonly onChange: () => void;
@@ -25,6 +29,17 @@ export interface ModuleWatchPorts
 const alertAfterMs = 20_000;
 
 type Outcome = HoldfastEvent<'probed'>['outcome'];
+
+/** The filter knows nothing of a proxy's address, so the status must tell who has its clients. */
+const takesClients = (status: ModuleStatus): boolean =>
+  serves(status) && (status.farm?.groups.some(({ buckets }) => buckets > 0) ?? true);
+
+const atProxy = (addr: string): ServedVip => ({
+  addr,
+  farmMac: null,
+  device: { name: '' },
+  bucketFor: (proto) => (proto === 'tcp' ? 0 : null),
+});
 
 export class ModuleWatch {
   readonly config: ModuleConfig;
@@ -36,10 +51,13 @@ export class ModuleWatch {
   readonly #failing = new Map<string, number>();
   #published: readonly PathEvidence[] | null = null;
   #isClosed = false;
+  readonly #doubts: MoveDoubts;
+  #moveDoubts: readonly CodedReason[] = [];
 
   constructor(config: ModuleConfig, isAdopted: boolean, ports: ModuleWatchPorts) {
     this.config = config;
     this.#ports = ports;
+    this.#doubts = new MoveDoubts(config, ports);
     const { network, status, module, modules } = ports;
     const { name } = config;
     const watchOf = (addr: string): AddressWatch =>
@@ -47,9 +65,11 @@ export class ModuleWatch {
         ...ports,
         addr,
         served: () => {
-          const vip = network.served(name).find((one) => one.addr === addr);
+          const vip = this.#served().find((one) => one.addr === addr);
           return vip && !this.#isClosed && module(name) && serves(status(name)) ? vip : null;
         },
+        carrierOf: (vip) => network.carrierOf(config, vip),
+        lookout: (...where) => network.lookout(...where),
         macs: (vip) => network.macs(vip),
         portFacts: async (isAnew) => ({
           listeners: await network.listeners(isAnew),
@@ -61,16 +81,39 @@ export class ModuleWatch {
         observe: (order, turn) => network.observe(config, order, turn),
         pingRouters: (vip, order) => network.pingRouters(config, vip, order),
         hasClients: () => network.hasClients(addr),
-        onResult: (evidence, isRouted) => this.#record(evidence, isRouted),
+        onResult: (...result) => this.#record(...result),
       });
-    this.#addresses = new Map(virtualAddrsOf(config).map((addr) => [addr, watchOf(addr)]));
+    this.#addresses = new Map(allClientAddrsOf(config).map((addr) => [addr, watchOf(addr)]));
+  }
+
+  /** Why clients might not follow a move to this server. */
+  get moveDoubts(): readonly CodedReason[] {
+    return this.#moveDoubts;
+  }
+
+  #served(): readonly ServedVip[] {
+    const { network, status } = this.#ports;
+    const { name, vip } = this.config;
+    const proxied = vip?.interfaces.flatMap((iface) => iface.proxied ?? []) ?? [];
+    const own = network.served(name);
+    return proxied.length > 0 && takesClients(status(name))
+      ? [...own, ...proxied.map(atProxy)]
+      : own;
+  }
+
+  #renewDoubts(): void {
+    const isRunning = !this.#isClosed && this.#ports.module(this.config.name)?.stopped === false;
+    if (!isRunning) this.#doubts.close();
+    const before = this.#moveDoubts;
+    this.#moveDoubts = isRunning ? this.#doubts.look() : [];
+    if (!isDeepStrictEqual(before, this.#moveDoubts)) this.#ports.onChange();
   }
 
   /** Returns the evidence for each address at which this server has clients. */
   evidence(): readonly PathEvidence[] {
-    const { network, module, node, status } = this.#ports;
+    const { module, node, status } = this.#ports;
     const { name } = this.config;
-    return network.served(name).flatMap(({ addr }): PathEvidence | [] => {
+    return this.#served().flatMap(({ addr }): PathEvidence | [] => {
       const evidence = this.#addresses.get(addr)?.evidence;
       // The kernel completes the handshakes of an application that hangs.
       if (evidence?.state === 'answered' && module(name)?.supervisor.isOverdue === true)
@@ -95,6 +138,7 @@ export class ModuleWatch {
 
   /** Updates the alerts, and has the module judged again if its evidence has changed. */
   publish(): readonly PathEvidence[] {
+    this.#renewDoubts();
     const all = this.#isClosed ? [] : this.evidence();
     const { alerts, nowMs, onChange, status } = this.#ports;
     const module = this.config.name;
@@ -133,14 +177,24 @@ export class ModuleWatch {
   }
 
   /** Journals what differs from the usual, which is an answer to the first probe after a move. */
-  #record({ addr, state, reason: why }: PathEvidence, isRouted: boolean): void {
+  #record({ addr, state, reason: why }: PathEvidence, isRouted: boolean, isCarried = false): void {
+    if (state === 'answered') this.#doubts.onAnswered(addr);
     const isReached = state === 'answered' || (state === 'unobserved' && isRouted);
     const outcome = isFailure(state) ? 'failed' : isReached ? 'answered' : 'unknown';
     const before = this.#outcomes.get(addr);
     this.#outcomes.set(addr, outcome);
     if (outcome === (before ?? 'answered')) return;
-    const text = isReached && state !== 'answered' ? `the router reaches ${addr}` : sentenceOf(why);
-    const event = { event: 'probed', addr, outcome, isFirst: before === undefined };
+    const text =
+      isReached && state !== 'answered'
+        ? `the ${isCarried ? 'network' : 'router'} reaches ${addr}`
+        : sentenceOf(why);
+    const event = {
+      event: 'probed',
+      addr,
+      outcome,
+      isFirst: before === undefined,
+      ...(isCarried && { isCarried }),
+    };
     this.#ports.record(this.config.name, 'check', text, event);
   }
 }

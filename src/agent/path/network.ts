@@ -1,21 +1,29 @@
 /** Connects the probes of all modules with the kernel and the other servers. */
+import { interfaceOf } from '../../config/arrival.ts';
 import type { ClusterNode, ModuleConfig } from '../../config/model.ts';
 import { probeOf } from '../../config/probe.ts';
 import type { Service, ServicePort, Socket } from '../../core/checks/services.ts';
-import type { Observation, Round } from '../../core/path/types.ts';
+import type { Carrier, Observation, Round } from '../../core/path/types.ts';
 import { isEphemeral, listeningSockets } from '../../system/sockets.ts';
+import { isMovedByScript } from '../network/arrival.ts';
 import type { ServedVip } from '../network/served-vips.ts';
 import type { NodeContext } from '../node-parts.ts';
 import { runningServices } from '../watch/discovery.ts';
 import { askDatagram } from './datagrams.ts';
+import { anyDevice, Lookout } from './lookout.ts';
 import { blind, Probe } from './observer.ts';
 import { type ProbeOrder, ProbeOrders } from './orders.ts';
+import { tcpFlag } from './packets.ts';
 import { pingRouters } from './routers.ts';
 import { Surroundings } from './surroundings.ts';
-import { applicationPorts, serviceNames } from './targets.ts';
+import { applicationPorts, isShared, serviceNames } from './targets.ts';
+import { ipBytes } from './wire.ts';
 
 export interface NetworkPorts
-  extends Pick<NodeContext, 'me' | 'nowMs' | 'cluster' | 'channel' | 'fabric' | 'module'> {
+  extends Pick<
+    NodeContext,
+    'me' | 'nowMs' | 'cluster' | 'channel' | 'fabric' | 'module' | 'paths'
+  > {
   readonly peer: (node: number, module: string) => { isLost: boolean; runs: boolean };
 }
 
@@ -23,6 +31,7 @@ export interface NetworkPorts
 const listenersValidMs = 30_000;
 /** A round gives up when this many servers could not observe. */
 const observersMax = 3;
+const noMac = '00:00:00:00:00:00';
 
 interface Cached<T> {
   readonly value: T;
@@ -45,11 +54,30 @@ export class ProbeNetwork {
     return this.#ports.fabric.devices().flatMap((device) => device.served(module));
   }
 
+  carrierOf(config: ModuleConfig, { addr, device }: ServedVip): Carrier | undefined {
+    const { arrival = 'arp', proxied } = interfaceOf(config, addr) ?? {};
+    if (arrival !== 'arp') return proxied ? 'proxy' : arrival;
+    if (!isMovedByScript(config, this.#ports.paths)) return undefined;
+    return this.#around().originFor(addr, device.name)?.isOnLink ? undefined : 'provider';
+  }
+
+  /** Watches whether a carrier brings packets for these ports to this server. */
+  lookout({ addr, device }: ServedVip, carrier: Carrier, ports: readonly number[]): Lookout {
+    // A proxy connects to any address of the server, and only its ACK shows that it has got in.
+    const { ack, rst } = tcpFlag;
+    if (carrier === 'proxy')
+      return new Lookout(anyDevice, ports, ({ flags }) => (flags & (ack | rst)) === ack);
+    // On another device, they would pass by the filter and its lease.
+    const [name, ip] = [device.name, ipBytes(addr)];
+    const own = this.#around().devices.find((one) => one.name === name) ?? anyDevice;
+    return new Lookout(own, ports, (_, to) => to.equals(ip));
+  }
+
   /** A bond may answer with the address of any of its cards. */
   macs({ device: { name: device }, farmMac }: ServedVip): ProbeOrder['macs'] {
     const { devices } = this.#around();
-    const usual = farmMac ?? devices.find(({ name }) => name === device)?.mac ?? '';
-    return [usual, ...new Set(devices.map(({ mac }) => mac))];
+    const usual = farmMac ?? devices.find(({ name }) => name === device)?.mac ?? noMac;
+    return [usual, ...new Set(devices.flatMap(({ mac }) => mac || []))];
   }
 
   listeners(isAnew: boolean): Promise<readonly Socket[]> {
@@ -92,6 +120,9 @@ export class ProbeNetwork {
   }
 
   async pingRouters(config: ModuleConfig, vip: ServedVip, order: ProbeOrder) {
+    // The reply would go to the balancer, or to any member of a routed farm.
+    const { carrier } = order;
+    if (carrier === 'proxy' || carrier === 'balancer' || (carrier && isShared(config))) return null;
     const origin = this.#around().originFor(vip.addr, vip.device.name);
     const bucket = vip.bucketFor('icmp');
     // An older server of a farm would forward the reply by its hash.
@@ -146,13 +177,13 @@ export class ProbeNetwork {
   #around(): Surroundings {
     const nowMs = this.#ports.nowMs();
     if (this.#surroundings === null || nowMs >= this.#surroundings.untilMs) {
-      const value = new Surroundings(this.#ports.fabric.link);
+      const { fabric } = this.#ports;
+      const value = new Surroundings(
+        fabric.link,
+        fabric.devices().flatMap((device) => device.addrs()),
+      );
       this.#surroundings = { value, untilMs: nowMs + value.validMs };
     }
     return this.#surroundings.value;
   }
 }
-
-/** Returns whether several servers have the addresses of a module at once. */
-const isShared = ({ service, float }: ModuleConfig): boolean =>
-  service.mode === 'farm' && float === undefined;

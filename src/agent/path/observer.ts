@@ -1,4 +1,5 @@
 /** Carries out a probe for another server: resolves its virtual IP, connects, and sends the request. */
+import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { probeGreeting } from '../../checkers/greetings.ts';
 import { probeHttp } from '../../checkers/probes.ts';
@@ -22,6 +23,8 @@ export interface Viewpoint extends Origin {
 
 /** In this time, a stranger's ARP reply arrives, and connections end in order. */
 const lingerMs = 50;
+/** In this time, a proxy passes a connection on, or closes it for lack of a server. */
+const holdMs = 400;
 const tooManyRequests = 429;
 
 export const blind: Observation = { way: 'blind', stranger: null, ports: [] };
@@ -49,7 +52,7 @@ export class Probe {
     try {
       const found = await this.#reach();
       await delay(lingerMs);
-      const stranger = await this.#stranger();
+      const stranger = this.#order.carrier ? null : await this.#stranger();
       return this.#wire.isFlooded ? blind : { ...found, stranger };
     } finally {
       for (const connection of this.#connections) connection.abandon();
@@ -58,7 +61,8 @@ export class Probe {
   }
 
   async #reach(): Promise<Omit<Observation, 'stranger'>> {
-    const { arpBucket, macs } = this.#order;
+    const { arpBucket, macs, carrier } = this.#order;
+    if (carrier !== undefined) return this.#throughCarrier();
     if (arpBucket === null) return { way: 'direct', ports: await this.#tryAll(macBytes(macs[0])) };
     const tag = this.#view.tagOf(arpBucket);
     const mac = await this.#wire.resolve(this.#ip, tag);
@@ -75,6 +79,17 @@ export class Probe {
     if (mac === undefined && this.#view.routers.length > 0) return blind;
     const ports = mac === undefined ? [] : await this.#tryAll(mac);
     return { way: isSilence(ports) ? 'unresolved' : 'router', ports };
+  }
+
+  /** Asks for the address only where a client would, since the server might answer in any case. */
+  async #throughCarrier(): Promise<Omit<Observation, 'stranger'>> {
+    const asks = this.#view.isOnLink && this.#order.carrier !== 'route';
+    const direct = asks ? await this.#wire.resolve(this.#ip) : null;
+    const mac = direct ?? (await this.#routerMacs())[0];
+    if (mac) return { way: direct ? 'direct' : 'router', ports: await this.#tryAll(mac) };
+    if (!asks || this.#view.routers.length > 0) return blind;
+    const silent = { outcome: 'silent', detail: '' } as const;
+    return { way: 'unresolved', ports: this.#order.ports.map(({ port }) => ({ port, ...silent })) };
   }
 
   async #routerMacs(): Promise<readonly Buffer[]> {
@@ -113,7 +128,8 @@ export class Probe {
   }
 
   async #request(port: number, request: ProbeRequest, raw?: Connection): Promise<PortResult> {
-    const { addr, timeoutMs } = this.#order;
+    const { addr, timeoutMs, carrier } = this.#order;
+    if (request.kind === 'connection') return holdConnection(addr, port, timeoutMs);
     const limit = new AbortController();
     const timer = setTimeout(() => limit.abort(), timeoutMs);
     const place = { addr, port, stream: raw?.establish() };
@@ -133,12 +149,27 @@ export class Probe {
     if (limit.signal.aborted)
       return { port, outcome: 'failed', detail: `no answer within ${duration(timeoutMs)}` };
     const detail = why.replace(`${addr}:${port} `, '').replace(/^(?=[a-z])/, 'it ');
+    // A proxy without a server closes the connection.
+    const isDropped = carrier === 'proxy' && status === 0;
     return {
       port,
-      outcome: request.kind === 'http' && status < 500 ? 'declined' : 'failed',
+      outcome: request.kind === 'http' && status < 500 && !isDropped ? 'declined' : 'failed',
       detail,
     };
   }
+}
+
+/** Keeps a connection for a moment. It counts as answered if the server speaks first. */
+function holdConnection(host: string, port: number, timeout: number): Promise<PortResult> {
+  const socket = connect({ host, port, timeout });
+  return new Promise<PortResult>((resolve) => {
+    const end = (outcome: PortResult['outcome'], detail = '') => resolve({ port, outcome, detail });
+    socket.on('connect', () => socket.setTimeout(holdMs));
+    socket.on('timeout', () => end(socket.connecting ? 'silent' : 'accepted'));
+    socket.on('data', () => end('answered', 'a connection'));
+    socket.on('end', () => end('failed', 'the proxy closes the connection'));
+    socket.on('error', (error) => end('failed', messageOf(error)));
+  }).finally(() => socket.destroy());
 }
 
 const isSilence = (ports: readonly PortResult[]): boolean =>

@@ -2,7 +2,13 @@
 import * as z from 'zod';
 import { type GreetingProtocol, greetingPorts } from '../../config/model.ts';
 import type { PeerChannel } from '../../contract/agent.ts';
-import { datagramOutcomes, type Observation, portOutcomes, ways } from '../../core/path/types.ts';
+import {
+  carriers,
+  datagramOutcomes,
+  type Observation,
+  portOutcomes,
+  ways,
+} from '../../core/path/types.ts';
 import { within } from '../../system/time-limit.ts';
 import { macSchema } from '../state/runtime.ts';
 
@@ -25,11 +31,15 @@ const request = z.discriminatedUnion('kind', [
     kind: z.literal('greeting'),
     protocol: z.enum(Object.keys(greetingPorts) as GreetingProtocol[]),
   }),
+  /** A whole connection without data, because a proxy answers the handshake itself. */
+  z.object({ kind: z.literal('connection') }),
 ]);
 export type ProbeRequest = z.infer<typeof request>;
 
 const order = z.object({
   addr: z.union([z.ipv4(), z.ipv6()]),
+  /** Absent with ARP. */
+  carrier: z.enum(carriers).optional(),
   /** The MAC addresses that may answer for it. The usual one comes first. */
   macs: z.tuple([macSchema], macSchema),
   /** A bucket whose ARP requests the sender answers. Without one, the address is not resolved. */

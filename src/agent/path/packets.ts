@@ -127,6 +127,10 @@ export function parseFrame(frame: Buffer): Packet | null {
   }
 }
 
+/** Returns the destination of a frame that `parseFrame` has found to be TCP. */
+export const destinationOf = (frame: Buffer): Buffer =>
+  frame.readUInt16BE(12) === etherType.ip4 ? frame.subarray(30, 34) : frame.subarray(38, 54);
+
 function parseBody(
   frame: Buffer,
   proto: number | undefined,

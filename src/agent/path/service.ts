@@ -2,7 +2,7 @@
  * Decides when the virtual IPs of this server are probed. The probes only observe: no state machine
  * knows of them, so a fault of theirs can move nothing.
  */
-import { virtualAddrsOf } from '../../config/conflicts.ts';
+import { allClientAddrsOf } from '../../config/arrival.ts';
 import { probeOf } from '../../config/probe.ts';
 import type { EventRecord } from '../../contract/agent.ts';
 import type { PathEvidence } from '../../core/path/types.ts';
@@ -54,13 +54,17 @@ export class PathProbes {
   /** Returns whether a module is probed, or undefined if it has no virtual IP that could be. */
   modeOf(module: string): Evidence['probes'] {
     const config = this.#ports.module(module)?.config;
-    if (!config || config.service.mode === 'light' || virtualAddrsOf(config).length === 0)
+    if (!config || config.service.mode === 'light' || allClientAddrsOf(config).length === 0)
       return undefined;
     return probeOf(config).enabled ? 'on' : 'off';
   }
 
   evidence(module: string): readonly PathEvidence[] {
     return this.#watch(module)?.evidence() ?? [];
+  }
+
+  moveDoubts(module: string): ModuleWatch['moveDoubts'] | undefined {
+    return this.#watch(module)?.moveDoubts;
   }
 
   /** Resolves when the addresses of a module have been probed on this server. Never rejects. */

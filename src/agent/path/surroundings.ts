@@ -19,6 +19,8 @@ export interface Origin {
   readonly device: LinkDevice;
   /** The server's own address there. */
   readonly addr: string;
+  /** True if the virtual IP is in a network of that device. */
+  readonly isOnLink?: boolean;
   /** The one that leads to the virtual IP comes first. */
   readonly routers: readonly Router[];
 }
@@ -29,8 +31,11 @@ export class Surroundings {
   readonly devices: readonly LinkDevice[];
   readonly #addresses: readonly LinkAddress[];
   readonly #routes: readonly LinkRoute[];
+  readonly #vips: readonly string[];
 
-  constructor(link: Pick<Link, 'devices' | 'addresses' | 'routes'>) {
+  /** `vips` are the virtual IPs of all modules, from which no probe is sent if it can be helped. */
+  constructor(link: Pick<Link, 'devices' | 'addresses' | 'routes'>, vips: readonly string[] = []) {
+    this.#vips = vips;
     this.devices = link.devices();
     this.#addresses = link.addresses();
     this.#routes = link.routes(mainTable).filter(({ gateway }) => gateway !== null);
@@ -55,7 +60,11 @@ export class Surroundings {
     const device = this.devices.find((one) => one.name === name && one.up);
     const own = all.filter((one) => one.device === name);
     // Other virtual IPs have no network. Neither has the only address of some rented servers.
-    const sender = nearest(own, vip) ?? own.find((one) => isNear(one, one.addr)) ?? own[0];
+    const routable = own.filter(({ addr }) => !/^fe80:/.test(addr) && !this.#vips.includes(addr));
+    const hasNetwork = (one: LinkAddress): boolean => isNear(one, one.addr);
+    const onLink = nearest(own, vip);
+    const sender =
+      onLink ?? routable.find(hasNetwork) ?? routable[0] ?? own.find(hasNetwork) ?? own[0];
     if (device === undefined || sender === undefined) return null;
     const near = routes.filter((route) => route.device === name);
     const routers = [...new Set(near.flatMap(({ gateway }) => gateway ?? []))]
@@ -65,6 +74,6 @@ export class Surroundings {
         router,
         isDefault: near.some(({ gateway, prefix }) => gateway === router && prefix === 0),
       }));
-    return { device, addr: sender.addr, routers };
+    return { device, addr: sender.addr, routers, isOnLink: onLink !== null };
   }
 }

@@ -89,6 +89,10 @@ export function applicationPorts(names: readonly string[], services: readonly Se
     .filter(({ port, addrs }) => !isEphemeral(port) && !addrs.every(isLocal));
 }
 
+/** Returns whether several servers have the addresses of a module at once. */
+export const isShared = ({ service, float }: ModuleConfig): boolean =>
+  service.mode === 'farm' && float === undefined;
+
 /** Returns whether clients are known to use UDP. */
 export const usesUdp = ({ vip }: ModuleConfig, { application }: PortFacts): boolean =>
   application.some(({ protocol }) => protocol === 'udp') ||

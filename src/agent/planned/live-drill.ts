@@ -5,9 +5,13 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
+import { isShared } from '../path/targets.ts';
+import { settlingCode } from '../../core/path/evidence.ts';
+import { settleMsOf } from '../../config/probe.ts';
+import { arrivalOf } from '../../config/arrival.ts';
 import { duration } from '../../config/values.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
-import type { DrillReport } from '../../contract/protection.ts';
+import type { DrillReport, Protection } from '../../contract/protection.ts';
 import { bucketCount } from '../../core/farm/types.ts';
 import { isFailure } from '../../core/path/assess.ts';
 import { otherDataCode } from '../../core/protection/risks.ts';
@@ -140,7 +144,7 @@ export class LiveDrill {
     } catch (error) {
       return reason('HF-DRILL-061', { node, reason: messageOf(error) });
     }
-    this.#say(`${node} serves again`);
+    await this.#awaitReturn();
     // The next drill or swap would be refused until the other copy has caught up.
     await this.#until(shareMs, () => {
       const { state, pair } = this.#status();
@@ -151,7 +155,8 @@ export class LiveDrill {
 
   /** Has the servers probed that have the clients now. Even if that fails, the service is brought back. */
   async #observe(limitMs: number): Promise<void> {
-    const { probes = [] } = (await this.#ports.probe?.(this.#module, limitMs)) ?? {};
+    const { probes, waitedMs } = await this.#settledProbes(limitMs);
+    if (this.#recoveryMs !== null) this.#recoveryMs += waitedMs;
     for (const { node, state, text, reason: why } of probes) {
       if (node === this.#node) continue;
       this.#say(text);
@@ -159,6 +164,33 @@ export class LiveDrill {
       this.#unanswered ??= reason('HF-DRILL-069', { reason: why });
       this.#recoveryMs = null;
     }
+  }
+
+  /** Probes until a balancer, a provider or a route has followed the move, or has had its time. */
+  async #settledProbes(limitMs: number) {
+    const { nowMs, table } = this.#ports;
+    const { config } = table.hosted(this.#module);
+    // The other members of a farm had clients before, and a long drain would cut connections.
+    const settleMs = isShared(config) ? 0 : settleMsOf(config) + probeMs;
+    const beganMs = nowMs();
+    let probes: NonNullable<Protection['probes']> = [];
+    let rounds = 0;
+    await this.#until(settleMs, async () => {
+      rounds += 1;
+      probes = (await this.#ports.probe?.(this.#module, limitMs))?.probes ?? [];
+      return probes.every((one) => one.reason.code !== settlingCode);
+    });
+    return { probes, waitedMs: rounds > 1 ? Math.round(nowMs() - beganMs) : 0 };
+  }
+
+  /** Unlike neighbours, a balancer, a provider or a route may fail to bring the clients back. */
+  async #awaitReturn(): Promise<void> {
+    const { vip } = this.#ports.table.hosted(this.#module).config;
+    const isCarried = vip?.interfaces.some((iface) => arrivalOf(iface) !== 'arp');
+    const probes = isCarried ? (await this.#settledProbes(probeMs)).probes : [];
+    const failed = probes.find(({ node, state }) => node === this.#node && isFailure(state));
+    if (failed) this.#unanswered ??= reason('HF-DRILL-069', { reason: failed.reason });
+    this.#say(failed?.text ?? `${this.#node} serves again`);
   }
 
   #proofOf(peer: string) {
@@ -227,7 +259,7 @@ export class LiveDrill {
         node,
         reason: this.#status().why[0] ?? 'it gets no clients',
       });
-    this.#say(`${node} serves again`);
+    await this.#awaitReturn();
     return null;
   }
 

@@ -38,6 +38,7 @@ const condition = z.object({
   paths: z
     .array(z.object({ addr: text, state: z.enum(pathStates).catch('doubtful'), reason }))
     .optional(),
+  moveDoubts: z.array(reason).optional(),
   failedChecks: z.array(text).optional(),
   alerts: z.array(z.object({ topic: text, message: text, endangers: flag.optional() })),
 });

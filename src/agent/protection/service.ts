@@ -47,7 +47,8 @@ export interface ProtectionPorts extends InspectorPorts, RiskAlertPorts {
   readonly logger: Pick<Logger, 'error'>;
   readonly record: (module: string, ...event: NewEvent) => void;
   readonly cluster: () => ClusterConfig;
-  readonly probes?: Pick<PathProbes, 'modeOf' | 'evidence' | 'probe'>;
+  readonly probes?: Pick<PathProbes, 'modeOf' | 'evidence' | 'probe'> &
+    Partial<Pick<PathProbes, 'moveDoubts'>>;
   readonly proofs?: Pick<Proofs, 'of'>;
   /** Returns the names of the installed modules. */
   readonly names: () => readonly string[];
@@ -315,9 +316,10 @@ export class ProtectionService implements ProtectionCommands {
       .map((one) => ({ ...one, log: [] }));
     const own = cluster().nodes.find(({ id }) => id === me);
     const lastDrill = lastDrills.find(({ node }) => node === own?.name) ?? null;
+    const moveDoubts = this.#ports.probes?.moveDoubts?.(status.name);
     const paths = condition.serves ? this.#ports.probes?.evidence(status.name) : [];
     return {
-      condition: { ...condition, paths },
+      condition: { ...condition, paths, moveDoubts },
       ...inspector.last(status),
       lastDrill,
       lastDrills,

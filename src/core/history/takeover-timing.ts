@@ -113,15 +113,22 @@ function onProbed(reading: Reading, event: PastEvent, probed: HoldfastEvent<'pro
   settle(reading);
   if (reading.last === null || reading.found.length === 0) return;
   const { takeover, doubts } = reading.last;
-  const { addr, outcome, isFirst } = probed;
+  const { addr, outcome, isFirst, isCarried } = probed;
   const before = doubts.get(addr);
-  const follows = isFirst && event.wallMs - takeover.endedWallMs < firstProbeMs;
-  if (before === undefined && !follows) return;
+  const isSoon = event.wallMs - takeover.endedWallMs < firstProbeMs;
+  if (before === undefined && !(isFirst && isSoon)) return;
   if (outcome !== 'answered') {
     doubts.set(addr, before === 'failed' ? before : outcome);
     reading.found.splice(-1, 1, unconfirmed(takeover, event.text));
   } else if (doubts.delete(addr) && doubts.size === 0) {
-    reading.found.splice(-1, 1, before === 'failed' ? prolonged(takeover, event.wallMs) : takeover);
+    const hasFailed = before === 'failed';
+    // An observer that returns much later cannot tell when a balancer or a provider followed.
+    if (isCarried && !hasFailed && !isSoon) return;
+    reading.found.splice(
+      -1,
+      1,
+      hasFailed || isCarried ? prolonged(takeover, event.wallMs) : takeover,
+    );
   }
 }
 

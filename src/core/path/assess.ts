@@ -71,6 +71,7 @@ function observerFinding(round: Round, proven: Proven): Finding {
   if (seen === null) return unobserved(reason('noObserver'));
   const { observer, way, stranger } = seen;
   if (way === 'blind') return unobserved(reason('observerBlind', { observer }));
+  if (round.carrier !== undefined) return carrierFinding(round, seen, proven);
   if (stranger !== null) return ['partial', reason('HF-PATH-003', { addr, mac: stranger })];
   if (way === 'undelivered' && farmMac !== null)
     return ['failed', reason('HF-AGENT-026', { addr, node, mac: farmMac })];
@@ -85,6 +86,31 @@ function observerFinding(round: Round, proven: Proven): Finding {
   if (!proven.address && (isRouted(round) || seemsServed))
     return unobserved(reason('observerBlind', { observer }));
   return [isRouted(round) ? 'partial' : 'failed', reason('HF-AGENT-027', { addr, node })];
+}
+
+/** Without ARP, nothing but an answer shows the way, and that may come from another machine. */
+function carrierFinding(round: Round, seen: Seen, proven: Proven): Finding {
+  const { node, addr, carrier = '', hasArrived } = round;
+  const { observer, ports } = seen;
+  const names = { node, addr, observer, carrier };
+  const isSilent = ports.every(({ outcome }) => outcome === 'silent');
+  const hasPort = ports.some(({ port }) => port !== pingPort);
+  const hasReply = round.udpPorts?.some(({ outcome }) => outcome === 'answered');
+  if (!hasPort && isSilent && !hasReply && !proven.ports.has(pingPort))
+    return ['unobserved', reason('HF-PATH-033', names)];
+  const [state, why] = portFinding(round, seen, proven);
+  if (state === 'unobserved') return [state, why];
+  if (state !== 'answered') {
+    const isLost = hasArrived === undefined ? isSilent : !hasArrived;
+    return [state, isLost ? reason('HF-PATH-030', names) : why];
+  }
+  if (hasArrived === false) {
+    // A proxy for HTTP chooses no server until it gets a request.
+    const isCertain = carrier !== 'proxy' || why.code === 'probeAnswered';
+    return [isCertain ? 'partial' : 'doubtful', reason('HF-PATH-031', names)];
+  }
+  const isAnonymous = carrier === 'proxy' && hasArrived === undefined;
+  return [state, isAnonymous ? reason('probeProxied', names) : why];
 }
 
 function portFinding(round: Round, { observer, ports }: Seen, proven: Proven): Finding {
@@ -138,7 +164,7 @@ function portFault({ port, outcome, detail }: PortResult, names: Names): CodedRe
 }
 
 function routerFindings(round: Round, proven: Proven, isAnswered: boolean): readonly Finding[] {
-  const { node, addr, routers, seemsServed } = round;
+  const { node, addr, routers, seemsServed, carrier } = round;
   if (routers === null) return [];
   const lost = (router: string, why: CodedReason) =>
     reason('HF-PATH-005', { node, addr, router, reason: why });
@@ -149,7 +175,11 @@ function routerFindings(round: Round, proven: Proven, isAnswered: boolean): read
     const hasWorked = proven.routers.has(router);
     if (outcome === 'answered') return [];
     if (outcome === 'misled') {
-      const why = reason('HF-PATH-004', { node, addr, router });
+      // The gateway of a cloud may answer only a server's own address.
+      if (carrier && !hasWorked) return [];
+      const why = carrier
+        ? reason('HF-PATH-030', { node, addr, observer: router, carrier })
+        : reason('HF-PATH-004', { node, addr, router });
       if (!hasWorked && seemsServed) return [['doubtful', why]];
       return [[isAnswered || isRouted(round) ? 'partial' : 'failed', why]];
     }

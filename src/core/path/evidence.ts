@@ -8,6 +8,9 @@ export const graceMs = 8000;
 /** This many single failures within that time are no longer taken for chance. */
 const lapses = { count: 3, withinMs: 60_000 } as const;
 
+/** The network still has time to follow a move. */
+export const settlingCode = 'HF-PATH-034';
+
 export interface Series {
   /** The last result that counts. */
   readonly settled: { readonly evidence: PathEvidence; readonly atMs: number } | null;

@@ -65,7 +65,15 @@ export interface RouterEcho {
   readonly outcome: 'answered' | 'misled' | 'quiet' | 'unresolved';
 }
 
+/** What brings the clients of an address that they do not find by ARP. */
+export const carriers = ['proxy', 'balancer', 'provider', 'route'] as const;
+export type Carrier = (typeof carriers)[number];
+
 export interface Round {
+  /** Absent with ARP. */
+  readonly carrier?: Carrier | undefined;
+  /** Whether this server has seen packets arrive at the probed ports. Absent if it cannot tell. */
+  readonly hasArrived?: boolean | undefined;
   readonly node: string;
   readonly addr: string;
   readonly farmMac: string | null;

@@ -1,7 +1,7 @@
 /** A module is protected only while another machine gets answers from each server that has clients. */
 import { reason } from '../../messages/reason.ts';
 import { downCode, risk } from './risks.ts';
-import type { Evidence, JudgedRisk } from './types.ts';
+import type { Evidence, JudgedRisk, ReportingServer } from './types.ts';
 
 /** Returns the risks of a module that is believed to serve. They include `downCode` if it does not. */
 export function pathRisks({ probes, reporting, unknown }: Evidence): JudgedRisk[] {
@@ -23,6 +23,13 @@ export function pathRisks({ probes, reporting, unknown }: Evidence): JudgedRisk[
   if (!isComplete || paths.some(({ state }) => state !== 'failed')) return risks;
   const why = paths.length === 0 ? reason('nobodyHolds') : reason('probesFail');
   return [risk(downCode, null, { reason: why }), ...risks];
+}
+
+/** Returns the reasons for which clients might not follow a move to this server. */
+export function moveRisks({ node, condition }: ReportingServer): JudgedRisk[] {
+  return (condition.moveDoubts ?? []).map(({ code, values }) =>
+    risk(code, node, values, { alerts: code === 'HF-PATH-032' ? 'late' : 'never' }),
+  );
 }
 
 /** Returns whether a risk only says that evidence is missing. */

@@ -46,6 +46,8 @@ export interface Condition {
   readonly probeFailed: boolean;
   /** What the probes say about each address at which it has clients. An older server has no probes. */
   readonly paths?: readonly PathEvidence[] | undefined;
+  /** Why clients might not follow a move to it. */
+  readonly moveDoubts?: readonly CodedReason[] | undefined;
   /** The names of its checks that fail. */
   readonly failedChecks?: readonly string[] | undefined;
   /** Its open alerts that concern the module. */

@@ -2,7 +2,7 @@
 import { covers, traitText, valueText } from './traits.ts';
 import { reason } from '../../messages/reason.ts';
 import { hostKind, loginKind, loginSourceKind, shellKind, unmetNeeds } from './needs.ts';
-import { lacksEvidence, pathRisks } from './path.ts';
+import { lacksEvidence, moveRisks, pathRisks } from './path.ts';
 import { downCode, endangering, otherDataCode, reportedBy, risk } from './risks.ts';
 import type { Evidence, JudgedRisk, Judgement, ReportingServer, UnknownServer } from './types.ts';
 
@@ -26,6 +26,7 @@ export function judge(evidence: Evidence): Judgement {
     ...observed.filter((one) => !lacksEvidence(one)),
     ...weaknesses,
     ...servers.flatMap(findingRisks),
+    ...servers.flatMap(moveRisks),
     ...needRisks(servers),
     ...traitRisks(servers),
     ...servers.flatMap((server) => conditionRisks(server, servers)),

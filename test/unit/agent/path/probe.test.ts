@@ -45,7 +45,12 @@ function targets(inner: string, listening: Record<number, string>, proven: numbe
     others,
   })
     .map(({ port, isRequired, request }) => {
-      const what = request?.kind === 'http' ? request.path : request?.protocol;
+      const what =
+        request?.kind === 'http'
+          ? request.path
+          : request?.kind === 'greeting'
+            ? request.protocol
+            : undefined;
       return `${port}${isRequired ? '!' : ''}${what ?? ''}`;
     })
     .join(' ');

@@ -91,6 +91,10 @@ describe('takeovers of a mirror', () => {
       'clients waited up to 30.0 s, until a path probe was answered',
     ]);
     assert.deepEqual(told(unknown, answered), [1568, 'clients waited 1.6 s']);
+    const carried = (bootMs: number) =>
+      event(bootMs, 'check', '', { ...answered.data, isCarried: true });
+    assert.equal(told(unknown, carried(31_000))[0], 30_000);
+    assert.equal(told(unknown, carried(900_000))[0], null);
     assert.deepEqual(told(probed(9000, 'failed'), answered), [1568, 'clients waited 1.6 s']);
   });
 
