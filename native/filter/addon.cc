@@ -1,10 +1,12 @@
 /*
- * The N-API interface of the filter, used only by src/native/filter.ts. The native code returns
- * error messages as sentences. They become JavaScript errors here, and filter.ts adds their codes.
+ * The N-API interface of the filter, used by filter.ts and tunnel.ts in src/native. The native code
+ * returns error messages as sentences. They become JavaScript errors here, and get their codes
+ * there.
  */
 #include <bpf/bpf.h>
 #include <napi.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <string>
 
@@ -16,6 +18,7 @@
 #include "filter/rig.h"
 #include "filter/sessions.h"
 #include "filter/sockets.h"
+#include "filter/tunnel.h"
 
 namespace holdfast::filter {
 namespace {
@@ -272,6 +275,87 @@ class FilterHandle : public Napi::ObjectWrap<FilterHandle> {
   std::unique_ptr<Filter> filter_;
 };
 
+/* Fills a field from a Uint8Array of its size. */
+template <typename Field>
+void copy_bytes(const Napi::Value& from, Field* to) {
+  const auto bytes = bytes_of(from);
+  memcpy(to, bytes.data(), std::min(bytes.size(), sizeof *to));
+}
+
+TunnelConfig tunnel_config(const Napi::Object& given) {
+  TunnelConfig config;
+  config.settings.vni = given.Get("vni").As<Napi::Number>();
+  copy_bytes(given.Get("token"), &config.settings.token);
+  const auto paths = given.Get("paths").As<Napi::Array>();
+  for (uint32_t i = 0; i < paths.Length(); i++) {
+    const auto each = paths.Get(i).As<Napi::Object>();
+    tunnel_path& path = config.paths.emplace_back();
+    path.node = each.Get("node").As<Napi::Number>().Uint32Value() % FARM_NODES;
+    copy_bytes(each.Get("local"), &path.ends.local);
+    copy_bytes(each.Get("remote"), &path.ends.remote);
+    if (each.Get("sends").ToBoolean()) config.settings.to[path.node] = path.ends;
+  }
+  const auto cards = given.Get("cards").As<Napi::Array>();
+  for (uint32_t i = 0; i < cards.Length(); i++) {
+    const auto each = cards.Get(i).As<Napi::Object>();
+    auto& [vip, card] = config.cards.emplace_back();
+    card.index = each.Get("index").As<Napi::Number>();
+    copy_bytes(each.Get("vip"), &vip);
+    copy_bytes(each.Get("mac"), &card.mac);
+  }
+  return config;
+}
+
+/* new NativeTunnel(objectPath, device, config). See Tunnel. */
+class TunnelHandle : public Napi::ObjectWrap<TunnelHandle> {
+ public:
+  static Napi::Function define(Napi::Env env) {
+    return DefineClass(env, "NativeTunnel",
+                       {InstanceMethod<&TunnelHandle::runs>("runs"),
+                        InstanceMethod<&TunnelHandle::echoed>("echoed"),
+                        InstanceMethod<&TunnelHandle::close>("close")});
+  }
+  explicit TunnelHandle(const Napi::CallbackInfo& info) : Napi::ObjectWrap<TunnelHandle>(info) {
+    std::string why;
+    tunnel_ = Tunnel::attach(info[0].As<Napi::String>(), info[1].As<Napi::String>(),
+                             tunnel_config(info[2].As<Napi::Object>()), &why);
+    if (!tunnel_) fail(info.Env(), why);
+  }
+
+ private:
+  Napi::Value runs(const Napi::CallbackInfo& call) {
+    return Napi::Boolean::New(call.Env(), tunnel_ && tunnel_->runs());
+  }
+
+  /* (remote: Uint8Array) => { small: number, full: number } */
+  Napi::Value echoed(const Napi::CallbackInfo& call) {
+    tunnel_addr remote{};
+    copy_bytes(call[0], &remote);
+    const tunnel_path path = tunnel_ ? tunnel_->path(remote) : tunnel_path{};
+    Napi::Object result = Napi::Object::New(call.Env());
+    result.Set("small", path.echoed[0]);
+    result.Set("full", path.echoed[1]);
+    return result;
+  }
+
+  void close(const Napi::CallbackInfo&) { tunnel_.reset(); }
+
+  std::unique_ptr<Tunnel> tunnel_;
+};
+
+/* (name, port) */
+void create_vxlan_js(const Napi::CallbackInfo& call) {
+  std::string why;
+  const auto port = static_cast<uint16_t>(call[1].As<Napi::Number>().Uint32Value());
+  if (!create_vxlan(call[0].As<Napi::String>(), port, &why)) fail(call.Env(), why);
+}
+
+/* (index) */
+void remove_device_js(const Napi::CallbackInfo& call) {
+  std::string why;
+  if (!remove_device(call[0].As<Napi::Number>(), &why)) fail(call.Env(), why);
+}
+
 /* new Generator(objectPath, from, to, device). send(frame, count) => ns per frame. */
 class GeneratorHandle : public Napi::ObjectWrap<GeneratorHandle> {
  public:
@@ -392,6 +476,8 @@ Napi::Value layout(const Napi::CallbackInfo& call) {
   FIELD("vipCount", offsetof(farm_config, vip_count));
   FIELD("ruleCount", offsetof(farm_config, rule_count));
   FIELD("tableCount", offsetof(farm_config, table_count));
+  FIELD("tunnelMtu", offsetof(farm_config, tunnel_mtu));
+  FIELD("tunnelIndex", offsetof(farm_config, tunnel_index));
   FIELD("vip4", offsetof(farm_config, vip4));
   FIELD("vip6", offsetof(farm_config, vip6));
   FIELD("vips", offsetof(farm_config, vips));
@@ -427,6 +513,9 @@ Napi::Object init(Napi::Env env, Napi::Object exports) {
   instance->fd_class = Napi::Persistent(FdHandle::define(env));
   env.SetInstanceData(instance);
   exports.Set("NativeFilter", FilterHandle::define(env));
+  exports.Set("NativeTunnel", TunnelHandle::define(env));
+  exports.Set("createVxlan", Napi::Function::New(env, create_vxlan_js));
+  exports.Set("removeDevice", Napi::Function::New(env, remove_device_js));
   exports.Set("Generator", GeneratorHandle::define(env));
   exports.Set("layout", Napi::Function::New(env, layout));
   exports.Set("bucketOf", Napi::Function::New(env, bucket_of_js));

@@ -27,19 +27,11 @@ inline Fd open_netlink(int protocol) {
 }
 
 /**
- * Asks for a dump, and reads it to its end. Returns 0 or an errno.
+ * Reads the answer to a request to its end. Returns 0 or an errno.
  * @param take gets the payload of each message, and returns false if it is malformed.
  */
-template <typename Request, typename Take>
-int dump(int socket, uint16_t type, const Request& request, Take take) {
-  struct {
-    nlmsghdr header;
-    Request request;
-  } message{{}, request};
-  message.header.nlmsg_len = sizeof(message);
-  message.header.nlmsg_type = type;
-  message.header.nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
-  if (send(socket, &message, sizeof(message), 0) < 0) return errno;
+template <typename Take>
+int read_answer(int socket, Take take) {
   alignas(nlmsghdr) char buffer[32768];
   for (;;) {
     ssize_t got = recv(socket, buffer, sizeof(buffer), 0);
@@ -58,6 +50,20 @@ int dump(int socket, uint16_t type, const Request& request, Take take) {
       if (!take(std::span(payload, h->nlmsg_len - sizeof(nlmsghdr)))) return EPROTO;
     }
   }
+}
+
+/** Asks for a dump, and reads it with read_answer. */
+template <typename Request, typename Take>
+int dump(int socket, uint16_t type, const Request& request, Take take) {
+  struct {
+    nlmsghdr header;
+    Request request;
+  } message{{}, request};
+  message.header.nlmsg_len = sizeof(message);
+  message.header.nlmsg_type = type;
+  message.header.nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
+  if (send(socket, &message, sizeof(message), 0) < 0) return errno;
+  return read_answer(socket, take);
 }
 
 }  // namespace holdfast::filter

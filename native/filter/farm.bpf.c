@@ -7,7 +7,7 @@
  * - farm_tc makes the same decisions on tc ingress if XDP is not used.
  * - farm_host runs on tc ingress after farm_xdp, so that frames with a rewritten MAC count as ours.
  * - farm_egress runs on tc egress. It stops packets from a VIP whose lease has lapsed, and corrects
- *   their MAC in ARP and neighbour discovery.
+ *   their MAC in ARP and neighbour discovery, and their MSS if the VIP uses the tunnel.
  *
  * farm_abi.h defines the layout and the limits. docs/internals/filter.md explains the design.
  */
@@ -151,6 +151,7 @@ __attribute__((noinline)) __u64 farm_opaque(__u64 value) {
 #include "farm_decide.bpf.h"
 #include "farm_neighbour.bpf.h"
 #include "farm_probe.bpf.h"
+#include "farm_mss.bpf.h"
 /* clang-format on */
 
 static __always_inline void farm_count(const struct farm_verdict* v) {
@@ -278,7 +279,12 @@ static __always_inline int farm_carry_out(void* ctx, const bool tc, void* data, 
     if (tc) bpf_skb_change_type(ctx, PACKET_HOST);
   } else if (v.action == FARM_FORWARD) {
     if (v.second) failed = farm_put_ttl(ctx, tc, data, end, l3, f, 1, v.view);
-    failed |= farm_put_macs(ctx, tc, c->macs[v.node & (FARM_NODES - 1)].mac, c->mac);
+    __u64 to = *(const __u64*)&c->macs[v.node & (FARM_NODES - 1)];
+    if (farm_is_tunnelled(c, v.vip)) {
+      to = FARM_TUNNEL_MAC(v.node);
+      v.action = FARM_TUNNEL;
+    }
+    failed |= farm_put_macs(ctx, tc, (const __u8*)&to, c->mac);
   } else if (v.action == FARM_ANSWER) {
     failed = v.reason == FARM_REASON_answered_arp
                  ? farm_answer_arp(ctx, tc, data, end, f->meta.side, l3, v.vip)
@@ -291,8 +297,8 @@ static __always_inline int farm_carry_out(void* ctx, const bool tc, void* data, 
 
 /*
  * The common part of the two ingress programs. Returns what the caller has to do: FARM_PASS,
- * FARM_ACCEPT, FARM_DROP, or, for FARM_ANSWER and FARM_FORWARD, send the frame out of the same
- * device.
+ * FARM_ACCEPT, FARM_DROP, FARM_TUNNEL, or, for FARM_ANSWER and FARM_FORWARD, send the frame out of
+ * the same device.
  */
 static __always_inline int farm_ingress(void* ctx, const bool tc, void* data, void* end) {
   struct farm_verdict v = {.action = FARM_PASS, .reason = FARM_REASON_COUNT, .rule = FARM_NONE};
@@ -334,6 +340,7 @@ int farm_xdp(struct xdp_md* ctx) {
     case FARM_ACCEPT:
       return XDP_PASS;
     case FARM_DROP:
+    case FARM_TUNNEL: /* out of reach for XDP, so the agent asks for tc */
       return XDP_DROP;
     default:
       return XDP_TX;
@@ -361,6 +368,8 @@ int farm_tc(struct __sk_buff* skb) {
       return farm_answers_probe(skb) ? TC_ACT_SHOT : TC_ACT_UNSPEC;
     case FARM_DROP:
       return TC_ACT_SHOT;
+    case FARM_TUNNEL:
+      return (int)bpf_redirect(farm.config[*(volatile __u32*)&farm.side & 1].tunnel_index, 0);
     default:
       return (int)bpf_redirect(skb->ifindex, 0);
   }
@@ -440,11 +449,16 @@ int farm_egress(struct __sk_buff* skb) {
   __u32 side = *(volatile __u32*)&farm.side & 1;
   __u32 l3 = 0;
   __u32 vip = 0;
+  __u32 before_tcp = 0; /* the length of the IP header, if a TCP header follows it */
   int wrote = 0;
   switch (farm_ether(data, end, &l3)) {
     case ETH_P_IP: {
       struct iphdr* ip = farm_at(data, end, l3, sizeof(*ip));
-      if (ip) vip = farm_vip_of4(side, ip->saddr);
+      if (!ip) break;
+      vip = farm_vip_of4(side, ip->saddr);
+      if (ip->protocol == IPPROTO_TCP && !(ip->frag_off & bpf_htons(0x1fff))) {
+        before_tcp = ip->ihl * 4;
+      }
       break;
     }
     case ETH_P_IPV6: {
@@ -453,6 +467,7 @@ int farm_egress(struct __sk_buff* skb) {
       __u32 src[4];
       farm_copy6(src, &ip->saddr);
       vip = farm_vip_of6_words(side, src);
+      if (ip->nexthdr == IPPROTO_TCP) before_tcp = sizeof(*ip);
       wrote = farm_guard_nd(skb, data, end, side, ip, l3, &vip);
       break;
     }
@@ -463,6 +478,7 @@ int farm_egress(struct __sk_buff* skb) {
       break;
   }
   if (!vip) return TC_ACT_UNSPEC;
+  if (before_tcp) farm_clamp_mss(skb, &farm.config[side & 1], vip - 1, l3, before_tcp);
   struct farm_verdict v = {.reason = FARM_REASON_egress_rewritten, .rule = FARM_NONE};
   if (wrote < 0 || !farm_lease_live(&farm.config[side & 1], vip - 1)) {
     farm_drop(&v, wrote < 0 ? FARM_REASON_dropped_malformed : FARM_REASON_egress_lease);

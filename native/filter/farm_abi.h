@@ -12,7 +12,7 @@
 #include <linux/types.h>
 
 #define FARM_MAGIC 0x4d524146u /* "FARM" */
-#define FARM_ABI 6u
+#define FARM_ABI 7u
 
 #define FARM_BUCKETS 4096u
 #define FARM_TABLES 16u
@@ -37,6 +37,14 @@
  */
 #define FARM_PROBE_TAG 0xf000b000u
 #define FARM_PROBE_TAG_MASK 0xf000f000u
+
+/*
+ * Between the filter and the tunnel, node n has the MAC 06:68:66:76:78:n, here as a little-endian
+ * word. It never appears on a cable, and needs no knowledge of the other server's cards.
+ */
+#define FARM_TUNNEL_MAC(node) (0x7876666806ull | (__u64)(node) << 40)
+#define FARM_IS_TUNNEL_MAC(mac) (((mac)&0xffffffffffull) == FARM_TUNNEL_MAC(0))
+#define FARM_TUNNEL_NODE(mac) ((mac) >> 40 & (FARM_NODES - 1))
 
 /* Flags of a bucket on this node. */
 #define FARM_OWN 1u
@@ -72,7 +80,8 @@ struct farm_vip {
   __u8 any_proto;  /* 1: echo_table also decides about all other protocols */
   /* 1: echo_table also decides about TCP that matches no rule (farm_dynamic.bpf.h). */
   __u8 dynamic_ports;
-  __u8 unused[4];
+  __u8 tunnelled; /* 1: frames for other servers go through the tunnel (tunnel.bpf.c) */
+  __u8 unused[3];
 };
 
 /* The first matching rule decides. The last four bytes are read as one word. */
@@ -103,7 +112,8 @@ struct farm_config {
   __u8 vip_count;
   __u8 rule_count;
   __u8 table_count;
-  __u8 unused[6];
+  __u16 tunnel_mtu;   /* the largest packet of a client that fits into the tunnel; 0: no tunnel */
+  __u32 tunnel_index; /* its device */
   __u32 vip4[FARM_VIPS];    /* 0 if the VIP is IPv6 */
   __u64 vip6[FARM_VIPS][2]; /* 0 if the VIP is IPv4 */
   struct farm_vip vips[FARM_VIPS];

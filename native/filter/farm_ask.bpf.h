@@ -9,10 +9,21 @@
 /* Returns the id of the other server that has this MAC, or FARM_NONE. */
 __attribute__((noinline)) __u32 farm_peer_of(__u32 side, __u64 mac) {
   const struct farm_config* c = &farm.config[side & 1];
+  if (FARM_IS_TUNNEL_MAC(mac)) return FARM_TUNNEL_NODE(mac);
   for (__u32 i = 0; i < FARM_NODES; i++) {
     if (*(const __u64*)&c->macs[i] == mac) return i == c->me ? FARM_NONE : i;
   }
   return FARM_NONE;
+}
+
+static __always_inline bool farm_is_tunnelled(const struct farm_config* c, __u64 vip) {
+  FARM_IN_REGISTER(vip); /* keeps the mask here, as in farm_count */
+  return c->vips[vip & (FARM_VIPS - 1)].tunnelled;
+}
+
+/* Returns whether frames of this place can be sent to another server. */
+static __always_inline bool farm_can_send(const struct farm_config* c, __u64 place, __u32 to) {
+  return c->macs[to].known || farm_is_tunnelled(c, FARM_PLACE_VIP(place));
 }
 
 static __always_inline void farm_drop(struct farm_verdict* v, __u8 reason) {
@@ -52,7 +63,7 @@ static __always_inline void farm_forward(const struct farm_config* c, void* data
   if (to >= FARM_NODES || to == c->me) {
     return farm_drop(v, second ? FARM_REASON_dropped_quiet : FARM_REASON_dropped_foreign);
   }
-  if (!c->macs[to].known) return farm_drop(v, FARM_REASON_dropped_no_mac);
+  if (!farm_can_send(c, place, to)) return farm_drop(v, FARM_REASON_dropped_no_mac);
   v->action = FARM_FORWARD;
   v->reason = second ? FARM_REASON_forwarded_holder : FARM_REASON_forwarded_owner;
   v->node = to;

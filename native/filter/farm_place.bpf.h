@@ -6,7 +6,7 @@
 #ifndef HOLDFAST_FARM_PLACE_BPF_H
 #define HOLDFAST_FARM_PLACE_BPF_H
 
-enum farm_action { FARM_PASS, FARM_ACCEPT, FARM_DROP, FARM_FORWARD, FARM_ANSWER };
+enum farm_action { FARM_PASS, FARM_ACCEPT, FARM_DROP, FARM_FORWARD, FARM_ANSWER, FARM_TUNNEL };
 
 struct farm_verdict {
   __u8 action;

@@ -82,7 +82,7 @@ static __always_inline bool farm_may_ask(const struct farm_flow* f) {
 /* Sends the frame as a question to server `to`. Returns false if that server cannot be asked. */
 static __always_inline bool farm_ask(const struct farm_config* c, __u64 place, __u32 to,
                                      struct farm_verdict* v) {
-  if (to >= FARM_NODES || to == c->me || !c->macs[to].known) return false;
+  if (to >= FARM_NODES || to == c->me || !farm_can_send(c, place, to)) return false;
   v->action = FARM_FORWARD;
   v->reason = FARM_REASON_forwarded_holder;
   v->node = to;

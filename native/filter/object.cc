@@ -132,14 +132,7 @@ class Undisturbed {
   sigset_t before_;
 };
 
-struct Closer {
-  void operator()(bpf_object* object) const { bpf_object__close(object); }
-};
-using Loaded = std::unique_ptr<bpf_object, Closer>;
-
 Loaded load(const std::string& path, int leases, int standby, bool with_xdp, std::string* why) {
-  last_warning.clear();
-  verifier_said.clear();
   LIBBPF_OPTS(bpf_object_open_opts, options, .object_name = "farm");
   Loaded object(bpf_object__open_file(path.c_str(), &options));
   if (!object) {
@@ -154,15 +147,13 @@ Loaded load(const std::string& path, int leases, int standby, bool with_xdp, std
     return nullptr;
   }
   bpf_program__set_autoload(xdp, with_xdp);
-  const Undisturbed undisturbed;
   int error = bpf_map__reuse_fd(map, leases);
   if (error == 0) error = bpf_map__reuse_fd(votes, standby);
-  if (error == 0) error = bpf_object__load(object.get());
   if (error != 0) {
-    *why = refusal(-error);
+    *why = sentence("the filter program cannot share the node's maps", -error);
     return nullptr;
   }
-  return object;
+  return load_programs(object.get(), why) ? std::move(object) : nullptr;
 }
 
 Fd program_fd(const bpf_object* object, const char* name) {
@@ -205,6 +196,19 @@ constexpr Pin pins[] = {
 };
 
 }  // namespace
+
+void Closer::operator()(bpf_object* object) const {
+  bpf_object__close(object);
+}
+
+bool load_programs(bpf_object* object, std::string* why) {
+  last_warning.clear();
+  verifier_said.clear();
+  const Undisturbed undisturbed;
+  const int error = bpf_object__load(object);
+  if (error != 0) *why = refusal(-error);
+  return error == 0;
+}
 
 void silence_libbpf() {
   libbpf_set_print(keep_warning);

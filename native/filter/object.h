@@ -1,11 +1,22 @@
 #pragma once
 #include <cstdint>
+#include <memory>
 #include <string>
 
 #include "common/fd.h"
 #include "filter/farm_abi.h"
 
+struct bpf_object;
+
 namespace holdfast::filter {
+
+struct Closer {
+  void operator()(bpf_object* object) const;
+};
+using Loaded = std::unique_ptr<bpf_object, Closer>;
+
+/** Loads an open object into the kernel. After a refusal, *why quotes the verifier. */
+bool load_programs(bpf_object* object, std::string* why);
 
 /** farm_state, mapped into this process. Unmaps itself when destroyed. */
 class MappedState {

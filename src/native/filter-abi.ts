@@ -15,6 +15,8 @@ export const layout = {
   vipCount: 23,
   ruleCount: 24,
   tableCount: 25,
+  tunnelMtu: 26,
+  tunnelIndex: 28,
   vip4: 32,
   vip6: 160,
   vips: 672,
@@ -132,6 +134,7 @@ function packVip(out: Uint8Array, config: FilterConfig, vip: FilterVip, index: n
   out[at + 9] = home;
   out[at + 10] = vip.anyProto === true ? 1 : 0;
   out[at + 11] = vip.dynamicPorts === true ? 1 : 0;
+  out[at + 12] = vip.isTunnelled === true ? 1 : 0;
 }
 
 function packRule(view: DataView, config: FilterConfig, rule: FilterRule, index: number): void {
@@ -175,6 +178,8 @@ export function packConfig(config: FilterConfig): Uint8Array {
   out[layout.vipCount] = vips.length;
   out[layout.ruleCount] = rules.length;
   out[layout.tableCount] = tables.length;
+  view.setUint16(layout.tunnelMtu, config.tunnel?.mtu ?? 0, true);
+  view.setUint32(layout.tunnelIndex, config.tunnel?.index ?? 0, true);
   for (const [index, vip] of vips.entries()) packVip(out, config, vip, index);
   for (const [index, rule] of rules.entries()) packRule(view, config, rule, index);
   for (const [node, mac] of macs.entries()) {

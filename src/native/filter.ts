@@ -48,6 +48,8 @@ export interface FilterVip {
   readonly anyProto?: boolean;
   /** If true, that table decides about TCP ports from 1024 up that listen on the VIP itself. */
   readonly dynamicPorts?: boolean;
+  /** If true, packets for other servers go into FilterConfig.tunnel, which needs the hook tc. */
+  readonly isTunnelled?: boolean;
 }
 
 /** Traffic to a VIP that is shared among the servers. Traffic to a VIP that no rule matches is dropped. */
@@ -100,6 +102,14 @@ export interface FilterConfig {
   readonly me: number;
   /** The MAC address of each node on this device's network, by node id; null if unknown. */
   readonly macs: readonly (string | null)[];
+  readonly tunnel?: FilterTunnel | undefined;
+}
+
+export interface FilterTunnel {
+  /** The index of its device. */
+  readonly index: number;
+  /** The largest packet that fits into it. Clients are told a corresponding MSS. */
+  readonly mtu: number;
 }
 
 /** What was attached, and why. */

@@ -14,7 +14,7 @@ import { quietly, root } from './step.mjs';
 
 const engines = [
   ...['beat.node', 'capture.node', 'filter.node', 'link.node', 'process.node'],
-  ...['farm.bpf.o', 'farm_conntrack.bpf.o', 'filter_bench.bpf.o'],
+  ...['farm.bpf.o', 'farm_conntrack.bpf.o', 'tunnel.bpf.o', 'filter_bench.bpf.o'],
   ...['holdfastd', 'holdfast-probe', 'holdfast-replica', 'holdfast-witness'],
   ...['holdfast-observer', 'observer.bpf.o'],
   ...['holdfast-mosquitto.so', 'holdfast-host-name.so', 'lab_tool', 'replica_tool'],

@@ -6,6 +6,7 @@ import type {
   VirtualAddr,
   VirtualInterface,
 } from '../../config/model.ts';
+import { isTunnelled } from '../../config/tunnel.ts';
 import { arrivalTraits } from '../network/arrival.ts';
 import type { BalancingRule } from '../../core/farm/balancing.ts';
 import type { PartRule, PartVip } from '../network/device.ts';
@@ -26,7 +27,10 @@ export function balancingOf(groups: readonly LoadGroup[]): BalancingRule[] {
 export function partVips(config: ModuleConfig, index: number): readonly PartVip[] {
   const iface = config.vip?.interfaces[index];
   const virtual = iface?.virtualInterface;
-  const traits = arrivalTraits(config, iface);
+  const traits = {
+    ...arrivalTraits(config, iface),
+    ...(iface && isTunnelled(config, iface) && { tunnelLans: config.farmLans }),
+  };
   return virtual?.addrs.map((addr) => ({ ...partVip(config, virtual, addr), ...traits })) ?? [];
 }
 

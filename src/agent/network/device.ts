@@ -22,6 +22,7 @@ import {
   filterLimits,
   type FilterRule,
   type FilterTable,
+  type FilterTunnel,
   type FilterVip,
   type OpenFilterOptions,
   type WhichSockets,
@@ -53,6 +54,8 @@ export interface PartVip {
   readonly anyProto?: boolean;
   /** @see FilterVip.dynamicPorts */
   readonly dynamicPorts?: boolean;
+  /** If given, packets reach other servers through the tunnel, on one of these networks. */
+  readonly tunnelLans?: readonly string[];
   /** @see FilterVip.isHidden */
   readonly isHidden?: boolean;
   readonly isUnannounced?: boolean;
@@ -110,6 +113,8 @@ export interface DeviceOptions {
   readonly me: number;
   readonly link: Link;
   readonly openFilter: (options: OpenFilterOptions) => Filter;
+  /** Called when `tunnelled` has changed. */
+  readonly onTunnelled?: () => void;
 }
 
 interface PartPlace {
@@ -128,6 +133,7 @@ export class FarmDevice {
   /** Modules whose addresses are all on the device. */
   readonly #added = new Map<string, readonly PartVip[]>();
   #macs: readonly (string | null)[] = [];
+  #tunnel: FilterTunnel | undefined;
   #gathering: boolean;
   /**
    * True if something was restored while the link was down. The neighbours are told once it is up.
@@ -206,6 +212,19 @@ export class FarmDevice {
     if (this.#parts.size > 0 && !this.#gathering) this.#commit();
   }
 
+  /** Returns the virtual IPs that need the tunnel. */
+  tunnelled(): readonly PartVip[] {
+    return [...this.#parts.values()].flatMap(tunnelledOf);
+  }
+
+  setTunnel(tunnel: FilterTunnel): void {
+    const former = this.#tunnel;
+    if (tunnel.index === former?.index && tunnel.mtu === former.mtu) return;
+    if (!this.#gathering && this.tunnelled().length > 0)
+      this.#filter.commit({ ...this.#merge(), tunnel });
+    this.#tunnel = tunnel;
+  }
+
   /**
    * Sets the part of a module. Its addresses are added once the filter knows them. If the filter
    * refuses the part, the previous one stays. Anything left half done is completed by calling this
@@ -223,6 +242,7 @@ export class FarmDevice {
       else this.#parts.set(module, before);
       throw error;
     }
+    if (!sameVips(tunnelledOf(before), tunnelledOf(part))) this.#options.onTunnelled?.();
     this.#addAddresses(module, part);
   }
 
@@ -248,6 +268,7 @@ export class FarmDevice {
       this.#removeAddresses(module, part);
       this.#parts.delete(module);
       this.#forget();
+      if (tunnelledOf(part).length > 0) this.#options.onTunnelled?.();
     }
     return this.#parts.size === 0;
   }
@@ -476,9 +497,10 @@ export class FarmDevice {
       }
       const firstTable = tables.length;
       places.set(name, { vip: firstVip, table: firstTable, rule: rules.length });
-      for (const { arpGroup, ...vip } of part.vips) {
+      for (const { arpGroup, tunnelLans, ...vip } of part.vips) {
         vips.push({
           ...vip,
+          ...(tunnelLans && { isTunnelled: true }),
           leaseSlot: part.leaseSlot,
           arpTable: arpGroup < 0 ? -1 : firstTable + arpGroup,
         });
@@ -502,6 +524,7 @@ export class FarmDevice {
       hashKey: this.#options.hashKey,
       me: this.#options.me,
       macs: this.#macs,
+      tunnel: this.#tunnel,
     };
   }
 }
@@ -530,6 +553,10 @@ export function ownedBy(node: number | null): FilterTable {
     holder: new Uint8Array(bucketCount).fill(nobody),
     view: 0,
   };
+}
+
+function tunnelledOf(part: DevicePart | undefined): readonly PartVip[] {
+  return part?.vips.filter(({ tunnelLans }) => tunnelLans !== undefined) ?? [];
 }
 
 function sameVips(a: readonly PartVip[], b: readonly PartVip[]): boolean {

@@ -9,6 +9,7 @@ import { arrivalDevice } from './arrival.ts';
 import { arrivalOf } from '../../config/arrival.ts';
 import type { ClusterConfig, Lan, ModuleConfig, VipInterface } from '../../config/model.ts';
 import { isNear, nearest } from '../../config/reach.ts';
+import { isTunnelled } from '../../config/tunnel.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import type { Beat, BeatConfig, BeatModule } from '../../native/beat.ts';
 import { nameKey } from '../../native/beat-commands.ts';
@@ -19,6 +20,7 @@ import { Links } from './interfaces.ts';
 import { lansOf, type PeerTable } from '../peers/peers.ts';
 import { Settling } from './link-settling.ts';
 import { suspectMs } from '../configuration/deadlines.ts';
+import { Tunnel } from '../tunnel/tunnel.ts';
 
 /** For this long after a boot, any missing address may still appear. */
 const bootMs = 120_000;
@@ -47,6 +49,7 @@ export class Fabric {
   readonly #lanDevices = new Map<string, string>();
   /** The devices and addresses of this server, and their changes. */
   readonly links: Links;
+  readonly tunnel: Tunnel;
   readonly #settling: Settling;
   #cluster: ClusterConfig;
   /** Nodes whose heartbeats are silent, but whose agents can be reached. */
@@ -62,6 +65,11 @@ export class Fabric {
     this.#cluster = cluster;
     this.#options = options;
     this.links = new Links(options.link);
+    this.tunnel = new Tunnel({
+      ...options,
+      cluster: () => this.#cluster,
+      devices: () => this.devices(),
+    });
     this.#settling = new Settling({
       isUp: (device) => options.link.devices().some(({ name, up }) => up && name === device),
       nowMs: () => options.beat.nowMs(),
@@ -99,6 +107,7 @@ export class Fabric {
     this.#cluster = cluster;
     this.#configureBeat();
     this.updateMacs();
+    this.#updateTunnel();
   }
 
   /**
@@ -145,7 +154,10 @@ export class Fabric {
     }
     const devices = names.map((name) => this.#open(name));
     const isSingle = config.service.mode === 'mirror' || config.float !== undefined;
-    const wishes = interfaces.map(({ hook }) => (hook === 'auto' && isSingle ? 'any' : hook));
+    const wishes = interfaces.map((iface) => {
+      if (isTunnelled(config, iface)) return 'tc';
+      return iface.hook === 'auto' && isSingle ? 'any' : iface.hook;
+    });
     for (const device of devices) {
       const own = wishes.filter((_wish, at) => devices[at] === device);
       this.#settling.watch(device.name, () => device.hook.ask(module, own));
@@ -182,6 +194,8 @@ export class Fabric {
   release(): void {
     this.#gathering = false;
     this.#say();
+    // The first commit of each filter must already name the tunnel.
+    this.#updateTunnel();
     for (const device of this.#devices) device.release();
     this.closeDevices(this.devices());
   }
@@ -271,7 +285,15 @@ export class Fabric {
     });
     // The heartbeat thread may have looked for the lease map while it was not pinned.
     if (found.some(({ mended }) => mended.length > 0)) this.#configureBeat();
-    return found;
+    // The farms report what cannot be restored in the tunnel.
+    const mended = this.#updateTunnel();
+    return mended.length === 0
+      ? found
+      : [...found, { device: this.tunnel.name, mended, failed: '' }];
+  }
+
+  #updateTunnel(): readonly string[] {
+    return this.#gathering ? [] : this.tunnel.update();
   }
 
   /**
@@ -321,7 +343,8 @@ export class Fabric {
     // A newly opened filter takes over the pinned lease map, which must be the one that the other
     // filters use.
     this.lookAfter();
-    const options = { device: name, pinDir, hashKey, me, link, openFilter };
+    const onTunnelled = () => void this.#updateTunnel();
+    const options = { device: name, pinDir, hashKey, me, link, openFilter, onTunnelled };
     const device = new FarmDevice(options, this.#gathering);
     this.#devices.add(device);
     // The first filter pins the lease map. Before that, there was nothing to renew.
