@@ -7,6 +7,7 @@ import { moduleDirs } from '../module/name.ts';
 import { listModules, recoverModules, writeUserconfig } from '../module/package.ts';
 import { scriptWarnings } from '../module/script-check.ts';
 import { readUserlogs } from '../module/userlog.ts';
+import { providerSecretUsers } from '../provider/credentials.ts';
 import type { SecretUser } from '../system/secret.ts';
 import { version } from '../system/version.ts';
 import { Configured } from './configuration/active-config.ts';
@@ -42,6 +43,7 @@ import { ModuleTable } from './module-table.ts';
 import { Observation } from './observation/service.ts';
 import { Offers } from './offers/service.ts';
 import { PathProbes } from './path/service.ts';
+import { Providers } from './provider/service.ts';
 import { protectionPorts } from './protection/ports.ts';
 import { ProtectionService } from './protection/service.ts';
 import { Runners } from './runners.ts';
@@ -66,6 +68,7 @@ export class HostNode implements Agent {
   readonly #rehearsals: Rehearsals;
   readonly #configured: Configured;
   readonly #installer: Installer;
+  readonly #providers: Providers;
   readonly #probes: PathProbes;
   readonly #offers: Offers;
   #review: Review = async (_, inspection) => inspection;
@@ -88,8 +91,9 @@ export class HostNode implements Agent {
     const observation = (this.observation = new Observation({ ...context, onLearned }));
     this.#offers = new Offers({ ...context, leaseHeld: (module) => exchange.leaseHeld(module) });
     const { changed } = this.#offers;
+    const movers = (this.#providers = new Providers({ ...context, makeDue: onLearned }));
     const runners = new Runners(
-      { ...context, changed, clusterOf, exchange, observation },
+      { ...context, changed, clusterOf, exchange, movers, observation },
       lifecycle,
     );
     this.#mirrors = runners.mirrors;
@@ -259,7 +263,10 @@ export class HostNode implements Agent {
 
   /** Finds out what on this server would endanger a module after a failure. */
   readonly inspect = (module: string) =>
-    inspectModule({ ...this.#context, observation: this.observation }, module);
+    inspectModule(
+      { ...this.#context, providers: this.#providers, observation: this.observation },
+      module,
+    );
 
   /** Lets `sync`, which is loaded later, add to the inspections on which the verdict rests. */
   reviewInspections(review: Review): void {
@@ -287,7 +294,7 @@ export class HostNode implements Agent {
 
   /** Returns what needs secrets on this server, apart from the channels for alerts. */
   secretUsers(): readonly SecretUser[] {
-    return [];
+    return this.configs().flatMap(providerSecretUsers);
   }
 
   cluster(): { readonly xml: string; readonly config: ClusterConfig } {

@@ -12,6 +12,7 @@ import type { NodeContext } from './node-parts.ts';
 import { Mirrors } from './mirror/mirrors.ts';
 import { HostedModule } from './module/runner.ts';
 import type { ModulePorts } from './module/ports.ts';
+import type { Movers } from './provider/open.ts';
 import type { RecordFile } from './state/module-record.ts';
 import { RuntimeFile } from './state/runtime.ts';
 import type { Lifecycle } from './lifecycle.ts';
@@ -23,6 +24,7 @@ interface RunnerPorts extends NodeContext, Pick<Configured, 'clusterOf'> {
   readonly exchange: Exchange;
   /** Called when the state of a module may have changed. */
   readonly changed?: () => void;
+  readonly movers?: Movers;
   readonly observation?: CheckPorts['observation'];
 }
 
@@ -91,6 +93,8 @@ export class Runners {
           serverOf,
           notify,
           routes,
+          movers: this.#ports.movers,
+          leaseHeld: () => exchange.leaseHeld(name),
           clients: this.mirrors.clients(ports),
         };
         return exchange.openFarm(

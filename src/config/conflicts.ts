@@ -1,5 +1,6 @@
 import { HoldfastError } from '../errors.ts';
 import type { ModuleConfig, VirtualAddr } from './model.ts';
+import { sharedFloatingIps } from './provider.ts';
 import { nested } from './rfs.ts';
 import { groupsMax, mirrorGroups, mirrorRules, rulesMax, vipsMax } from './vip.ts';
 
@@ -18,6 +19,7 @@ export function conflictsBetween(
     ...sharedAddresses(modules, files),
     ...crowdedDevices(modules),
     ...sharedReplicas(modules),
+    ...sharedFloatingIps(modules),
   ];
 }
 

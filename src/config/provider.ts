@@ -1,8 +1,11 @@
 /** Reads `<provider>`, which says who moves the addresses with `arrival="provider"`. */
+import { isIPv6 } from 'node:net';
+import { HoldfastError } from '../errors.ts';
 import { arrivalOf } from './arrival.ts';
 import { childOf, childrenOf, type Fields } from './fields.ts';
 import type { ClusterConfig, ModuleConfig, VipInterface } from './model.ts';
 import type { ProviderConfig } from './provider-model.ts';
+import { networkOf } from './reach.ts';
 import { suggestion } from './suggest.ts';
 import type { Element } from './xml.ts';
 
@@ -26,6 +29,19 @@ export function providedAddrsOf({ vip }: ModuleConfig): { addr: string; iface: V
   return (vip?.interfaces ?? [])
     .filter((iface) => arrivalOf(iface) === 'provider')
     .flatMap((iface) => iface.virtualInterface?.addrs.map(({ addr }) => ({ addr, iface })) ?? []);
+}
+
+/** Finds modules that would take a floating IP from each other, because Hetzner moves a whole /64. */
+export function sharedFloatingIps(modules: readonly ModuleConfig[]): HoldfastError[] {
+  const used = modules
+    .filter(({ provider }) => provider?.type === 'hetzner')
+    .flatMap((module) => providedAddrsOf(module).map(({ addr }) => ({ name: module.name, addr })))
+    .flatMap(({ name, addr }) => (isIPv6(addr) ? { name, net: networkOf(addr, 64) } : []));
+  return used.flatMap(({ name: other, net }) => {
+    const name = used.find((one) => one.net === net)?.name ?? other;
+    const reason = `have addresses in ${net}/64, which Hetzner Cloud assigns as a whole`;
+    return name === other ? [] : new HoldfastError('HF-CONFIG-078', { name, other, reason });
+  });
 }
 
 /** `hasHolder`: the module is a mirror or a float, whose addresses move between servers. */

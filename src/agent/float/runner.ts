@@ -16,6 +16,8 @@ import { reasonOfError } from '../../messages/explain.ts';
 import type { Why } from '../../messages/reason.ts';
 import { Farm, type FarmPorts, type Orders } from '../farm/runner.ts';
 import type { FarmDevice } from '../network/device.ts';
+import type { Assignment } from '../provider/assignment.ts';
+import { type HolderPorts, openAssignment } from '../provider/open.ts';
 import { StateWaiter } from '../state-waiter.ts';
 import { type AddressPorts, FloatingAddresses } from './addresses.ts';
 import type { Notify } from './notify.ts';
@@ -23,7 +25,11 @@ import { trackError, type TrackPorts, Tracks } from './tracks.ts';
 
 export type FloatPorts = FarmPorts &
   TrackPorts &
-  Pick<AddressPorts, 'link' | 'clients' | 'serverOf'> & { readonly notify: Notify };
+  Pick<HolderPorts, 'movers'> &
+  Pick<AddressPorts, 'link' | 'clients' | 'serverOf'> & {
+    readonly notify: Notify;
+    readonly leaseHeld?: () => boolean;
+  };
 
 /** A server whose link has returned needs this long to hear the others. Until then, it may believe that it is alone. */
 const linkSettleMs = 2000;
@@ -37,6 +43,7 @@ export class FloatFarm extends Farm {
   readonly #config: ModuleConfig;
   readonly #ports: FloatPorts;
   readonly #addresses: FloatingAddresses;
+  readonly #assignment: Assignment;
   readonly #tracks: Tracks;
   readonly #waiter: StateWaiter;
   /** What makes this server unfit apart from its tracks, with the timer that ends it. */
@@ -63,6 +70,8 @@ export class FloatFarm extends Farm {
     this.#ports = ports;
     this.#waiter = new StateWaiter(ports.nowMs);
     this.#tracks = new Tracks(config, ports, () => this.#judge());
+    const moment = () => ({ current: 'UP', action: 'start' }) as const;
+    this.#assignment = openAssignment({ config: () => config, moment }, ports);
     this.#addresses = new FloatingAddresses(
       { ...config, servers: nodes },
       {
@@ -100,6 +109,18 @@ export class FloatFarm extends Farm {
 
   protected override enforce(): void {
     this.#addresses.set(this.owned() === bucketCount || this.#holdsApart);
+    // A move must end at once, but begins only when the change is published.
+    if (!this.#mayMove) this.#assignment.follow(null);
+  }
+
+  get #mayMove(): boolean {
+    return this.#addresses.isOpen && this.#ports.leaseHeld?.() !== false;
+  }
+
+  /** Wins back the clients that a second holder may have drawn away. */
+  #reclaim(): void {
+    this.#addresses.reannounce();
+    this.#assignment.reclaim();
   }
 
   protected override onPortFaults(): void {
@@ -107,7 +128,7 @@ export class FloatFarm extends Farm {
     this.#publishSoon();
     clearInterval(this.#insisting);
     const announce = (): void => this.#addresses.reannounce();
-    if (this.portFaults.length === 0) announce();
+    if (this.portFaults.length === 0) this.#reclaim();
     // The other holder can send, but may not receive. Clients must not follow its announcements.
     if (this.portFaults.some(({ verdict, receives }) => verdict === 'partition' && receives)) {
       this.#insisting = setInterval(announce, insistMs).unref();
@@ -140,6 +161,8 @@ export class FloatFarm extends Farm {
 
   override onLease(isHeld: boolean): void {
     if (isHeld) this.#addresses.reannounce();
+    else this.#assignment.follow(null);
+    this.#publishSoon();
   }
 
   /** Moves the addresses away from the holder, or to a standby. Rejects with HF-FLOATING-011, -012 or -013. */
@@ -239,6 +262,7 @@ export class FloatFarm extends Farm {
     this.#unsubscribe();
     this.#tracks.abandon();
     this.#addresses.abandon();
+    this.#assignment.follow(null);
     this.#waiter.end();
   }
 
@@ -306,8 +330,9 @@ export class FloatFarm extends Farm {
     };
     // A server that was out of reach may have been a second holder, and have attracted the neighbours.
     const quiet = maskOf(state.others.filter(isQuiet));
-    if ((quiet & ~this.#quiet) !== 0n) this.#addresses.reannounce();
+    if ((quiet & ~this.#quiet) !== 0n) this.#reclaim();
     this.#quiet = quiet;
+    this.#assignment.follow(this.#mayMove ? 'holder' : null);
     const hasFault = this.#isFaulty || this.yieldsPort;
     const word = this.#addresses.isOpen ? 'MASTER' : hasFault ? 'FAULT' : 'BACKUP';
     this.#ports.notify.tell(this.#config, word);

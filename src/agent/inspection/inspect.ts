@@ -23,6 +23,7 @@ import type { NodeContext } from '../node-parts.ts';
 import { doubtAbout, findingsOf } from '../observation/findings.ts';
 import { isObserved } from '../observation/recorder.ts';
 import type { Observation } from '../observation/service.ts';
+import type { Providers } from '../provider/service.ts';
 import { checksumOf } from './checksums.ts';
 import type { inspectFiles, Known, Role } from './files.ts';
 import type { Scope, searchLinks } from './links.ts';
@@ -35,6 +36,7 @@ export type InspectionPorts = Pick<
   'paths' | 'node' | 'fabric' | 'journal' | 'secret' | 'hosted' | 'modules'
 > & {
   readonly observation?: Pick<Observation, 'prepare' | 'learn'>;
+  readonly providers?: Pick<Providers, 'inspect'>;
 };
 
 type Part = Omit<Inspection, 'wallMs'>;
@@ -104,6 +106,7 @@ async function inspectIfSteady(ports: InspectionPorts, module: string): Promise<
       lookAtFiles(look),
       lookAtNetwork(look),
       lookAtTracks(look),
+      askProvider(look),
     ]);
     if (signal.aborted) return null;
     const traits = new Map(parts.flatMap((part) => part.traits).map((one) => [one.name, one]));
@@ -230,6 +233,11 @@ async function searchAll({ ports, hosted, memory }: Look, scope: Scope): Promise
   const wallMs = performance.now() - beganMs;
   memory.deepLinks = links;
   memory.searchAtMs = beganMs + Math.max(cpuMs * restFactor.cpu, wallMs * restFactor.wall);
+}
+
+async function askProvider({ ports, hosted, role }: Look): Promise<Part> {
+  const findings = (await ports.providers?.inspect(hosted.config, role === 'standby')) ?? [];
+  return { findings, traits: [] };
 }
 
 async function lookAtTracks({ ports, hosted }: Look): Promise<Part> {

@@ -26,6 +26,7 @@ import { whyNotListening } from '../network/late-addresses.ts';
 import { distantOf, isDistant, type Places, placesOf, serversOf } from './endpoints.ts';
 import { replicationPort } from '../configuration/module-numbers.ts';
 import type { EngineAccess, EngineAnswer, EngineValues } from './engine/process.ts';
+import type { Movers } from '../provider/open.ts';
 import { within } from '../../system/time-limit.ts';
 
 /** A peer that does not answer within this time counts as unreachable. */
@@ -53,6 +54,7 @@ export interface MirrorPortsOptions {
   readonly isSilent?: (node: number, forMs: number) => boolean;
   /** Called when the state of the mirror may have changed. */
   readonly changed?: (() => void) | undefined;
+  readonly movers?: Movers | undefined;
   /** Tests replace this, because their addresses are on no device. */
   readonly whyNotListening?: typeof whyNotListening;
 }
@@ -83,6 +85,7 @@ export class MirrorPorts {
   readonly alert: MirrorPortsOptions['alert'];
   readonly whyNotListening: typeof whyNotListening;
   readonly changed: MirrorPortsOptions['changed'];
+  readonly movers: MirrorPortsOptions['movers'];
   readonly #options: MirrorPortsOptions;
 
   constructor(options: MirrorPortsOptions) {
@@ -95,6 +98,7 @@ export class MirrorPorts {
     this.record = options.record;
     this.alert = options.alert;
     this.changed = options.changed;
+    this.movers = options.movers;
     this.whyNotListening = options.whyNotListening ?? whyNotListening;
   }
 

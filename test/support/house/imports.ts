@@ -4,7 +4,7 @@ import { type Finding, numbered, type Source } from './source.ts';
 
 const leafs = ['errors', 'messages', 'system'];
 const engines = ['native', 'config', 'contract', ...leafs];
-const workers = ['arbiter', 'module', 'presets', 'checkers', 'alerts', 'dns'];
+const workers = ['arbiter', 'module', 'presets', 'checkers', 'alerts', 'dns', 'provider'];
 const belowAgent = ['core', ...engines, ...workers];
 const belowApi = ['cluster', 'client', 'agent', ...belowAgent];
 
@@ -28,6 +28,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   checkers: ['core', 'module', ...engines],
   alerts: ['config', 'contract', ...leafs],
   dns: ['config', ...leafs],
+  provider: ['config', ...leafs],
   client: ['config', 'contract', ...leafs],
   agent: belowAgent,
   cluster: belowApi,

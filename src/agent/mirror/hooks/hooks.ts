@@ -1,15 +1,22 @@
 /**
- * Everything that follows a mirror, and for which the mirror never waits: the scripts `transition` and
- * `move_clients`, and the names in DNS. Automatic and manual mirrors both report to it.
+ * Everything that follows a mirror, and for which the mirror never waits: the script `transition`,
+ * the addresses at a provider, and the names in DNS. Automatic and manual mirrors both report to it.
  */
 import { alertId, type ModuleAlertName } from '../../../messages/alert-ids.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
-import type { Term } from '../../../dns/claim.ts';
 import { scriptTimeoutMs, settleBeside } from '../../../module/scripts.ts';
 import type { Alert } from '../../../contract/agent.ts';
-import { MoveHook } from './move-clients.ts';
+import type { Assignment } from '../../provider/assignment.ts';
+import { type HolderPorts, openAssignment } from '../../provider/open.ts';
+import type { ScriptMoment } from '../../provider/script.ts';
 import { FollowingNames } from './dns-names.ts';
-import { FollowFile, type FollowMemory, type Moment, type Remembering } from './state.ts';
+import {
+  type Change,
+  FollowFile,
+  type FollowMemory,
+  type Moment,
+  type Remembering,
+} from './state.ts';
 import { Transitions } from './transition.ts';
 import type { MirrorPorts } from '../ports.ts';
 import { executeScript, type ScriptOutcome } from '../../app/scripts.ts';
@@ -36,17 +43,15 @@ const followTiming: FollowTiming = {
   slowHookMs: 30_000,
 };
 
-/** The time between SIGTERM and SIGKILL for a hook. It is short, because another primary may be at work. */
-const hookGraceMs = 500;
-
-type Ports = Pick<MirrorPorts, 'paths' | 'node' | 'record' | 'alert' | 'clusterId' | 'address'>;
+type Ports = Pick<MirrorPorts, 'paths' | 'node' | 'record' | 'alert' | 'clusterId' | 'address'> &
+  Pick<HolderPorts, 'movers'>;
 
 export class Followers {
   readonly #config: () => ModuleConfig;
   readonly #ports: Ports;
   readonly #memory: Remembering;
   readonly #transitions: Transitions;
-  readonly #hook: MoveHook;
+  readonly #assignment: Assignment;
   readonly #names: FollowingNames;
   #abandoned = false;
 
@@ -65,17 +70,17 @@ export class Followers {
       memory,
       pauses: timing.scripts,
       settle: () => settleBeside(paths, name, 'transition', scriptTimeoutMs(config().user, false)),
-      run: (change) => this.#run('transition', change.from, change, {}),
+      run: (change) => this.#runTransition(change),
       alert: (text) => alert('transition', text, 'warning'),
     });
-    this.#hook = new MoveHook({
-      memory,
+    const holder = {
+      config,
+      moment: () => this.#momentOfMove(),
+      onMoved: () => memory.change({ moved: true }),
       pauses: timing.scripts,
       slowMs: timing.slowHookMs,
-      endLeft: () => settleBeside(paths, name, 'move_clients', 0, hookGraceMs),
-      run: (term, signal) => this.#move(term, signal),
-      alert: (text) => alert('hook', text, 'critical'),
-    });
+    };
+    this.#assignment = openAssignment(holder, ports);
     this.#names = new FollowingNames({
       pauses: timing.names,
       recheckMs: timing.recheckMs,
@@ -115,10 +120,10 @@ export class Followers {
   limit(role: FollowRole): void {
     if (this.#abandoned) return;
     if (role === 'none' && this.#memory.value.term !== null) this.#memory.change({ term: null });
-    const { term, last } = this.#memory.value;
+    const { term, last, moved } = this.#memory.value;
     const { name: module, dns } = this.#config();
     const { clusterId: cluster, node } = this.#ports;
-    this.#hook.follow(role === 'unsure' ? null : term);
+    this.#assignment.follow(role === 'unsure' ? null : term, moved);
     // The DNS server itself refuses the update of a server that has been replaced, so doubt changes nothing here.
     if (term !== null) this.#names.follow(dns, { ...term, cluster, module, node });
     else this.#names.follow(last?.state === 'SECOND' ? dns : null, null);
@@ -128,7 +133,7 @@ export class Followers {
   abandon(): void {
     this.#abandoned = true;
     this.#transitions.abandon();
-    this.#hook.abandon();
+    this.#assignment.abandon();
     this.#names.abandon();
   }
 
@@ -145,22 +150,17 @@ export class Followers {
     return memory;
   }
 
-  #move({ incarnation, epoch }: Term, signal: AbortSignal): Promise<ScriptOutcome> {
-    const { state = 'ALONE', action = 'start' } = this.#memory.value.last ?? {};
-    const now = { state, action, incarnation, epoch };
-    return this.#run('move_clients', state, now, { signal, graceMs: hookGraceMs });
+  #momentOfMove(): ScriptMoment {
+    const { last, term } = this.#memory.value;
+    const { state = 'ALONE', action = 'start' } = last ?? {};
+    return { current: state, action, variables: term === null ? {} : this.variables(term) };
   }
 
-  async #run(
-    script: 'transition' | 'move_clients',
-    current: Moment['state'],
-    now: Omit<Moment, 'readiness'> & Partial<Moment>,
-    end: { readonly signal?: AbortSignal; readonly graceMs?: number },
-  ): Promise<ScriptOutcome> {
-    const { state: next, action, readiness } = now;
-    const variables = this.variables(now);
-    if (readiness !== undefined) variables['HOLDFAST_READINESS'] = readiness;
-    const run = { script, current, next, action, force: false, beside: true, variables, ...end };
+  async #runTransition(change: Change): Promise<ScriptOutcome> {
+    const script = 'transition';
+    const { from: current, state: next, action, readiness } = change;
+    const variables = { ...this.variables(change), HOLDFAST_READINESS: readiness };
+    const run = { script, current, next, action, force: false, beside: true, variables } as const;
     // An exception here must lead to another attempt, and not end the agent.
     return executeScript(this.#config(), this.#ports, run).catch((error: unknown) => ({
       script,
