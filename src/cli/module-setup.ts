@@ -5,6 +5,7 @@ import { orderFor } from '../cluster/modules/archive-deployment.ts';
 import { requestDeployment, throwErrors } from '../cluster/modules/deploy-request.ts';
 import { needPrerequisites } from '../cluster/modules/first-start.ts';
 import { preparedTemplate } from '../cluster/modules/forms.ts';
+import { withArrival } from '../config/arrival-option.ts';
 import { macroFields, modeOf } from '../config/form.ts';
 import { type ClusterConfig, parseModuleConfig } from '../config/index.ts';
 import { validCluster } from '../api/cluster-edit.ts';
@@ -32,12 +33,14 @@ export async function filledIn(
   client: AgentClient,
   source: Source,
   words: readonly string[],
+  arrival?: string,
 ): Promise<Source> {
   const { name, archive, template } = source;
   const packaged = packagedConfig(name, archive);
   const macros = macroFields(packaged).map((field) => field.name);
   const given = assignments('module install', words, macros);
-  const xml = template === null ? packaged : preparedTemplate(await clusterOf(client), packaged);
+  const base = template === null ? packaged : preparedTemplate(await clusterOf(client), packaged);
+  const xml = withArrival(base, arrival);
   const path = `/modules/${encodeURIComponent(name)}/config/form`;
   const fill = (values: object) =>
     client.ask<FilledForm>({ method: 'POST', path, json: { xml, values } });

@@ -238,3 +238,9 @@ export function wholeNumber(command: string, value: string, low: number, high: n
     command,
   });
 }
+
+/** The option of all commands that set up a virtual IP. */
+export const arrivalOption = [
+  '--arrival <way>',
+  'how clients arrive: arp (default), balancer[:PORT], route, aws:REGION, hetzner or provider',
+] as const;

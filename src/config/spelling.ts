@@ -1,4 +1,5 @@
 /** Edits the text of an XML file, so that its comments, quotes and layout stay as they are. */
+import { escapeXml } from './text.ts';
 
 /** An element as it is spelled. Its parts, joined in this order, give its text. */
 export interface Spelled {
@@ -97,4 +98,31 @@ export function removeElements(parent: Spelled, isMeant: (element: Spelled) => b
     else next.lead = joined(next.lead);
   }
   for (const child of parent.children) removeElements(child, isMeant);
+}
+
+/** Returns the line break and the blanks before an element. */
+const marginOf = ({ lead }: Spelled): string => /\r?\n[ \t]*$/.exec(lead)?.[0] ?? '\n';
+
+export function adopt(parent: Spelled, children: readonly Spelled[]): void {
+  if (children.length > 0 && parent.tail === '')
+    [parent.tagEnd, parent.tail] = ['>', `${marginOf(parent)}</${parent.name}>`];
+  parent.children.push(...children);
+}
+
+/** Adds elements to a userconfig.xml, and returns them. */
+export function append(parent: Spelled, lines: readonly string[]): Spelled[] {
+  const text = lines.map((line) => `${marginOf(parent)}  ${line.replaceAll('%', '%%')}`).join('');
+  const { children } = spell(text);
+  adopt(parent, children);
+  return children;
+}
+
+/** Returns the child with a name, which is added if it is missing. */
+export const ensureChild = (parent: Spelled, name: string): Spelled =>
+  parent.children.find((one) => one.name === name) ?? append(parent, [`<${name}/>`])[0] ?? parent;
+
+/** Sets an attribute in a userconfig.xml. One that has this value keeps its spelling. */
+export function setValue(element: Spelled, name: string, value: string): void {
+  const spelled = escapeXml(value).replaceAll('%', '%%');
+  if (valueIn(element, name) !== spelled) element.attributes.set(name, ` ${name}="${spelled}"`);
 }

@@ -15,6 +15,8 @@ export interface ProtectOrder {
   readonly units: readonly string[];
   /** Empty if the order adds to the module that one of the units already has. */
   readonly vips: readonly string[];
+  /** How clients arrive, such as `route` or `balancer:9010`. The default is `arp`. */
+  readonly arrival?: string | undefined;
   /** Directories to replicate in addition to those that are found. */
   readonly dirs?: readonly string[] | undefined;
   /** Directories that are found, but are to stay on each server. */

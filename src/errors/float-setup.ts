@@ -32,7 +32,7 @@ export const floatSetupErrors = {
   },
   'HF-FLOAT-008': {
     sentence: '{reason}',
-    hint: 'Choose a free address in a network that all servers are on; `ip addr` lists them. For an address that is routed to them, name the device, as in 192.0.2.9/32@eth0.',
+    hint: 'Choose a free address in a network that all servers are on; `ip addr` lists them. If a balancer, a provider or BGP brings the clients, say so with --arrival. If a static route does, name the device, as in 192.0.2.9/32@eth0.',
   },
   'HF-IMPORT-001': {
     sentence: 'the configuration of keepalived cannot be read: {reason}',

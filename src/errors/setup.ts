@@ -52,4 +52,10 @@ export const setupErrors = {
     hint: 'The next agent undoes the order unless it was complete. `holdfast events` shows which; you can then repeat the command.',
     exit: 69,
   },
+  'HF-SETUP-012': {
+    sentence: '--arrival "{option}" cannot be used: {reason}',
+    hint: 'Write, for example, route, balancer:9010, aws:eu-central-1 or hetzner. Further settings follow after commas, as in balancer:9010,mode=passthrough.',
+    exit: 64,
+    http: 400,
+  },
 } as const;

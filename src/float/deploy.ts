@@ -79,7 +79,7 @@ const isOwn = (xml: string): boolean => spell(xml).children[0]?.lead.includes(ow
 
 const withoutAddresses = (xml: string): string =>
   editXml(xml, (file) => {
-    removeElements(file, ({ name }) => name === 'float' || name === 'vip');
+    removeElements(file, ({ name }) => ['float', 'vip', 'provider'].includes(name));
     for (const service of elementsIn(file, 'service')) changeValue(service, 'mode', () => 'light');
   });
 

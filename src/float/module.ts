@@ -1,4 +1,5 @@
 /** Writes the files of a module with floating addresses. */
+import { withArrival } from '../config/arrival-option.ts';
 import type { TrackConfig } from '../config/float-model.ts';
 import { formatDuration, parseAddress, parseNetmask } from '../config/values.ts';
 import { element, userconfigFile } from '../config/xml-writer.ts';
@@ -17,6 +18,8 @@ export type Track = Pick<TrackConfig, 'name' | 'kind' | 'target'> & {
 
 export interface Float {
   readonly addresses: readonly FloatAddress[];
+  /** The value of `--arrival`. */
+  readonly arrival?: string | undefined;
   readonly priorities: readonly (readonly [server: string, priority: number])[];
   /** The delay of preemption, or null if there is no preemption. */
   readonly preemptMs: number | null;
@@ -75,7 +78,7 @@ export function floatFiles(float: Float, origin: string): ModuleFiles {
     '',
   ];
   return {
-    [userconfig]: userconfigFile(origin, service),
+    [userconfig]: withArrival(userconfigFile(origin, service), float.arrival),
     ...(float.notify.length === 0 ? {} : { 'bin/notify': script.join('\n') }),
   };
 }

@@ -10,6 +10,7 @@ import {
   whyNotReady,
 } from '../cluster/modules/deployment.ts';
 import { bytesText } from '../config/values.ts';
+import { isProxied } from '../config/arrival-option.ts';
 import type { ProtectProgress } from '../contract/protect.ts';
 import { HoldfastError } from '../errors.ts';
 import { filesFor } from './attachments.ts';
@@ -42,7 +43,8 @@ export const notReady = (node: string, reason: string): HoldfastError =>
   new HoldfastError('HF-PROTECT-023', { node, reason });
 
 /** Throws HF-PROTECT-008 if an application that binds single addresses has not taken the virtual IP. */
-async function untilBound({ served, vips }: Design): Promise<void> {
+async function untilBound({ served, vips, arrival }: Design): Promise<void> {
+  if (isProxied(arrival)) return;
   if (served.length === 0 || served.some((port) => answersAt(port, vips))) return;
   const wanted = served.map(portText);
   for (const endMs = performance.now() + bindMs; performance.now() < endMs; await delay(lookMs)) {

@@ -1,6 +1,7 @@
 /** Writes the module for an application: the generic mirror or farm, with its own userconfig.xml. */
 import { needsRightSource } from '../agent/path/datagrams.ts';
 import { protectComments, userconfig } from '../agent/templates/history.ts';
+import { isProxied, withArrival } from '../config/arrival-option.ts';
 import { element, type Lines, unlessEmpty, userconfigFile } from '../config/xml-writer.ts';
 import type { ServicePort } from '../core/checks/services.ts';
 import { presetFiles, templateWith } from '../presets/module-files.ts';
@@ -25,6 +26,8 @@ export type { Ready };
 export interface Design {
   readonly app: Application;
   readonly vips: readonly string[];
+  /** The value of `--arrival`. */
+  readonly arrival?: string | undefined;
   /** For a farm: the device of each virtual IP, or an empty text for the default. */
   readonly devices: readonly string[];
   /** Those of `devices` whose switch does not flood. */
@@ -46,8 +49,8 @@ export interface Design {
 }
 
 /** Returns the UDP ports whose clients may get a reply from the server's own address, and ignore it. */
-export const wildcardUdpPorts = ({ served }: Design): ServicePort[] =>
-  served.filter(
+export const wildcardUdpPorts = (design: Design): ServicePort[] =>
+  (isProxied(design.arrival) ? [] : design.served).filter(
     ({ protocol, port, addrs }) =>
       protocol === 'udp' && addrs.some(isWildcard) && needsRightSource(port),
   );
@@ -161,7 +164,8 @@ export function moduleXml(design: Design): string {
     ),
   );
   const { withRequests, withoutRequests } = protectComments;
-  return userconfigFile(checks?.isPartial === false ? withRequests : withoutRequests, service);
+  const comment = checks?.isPartial === false ? withRequests : withoutRequests;
+  return withArrival(userconfigFile(comment, service), design.arrival);
 }
 
 export async function moduleArchive(design: Design): Promise<Uint8Array> {

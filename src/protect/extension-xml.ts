@@ -1,10 +1,12 @@
 /** Adds to the userconfig.xml of a module. Everything that is there keeps its spelling. */
 import {
+  adopt,
+  append,
   changeValue,
   editXml,
   elementsIn,
+  ensureChild,
   nameIn,
-  spell,
   type Spelled,
   valueIn,
 } from '../config/spelling.ts';
@@ -20,27 +22,6 @@ export interface XmlAdditions {
   readonly compared: readonly string[];
   readonly ignored: readonly string[];
 }
-
-/** Returns the line break and the blanks before an element. */
-const marginOf = ({ lead }: Spelled): string => /\r?\n[ \t]*$/.exec(lead)?.[0] ?? '\n';
-
-function adopt(parent: Spelled, children: readonly Spelled[]): void {
-  if (children.length > 0 && parent.tail === '')
-    [parent.tagEnd, parent.tail] = ['>', `${marginOf(parent)}</${parent.name}>`];
-  parent.children.push(...children);
-}
-
-function append(parent: Spelled, lines: Lines): Spelled[] {
-  const text = lines.map((line) => `${marginOf(parent)}  ${line.replaceAll('%', '%%')}`).join('');
-  const { children } = spell(text);
-  adopt(parent, children);
-  return children;
-}
-
-const childOf = (parent: Spelled, name: string): Spelled =>
-  parent.children.find((one) => one.name === name) ??
-  append(parent, element(name, {}))[0] ??
-  parent;
 
 const paths = (name: string, all: Lines): Lines => all.flatMap((path) => element(name, { path }));
 
@@ -63,10 +44,10 @@ export function extendedXml(xml: string, additions: XmlAdditions): string {
   const { dirs, units, monitors, compared, ignored } = additions;
   return editXml(xml, (file) => {
     const [service = file] = elementsIn(file, 'service');
-    if (dirs.length > 0) addDirectories(childOf(service, 'rfs'), additions);
-    if (monitors.length > 0) append(childOf(service, 'check'), monitors);
+    if (dirs.length > 0) addDirectories(ensureChild(service, 'rfs'), additions);
+    if (monitors.length > 0) append(ensureChild(service, 'check'), monitors);
     const inspected = [...paths('compare', compared), ...paths('ignore', ignored)];
-    if (inspected.length > 0) append(childOf(service, 'inspect'), inspected);
+    if (inspected.length > 0) append(ensureChild(service, 'inspect'), inspected);
     for (const one of elementsIn(service, 'var')) {
       if (nameIn(one) === 'SERVICES')
         changeValue(one, 'value', (value) => [...units.first, value, ...units.last].join(' '));

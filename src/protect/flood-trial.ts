@@ -5,6 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
+import { parseArrival } from '../config/arrival-option.ts';
 import { nearest } from '../config/reach.ts';
 import { HoldfastError, messageOf } from '../errors.ts';
 import { openFrames } from '../native/frames.ts';
@@ -81,10 +82,12 @@ async function unreached(team: Team, servers: readonly string[], vip: string): P
 }
 
 /** Returns the devices of a farm that need `vmac_directed`, and what the plan says about it. */
-export async function chooseDelivery(team: Team, { app, vips, devices, servers }: Design) {
+export async function chooseDelivery(team: Team, design: Design) {
+  const { app, vips, devices, servers, arrival = 'arp' } = design;
+  const mayFlood = app.mode === 'farm' && parseArrival(arrival).arrival === 'arp';
   const directed: string[] = [];
   const notes: string[] = [];
-  for (const device of app.mode === 'farm' ? unique(devices) : []) {
+  for (const device of mayFlood ? unique(devices) : []) {
     const vip = vips[devices.indexOf(device)] ?? '';
     try {
       const missed = await unreached(team, servers, vip);

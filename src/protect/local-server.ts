@@ -11,7 +11,7 @@ import { closeSync } from '../agent/sync/run.ts';
 import { removeOnly } from '../agent/watch/remove.ts';
 import { hasNamesake } from '../cluster/modules/first-start.ts';
 import { stopOn } from '../cluster/modules/undo.ts';
-import { virtualAddrsOf } from '../config/conflicts.ts';
+import { allClientAddrsOf } from '../config/arrival.ts';
 import { parseModuleConfig } from '../config/module.ts';
 import type { Agent, ModuleStatus } from '../contract/agent.ts';
 import { fullUnitName } from '../core/checks/unit-properties.ts';
@@ -98,7 +98,7 @@ export class LocalServer {
       return {
         name,
         units,
-        vips: config === null ? [] : virtualAddrsOf(config),
+        vips: config === null ? [] : allClientAddrsOf(config),
         dirs: config?.rfs?.directories.map(({ dir }) => dir) ?? [],
         ignored: config?.inspect?.ignored ?? [],
         compared: config?.inspect?.compared ?? [],

@@ -4,6 +4,7 @@ import { realpath } from 'node:fs/promises';
 import { isWithin } from '../agent/inspection/places.ts';
 import { checkText, moduleName } from '../agent/watch/service-module.ts';
 import { onEach, serverOf } from '../cluster/modules/cluster-modules.ts';
+import { isProxied, parseArrival, withArrival } from '../config/arrival-option.ts';
 import { networkChoices } from '../config/form.ts';
 import { hasArbiter } from '../config/heart.ts';
 import type { ClusterConfig } from '../config/model.ts';
@@ -71,6 +72,7 @@ export const hasUnit = ({ names, plan }: ProtectRecord, unit: string): boolean =
 /** Accepts an order as people write it. Throws HF-PROTECT-006. */
 export function tidied(order: ProtectOrder, cluster: ClusterConfig, node: string): ProtectOrder {
   if (order.module !== undefined) checkModuleName(order.module);
+  if (order.arrival !== undefined) parseArrival(order.arrival);
   if (order.farm === true && order.dirs?.length)
     throw wrongValue('--dir', 'an option for a farm, which replicates nothing');
   const units = wordsIn(order.units);
@@ -128,7 +130,9 @@ export async function existingPlan(
   );
   const { timing, readyPort, readyPath } = installed;
   const script = readyPath === commandFile ? await local.script(module, commandFile) : null;
+  const xml = (await agent.storedConfig(module)).inForce ?? '';
   const isSame =
+    withArrival(xml, order.arrival) === xml &&
     (order.check === undefined || commandScript(order.check) === script) &&
     (order.health === undefined || parseHealth(order.health)?.path === readyPath) &&
     ignored.every((path) => isWithin(path, installed.ignored)) &&
@@ -181,7 +185,7 @@ export function designOf(
   cluster: ClusterConfig,
   node: string,
 ): Design {
-  const { vips, port, timing = 'default' } = order;
+  const { vips, arrival, port, timing = 'default' } = order;
   const { mode } = found;
   const servers = order.servers ?? unique([node, ...cluster.nodes.map(({ name }) => name)]);
   if (servers.length < 2 || (mode === 'mirror' && servers.length > 2)) {
@@ -211,7 +215,8 @@ export function designOf(
   const served = servedPorts(app.ports, vips);
   const lans = networkChoices({ ...cluster, lans: common });
   const devices = vips.map((vip) => deviceFor(vip, cluster));
-  return { app, vips, devices, servers, timing, served, lans, ready: readyOf(app, served, port) };
+  const ready = readyOf(app, served, port);
+  return { app, vips, arrival, devices, servers, timing, served, lans, ready };
 }
 
 export function obstaclesOf(
@@ -268,7 +273,7 @@ function stepsOf({ app, servers }: Design, surveys: readonly ServerSurvey[]): st
   ];
 }
 
-function notesOf({ app, served, vips, ready, checks, command }: Design): string[] {
+function notesOf({ app, served, vips, arrival, ready, checks, command }: Design): string[] {
   const hidden = app.ports.filter((port) => !served.includes(port));
   const isBare = app.mode === 'mirror' && app.directories.length + app.everywhere.length === 0;
   return [
@@ -291,7 +296,7 @@ function notesOf({ app, served, vips, ready, checks, command }: Design): string[
     ...(hidden.length > 0 && served.length > 0
       ? [`The virtual IP does not lead to ${placesText(hidden)}.`]
       : []),
-    ...bindingNotes(served, vips),
+    ...(isProxied(arrival) ? [] : bindingNotes(served, vips)),
     ...(ready === null && !checks?.gate && !command
       ? ['No port is checked, only the units. --port names one.']
       : []),

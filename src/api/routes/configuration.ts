@@ -1,5 +1,6 @@
 /** Routes for the files of a module: its package and its configuration. */
 import * as z from 'zod';
+import { withArrival } from '../../config/arrival-option.ts';
 import type { Amendment } from '../../contract/module-update.ts';
 import type { Agent } from '../../contract/agent.ts';
 import { always, differing, withChanged } from '../changed.ts';
@@ -27,6 +28,7 @@ const PackageQuery = z.strictObject({
 const FormBody = z.strictObject({
   xml,
   values: z.record(z.string().max(256), z.string().max(4096)).default({}),
+  arrival: z.string().max(4096).optional().describe('how clients arrive, as for `--arrival`'),
 });
 
 type FindAmendment = (module: string) => Promise<Amendment | undefined>;
@@ -56,8 +58,8 @@ export function configurationRoutes(agent: Agent, amendment?: FindAmendment): Ro
       answer: 'FilledForm',
       body: FormBody,
       audit: 'never',
-      handle: async ({ params, body: { xml, values } }) =>
-        json(await fillForm(agent, of(params), xml, values)),
+      handle: async ({ params, body: { xml, values, arrival } }) =>
+        json(await fillForm(agent, of(params), withArrival(xml, arrival), values)),
     }),
     ...packageRoutes(agent, amendment),
     route({

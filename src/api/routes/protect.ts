@@ -13,6 +13,7 @@ const texts = z.array(z.string().min(1).max(4096)).max(64);
 const Order = z.strictObject({
   units: texts.min(1),
   vips: texts,
+  arrival: z.string().max(4096).optional(),
   dirs: texts.optional(),
   ignore: texts.optional(),
   farm: z.boolean().optional(),
@@ -52,7 +53,7 @@ export function protectRoutes({ protector, agent, serverPaths = paths() }: Route
         'Turns services of this server into a mirror or a farm, and returns after the first copy; a failure is undone',
       answer: 'Protected',
       body: Order,
-      shown: ['units', 'vips', 'dirs', 'servers', 'install'],
+      shown: ['units', 'vips', 'arrival', 'dirs', 'servers', 'install'],
       handle: async ({ body }) => json(await service().protect(body)),
     }),
     {

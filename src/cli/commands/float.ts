@@ -21,6 +21,7 @@ import { table } from '../format.ts';
 import { risksText } from '../protection-text.ts';
 import {
   act,
+  arrivalOption,
   type CommonOptions,
   printJson,
   type Run,
@@ -31,6 +32,7 @@ import {
 import { nodeNamed } from '../servers.ts';
 
 interface FloatOptions extends CommonOptions {
+  readonly arrival?: string;
   readonly unit?: readonly string[];
   readonly check?: readonly string[];
   readonly prefer?: readonly string[];
@@ -53,6 +55,7 @@ export function floatCommands(program: Command, run: Run): void {
       '<addresses...>',
       'the addresses, which move together, each as ADDRESS[/PREFIX][@DEVICE]',
     )
+    .option(...arrivalOption)
     .option(
       '--unit <units>',
       'systemd units that must be active on the holder; they are never started or stopped',
@@ -152,6 +155,7 @@ function floatOf(
   return {
     // Another order must not count as a change, for which the module would be stopped.
     addresses: addresses.toSorted((a, b) => a.addr.localeCompare(b.addr, 'en', { numeric: true })),
+    arrival: options.arrival,
     priorities: preferred.map((node, at) => [node, 100 + preferred.length - at]),
     preemptMs: preempt === true ? 0 : preempt,
     tracks: tracks.map((track) => ({ ...track, intervalMs, rise, fall })),

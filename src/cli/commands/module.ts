@@ -15,6 +15,7 @@ import { moduleLine, stateCell, table } from '../format.ts';
 import { cannotWrite, readBytes } from '../files.ts';
 import {
   act,
+  arrivalOption,
   chosenModule,
   type CommonOptions,
   oneAgent,
@@ -32,6 +33,7 @@ import { updateCommand } from './module-update.ts';
 interface InstallOptions extends CommonOptions {
   readonly replace?: boolean;
   readonly force?: boolean;
+  readonly arrival?: string;
   readonly set?: readonly string[];
   readonly start?: boolean;
 }
@@ -90,6 +92,7 @@ function installCommand(module: Command, run: Run): void {
       'a value for a macro of the module; repeat the option for each macro',
       (word, before: readonly string[] | undefined) => [...(before ?? []), word],
     )
+    .option(...arrivalOption)
     .option(
       '--start',
       'install it on all its servers, or those of -H, start it, and wait until it is ready',
@@ -102,12 +105,13 @@ function installCommand(module: Command, run: Run): void {
   act(run, command, async (options: InstallOptions, source = '') => {
     const name = options.module ?? basename(source).replace(/\.safe$/, '');
     const found = await sourceOf(name, source);
-    const { set = [], start = false } = options;
-    if (set.length === 0 && !start) return install(run, options, name, found.archive);
+    const { set = [], start = false, arrival } = options;
+    if (set.length === 0 && !start && arrival === undefined)
+      return install(run, options, name, found.archive);
     const { filledIn, setUp } = await import('../module-setup.ts');
     const [first = '*'] = options.host?.split(',') ?? [];
     const client = first === '*' ? run.io.connect() : run.io.connect().onNode(first.trim());
-    const filled = await filledIn(client, found, set);
+    const filled = await filledIn(client, found, set, arrival);
     return start ? setUp(run, options, filled) : install(run, options, name, filled.archive);
   });
 }

@@ -16,7 +16,7 @@ import { Pace } from '../../system/pace.ts';
 import { within } from '../../system/time-limit.ts';
 import type { Io } from '../io.ts';
 import { risksText } from '../protection-text.ts';
-import { act, type CommonOptions, printJson, type Run, withJson } from '../run.ts';
+import { act, arrivalOption, type CommonOptions, printJson, type Run, withJson } from '../run.ts';
 
 interface ProtectOptions
   extends CommonOptions,
@@ -24,6 +24,7 @@ interface ProtectOptions
       ProtectOrder,
       'farm' | 'servers' | 'port' | 'health' | 'check' | 'preset' | 'timing' | 'ignore' | 'install'
     > {
+  readonly arrival?: string;
   readonly vip?: readonly string[];
   readonly dir?: readonly string[];
   readonly dryRun?: boolean;
@@ -64,6 +65,7 @@ export function protectCommands(program: Command, run: Run): void {
       'free addresses for the clients, separated by commas; not needed to add to a module',
       collect,
     )
+    .option(...arrivalOption)
     .option('--dir <directory>', 'replicate this directory too; can be repeated', collectPath)
     .option(
       '--ignore <path>',

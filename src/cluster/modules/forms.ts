@@ -10,6 +10,7 @@ import {
   networkChoices,
 } from '../../config/form.ts';
 import type { ClusterConfig } from '../../config/model.ts';
+import { elementsIn, spell, valueIn } from '../../config/spelling.ts';
 import { type ErrorRecord, HoldfastError } from '../../errors.ts';
 import type { Agent, ConfigReview } from '../../contract/agent.ts';
 import {
@@ -123,6 +124,7 @@ function withReview(
   const rest = (list: typeof wrong): readonly ErrorRecord[] =>
     list.filter(({ names }) => names.length === 0).map(({ record }) => record);
   const fields = macroFields(xml);
+  const isNearby = fields.length > 0 && usesArp(xml);
   const form = fields.map(
     ({ allowed, ...field }): FormField => ({
       ...field,
@@ -130,7 +132,7 @@ function withReview(
         field.kind === 'network'
           ? networkChoices(cluster, clientNetworks(cluster, fields))
           : allowed,
-      need: needOf(cluster, field),
+      need: isNearby ? needOf(cluster, field) : '',
       errors: of(wrong, field.name),
       warnings: [...of(doubtful, field.name), ...doubtsOf(field)],
     }),
@@ -167,6 +169,9 @@ function doubtsOf({ kind, value }: Pick<MacroField, 'kind' | 'value'>): readonly
   const about = { attribute: 'value', value, element: 'macro', origin: '', wanted };
   return [new HoldfastError('HF-CONFIG-016', about).toRecord()];
 }
+
+const usesArp = (xml: string): boolean =>
+  elementsIn(spell(xml), 'interface').every((one) => (valueIn(one, 'arrival') ?? 'arp') === 'arp');
 
 /** A free address is never guessed: one that is silent now may belong to a machine that is switched off. */
 function needOf({ lans }: ClusterConfig, { kind }: Pick<MacroField, 'kind'>): string {

@@ -21,15 +21,16 @@ export interface FillOrder {
   readonly module: string;
   readonly xml: string;
   readonly values: Readonly<Record<string, string>>;
+  readonly arrival?: string | undefined;
   /** If true, a network that nobody has chosen becomes the one that the server suggests first. */
   readonly picksNetwork?: boolean;
 }
 
 /** Asks again once if the connection is lost, because the question changes nothing. */
-export async function fill({ node, module, xml, values }: FillOrder): Promise<FilledForm> {
+export async function fill({ node, module, xml, values, arrival }: FillOrder): Promise<FilledForm> {
   const ask = () => {
     const path = ofModule(node, module, '/config/form');
-    return call<FilledForm>(path, { method: 'POST', json: { xml, values } });
+    return call<FilledForm>(path, { method: 'POST', json: { xml, values, arrival } });
   };
   try {
     return await ask();

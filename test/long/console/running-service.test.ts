@@ -145,4 +145,21 @@ describe('running services in the console', {
     await shows(`is held by ${holder}, but ${other.name} cannot take over`);
     await assertLooksWell(page, 'float/overview');
   });
+
+  test('the wizard sets up an address behind a balancer, whose port only the holder opens', async () => {
+    await visit('new');
+    await follow('Floating address');
+    await page.getByLabel('How clients arrive').selectOption('balancer');
+    await page.getByLabel('Health port').fill('9011');
+    await page.getByLabel(/VIP$/).fill('192.0.2.7');
+    await page.getByLabel(/UNIT$/).fill('nginx');
+    await assertLooksWell(page, 'float/balancer');
+    await world.onBoth('systemctl start nginx');
+    await button('Install on s1 and s2').click();
+    await button('Start').click();
+    const ask = `curl -so /dev/null --noproxy '*' -m 2 -w '%{http_code} ' 'http://10.50.0.[1-2]:9011'`;
+    await world.until(async () =>
+      assert.match(await sh(world.witness, ask, false), /^(200 000|000 200)$/),
+    );
+  });
 });

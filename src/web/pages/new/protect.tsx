@@ -1,5 +1,5 @@
 /** Protects a running service: chooses it, asks for its address, and shows the plan before anything changes. */
-import { useId, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { RunningService } from '../../../contract/agent.ts';
 import type { Operation } from '../../../contract/answers/operation.ts';
 import { ofServer, type ProtectOrder, type ProtectPlan } from '../../../contract/protect.ts';
@@ -9,6 +9,8 @@ import { useDraft } from '../../lib/drafts.ts';
 import { cell, names } from '../../lib/live.ts';
 import { go, link } from '../../lib/route.ts';
 import { ErrorNotice, Notice } from '../../parts/notice.tsx';
+import { ArrivalFields } from './arrival.tsx';
+import { Field, type FieldText } from './field.tsx';
 import { Plan } from './protect-plan.tsx';
 import { Protecting } from './protect-progress.tsx';
 import { OnServer, Services, shortName } from './services.tsx';
@@ -66,21 +68,16 @@ const blank = {
   install: '',
 };
 type Setting = keyof typeof blank;
-type Draft = Readonly<typeof blank> & { readonly others?: readonly string[] };
-
-interface FieldText {
-  readonly label: string;
-  /** The option of `holdfast protect`, which hints refer to. */
-  readonly option?: string;
-  readonly help: string;
-  readonly choices?: Readonly<Record<string, string>>;
-}
+type Draft = Readonly<typeof blank> & {
+  readonly arrival?: string;
+  readonly others?: readonly string[];
+};
 
 const fields: Readonly<Record<Setting, FieldText>> = {
   vips: {
     label: 'Virtual IP',
     option: '--vip',
-    help: 'The address that clients will use: a free one in the network of the servers.',
+    help: 'The address that clients will use.',
   },
   mode: {
     label: 'Where it runs',
@@ -151,6 +148,7 @@ function orderOf(unit: string, servers: readonly string[], draft: Draft): Protec
   return {
     units: [unit, ...items(draft.units)],
     vips: items(draft.vips),
+    arrival: draft.arrival || undefined,
     dirs: items(draft.dirs),
     ignore: items(draft.ignore),
     farm: draft.mode === '' ? undefined : draft.mode === 'farm',
@@ -212,6 +210,10 @@ function Order({ node, unit }: { readonly node: string; readonly unit: string })
         <section class="macros">
           <h2>Settings</h2>
           {field('vips')}
+          <ArrivalFields
+            value={draft.arrival ?? ''}
+            onValue={(arrival) => setDraft({ ...draft, arrival })}
+          />
           {field('mode')}
           <Others
             all={candidates}
@@ -242,44 +244,6 @@ function Order({ node, unit }: { readonly node: string; readonly unit: string })
         )}
       </form>
     </>
-  );
-}
-
-function Field({
-  label,
-  option,
-  help,
-  choices,
-  value,
-  onValue,
-}: FieldText & { readonly value: string; readonly onValue: (value: string) => void }) {
-  const id = useId();
-  const common = { id, value, 'aria-describedby': `${id}-help` };
-  return (
-    <div class="macro">
-      <label for={id}>
-        {label} {option !== undefined && <code>{option}</code>}
-      </label>
-      {choices === undefined ? (
-        <input
-          {...common}
-          autocomplete="off"
-          spellcheck={false}
-          onInput={(event) => onValue(event.currentTarget.value)}
-        />
-      ) : (
-        <select {...common} onChange={(event) => onValue(event.currentTarget.value)}>
-          {Object.entries(choices).map(([key, text]) => (
-            <option key={key} value={key}>
-              {text}
-            </option>
-          ))}
-        </select>
-      )}
-      <p id={`${id}-help`} class="muted">
-        {help}
-      </p>
-    </div>
   );
 }
 

@@ -17,11 +17,13 @@ import { Markdown } from '../../parts/markdown.tsx';
 import { Needs, needsOf, useNeeds } from '../../parts/needs.tsx';
 import { ErrorNotice, Notice, RecordText, upper } from '../../parts/notice.tsx';
 import { TogetherResult } from '../../parts/together.tsx';
+import { ArrivalFields } from './arrival.tsx';
 
 interface Draft {
   readonly name: string;
   readonly nodes: readonly string[] | null;
   readonly values: Readonly<Record<string, string>>;
+  readonly arrival?: string;
 }
 
 const storable = (draft: Draft): Draft => ({ ...draft, values: withoutSecrets(draft.values) });
@@ -36,18 +38,23 @@ export function Settings({ template }: { readonly template: Template }) {
   const [draft, setDraft] = useDraft<Draft>(`new ${template.name}`, { storable });
   // Chosen once, so that it does not change while somebody else installs a module.
   const [proposed] = useState(() => freeName(template.name, moduleNames.value));
-  const { name, values }: Omit<Draft, 'nodes'> = draft ?? { name: proposed, values: {} };
+  const {
+    name,
+    values,
+    arrival = '',
+  }: Omit<Draft, 'nodes'> = draft ?? { name: proposed, values: {} };
   const all = names.value;
   const nodes = (draft?.nodes ?? (mode === 'mirror' ? all.slice(0, 2) : all)).filter((node) =>
     all.includes(node),
   );
   const change = (next: Partial<Draft>): void =>
-    setDraft({ name, nodes: draft?.nodes ?? null, values, ...next });
+    setDraft({ name, nodes: draft?.nodes ?? null, values, arrival, ...next });
   const { filled, reviewed, error, review } = useFilling({
     node: nodes[0] ?? '',
     module: name,
     xml,
     values,
+    arrival: arrival || undefined,
     picksNetwork: mode === 'mirror',
   });
   const fields = filled?.form ?? template.form;
@@ -126,6 +133,9 @@ export function Settings({ template }: { readonly template: Template }) {
             error={error}
             onName={(next) => change({ name: next })}
           />
+          {fields.some(({ kind }) => kind === 'address') && (
+            <ArrivalFields value={arrival} onValue={(next) => change({ arrival: next })} />
+          )}
           <MacroForm
             fields={fields}
             values={values}
