@@ -315,6 +315,9 @@ TEST_CASE("control: what makes no sense is refused") {
        body_of(head_of(0), lan, {peer_of(loopback(1), 0, 0)})},
       {"configure: peer of the other family", CommandType::configure,
        body_of(head_of(0), lan, {peer_of("::1", 0, 1)})},
+      {"offers: short", CommandType::offers, {1}},
+      {"offers: no address", CommandType::offers, std::vector<uint8_t>(64)},
+      {"offers: no terminating zero", CommandType::offers, std::vector<uint8_t>(64, 1)},
       {"announce with a body", CommandType::announce, {1}},
   };
   for (const Row& row : rows) {

@@ -2,9 +2,9 @@
  * Some servers, such as nginx, close new connections without a word when they are at their limit. So do a broken server
  * and a proxy whose backend is dead, but those keep no other clients either. The kernel's list of sockets tells them apart.
  */
-import { networkInterfaces } from 'node:os';
 import { hasConnections } from '../system/sockets.ts';
 import { Alive } from './poll.ts';
+import { ownInterfaces } from '../system/own-interfaces.ts';
 
 /** Fewer connections than these may be those of other checks, which are about to be closed as well. */
 const crowdFrom = 4;
@@ -23,7 +23,7 @@ export async function judgeHangUp(addr: string, port: number, why: string): Prom
 }
 
 async function isCrowded(addr: string, port: number): Promise<boolean> {
-  const own = Object.values(networkInterfaces()).flat();
+  const own = Object.values(ownInterfaces()).flat();
   if (!addr.startsWith('127.') && !own.some((one) => one?.address === addr)) return false;
   return hasConnections(port, crowdFrom);
 }

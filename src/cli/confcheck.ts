@@ -1,6 +1,5 @@
 /** Checks configuration files on this machine, without an agent. */
 import { existsSync, statSync } from 'node:fs';
-import { networkInterfaces } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import {
   broughtBy,
@@ -22,6 +21,7 @@ import { scriptWarnings } from '../module/script-check.ts';
 import type { Paths } from '../system/paths.ts';
 import { unresolvedNames } from './names.ts';
 import { dependencyFaults } from '../config/dependencies.ts';
+import { ownInterfaces } from '../system/own-interfaces.ts';
 
 export interface FileReport {
   readonly file: string;
@@ -211,7 +211,7 @@ function besideOthers(
 }
 
 function ownAddresses(): readonly OwnAddress[] {
-  return Object.entries(networkInterfaces()).flatMap(([device, list]) =>
+  return Object.entries(ownInterfaces()).flatMap(([device, list]) =>
     (list ?? []).map(({ address, cidr }) => {
       const prefix = Number(cidr?.split('/')[1] ?? 128);
       return { device, addr: address, prefix };

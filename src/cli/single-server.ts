@@ -1,10 +1,11 @@
 /** Prepares a server that belongs to no cluster for `holdfast watch`: a cluster of its own, and the agent. */
 import { existsSync, readFileSync } from 'node:fs';
-import { hostname, networkInterfaces } from 'node:os';
+import { hostname } from 'node:os';
 import { HoldfastError } from '../errors.ts';
 import { needFittingNode } from '../native/bound.ts';
 import { agentRuns, startAgentUnit } from './agent-unit.ts';
 import type { Io } from './io.ts';
+import { ownInterfaces } from '../system/own-interfaces.ts';
 
 /**
  * Makes this server the only one of a new cluster and starts the agent, unless it belongs to a cluster already.
@@ -34,7 +35,7 @@ export async function prepareServer(io: Io): Promise<readonly string[]> {
 
 /** Returns the address at which another server would reach this one: that of the device with the default route. */
 function mainAddress(): string {
-  const devices = networkInterfaces();
+  const devices = ownInterfaces();
   const usable = Object.entries(devices).flatMap(([name, list = []]) =>
     list
       .filter(({ internal, address }) => !internal && !address.toLowerCase().startsWith('fe80:'))

@@ -2,7 +2,6 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, isIPv6 } from 'node:net';
-import { networkInterfaces } from 'node:os';
 import { missingRules, readRulesets } from '../agent/firewall/check.ts';
 import { Pinger } from '../checkers/ping.ts';
 import type { DoctorFinding } from '../contract/doctor.ts';
@@ -11,6 +10,7 @@ import { type LinkDevice, openLink } from '../native/link.ts';
 import { errnoOf } from '../system/durable.ts';
 import { listeningSockets } from '../system/sockets.ts';
 import { found, passed, unchecked } from './finding.ts';
+import { ownInterfaces } from '../system/own-interfaces.ts';
 
 export interface Peer {
   readonly addr: string;
@@ -41,7 +41,7 @@ export async function checkFreePort(
 export async function checkFirewall(ports: readonly number[]): Promise<readonly DoctorFinding[]> {
   const rulesets = await readRulesets();
   if (rulesets.failure !== undefined) return [unchecked('ports', rulesets.failure)];
-  const own = Object.values(networkInterfaces())
+  const own = Object.values(ownInterfaces())
     .flatMap((list) => list ?? [])
     .filter(({ family, internal }) => family === 'IPv4' && !internal);
   const isClosed = (port: number): boolean =>

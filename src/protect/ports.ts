@@ -1,18 +1,18 @@
 /** Finds the ports of an application, and judges whether a virtual IP would lead to them. */
 import { isIPv6 } from 'node:net';
-import { networkInterfaces } from 'node:os';
 import type { OwnAddress } from '../config/reach.ts';
 import type { RunningService } from '../contract/agent.ts';
 import type { ServicePort } from '../core/checks/services.ts';
 import { isEphemeral, listeningSockets, socketInodes } from '../system/sockets.ts';
 import { type Unit, unique } from './commands.ts';
+import { ownInterfaces } from '../system/own-interfaces.ts';
 
 export const isLoopback = (addr: string): boolean => /^(?:::1$|(?:::ffff:)?127\.)/.test(addr);
 export const isWildcard = (addr: string): boolean => addr === '0.0.0.0' || addr === '::';
 export const portText = ({ port, protocol }: ServicePort): string => `${port}/${protocol}`;
 
 export const ownAddresses = (): OwnAddress[] =>
-  Object.entries(networkInterfaces()).flatMap(([label, all = []]) =>
+  Object.entries(ownInterfaces()).flatMap(([label, all = []]) =>
     all.map(({ address, cidr }) => ({
       device: label.replace(/:.*/, ''),
       addr: address,

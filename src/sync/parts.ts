@@ -1,5 +1,5 @@
 /** What `sync` needs of the agent, and what it asks about this server in either role. */
-import { hostname, networkInterfaces } from 'node:os';
+import { hostname } from 'node:os';
 import type { Journal } from '../agent/history/journal.ts';
 import { textOf } from '../agent/inspection/places.ts';
 import type { HostNode } from '../agent/node.ts';
@@ -11,6 +11,7 @@ import type { ModuleConfig } from '../config/model.ts';
 import type { ModuleStatus } from '../contract/agent.ts';
 import type { Team } from '../protect/servers.ts';
 import type { Paths } from '../system/paths.ts';
+import { ownInterfaces } from '../system/own-interfaces.ts';
 
 export interface SyncParts extends Team {
   readonly agent: HostNode;
@@ -50,7 +51,7 @@ export function ownNames({ agent }: SyncParts): ServerNames {
     if (own !== undefined) names[`lan ${lan.name}`] = own.laddr;
   }
   const known = [...agent.configs().flatMap(virtualAddrsOf), ...Object.values(names)];
-  for (const [device, all = []] of Object.entries(networkInterfaces())) {
+  for (const [device, all = []] of Object.entries(ownInterfaces())) {
     const others = all.filter(
       (one) => !one.internal && !one.scopeid && !known.includes(one.address),
     );

@@ -22,7 +22,7 @@ export interface PlantedBug {
   readonly name: string;
   /** Replaces a text that occurs exactly once in a script or a compiled file. */
   readonly edit?: readonly [file: string, right: string, wrong: string];
-  /** A library or BPF object that is compiled again, because the edited file is its only source. */
+  /** What is compiled again: holdfastd, or a library or BPF object whose only source is the edited file. */
   readonly rebuilds?: string;
   /** A bug of holdfast-replica-faulty, for tests that start their engines themselves. */
   readonly engine?: string;
@@ -38,6 +38,15 @@ const bpfFlags = [
   ...['-O2', '-g', '-target', 'bpf', '-mcpu=v3', '-c'],
   ...[`-I${packageRoot}/native`, '-I/usr/include/x86_64-linux-gnu'],
 ];
+
+/** Returns the arguments that complete holdfastd, if one of its sources is compiled anew. */
+function restOfDaemon(source: string): readonly string[] {
+  const folder = join(dirname(builtFile('holdfastd')), 'obj.target/holdfastd');
+  const objects = readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.o') && name !== source.replace(/cc$/, 'o'))
+    .map((name) => join(folder, name));
+  return ['-std=c++20', '-fno-rtti', `-I${packageRoot}/native`, ...objects];
+}
 
 /** The bundler decides which file of the programs has a piece of code. */
 export function inPrograms(right: string, wrong: string): NonNullable<PlantedBug['edit']> {
@@ -77,6 +86,7 @@ function plant({ edit, rebuilds, engine, preload }: PlantedBug, layer: string): 
       mkdirSync(dirname(library), { recursive: true });
       const files = ['-o', library, join(layer, file)];
       if (rebuilds.endsWith('.bpf.o')) execFileSync('clang', [...bpfFlags, ...files]);
+      else if (rebuilds === 'holdfastd') execFileSync('g++', [...files, ...restOfDaemon(file)]);
       else execFileSync('g++', ['-std=c++20', '-shared', '-fPIC', ...files]);
     }
   }

@@ -4,6 +4,7 @@ import { isIPv6 } from 'node:net';
 import { hostname } from 'node:os';
 import { nearest } from '../../config/reach.ts';
 import { answerOf } from '../../system/answer.ts';
+import { offerDevice } from '../../system/own-interfaces.ts';
 import { execute } from '../../system/spawn.ts';
 import { orNull, textOf } from '../inspection/places.ts';
 
@@ -35,7 +36,9 @@ const ip = async <T>(...words: string[]): Promise<T[]> =>
 /** Describes the network that this server would have as the primary. */
 export async function readNetwork(vips: readonly string[]): Promise<Network> {
   // A server with containers has one device for each.
-  const devices = (await ip<Device>('address')).filter(({ ifname }) => !/^veth.{5}/.test(ifname));
+  const devices = (await ip<Device>('address')).filter(
+    ({ ifname }) => !/^veth.{5}/.test(ifname) && ifname !== offerDevice,
+  );
   const cards = devices.filter(({ ifname }) => ifname !== 'lo');
   const own = devices.flatMap(({ ifname: device, addr_info }) =>
     addr_info.map(({ local: addr, prefixlen: prefix }) => ({ device, addr, prefix })),

@@ -3,7 +3,7 @@
  * in this file: the engine ends its pause by itself, and kills the sandbox. Without replicated
  * directories, there is no engine, and the first change of phase ends it.
  */
-import { freemem, networkInterfaces } from 'node:os';
+import { freemem } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { engineStatus } from '../../native/engine-status.ts';
@@ -28,6 +28,7 @@ import type { RehearsalOrder, RehearsalResult } from './rehearsal-steps.ts';
 import { drillOf, runsUnits } from './settings.ts';
 import { surroundingsOf } from './surroundings.ts';
 import type { UnitsOrder } from './unit-steps.ts';
+import { ownInterfaces } from '../../system/own-interfaces.ts';
 
 export interface RehearsalPorts {
   readonly paths: Paths;
@@ -140,7 +141,7 @@ async function unitsOrderFor(
 }
 
 function sandboxFor(config: ModuleConfig, { paths, dirs, drill, units }: RehearsalOrder): Sandbox {
-  const own = Object.values(networkInterfaces())
+  const own = Object.values(ownInterfaces())
     .flatMap((addresses) => addresses ?? [])
     .flatMap(({ internal, address }) => (internal || address.startsWith('fe80:') ? [] : [address]));
   const { scratch } = drill;

@@ -1,8 +1,8 @@
 /** /etc/hosts belongs to each server, but its entries for other machines serve the application. */
-import { networkInterfaces } from 'node:os';
 import { hostKind, type Stock, stocksOf } from '../../core/protection/needs.ts';
 import { textOf } from '../inspection/places.ts';
 import { type Entry, wasRead } from './usage.ts';
+import { ownInterfaces } from '../../system/own-interfaces.ts';
 
 const hosts = '/etc/hosts';
 /** The entries travel with each report. */
@@ -22,9 +22,7 @@ function hostEntries(text: string, own: readonly string[]): string[] {
 /** `servers` are the addresses of the cluster's servers. */
 export function hostStocks(used: readonly Entry[], servers: readonly string[]): Stock[] {
   const names = hostEntries(textOf(hosts), servers);
-  const own = Object.values(networkInterfaces()).flatMap((all = []) =>
-    all.map((one) => one.address),
-  );
+  const own = Object.values(ownInterfaces()).flatMap((all = []) => all.map((one) => one.address));
   const isOwn = (entry: string): boolean => own.some((addr) => entry.startsWith(`"${addr} `));
   return stocksOf(hostKind, names, wasRead(used, hosts) ? names.filter((one) => !isOwn(one)) : []);
 }

@@ -1,7 +1,7 @@
 /** import keepalived: writes modules from the configuration of another product, and starts nothing. */
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
-import { hostname, networkInterfaces } from 'node:os';
+import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
 import { ManyErrors } from '../../cluster/modules/all-or-none.ts';
@@ -17,6 +17,7 @@ import { cannotWrite } from '../files.ts';
 import { plural } from '../format.ts';
 import type { Io } from '../io.ts';
 import { act, type CommonOptions, printJson, type Run, tellFailure, withJson } from '../run.ts';
+import { ownInterfaces } from '../../system/own-interfaces.ts';
 
 interface ImportOptions extends CommonOptions {
   readonly output?: string;
@@ -169,7 +170,7 @@ async function thisMachine(): Promise<Machine> {
   return {
     // keepalived uses this account if it exists, and scripts must not gain rights by an import.
     user: /^keepalived_script(?=:)/m.exec(users)?.[0] ?? 'root',
-    addresses: Object.values(networkInterfaces())
+    addresses: Object.values(ownInterfaces())
       .flatMap((own) => own ?? [])
       .map(({ address, cidr }) => ({ addr: address, prefix: Number(cidr?.split('/')[1] ?? 128) })),
   };

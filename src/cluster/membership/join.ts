@@ -6,7 +6,6 @@ import { randomBytes } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { existsSync, rmSync } from 'node:fs';
 import { isIP } from 'node:net';
-import { networkInterfaces } from 'node:os';
 import { connect, type DetailedPeerCertificate, type TLSSocket } from 'node:tls';
 import { parseClusterConfig, renderClusterXml } from '../../config/cluster.ts';
 import type { ClusterConfig } from '../../config/model.ts';
@@ -31,6 +30,7 @@ import {
   writeKeys,
 } from '../certificates/pki.ts';
 import { parseToken, TokenStore, tokenTtlMs } from './join-token.ts';
+import { ownInterfaces } from '../../system/own-interfaces.ts';
 
 /** An address of this server on one network of the cluster. */
 export interface LanAddress {
@@ -256,7 +256,7 @@ async function fetchCa(host: string, port: number, expected: Uint8Array): Promis
 
 /** Returns this server's addresses that others can use, with their prefix lengths. */
 export function ownAddresses(): { addr: string; prefix: number }[] {
-  return Object.values(networkInterfaces())
+  return Object.values(ownInterfaces())
     .flatMap((list) => list ?? [])
     .filter(({ internal, address }) => !internal && !address.toLowerCase().startsWith('fe80:'))
     .map(({ address, cidr }) => ({ addr: address, prefix: Number(cidr?.split('/')[1] ?? 0) }))

@@ -1,6 +1,5 @@
 /** Builds the answers with which a person fills in the configuration of a module. */
 import { BlockList, isIPv6 } from 'node:net';
-import { networkInterfaces } from 'node:os';
 import {
   fillMacros,
   type MacroField,
@@ -26,6 +25,7 @@ import type {
   ModuleConfiguration,
   Template,
 } from '../../contract/answers/configuration.ts';
+import { ownInterfaces } from '../../system/own-interfaces.ts';
 
 type Reviewer = Pick<Agent, 'cluster' | 'reviewConfig' | 'storedConfig'>;
 
@@ -143,7 +143,7 @@ function withReview(
 /** Returns the networks whose subnet, as this server knows it, contains one of the module's addresses. */
 function clientNetworks({ lans }: ClusterConfig, fields: readonly MacroField[]): readonly string[] {
   const familyOf = (addr: string) => (isIPv6(addr) ? 'ipv6' : 'ipv4');
-  const neighbours = Object.values(networkInterfaces())
+  const neighbours = Object.values(ownInterfaces())
     .flatMap((own) => own ?? [])
     .filter(({ address, cidr }) => {
       const subnet = new BlockList();

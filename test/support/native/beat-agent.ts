@@ -4,10 +4,12 @@
  */
 import { createInterface } from 'node:readline';
 import { openBeat, type BeatConfig, type BeatModule } from '../../../src/native/beat.ts';
+import type { OfferOrder } from '../../../src/native/beat-offers.ts';
 
 export type AgentCommand =
   | { readonly op: 'announce'; readonly modules: readonly AgentModule[] }
   | { readonly op: 'announced' }
+  | { readonly op: 'offers'; readonly offers: readonly OfferOrder[] }
   | { readonly op: 'stats' }
   | { readonly op: 'ready' }
   | { readonly op: 'block'; readonly ms: number }
@@ -50,6 +52,7 @@ beat.onLost(() => process.exit(70));
 beat.onEvents((events) => {
   for (const event of events) say(event);
 });
+beat.offers?.onReport((reports) => say({ kind: 'offers', reports }));
 beat.configure(configOf(JSON.parse(process.env['BEAT_CONFIG'] ?? '') as AgentConfig));
 setInterval(() => beat.confirm(), 50);
 createInterface({ input: process.stdin }).on('line', (line) => {
@@ -60,6 +63,9 @@ createInterface({ input: process.stdin }).on('line', (line) => {
       break;
     case 'announced':
       void beat.announced().then(() => say({ kind: 'announced' }));
+      break;
+    case 'offers':
+      beat.offers?.order(command.offers);
       break;
     case 'stats':
       say({ kind: 'stats', nowMs: beat.nowMs(), stats: beat.stats() });
