@@ -95,6 +95,8 @@ export interface ServerTrace {
   readonly mode: 'single' | 'vmac_invisible' | 'vmac_directed';
   readonly device: string;
   readonly mac: string;
+  /** The MAC address to which others forward instead, if the farm uses the tunnel. */
+  readonly tunnelMac?: string;
   /** The addresses of the server. */
   readonly addrs: readonly string[];
   /** Whether it had the virtual IP at the beginning or at the end. */

@@ -98,7 +98,9 @@ function lossOf(sightings: readonly Sighting[], { servers, untraced }: TraceEvid
   const node = sightings.map((one) => one.server.node).join(', ');
   const isFlooded = server.mode === 'vmac_invisible' && flow.forwardedTo === null;
   const mac = flow.forwardedTo ?? flow.toMac ?? '';
-  const owners = servers.filter((one) => (isFlooded ? one.hasAddress : one.mac === mac));
+  const owners = servers.filter((one) =>
+    isFlooded ? one.hasAddress : [one.mac, one.tunnelMac].includes(mac),
+  );
   const missing = owners.filter((one) => !sightings.some((seen) => seen.server === one));
   const mayBeUntraced = untraced.length > 0 && (isFlooded || owners.length === 0);
   const wouldHaveSeen = (one: ServerTrace): boolean =>

@@ -2,6 +2,7 @@
 import type { Fabric } from '../agent/network/fabric.ts';
 import { virtualAddrsOf } from '../config/conflicts.ts';
 import type { ModuleConfig, VipInterface } from '../config/model.ts';
+import { isTunnelled } from '../config/tunnel.ts';
 import { nearest } from '../config/reach.ts';
 import {
   type Capture,
@@ -58,6 +59,7 @@ export class Tracer {
       mode: isFarm && iface.virtualInterface ? iface.virtualInterface.type : 'single',
       device,
       mac,
+      ...(isTunnelled(config, iface) && { tunnelMac: this.#fabric.tunnel.mac }),
       addrs: own.map((one) => one.addr),
       hasAddress: before.hasAddress || after.hasAddress,
       hasMoved: before.hasAddress !== after.hasAddress,

@@ -17,6 +17,7 @@ import {
   removeDevice,
   type TunnelConfig,
   type TunnelKey,
+  tunnelMac,
   type TunnelPath,
   type TunnelPrograms,
 } from '../../native/tunnel.ts';
@@ -59,6 +60,10 @@ export class Tunnel {
 
   get name(): string {
     return `holdfast-v${this.port}`;
+  }
+
+  get mac(): string {
+    return tunnelMac(this.#ports.me);
   }
 
   echoed(remote: string): Echoes {

@@ -52,6 +52,8 @@ process.on('message', (order: EndOrder) => {
   if (order.verb === 'start') start(order);
   if (order.verb === 'stop') agent?.card.removePart('web');
   const mended = agent?.tunnel.update();
-  process.send?.({ mended, failure: agent?.tunnel.failure, key: agent?.tunnel.key });
+  const answer = { mended, failure: agent?.tunnel.failure, key: agent?.tunnel.key };
+  // By then, the sockets are bound.
+  setImmediate(() => process.send?.(answer));
 });
 process.on('disconnect', () => process.exit());
