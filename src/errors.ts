@@ -29,6 +29,7 @@ import { refusalErrors } from './errors/refusal.ts';
 import { rehearsalErrors } from './errors/rehearsal.ts';
 import { pathErrors } from './errors/path.ts';
 import { riskErrors } from './errors/risk.ts';
+import { routeErrors } from './errors/route.ts';
 import { rollingErrors } from './errors/rolling.ts';
 import { packageErrors } from './errors/package.ts';
 import { setupErrors } from './errors/setup.ts';
@@ -83,6 +84,7 @@ export const errorRegistry = {
   ...riskErrors,
   ...pathErrors,
   ...rollingErrors,
+  ...routeErrors,
   ...setupErrors,
   ...packageErrors,
   ...serverErrors,

@@ -175,12 +175,12 @@ class Link : public Napi::ObjectWrap<Link> {
     return list;
   }
 
-  /** addAddress(device, addr, prefix) */
+  /** addAddress(device, addr, prefix, isRouted) */
   Napi::Value add_address(const Napi::CallbackInfo& info) {
     const auto address = address_in(info, 1);
     if (!address) return info.Env().Undefined();
     const auto prefix = static_cast<uint8_t>(info[2].As<Napi::Number>().Uint32Value());
-    check(info.Env(), engine_.add_address(text_of(info[0]), *address, prefix));
+    check(info.Env(), engine_.add_address(text_of(info[0]), *address, prefix, info[3].ToBoolean()));
     return info.Env().Undefined();
   }
 

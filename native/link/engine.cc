@@ -112,7 +112,7 @@ Result<std::vector<DeviceAddress>> Engine::addresses() {
 }
 
 Result<int> Engine::change_address(const std::string& device, const Address& address,
-                                   uint8_t prefix, bool add) {
+                                   uint8_t prefix, bool add, const Address& peer) {
   Message<ifaddrmsg> message(add ? RTM_NEWADDR : RTM_DELADDR, add ? NLM_F_CREATE | NLM_F_EXCL : 0);
   const Result<int> index = route_.index_of(device);
   const char* call = add ? "RTM_NEWADDR" : "RTM_DELADDR";
@@ -121,7 +121,7 @@ Result<int> Engine::change_address(const std::string& device, const Address& add
   message.body().ifa_prefixlen = prefix;
   message.body().ifa_index = static_cast<uint32_t>(index.value);
   message.attribute(IFA_LOCAL, address.bytes.data(), address.size());
-  message.attribute(IFA_ADDRESS, address.bytes.data(), address.size());
+  message.attribute(IFA_ADDRESS, peer.bytes.data(), peer.size());
   if (add) {
     // Duplicate address detection would delay a taken-over address by a second or more. A prefix
     // route is not needed, because the device's own address already has one.
@@ -139,14 +139,27 @@ Result<int> Engine::change_address(const std::string& device, const Address& add
   return route_.request(message.header(), call);
 }
 
-Result<int> Engine::add_address(const std::string& device, const Address& address, uint8_t prefix) {
-  const Result<int> result = change_address(device, address, prefix, true);
+// A routing daemon derives the route of an address from its peer, if it has one. FRR would
+// otherwise confuse the address on the card with the offer on holdfast0. The peers are from the
+// loopback and discard prefixes. IPv4 needs distinct ones, or it makes the addresses secondary.
+static Address dummy_peer(Address address) {
+  if (address.family == AF_INET6) address.bytes = {};
+  address.bytes[0] = address.family == AF_INET6 ? 0x01 : 127;
+  return address;
+}
+
+Result<int> Engine::add_address(const std::string& device, const Address& address, uint8_t prefix,
+                                bool routed) {
+  const Result<int> result =
+      change_address(device, address, prefix, true, routed ? dummy_peer(address) : address);
   return result.error == EEXIST ? Result<int>::success(0) : result;
 }
 
 Result<int> Engine::remove_address(const std::string& device, const Address& address,
                                    uint8_t prefix) {
-  const Result<int> result = change_address(device, address, prefix, false);
+  Result<int> result = change_address(device, address, prefix, false, address);
+  if (result.error == EADDRNOTAVAIL)
+    result = change_address(device, address, prefix, false, dummy_peer(address));
   const bool gone = result.error == EADDRNOTAVAIL || result.error == ENODEV;
   return gone ? Result<int>::success(0) : result;
 }

@@ -39,9 +39,10 @@ class Engine {
 
   /**
    * Adds an address without a prefix route, and for IPv6 without duplicate address detection.
-   * Succeeds if the address is already there.
+   * Succeeds if the address is already there. A `routed` one is hidden from routing daemons.
    */
-  Result<int> add_address(const std::string& device, const Address& address, uint8_t prefix);
+  Result<int> add_address(const std::string& device, const Address& address, uint8_t prefix,
+                          bool routed = false);
   /** Removes an address. Succeeds if the address or the device does not exist. */
   Result<int> remove_address(const std::string& device, const Address& address, uint8_t prefix);
 
@@ -65,7 +66,7 @@ class Engine {
 
  private:
   Result<int> change_address(const std::string& device, const Address& address, uint8_t prefix,
-                             bool add);
+                             bool add, const Address& peer);
   Result<int> change_fdb(int index, const Mac& mac, bool add);
 
   Netlink route_{NETLINK_ROUTE};

@@ -19,6 +19,8 @@ export interface AutomaticIntake {
   onMessage(from: number, message: Message): void;
   /** Handles that the kernel's lease of the virtual IP is renewed again, or has expired. */
   onLease(held: boolean): void;
+  /** Handles whether the other server is better for want of a BGP session on this one. */
+  onUnrouted?(on: boolean): void;
 }
 
 /** An installed module on this node, whatever its mode. */

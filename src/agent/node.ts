@@ -46,6 +46,7 @@ import { PathProbes } from './path/service.ts';
 import { Providers } from './provider/service.ts';
 import { protectionPorts } from './protection/ports.ts';
 import { ProtectionService } from './protection/service.ts';
+import { RouteWatch } from './route/service.ts';
 import { Runners } from './runners.ts';
 
 type Review = (module: string, inspection: Inspection) => Promise<Inspection>;
@@ -70,6 +71,7 @@ export class HostNode implements Agent {
   readonly #installer: Installer;
   readonly #providers: Providers;
   readonly #probes: PathProbes;
+  readonly #routes: RouteWatch;
   readonly #offers: Offers;
   #review: Review = async (_, inspection) => inspection;
   readonly #startedWallMs = Date.now();
@@ -80,9 +82,11 @@ export class HostNode implements Agent {
     const modules = (this.#table = new ModuleTable(parts.name));
     const context = (this.#context = nodeContext(parts, modules, () => this.cluster().config));
     const clusterOf = (module: string): ClusterConfig => this.#configured.clusterOf(module);
+    this.#routes = new RouteWatch({ ...context, offered: (name) => this.#offers.offered(name) });
     const exchange = (this.#exchange = new Exchange({
       ...context,
       clusterOf,
+      isUnrouted: (config) => this.#routes.startsBarred(config),
       onBind: (lan, errno) => this.#lifecycle.starts.onBind(lan, errno),
       numbers: () => numbersOf(modules, parts.me),
     }));
@@ -175,6 +179,7 @@ export class HostNode implements Agent {
     this.#installer.findUpdates();
     this.observation.start();
     this.#probes.start();
+    this.#routes.start();
     this.protection.start();
   }
 

@@ -16,6 +16,7 @@ const groups: readonly (readonly [string, readonly string[]])[] = [
       'watch',
       'unwatch',
       'witness',
+      'route',
     ],
   ],
   [

@@ -14,6 +14,7 @@ import { drillCommand } from './commands/drill.ts';
 import { evacuateCommand } from './commands/evacuate.ts';
 import { offlineCommand } from './commands/offline.ts';
 import { doctorCommand, doctorFailure } from './commands/doctor.ts';
+import { routeCommand } from './commands/route.ts';
 import { traceCommand } from './commands/trace.ts';
 import { farmCommands } from './commands/farm.ts';
 import { floatCommands } from './commands/float.ts';
@@ -67,6 +68,7 @@ export async function buildProgram(run: Run, withLab: boolean, asJson = false): 
   filesCommand(program, run);
   doctorCommand(program, run);
   traceCommand(program, run);
+  routeCommand(program, run);
   watchCommands(program, run);
   protectCommands(program, run);
   syncCommands(program, run);

@@ -271,7 +271,7 @@ export const refusalErrors = {
   },
   'HF-MIRROR-190': {
     sentence: 'this server is cut off from clients: it has {reason}',
-    hint: 'Check the cable, the network card and the switch. The other server takes over by itself if it has more links, is up to date and reaches the arbiter, unless failover is off or the module is in maintenance.',
+    hint: 'Check the cable, the network card and the switch, or the BGP session. The other server takes over by itself if it has more links, is up to date and reaches the arbiter, unless failover is off or the module is in maintenance.',
     http: 409,
   },
   'HF-MIRROR-191': {

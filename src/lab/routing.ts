@@ -105,7 +105,8 @@ export class LabRouting {
       addr: gatewayOf(host, family, lan),
       as: routerAs,
     }));
-    const lines = edit(daemonConfig(daemon, { localAs: serverAs, neighbours, bfdIntervalMs }));
+    const peering = { localAs: serverAs, neighbours, routerId: host.address(), bfdIntervalMs };
+    const lines = edit(daemonConfig(daemon, peering));
     const script = `install -d -o $1 -g $1 /run/$1; mount -t tmpfs -o mode=755 lab /etc/$1`;
     await host.exec(['sh', '-ec', script, 'sh', daemon]);
     if (daemon === 'bird') {

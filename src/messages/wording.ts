@@ -87,6 +87,7 @@ const phrases = {
   takesNoPart: 'this server takes no part: {reason}',
   serverWaits: 'this server is {reason}',
   noLink: 'no link on {devices}',
+  noSession: 'no steady BGP session',
   deadPort: 'a dead switch port on {devices}',
   lacksLink: 'it has {reason}',
   copyBroken: 'its copy has failed',

@@ -68,7 +68,7 @@ export interface Link {
   devices(): readonly LinkDevice[];
   addresses(): readonly LinkAddress[];
   /** Adds an address (IPv6 without duplicate address detection). Does nothing if it already exists. */
-  addAddress(device: string, addr: string, prefix: number): void;
+  addAddress(device: string, addr: string, prefix: number, isRouted?: boolean): void;
   /** Removes an address. Does nothing if it does not exist. */
   removeAddress(device: string, addr: string, prefix: number): void;
   /**
@@ -218,10 +218,11 @@ class NetlinkLink implements Link {
     });
   }
 
-  addAddress(device: string, addr: string, prefix: number): void {
+  /** @param isRouted gives it a dummy peer, so that routing daemons see only its offer */
+  addAddress(device: string, addr: string, prefix: number, isRouted = false): void {
     checkAddress(addr, prefix);
     this.call(`to add ${addr}/${prefix} to ${device}`, () =>
-      this.native.addAddress(device, addr, prefix),
+      this.native.addAddress(device, addr, prefix, isRouted),
     );
   }
 

@@ -82,9 +82,10 @@ export const ordersOf = ({ draining, powers }: Orders): Orders => ({ draining, p
 
 /**
  * Why a farm must not accept clients here: the other servers take this one for dead, no client can
- * reach it, another server has different rules, or it is unfit for floating addresses.
+ * reach it, it lacks a BGP session,
+ * another server has different rules, or it is unfit for floating addresses.
  */
-export type FarmBar = 'stranded' | 'link' | 'rules' | 'unfit';
+export type FarmBar = 'stranded' | 'link' | 'route' | 'rules' | 'unfit';
 
 export class Farm {
   readonly rules: readonly BalancingRule[];
@@ -186,6 +187,7 @@ export class Farm {
     return [
       devices === '' ? null : new HoldfastError('HF-AGENT-028', { module, devices }),
       portError(module, this.portFaults),
+      this.yieldsRoute ? new HoldfastError('HF-ROUTE-010', { module }) : null,
       this.#balancing.error,
       isLeftOut ? new HoldfastError('HF-AGENT-031', { module }) : null,
     ].flatMap((error) => (error === null ? [] : reasonOfError(error)));
@@ -209,6 +211,10 @@ export class Farm {
   /** True while this server leaves its clients to others because of a dead switch port. */
   protected get yieldsPort(): boolean {
     return this.#bars.has('link') && this.#deadPorts.length > 0;
+  }
+
+  protected get yieldsRoute(): boolean {
+    return this.#bars.has('route');
   }
 
   protected onPortFaults(): void {}

@@ -243,7 +243,8 @@ export class FloatFarm extends Farm {
   /** The readiness of the module once its own start is complete. */
   get readiness(): Readiness {
     const { ready, settled, role } = this.state;
-    if (this.#isFaulty || this.yieldsPort || role === 'excluded') return 'NotReady';
+    if (this.#isFaulty || this.yieldsPort || this.yieldsRoute || role === 'excluded')
+      return 'NotReady';
     return ready && settled ? 'Ready' : 'Transient';
   }
 

@@ -6,6 +6,7 @@
 import { isIPv4 } from 'node:net';
 import { isNear, networkOf } from '../../config/reach.ts';
 import { type Link, type LinkRoute, mainTable } from '../../native/link.ts';
+import type { Arrival } from '../../config/model.ts';
 import { messageOf } from '../../errors.ts';
 
 export interface PlacedAddress {
@@ -40,7 +41,7 @@ export class CardPlace {
   readonly #cards: readonly string[];
   readonly #addrs: readonly PlacedAddress[];
   readonly #table: number;
-  readonly #announces: boolean;
+  readonly #arrival: Arrival;
   #routes: readonly Target[];
   #seen = { text: '', sinceMs: 0 };
   /** Why the kernel refused a route last time; empty if it accepted all of them. */
@@ -52,9 +53,9 @@ export class CardPlace {
     cards: readonly string[],
     addrs: readonly PlacedAddress[],
     table: number,
-    announces = true,
+    arrival: Arrival = 'arp',
   ) {
-    this.#announces = announces;
+    this.#arrival = arrival;
     this.#link = link;
     this.#cards = cards;
     this.#addrs = addrs;
@@ -88,7 +89,7 @@ export class CardPlace {
    */
   moveTo(card: string): string {
     // The addresses come first, because the kernel would otherwise ask for neighbours in the name of another one.
-    for (const { addr } of this.#addrs) this.#link.addAddress(card, addr, wholePrefix(addr));
+    for (const { addr } of this.#addrs) this.#add(card, addr);
     // A gateway that could not be found while this card had no link must not count as unreachable.
     this.#link.forgetUnresolved(card);
     this.#setRoutes(card, 'replace');
@@ -100,6 +101,10 @@ export class CardPlace {
       this.#link.forgetUnresolved(other);
     }
     return this.#wrong;
+  }
+
+  #add(card: string, addr: string): void {
+    this.#link.addAddress(card, addr, wholePrefix(addr), this.#arrival === 'route');
   }
 
   /** Sets all routes that the kernel accepts. Returns those that were missing or different. */
@@ -118,7 +123,7 @@ export class CardPlace {
   /** Tells the neighbours on which card the addresses are. */
   announce(card: string): void {
     const mac = this.#link.devices().find(({ name }) => name === card)?.mac;
-    if (mac === undefined || !this.#announces) return;
+    if (mac === undefined || this.#arrival !== 'arp') return;
     for (const { addr } of this.#addrs) this.#link.announce(card, addr, mac);
   }
 
@@ -131,7 +136,7 @@ export class CardPlace {
     const missing = this.#addrs.filter(
       ({ addr }) => !all.some((one) => one.device === card && one.addr === addr && isWhole(one)),
     );
-    for (const { addr } of missing) this.#link.addAddress(card, addr, wholePrefix(addr));
+    for (const { addr } of missing) this.#add(card, addr);
     const rules = this.#addrs.filter(({ addr }) => this.#link.changeRule(addr, this.#table, true));
     // A route that was refused may still lead to the previous card.
     const isRetry = this.#wrong !== '';

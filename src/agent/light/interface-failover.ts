@@ -183,7 +183,7 @@ export class MovingAddresses {
 
   #place(names: readonly string[]): CardPlace {
     const addrs = this.#iface.virtualInterface?.addrs ?? [];
-    return new CardPlace(this.#ports.link, names, addrs, this.#table, this.#usesArp);
+    return new CardPlace(this.#ports.link, names, addrs, this.#table, arrivalOf(this.#iface));
   }
 
   #open(): Running {

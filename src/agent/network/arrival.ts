@@ -22,13 +22,14 @@ export function isMovedByScript({ name, service, float }: ModuleConfig, paths: P
 export function arrivalTraits(
   { balancer }: ModuleConfig,
   iface: VipInterface | undefined,
-): Pick<PartVip, 'isUnannounced' | 'isHidden' | 'healthPort'> {
+): Pick<PartVip, 'isUnannounced' | 'isHidden' | 'isRouted' | 'healthPort'> {
   const arrival = iface?.arrival ?? 'arp';
   if (arrival === 'arp') return {};
   return {
     isUnannounced: true,
     // An answer would lead clients past the balancer or router. A provider's gateway may need one.
     isHidden: arrival !== 'provider',
+    ...(arrival === 'route' && { isRouted: true }),
     ...(arrival === 'balancer' && balancer && { healthPort: balancer.port }),
   };
 }

@@ -59,6 +59,8 @@ export interface PartVip {
   /** @see FilterVip.isHidden */
   readonly isHidden?: boolean;
   readonly isUnannounced?: boolean;
+  /** @see Link.addAddress */
+  readonly isRouted?: boolean;
   /** A TCP port at which each server answers for itself, whoever owns the sender's bucket. */
   readonly healthPort?: number;
 }
@@ -396,7 +398,7 @@ export class FarmDevice {
       ({ prefix }) => prefix !== wholePrefix(vip.addr),
     );
     for (const { addr, prefix } of others) link.removeAddress(this.name, addr, prefix);
-    link.addAddress(this.name, vip.addr, wholePrefix(vip.addr));
+    link.addAddress(this.name, vip.addr, wholePrefix(vip.addr), vip.isRouted);
   }
 
   #removeAddress(vip: PartVip): void {

@@ -55,6 +55,8 @@ export interface ExchangePorts extends Pick<SwitchPortParts, 'paths'> {
    */
   readonly modules: () => Iterable<readonly [string, Listener]>;
   readonly module: (module: string) => Listener | null;
+  /** @see RouteWatch.startsBarred */
+  readonly isUnrouted?: (config: ModuleConfig) => boolean;
   readonly numbers: () => ModuleNumbers;
   readonly record: (module: string | null, ...event: NewEvent) => void;
 }
@@ -193,6 +195,7 @@ export class Exchange {
     );
     // A farm that replaces one that was barred must not open it.
     farm.bar('stranded', this.#lostHeartbeats.isStranded);
+    farm.bar('route', this.#ports.isUnrouted?.(config) ?? false);
     return farm;
   }
 
@@ -467,8 +470,8 @@ export class Exchange {
     if (this.#ports.peerTable.callVersion(from) === null) return;
     // The notifier, the lists of connections and the verdict listen for these themselves.
     if (kind === 'alerts' || kind === 'connections' || kind === 'protection') return;
-    // So do the health gates of farms.
-    if (kind === 'health') return;
+    // So do the health gates of farms, and the watch of BGP sessions.
+    if (kind === 'health' || kind === 'routes') return;
     // So do the path probes, and the observation of files.
     if (kind === 'path' || kind === 'learned') return;
     if (kind === 'register' && this.registers.onMessage(from, inner)) return;

@@ -1,5 +1,5 @@
 /** Writes the lines with which BIRD or FRR announces the addresses that this server offers. */
-import { isIPv6 } from 'node:net';
+import { familyOf } from './session.ts';
 
 export const daemons = ['bird', 'frr'] as const;
 export type Daemon = (typeof daemons)[number];
@@ -8,15 +8,12 @@ export interface Peering {
   readonly localAs: number;
   /** Each session carries the address family of its neighbour. */
   readonly neighbours: readonly { readonly addr: string; readonly as: number }[];
-  /** By default, the daemon takes one of the server's IPv4 addresses. */
-  readonly routerId?: string | undefined;
+  readonly routerId: string;
   readonly bfdIntervalMs?: number | undefined;
 }
 
 export const configFiles = { bird: '/etc/bird/bird.conf', frr: '/etc/frr/frr.conf' } as const;
 export const bfdIntervalMsDefault = 100;
-
-const familyOf = (addr: string) => (isIPv6(addr) ? 6 : 4);
 
 /** The tables are separate, because Debian's configuration copies the main ones into the kernel. */
 function birdConfig({ localAs, neighbours, routerId, bfdIntervalMs }: Peering): string {
@@ -28,7 +25,8 @@ function birdConfig({ localAs, neighbours, routerId, bfdIntervalMs }: Peering): 
 `,
   );
   return `# Append this to ${configFiles.bird}, and run: birdc configure
-${routerId === undefined ? '' : `router id ${routerId};\n`}ipv4 table holdfast_v4;
+router id ${routerId};
+ipv4 table holdfast_v4;
 ipv6 table holdfast_v6;
 protocol direct holdfast_offers {
   interface "holdfast0";
@@ -51,6 +49,7 @@ template bgp holdfast_uplink {
 ${sessions.join('')}`;
 }
 
+/** The tag keeps all other routes of the daemon out of these sessions. */
 function frrConfig({ localAs, neighbours, routerId, bfdIntervalMs }: Peering): string {
   const intervalMs = bfdIntervalMs ?? bfdIntervalMsDefault;
   const sessions = neighbours.map(
@@ -83,7 +82,8 @@ bfd
  exit
 exit
 router bgp ${localAs}
-${routerId === undefined ? '' : ` bgp router-id ${routerId}\n`} no bgp default ipv4-unicast
+ bgp router-id ${routerId}
+ no bgp default ipv4-unicast
 ${sessions.join('')}exit
 `;
 }

@@ -17,8 +17,14 @@ export const allLinked: Links = { down: [], cutsStream: false, inMaintenance: fa
 
 export const hasOnlyDeadPorts = ({ down, dead }: Links): boolean => dead?.length === down.length;
 
+/** Stands in `down` for a missing BGP session. No device has a blank in its name. */
+export const bgpLink = 'BGP session';
+
+export const lacksOnlyBgp = ({ down }: Links): boolean => down.join() === bgpLink;
+
 export function noLink(links: Links): Why {
-  const devices = [...new Set(links.down)].join(', ');
+  if (lacksOnlyBgp(links)) return reason('noSession');
+  const devices = [...new Set(links.down)].filter((one) => one !== bgpLink).join(', ');
   return reason(hasOnlyDeadPorts(links) ? 'deadPort' : 'noLink', { devices });
 }
 

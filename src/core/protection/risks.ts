@@ -18,7 +18,7 @@ const topics = (...names: readonly AlertName[]): string[] =>
 const failures = [
   ...topics('stopped', 'failing', 'operator', 'start', 'config', 'ended', 'unfit', 'link'),
   ...topics('network', 'rules', 'lease', 'vip', 'local', 'engine', 'apart', 'peer', 'refused'),
-  ...topics('track', 'delivery'),
+  ...topics('track', 'delivery', 'bgpSession'),
 ];
 
 /** The topics of the alerts that already tell people about a risk, by its code. */

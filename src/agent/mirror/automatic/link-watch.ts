@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { whyNoDevice } from '../../../checkers/address.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
 import type { MirrorDriver } from '../../../core/mirror/driver.ts';
-import { allLinked, type Links } from '../../../core/mirror/messages.ts';
+import { allLinked, bgpLink, type Links } from '../../../core/mirror/messages.ts';
 import type { AutomaticPorts, MirrorAddress } from './ports.ts';
 import { linkless } from '../../network/interfaces.ts';
 import type { PortWatch } from '../../switch-port/faults.ts';
@@ -23,6 +23,7 @@ export class LinkWatch {
   readonly #unsubscribe: () => void;
   #timer: NodeJS.Timeout | undefined;
   #inMaintenance = false;
+  #isUnrouted = false;
   #vip: MirrorAddress | null = null;
   #switchPorts: PortWatch | undefined;
 
@@ -35,6 +36,12 @@ export class LinkWatch {
 
   maintain(on: boolean): void {
     this.#inMaintenance = on;
+    this.look();
+  }
+
+  setUnrouted(on: boolean): void {
+    if (on === this.#isUnrouted) return;
+    this.#isUnrouted = on;
     this.look();
   }
 
@@ -68,7 +75,7 @@ export class LinkWatch {
 
   #found(): Links {
     const { checks, config, loop, vip, streamAddr } = this.#ports;
-    const down = linkless(config(), vip()?.devices ?? []);
+    const down = linkless(config(), vip()?.devices ?? []).concat(this.#isUnrouted ? bgpLink : []);
     const { peer } = loop.state.config;
     const faults = (this.#switchPorts?.faults() ?? []).filter(
       ({ device, better }) => better.includes(peer) && !down.includes(device),

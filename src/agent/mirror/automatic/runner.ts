@@ -277,6 +277,10 @@ export class AutomaticMirror implements Hosted {
     this.#loop.take({ kind: 'lease', held });
   }
 
+  onUnrouted(on: boolean): void {
+    this.#links.setUnrouted(on);
+  }
+
   async command(verb: ModuleVerb): Promise<void> {
     if (verb === 'stop' || verb === 'forcestop') {
       this.#stops += 1;
