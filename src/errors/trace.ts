@@ -24,6 +24,10 @@ export const traceErrors = {
     sentence: 'its version of Holdfast is too old for a trace',
     hint: 'Update it, or run `tcpdump -pen host {addr}` there.',
   },
+  'HF-TRACE-009': {
+    sentence: '{addr} belongs to a proxy, so no packet for it comes to the servers',
+    hint: "`holdfast risk list {module}` probes the way through the proxy. For a single client, see the proxy's log.",
+  },
   'HF-TRACE-010': {
     sentence: '{node} answers {who} on {service}',
     hint: 'If users still see errors, look at what the application answers, and at its log.',

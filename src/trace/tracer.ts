@@ -1,4 +1,5 @@
 /** The part of one agent in `holdfast trace`: it finds the device, and lets a subprocess capture. */
+import { arrivalOf, interfaceOf } from '../config/arrival.ts';
 import type { Fabric } from '../agent/network/fabric.ts';
 import { virtualAddrsOf } from '../config/conflicts.ts';
 import type { ModuleConfig, VipInterface } from '../config/model.ts';
@@ -44,7 +45,8 @@ export class Tracer {
     const virtual = this.#agent.configs().flatMap(virtualAddrsOf);
     const own = this.#fabric.link.addresses().filter((one) => !virtual.includes(one.addr));
     const onDevice = own.filter((one) => one.device === device);
-    const ownAddr = nearest(onDevice, addr)?.addr ?? null;
+    // Nobody need answer ARP for an address that arrives in another way, so it is not asked for.
+    const ownAddr = arrivalOf(iface) === 'arp' ? (nearest(onDevice, addr)?.addr ?? null) : null;
     const pinDir = before.hook === null ? null : this.#pinDir;
     const order = { ...request, device, mac, pinDir, ownAddr, askedWallMs };
     const captured = up ? await this.#capture(order) : null;
@@ -72,9 +74,8 @@ export class Tracer {
   #find(addr: string): { config: ModuleConfig; iface: VipInterface } {
     const configs = this.#agent.configs();
     for (const config of configs) {
-      const iface = config.vip?.interfaces.find(({ virtualInterface }) =>
-        virtualInterface?.addrs.some((one) => one.addr === addr),
-      );
+      const iface = interfaceOf(config, addr);
+      if (iface?.proxied) throw new HoldfastError('HF-TRACE-009', { addr, module: config.name });
       if (iface !== undefined) return { config, iface };
     }
     const known = configs.flatMap(virtualAddrsOf).join(', ') || 'none';

@@ -43,8 +43,7 @@ export function arrivalDevice(
   iface: VipInterface,
 ): string | null {
   const [addr = ''] = clientAddrsOf(iface);
-  // Offers to a routing daemon are on holdfast0, where no client arrives.
-  const own = link.addresses().filter(({ device }) => device !== 'lo' && device !== 'holdfast0');
+  const own = link.addresses().filter(({ device }) => device !== 'lo');
   const known = own.find((one) => one.addr === addr) ?? nearest(own, addr);
   if (known !== null) return known.device;
   const routes = link

@@ -67,7 +67,10 @@ describe('addresses that do not arrive by ARP', { skip, timeout: 600_000 }, () =
       host.writeFile('/run/nginx.conf', nginx);
       await host.exec(['nginx', '-e', '/run/nginx.log', '-c', '/run/nginx.conf']);
     }
-    cluster = await LabCluster.start(lab, { heartbeatMs: 200 }, ['s1', 's2']);
+    cluster = await LabCluster.start(lab, { heartbeatMs: 200, lostCount: 8, leaseMs: 1200 }, [
+      's1',
+      's2',
+    ]);
     await addWitness(cluster, other);
   });
   after(() => lab?.down());
