@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import type { AgentClient } from '../../src/client/client.ts';
 import type { ModuleStatus } from '../../src/contract/agent.ts';
 import { setMacros } from '../../src/lab/cluster.ts';
 import type { Host } from '../../src/lab/host.ts';
@@ -18,7 +19,7 @@ import { vmFolder } from './qemu.ts';
 export const pulseMs = 200;
 
 /** These two functions make all changes of timeouts that emulation requires. */
-const slowCluster = (xml: string): string =>
+export const slowCluster = (xml: string): string =>
   xml.replace(/<lans[^>]*>/, `<lans pulse="${pulseMs}ms" slost_count="10" agent_deadline="2m">`);
 export const slowModule = (xml: string): string =>
   xml
@@ -32,6 +33,20 @@ const saved = join(vmFolder, 'cluster');
 const stamp = join(saved, 'made');
 const origin = (): string =>
   [packageFile, join(vmFolder, 'image/disk')].map((file) => statSync(file).mtimeMs).join();
+
+/** Makes a host the arbiter of the cluster whose agent answers at this address. */
+export async function addWitness(
+  witness: Host,
+  agent: AgentClient,
+  address: string,
+): Promise<void> {
+  const { token } = await agent.issueToken();
+  const words = ['join', address, '--token', token, '--name', 'w1', '--state', witnessState];
+  await witness.exec([builtFile('holdfast-witness'), ...words], { timeoutMs: limitMs });
+  await startWitness(witness);
+  const arbiter = `<arbiter type="witness" name="w1" addr="${witness.address()}"/>`;
+  await agent.applyClusterXml((await agent.clusterXml()).replace('</lans>', `</lans>${arbiter}`));
+}
 
 export interface Roles {
   readonly primary: Guest;
@@ -95,27 +110,8 @@ export class GuestCluster {
     const line = /holdfast cluster join \S+ --token \S+/.exec(said);
     assert.ok(line !== null, said);
     await second.sh(`${line[0]} --node s2`);
-    await this.#addWitness();
+    await addWitness(this.#witness, first.agent, first.host.address());
     await this.#save();
-  }
-
-  async #addWitness(): Promise<void> {
-    const [{ agent, host }] = this.guests;
-    const { token } = await agent.issueToken();
-    const words = [
-      'join',
-      host.address(),
-      '--token',
-      token,
-      '--name',
-      'w1',
-      '--state',
-      witnessState,
-    ];
-    await this.#witness.exec([builtFile('holdfast-witness'), ...words], { timeoutMs: limitMs });
-    await startWitness(this.#witness);
-    const arbiter = `<arbiter type="witness" name="w1" addr="${this.#witness.address()}"/>`;
-    await agent.applyClusterXml((await agent.clusterXml()).replace('</lans>', `</lans>${arbiter}`));
   }
 
   async #save(): Promise<void> {

@@ -15,7 +15,7 @@ import { type AgentClient, connectAgent } from '../../src/client/client.ts';
 import type { Host, HostProcess } from '../../src/lab/host.ts';
 import { clientRange } from '../../src/lab/plan.ts';
 import { eventually } from '../support/lab/support.ts';
-import { machine, qemu, vmFolder } from './qemu.ts';
+import { amd64, machine } from './qemu.ts';
 import { Pace } from '../../src/system/pace.ts';
 
 /** The limit of every wait. Times mean nothing under emulation, so it only ends a test that hangs. */
@@ -63,6 +63,8 @@ export class Guest {
   readonly agent: AgentClient;
   /** A socket of this machine that leads to one in the guest, by default the agent's. */
   readonly socket: string;
+  /** What the next boot runs on. */
+  platform = amd64;
   readonly #target: string;
   readonly #folder: string;
   /** The servers of the disks, and qemu. */
@@ -88,7 +90,7 @@ export class Guest {
     mkdirSync(this.#folder);
     await this.host.exec(['sh', '-ec', cabling]);
     if (saved === undefined) {
-      execFileSync('cp', [join(vmFolder, 'image/disk'), this.#path('system')]);
+      execFileSync('cp', [join(this.platform.image, 'disk'), this.#path('system')]);
       for (const disk of disks.slice(1)) {
         execFileSync('truncate', ['-s', '2G', this.#path(disk)]);
         execFileSync(`mkfs.${this.fileSystem}`, ['-q', this.#path(disk)]);
@@ -125,13 +127,14 @@ export class Guest {
   }
 
   async boot(): Promise<void> {
-    const image = (name: string): string => join(vmFolder, 'image', name);
+    const image = (name: string): string => join(this.platform.boot, name);
     // Under emulation, the agent can take longer to start than the 90 s that systemd allows.
     const systemd = `systemd.hostname=${this.name} systemd.default_timeout_start_sec=${limitMs}ms`;
     const options = machine(
       image('kernel'),
       image('initrd'),
       `root=/dev/vda rootfstype=ext4 rw net.ifnames=0 ${systemd}`,
+      this.platform,
     );
     for (const disk of disks) {
       options.push('-drive', `if=virtio,format=raw,file=nbd:unix:${await this.#serveDisk(disk)}`);
@@ -146,7 +149,7 @@ export class Guest {
       '-monitor',
       `unix:${this.#path('monitor')},server,nowait`,
     );
-    this.#processes.push(await this.#start([qemu, ...options]));
+    this.#processes.push(await this.#start(options));
     await this.logIn();
   }
 
@@ -180,7 +183,7 @@ export class Guest {
       'KexAlgorithms=curve25519-sha256',
     ];
     return [
-      ...['ssh', '-F', 'none', '-i', join(vmFolder, 'image/key'), '-S', this.#path('ssh')],
+      ...['ssh', '-F', 'none', '-i', join(this.platform.image, 'key'), '-S', this.#path('ssh')],
       ...[...settings.map((setting) => `-o${setting}`), ...options, `root@${control.guest}`],
     ];
   }

@@ -3,12 +3,17 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { packageRoot } from '../../src/system/version.ts';
 import type { GuestCluster } from './cluster.ts';
-import { Writer } from './writer.ts';
+import { type Store, Writer } from './writer.ts';
 
-const unit = `[Service]
+export const unit = `[Service]
 WorkingDirectory=/srv/data
 ExecStart=/usr/lib/holdfast/current/bin/node /opt/ledger.mjs
 `;
+
+export function ledgerAt(vip: string): Store {
+  const curl = `curl -qsSf --noproxy '*' http://${vip}:8080/`;
+  return { write: `${curl}$n -X PUT -m 5`, read: curl };
+}
 
 /** Starts the module `ledger` with s1 as its primary, and a client that writes to it. */
 export async function startLedger(
@@ -29,8 +34,7 @@ export async function startLedger(
   await cluster.onBoth(({ agent }) => agent.command('ledger', 'start'));
   await cluster.guests[0].agent.prim('ledger', false);
   await cluster.inSync('ledger');
-  const curl = `curl -qsSf --noproxy '*' http://${vip}:8080/`;
-  return Writer.start(cluster, { write: `${curl}$n -X PUT -m 5`, read: curl });
+  return Writer.start(cluster, ledgerAt(vip));
 }
 
 export async function assertEqualCopies(cluster: GuestCluster): Promise<void> {

@@ -12,7 +12,7 @@ import { collect } from '../../src/lab/tool.ts';
 import { hooks } from '../../src/native/observer.ts';
 import { packageRoot } from '../../src/system/version.ts';
 import { compileBpf } from './compile.ts';
-import { machine, qemu, vmFolder } from './qemu.ts';
+import { machine, vmFolder } from './qemu.ts';
 
 const built = join(packageRoot, 'build/Release');
 const objects = readdirSync(built).filter((name) => name.endsWith('.bpf.o'));
@@ -80,7 +80,7 @@ describe("the verifiers of Debian's kernels", { concurrency: true }, () => {
   for (const series of ['6.1', '6.12']) {
     test(`Linux ${series} accepts all programs, and refuses a planted one`, async () => {
       // The kernel panics when its first process ends, and that ends qemu.
-      const options = machine(
+      const [qemu = '', ...options] = machine(
         join(vmFolder, 'kernels', series),
         join(folder, 'initrd'),
         `panic=-1 series=${series}`,

@@ -10,18 +10,20 @@ export interface Store {
   readonly read: string;
 }
 
+type Clients = Pick<GuestCluster, 'client' | 'until' | 'ask'>;
+
 export class Writer {
   readonly acknowledged: string[] = [];
-  readonly #cluster: GuestCluster;
+  readonly #cluster: Clients;
   readonly #store: Store;
 
-  private constructor(cluster: GuestCluster, store: Store) {
+  private constructor(cluster: Clients, store: Store) {
     this.#cluster = cluster;
     this.#store = store;
   }
 
   /** The client writes until the lab ends. */
-  static async start(cluster: GuestCluster, store: Store): Promise<Writer> {
+  static async start(cluster: Clients, store: Store): Promise<Writer> {
     const writer = new Writer(cluster, store);
     const loop = `while n=$((n + 1)); do ${store.write} >/dev/null 2>&1 && echo $n; sleep 0.4; done`;
     const { child } = await cluster.client.spawn(['sh', '-c', loop]);
