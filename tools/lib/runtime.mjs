@@ -1,6 +1,6 @@
 /** Provides the Node.js of a package, and the addons that must be compiled for it. The engines fit every version. */
 import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync } from 'node:fs';
+import { cpSync, existsSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { compilerVariables, emulator, ownArch, sysroot } from './architecture.mjs';
 import { addons, filesBelow } from './build.mjs';
@@ -61,9 +61,11 @@ function pinnedNode() {
  */
 function debianNode() {
   const recipes = ['runtime.mjs', 'sysroot.mjs'].map((file) => join(root, 'tools/lib', file));
-  const folder = kept('node-arm64', recipes, (to) =>
-    unpackSysroot(to, 'trixie', ['nodejs', 'libnode-dev', 'libpcap0.8t64']),
-  );
+  const folder = kept('node-arm64', recipes, (to) => {
+    unpackSysroot(to, 'trixie', ['nodejs', 'libnode-dev', 'libpcap0.8t64']);
+    for (const name of ['uv', 'uv.h'])
+      symlinkSync(`../${name}`, join(to, 'usr/include/node', name));
+  });
   const node = identify(join(folder, 'usr/bin/node'), 'arm64', emulator(folder));
   const license = join(folder, 'usr/share/doc/nodejs/copyright');
   return { ...node, libraries: [], license, depends: `libnode${node.abi} (>= ${node.version})` };
