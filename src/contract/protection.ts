@@ -78,6 +78,8 @@ export interface Inspection {
   readonly wallMs: number;
   readonly findings: readonly RiskFinding[];
   readonly traits: readonly Trait[];
+  /** The server's architecture, if the module replicates files. */
+  readonly architecture?: string | undefined;
   /** On the primary of a mirror: the data that its units use. */
   readonly use?: DataUse | undefined;
   /** What the server needs of the others, and what it has. */

@@ -101,4 +101,14 @@ export const syncErrors = {
     sentence: '{path} is not changed on {target}, because another module serves with it there',
     hint: 'If the change suits that module too, run `holdfast sync {module} --overwrite`.',
   },
+  'HF-RISK-150': {
+    sentence:
+      '{one} is an {value} server and {other} an {otherValue} server, and some applications misread data that was written on another architecture',
+    hint: 'Use servers of one architecture, or accept this risk if the manual of the application says that its files are portable. Those of PostgreSQL are not.',
+  },
+  'HF-RISK-151': {
+    sentence:
+      'the program {path} is not changed on {target}, whose architecture differs from that of {source}',
+    hint: 'Install the right build on each server, and leave it out with `holdfast protect {module} --ignore {word}`. If it is not run there, `holdfast sync {module} --copy {word}` copies it.',
+  },
 } as const;

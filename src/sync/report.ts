@@ -19,6 +19,7 @@ const codes = {
   otherKind: 'HF-RISK-115',
   madeForServer: 'HF-RISK-117',
   inUse: 'HF-RISK-118',
+  otherArchitecture: 'HF-RISK-151',
 } as const satisfies Record<HeldFile['cause'], string>;
 
 export const whyHeld = (subject: Subject, { path, cause, name = '' }: HeldFile): HoldfastError =>

@@ -37,8 +37,7 @@ describe('a mirror of an amd64 and an arm64 server', () => {
   let server: DebianServer;
   let guest: Guest;
   let writer: Writer;
-  const serverAgent = (): AgentClient =>
-    connectAgent({ socketPath: server.path('/run/holdfast/agent.sock') });
+  const serverAgent = (): AgentClient => connectAgent({ socketPath: server.agentSocket });
 
   before(async () => {
     lab = await Lab.up({ hosts: ['s1', 's2', 'w1'], lans: 2, clientAddresses: 2, xdpPass: false });
@@ -108,6 +107,12 @@ describe('a mirror of an amd64 and an arm64 server', () => {
     await serverAgent().prim('ledger', false);
     await assertEqualCopies(serverAgent(), guest.agent);
   });
+
+  test('the verdict names the two architectures', () =>
+    until('the risk', async () => {
+      const { protection } = await serverAgent().module('ledger');
+      return protection?.risks.some(({ id }) => id === 'HF-RISK-150') === true;
+    }));
 
   test('after a power cut, it serves every acknowledged write', async (t) => {
     const client = lab.host('clients');

@@ -59,6 +59,7 @@ const inspection = z.object({
     .array(z.object({ word: z.enum(['needs', 'has']), kind: text, names: z.array(text) }))
     .optional(),
   scope: text.optional(),
+  architecture: text.optional(),
   packages: z.array(text).optional(),
   isPartial: flag.optional(),
   use: dataUse.optional(),

@@ -14,6 +14,8 @@ export type Baseline = z.infer<typeof Baseline>;
 export interface FoundEntry extends Entry, Mentions {
   /** `needed`: it merely has to exist. `compiled`: each server may have made it from its source. */
   readonly role?: 'needed' | 'compiled' | undefined;
+  /** True for a compiled program or library. */
+  readonly isProgram?: boolean | undefined;
 }
 
 export interface Side {
@@ -21,6 +23,7 @@ export interface Side {
   /** Paths that are left alone, such as the files that only their packages change. */
   readonly excluded: readonly string[];
   readonly baseline: Baseline;
+  readonly architecture?: string | undefined;
   /** The files of other modules that serve there. No rehearsal tries a change with those. */
   readonly inUse?: readonly string[] | undefined;
 }
@@ -47,6 +50,7 @@ export interface HeldFile {
     | 'namesServer'
     | 'madeForServer'
     | 'otherKind'
+    | 'otherArchitecture'
     | 'inUse';
   /** The name or the address that it contains. */
   readonly name?: string | undefined;
@@ -111,6 +115,9 @@ function outcomeAt(path: string, source: Side, target: Side, choices: Choices): 
   if (ours?.role === 'needed' && theirs !== undefined) return 'skipped';
   if (fingerprintOf(ours) === fingerprintOf(theirs)) return 'equal';
   if (differInKind(ours, theirs)) return 'otherKind';
+  const isMixed = (source.architecture ?? target.architecture) !== target.architecture;
+  if (isMixed && (ours?.isProgram || theirs?.isProgram) && !isWithin(path, choices.copy ?? []))
+    return 'otherArchitecture';
   if (ours?.role === 'compiled') return !theirs || wasEdited(source, path) ? 'copy' : 'equal';
   if (ours === undefined && theirs?.kind === 'directory') return 'skipped';
   // A file that was agreed on may be deleted, whatever names it contains.

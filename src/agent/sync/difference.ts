@@ -3,6 +3,7 @@ import { realpathSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { SyncChange } from '../../contract/sync.ts';
 import { type ErrorRecord, HoldfastError } from '../../errors.ts';
+import { architecture } from '../../system/architecture.ts';
 import { leadsTo, orNull } from '../inspection/places.ts';
 import { AccountDatabase, type AccountPlan, planAccounts, type Renumbering } from './accounts.ts';
 import { Candidate } from './candidate.ts';
@@ -141,7 +142,7 @@ export async function findDifference(order: DifferenceOrder): Promise<Difference
   const choices = { ...order.choices, ...(isFirst && { overwrite: true }) };
   const { changes, held, equivalent, agreed } = compare(
     source,
-    { ...target, inUse: order.inUse },
+    { ...target, architecture, inUse: order.inUse },
     choices,
   );
   const { additions, renumberings, obstacles, ...settled } = await settleAccounts(

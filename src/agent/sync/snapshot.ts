@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { KeptEqual } from '../../contract/observation.ts';
 import type { Stock } from '../../contract/protection.ts';
+import { architecture } from '../../system/architecture.ts';
 import { execute } from '../../system/spawn.ts';
 import { residentsOf } from '../observation/logins.ts';
 import { Packages } from '../observation/packages.ts';
@@ -142,7 +143,7 @@ export async function takeSnapshot({ folder, scope, naming, isFirst }: SnapshotO
   const { packaged, names } = removePackaged(tree, [...tree.found.keys()]);
   const files = await describe(tree.found, accounts, naming, store.cache);
   const snapshot: Snapshot = {
-    ...{ files, ignored, naming },
+    ...{ files, ignored, naming, architecture },
     excluded: packaged,
     roots: [...tree.roots],
     baseline: store.baseline(),

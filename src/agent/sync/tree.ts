@@ -14,6 +14,8 @@ const entriesMax = 100_000;
 /** A larger file is not searched for names. */
 const searchedMax = 4 << 20;
 const linksMax = 40;
+/** Raise this when entries get another field, so that all files are read again. */
+const cacheVersion = 2;
 /** A file may change again within one tick of its clock. */
 const settledMs = 2000;
 const volatile = ['/dev', '/proc', '/sys', '/run'];
@@ -112,6 +114,12 @@ export class Tree {
   }
 }
 
+function isElf(fd: number): boolean {
+  const magic = Buffer.alloc(4);
+  fs.readSync(fd, magic);
+  return magic.toString('latin1') === '\x7fELF';
+}
+
 export interface Naming {
   readonly own: ServerNames;
   readonly other: ServerNames;
@@ -125,14 +133,17 @@ export async function describe(
   cache: string | null,
 ): Promise<Record<string, FoundEntry>> {
   const exchange = new NameExchange(naming.own, naming.other);
-  const context = sha256(JSON.stringify([naming, accounts.known.filter((one) => one.isLocal)]));
+  const local = accounts.known.filter((one) => one.isLocal);
+  const context = sha256(JSON.stringify([cacheVersion, naming, local]));
   const stored = cache === null ? '' : textOf(cache);
   const former = orNull(() => JSON.parse(stored) as Record<string, FoundEntry>) ?? {};
   const next: Record<string, FoundEntry> = {};
   const files: Record<string, FoundEntry> = {};
   const read = async (path: string, size: number): Promise<FoundEntry | null> => {
     const entry = await entryAt(path, accounts);
-    if (entry?.kind !== 'file' || size > searchedMax) return entry;
+    if (entry?.kind !== 'file') return entry;
+    if (withFile(path, plainFile, isElf)) return { ...entry, isProgram: true };
+    if (size > searchedMax) return entry;
     const content = withFile(path, plainFile, (fd) => fs.readFileSync(fd));
     if (sha256(content) !== entry.content) throw new HoldfastError('HF-SYNC-005', { path });
     return { ...entry, ...exchange.mentionsIn(content) };

@@ -67,6 +67,8 @@ export interface InspectionResult {
   readonly wallMs: number;
   readonly findings: readonly RiskFinding[];
   readonly traits: readonly Trait[];
+  /** The server's architecture, if the module replicates files. */
+  readonly architecture?: string | undefined;
   /** A server before 0.3.0 reports none. */
   readonly stocks?: readonly Stock[] | undefined;
   /** Files that differ between the servers only because each was made for its own server. */

@@ -29,6 +29,7 @@ export function judge(evidence: Evidence): Judgement {
     ...servers.flatMap(moveRisks),
     ...needRisks(servers),
     ...traitRisks(servers),
+    ...architectureRisks(servers),
     ...servers.flatMap((server) => conditionRisks(server, servers)),
     ...[...servers, ...idle].flatMap(faultRisks),
     ...arbiterRisks(evidence),
@@ -230,6 +231,22 @@ function packageRisks(servers: readonly ReportingServer[]): JudgedRisk[] {
 function haveOneScope(servers: readonly ReportingServer[]): boolean {
   const running = servers.filter((one) => !isStopped(one) && !one.isOutdated);
   return new Set(running.flatMap(({ inspection }) => inspection?.scope ?? [])).size <= 1;
+}
+
+/** A rehearsal does not settle this: an index in the wrong order opens well, and hides rows. */
+function architectureRisks(servers: readonly ReportingServer[]): JudgedRisk[] {
+  const [first, ...rest] = servers.flatMap(({ node, inspection }) =>
+    inspection?.architecture === undefined ? [] : { node, value: inspection.architecture },
+  );
+  const other = rest.find(({ value }) => value !== first?.value);
+  if (first === undefined || other === undefined) return [];
+  const values = {
+    one: first.node,
+    value: first.value,
+    other: other.node,
+    otherValue: other.value,
+  };
+  return [risk('HF-RISK-150', null, values, { isInspected: true })];
 }
 
 /** Returns one risk for each trait in which the servers differ, or that only some of them have. */

@@ -73,6 +73,21 @@ test('servers that have compared different lists are neither different nor prote
   assert.deepEqual(codesWith(server('b', 'new', ['key'], [])), ['HF-RISK-107']);
 });
 
+test('a mirror between architectures is at risk, and an older server is not compared', () => {
+  const isFound = (...architectures: readonly (string | undefined)[]): boolean => {
+    const reporting = architectures.map((architecture, at) => {
+      const { inspection, ...rest } = server(`s${at}`, 'new', []);
+      return { ...rest, inspection: inspection && { ...inspection, architecture } };
+    });
+    const rest = { pair: ['s0', 's1'], arbiter: null, unknown: [], accepted: new Set<string>() };
+    const { risks } = judge({ mode: 'mirror', reporting, ...rest });
+    return risks.some(({ id }) => id === 'HF-RISK-150');
+  };
+  assert.ok(isFound('amd64', 'arm64'));
+  assert.ok(!isFound('arm64', 'arm64'));
+  assert.ok(!isFound('amd64', undefined));
+});
+
 test('the start of an application does not wait for the observer', async () => {
   const ports = {
     paths: pathsBelow('/nonexistent'),

@@ -59,6 +59,27 @@ test('files, links, modes and deletions arrive, and what they replace is kept', 
   assert.equal(listing(), former);
 });
 
+test('programs are neither copied nor removed between architectures', async (t) => {
+  const home = fs.realpathSync(fs.mkdtempSync('/tmp/holdfast-sync-'));
+  t.after(() => fs.rmSync(home, { recursive: true }));
+  const side = async (architecture: string, script: string) => {
+    execFileSync('sh', ['-ec', script], { cwd: home });
+    const tree = new Tree([]);
+    tree.read(home);
+    const files = await describe(tree.found, new AccountDatabase(), { own: {}, other: {} }, null);
+    return { architecture, files, roots: [home], excluded: [], baseline: {} };
+  };
+  const source = await side('amd64', 'cp /bin/true app; truncate -s 5M app; echo 1 >conf');
+  const target = await side('arm64', 'cp /bin/false app; cp app own.so; echo 2 >conf');
+  const changed = (architecture: string, copy: string[] = []): string[] =>
+    compare(source, { ...target, architecture }, { overwrite: true, copy }).changes.map(
+      ({ path }) => path.slice(home.length + 1),
+    );
+  assert.deepEqual(changed('arm64'), ['conf']);
+  assert.deepEqual(changed('arm64', [join(home, 'app')]), ['app', 'conf']);
+  assert.deepEqual(changed('amd64'), ['app', 'conf', 'own.so']);
+});
+
 test('an interrupted change is completed, and can still be undone', async (t) => {
   let crashes = 1;
   const { sh, listing, store, wanted, former } = await staged(t, async () =>
