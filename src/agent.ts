@@ -5,6 +5,7 @@
 import './system/heap.ts';
 import { join } from 'node:path';
 import { alertId } from './messages/alert-ids.ts';
+import { checkNewBucket, type Tester } from './arbiter/bucket-setup.ts';
 import type { AgentClient } from './client/client.ts';
 import { ClusterAge } from './cluster/membership/config-age.ts';
 import {
@@ -190,7 +191,7 @@ async function main(): Promise<void> {
   const formerName = await followHostName(paths).catch(() => null);
   const settings = await openSettings({ paths, alerts });
   const secretOf = (secret: string): string | null => settings.secret(secret);
-  const { loaded, age } = await loadAged(paths);
+  const { loaded, age } = await loadAged(paths, beat, secretOf);
   const cluster = loaded.config;
   const keys = loadKeys(paths);
   const name = keys.node;
@@ -368,9 +369,19 @@ function consoleSocket(paths: Paths, cluster: () => ClusterConfig, alerts: Alert
 }
 
 /** Loads cluster.xml and the time since which it has been in force. */
-async function loadAged(paths: Paths): Promise<{ loaded: LoadedCluster; age: ClusterAge }> {
+async function loadAged(
+  paths: Paths,
+  beat: Beat,
+  secretOf: Tester['secretOf'],
+): Promise<{ loaded: LoadedCluster; age: ClusterAge }> {
   const age = await ClusterAge.open(paths);
-  const loaded = await loadCluster(paths, age.ids);
+  const loaded = await loadCluster(paths, age.ids, async (former, edited) => {
+    const { node, secret } = loadKeys(paths);
+    const tester = { node, clusterId: clusterKeys(secret).clusterId, secretOf };
+    // The modules of the previous agent must not lose their leases while a store is slow.
+    const life = setInterval(() => beat.confirm(), lifeSignMs);
+    await checkNewBucket(former, edited, tester).finally(() => clearInterval(life));
+  });
   await age.begin(loaded.config);
   return { loaded, age };
 }

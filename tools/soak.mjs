@@ -5,6 +5,7 @@
  *
  *   --mirror       an automatic mirror with plain files as its application (test/support/lab/pair-nemesis.ts)
  *   --postgresql   the same with PostgreSQL
+ *   --bucket       like --mirror, with MinIO as the arbiter
  *   --durability   generated programs, whose confirmed changes must be on both servers (test/support/durability)
  *   --calm         loads that must not cause a takeover (test/long/lab/pair-calm.test.ts), each for that
  *                  long
@@ -22,6 +23,7 @@ const mirror = 'dist/test/long/lab/pair-nemesis.test.js';
 const switches = {
   '--mirror': { file: mirror, workload: 'files' },
   '--postgresql': { file: mirror, workload: 'postgresql' },
+  '--bucket': { file: mirror, workload: 'bucket' },
   '--durability': { file: 'dist/test/long/replica/durability.test.js' },
   '--calm': { file: 'dist/test/long/lab/pair-calm.test.js' },
   '--path': { file: 'dist/test/long/lab/path-nemesis.test.js' },

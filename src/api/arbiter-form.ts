@@ -8,6 +8,7 @@ import { WitnessRegister } from '../arbiter/witness.ts';
 import type { ClusterStatus } from '../client/client.ts';
 import { keyFiles } from '../cluster/certificates/pki.ts';
 import { paths } from '../system/paths.ts';
+import { retestEverywhere } from './bucket-form.ts';
 import type { Changed } from './changed.ts';
 import { type ClusterEditor, editCluster, validCluster } from './cluster-edit.ts';
 import type { Servers } from '../cluster/modules/cluster-modules.ts';
@@ -30,11 +31,19 @@ const kinds: readonly Kind[] = [
     optional: ['port'],
   },
   {
+    type: 'bucket',
+    effect: 'If either server fails, the other one takes over.',
+    needs:
+      'A bucket of S3 or a compatible store, and a key that may read, write and list it. Every server tests the store first.',
+    required: ['url'],
+    optional: ['region', 'secret', 'ca'],
+  },
+  {
     type: 'static',
     effect:
       'If the other server fails, the named one takes over. If the named one fails, the application is away until it is back.',
     needs:
-      'Nothing but the two servers. Name the one that fails less often. A witness protects from the failure of either server.',
+      'Nothing but the two servers. Name the one that fails less often. A witness or a bucket protects from the failure of either server.',
     required: ['node'],
     optional: [],
   },
@@ -116,6 +125,16 @@ export async function setArbiter(
     return changed ? next : xml;
   };
   const call = { method: 'PUT', path: '/cluster/arbiter', json: { type, values } } as const;
+  const { xml } = editor.agent.cluster();
+  const [present, next] = [xml, change(xml)].map((text) => validCluster(text).arbiter);
+  // Setting the same bucket again says that its store has been repaired. A takeover may be waiting
+  // for that, so it must not need the other server.
+  if (next?.type === 'bucket' && isDeepStrictEqual(present, next)) {
+    await retestEverywhere(editor);
+    const status = editor.cluster.status();
+    const isAgreed = status.nodes.every((one) => one.sameConfig !== false);
+    if (isAgreed) return { changed: false, ...status };
+  }
   const status = await editCluster(editor, change, call);
   // If another server has made the change, its answer counts.
   return { changed, ...status };

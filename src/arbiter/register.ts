@@ -5,6 +5,7 @@
  */
 import type { ArbiterConfig } from '../config/index.ts';
 import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror/types.ts';
+import { BucketRegister } from './bucket.ts';
 import { DirectoryRegister } from './directory.ts';
 import { EtcdRegister } from './etcd.ts';
 import { FenceRegister } from './fence.ts';
@@ -29,6 +30,8 @@ export interface Register {
   swap(module: string, from: ArbiterRecord | null, to: ArbiterRecord): Promise<ArbiterAnswer>;
   /** Opens the connection ahead of the first question, which may be a claim for which clients wait. */
   prepare?(): void;
+  /** Tests what a read does not show. Resolves with why the register cannot be used, or null. */
+  inspect?(): Promise<string | null>;
   /** Replaces connections from an address that this server no longer has. They would stay open, but get no answers. */
   leaveAddress?(addr: string): void;
   /** One line for the status, e.g. "witness w1 (10.0.0.9:9530)". */
@@ -48,7 +51,7 @@ export interface RegisterPorts {
   readonly clusterId: string;
   /** PEM files of this node: its certificate and key, and the certificate of the cluster's CA. */
   readonly keyFiles: { readonly cert: string; readonly key: string; readonly caCert: string };
-  /** Folder for a register on this node's own disk (`static`, `fence`). */
+  /** Folder for a register on this node's own disk (`static`, `fence`), and for a bucket's tests. */
   readonly stateFolder: string;
   /** For `fence`: a folder that is cleared when the server starts. */
   readonly runFolder: string;
@@ -56,7 +59,9 @@ export interface RegisterPorts {
   readonly isSilent: (node: number) => boolean;
   /** For `fence`: reports why a fenced node could not be switched on again, or null if that no longer matters. */
   readonly staysOff?: (node: number, why: string | null) => void;
-  /** Every question is answered within this time. Only a witness has its own limit (witnessLimitMs). */
+  /** For `bucket`: returns a secret of the cluster, or null. */
+  readonly secretOf?: (name: string) => string | null;
+  /** Every question is answered within this time. A witness and a bucket have witnessLimitMs. */
   readonly timeLimitMs: number;
   /**
    * For `static` and `fence`: asks the node that holds the register. Rejects with NotAsked if the question was
@@ -96,6 +101,10 @@ export function openRegister(config: ArbiterConfig, ports: RegisterPorts): Regis
       const { clusterId, keyFiles } = ports;
       const timeLimitMs = witnessLimitMs;
       return new WitnessRegister({ name, addr, port, clusterId, keyFiles, timeLimitMs });
+    }
+    case 'bucket': {
+      const secret = () => ports.secretOf?.(config.secret) ?? null;
+      return new BucketRegister({ ...ports, config, secret, timeLimitMs: witnessLimitMs });
     }
     case 'etcd': {
       const { clusterId, timeLimitMs } = ports;

@@ -311,7 +311,13 @@ function makeClient(target: AgentTarget, base: string): AgentClient {
     clusterXml: async () =>
       (await raw({ method: 'GET', path: '/cluster/config' })).toString('utf8'),
     checkClusterXml: (xml, scope = 'cluster') =>
-      json({ method: 'POST', path: '/cluster/config/check', json: { xml, scope } }),
+      json({
+        method: 'POST',
+        path: '/cluster/config/check',
+        json: { xml, scope },
+        // The other servers are asked after this one, and each may test a bucket.
+        timeoutMs: (scope === 'node' ? 1 : 3) * readTimeoutMs,
+      }),
     // Agents of older versions refuse a body with fields that they do not know.
     applyClusterXml: (xml, scope = 'cluster', force = false, setMs = null) => {
       const more = { ...(force ? { force } : {}), ...(setMs === null ? {} : { setMs }) };

@@ -16,6 +16,7 @@ const attributes: Readonly<Record<Type, readonly [readonly string[], readonly st
   static: [['node'], []],
   witness: [['name', 'addr'], ['port']],
   etcd: [['endpoints'], ['prefix', 'ca', 'cert', 'key']],
+  bucket: [['url'], ['region', 'secret', 'ca']],
   directory: [['path'], []],
   fence: [['path'], ['delay', 'timeout']],
 };
@@ -43,6 +44,8 @@ export function readArbiter(
       return readWitness(element, fields, nodes, nodeAt);
     case 'etcd':
       return readEtcd(element, fields);
+    case 'bucket':
+      return readBucket(element, fields, nodeAt);
     case 'fence':
       return readFence(element, fields, nodes);
     case 'directory': {
@@ -159,8 +162,8 @@ function readEtcd(element: Element, fields: Fields): ArbiterConfig | null {
 }
 
 /**
- * Normalises an endpoint such as `https://10.0.0.5:2379`. Host names are refused, as in all
- * settings that failover depends on.
+ * Normalises an endpoint such as `https://10.0.0.5:2379`. Host names are refused, so that a
+ * takeover does not depend on DNS.
  */
 function endpointOf(text: string): string | null {
   const parts = /^(https?):\/\/(?:\[([0-9a-fA-F:.]+)\]|([0-9.]+))(?::(\d{1,5}))?\/?$/.exec(text);
@@ -170,6 +173,49 @@ function endpointOf(text: string): string | null {
   if (number < 1 || number > 65_535) return null;
   if (six !== undefined) return isIP(six) === 6 ? `${scheme}://[${six}]:${number}` : null;
   return isIP(four ?? '') === 4 ? `${scheme}://${four}:${number}` : null;
+}
+
+function readBucket(
+  element: Element,
+  fields: Fields,
+  nodeAt: (addr: string) => string | undefined,
+): ArbiterConfig | null {
+  const text = fields.text(element, 'url').trim();
+  const line = fields.line(element, 'url');
+  const reason = whyNoBucketUrl(text);
+  if (reason !== null) {
+    fields.problems.error('HF-CONFIG-550', line, { reason });
+    return null;
+  }
+  const { origin, hostname, pathname } = new URL(text);
+  const node = nodeAt(hostname.replace(/^\[|\]$/g, ''));
+  if (node !== undefined) fields.problems.warning('HF-CONFIG-551', line, { node });
+  const inName =
+    /^(?:.*\.)?s3(?:-fips)?[.-](?:dualstack\.)?([a-z]{2}-[a-z\d-]+)\.(?!s3\.)[^.]+\./.exec(
+      hostname,
+    );
+  return {
+    type: 'bucket',
+    url: origin + pathname.replace(/\/+/g, '/').replace(/\/$/, ''),
+    region: fields.given(element, 'region')
+      ? fields.text(element, 'region')
+      : (inName?.[1] ?? 'us-east-1'),
+    secret: fields.text(element, 'secret'),
+    caFile: fields.given(element, 'ca') ? absolute(element, fields, 'ca') : null,
+  };
+}
+
+/** The reason never quotes the URL, because a wrong one may contain credentials. */
+function whyNoBucketUrl(text: string): string | null {
+  if (!/^https?:\/\//i.test(text)) return 'it does not begin with https:// or http://';
+  if (/[@?#]/.test(text)) return 'it contains credentials, a query or a fragment';
+  if (!URL.canParse(text)) return 'its host or its port is not valid';
+  const { hostname, pathname } = new URL(text);
+  if (!/^[\w./-]{1,512}$/.test(pathname)) {
+    return 'its path may only have up to 512 letters, digits, "/", ".", "_" and "-"';
+  }
+  const isAddress = isIP(hostname) !== 0 || hostname.startsWith('[');
+  return isAddress && /^\/+$/.test(pathname) ? 'it names no bucket' : null;
 }
 
 function absolute(element: Element, fields: Fields, attribute: string): string | null {
@@ -211,6 +257,14 @@ export function arbiterAttributes(
         ['ca', arbiter.caFile ?? undefined],
         ['cert', arbiter.certFile ?? undefined],
         ['key', arbiter.keyFile ?? undefined],
+      ];
+    case 'bucket':
+      return [
+        ['type', type],
+        ['url', arbiter.url],
+        ['region', arbiter.region],
+        ['secret', arbiter.secret],
+        ['ca', arbiter.caFile ?? undefined],
       ];
     case 'fence':
       return [

@@ -100,6 +100,7 @@ export type ArbiterConfig =
       readonly certFile: string | null;
       readonly keyFile: string | null;
     }
+  | BucketConfig
   /** A directory that all servers have mounted. */
   | { readonly type: 'directory'; readonly path: string }
   /** The records are on the disk of this node, which serves them to the others. */
@@ -118,6 +119,18 @@ export type ArbiterConfig =
       readonly timeoutMs: number;
       readonly nodes: readonly [number, number];
     };
+
+/** A bucket of an object store that has S3's conditional writes. */
+export interface BucketConfig {
+  readonly type: 'bucket';
+  /** The bucket, or a prefix in it, without a final "/". */
+  readonly url: string;
+  readonly region: string;
+  /** The name of the secret with the credentials. */
+  readonly secret: string;
+  /** A PEM file. Null means the CA certificates of the system. */
+  readonly caFile: string | null;
+}
 
 /** Settings of the web console, which are the same on all servers. */
 export interface ConsoleConfig {

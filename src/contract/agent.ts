@@ -473,6 +473,10 @@ export interface Agent extends ConfigurationCommands {
    * Changes nothing. Throws what `applyCluster` would reject with.
    */
   checkCluster(xml: string): readonly ModuleLoss[];
+  /** Tests the bucket of a cluster.xml, if it is a new one. Rejects with HF-BUCKET-…. */
+  checkArbiter?(xml: string): Promise<void>;
+  /** Tests the bucket in force, and trusts it again if it passes. Rejects with HF-BUCKET-…. */
+  retestArbiter?(): Promise<void>;
   /**
    * Checks a cluster.xml, stores it durably and applies it without a restart. If it is refused,
    * nothing changes.

@@ -7,6 +7,7 @@ import { parseClusterConfig } from '../config/cluster.ts';
 import { decodeText } from '../config/text.ts';
 import { HoldfastError, messageOf } from '../errors.ts';
 import { moduleDirs } from '../module/name.ts';
+import { credentialsIn } from '../system/aws.ts';
 import { errnoOf } from '../system/durable.ts';
 import type { Paths } from '../system/paths.ts';
 import {
@@ -81,7 +82,10 @@ export async function findSecrets(
     withParts,
   );
   await search(copies(paths.state, 'alert-settings.json'), (text) =>
-    stringsAfter(/"kind":"secret"[^{]*?"value"/, text).flatMap(withParts),
+    stringsAfter(/"kind":"secret"[^{]*?"value"/, text).flatMap((value) => [
+      ...withParts(value),
+      ...accessKeyIn(value),
+    ]),
   );
   await search(copies(paths.state, 'console.json'), (text) => [
     ...stringsAfter(/"clientSecret"|"password":\{[^{}]*?"value"/, text),
@@ -139,6 +143,15 @@ function withParts(secret: string): readonly string[] {
     ...inSettings(secret),
     ...captured(secret, /^https?:\S+\s+(\S+)/g),
   ];
+}
+
+function accessKeyIn(secret: string): readonly string[] {
+  try {
+    const { secretAccessKey, sessionToken = '' } = credentialsIn(secret);
+    return [secretAccessKey, sessionToken].filter((part) => part.length >= 8);
+  } catch {
+    return [];
+  }
 }
 
 /** Returns the private keys, and the values of settings such as `password=…`, in a script or a file of settings. */

@@ -1,4 +1,4 @@
-/** Errors of the arbiter: in the <arbiter> element of cluster.xml, and of the witness. */
+/** Errors of the arbiter: in the <arbiter> element of cluster.xml, of the witness, and of a bucket. */
 export const arbiterErrors = {
   'HF-ARBITER-001': {
     sentence: 'the witness cannot run: {reason}',
@@ -43,6 +43,34 @@ export const arbiterErrors = {
   },
   'HF-CONFIG-137': {
     sentence: '<arbiter type="fence"> requires exactly two nodes, but this file has {count}',
-    hint: 'With more nodes, use a witness or etcd: knowing that a third server is off says nothing about the other two.',
+    hint: 'With more nodes, use a witness, a bucket or etcd: knowing that a third server is off says nothing about the other two.',
+  },
+  'HF-CONFIG-550': {
+    sentence: 'the url of <arbiter> is not that of a bucket: {reason}',
+    hint: 'Write https://BUCKET.s3.REGION.amazonaws.com or https://HOST:PORT/BUCKET, optionally followed by a prefix. Credentials belong in a secret.',
+  },
+  'HF-CONFIG-551': {
+    sentence: 'the bucket is on node "{node}"',
+    hint: 'If that node fails, the arbiter fails with it, and nobody takes over its mirrors. Use a store on other machines.',
+  },
+  'HF-BUCKET-001': {
+    sentence: 'the bucket {url} could allow two primaries: {reason}',
+    hint: 'Use a store that honours If-Match and If-None-Match on writes, without a cache in front of it, or another arbiter (docs/operate/arbiter.md).',
+  },
+  'HF-BUCKET-002': {
+    sentence: '{node} cannot use the bucket {url}: {reason}',
+    hint: 'Every server must be able to read and write there. For a private certificate authority, set ca. docs/operate/arbiter.md lists what a bucket needs.',
+  },
+  'HF-BUCKET-003': {
+    sentence: '{node} has no credentials for the bucket',
+    hint: 'Add `--credentials FILE` to `holdfast cluster arbiter`, or store them first with `holdfast alert secret {name}`.',
+  },
+  'HF-BUCKET-004': {
+    sentence: 'the arbiter needs the secret {name}',
+    hint: 'Choose another arbiter before you remove it. To replace the credentials, just store the new ones.',
+  },
+  'HF-BUCKET-005': {
+    sentence: 'the text with the credentials cannot be used: {reason}',
+    hint: 'Give the access key ID and the secret key with a space between them, or the file that the provider has handed out.',
   },
 } as const;

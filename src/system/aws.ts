@@ -51,7 +51,7 @@ function inTable(lines: readonly string[]): Parts | null {
 
 function inSettings(text: string): Parts | null {
   const parts = labels.map((label) => {
-    const form = String.raw`\b${label}"?[ \t]*[=:][ \t]*("[^"\n]*"|'[^'\n]*'|[^\s{]\S*)`;
+    const form = String.raw`(?<![a-z]|secret[ _-])${label}"?[ \t]*[=:][ \t]*("[^"\n]*"|'[^'\n]*'|[^\s{]\S*?(?=;?(?:\s|$)))`;
     const values = Array.from(text.matchAll(new RegExp(form, 'gi')), ([, value = '']) => value);
     return only(values.map((value) => unquoted(value).replaceAll('\\/', '/')));
   });

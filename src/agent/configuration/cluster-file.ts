@@ -22,10 +22,12 @@ export interface LoadedCluster {
 /**
  * Throws HF-AGENT-002 if there is no file, even if one was in force before. Throws HF-CONFIG-… if
  * the file cannot be read or has errors, and there is no previous one. `formerIds` is as in newId.
+ * `checkEdit` may refuse a valid file by rejecting with a HoldfastError.
  */
 export async function loadCluster(
   paths: Paths,
   formerIds: readonly number[] = [],
+  checkEdit?: (former: ClusterConfig, edited: ClusterConfig) => Promise<void>,
 ): Promise<LoadedCluster> {
   if (!existsSync(paths.clusterXml)) {
     throw new HoldfastError('HF-AGENT-002', { file: paths.clusterXml });
@@ -37,6 +39,14 @@ export async function loadCluster(
     return { ...former, refusal: read };
   }
   const { text, config } = read;
+  if (former !== null && former.xml !== text) {
+    try {
+      await checkEdit?.(former.config, config);
+    } catch (refusal) {
+      if (refusal instanceof HoldfastError) return { ...former, refusal };
+      throw refusal;
+    }
+  }
   // Nodes that were removed are ignored, because an older version may have given their ids to other
   // nodes since.
   const nodes = former?.config.nodes.filter(({ name }) =>

@@ -1,4 +1,6 @@
 /** Creates the mirrors of a node from its parts, and carries out the orders that only mirrors accept. */
+import { BucketRegister } from '../../arbiter/bucket.ts';
+import { mustHavePassed } from '../../arbiter/bucket-setup.ts';
 import { alertId } from '../../messages/alert-ids.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { ClusterConfig, ModuleConfig } from '../../config/model.ts';
@@ -95,6 +97,14 @@ export class Mirrors {
     if (hosted.stopped || decides(next) === decides(cluster())) return;
     const what = '<arbiter> of cluster.xml';
     throw new HoldfastError('HF-AGENT-006', { module: hosted.name, what });
+  }
+
+  /** @see Agent.retestArbiter */
+  async retestArbiter(): Promise<void> {
+    const { arbiter } = this.#options.cluster();
+    const register = this.#automatic.register();
+    if (arbiter?.type !== 'bucket' || !(register instanceof BucketRegister)) return;
+    mustHavePassed(await register.trust.renew(), arbiter, this.#options.node);
   }
 
   /** Checks an operator's order to start. Throws HF-MIRROR-014 or -042. */

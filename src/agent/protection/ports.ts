@@ -1,4 +1,5 @@
 /** Gives the verdict access to the mirrors and the heartbeats of a node. */
+import { whyMisplaced } from '../../arbiter/place.ts';
 import { moduleFlag } from '../../native/beat.ts';
 import { drillOf } from '../drill/settings.ts';
 import { AutomaticMirror } from '../mirror/automatic/runner.ts';
@@ -42,8 +43,10 @@ export function protectionPorts(context: NodeContext): Omit<ProtectionPorts, 'st
       ),
     refusalOf,
     // With fencing, the register is the other server, and a mere probe must never lead to switching it off.
-    probeArbiter: async (module) =>
-      cluster().arbiter?.type === 'fence' ? null : ((await mirror(module)?.probeArbiter()) ?? null),
+    probeArbiter: async (module) => {
+      const own = cluster().arbiter?.type === 'fence' ? null : mirror(module);
+      return own && ((await own.probeArbiter()) ?? whyMisplaced(cluster()));
+    },
     peer: (node, module) => {
       const peer = peerTable.get(node);
       const isHeard = peer !== undefined && peer.reach !== 'silent';

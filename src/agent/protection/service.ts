@@ -4,6 +4,7 @@
  */
 import { alertId, isUnderModule } from '../../messages/alert-ids.ts';
 import type { ClusterConfig } from '../../config/model.ts';
+import { arbiterNode } from '../../arbiter/place.ts';
 import { hasArbiter } from '../../config/index.ts';
 import type { ModuleStatus, NewEvent } from '../../contract/agent.ts';
 import type {
@@ -408,8 +409,8 @@ export class ProtectionService implements ProtectionCommands {
 const isSteady = ({ readiness }: ModuleStatus): boolean => readiness !== 'Transient';
 
 function arbiterOf(cluster: ClusterConfig): { readonly node: string | null } | null {
-  const { arbiter, nodes } = cluster;
-  const holder = nodes.find(({ id }) => arbiter?.type === 'static' && id === arbiter.node);
+  const node = arbiterNode(cluster);
+  const holder = cluster.nodes.find(({ id }) => id === node);
   return hasArbiter(cluster) ? { node: holder?.name ?? null } : null;
 }
 

@@ -1,6 +1,7 @@
 /** Chooses the neighbours whose answers show that the switch port of a device works. */
 import { isIP } from 'node:net';
-import type { ArbiterConfig, ClusterConfig } from '../../config/model.ts';
+import { arbiterAddrs } from '../../arbiter/place.ts';
+import type { ClusterConfig } from '../../config/model.ts';
 import { isNear } from '../../config/reach.ts';
 import type { LinkAddress, LinkRoute } from '../../native/link.ts';
 
@@ -66,10 +67,4 @@ function senderFor(own: readonly LinkAddress[], addr: string): string | null {
   const alike = own.filter((one) => isIP(one.addr) === isIP(addr));
   const sender = alike.find((one) => isNear(one, addr)) ?? alike[0];
   return sender?.addr ?? (isIP(addr) === 4 ? '0.0.0.0' : null);
-}
-
-function arbiterAddrs(arbiter: ArbiterConfig | null): readonly string[] {
-  if (arbiter?.type === 'witness') return [arbiter.addr];
-  if (arbiter?.type !== 'etcd') return [];
-  return arbiter.endpoints.map((url) => new URL(url).hostname.replace(/^\[|\]$/g, ''));
 }

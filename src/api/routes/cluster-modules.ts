@@ -3,6 +3,8 @@ import * as z from 'zod';
 import type { TogetherAnswer } from '../../contract/answers/configuration.ts';
 import { startModes } from '../../contract/deployment.ts';
 import { HoldfastError } from '../../errors.ts';
+import { secretChars } from '../../alerts/limits.ts';
+import { storeCredentials } from '../bucket-form.ts';
 import { arbiterForm, setArbiter, testWitness } from '../arbiter-form.ts';
 import {
   checkTogether,
@@ -12,6 +14,7 @@ import {
 import { nextStep } from '../overview/next-step.ts';
 import {
   attributes,
+  Empty,
   json,
   maxArchiveBytes,
   name,
@@ -44,12 +47,23 @@ const DeployBody = z.strictObject({
   stopFirst: z.boolean().default(false),
 });
 const WitnessBody = z.strictObject({ values: attributes });
-const ArbiterBody = z.strictObject({ type: name, values: attributes });
+const ArbiterBody = z.strictObject({
+  type: name,
+  values: attributes,
+  credentials: z
+    .string()
+    .min(1)
+    .max(secretChars)
+    .nullable()
+    .default(null)
+    .describe('For a bucket: its access key ID and secret key; null keeps the stored ones'),
+});
 
 export function togetherRoutes({
   agent,
   cluster,
   deployer,
+  alertDesk,
   views: { turns },
 }: RouteContext): Route[] {
   const servers = { agent, cluster };
@@ -135,7 +149,25 @@ export function togetherRoutes({
       answer: 'ChangedCluster',
       body: ArbiterBody,
       shown: ['type'],
-      handle: async ({ body: { type, values } }) => json(await setArbiter(servers, type, values)),
+      handle: async ({ body: { type, values, credentials }, caller }) => {
+        const context = { agent, cluster, alertDesk };
+        const complete =
+          type === 'bucket'
+            ? await storeCredentials(context, values, credentials, caller.person ?? '')
+            : values;
+        return json(await setArbiter(servers, type, complete));
+      },
+    }),
+    route({
+      method: 'POST',
+      path: '/cluster/arbiter/retest',
+      summary: 'Tests the bucket that is the arbiter; if it passes, this server trusts it again',
+      answer: 'ArbiterAnswer',
+      body: Empty,
+      handle: async () => {
+        await agent.retestArbiter?.();
+        return json(arbiterForm(servers));
+      },
     }),
     route({
       method: 'POST',

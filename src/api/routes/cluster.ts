@@ -59,6 +59,8 @@ export function clusterRoutes({ agent, cluster, limitJoin }: RouteContext): Rout
       handle: async ({ body: { xml, scope, force, setMs }, from }) => {
         // A caller on the unix socket is an operator of this server.
         const atMs = setMs ?? (from === '' ? cluster.nextMs : null);
+        // A file with `setMs` is already in force in the cluster, so this server must follow.
+        if (scope === 'node' && setMs === null) await agent.checkArbiter?.(xml);
         const before = cluster.status();
         const after =
           scope === 'cluster'

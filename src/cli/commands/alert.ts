@@ -160,6 +160,11 @@ function secretCommand(alert: Command, run: Run): void {
 /** Throws HF-NOTIFY-007. */
 async function readSecret({ io }: Run, name: string): Promise<string> {
   const text = io.canAsk ? await io.ask(`Secret ${name} (not shown): `, true) : await readText('-');
+  return secretIn(text);
+}
+
+/** Returns a text as the value of a secret. Throws HF-NOTIFY-007. */
+export function secretIn(text: string): string {
   const value = text.replace(/\r\n?/g, '\n').trim();
   if (value !== '' && value.length <= secretChars) return value;
   const problem = value === '' ? 'is empty' : `has ${value.length}`;

@@ -29,6 +29,7 @@ const clusterState = [
   'cluster.json',
   'console.json',
   'alert-settings.json',
+  'bucket-trust.json',
   'accepted-risks.json',
 ];
 

@@ -33,7 +33,10 @@ import { parseToken, type TokenStore, tokenTtlMs } from './join-token.ts';
 import type { WitnessAnswer, WitnessRequest } from './witness-join.ts';
 
 export interface ClusterOptions {
-  readonly agent: Pick<Agent, 'node' | 'status' | 'cluster' | 'checkCluster' | 'applyCluster'>;
+  readonly agent: Pick<
+    Agent,
+    'node' | 'status' | 'cluster' | 'checkCluster' | 'checkArbiter' | 'applyCluster'
+  >;
   readonly keys: NodeKeys;
   /** The CA's keys, or null if this node does not have them. */
   readonly ca: KeyPair | null;
@@ -195,11 +198,13 @@ export class ClusterService {
 
   /**
    * Returns the effects that a cluster.xml would have on the modules of this node, or of all nodes.
-   * Changes nothing. Rejects with HF-CONFIG-… or HF-AGENT-… if a node would refuse the whole file.
+   * Changes nothing. Rejects with HF-CONFIG-…, HF-AGENT-… or HF-BUCKET-… if a node would refuse the
+   * whole file.
    */
   async check(xml: string, scope: 'node' | 'cluster'): Promise<ClusterCheck> {
     const { agent } = this.#options;
     const own = agent.checkCluster(xml).map((loss) => ({ node: agent.node, ...loss }));
+    await agent.checkArbiter?.(xml);
     if (scope === 'node') return { losses: own, unchecked: [] };
     // Nodes that are removed will not run modules of this cluster.
     const stay = new Set(parseClusterConfig(xml).config?.nodes.map(({ name }) => name));

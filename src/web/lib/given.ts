@@ -81,6 +81,7 @@ const verbs: Readonly<Record<string, string>> = {
 const others: Readonly<Record<string, string>> = {
   'POST /watch': 'Watch a service',
   'PUT /cluster/arbiter': 'Choose the arbiter',
+  'POST /cluster/arbiter/retest': 'Test the bucket again',
   'POST /cluster/witness': 'Add a witness',
   'PUT /cluster/console/oidc': 'Change the login by a provider',
   'POST /cluster/console/certificate': 'Change the certificate of the console',

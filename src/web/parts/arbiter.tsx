@@ -18,6 +18,8 @@ export interface Arbiter {
   readonly values: Readonly<Record<string, string>>;
   readonly pick: (type: string) => void;
   readonly set: (name: string, value: string) => void;
+  readonly accessKey: AccessKey;
+  readonly setAccessKey: (key: AccessKey) => void;
   /** True if the choice differs from the arbiter in force. */
   readonly isChanged: boolean;
   readonly trial: WitnessTrial;
@@ -28,6 +30,11 @@ export interface Arbiter {
   /** Goes back to the arbiter in force. */
   readonly reset: () => void;
 }
+
+/** The credentials of a bucket. They are no part of the draft, which the browser stores. */
+type AccessKey = Readonly<Record<'id' | 'secret', string>>;
+
+const noKey: AccessKey = { id: '', secret: '' };
 
 /** What is offered to somebody who has not chosen yet. It survives the failure of either server. */
 const firstChoice = 'witness';
@@ -43,6 +50,7 @@ export function useArbiter(isWanted: boolean, first: string): Arbiter {
   const [draft, setDraft] = useDraft<Draft>('arbiter', { storable: (all) => all });
   const [error, setError] = useState<unknown>(null);
   const [isBusy, setBusy] = useState(false);
+  const [accessKey, setAccessKey] = useState(noKey);
   const load = (): Promise<void> => {
     setError(null);
     return call<ArbiterAnswer>(path).then(setAnswer, setError);
@@ -79,7 +87,12 @@ export function useArbiter(isWanted: boolean, first: string): Arbiter {
   };
   const apply = async (): Promise<boolean> => {
     if (type === 'witness' && !trial.isForced && !(await trial.test())) return false;
-    await call(path, { method: 'PUT', json: { type, values } });
+    const credentials = type === 'bucket' ? `${accessKey.id} ${accessKey.secret}`.trim() : '';
+    await call(path, {
+      method: 'PUT',
+      json: { type, values, ...(credentials && { credentials }) },
+    });
+    setAccessKey(noKey);
     await load();
     setDraft(type === 'operator' ? { type, typed: {} } : undefined);
     return true;
@@ -90,6 +103,8 @@ export function useArbiter(isWanted: boolean, first: string): Arbiter {
     isBusy,
     picked,
     values,
+    accessKey,
+    setAccessKey,
     isChanged:
       type !== answer?.type || fields.some(({ name }) => values[name] !== (known[name] ?? '')),
     trial,
@@ -101,12 +116,16 @@ export function useArbiter(isWanted: boolean, first: string): Arbiter {
     set: (name, value) => setDraft({ type, typed: { ...typed, [`${type} ${name}`]: value } }),
     test: () => attempt(trial.test),
     apply: () => attempt(apply),
-    reset: () => setDraft(undefined),
+    reset: () => {
+      setDraft(undefined);
+      setAccessKey(noKey);
+    },
   };
 }
 
 const titles: Readonly<Record<string, string>> = {
   witness: 'A witness on a third machine',
+  bucket: 'A bucket in an object store',
   static: 'One of the two servers, which you name',
   fence: 'Power switches',
   directory: 'A directory on a file server',
@@ -120,6 +139,9 @@ const labels: Readonly<Record<string, string>> = {
   addr: 'Address of the witness',
   port: 'Port of the witness',
   path: 'Directory',
+  url: 'URL of the bucket',
+  secret: 'Name of the stored key',
+  ca: 'Certificate authority',
 };
 
 const labelOf = (name: string): string => labels[name] ?? upper(name).slice(0, -1);
@@ -188,6 +210,7 @@ export function ArbiterChoice(arbiter: Arbiter) {
                   {name !== 'node' && text !== '' && <p class="muted">{marked(upper(text))}</p>}
                 </div>
               ))}
+              {type === 'bucket' && <AccessKeyFields {...arbiter} />}
               {type === 'witness' && (
                 <div>
                   <button type="button" disabled={isBusy} onClick={() => void test()}>
@@ -202,6 +225,30 @@ export function ArbiterChoice(arbiter: Arbiter) {
         </div>
       ))}
     </fieldset>
+  );
+}
+
+function AccessKeyFields({ answer, accessKey, setAccessKey }: Arbiter) {
+  const id = useId();
+  const field = (part: keyof AccessKey, label: string) => (
+    <div class="macro">
+      <label for={`${id}-${part}`}>{label}</label>
+      <input
+        id={`${id}-${part}`}
+        {...(part === 'secret' ? { type: 'password' } : { type: 'text' })}
+        autocomplete={part === 'secret' ? 'new-password' : 'off'}
+        spellcheck={false}
+        placeholder={answer?.type === 'bucket' ? 'unchanged' : ''}
+        value={accessKey[part]}
+        onInput={(event) => setAccessKey({ ...accessKey, [part]: event.currentTarget.value })}
+      />
+    </div>
+  );
+  return (
+    <>
+      {field('id', 'Access key ID')}
+      {field('secret', 'Secret key')}
+    </>
   );
 }
 

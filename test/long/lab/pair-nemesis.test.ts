@@ -2,13 +2,14 @@
  * Random tests of an automatic mirror (pair-nemesis.ts): after any combination of faults it must
  * recover, without losing acknowledged data and with only one server answering. By default, there
  * are two short runs of each workload, always with the same seeds. HOLDFAST_SOAK_MINUTES repeats
- * runs for that long (`npm run soak -- MINUTES --mirror` or --postgresql), HOLDFAST_SEED sets the
- * first seed, and HOLDFAST_STEPS the length of a run. pair-planted.test.ts shows that the same
+ * runs for that long (`npm run soak -- MINUTES --mirror`, --postgresql or --bucket), HOLDFAST_SEED
+ * sets the first seed, and HOLDFAST_STEPS the length of a run. pair-planted.test.ts shows that the same
  * checks find planted bugs.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { describe, test } from 'node:test';
+import { noStores } from '../../support/arbiter/stores.ts';
 import { pairNemesisRun } from '../../support/lab/pair-nemesis.ts';
 import {
   FilesWorkload,
@@ -29,6 +30,7 @@ const shortMs = 45_000;
 const workloads: readonly (readonly [name: string, make: () => Workload, lacks?: string])[] = [
   ['files', () => new FilesWorkload()],
   ['postgresql', () => new PostgresWorkload(), '/usr/lib/postgresql'],
+  ['bucket', () => new FilesWorkload()],
 ];
 
 describe('nemesis of a mirror that decides', { skip }, () => {
@@ -36,7 +38,7 @@ describe('nemesis of a mirror that decides', { skip }, () => {
     if ((process.env['HOLDFAST_WORKLOAD'] ?? name) !== name) continue;
     const absent = needed !== undefined && !existsSync(needed) && `needs ${needed}`;
     const title = `${name}: whatever happens, service comes back and nothing acknowledged is lost`;
-    test(title, { skip: absent }, async (t) => {
+    test(title, { skip: name === 'bucket' ? noStores : absent }, async (t) => {
       t.diagnostic(`first seed ${firstSeed}`);
       const startedMs = performance.now();
       const problems: string[] = [];
@@ -46,6 +48,7 @@ describe('nemesis of a mirror that decides', { skip }, () => {
       do {
         const result = await pairNemesisRun(firstSeed + runs, {
           workload: make(),
+          ...(name === 'bucket' && { arbiter: name }),
           steps,
           ...(isSoak ? {} : { forMs: shortMs }),
           say: (text) => t.diagnostic(text),

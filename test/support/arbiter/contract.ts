@@ -22,6 +22,8 @@ export interface World {
    * has no such state.
    */
   readonly hang: (() => Promise<void>) | null;
+  /** Set if a swap begins with a read, so that it sends no write to a register that hangs. */
+  readonly readsFirst?: true;
   /** Ends the hang. */
   resume(): Promise<void>;
   /** Ensures that no request arrives, until `up` is called. */
@@ -263,12 +265,13 @@ async function answersInTime(world: World): Promise<void> {
   assert.deepEqual(await settled(() => b.read('db')), holds(first));
   await world.hang();
   const swap = await a.swap('db', first, next(first));
-  assert.equal(swap.outcome, 'unknown', 'the question has left, and may be carried out');
+  if (world.readsFirst) assert.equal(swap.outcome, 'unreachable');
+  else assert.equal(swap.outcome, 'unknown', 'the question has left, and may be carried out');
   assert.equal((await b.read('db')).outcome, 'unreachable');
   await world.resume();
   const after = await settled(() => world.open(1).read('db'));
   assert.ok(after.outcome === 'record');
-  assert.ok([1, 2].includes(after.record?.epoch ?? 0));
+  assert.ok((world.readsFirst ? [1] : [1, 2]).includes(after.record?.epoch ?? 0));
 }
 
 async function answersWhenItIsClosed(world: World): Promise<void> {

@@ -17,6 +17,7 @@ import type { AgentOptions, Host } from '../../../src/lab/host.ts';
 import { builtFile } from '../../../src/native/load.ts';
 import { replicaProgram } from '../../../src/native/replica.ts';
 import { packageRoot } from '../../../src/system/version.ts';
+import { outages } from '../arbiter/store-proxy.ts';
 import { randomOf } from '../replica/prefix.ts';
 import { dir, module, Pair } from './pair-support.ts';
 import type { Workload } from './pair-workloads.ts';
@@ -41,6 +42,8 @@ export interface Planted {
 
 export interface PairNemesisOptions {
   readonly workload: Workload;
+  /** Puts MinIO in the place of the witness, and adds the faults of an object store. */
+  readonly arbiter?: 'bucket';
   /** The number of steps, unless `forMs` ends the run earlier. */
   readonly steps: number;
   readonly forMs?: number;
@@ -257,7 +260,23 @@ class PairNemesis {
         begin: (host) => this.#order(cluster.client(host).swap(module, true)),
       },
       { name: 'stop', begin: (host) => this.#stopped(host) },
+      ...this.#storeFaults(),
     ];
+  }
+
+  /** The store matters only when a record must change, so each of its faults has a partition too. */
+  #storeFaults(): readonly Fault[] {
+    const { bucket, lab } = this.#pair;
+    if (bucket === null) return [];
+    return outages.map((outage) => ({
+      name: `store ${outage}, and partition`,
+      network: true,
+      begin: async (host, other) => {
+        bucket.setFault(outage);
+        await lab.cut(host.name, other.name, 'both');
+        return async () => bucket.setFault(null);
+      },
+    }));
   }
 
   /** Causes a random fault on a random server. */
@@ -381,6 +400,7 @@ export async function pairNemesisRun(
   const heart = planted?.suspect === undefined ? '<heart' : `<heart suspect="${planted.suspect}"`;
   const pair = await Pair.up({
     ...workload.mirror,
+    ...(options.arbiter && { arbiter: options.arbiter }),
     // Repeated faults are the purpose of this test, so they must not stop the module.
     edit: (xml, lab) =>
       (workload.mirror.edit?.(xml, lab) ?? xml)

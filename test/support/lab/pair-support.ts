@@ -21,6 +21,7 @@ import { Lab } from '../../../src/lab/lab.ts';
 import { toolPath } from '../../../src/lab/tool.ts';
 import { startWitness, witnessPort, witnessState } from '../../../src/lab/witness.ts';
 import { paths as ownPaths } from '../../../src/system/paths.ts';
+import { addBucket, type LabBucket } from '../arbiter/lab-bucket.ts';
 import { eventually } from './support.ts';
 
 export const module = 'db';
@@ -38,8 +39,8 @@ export interface Writer {
 }
 
 export interface PairOptions {
-  /** Uses a directory that both servers share, or fencing, instead of a witness on a third host. */
-  readonly arbiter?: 'directory' | { readonly type: 'fence'; readonly delayMs: number };
+  /** Replaces the witness. The store of a bucket runs in its place, and suffers its faults. */
+  readonly arbiter?: 'bucket' | 'directory' | { readonly type: 'fence'; readonly delayMs: number };
   /**
    * The number of networks of the servers, 1 or 2. The first one carries the changes. Default 1.
    */
@@ -97,6 +98,7 @@ export class Pair {
   readonly cluster: LabCluster;
   readonly a: Host;
   readonly b: Host;
+  bucket: LabBucket | null = null;
   #witness: HostProcess | null = null;
   readonly #mount: PairOptions['mount'];
 
@@ -118,7 +120,7 @@ export class Pair {
   /** Builds the lab and installs the module, without starting it. */
   static async up(options: PairOptions = {}): Promise<Pair> {
     const servers = ['s1', 's2'];
-    const isShared = options.arbiter !== undefined;
+    const isShared = options.arbiter !== undefined && options.arbiter !== 'bucket';
     const hosts = [...servers, ...(isShared ? [] : ['wit']), ...(options.more ?? [])];
     const lab = await Lab.up({
       hosts,
@@ -131,7 +133,8 @@ export class Pair {
       const config = arbiter === 'directory' ? { arbiter: sharedDirectory(lab) } : {};
       const cluster = await LabCluster.start(lab, config, servers, options.agent);
       const pair = new Pair(lab, cluster, options.mount);
-      if (!isShared) await pair.#arbiter();
+      if (arbiter === 'bucket') pair.bucket = await addBucket(cluster, lab.host('wit'));
+      else if (!isShared) await pair.#arbiter();
       if (fence !== null) await pair.#apply(fence);
       for (const host of pair.cluster.hosts) await pair.mountData(host);
       const macros = {
@@ -188,15 +191,16 @@ export class Pair {
   }
 
   async startWitness(): Promise<void> {
+    if (this.bucket !== null) return this.bucket.start();
     this.#witness = await startWitness(this.lab.host('wit'));
   }
 
   stopWitness(): void {
-    this.#witness?.kill('SIGKILL');
+    (this.bucket ?? this.#witness)?.kill('SIGKILL');
   }
 
   pauseWitness(name: 'SIGSTOP' | 'SIGCONT'): void {
-    this.#witness?.kill(name);
+    (this.bucket ?? this.#witness)?.kill(name);
   }
 
   /** Mounts a folder that survives a power cut of the server. */

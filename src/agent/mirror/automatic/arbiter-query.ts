@@ -1,5 +1,5 @@
 /** Asks the register of mirrors a question, and always returns an answer. */
-import type { Register } from '../../../arbiter/register.ts';
+import type { ArbiterRecord, Register } from '../../../arbiter/register.ts';
 import type { ArbiterAnswer, MirrorEffect } from '../../../core/mirror/machine.ts';
 import { graceOf } from '../../../core/mirror/timing.ts';
 import { within } from '../../../system/time-limit.ts';
@@ -30,6 +30,21 @@ export function untilConfirmed(
     };
     void register.read(module).then(take);
   });
+}
+
+/** Resolves with the reason why a server that knows this record could not use a register, or null. */
+export async function probeRegister(
+  register: Register,
+  module: string,
+  known: ArbiterRecord | null,
+): Promise<string | null> {
+  const answer = await register.read(module);
+  if ('why' in answer) return answer.why;
+  // The primary would not notice if the same name or path led this server to another place.
+  if (known !== null && 'record' in answer && answer.record === null) {
+    return 'it finds no record of this mirror there';
+  }
+  return (await register.inspect?.()) ?? null;
 }
 
 export async function askRegister(

@@ -33,6 +33,7 @@ export interface AutomaticMirrorsOptions
   > {
   /** Shared by the checks of all modules. */
   readonly checks: CheckPorts;
+  readonly secretOf?: (name: string) => string | null;
   readonly beat: Beat;
   readonly channel: ListPorts['channel'];
   readonly fabric: Fabric;
@@ -227,6 +228,7 @@ export class AutomaticMirrors {
             me,
             clusterId: fabric.clusterId,
             keyFiles,
+            secretOf: (name) => this.#options.secretOf?.(name) ?? null,
             stateFolder: paths.state,
             runFolder: paths.run,
             isSilent: (node) => exchange.peerNews(node)?.reach === 'silent',

@@ -1,0 +1,67 @@
+/** Refuses a bucket, or new credentials for it, before the cluster relies on them. */
+import { setTimeout as delay } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
+import type { BucketConfig, ClusterConfig } from '../config/model.ts';
+import { HoldfastError } from '../errors.ts';
+import { credentialsIn } from '../system/aws.ts';
+import type { SecretUser } from '../system/secret.ts';
+import { testBucket, type TestResult } from './bucket-test.ts';
+import { whyMisplaced } from './place.ts';
+
+/** The server that tests. */
+export interface Tester {
+  readonly node: string;
+  readonly clusterId: string;
+  readonly secretOf: (name: string) => string | null;
+}
+
+/** How long a secret that was just stored on another server may take to arrive. */
+const arrivalMs = 1000;
+
+/** Throws HF-BUCKET-001 or -002. */
+export function mustHavePassed(result: TestResult, { url }: BucketConfig, node: string): void {
+  if (result.outcome === 'passed') return;
+  const code = result.outcome === 'unsafe' ? 'HF-BUCKET-001' : 'HF-BUCKET-002';
+  throw new HoldfastError(code, { url, node, reason: result.why });
+}
+
+/** Tests the bucket of a configuration, if it has one. Rejects with HF-BUCKET-001 to -003. */
+export async function checkBucket(cluster: ClusterConfig, tester: Tester): Promise<void> {
+  const { arbiter: config } = cluster;
+  if (config?.type !== 'bucket') return;
+  const { node, clusterId, secretOf } = tester;
+  const secret = secretOf(config.secret);
+  if (secret === null) throw new HoldfastError('HF-BUCKET-003', { node, name: config.secret });
+  const result = await testBucket({ config, clusterId, secret: () => secret });
+  const why = whyMisplaced(cluster);
+  mustHavePassed(why === null ? result : { outcome: 'failed', why }, config, node);
+}
+
+/** Tests a bucket only if it is new, so that a store that is down prevents no other change. */
+export async function checkNewBucket(
+  former: ClusterConfig,
+  next: ClusterConfig,
+  tester: Tester,
+): Promise<void> {
+  const { arbiter } = next;
+  if (arbiter?.type !== 'bucket' || isDeepStrictEqual(arbiter, former.arbiter)) return;
+  const tried = tester.secretOf(arbiter.secret);
+  await checkBucket(next, tester).catch(async (error: unknown) => {
+    if (error instanceof HoldfastError && error.code === 'HF-BUCKET-001') throw error;
+    await delay(arrivalMs);
+    if (tester.secretOf(arbiter.secret) === tried) throw error;
+    await checkBucket(next, tester);
+  });
+}
+
+/** The credentials of the bucket in force can only be replaced by ones that work. */
+export function bucketSecretUsers(cluster: ClusterConfig, tester: Tester): SecretUser[] {
+  if (cluster.arbiter?.type !== 'bucket') return [];
+  const { secret } = cluster.arbiter;
+  const check = (value: string | null): Promise<void> => {
+    if (value === null) throw new HoldfastError('HF-BUCKET-004', { name: secret });
+    credentialsIn(value);
+    return checkBucket(cluster, { ...tester, secretOf: () => value });
+  };
+  return [{ secret, check }];
+}
