@@ -17,7 +17,7 @@ export const notifyErrors = {
   },
   'HF-NOTIFY-004': {
     sentence: 'this cannot be the secret {name}: {reason}',
-    hint: 'docs/reference/alert-channels.md describes the secret of each channel. Nothing was changed.',
+    hint: 'docs/reference/alert-channels.md describes the secret of each channel, and docs/operate/arbiter.md that of a bucket. Nothing was changed.',
   },
   'HF-NOTIFY-005': {
     sentence: 'there is no silence with the pattern {pattern}',

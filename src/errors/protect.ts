@@ -18,7 +18,7 @@ export const protectErrors = {
   },
   'HF-PROTECT-005': {
     sentence: 'the cluster has no arbiter, without which a mirror cannot move its virtual IP',
-    hint: 'Set up a witness or another arbiter, as docs/operate/arbiter.md describes. A service without data needs none with --farm, or with `holdfast float`.',
+    hint: 'Set up a witness, a bucket or another arbiter, as docs/operate/arbiter.md describes. A service without data needs none with --farm, or with `holdfast float`.',
   },
   'HF-PROTECT-006': {
     sentence: '"{value}" is not {expected}',

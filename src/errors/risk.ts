@@ -46,12 +46,12 @@ export const riskErrors = {
   },
   'HF-RISK-012': {
     sentence: 'the cluster has no arbiter, so a takeover needs an operator',
-    hint: 'Add a witness (docs/operate/arbiter.md), or accept this risk with `holdfast risk accept`.',
+    hint: 'Add a witness or a bucket (docs/operate/arbiter.md), or accept this risk with `holdfast risk accept`.',
   },
   'HF-RISK-013': {
     sentence:
       'the arbiter is on the disk of {node}, so the service would stop if that server failed',
-    hint: 'Add a witness (docs/operate/arbiter.md), or accept this risk with `holdfast risk accept`.',
+    hint: 'Use a witness or a bucket on another machine (docs/operate/arbiter.md), or accept this risk with `holdfast risk accept`.',
   },
   'HF-RISK-014': {
     sentence: '{node} cannot use the arbiter: {reason}',

@@ -139,10 +139,10 @@ function secretCommand(alert: Command, run: Run): void {
     alert
       .command('secret')
       .description(
-        'store the password, URL or key of a channel on all servers; it is read from standard input',
+        'store the password, URL or key of a channel, bucket or provider on all servers; it is read from standard input',
       ),
   )
-    .argument('<name>', 'the name that `secret` of the channel gives in cluster.xml')
+    .argument('<name>', 'the name that the attribute `secret` gives in the configuration')
     .option('--remove', 'remove the secret');
   act(run, command, async (options: CommonOptions & { readonly remove?: boolean }, name = '') => {
     const value = options.remove === true ? null : await readSecret(run, name);

@@ -263,7 +263,7 @@ function OneSided({ name }: { readonly name: string }) {
       <p>
         If {node} fails, {name} is away until {node} is back. To survive the failure of either
         server, <a href={link('cluster')}>choose another arbiter</a>, such as a witness on a small
-        third machine.
+        third machine, or a bucket in an object store.
       </p>
     </Notice>
   );
