@@ -2,6 +2,8 @@
  * The agent of a node, as the API sees it. The state belongs to ModuleTable, ActiveCluster, Lifecycle, Runners and
  * Installer. This class connects them, and orders the steps that concern several of them.
  */
+import { bucketSecretUsers, checkNewBucket, type Tester } from '../arbiter/bucket-setup.ts';
+import { parseClusterConfig } from '../config/cluster.ts';
 import type { ClusterConfig, ModuleConfig } from '../config/model.ts';
 import { moduleDirs } from '../module/name.ts';
 import { listModules, recoverModules, writeUserconfig } from '../module/package.ts';
@@ -299,7 +301,10 @@ export class HostNode implements Agent {
 
   /** Returns what needs secrets on this server, apart from the channels for alerts. */
   secretUsers(): readonly SecretUser[] {
-    return this.configs().flatMap(providerSecretUsers);
+    return [
+      ...bucketSecretUsers(this.cluster().config, this.#tester()),
+      ...this.configs().flatMap(providerSecretUsers),
+    ];
   }
 
   cluster(): { readonly xml: string; readonly config: ClusterConfig } {
@@ -308,6 +313,18 @@ export class HostNode implements Agent {
 
   readonly checkCluster: Agent['checkCluster'] = (xml) =>
     this.#configured.lossesIn(this.#readCluster(xml));
+
+  async checkArbiter(xml: string): Promise<void> {
+    const { config } = parseClusterConfig(xml);
+    if (config !== null) await checkNewBucket(this.cluster().config, config, this.#tester());
+  }
+
+  readonly retestArbiter = (): Promise<void> => this.#mirrors.retestArbiter();
+
+  #tester(): Tester {
+    const { node, fabric, secretOf } = this.#context;
+    return { node, clusterId: fabric.clusterId, secretOf };
+  }
 
   async applyCluster(xml: string): Promise<void> {
     const { fabric, peerTable, record, onShutdown } = this.#context;

@@ -51,10 +51,10 @@ export class BucketStore {
 
   /** Resolves with null only if the store itself says that the object is missing. */
   async get(key: string, byMs: number): Promise<StoredObject | null> {
-    const answer = await this.#send(key, byMs, {
-      method: 'GET',
-      headers: { 'Cache-Control': 'no-cache' },
-    });
+    const request = { method: 'GET', headers: { 'Cache-Control': 'no-cache' } } as const;
+    const first = await this.#send(key, byMs, request);
+    // Among a million reads a month, some end with a server error, which is worth no alert.
+    const answer = first.status >= 500 ? await this.#send(key, byMs, request) : first;
     if (isCopy(answer)) {
       throw new NoAnswer(
         'a cache or a replica has answered; use the URL of the store itself',

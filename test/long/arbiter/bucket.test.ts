@@ -155,6 +155,12 @@ describe('a bucket of MinIO', { skip: noStores }, () => {
     await says(world.open(0, 2000, proxy.access).swap('db', null, first), /^unknown: no answer/);
   });
 
+  test('a single server error spoils no read', async (t) => {
+    const errors = [refusal(500, 'InternalError')];
+    const proxy = await proxied(t, ({ pass }) => errors.pop() ?? pass());
+    await says(proxy.open().read('db'), /^record/);
+  });
+
   test('a write that arrives late fails', async (t) => {
     const proxy = await proxied(t);
     const [slow, other] = [proxy.open(), world.open(1)];

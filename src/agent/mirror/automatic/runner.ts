@@ -32,7 +32,7 @@ import { checkStopped, type Hosted } from '../../hosted-module.ts';
 import { PrimaryMark } from '../../jobs/guard.ts';
 import { type Intake, primaryTakesClients } from '../../offers/rule.ts';
 import type { MirrorRecord } from '../state.ts';
-import { askRegister, type Question } from './arbiter-query.ts';
+import { askRegister, probeRegister, type Question } from './arbiter-query.ts';
 import { Supervisor } from '../../app/supervisor.ts';
 import { AutomaticData } from './directory-check.ts';
 import { AutomaticEngine } from './engine.ts';
@@ -358,8 +358,7 @@ export class AutomaticMirror implements Hosted {
 
   /** Returns why the arbiter cannot be used, or null if it can. The state machine learns nothing of this. */
   async probeArbiter(): Promise<string | null> {
-    const answer = await this.#ports.register().read(this.name);
-    return 'why' in answer ? answer.why : null;
+    return probeRegister(this.#ports.register(), this.name, this.#loop.state.durable.record);
   }
 
   /** @see Agent.failover */
