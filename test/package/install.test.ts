@@ -66,6 +66,18 @@ describe('the package on the two servers of a farm', { skip }, () => {
     }
   });
 
+  test('Linux 6.1 is the oldest kernel to install on, but an update only warns', async () => {
+    await one.sh(`dpkg-deb --control ${deb()} /tmp/control`);
+    const preinst = (release: string, action: string) =>
+      one.attempt(`uname() { [ $1 = -r ] && echo ${release} || command uname $1; }
+        set -- ${action}; . /tmp/control/preinst`);
+    assert.deepEqual(await preinst('6.1.0-9-amd64', 'install'), { code: 0, said: '' });
+    assert.equal((await preinst('6.0.19', 'install')).code, 1);
+    const { code, said } = await preinst('5.15.0-91-generic', 'upgrade 0.2.0');
+    assert.equal(code, 0);
+    assert.match(said, /warning: Linux 5\.15\S+ is too old/);
+  });
+
   test('a first installation that was only unpacked says how to finish it', async () => {
     await one.sh(`dpkg --unpack ${deb()}`);
     assert.match((await one.attempt('holdfast status')).said, /Run `dpkg --configure -a`/);
