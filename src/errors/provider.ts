@@ -14,7 +14,7 @@ export const providerErrors = {
   },
   'HF-PROVIDER-004': {
     sentence: 'this server cannot be identified at {provider}: {reason}',
-    hint: 'Check that the credentials belong to the right account, project and region. Or name the server with <host name id> in <provider>.',
+    hint: 'Check that the credentials belong to the right account, project and region, and that name of <interface> is the device at which clients arrive. Or name the server with <host name id> in <provider>.',
   },
   'HF-PROVIDER-005': {
     sentence: 'there is no route for {destination} in {place}',
