@@ -30,7 +30,7 @@ function order(host: Host, change: Partial<OfferOrder> = {}): void {
 const reported = (host: Host, fits: (report: OfferReport) => boolean) =>
   host.next(({ kind, reports }) => kind === 'offers' && (reports as OfferReport[]).every(fits));
 
-describe('the offers of holdfastd', { skip: lacks('namespaces', 'bpf'), timeout: 120_000 }, () => {
+describe('the offers of holdfastd', { skip: lacks('namespaces', 'BPF'), timeout: 120_000 }, () => {
   let network: Network;
   before(() => (network = makeNetwork(`${process.pid}`)));
   after(() => network.close());
