@@ -7,6 +7,10 @@ import type { Element } from './xml.ts';
 /** Returns the configuration, in which the addresses of a proxy are no longer the servers' own. */
 export function withArrivals(config: ModuleConfig, service: Element, fields: Fields): ModuleConfig {
   const { vip, balancer } = config;
+  if (balancer && config.ready?.kind !== 'script' && config.ready?.port === balancer.port) {
+    const { line } = childOf(service, 'balancer') ?? service;
+    fields.problems.error('HF-CONFIG-500', line, { port: balancer.port });
+  }
   if (vip === null) return config;
   const elements = childrenOf(childOf(childOf(service, 'vip'), 'interface_list'), 'interface');
   const interfaces = vip.interfaces.map((iface, at) => {

@@ -36,6 +36,7 @@ export function readBalancer(service: Element, fields: Fields): Pick<ModuleConfi
     balancer: {
       port: fields.int(element, 'port'),
       addr: address?.text ?? null,
+      noticeMs: fields.msWithin(element, 'notice', [0, '0s'], [300_000, '5m']),
       mode: fields.oneOf(element, 'mode', ['proxy', 'passthrough']),
     },
   };

@@ -19,6 +19,7 @@ export function conflictsBetween(
     ...sharedAddresses(modules, files),
     ...crowdedDevices(modules),
     ...sharedReplicas(modules),
+    ...sharedHealthPorts(modules),
     ...sharedFloatingIps(modules),
   ];
 }
@@ -128,6 +129,17 @@ function sharedReplicas(modules: readonly ModuleConfig[]): HoldfastError[] {
     } else if (port !== null) ports.set(port, other);
   }
   return errors;
+}
+
+function sharedHealthPorts(modules: readonly ModuleConfig[]): HoldfastError[] {
+  const all = modules.flatMap(({ name, balancer }) => (balancer ? [{ ...balancer, name }] : []));
+  return all.flatMap(({ name: other, port, addr }, at) => {
+    const clash = all
+      .slice(0, at)
+      .find((one) => one.port === port && (one.addr === addr || [one.addr, addr].includes(null)));
+    const reason = `both have the health port ${port}`;
+    return clash ? [new HoldfastError('HF-CONFIG-078', { name: clash.name, other, reason })] : [];
+  });
 }
 
 function sharedAddresses(

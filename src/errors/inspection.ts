@@ -27,6 +27,10 @@ export const inspectionErrors = {
     sentence: 'the firewall admits no connections to port {port} of {addr}',
     hint: 'Run `{command}`, and add that rule to the permanent configuration of the firewall.',
   },
+  'HF-RISK-160': {
+    sentence: 'the health port {port} is on {addr}, which is no address of this server',
+    hint: 'Remove addr from <balancer>, or give a virtual IP of the module there.',
+  },
   'HF-RISK-056': {
     sentence: 'a program already listens on port {port}, which the application needs',
     hint: 'Stop it, and disable its service. `ss -ltnp "sport = :{port}"` names it.',

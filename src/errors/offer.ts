@@ -1,5 +1,9 @@
 /** Errors of health ports, and of the entries that a routing daemon announces. */
 export const offerErrors = {
+  'HF-CONFIG-500': {
+    sentence: 'the health port {port} is also the port that <ready> checks',
+    hint: 'Holdfast itself listens on the port of <balancer>, so choose a free one, such as 9010.',
+  },
   'HF-OFFER-001': {
     sentence: 'the health port {port} of {module} cannot be opened: {reason}',
     hint: '`ss -tanp sport = :{port}` shows who has it. Free it, or choose another port in <balancer>. It is tried again twice a second.',

@@ -17,8 +17,9 @@ export class Handshakes {
    * Calls `done` once no connection is half open. A client may never answer, so the caller sets a
    * time limit and then calls `cancel`. Does nothing if a wait is already under way.
    * @param justAnswered whether this server accepted new clients until a moment ago
+   * @param noticeMs for how much longer a balancer may send new clients
    */
-  finish(farm: Farm, justAnswered: boolean, done: () => void): void {
+  finish(farm: Farm, justAnswered: boolean, done: () => void, noticeMs = 0): void {
     if (this.#wait !== null) return;
     const look = async (): Promise<void> => {
       // If the sockets cannot be read, it is safer to wait for the time limit.
@@ -32,9 +33,8 @@ export class Handshakes {
       done();
     };
     // Until `leaveMs` is over, a handover that fails could give the buckets back to this server.
-    const wait = {
-      timer: setTimeout(() => void look(), justAnswered ? Math.max(cookiesMs, leaveMs) : 0),
-    };
+    const ownMs = justAnswered ? Math.max(cookiesMs, leaveMs) : 0;
+    const wait = { timer: setTimeout(() => void look(), Math.max(ownMs, noticeMs)) };
     this.#wait = wait;
   }
 

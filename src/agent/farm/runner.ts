@@ -27,6 +27,7 @@ import type { FarmDevice, PartRule, PartVip } from '../network/device.ts';
 import type { DrainResult, FarmStatus, NewEvent } from '../../contract/agent.ts';
 import { FarmAnnouncing } from './announcements.ts';
 import { type BalancingPorts, FarmBalancing } from './balancing.ts';
+import { BalancerNotice } from './notice.ts';
 import { FarmNews } from './view-events.ts';
 import { balancingOf, groupsOf, partRules, partVips } from './filter-rules.ts';
 import { type ClusterTimes, retimed } from './timing.ts';
@@ -94,6 +95,7 @@ export class Farm {
   readonly #places: readonly Place[];
   readonly #announcing: FarmAnnouncing;
   readonly #news: FarmNews;
+  readonly #notice: BalancerNotice;
   readonly #balancing: FarmBalancing;
   readonly #queue: FarmEvent[] = [];
   #state: FarmState;
@@ -124,6 +126,7 @@ export class Farm {
     this.#config = config;
     this.#ports = ports;
     this.#waiter = new StateWaiter(ports.nowMs);
+    this.#notice = new BalancerNotice(config, ports.nowMs);
     this.#news = new FarmNews(ports.nodeName);
     this.rules = balancingOf(groupsOf(config));
     this.#balancing = new FarmBalancing(config.name, this.rules, ports);
@@ -248,6 +251,7 @@ export class Farm {
       this.#busy = false;
     }
     this.compareRules();
+    this.#notice.follow(this);
     this.#arm();
     this.#ports.changed();
     this.#waiter.changed();
@@ -321,6 +325,11 @@ export class Farm {
     return memberTakesClients(this.status());
   }
 
+  /** Returns for how much longer a balancer may send clients that another member could serve. */
+  noticeLeftMs(): number {
+    return this.status().members.length > 1 ? this.#notice.leftMs() : 0;
+  }
+
   get running(): boolean {
     return this.#running;
   }
@@ -347,6 +356,11 @@ export class Farm {
    */
   async drained(untilMs: number): Promise<DrainResult> {
     const left = (): number => (this.#running ? this.owned() + this.holding() : 0);
+    const noticedMs = Math.min(untilMs, this.#ports.nowMs() + this.noticeLeftMs());
+    await this.#waiter.until(
+      () => !this.#state.draining || this.#waiter.isLate(noticedMs),
+      noticedMs,
+    );
     const isOver = (): boolean => left() === 0 || !this.#state.draining;
     await this.#waiter.until(() => isOver() || this.#waiter.isLate(untilMs), untilMs);
     if (left() === 0) return { outcome: 'drained', left: 0 };

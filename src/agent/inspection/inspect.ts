@@ -26,6 +26,7 @@ import type { Observation } from '../observation/service.ts';
 import type { Providers } from '../provider/service.ts';
 import { checksumOf } from './checksums.ts';
 import type { inspectFiles, Known, Role } from './files.ts';
+import { inspectHealthPort } from './health-port.ts';
 import type { Scope, searchLinks } from './links.ts';
 import { inspectDevices, inspectFirewall, inspectPort } from './network.ts';
 import { isWithin, needsNoCopy, readMounts, typeAt } from './places.ts';
@@ -105,6 +106,7 @@ async function inspectIfSteady(ports: InspectionPorts, module: string): Promise<
       askScript(look),
       lookAtFiles(look),
       lookAtNetwork(look),
+      lookAtHealthPort(look),
       lookAtTracks(look),
       askProvider(look),
     ]);
@@ -251,6 +253,10 @@ async function lookAtTracks({ ports, hosted }: Look): Promise<Part> {
     const why = reason('HF-RISK-050', { reason: messageOf(error) });
     return { findings: [{ reason: why, blocksSwap: false }], traits: [], isPartial: true };
   }
+}
+
+async function lookAtHealthPort({ ports, hosted }: Look): Promise<Part> {
+  return { findings: await inspectHealthPort(hosted.config, ports.fabric.link), traits: [] };
 }
 
 async function lookAtNetwork({ ports, hosted, role }: Look): Promise<Part> {

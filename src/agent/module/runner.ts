@@ -84,6 +84,8 @@ export class HostedModule implements Hosted {
    * True if this node owned buckets when the gate last changed. Clients may then be on their way.
    */
   #answered = false;
+  /** True while an ordered stop is closing. After a failure, nothing waits for a balancer. */
+  #givesNotice = false;
   /** Runs from giving up the last bucket to the end of `closing`. */
   readonly #handshakes = new Handshakes();
   #joining: NodeJS.Timeout | undefined = undefined;
@@ -220,12 +222,16 @@ export class HostedModule implements Hosted {
     const isServing = this.#state.phase === 'serving';
     if (this.#config.service.mode === 'light') return { takesClients: isServing, leaseSlot: null };
     const farm = this.#farm;
-    const isFit = farm?.status().serving === true || this.#state.phase === 'closing';
+    const mayHold =
+      !this.#config.float && (farm?.status().serving === true || this.#state.phase === 'closing');
     return {
       takesClients: isServing && farm?.takesClients === true,
       // Otherwise, another member receives the packets of held connections, and forwards them.
       keepsRoutes:
-        isFit && farm !== null && farm.owned() + farm.holding() > 0 && !farm.hasStandIn(() => true),
+        mayHold &&
+        farm !== null &&
+        farm.owned() + farm.holding() > 0 &&
+        !farm.hasStandIn(() => true),
       leaseSlot: this.#ports.leaseSlot,
     };
   }
@@ -306,6 +312,8 @@ export class HostedModule implements Hosted {
         const [state, effects] = stepModule(before, next);
         this.#state = state;
         if (state.phase !== 'closing') this.#handshakes.cancel();
+        if (before.phase !== 'closing')
+          this.#givesNotice = next.kind === 'command' && next.verb !== 'forcestop';
         // Save before the effects, so that the next agent knows the intended phase if this one
         // dies.
         if (
@@ -460,8 +468,9 @@ export class HostedModule implements Hosted {
     const farm = this.#farm;
     if (this.#state.phase !== 'closing' || (farm !== null && farm.owned() > 0)) return;
     const done = () => this.#dispatch({ kind: 'closed' });
-    if (farm === null || !(this.#answered || farm.isHolding())) done();
-    else this.#handshakes.finish(farm, this.#answered, done);
+    const noticeMs = this.#givesNotice ? (farm?.noticeLeftMs() ?? 0) : 0;
+    if (farm === null || !(this.#answered || farm.isHolding() || noticeMs > 0)) done();
+    else this.#handshakes.finish(farm, this.#answered, done, noticeMs);
   }
 
   #save(): void {

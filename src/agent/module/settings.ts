@@ -3,6 +3,7 @@ import type { ModuleConfig } from '../../config/model.ts';
 import { isConflict } from '../../core/farm/balancing.ts';
 import type { ModuleSettings } from '../../core/module/machine.ts';
 import { balancingOf, groupsOf } from '../farm/filter-rules.ts';
+import { noticeMsOf } from '../farm/notice.ts';
 
 /** Maximum time between closing the gate and stopping the application. */
 const closeTimeoutMs = 2000;
@@ -17,7 +18,7 @@ export function settingsOf(config: ModuleConfig): ModuleSettings {
     healthAction: config.ready?.action ?? 'noaction',
     // A server of a farm leaves its clients to the others for as long as its application does not answer.
     startMs: config.service.mode === 'light' ? (config.ready?.startTimeoutMs ?? 0) : 0,
-    closeTimeoutMs,
+    closeTimeoutMs: closeTimeoutMs + noticeMsOf(config),
   };
 }
 

@@ -112,7 +112,8 @@ export class Offers {
     if (!isDeepStrictEqual(orders, this.#ordered)) beat.offers?.order(orders);
     this.#ordered = orders;
     for (const module of new Set([...this.#alerted, ...faults.keys()])) {
-      const text = faults.get(module)?.line() ?? '';
+      const fault = faults.get(module);
+      const text = fault === undefined ? '' : `${fault.line()}. ${fault.hint}`;
       alert(alertId('offer', { module }), faults.has(module), 'critical', text);
     }
     this.#alerted = [...faults.keys()];

@@ -1,0 +1,190 @@
+/** Tests each kind of module behind a real HAProxy, which knows nothing but the health ports. */
+import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
+import { describe, test, type TestContext } from 'node:test';
+import { LabCluster, setMacros } from '../../../src/lab/cluster.ts';
+import type { Host } from '../../../src/lab/host.ts';
+import { Lab } from '../../../src/lab/lab.ts';
+import { toolPath } from '../../../src/lab/tool.ts';
+import { dir, Pair } from '../../support/lab/pair-support.ts';
+import { agentCommand, eventually, onAll, skip } from '../../support/lab/support.ts';
+
+const absent = skip || (!existsSync('/usr/sbin/haproxy') && 'needs haproxy');
+const farmFolder = 'test/fixtures/modules/lab_farm';
+const withoutVip = (xml: string) => xml.replace(/<vip\b.*<\/vip>/s, '');
+const withPort = (xml: string) =>
+  xml.replace('</service>', '<balancer port="9010" notice="3s"/>$&');
+const serve = (host: Host, port = 1080) =>
+  host.spawn([toolPath(), 'serve', `name=${host.name}`, `tcp=${port}`]);
+
+/** Starts HAProxy on the host `lb`. It repeats no request, so clients see each wrong choice. */
+async function balance({ lab, hosts }: LabCluster, module: string) {
+  const lb = lab.host('lb');
+  const lines = [
+    ...['defaults', 'mode http', 'retries 0'],
+    ...['connect', 'client', 'server', 'check'].map((what) => `timeout ${what} 3s`),
+    ...[
+      'listen app',
+      'bind 127.0.0.1:80',
+      'balance roundrobin',
+      'option httpchk',
+      'stats uri /stats',
+    ],
+    'default-server check port 9010 inter 500ms rise 1 fall 2 check-send-proxy',
+    ...hosts.map((host) => `server ${host.name} ${host.address()}:1080`),
+  ];
+  lb.writeFile('/run/haproxy.cfg', `${lines.join('\n')}\n`);
+  await lb.spawn(['/usr/sbin/haproxy', '-q', '-db', '-n', '100', '-f', '/run/haproxy.cfg']);
+  const curl = async (url: string): Promise<string> =>
+    (await lb.exec(['curl', '-sk', '--noproxy', '*', '-m', '5', url], { check: false })).stdout;
+  const answerers = async (): Promise<string> => {
+    const found = (await curl('http://127.0.0.1/[1-4]')).match(/s\d|50\d/g);
+    return [...new Set(found)].toSorted().join();
+  };
+  return {
+    answerers,
+    ready: async (host: Host, query = '') =>
+      (await curl(`https://${host.address()}:9453/var/modules/${module}/ready.txt${query}`)).trim(),
+    /** Waits until exactly these servers pass the check and answer the clients. */
+    async chooses(...wanted: readonly Host[]): Promise<void> {
+      const names = wanted.map(({ name }) => name).join();
+      const look = async () => {
+        const up = (await curl('http://127.0.0.1/stats;csv')).match(/(?<=^app,)s\d(?=.*L7OK)/gm);
+        return ((up?.join() ?? '') === names && (await answerers()) === (names || '503')) || null;
+      };
+      await eventually(`the balancer to choose ${names || 'nobody'}`, look, 20_000);
+    },
+    /** Kills an agent, and asserts that the port stays open until the next one has taken over. */
+    async outlasts(cluster: LabCluster, host: Host): Promise<void> {
+      const { startedWallMs } = await cluster.client(host).status();
+      const loop = `while : </dev/tcp/${host.address()}/9010; do sleep 0.005; done`;
+      const watch = await lb.spawn(['bash', '-c', loop]);
+      host.kill(agentCommand);
+      await cluster.until('the next agent', ([one]) => one?.startedWallMs !== startedWallMs, [
+        host,
+      ]);
+      watch.kill('SIGKILL');
+      assert.equal(await watch.ended, 137, 'the port has closed');
+    },
+  };
+}
+
+async function twoServers(t: TestContext) {
+  const lab = await Lab.up({ hosts: ['s1', 's2', 'lb'] });
+  t.after(() => lab.down());
+  const cluster = await LabCluster.start(lab, { lostCount: 20 }, ['s1', 's2']);
+  return { lab, cluster, a: lab.host('s1'), b: lab.host('s2') };
+}
+
+describe('the health port behind HAProxy', { skip: absent, timeout: 400_000 }, () => {
+  test('a mirror without a virtual IP is offered by its primary, within its lease', async (t) => {
+    const pair = await Pair.up({ more: ['lb'], edit: withoutVip });
+    t.after(() => pair.down());
+    const { lab, cluster, a, b } = pair;
+    await pair.ready();
+    const other = await serve(b, 9010);
+    await eventually('a listener', async () => /:9010/.exec((await b.exec(['ss', '-ltn'])).stdout));
+    const xml = withPort(a.readFile('/etc/holdfast/modules/db/conf/userconfig.xml'));
+    await onAll([a, b], (host) => cluster.client(host).applyConfig('db', xml));
+    const isAtRisk = async () =>
+      /HF-OFFER-001|health port/.exec(JSON.stringify((await pair.status(a)).protection));
+    await eventually('the taken port of the standby to be a risk', isAtRisk);
+    other.kill('SIGKILL');
+    const balancer = await balance(cluster, 'db');
+    await balancer.chooses(a);
+    await eventually('the risk to end', async () => (await isAtRisk()) === null || null);
+    assert.match(await cluster.cli(a, ['status', 'db']), /health port +9010 is open/);
+    await balancer.outlasts(cluster, a);
+    await cluster.client(a).swap('db', true, true);
+    await balancer.chooses(b);
+    await pair.settled();
+    // The application of the former primary keeps running, and the balancer still reaches it.
+    await lab.partition([b.name], [a.name, 'wit']);
+    await balancer.chooses(a);
+    assert.deepEqual(await onAll([a, b], (host) => balancer.ready(host)), ['Ready', 'NotReady']);
+  });
+
+  test('a manual mirror is offered by its primary, unless that waits for its secondary', async (t) => {
+    const { cluster, a, b } = await twoServers(t);
+    await onAll([a, b], (host) => host.keep(dir));
+    await cluster.install('db', 'test/fixtures/modules/lab_pair', (xml) =>
+      withPort(withoutVip(setMacros(xml, { TOOL: toolPath() }))),
+    );
+    await Promise.all([cluster.cli(b, ['second', 'db']), cluster.cli(a, ['prim', 'db'])]);
+    const balancer = await balance(cluster, 'db');
+    await balancer.chooses(a);
+    await balancer.outlasts(cluster, a);
+    await b.power();
+    await balancer.chooses();
+    await cluster.client(a).prim('db', true, false);
+    await balancer.chooses(a);
+  });
+
+  test('floating addresses are offered by their holder', async (t) => {
+    const { lab, cluster, a, b } = await twoServers(t);
+    await onAll([a, b], (host) => serve(host));
+    await cluster.cli(a, ['float', lab.vip(1), '-m', 'front']);
+    const xml = withPort(a.readFile('/etc/holdfast/modules/front/conf/userconfig.xml'));
+    await onAll([a, b], (host) => cluster.client(host).applyConfig('front', xml));
+    const { float } = await cluster.client(a).module('front');
+    const [holder, standby] = float?.role === 'holder' ? [a, b] : [b, a];
+    const balancer = await balance(cluster, 'front');
+    assert.equal(await balancer.ready(standby), 'NotReady', 'the standby asks for clients');
+    assert.equal(await balancer.ready(standby, '?running'), 'Ready');
+    await balancer.chooses(holder);
+    await balancer.outlasts(cluster, holder);
+    await cluster.client(holder).swap('front', true, true);
+    await balancer.chooses(standby);
+    standby.kill(agentCommand, 'SIGSTOP');
+    await balancer.chooses(holder);
+  });
+
+  for (const hasVip of [true, false]) {
+    test(`a farm ${hasVip ? 'with' : 'without'} a virtual IP loses no request in a drain or a stop`, async (t) => {
+      const { lab, cluster, a, b } = await twoServers(t);
+      const macros = { VIP4: lab.vip(1), VIP6: lab.vip(1, 6), PORTS: '10', TOOL: toolPath() };
+      await cluster.install('web', farmFolder, (xml) =>
+        withPort(setMacros(hasVip ? xml : withoutVip(xml), macros)).replaceAll(
+          /<host name="s3".*/g,
+          '',
+        ),
+      );
+      await cluster.startModule('web');
+      const balancer = await balance(cluster, 'web');
+      await balancer.chooses(a, b);
+      await balancer.outlasts(cluster, a);
+      await cluster.client(b).drain('web', b.name, true);
+      assert.equal(await balancer.answerers(), a.name, 'a drained server gets clients');
+      assert.equal(await balancer.ready(b), 'NotReady');
+      await cluster.client(b).drain('web', b.name, false);
+      await balancer.chooses(a, b);
+      const stop = { isOver: false };
+      const stopping = cluster
+        .client(a)
+        .command('web', 'stop')
+        .finally(() => (stop.isOver = true));
+      while (!stop.isOver)
+        assert.match(await balancer.answerers(), /^(s1,)?s2$/, 'a request is lost');
+      await stopping;
+      assert.equal(await balancer.answerers(), b.name, 'a request is lost');
+      if (!hasVip) return;
+      await cluster.startModule('web', [a]);
+      await cluster.client(b).power('web', b.name, null, 0);
+      await balancer.chooses(a);
+    });
+  }
+
+  test('a light module is offered while its application answers', async (t) => {
+    const { cluster, a } = await twoServers(t);
+    const ready = '<ready kind="tcp" port="1080" interval="100ms" action="noaction"/>';
+    const xml = withPort(`<safe><service mode="light">${ready}</service></safe>`);
+    await cluster.install('one', farmFolder, () => xml, [a]);
+    const application = await serve(a);
+    await cluster.startModule('one', [a]);
+    const balancer = await balance(cluster, 'one');
+    await balancer.chooses(a);
+    await balancer.outlasts(cluster, a);
+    application.kill('SIGKILL');
+    await balancer.chooses();
+  });
+});
