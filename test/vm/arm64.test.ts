@@ -1,6 +1,6 @@
 /**
- * An arm64 guest installs the package, and shares a mirror with an amd64 server, which is not
- * emulated. The guest has pages of 16 KiB at first, and later boots Linux 6.1 with pages of 4 KiB.
+ * An arm64 guest installs the package, and shares a mirror and a farm with an amd64 server, which
+ * is not emulated. The guest has pages of 16 KiB at first, and then Linux 6.1 with pages of 4 KiB.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -12,6 +12,7 @@ import { Lab } from '../../src/lab/lab.ts';
 import { packageFolder } from '../../src/module/package.ts';
 import { packageRoot, version } from '../../src/system/version.ts';
 import { DebianServer, packagesFolder, token } from '../package/servers.ts';
+import { assertSingle } from '../support/lab/support.ts';
 import { addWitness, slowCluster, slowModule } from './cluster.ts';
 import { Guest, limitMs, until } from './guest.ts';
 import { ledgerAt, unit } from './ledger.ts';
@@ -32,7 +33,7 @@ const observing = (hook: string): string => `cd $(mktemp -d)
   } | ${engines}/holdfast-observer $PWD/lock /sys/fs/cgroup ${engines}/observer.bpf.o ${hook}
   cat accesses`;
 
-describe('a mirror of an amd64 and an arm64 server', () => {
+describe('a cluster of an amd64 and an arm64 server', () => {
   let lab: Lab;
   let server: DebianServer;
   let guest: Guest;
@@ -40,7 +41,7 @@ describe('a mirror of an amd64 and an arm64 server', () => {
   const serverAgent = (): AgentClient => connectAgent({ socketPath: server.agentSocket });
 
   before(async () => {
-    lab = await Lab.up({ hosts: ['s1', 's2', 'w1'], lans: 2, clientAddresses: 2, xdpPass: false });
+    lab = await Lab.up({ hosts: ['s1', 's2', 'w1'], lans: 2, clientAddresses: 40, xdpPass: false });
     guest = new Guest(lab.host('s2'), 'ext4');
     guest.platform = arm64('16k');
     server = await DebianServer.boot(lab.host('s1'));
@@ -50,6 +51,28 @@ describe('a mirror of an amd64 and an arm64 server', () => {
     await server?.stop().catch(() => undefined);
     await lab?.down();
   });
+
+  async function writeOnBoth(path: string, text: string): Promise<void> {
+    server.writeFile(path, text);
+    await guest.sh(`cat >${path}; sync`, text);
+  }
+
+  /** Runs a service in a ready-made module on both servers. */
+  async function startModule(
+    name: string,
+    template: string,
+    service: string,
+    macros: Record<string, string>,
+  ): Promise<void> {
+    await writeOnBoth(`/etc/systemd/system/${name}.service`, service);
+    const folder = join(packageRoot, 'modules', template);
+    const xml = readFileSync(join(folder, 'conf/userconfig.xml'), 'utf8');
+    for (const agent of [serverAgent(), guest.agent]) {
+      await agent.installModule(name, await packageFolder(name, folder), true);
+      await agent.applyConfig(name, slowModule(setMacros(xml, { ...macros, SERVICES: name })));
+    }
+    for (const agent of [serverAgent(), guest.agent]) await agent.command(name, 'start');
+  }
 
   const reaches = (agent: AgentClient, wanted: string): Promise<void> =>
     until(`the state ${wanted}`, async () => {
@@ -85,25 +108,12 @@ describe('a mirror of an amd64 and an arm64 server', () => {
   });
 
   test('it gets a copy from the amd64 server', async () => {
-    const folder = join(packageRoot, 'modules/mirror');
-    const macros = { VIP: lab.vip(), LAN: 'back', SERVICES: 'ledger' };
-    const xml = setMacros(readFileSync(join(folder, 'conf/userconfig.xml'), 'utf8'), macros);
-    const files = {
-      '/opt/ledger.mjs': readFileSync(join(packageRoot, 'test/fixtures/vm/ledger.mjs'), 'utf8'),
-      '/etc/systemd/system/ledger.service': unit,
-    };
-    for (const [path, text] of Object.entries(files)) {
-      server.writeFile(path, text);
-      await guest.sh(`cat >${path}`, text);
-    }
-    await guest.sh('mkdir /srv/data; sync');
+    const program = readFileSync(join(packageRoot, 'test/fixtures/vm/ledger.mjs'), 'utf8');
+    await writeOnBoth('/opt/ledger.mjs', program);
+    await guest.sh('mkdir /srv/data');
     // These names sort differently as signed and as unsigned characters.
     await server.sh('mkdir /srv/data; cd /srv/data; for f in a é z; do seq 400000 >$f; done');
-    for (const agent of [serverAgent(), guest.agent]) {
-      await agent.installModule('ledger', await packageFolder('ledger', folder), true);
-      await agent.applyConfig('ledger', slowModule(xml));
-    }
-    for (const agent of [serverAgent(), guest.agent]) await agent.command('ledger', 'start');
+    await startModule('ledger', 'mirror', unit, { VIP: lab.vip(), LAN: 'back' });
     await serverAgent().prim('ledger', false);
     await assertEqualCopies(serverAgent(), guest.agent);
   });
@@ -145,7 +155,24 @@ describe('a mirror of an amd64 and an arm64 server', () => {
     assert.match(await guest.sh('uname -r; getconf PAGESIZE'), /^6\.1\.\S+\n4096$/);
     assert.deepEqual(await writer.lost(), []);
     await assertEqualCopies(serverAgent(), guest.agent);
-    assert.match(await guest.sh('tc filter show dev eth0 egress'), /farm_egress/);
     await assertObserves();
+  });
+
+  test('in a farm of both, each client is answered by exactly one', async () => {
+    const service = `[Service]\nExecStart=${engines}/lab_tool serve --name %H --tcp 80\n`;
+    await startModule('web', 'farm', service, { VIP: lab.vip(2), PORT: '80' });
+    await until('the farm to be balanced', async () => {
+      const { farm } = await guest.agent.module('web');
+      return farm?.groups[0]?.buckets === 2048;
+    });
+    const sniffer = await lab.sniff();
+    const pace = { count: 40, intervalMs: 3000, timeoutMs: 3000 };
+    const clients = await lab.load({ kind: 'tcp', server: lab.vip(2), ...pace });
+    await clients.until(({ clientsByServer }) => {
+      const [one = 0, other = 0] = Object.values(clientsByServer);
+      return one > 0 && other > 0 && one + other === pace.count;
+    }, limitMs);
+    await clients.stop();
+    assertSingle(await sniffer.stop());
   });
 });
