@@ -15,6 +15,7 @@ import { reason } from '../../messages/reason.ts';
 import { scriptEnvironment } from '../../module/environment.ts';
 import { moduleDirs } from '../../module/name.ts';
 import { runPrerequisites } from '../../module/prerequisites.ts';
+import { architecture } from '../../system/architecture.ts';
 import { inSubprocess } from '../../system/subprocess.ts';
 import { listedUnits } from '../app/listed-units.ts';
 import { ineffectiveTracks } from '../float/trial.ts';
@@ -118,6 +119,7 @@ async function inspectIfSteady(ports: InspectionPorts, module: string): Promise<
       traits: [...traits.values()],
       ...(parts[0].stocks && { stocks: [...parts[0].stocks, ...memory.logins] }),
       ...(parts[1].scope && { scope: parts[1].scope, packages: parts[1].packages }),
+      ...(dirsOf(hosted).length > 0 && { architecture }),
       isPartial: parts.some((one) => one.isPartial),
     };
   });
