@@ -29,7 +29,7 @@ import { checksumOf } from './checksums.ts';
 import type { inspectFiles, Known, Role } from './files.ts';
 import { inspectHealthPort } from './health-port.ts';
 import type { Scope, searchLinks } from './links.ts';
-import { inspectDevices, inspectFirewall, inspectPort } from './network.ts';
+import { balancedAddress, inspectDevices, inspectFirewall, inspectPort } from './network.ts';
 import { isWithin, needsNoCopy, readMounts, typeAt } from './places.ts';
 import { judgePrerequisites } from './script.ts';
 
@@ -265,7 +265,8 @@ async function lookAtNetwork({ ports, hosted, role }: Look): Promise<Part> {
   const { config, name, pair } = hosted;
   // The operator manages the address of a manual mirror or of a distant copy.
   if (config.service.mode === 'mirror' && pair === null) return nothing;
-  const { findings, ...firewall } = await inspectFirewall(config, role);
+  const own = balancedAddress(config, ports.fabric);
+  const { findings, ...firewall } = await inspectFirewall(config, role, undefined, own);
   // With one of these scripts, or without data, the application may well run on the secondary too.
   const { bin } = moduleDirs(ports.paths, name);
   const mayRun = ['start_second', 'start_sec', 'start_both'].some((one) =>

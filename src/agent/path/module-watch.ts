@@ -30,10 +30,7 @@ const alertAfterMs = 20_000;
 
 type Outcome = HoldfastEvent<'probed'>['outcome'];
 
-/** The filter knows nothing of a proxy's address, so the status must tell who has its clients. */
-const takesClients = (status: ModuleStatus): boolean =>
-  serves(status) && (status.farm?.groups.some(({ buckets }) => buckets > 0) ?? true);
-
+/** The filter knows nothing of a proxy's address, so there are no buckets to choose from. */
 const atProxy = (addr: string): ServedVip => ({
   addr,
   farmMac: null,
@@ -92,11 +89,11 @@ export class ModuleWatch {
   }
 
   #served(): readonly ServedVip[] {
-    const { network, status } = this.#ports;
+    const { network, module } = this.#ports;
     const { name, vip } = this.config;
     const proxied = vip?.interfaces.flatMap((iface) => iface.proxied ?? []) ?? [];
     const own = network.served(name);
-    return proxied.length > 0 && takesClients(status(name))
+    return proxied.length > 0 && module(name)?.intake?.().takesClients
       ? [...own, ...proxied.map(atProxy)]
       : own;
   }

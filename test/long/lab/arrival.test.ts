@@ -155,7 +155,7 @@ describe('addresses that do not arrive by ARP', { skip, timeout: 600_000 }, () =
     assert.match(await sh(s1, 'holdfast drill --live --yes ip; echo exit $?'), /exit 0/);
 
     await proxy(server(s1, 9011), server(s2, 9011));
-    await start(t, 'web', 'farm', 'balancer', addr, '<balancer port="9011"/>');
+    await start(t, 'web', 'farm', 'balancer', addr, '<balancer port="9011" notice="0s"/>');
     await verdict('web', /is protected\n.*the proxy in front of s1/);
     await proxy();
     await verdict('web', /is down/);
@@ -169,7 +169,7 @@ describe('addresses that do not arrive by ARP', { skip, timeout: 600_000 }, () =
       'farm',
       'balancer',
       vip,
-      '<balancer port="9012" mode="passthrough"/>',
+      '<balancer port="9012" notice="0s" mode="passthrough"/>',
     );
     const checks = () => get(`-w '[%{http_code}]' 'http://${vip}:9012/' `.repeat(8));
     for (const host of [s1, s2]) {
