@@ -113,8 +113,8 @@ export class Providers implements Movers {
     const known = { secret, validation };
     this.#known.set(config, known);
     if (former !== undefined) makeDue(name);
-    if (provider?.secret) {
-      this.#timer ??= setInterval(() => {
+    if (provider?.secret && this.#timer === undefined) {
+      this.#timer = setInterval(() => {
         for (const [, hosted] of modules()) this.#knownOf(hosted.config);
       }, secretsEveryMs).unref();
     }
