@@ -176,6 +176,22 @@ function openReplacement(paths: Paths, node: HostNode, reports: Reports, isEndin
   });
 }
 
+/** Reads who this server is, its secrets and its cluster.xml. */
+async function loadServer(paths: Paths, beat: Beat, { alerts, logger }: Reports) {
+  await followRename(paths);
+  // Without a new name, the server keeps working under the former one.
+  const formerName = await followHostName(paths).catch(() => null);
+  const settings = await openSettings({ paths, alerts });
+  const secretOf = (secret: string): string | null => settings.secret(secret);
+  const { loaded, age } = await loadAged(paths, beat, secretOf);
+  const keys = loadKeys(paths);
+  const name = keys.node;
+  linkSafekit(paths);
+  const me = idOf(loaded.config, name);
+  if (formerName !== null) logger.info(`this server is called ${name} instead of ${formerName}`);
+  return { settings, secretOf, loaded, age, keys, me };
+}
+
 async function main(): Promise<void> {
   const stopping = stopSignal();
   const paths = ownPaths();
@@ -186,18 +202,8 @@ async function main(): Promise<void> {
   failOnErrors(logger);
 
   takeLock(paths.state);
-  await followRename(paths);
-  // Without a new name, the server keeps working under the former one.
-  const formerName = await followHostName(paths).catch(() => null);
-  const settings = await openSettings({ paths, alerts });
-  const secretOf = (secret: string): string | null => settings.secret(secret);
-  const { loaded, age } = await loadAged(paths, beat, secretOf);
-  const cluster = loaded.config;
-  const keys = loadKeys(paths);
-  const name = keys.node;
-  linkSafekit(paths);
-  const me = idOf(cluster, name);
-  if (formerName !== null) logger.info(`this server is called ${name} instead of ${formerName}`);
+  const { settings, secretOf, loaded, age, keys, me } = await loadServer(paths, beat, reports);
+  const [cluster, name] = [loaded.config, keys.node];
   liveWith(beat);
 
   const open = (what: JournalName) => openJournal(what, { paths, name, beat, reports });

@@ -46,12 +46,14 @@ export async function checkNewBucket(
   const { arbiter } = next;
   if (arbiter?.type !== 'bucket' || isDeepStrictEqual(arbiter, former.arbiter)) return;
   const tried = tester.secretOf(arbiter.secret);
-  await checkBucket(next, tester).catch(async (error: unknown) => {
+  try {
+    await checkBucket(next, tester);
+  } catch (error) {
     if (error instanceof HoldfastError && error.code === 'HF-BUCKET-001') throw error;
     await delay(arrivalMs);
     if (tester.secretOf(arbiter.secret) === tried) throw error;
     await checkBucket(next, tester);
-  });
+  }
 }
 
 /** The credentials of the bucket in force can only be replaced by ones that work. */

@@ -135,6 +135,12 @@ export function togetherRoutes({
       answer: 'NextStep',
       handle: async ({ params }) => json(await nextStep(servers, of(params))),
     },
+    ...arbiterRoutes({ ...servers, alertDesk }),
+  ];
+}
+
+function arbiterRoutes(servers: Pick<RouteContext, 'agent' | 'cluster' | 'alertDesk'>): Route[] {
+  return [
     {
       method: 'GET',
       path: '/cluster/arbiter',
@@ -150,10 +156,9 @@ export function togetherRoutes({
       body: ArbiterBody,
       shown: ['type'],
       handle: async ({ body: { type, values, credentials }, caller }) => {
-        const context = { agent, cluster, alertDesk };
         const complete =
           type === 'bucket'
-            ? await storeCredentials(context, values, credentials, caller.person ?? '')
+            ? await storeCredentials(servers, values, credentials, caller.person ?? '')
             : values;
         return json(await setArbiter(servers, type, complete));
       },
@@ -165,7 +170,7 @@ export function togetherRoutes({
       answer: 'ArbiterAnswer',
       body: Empty,
       handle: async () => {
-        await agent.retestArbiter?.();
+        await servers.agent.retestArbiter?.();
         return json(arbiterForm(servers));
       },
     }),

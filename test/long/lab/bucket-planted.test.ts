@@ -17,7 +17,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'every 404 means an empty register',
-    edit: [store, " && answer.code === 'NoSuchKey'", ''],
+    edit: [store, '404 && answer.code', '404 || answer.code'],
     test: [tests, 'only NoSuchKey'],
     seen: /record: /,
   },
@@ -35,7 +35,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'a swap relies on a store that has not passed',
-    edit: [register, "tested.outcome !== 'passed'", 'false'],
+    edit: [register, 'tested.outcome !==', 'false && tested.outcome !=='],
     test: [tests, 'rclone is refused'],
     seen: /won: /,
   },

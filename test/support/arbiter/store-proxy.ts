@@ -37,15 +37,18 @@ export const onWrites =
   (exchange) =>
     exchange.method === 'PUT' ? behaviour(exchange) : exchange.pass();
 
+let turn = 0;
+const nextTurn = (): number => (turn += 1);
+
 /** Faults during which a store still keeps its promises. */
 const ofGoodStores = {
-  throttles: onWrites(({ pass }) => (Math.random() < 0.7 ? refusal(429, 'SlowDown') : pass())),
+  throttles: onWrites(({ pass }) => (nextTurn() % 3 > 0 ? refusal(429, 'SlowDown') : pass())),
   'denies access': () => refusal(403, 'AccessDenied'),
   'loses answers': onWrites(({ pass }) => pass().then(() => Promise.reject(new Error('lost')))),
   'fails after writing': onWrites(({ pass }) => pass().then(() => refusal(500, 'InternalError'))),
   'repeats writes': onWrites(({ pass }) => pass().then(() => pass())),
   'writes late': onWrites(({ pass }) => {
-    delay(500 + Math.random() * 5000, null, { ref: false })
+    delay(500 + (nextTurn() % 6) * 1000, null, { ref: false })
       .then(() => pass())
       .catch(() => null);
     return refusal(504, 'GatewayTimeout');
