@@ -149,7 +149,7 @@ describe('addresses that do not arrive by ARP', { skip, timeout: 600_000 }, () =
       s2,
       `nft 'table inet t { chain c { type filter hook input priority 0; tcp dport 9010 drop; }; }'`,
     );
-    await verdict('ip', /HF-RISK-055/);
+    await verdict('ip', /is at risk[^]*firewall.* 9010/);
     await sh(s2, 'nft delete table inet t');
     await verdict('ip', /is protected/);
     assert.match(await sh(s1, 'holdfast drill --live --yes ip; echo exit $?'), /exit 0/);
@@ -180,7 +180,7 @@ describe('addresses that do not arrive by ARP', { skip, timeout: 600_000 }, () =
       for (const host of [s1, s2]) await get(`${host.address()}:9012`);
       return sh(s1, 'holdfast risk list through');
     }, /is protected\n.*s1 answers GET.*\n.*s2 answers GET/);
-    await sh(s1, 'holdfast farm drain through s2');
+    await cluster.client(s2).drain('through', 's2', true);
     await untilSaid(checks, /^(\[000\]){8}$/);
     assert.equal(await get(`${vip}:8080`), 's1');
     // The router would now ask for the address by ARP.
