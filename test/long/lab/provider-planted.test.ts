@@ -56,6 +56,12 @@ const bugs: readonly PlantedBug[] = [
     seen: /notARealToken/,
   },
   {
+    name: 'the standby of a float moves the addresses too',
+    edit: inPrograms('this.#addresses.isOpen && this.#ports.leaseHeld?.() !== false', 'true'),
+    test: ['long/lab/provider', 'a script moves'],
+    seen: /the standby has run the script|no answers of s1|no verdict/,
+  },
+  {
     name: 'a standby asks a script that knows no verbs',
     edit: inPrograms('provider?.validates === true', 'true'),
     test: ['long/lab/provider', 'a script moves'],

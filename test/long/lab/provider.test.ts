@@ -119,6 +119,19 @@ test("a float at Hetzner repairs a former holder's late request", options, async
   await servedBy('s1');
   await verdict(/^protected/);
 
+  // s2 is frozen in the middle of a move, and gets its answer when s1 has taken over.
+  const assigned = api.holdNext(api.moving);
+  await agent('s2').swap('ip', true);
+  const answer = await assigned;
+  await lab.pause('s2');
+  await until('takeover', async () => (await agent('s1').module('ip')).float?.role ?? '', /holder/);
+  answer();
+  await lab.heal();
+  await until('repair', async () => String(api.count(/"server":101/) > vips.length), /true/);
+  await servedBy('s1');
+  await verdict(/^protected/);
+  assert.equal(api.count(/"server":102/), 1, 'a former holder goes on');
+
   const late = api.holdNext(api.moving);
   await agent('s2').swap('ip', true);
   const release = await late;
