@@ -368,8 +368,10 @@ export class FarmDevice {
   async socketBuckets(module: string, which?: WhichSockets): Promise<readonly Uint8Array[]> {
     const part = this.#parts.get(module);
     if (part === undefined) return [];
-    const maps = await this.#filter.socketBuckets(this.#merge(), which);
+    const config = this.#merge();
+    // The tables move if another module opens or closes its addresses during the count.
     const first = this.#places.get(module)?.table ?? 0;
+    const maps = await this.#filter.socketBuckets(config, which);
     return maps.slice(first, first + part.tables.length);
   }
 

@@ -31,6 +31,16 @@ const bugs: readonly PlantedBug[] = [
     seen: /HF-ROUTE-003/,
   },
   {
+    name: 'a farm reads the connections of another module',
+    edit: [
+      'dist/src/agent/network/device.js',
+      'maps.slice(first,',
+      'maps.slice(this.#places.get(module).table,',
+    ],
+    test: ['system/native/device', 'during the count'],
+    seen: /deep-equal/,
+  },
+  {
     name: 'a primary without a session keeps its role',
     edit: inPrograms('onUnrouted?.(watched.fitness.yields)', 'onUnrouted?.(false)'),
     test: ['long/lab/routes', 'lost its session: bird'],

@@ -47,7 +47,7 @@ for (const daemon of ['bird', 'frr'] as const) {
       await routing.birdc('enable "s1_*"');
       await site.served({ ...shared, db: 's2', front: 's1' });
       await onAll(lasting, everybody);
-      for (const load of lasting) assertUnharmed(await load.stop());
+      for (const load of lasting) assertUnharmed(await load.stop(), await cluster.story());
       await onAll([a, b], (host) => site.alerted(host, ''));
       await judged(site, /"verdict":"protected"/);
 
@@ -101,7 +101,7 @@ scenario('one of two uplinks suffices, in each address family', { uplinks: 2 }, 
   await cluster.client(a).command('front', 'stopstart');
   await delay(routeTiming.graceMs);
   await onAll(clients, everybody);
-  for (const load of clients) assertUnharmed(await load.stop());
+  for (const load of clients) assertUnharmed(await load.stop(), await cluster.story());
 
   // The last server does what it can.
   await b.power();

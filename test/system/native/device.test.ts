@@ -4,7 +4,12 @@
 import assert from 'node:assert/strict';
 import { closeSync, openSync } from 'node:fs';
 import { describe, test } from 'node:test';
-import { type DevicePart, FarmDevice, type PartVip } from '../../../src/agent/network/device.ts';
+import {
+  type DevicePart,
+  FarmDevice,
+  ownedBy,
+  type PartVip,
+} from '../../../src/agent/network/device.ts';
 import { type Filter, loadFilterAddon, openFilter } from '../../../src/native/filter.ts';
 import { openLink } from '../../../src/native/link.ts';
 import { pinDir, shell } from '../../support/native/filter-pair.ts';
@@ -76,6 +81,34 @@ describe('a device with virtual IPs', { skip }, () => {
       shell('ip link del d0');
     }
   };
+
+  test('a routed address has a peer, and is removed like any other', () => {
+    withDevice((device) => {
+      device.removePart('web');
+      device.setPart('web', {
+        ...part,
+        vips: part.vips.map((one) => ({ ...one, isRouted: true })),
+      });
+      assert.match(addresses(), /10\.9\.0\.100 peer 127\.[^]*fd09::100 peer 100::/);
+      assert.deepEqual(device.lookAfter(link.addresses()), { mended: [], failed: '' });
+    });
+  });
+
+  test('a module gets its own connections, although another one leaves during the count', async () => {
+    const [ofWeb, ofShop] = [Uint8Array.of(1), Uint8Array.of(2)];
+    const tables = [ownedBy(0)];
+    let counted: Promise<readonly Uint8Array[]> | undefined;
+    withDevice(
+      (device) => {
+        device.setPart('web', { ...part, tables });
+        device.setPart('shop', { ...part, vips: [vip('10.9.0.7')], tables });
+        counted = device.socketBuckets('shop');
+        device.removePart('web');
+      },
+      (filter) => Object.assign(filter, { socketBuckets: async () => [ofWeb, ofShop] }),
+    );
+    assert.deepEqual(await counted, [ofShop]);
+  });
 
   test('the virtual IP never has the mask of the network: the own route comes back with `ifup`', () => {
     withDevice((device) => {
