@@ -6,9 +6,11 @@ import { after, before, describe, test } from 'node:test';
 import { withArbiter } from '../../../src/config/arbiter-text.ts';
 import type { Invitation } from '../../../src/contract/answers/users.ts';
 import type { Protection } from '../../../src/contract/protection.ts';
+import { LabCluster } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
+import { Lab } from '../../../src/lab/lab.ts';
 import { packageRoot } from '../../../src/system/version.ts';
-import { LabBucket } from '../../support/arbiter/lab-bucket.ts';
+import { addBucket, LabBucket } from '../../support/arbiter/lab-bucket.ts';
 import { credentials, keyId, noStores, secretKey } from '../../support/arbiter/stores.ts';
 import { assertLooksWell } from '../../support/console/looks.ts';
 import { accept, Visitor } from '../../support/console/visitor.ts';
@@ -197,4 +199,22 @@ describe('a mirror with a bucket', { skip: skip || noStores, timeout: 600_000 },
     assert.match(await setBucket(own.url), /^0/);
     await risksAre(/^the arbiter is on the disk of s2[^\n]*$/);
   });
+});
+
+test('a server that joins later gets the bucket and its key', {
+  skip: skip || noStores,
+}, async (t) => {
+  const lab = await Lab.up({ hosts: ['s1', 's2', 'store'] });
+  t.after(() => lab.down());
+  const cluster = await LabCluster.start(lab, {}, ['s1']);
+  const { url } = await addBucket(cluster, lab.host('store'));
+  const { joinLine } = await cluster.client(lab.host('s1')).issueToken();
+  const joiner = lab.host('s2');
+  await cluster.cli(joiner, [...joinLine.split(' ').slice(1), '--node', 's2']);
+  await cluster.startAgent(joiner);
+  const passes = async () =>
+    (await holdfast(joiner, `cluster arbiter bucket url=${url}`)).startsWith(
+      '0 the arbiter is already',
+    ) || null;
+  await eventually('the store to pass its test on both servers', passes);
 });
