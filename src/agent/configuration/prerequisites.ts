@@ -13,6 +13,7 @@ import { moduleDirs } from '../../module/name.ts';
 import { readUserconfig } from '../../module/package.ts';
 import { type Finding, runPrerequisites } from '../../module/prerequisites.ts';
 import { templateFolder } from '../../module/templates.ts';
+import { checkProviderSecret } from '../../provider/credentials.ts';
 import type { Configured, Entry } from './active-config.ts';
 import type { Draft, Prepared, Prerequisite } from '../../contract/configuration.ts';
 import type { lookAtDirectories, Place } from './directories.ts';
@@ -20,7 +21,8 @@ import { tryFloat } from '../float/trial.ts';
 import type { NodeParts } from '../node-parts.ts';
 import { messageOf } from '../../errors.ts';
 
-export interface PrerequisitePorts extends Pick<NodeParts, 'paths' | 'name' | 'fabric'> {
+export interface PrerequisitePorts
+  extends Pick<NodeParts, 'paths' | 'name' | 'fabric' | 'secretOf'> {
   readonly modules: ReadonlyMap<string, Entry>;
   readonly configured: Pick<Configured, 'parse'>;
 }
@@ -57,7 +59,12 @@ export async function findPrerequisites(
     ownFindings(ports, module, config, draft),
   ]);
   return {
-    prerequisites: [...places.map(({ prerequisite }) => prerequisite), ...addresses, ...own.found],
+    prerequisites: [
+      ...places.map(({ prerequisite }) => prerequisite),
+      ...addresses,
+      ...missingSecret(ports, config),
+      ...own.found,
+    ],
     shared: own.shared,
     hasFiles: places.some(({ hasFiles }) => hasFiles),
   };
@@ -100,6 +107,21 @@ async function takenAddresses(
     return [{ state: 'missing', text, command: '' }];
   });
   return (await Promise.all(answers)).flat();
+}
+
+function missingSecret(
+  { secretOf }: PrerequisitePorts,
+  { provider }: ModuleConfig,
+): Prerequisite[] {
+  if (!provider?.secret) return [];
+  const { type, secret } = provider;
+  try {
+    checkProviderSecret(type, secret, secretOf?.(secret) ?? null);
+    return [];
+  } catch (error) {
+    const text = `The virtual IP could not be moved, because ${messageOf(error)}.`;
+    return [{ state: 'missing', text, command: `holdfast alert secret ${secret}` }];
+  }
 }
 
 /** Runs bin/prerequisites of the ready-made or the installed module, if there is one. */
