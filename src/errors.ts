@@ -36,6 +36,7 @@ import { setupErrors } from './errors/setup.ts';
 import { serverErrors } from './errors/servers.ts';
 import { syncErrors } from './errors/sync.ts';
 import { traceErrors } from './errors/trace.ts';
+import { tunnelErrors } from './errors/tunnel.ts';
 import { vipErrors } from './errors/vip.ts';
 
 /**
@@ -90,6 +91,7 @@ export const errorRegistry = {
   ...serverErrors,
   ...syncErrors,
   ...traceErrors,
+  ...tunnelErrors,
   ...vipErrors,
 } as const satisfies Record<string, ErrorSpec>;
 

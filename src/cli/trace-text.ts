@@ -18,7 +18,8 @@ function countsText(counts: readonly (readonly [text: string, count: number])[])
 
 /** Replaces the address or MAC address of a server with its name. */
 const nameOf = (addr: string, { servers }: TraceReport): string =>
-  servers.find(({ mac, addrs }) => mac === addr || addrs.includes(addr))?.node ?? addr;
+  servers.find(({ mac, tunnelMac, addrs }) => [mac, tunnelMac, ...addrs].includes(addr))?.node ??
+  addr;
 
 function row(flows: readonly [TracedFlow, ...TracedFlow[]], report: TraceReport): string[] {
   const [first] = flows;

@@ -2,6 +2,7 @@
 import { arrivalOf } from './arrival.ts';
 import { childOf, childrenOf, type Fields } from './fields.ts';
 import type { ModuleConfig, VipInterface } from './model.ts';
+import { isTunnelled } from './tunnel.ts';
 import type { Element } from './xml.ts';
 
 /** Returns the configuration, in which the addresses of a proxy are no longer the servers' own. */
@@ -17,6 +18,10 @@ export function withArrivals(config: ModuleConfig, service: Element, fields: Fie
     const element = elements[at];
     if (element === undefined || arrivalOf(iface) === 'arp') return iface;
     checkWithoutArp(iface, element, fields);
+    if (isTunnelled(config, iface) && iface.hook.startsWith('xdp')) {
+      const values = { arrival: arrivalOf(iface), hook: iface.hook };
+      fields.problems.error('HF-CONFIG-530', fields.line(element, 'hook'), values);
+    }
     if (iface.arrival !== 'balancer') return iface;
     if (balancer === undefined) fields.problems.error('HF-CONFIG-510', element.line);
     return balancer?.mode === 'proxy' ? behindProxy(iface, config, fields) : iface;

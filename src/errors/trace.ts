@@ -67,7 +67,7 @@ export const traceErrors = {
   'HF-TRACE-019': {
     sentence:
       'the packets of {who} for {service} reach {node}, but not {missing}, which should answer',
-    hint: "Check that server's switch port and VLAN, and that the router has no static ARP entry for the address. If the switch does not flood the farm's MAC address to all servers, use vmac_directed; see docs/concepts/farm.md.",
+    hint: "Check that server's switch port and VLAN, and that the router has no static ARP entry for the address. If the switch does not flood the farm's MAC address to all servers, use vmac_directed; see docs/concepts/farm.md. In a farm without ARP, check that the firewalls admit its tunnel.",
   },
   'HF-TRACE-020': {
     sentence: '{node} leaves {who} on {service} to a server whose packets could not be seen',

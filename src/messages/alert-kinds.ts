@@ -362,6 +362,7 @@ const moduleKinds = {
   vip: ofModule(222, 'vip', 'yes', 'A virtual IP cannot be set up.', why),
   network: ofModule(223, 'network', 'shown', 'The network of a farm cannot be used yet.', 'Check the network card that leads to the clients.'),
   link: ofModule(224, 'link', 'yes', 'The network card of a virtual IP has no link.', 'Check its cable and its switch.'),
+  tunnel: ofModule(315, 'tunnel', 'yes', 'A farm cannot forward packets to some of its servers.', 'Open the UDP port that the message names between the servers, and check the MTU.'),
   switchPort: ofModule(284, 'switch-port', 'yes', 'The network card of a virtual IP has a link, but its neighbours do not answer.', 'Check the switch port, its VLAN, the gateway and the firewall.'),
   bgpSession: ofModule(310, 'bgp-session', 'yes', 'A server has no BGP session that could announce the routed addresses of a module.', 'Check BIRD or FRR, and the router.'),
   bgpUplink: ofModule(311, 'bgp-uplink', 'no', 'A server has lost some of its BGP sessions.', 'Check that router, and the cable to it.'),

@@ -6,6 +6,7 @@ import { observationErrors } from '../errors/observation.ts';
 import { liveDrillReasons } from '../errors/drill.ts';
 import { mirrorErrors } from '../errors/mirror.ts';
 import { pathErrors } from '../errors/path.ts';
+import { tunnelErrors } from '../errors/tunnel.ts';
 import { refusalErrors } from '../errors/refusal.ts';
 import { rehearsalErrors } from '../errors/rehearsal.ts';
 import type { EventData, Report } from './events.ts';
@@ -175,6 +176,7 @@ const errors = () => ({
   ...inspectionErrors,
   ...observationErrors,
   ...pathErrors,
+  ...tunnelErrors,
   'HF-AGENT-026': agentErrors['HF-AGENT-026'],
   'HF-AGENT-027': agentErrors['HF-AGENT-027'],
 });

@@ -35,7 +35,8 @@ import { linkless } from '../network/interfaces.ts';
 import { memberTakesClients } from '../offers/rule.ts';
 import { StateWaiter } from '../state-waiter.ts';
 import { portError, type PortFault, type PortWatch } from '../switch-port/faults.ts';
-import type { Why } from '../../messages/reason.ts';
+import type { TunnelWatch } from '../tunnel/watch.ts';
+import type { Reason, Why } from '../../messages/reason.ts';
 import { reasonOfError } from '../../messages/explain.ts';
 
 /** What a farm needs from its node. */
@@ -51,6 +52,7 @@ export interface FarmPorts extends BalancingPorts, Pick<ResetPorts, 'link'> {
   readonly record: (...event: NewEvent) => void;
   readonly persist: (snapshot: Snapshot) => void;
   readonly watchPorts?: (changed: () => void) => PortWatch;
+  readonly watchTunnel?: (onRound: () => void) => TunnelWatch | undefined;
   /** Called when tables or members may have changed. */
   readonly changed: () => void;
 }
@@ -83,10 +85,10 @@ export const ordersOf = ({ draining, powers }: Orders): Orders => ({ draining, p
 
 /**
  * Why a farm must not accept clients here: the other servers take this one for dead, no client can
- * reach it, it lacks a BGP session,
- * another server has different rules, or it is unfit for floating addresses.
+ * reach it, it lacks a BGP session or a working tunnel, another server has different rules, or it
+ * is unfit for floating addresses.
  */
-export type FarmBar = 'stranded' | 'link' | 'route' | 'rules' | 'unfit';
+export type FarmBar = 'stranded' | 'link' | 'route' | 'rules' | 'tunnel' | 'unfit';
 
 export class Farm {
   readonly rules: readonly BalancingRule[];
@@ -116,6 +118,7 @@ export class Farm {
   readonly #bars = new Set<FarmBar>();
   readonly #waiter: StateWaiter;
   readonly #switchPorts: PortWatch | undefined;
+  readonly #tunnel: TunnelWatch | undefined;
 
   constructor(
     config: ModuleConfig,
@@ -153,6 +156,10 @@ export class Farm {
     homesOf(this.#state.config);
     this.#switchPorts = ports.watchPorts?.(() => this.onPortFaults());
     if (this.#deadPorts.length > 0) this.#bars.add('link');
+    // A server that has clients keeps them, because the fault may be at the other end.
+    this.#tunnel = ports.watchTunnel?.(() =>
+      this.bar('tunnel', !this.#state.ready && this.tunnelObstacle() !== null),
+    );
   }
 
   /** Follows a change of the times after which the heartbeats suspect a server. */
@@ -187,13 +194,20 @@ export class Farm {
     const module = this.#config.name;
     const devices = this.#bars.has('link') ? this.links().down.join(', ') : '';
     const isLeftOut = this.#state.role === 'excluded' || this.#bars.has('stranded');
-    return [
+    const tunnel = this.#bars.has('tunnel') ? this.tunnelObstacle() : null;
+    const reasons = [
       devices === '' ? null : new HoldfastError('HF-AGENT-028', { module, devices }),
       portError(module, this.portFaults),
       this.yieldsRoute ? new HoldfastError('HF-ROUTE-010', { module }) : null,
       this.#balancing.error,
       isLeftOut ? new HoldfastError('HF-AGENT-031', { module }) : null,
     ].flatMap((error) => (error === null ? [] : reasonOfError(error)));
+    return tunnel === null ? reasons : [...reasons, tunnel];
+  }
+
+  /** Returns why packets may not reach another member, or null if they do or need no tunnel. */
+  tunnelObstacle(): Reason | null {
+    return this.#tunnel?.obstacle() ?? null;
   }
 
   links(): LinkFaults {
@@ -284,6 +298,8 @@ export class Farm {
     }
     if (event.kind !== 'start') return event;
     this.#isReady = event.ready;
+    if (hasClients(event.adopt, this.#ports.me)) this.#bars.delete('tunnel');
+    else if (this.tunnelObstacle() !== null) this.#bars.add('tunnel');
     return { ...event, ready: event.ready && this.#bars.size === 0 };
   }
 
@@ -318,6 +334,7 @@ export class Farm {
     this.#announcing.stop();
     this.#balancing.stop();
     this.#switchPorts?.end();
+    this.#tunnel?.end();
     this.#abandoned = true;
   }
 
@@ -530,6 +547,10 @@ export class Farm {
     this.#scanAgain = false;
     await this.scanSockets();
   }
+}
+
+function hasClients(snapshot: Snapshot | null, me: number): boolean {
+  return snapshot !== null && !isEmpty([...snapshot.owned, ...(snapshot.view?.holders[me] ?? [])]);
 }
 
 function countFlag(flags: Uint8Array, bit: number): number {

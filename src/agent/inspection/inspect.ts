@@ -29,7 +29,13 @@ import { checksumOf } from './checksums.ts';
 import type { inspectFiles, Known, Role } from './files.ts';
 import { inspectHealthPort } from './health-port.ts';
 import type { Scope, searchLinks } from './links.ts';
-import { balancedAddress, inspectDevices, inspectFirewall, inspectPort } from './network.ts';
+import {
+  balancedAddress,
+  inspectDevices,
+  inspectFirewall,
+  inspectPort,
+  inspectTunnel,
+} from './network.ts';
 import { isWithin, needsNoCopy, readMounts, typeAt } from './places.ts';
 import { judgePrerequisites } from './script.ts';
 
@@ -267,6 +273,7 @@ async function lookAtNetwork({ ports, hosted, role }: Look): Promise<Part> {
   if (config.service.mode === 'mirror' && pair === null) return nothing;
   const own = balancedAddress(config, ports.fabric);
   const { findings, ...firewall } = await inspectFirewall(config, role, undefined, own);
+  const tunnel = await inspectTunnel(config, ports.fabric.tunnel);
   // With one of these scripts, or without data, the application may well run on the secondary too.
   const { bin } = moduleDirs(ports.paths, name);
   const mayRun = ['start_second', 'start_sec', 'start_both'].some((one) =>
@@ -279,5 +286,5 @@ async function lookAtNetwork({ ports, hosted, role }: Look): Promise<Part> {
       ? ports.fabric.deviceName(config, iface)
       : null,
   );
-  return { ...firewall, findings: [...devices, ...port, ...findings] };
+  return { ...firewall, findings: [...devices, ...port, ...tunnel, ...findings] };
 }

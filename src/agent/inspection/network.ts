@@ -4,12 +4,14 @@ import { trait } from '../../core/protection/traits.ts';
 import { virtualAddrsOf } from '../../config/conflicts.ts';
 import type { ModuleConfig, VipInterface } from '../../config/model.ts';
 import { nearest } from '../../config/reach.ts';
+import { usesTunnel } from '../../config/tunnel.ts';
 import type { RiskFinding, Trait } from '../../contract/protection.ts';
 import { reason } from '../../messages/reason.ts';
 import type { Link } from '../../native/link.ts';
 import { listeningSockets } from '../../system/sockets.ts';
 import { missingRules, readRulesets, type Service, servicesOf } from '../firewall/check.ts';
 import type { Fabric } from '../network/fabric.ts';
+import type { Tunnel } from '../tunnel/tunnel.ts';
 import type { Role } from './files.ts';
 
 /** `routedDevice` returns the device of addresses that need not be in a network of this server. */
@@ -104,6 +106,20 @@ export function balancedAddress(
   const [name, vips] = [fabric.deviceName(config, iface), virtualAddrsOf(config)];
   return fabric.link.addresses().find(({ device, addr }) => device === name && !vips.includes(addr))
     ?.addr;
+}
+
+/** Finds a firewall that drops what the other servers of a farm usually forward to this one. */
+export async function inspectTunnel(
+  config: ModuleConfig,
+  tunnel: Pick<Tunnel, 'paths' | 'port'>,
+): Promise<readonly RiskFinding[]> {
+  const addr = usesTunnel(config) ? tunnel.paths[0]?.local : undefined;
+  if (addr === undefined) return [];
+  const { port } = tunnel;
+  const service = { addr, ports: [[port, port]], isUdp: true } as const;
+  const command = missingRules([service], await readRulesets(), true).join('; ');
+  if (command === '') return [];
+  return [{ reason: reason('HF-TUNNEL-004', { addr, port, command }), blocksSwap: false }];
 }
 
 /** Finds a program on a secondary that would answer the readiness check in the place of the application. */

@@ -118,6 +118,9 @@ export class ModuleWatch {
       // A farm that fails open has an alert of its own, and still serves its other pages.
       if (evidence?.reason.code === 'HF-PATH-002' && status(name).failsOpen !== undefined)
         return { ...evidence, state: 'doubtful' };
+      // A probe enters the farm at only one server. A tunnel that has failed has its own alert.
+      const tunnel = evidence?.state === 'answered' ? module(name)?.farm?.tunnelObstacle() : null;
+      if (tunnel?.code === 'HF-TUNNEL-005') return { addr, state: 'pending', reason: tunnel };
       return evidence ?? [];
     });
   }

@@ -31,6 +31,8 @@ import { parsePairMessage } from '../mirror/automatic/wire.ts';
 import { lansOf, type PeerTable, reachText } from './peers.ts';
 import { suspectMs } from '../configuration/deadlines.ts';
 import { type SwitchPortParts, SwitchPorts } from '../switch-port/service.ts';
+import { readyMembers, TunnelWatches } from '../tunnel/watch.ts';
+import { usesTunnel } from '../../config/tunnel.ts';
 
 export interface ExchangePorts extends Pick<SwitchPortParts, 'paths'> {
   readonly me: number;
@@ -79,6 +81,7 @@ export class Exchange {
   readonly #inquiries: Inquiries;
   readonly #lostHeartbeats: LostHeartbeats;
   readonly #links: FarmLinks;
+  readonly #tunnels: TunnelWatches;
   readonly #returning: ReturningPeers;
 
   /**
@@ -90,6 +93,12 @@ export class Exchange {
   constructor(ports: ExchangePorts) {
     this.#ports = ports;
     this.switchPorts = new SwitchPorts(ports);
+    this.#tunnels = new TunnelWatches({
+      tunnel: ports.fabric.tunnel,
+      alerts: ports.alerts,
+      nodeName: (node) => this.nodeName(node),
+      members: (module) => readyMembers(ports.cluster(), ports.peerTable, module),
+    });
     this.#returning = new ReturningPeers(ports.fabric.link);
     this.registers = new RegisterCalls((node, message) => ports.channel.send(node, message));
     ports.channel.onMessage((from, message) => this.#onMessage(from, message));
@@ -189,6 +198,8 @@ export class Exchange {
             this.#links.look();
             changed();
           }),
+        watchTunnel: (onRound) =>
+          usesTunnel(config) ? this.#tunnels.watch(config.name, onRound) : undefined,
         persist: hooks.persist,
         changed: hooks.changed,
       },

@@ -34,4 +34,4 @@ export function moveRisks({ node, condition }: ReportingServer): JudgedRisk[] {
 
 /** Returns whether a risk only says that evidence is missing. */
 export const lacksEvidence = ({ reason: { code } }: JudgedRisk): boolean =>
-  code === 'HF-PATH-006' || code === 'HF-PATH-007';
+  code === 'HF-PATH-006' || code === 'HF-PATH-007' || code === 'HF-TUNNEL-005';

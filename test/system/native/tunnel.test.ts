@@ -100,7 +100,7 @@ describe('the tunnel of a farm', { skip, timeout: 120_000 }, () => {
     await site.order(1, { verb: 'start', owner: 0 });
     const before = site.counter(0, 'UdpInDatagrams');
     assert.equal(await echoes(4, 1, 100), false);
-    assert.equal(site.counter(0, 'UdpInDatagrams'), before);
+    assert.equal(site.counter(0, 'UdpInDatagrams'), before, 'it came back');
   });
 
   test('without its programs, it admits nothing', async () => {
