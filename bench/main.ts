@@ -28,6 +28,10 @@ const benches: Readonly<Record<string, Entry>> = {
     question: 'what does a farm of many servers need to start, and to replace its leader?',
     load: () => import('./farm-scale.ts'),
   },
+  'routed-farm': {
+    question: 'what breaks behind a router with ECMP, and what does forwarding cost?',
+    load: () => import('./routed-farm.ts'),
+  },
   'float-failover': {
     question: 'how long do clients wait when the holder of a floating address loses its power?',
     load: () => import('./float-failover.ts'),

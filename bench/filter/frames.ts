@@ -14,11 +14,11 @@ function checksum(bytes: Uint8Array): number {
 }
 
 /**
- * Returns a frame of minimum size to port 80 of the virtual IP. The generator inserts the client's
+ * Returns a frame to port 80 of the virtual IP. The generator inserts the client's
  * address.
  */
-export function frameOf(toMac: string, proto: 'udp' | 'tcp'): Uint8Array {
-  const frame = new Uint8Array(60);
+export function frameOf(toMac: string, proto: 'udp' | 'tcp', bytes = 60): Uint8Array {
+  const frame = new Uint8Array(bytes);
   const view = new DataView(frame.buffer);
   frame.set(
     toMac.split(':').map((part) => Number.parseInt(part, 16)),
@@ -27,7 +27,7 @@ export function frameOf(toMac: string, proto: 'udp' | 'tcp'): Uint8Array {
   frame.set([2, 0, 0, 0, 0, 9], 6);
   view.setUint16(12, 0x0800);
   view.setUint8(14, 0x45);
-  view.setUint16(16, 46);
+  view.setUint16(16, bytes - 14);
   view.setUint8(22, 64);
   view.setUint8(23, proto === 'udp' ? 17 : 6);
   frame.set([10, 64, 0, 1, ...vip.split('.').map(Number)], 26);
@@ -35,7 +35,7 @@ export function frameOf(toMac: string, proto: 'udp' | 'tcp'): Uint8Array {
   view.setUint16(34, 4000);
   view.setUint16(36, 80);
   if (proto === 'udp') {
-    view.setUint16(38, 26);
+    view.setUint16(38, bytes - 34);
   } else {
     view.setUint8(46, 0x50);
     view.setUint8(47, 0x10);

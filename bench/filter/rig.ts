@@ -45,20 +45,22 @@ export function makeRig(addon: FilterAddon): Rig {
   command(`ip link set ${sender} up; ip link set ${receiver} up`);
   addon.setGro(receiver, true);
   addon.setGro(sender, true);
+  const [link] = JSON.parse(command(`ip -j link show ${receiver}`)) as { address: string }[];
+  return { mac: link?.address ?? '', send: makeSender(addon, sender, received) };
+}
+
+/** Sends from a veth whose other end has GRO on. `arrived` counts the packets at their goal. */
+export function makeSender(addon: FilterAddon, device: string, arrived: () => number): Rig['send'] {
   command(`ip link add ${seed[0]} type veth peer name ${seed[1]}`);
   command(`ip link set ${seed[0]} up; ip link set ${seed[1]} up`);
-  const generator = new addon.Generator(builtFile('filter_bench.bpf.o'), ...seed, sender);
-  const [link] = JSON.parse(command(`ip -j link show ${receiver}`)) as { address: string }[];
-  return {
-    mac: link?.address ?? '',
-    send(frame, count) {
-      for (let attempt = 0; attempt < 20; attempt++) {
-        const before = received();
-        const ns = generator.send(frame, count);
-        if (received() - before < count * 0.98) continue;
-        return ns - generator.send(discarded(frame), count);
-      }
-      throw new Error('packets are lost between the ends of the veth pair, run after run');
-    },
+  const generator = new addon.Generator(builtFile('filter_bench.bpf.o'), ...seed, device);
+  return (frame, count) => {
+    for (let attempt = 0; attempt < 20; attempt++) {
+      const before = arrived();
+      const ns = generator.send(frame, count);
+      if (arrived() - before < count * 0.98) continue;
+      return ns - generator.send(discarded(frame), count);
+    }
+    throw new Error('packets are lost between the ends of the veth pair, run after run');
   };
 }

@@ -92,6 +92,11 @@ const goals: readonly Goal[] = [
     toReach: 'has its error <= 1 s after the address opens again',
     ids: ['waiting-clients'],
   },
+  {
+    what: 'farm behind a router',
+    toReach: 'running servers keep their connections; clients wait <= 1 s, or 3 s after a freeze',
+    ids: ['routed-'],
+  },
   { what: 'a dead switch port', toReach: 'clients wait <= 3 s', ids: ['dead-port'] },
   {
     what: 'beside keepalived',
