@@ -36,6 +36,7 @@ import { Equaliser } from './equalise.ts';
 import { doubts, obstaclesOn } from './obstacles.ts';
 import {
   isFixed,
+  isWildcard,
   loopbackOf,
   mayAnswerAt,
   ownAddresses,
@@ -212,7 +213,10 @@ export function designOf(
   const common = cluster.lans.filter(({ nodes }) =>
     ids.every((id) => nodes.some((one) => one.node === id)),
   );
-  const served = servedPorts(app.ports, vips);
+  // A proxy connects to each server's own address, which a shared configuration cannot name.
+  const served = isProxied(arrival)
+    ? app.ports.filter(({ addrs }) => addrs.some(isWildcard))
+    : servedPorts(app.ports, vips);
   const lans = networkChoices({ ...cluster, lans: common });
   const devices = vips.map((vip) => deviceFor(vip, cluster));
   const ready = readyOf(app, served, port);

@@ -6,6 +6,7 @@ import { HoldfastError } from '../errors.ts';
 import { AwsClient } from '../system/aws.ts';
 import type { HttpClient } from '../system/http-client.ts';
 import { type Call, type ProviderApi, requestLimitMs, type Transport } from './api.ts';
+import type { Purpose } from './budget.ts';
 import { providerNames } from './credentials.ts';
 import { type CloudOptions, type Mover, type Target, tryEach } from './mover.ts';
 
@@ -81,8 +82,8 @@ export class AwsMover implements Mover {
     return this.#replaceAll({ purpose: 'move', signal }, false);
   }
 
-  async check(signal: AbortSignal): Promise<string | null> {
-    const call = { purpose: 'routine', signal } as const;
+  async check(signal: AbortSignal, purpose: Purpose = 'routine'): Promise<string | null> {
+    const call = { purpose, signal };
     for (const target of this.#options.targets()) {
       const { id, routes, lack } = await this.#survey(target, call);
       const wrong = routes.find(({ via }) => via !== id);
@@ -159,11 +160,11 @@ export class AwsMover implements Mover {
         checksSource: textOf(item, 'sourceDestCheck') !== 'false',
       })),
     );
-    // Other VPCs of the account may use the same private addresses.
-    const found = all.find((one) => all.length === 1 || one.mac === mac);
+    // Other VPCs may use the same private addresses, and a configured id may be another server's.
+    const found = all.find((one) => one.mac === mac);
     if (found === undefined) {
-      const what = id === undefined ? `the addresses of ${device}` : `the id ${id}`;
-      throw unidentified(`no network interface has ${what}`);
+      const what = id === undefined ? 'the IP address' : `the id ${id}`;
+      throw unidentified(`no network interface has both ${what} and the MAC address of ${device}`);
     }
     this.#interfaces.set(mac, found);
     return found;

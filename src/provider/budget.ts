@@ -2,7 +2,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { pause } from '../system/retry.ts';
 
-/** Clients wait for a `move`. Checks and validations are `routine`. */
+/** Clients wait for a `move`, and for the check after a failed probe. The rest is `routine`. */
 export type Purpose = 'move' | 'routine';
 
 export interface Clock {

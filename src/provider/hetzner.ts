@@ -5,6 +5,7 @@ import { HoldfastError } from '../errors.ts';
 import type { HttpClient, HttpRequest } from '../system/http-client.ts';
 import { pause } from '../system/retry.ts';
 import { type Call, type ProviderApi, requestLimitMs, type Transport } from './api.ts';
+import type { Purpose } from './budget.ts';
 import { providerNames, tokenIn } from './credentials.ts';
 import { type CloudOptions, type Mover, type Target, tryEach } from './mover.ts';
 
@@ -97,8 +98,8 @@ export class HetznerMover implements Mover {
     });
   }
 
-  async check(signal: AbortSignal): Promise<string | null> {
-    const call = { purpose: 'routine', signal } as const;
+  async check(signal: AbortSignal, purpose: Purpose = 'routine'): Promise<string | null> {
+    const call = { purpose, signal };
     const { id } = this.#server ?? (await this.#findServer(call));
     const all = await this.#list('floating_ips', FloatingIp, call);
     for (const { addr } of this.#options.targets()) {
@@ -162,11 +163,14 @@ export class HetznerMover implements Mover {
       [ipv4, ipv6].some((net) => own.some((addr) => covers(net?.ip ?? '', addr)));
     const byAddress = all.find((server) => wanted.every((target) => has(server, target)));
     const found = id === undefined ? byAddress : all.find((server) => String(server.id) === id);
-    this.#server = found;
-    if (found !== undefined) return found;
+    const isAnother = byAddress !== undefined && byAddress !== found;
+    this.#server = isAnother ? undefined : found;
+    if (this.#server !== undefined) return this.#server;
     const devices = [...new Set(wanted.map(({ device }) => device))].join(' and ');
     const what = id === undefined ? `an address of ${devices} as its public one` : `the id ${id}`;
-    const reason = `no server of the project has ${what}`;
+    const reason = isAnother
+      ? `its id is ${byAddress.id}, not ${id}`
+      : `no server of the project has ${what}`;
     throw new HoldfastError('HF-PROVIDER-004', { provider: providerNames.hetzner, reason });
   }
 

@@ -1,4 +1,5 @@
 /** What Holdfast asks of whoever moves addresses: a provider's API, or a module's script. */
+import type { Purpose } from './budget.ts';
 
 export interface Mover {
   /** What alerts call a move, as the subject of a sentence. */
@@ -6,7 +7,7 @@ export interface Mover {
   /** Makes the addresses lead to this server. It can be repeated, and sends nothing after an abort. */
   move(signal: AbortSignal): Promise<void>;
   /** Says where an address leads instead, or returns null. Rejects if that is unknown. */
-  check?(signal: AbortSignal): Promise<string | null>;
+  check?(signal: AbortSignal, purpose?: Purpose): Promise<string | null>;
   /** Rejects if a move to this server would fail. It moves nothing. */
   validate?(signal: AbortSignal): Promise<void>;
 }

@@ -24,7 +24,7 @@ export interface AssignmentPorts {
   readonly clock?: Clock;
 }
 
-/** A single failed check is everyday life with a provider's API. */
+/** A single failed or outdated check is everyday life with a provider's API. */
 const failuresForAlert = 3;
 /** The pause between repairs grows to this many times the longest pause between failed moves. */
 const repairFactor = 10;
@@ -158,12 +158,14 @@ class Tenure {
         this.#doubt.signal,
       );
       if (!this.#holds()) break;
-      if (this.#doubt.signal.aborted) round = 0;
+      const isUrgent = this.#doubt.signal.aborted;
+      if (isUrgent) round = 0;
       this.#doubt = new AbortController();
       try {
         const mover = this.#ports.mover();
         if (mover.check === undefined && this.#isReclaiming) break;
-        const fault = (await mover.check?.(this.#over.signal)) ?? null;
+        const fault =
+          (await mover.check?.(this.#over.signal, isUrgent ? 'move' : 'routine')) ?? null;
         failures = 0;
         this.#alert('assignment', null);
         if (fault !== null) return fault;
@@ -186,7 +188,8 @@ class Tenure {
     const earlier = repairs.count++;
     const waitMs = repairs.lastMs + Math.min(firstMs * 2 ** earlier, mostMs) - nowMs();
     if (earlier > 0 && waitMs > 0) {
-      this.#warn(`the addresses are taken away again and again: ${fault}`);
+      if (earlier >= failuresForAlert)
+        this.#warn(`the addresses are taken away again and again: ${fault}`);
       this.#dispute = new AbortController();
       await pause(waitMs, this.#dispute.signal);
     }

@@ -1,9 +1,12 @@
 /** Makes a mover of a module's script `move_clients`. */
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
 import { probeScript } from '../../checkers/probes.ts';
 import { virtualAddrsOf } from '../../config/conflicts.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import { providedAddrsOf } from '../../config/provider.ts';
 import { HoldfastError } from '../../errors.ts';
+import { moduleDirs } from '../../module/name.ts';
 import { scriptTimeoutMs } from '../../module/scripts.ts';
 import { withoutSecret } from '../../provider/api.ts';
 import type { Mover } from '../../provider/mover.ts';
@@ -15,6 +18,13 @@ const questionLimitMs = 60_000;
 
 /** What the script is told about its module. */
 export type ScriptMoment = Pick<ScriptRun, 'current' | 'action' | 'variables'>;
+
+/** Throws HF-PROVIDER-008 unless a module has the script. */
+export function needScript(paths: ScriptPorts['paths'], module: string): void {
+  const script = join(moduleDirs(paths, module).bin, 'move_clients');
+  const mode = statSync(script, { throwIfNoEntry: false })?.mode ?? 0;
+  if ((mode & 0o111) === 0) throw new HoldfastError('HF-PROVIDER-008');
+}
 
 export function scriptMover(config: ModuleConfig, ports: ScriptPorts, now: ScriptMoment): Mover {
   const { name, user, provider } = config;
@@ -42,6 +52,8 @@ export function scriptMover(config: ModuleConfig, ports: ScriptPorts, now: Scrip
   }
 
   async function move(signal: AbortSignal): Promise<void> {
+    // A missing script would count as a success, and one that is added later would never run.
+    if (provided.length > 0) needScript(ports.paths, name);
     const run = { ...now, script, next: now.current, variables, force: false } as const;
     const how = { beside: true, signal, graceMs: moveGraceMs };
     const { ok, why } = await executeScript(config, ports, { ...run, ...how });

@@ -1,19 +1,15 @@
 /** Chooses the mover of each module on this server, and has it validated for the verdict. */
-import { statSync } from 'node:fs';
-import { join } from 'node:path';
 import { arrivesBy } from '../../config/arrival.ts';
 import { virtualAddrsOf } from '../../config/conflicts.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import { providedAddrsOf } from '../../config/provider.ts';
 import type { RiskFinding } from '../../contract/protection.ts';
-import { HoldfastError } from '../../errors.ts';
-import { moduleDirs } from '../../module/name.ts';
 import { Accounts } from '../../provider/accounts.ts';
 import { checkProviderSecret, providerNames } from '../../provider/credentials.ts';
 import type { Mover, Target } from '../../provider/mover.ts';
 import type { NodeContext } from '../node-parts.ts';
 import type { Movers } from './open.ts';
-import { type ScriptMoment, scriptMover } from './script.ts';
+import { needScript, type ScriptMoment, scriptMover } from './script.ts';
 import { Validation } from './validation.ts';
 
 type Needed = 'paths' | 'node' | 'me' | 'cluster' | 'fabric' | 'journal' | 'record' | 'secretOf';
@@ -89,11 +85,7 @@ export class Providers implements Movers {
 
   async #validate(config: ModuleConfig, signal: AbortSignal): Promise<void> {
     const { paths, module } = this.#ports;
-    if ((config.provider?.type ?? 'script') === 'script') {
-      const script = join(moduleDirs(paths, config.name).bin, 'move_clients');
-      const mode = statSync(script, { throwIfNoEntry: false })?.mode ?? 0;
-      if ((mode & 0o111) === 0) throw new HoldfastError('HF-PROVIDER-008');
-    }
+    if ((config.provider?.type ?? 'script') === 'script') needScript(paths, config.name);
     const current = module(config.name)?.status().state ?? 'STOP';
     await this.moverOf(config, { current, action: 'start' }).validate?.(signal);
   }

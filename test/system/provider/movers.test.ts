@@ -61,12 +61,19 @@ for (const [name, Cloud, secondId] of [
   test(`${name}: an unknown server needs its id, and a missing address holds up no other`, async (t) => {
     const cloud = new Cloud([s1, s2], vips);
     const moverOf = await serve(t, cloud);
-    const options = optionsOf(stranger, ['192.0.2.99', ...vips]);
+    const options = optionsOf({ ...stranger, mac: s2.mac }, ['192.0.2.99', ...vips]);
     await assert.rejects(moverOf(options).validate(signal), { code: 'HF-PROVIDER-004' });
     const mover = moverOf({ ...options, id: secondId });
     await assert.rejects(mover.validate(signal), /192.0.2.99/);
     await assert.rejects(mover.move(signal), /192.0.2.99/);
     assert.deepEqual(holders(cloud), ['s2', 's2']);
+  });
+
+  test(`${name}: the id of another server is refused`, async (t) => {
+    const moverOf = await serve(t, new Cloud([s1, s2], vips));
+    const mover = moverOf({ ...optionsOf(s1), id: secondId });
+    await assert.rejects(mover.validate(signal), { code: 'HF-PROVIDER-004' });
+    await assert.rejects(mover.move(signal), { code: 'HF-PROVIDER-004' });
   });
 
   test(`${name}: throttling, a foreign page and a closed port are no success`, async (t) => {
