@@ -1,5 +1,5 @@
 /** Reads how clients arrive at the addresses of a module. See docs/operate/clouds.md. */
-import { childOf, type Fields } from './fields.ts';
+import type { Fields } from './fields.ts';
 import type { Arrival, ModuleConfig, VipInterface } from './model.ts';
 import type { Element } from './xml.ts';
 
@@ -28,8 +28,10 @@ export function readArrival(iface: Element, fields: Fields): Pick<VipInterface, 
   return arrival === 'arp' ? {} : { arrival };
 }
 
-export function readBalancer(service: Element, fields: Fields): Pick<ModuleConfig, 'balancer'> {
-  const element = childOf(service, 'balancer');
+export function readBalancer(
+  element: Element | undefined,
+  fields: Fields,
+): Pick<ModuleConfig, 'balancer'> {
   if (element === undefined) return {};
   const address = fields.given(element, 'addr') ? fields.address(element, 'addr') : null;
   return {

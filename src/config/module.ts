@@ -151,7 +151,7 @@ function readService(
     dns: mode === 'mirror' ? readDns(element, copies, fields, cluster) : null,
     ...(mode === 'mirror' && readDrill(element, fields)),
     ...readProbe(element, fields, cluster),
-    ...readBalancer(element, fields),
+    ...readBalancer(childOf(element, 'balancer'), fields),
     ...readProvider(element, mode === 'mirror' || floats, fields, cluster),
     user: user === undefined ? null : readUser(user, fields),
     checks: readChecks(childOf(element, 'check'), fields),

@@ -22,7 +22,7 @@ export const liveDrillReasons = {
   },
   'HF-DRILL-069': {
     sentence: 'the service moved, but its virtual IP did not answer there: {reason}',
-    hint: 'Clients would not be served after a takeover. Check the firewalls, and whether the network follows gratuitous ARP. Then repeat the drill.',
+    hint: 'Clients would not be served after a takeover. Check the firewalls, and whether the network follows gratuitous ARP, or whatever `arrival` in <interface> says. Then repeat the drill.',
   },
   'HF-DRILL-070': {
     sentence: 'the service moved to {node}, but did not pass its checks there: {reason}',

@@ -53,8 +53,7 @@ export async function inspectFirewall(
   const traits: Trait[] = [];
   const declared = Number(config.user?.vars['PORT']);
   const checked = config.ready?.kind === 'script' ? 0 : (config.ready?.port ?? 0);
-  const isProxied = config.vip?.interfaces.some(({ proxied }) => proxied !== undefined);
-  const behind = isProxied && ownAddr ? [{ addr: ownAddr, ports: [] }] : [];
+  const behind = ownAddr === undefined ? [] : [{ addr: ownAddr, ports: [] }];
   const services: readonly Service[] = [...servicesOf(config), ...behind];
   const wanted = services.flatMap(({ addr, ports }) => {
     if (ports.length > 0) return ports.map(([port]) => ({ addr, port, isPublic: true }));
@@ -66,10 +65,6 @@ export async function inspectFirewall(
   const isUdp = wanted.length === 0 && udpPort > 0;
   for (const addr of isUdp ? virtualAddrsOf(config) : [])
     wanted.push({ addr, port: udpPort, isPublic: true });
-  // Nothing listens at the health port of a standby, so no probe would find it blocked.
-  const { balancer } = config;
-  if (balancer && ownAddr)
-    wanted.push({ addr: balancer.addr ?? ownAddr, port: balancer.port, isPublic: true });
   if (wanted.length === 0) return { findings, traits };
   const rulesets = await read();
   if (rulesets.failure !== undefined) {
@@ -85,7 +80,7 @@ export async function inspectFirewall(
     if (isClosed && isPublic) {
       findings.push({ reason: reason('HF-RISK-055', { addr, port, command }), blocksSwap: false });
     }
-    if (config.service.mode !== 'mirror' || port === balancer?.port) continue;
+    if (config.service.mode !== 'mirror') continue;
     // The servers compare traits by address, and each has another one of its own.
     const [shared = addr] = addr === ownAddr ? allClientAddrsOf(config) : [];
     const value = isClosed ? 'closed' : 'open';
@@ -96,12 +91,12 @@ export async function inspectFirewall(
   return { findings, traits };
 }
 
-/** Returns this server's own address on the device of a balancer's clients. */
+/** Returns this server's own address on the device of a proxy, if the module has one. */
 export function balancedAddress(
   config: ModuleConfig,
   fabric: Pick<Fabric, 'deviceName' | 'link'>,
 ): string | undefined {
-  const iface = config.vip?.interfaces.find(({ arrival }) => arrival === 'balancer');
+  const iface = config.vip?.interfaces.find(({ proxied }) => proxied !== undefined);
   if (iface === undefined) return undefined;
   const [name, vips] = [fabric.deviceName(config, iface), virtualAddrsOf(config)];
   return fabric.link.addresses().find(({ device, addr }) => device === name && !vips.includes(addr))

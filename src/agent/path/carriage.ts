@@ -1,4 +1,5 @@
 /** Remembers how far a balancer, a provider or a route has followed one address since it came here. */
+import { greetingPorts } from '../../config/model.ts';
 import { isRouted } from '../../core/path/assess.ts';
 import type { PathEvidence, Round } from '../../core/path/types.ts';
 import type { ProbeOrder, ProbeRequest } from './orders.ts';
@@ -48,7 +49,10 @@ export class Carriage {
       const isBare = order.ports.some(
         (one) => one.port === port && one.request?.kind === 'connection',
       );
-      if (isBare && outcome === 'answered') this.#greeted.set(port, nowMs + restMs);
+      // MariaDB may look up the proxy's name first, and greet too late.
+      const greets =
+        outcome === 'answered' || (outcome === 'accepted' && port === greetingPorts.mysql);
+      if (isBare && greets) this.#greeted.set(port, nowMs + restMs);
     }
     // A proxy does not pass on half a handshake.
     const isSent = order.carrier !== 'proxy' || order.ports.some(({ request }) => request !== null);

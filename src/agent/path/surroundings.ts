@@ -60,7 +60,9 @@ export class Surroundings {
     const device = this.devices.find((one) => one.name === name && one.up);
     const own = all.filter((one) => one.device === name);
     // Other virtual IPs have no network. Neither has the only address of some rented servers.
-    const routable = own.filter(({ addr }) => !/^fe80:/.test(addr) && !this.#vips.includes(addr));
+    const routable = own.filter(
+      ({ addr }) => !addr.startsWith('fe80:') && !this.#vips.includes(addr),
+    );
     const hasNetwork = (one: LinkAddress): boolean => isNear(one, one.addr);
     const onLink = nearest(own, vip);
     const sender =
