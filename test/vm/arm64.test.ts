@@ -159,7 +159,7 @@ describe('a cluster of an amd64 and an arm64 server', () => {
   });
 
   test('in a farm of both, each client is answered by exactly one', async () => {
-    const service = `[Service]\nExecStart=${engines}/lab_tool serve --name %H --tcp 80\n`;
+    const service = `[Service]\nExecStart=${engines}/lab_tool serve name=%H tcp=80\n`;
     await startModule('web', 'farm', service, { VIP: lab.vip(2), PORT: '80' });
     await until('the farm to be balanced', async () => {
       const { farm } = await guest.agent.module('web');
