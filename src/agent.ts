@@ -5,7 +5,7 @@
 import './system/heap.ts';
 import { join } from 'node:path';
 import { alertId } from './messages/alert-ids.ts';
-import { checkNewBucket, type Tester } from './arbiter/bucket-setup.ts';
+import { checkEditedBucket, type Tester } from './arbiter/bucket-setup.ts';
 import type { AgentClient } from './client/client.ts';
 import { ClusterAge } from './cluster/membership/config-age.ts';
 import {
@@ -386,7 +386,7 @@ async function loadAged(
     const tester = { node, clusterId: clusterKeys(secret).clusterId, secretOf };
     // The modules of the previous agent must not lose their leases while a store is slow.
     const life = setInterval(() => beat.confirm(), lifeSignMs);
-    await checkNewBucket(former, edited, tester).finally(() => clearInterval(life));
+    await checkEditedBucket(former, edited, tester).finally(() => clearInterval(life));
   });
   await age.begin(loaded.config);
   return { loaded, age };

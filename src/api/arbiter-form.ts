@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { arbiterIn, withArbiter } from '../config/arbiter-text.ts';
 import { schemaOf } from '../config/schema.ts';
 import type { ArbiterAnswer, ArbiterKind, WitnessTest } from '../contract/answers/configuration.ts';
+import { isUnsafe } from '../arbiter/bucket-setup.ts';
 import { witnessLimitMs } from '../arbiter/register.ts';
 import { WitnessRegister } from '../arbiter/witness.ts';
 import type { ClusterStatus } from '../client/client.ts';
@@ -136,6 +137,13 @@ export async function setArbiter(
     if (isAgreed) return { changed: false, ...status };
   }
   const status = await editCluster(editor, change, call);
+  // A server may still distrust this store from an earlier use. The change has been made by now, so
+  // a mere outage is left to the inspections.
+  if (next?.type === 'bucket' && status.node === editor.agent.node) {
+    await retestEverywhere(editor).catch((error: unknown) => {
+      if (isUnsafe(error)) throw error;
+    });
+  }
   // If another server has made the change, its answer counts.
   return { changed, ...status };
 }

@@ -18,6 +18,9 @@ export interface Tester {
 /** How long a secret that was just stored on another server may take to arrive. */
 const arrivalMs = 1000;
 
+export const isUnsafe = (error: unknown): boolean =>
+  error instanceof HoldfastError && error.code === 'HF-BUCKET-001';
+
 /** Throws HF-BUCKET-001 or -002. */
 export function mustHavePassed(result: TestResult, { url }: BucketConfig, node: string): void {
   if (result.outcome === 'passed') return;
@@ -49,11 +52,26 @@ export async function checkNewBucket(
   try {
     await checkBucket(next, tester);
   } catch (error) {
-    if (error instanceof HoldfastError && error.code === 'HF-BUCKET-001') throw error;
+    if (isUnsafe(error)) throw error;
     await delay(arrivalMs);
     if (tester.secretOf(arbiter.secret) === tried) throw error;
     await checkBucket(next, tester);
   }
+}
+
+/**
+ * Tests a new bucket in a file that the agent finds at its start. The network may not be up yet, so
+ * only evidence against the store counts. The register writes nothing before a test has passed.
+ */
+export async function checkEditedBucket(
+  former: ClusterConfig,
+  edited: ClusterConfig,
+  tester: Tester,
+): Promise<void> {
+  if (isDeepStrictEqual(edited.arbiter, former.arbiter)) return;
+  await checkBucket(edited, tester).catch((error: unknown) => {
+    if (isUnsafe(error) || whyMisplaced(edited) !== null) throw error;
+  });
 }
 
 /** The credentials of the bucket in force can only be replaced by ones that work. */

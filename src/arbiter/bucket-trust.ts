@@ -27,6 +27,9 @@ export interface TrustOptions extends BucketAccess {
   readonly stateFolder: string;
 }
 
+/** Writes cost money, so a store that has failed this often in a row is left alone for a while. */
+const rest = { afterFailures: 3, forMs: 120_000 };
+
 /** No method rejects. */
 export class BucketTrust {
   readonly #options: TrustOptions;
@@ -34,6 +37,8 @@ export class BucketTrust {
   #known: TestResult | null = null;
   #stored = '';
   #testing: Promise<TestResult> | null = null;
+  #failed: { readonly result: TestResult; readonly count: number; readonly atMs: number } | null =
+    null;
   #isClosed = false;
 
   constructor(options: TrustOptions) {
@@ -49,6 +54,13 @@ export class BucketTrust {
   /** Runs a short test, unless the store is known to be unsafe. Concurrent callers share it. */
   test(): Promise<TestResult> {
     return (this.#testing ??= this.#test().finally(() => (this.#testing = null)));
+  }
+
+  /** Like `test`, for callers who ask every few seconds while a fault lasts. */
+  async inspect(): Promise<TestResult> {
+    const failed = this.#failed;
+    const isLasting = failed !== null && failed.count >= rest.afterFailures;
+    return isLasting && performance.now() - failed.atMs < rest.forMs ? failed.result : this.test();
   }
 
   /** Runs a thorough test, whose result replaces even `unsafe`. */
@@ -70,6 +82,8 @@ export class BucketTrust {
   }
 
   async #note(result: TestResult): Promise<TestResult> {
+    const count = (this.#failed?.count ?? 0) + 1;
+    this.#failed = result.outcome === 'failed' ? { result, count, atMs: performance.now() } : null;
     if (result.outcome === 'failed' || this.#isClosed) return result;
     const file = await this.#open();
     this.#known = result;

@@ -87,7 +87,7 @@ export class BucketRegister implements Register {
   }
 
   async inspect(): Promise<string | null> {
-    const result = await this.trust.test();
+    const result = await this.trust.inspect();
     return result.outcome === 'passed' ? null : whyOf(faultIn(result));
   }
 

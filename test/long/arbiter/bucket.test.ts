@@ -232,6 +232,16 @@ describe('a bucket of MinIO', { skip: noStores }, () => {
     assert.deepEqual(await proxy.open().swap('db', first, next(first)), won);
   });
 
+  test('a lasting fault is not tested again and again, but delays no swap', async (t) => {
+    const proxy = await proxied(t, adding({ 'x-amz-expiration': 'rule-id="a"' }));
+    const register = proxy.open();
+    for (let count = 0; count < 3; count += 1) await register.inspect();
+    proxy.behaviour = healthy;
+    assert.match((await register.inspect()) ?? 'tested', /lifecycle/);
+    assert.deepEqual(await register.swap('db', null, first), won);
+    assert.equal(await register.inspect(), null);
+  });
+
   test('uses new credentials at once, and survives a wrong clock', async (t) => {
     let secret = `${keyId} not-the-right-key`;
     const register = world.open(0, 20_000, { secret: () => secret });

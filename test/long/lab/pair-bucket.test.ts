@@ -162,7 +162,8 @@ describe('a mirror with a bucket', { skip: skip || noStores, timeout: 600_000 },
     await pair.assertWritten(b, writer.last());
     await pair.boot(a);
     await pair.cluster.connected();
-    assert.match(await holdfast(b, again), /^0/);
+    // It also counts if an attribute changes.
+    assert.match(await holdfast(b, `${again} region=eu-test-1`), /^0/);
     await pair.settled();
     await risksAre(/^$/);
   });

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { checkEditedBucket } from '../../../src/arbiter/bucket-setup.ts';
 import { arbiterNode } from '../../../src/arbiter/place.ts';
 import { parseClusterConfig, renderClusterXml } from '../../../src/config/cluster.ts';
 
@@ -29,6 +30,17 @@ test('the URL of a bucket gets one form, and may name the region', () => {
     });
     assert.equal(parseClusterConfig(renderClusterXml(config)).config?.signature, config.signature);
   }
+});
+
+test('a starting agent accepts a bucket that it cannot test, unless it is misplaced', async () => {
+  const tester = { node: 'a', clusterId: 'c', secretOf: () => null };
+  const start = (url: string) => {
+    const { config } = parse(url);
+    assert.ok(config !== null);
+    return checkEditedBucket({ ...config, arbiter: null }, config, tester);
+  };
+  await start('https://store.test/b');
+  await assert.rejects(start('http://localhost/b'));
 });
 
 test('a bucket on a node is recognised', () => {

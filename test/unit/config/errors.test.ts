@@ -157,6 +157,7 @@ describe('the registry of configuration errors', () => {
       '100',
       '116',
       '136',
+      '551',
       '145',
       '210',
       '211',
