@@ -7,7 +7,8 @@ import { medianOf } from '../suite/statistics.ts';
 import { frameOf } from './frames.ts';
 import { makeSender } from './rig.ts';
 
-const packets = 20_000;
+/** A batch loses packets once it is interrupted, and is then repeated, so it must be short. */
+const packets = 1024;
 
 export async function forwardingCost(run: Run): Promise<Table> {
   const site = new TunnelSite();
@@ -31,7 +32,7 @@ export async function forwardingCost(run: Run): Promise<Table> {
   for (const bytes of [60, 1464]) {
     const frame = frameOf(serverMac, 'udp', bytes);
     const pairs = [];
-    for (let round = 0; round < (run.isQuick ? 3 : 15); round++)
+    for (let round = 0; round < (run.isQuick ? 3 : 31); round++)
       pairs.push({ own: await nsAt(0, frame), forwarded: await nsAt(1, frame) });
     const series = [
       pairs.map(({ own }) => own),

@@ -97,7 +97,7 @@ export function encapsulate(key: TunnelKey, etherType: number, packet: Uint8Arra
 
 /** Returns a tunnel_probe. With `fullBytes`, it is as large as a client's packet of that size. */
 export function probeDatagram(key: TunnelKey, round: number, fullBytes?: number): Buffer {
-  const probe = Buffer.alloc(fullBytes ?? smallProbeBytes);
+  const probe = Buffer.alloc(Math.max(fullBytes ?? 0, smallProbeBytes));
   probe.writeUInt32LE(round);
   probe[4] = fullBytes === undefined ? 0 : 1;
   return encapsulate(key, probeType, probe);

@@ -9,11 +9,14 @@ import { openLink } from '../../../src/native/link.ts';
 import { echoPort, type EndOrder, ends, vips } from './tunnel-site.ts';
 
 const me = Number(process.argv[2]);
+let isAlone = false;
 const lanOf = (family: 4 | 6) => ({
   name: `ipv${family}`,
-  nodes: ends.map((end, node) => ({ node, addr: end[family], laddr: end[family] })),
+  nodes: ends
+    .map((end, node) => ({ node, addr: end[family], laddr: end[family] }))
+    .filter(({ node }) => node === me || !isAlone),
 });
-const cluster = { port: 4800, lans: [lanOf(4), lanOf(6)] } as unknown as ClusterConfig;
+const cluster = () => ({ port: 4800, lans: [lanOf(4), lanOf(6)] }) as unknown as ClusterConfig;
 const shared = { me, hashKey: new Uint8Array(16), link: openLink() };
 let agent: { readonly card: FarmDevice; readonly tunnel: Tunnel } | null = null;
 
@@ -24,7 +27,7 @@ function start({ underlay = 4, owner = 1 }: EndOrder): void {
   const filter = openFilter({ ...place, hook: 'tc', tcx: me === 0 });
   filter.renewLease(0, 3_600_000);
   const card = new FarmDevice({ ...shared, ...place, openFilter: () => filter }, true);
-  const tunnel = new Tunnel({ ...shared, cluster: () => cluster, devices: () => [card] });
+  const tunnel = new Tunnel({ ...shared, cluster, devices: () => [card] });
   const tunnelLans = [`ipv${underlay}`];
   const vip = { mode: 'vmac_directed', farmMac: null, arpGroup: 0, tunnelLans } as const;
   const rule = { vips: [0, 1], portLow: 1, portHigh: 1023, hash: 'on_port', group: 0 } as const;
@@ -49,6 +52,7 @@ function serve(): void {
 }
 
 process.on('message', (order: EndOrder) => {
+  isAlone = order.isAlone ?? false;
   if (order.verb === 'start') start(order);
   if (order.verb === 'stop') agent?.card.removePart('web');
   const mended = agent?.tunnel.update();

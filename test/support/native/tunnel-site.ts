@@ -25,6 +25,8 @@ export interface EndOrder {
   readonly verb: 'start' | 'upkeep' | 'stop';
   readonly underlay?: 4 | 6;
   readonly owner?: number;
+  /** Until the next order, the other server is not in the cluster. */
+  readonly isAlone?: boolean;
 }
 
 interface EndAnswer {

@@ -121,6 +121,14 @@ describe('the tunnel of a farm', { skip, timeout: 120_000 }, () => {
     await replaced;
   });
 
+  test('it follows the servers of the cluster', async () => {
+    await site.start({ isAlone: true });
+    for (const n of [0, 1] as const) await site.order(n, { verb: 'upkeep' });
+    assert.ok(await echoes(4));
+    await site.order(1, { verb: 'upkeep', isAlone: true });
+    assert.equal(await echoes(4, 1, 100), false);
+  });
+
   test('upkeep restores what others have removed', async () => {
     await site.start();
     for (const harm of [

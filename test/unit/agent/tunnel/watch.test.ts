@@ -1,11 +1,13 @@
 /** Tests what follows from the echoes of the tunnel's probes. */
 import assert from 'node:assert/strict';
 import { Socket } from 'node:dgram';
+import { setImmediate } from 'node:timers/promises';
 import { test, type TestContext } from 'node:test';
-import { roundMs } from '../../../../src/agent/tunnel/probes.ts';
+import { roundMs, TunnelProbes } from '../../../../src/agent/tunnel/probes.ts';
 import { TunnelWatches } from '../../../../src/agent/tunnel/watch.ts';
 import { parseClusterConfig, parseModuleConfig } from '../../../../src/config/index.ts';
 import { config } from '../../../support/config/fixtures.ts';
+import { freePort } from '../../../support/ports.ts';
 
 /** Watches the tunnel to one other server, on two networks that carry so many bytes. */
 function watched(t: TestContext, limits: { usual: number; spare: number }) {
@@ -69,6 +71,24 @@ test('a server alone needs no echo, once it knows that it is alone', (t) => {
   assert.equal(after(1), 'HF-TUNNEL-005');
   seen.members = [];
   assert.equal(after(0), undefined);
+});
+
+test('probes count as lost while the card and its address are gone', async () => {
+  const path = { node: 1, local: '192.0.2.1', remote: '127.0.0.1' };
+  const probes = new TunnelProbes({
+    key: { vni: 1, token: new Uint8Array(6) },
+    port: await freePort(),
+    mtu: 0,
+    paths: [path],
+    echoed: () => ({ small: 0, full: 0 }),
+    avoid: () => undefined,
+  });
+  for (let round = 0; round < 12; round++) {
+    probes.round(new Set([1]));
+    await setImmediate();
+  }
+  assert.equal(probes.stateOf(path), 'silent');
+  probes.close();
 });
 
 test('a farm with a tunnel cannot ask for XDP', () => {
