@@ -92,7 +92,8 @@ replica := $(filter-out $(replica_main),$(wildcard replica/*/*.cc)) common/times
   common/tls_identity.cc
 beat := $(wildcard $(patsubst %,beat/%.cc,control engine* health_port notify offer* socket* thread \
   wire)) common/sha256.cc
-link := $(patsubst %,link/%.cc,address announce engine frames monitor netlink notify sockets)
+link := $(patsubst %,link/%.cc,address announce engine frames monitor notify sockets) \
+  common/netlink.cc
 filter := $(patsubst %,filter/%.cc,pins sessions sockets)
 witness := $(patsubst %,witness/%.cc,clusters connection store)
 fuzzed := $(patsubst %,replica/%.cc,receive/feed receive/intake receive/takeover_time \

@@ -20,7 +20,7 @@
       'thread.cc',
       'wire.cc',
       '../common/sha256.cc',
-      '../link/netlink.cc',
+      '../common/netlink.cc',
     ],
   },
   'targets': [

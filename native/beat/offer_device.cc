@@ -27,8 +27,8 @@ void set_ipv6(const char* setting, char digit) {
   [[maybe_unused]] const ssize_t written = write(file.get(), &digit, 1);
 }
 
-link::Message<ifaddrmsg> entry(uint16_t type, uint16_t flags, int index, const SocketAddress& to) {
-  link::Message<ifaddrmsg> message(type, flags);
+Message<ifaddrmsg> entry(uint16_t type, uint16_t flags, int index, const SocketAddress& to) {
+  Message<ifaddrmsg> message(type, flags);
   const auto device = static_cast<uint32_t>(index);
   if (to.plain.sa_family == AF_INET) {
     // With this scope, the placeholder is never chosen as a source.
@@ -68,7 +68,7 @@ int OfferDevice::create() {
 }
 
 int OfferDevice::set_up() {
-  link::Message<ifinfomsg> message(RTM_SETLINK, 0);
+  Message<ifinfomsg> message(RTM_SETLINK, 0);
   message.body().ifi_index = index_;
   message.body().ifi_flags = IFF_UP;
   message.body().ifi_change = IFF_UP | IFF_MULTICAST;
@@ -88,7 +88,7 @@ int OfferDevice::renew(const SocketAddress& address, uint32_t lifetime_s) {
 
 /** The kernel may add this route a moment after the address. The next renewal then deletes it. */
 void OfferDevice::delete_local_route(const in6_addr& address) {
-  link::Message<rtmsg> message(RTM_DELROUTE, 0);
+  Message<rtmsg> message(RTM_DELROUTE, 0);
   message.body().rtm_family = AF_INET6;
   message.body().rtm_dst_len = 128;
   message.body().rtm_table = RT_TABLE_LOCAL;

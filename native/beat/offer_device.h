@@ -3,7 +3,7 @@
 
 #include "beat/model.h"
 #include "common/fd.h"
-#include "link/netlink.h"
+#include "common/netlink.h"
 
 namespace holdfast::beat {
 
@@ -26,7 +26,7 @@ class OfferDevice {
   int set_up();
   void delete_local_route(const in6_addr& address);
 
-  link::Netlink netlink_{NETLINK_ROUTE};
+  Netlink netlink_{NETLINK_ROUTE};
   Fd tun_;
   int index_ = 0;
 };

@@ -7,12 +7,12 @@
       'engine.cc',
       'frames.cc',
       'monitor.cc',
-      'netlink.cc',
       'notify.cc',
       'routes.cc',
       'sockets.cc',
       'tap.cc',
       'tickle.cc',
+      '../common/netlink.cc',
     ],
   },
   'targets': [

@@ -2,9 +2,9 @@
 #include <string>
 #include <vector>
 
+#include "common/netlink.h"
 #include "common/result.h"
 #include "link/address.h"
-#include "link/netlink.h"
 
 namespace holdfast::link {
 

@@ -11,7 +11,7 @@
 #include <ctime>
 #include <vector>
 
-#include "link/netlink.h"
+#include "common/netlink.h"
 
 namespace holdfast::link {
 namespace {

@@ -12,11 +12,11 @@
 #include <string>
 
 #include "common/fd.h"
+#include "common/netlink.h"
 #include "link/address.h"
 #include "link/engine.h"
 #include "link/frames.h"
 #include "link/monitor.h"
-#include "link/netlink.h"
 #include "link/notify.h"
 #include "test/privileges.h"
 

@@ -28,6 +28,7 @@ import { atMost } from '../connections/reset.ts';
 import type { ModuleStatus, Readiness } from '../../contract/agent.ts';
 import { type Farm, type Orders, ordersOf } from '../farm/runner.ts';
 import { FloatFarm } from '../float/runner.ts';
+import { groupsOf } from '../farm/filter-rules.ts';
 import { Handshakes } from '../farm/handshakes.ts';
 import { checkStopped, heldAlert, type Hosted, triesStatus } from '../hosted-module.ts';
 import type { LightAddresses } from '../light/addresses.ts';
@@ -232,7 +233,7 @@ export class HostedModule implements Hosted {
         farm !== null &&
         farm.owned() + farm.holding() > 0 &&
         !farm.hasStandIn(() => true),
-      leaseSlot: this.#ports.leaseSlot,
+      leaseSlot: groupsOf(this.#config).length > 0 ? this.#ports.leaseSlot : null,
     };
   }
 

@@ -16,9 +16,13 @@ export interface Intake {
   readonly leaseSlot: number | null;
 }
 
-/** A member follows its buckets, and so its power. A farm without load-balancing groups has none. */
+/**
+ * A member whose application answers follows its buckets, and so its power. Without load-balancing
+ * groups, it needs neither a view nor a lease, both of which it gives up when the leader changes.
+ */
 export function memberTakesClients({ serving, draining, groups }: FarmStatus): boolean {
-  return serving && !draining && (groups.length === 0 || groups.some(({ buckets }) => buckets > 0));
+  const hasShare = groups.length === 0 || (serving && groups.some(({ buckets }) => buckets > 0));
+  return hasShare && !draining;
 }
 
 /**

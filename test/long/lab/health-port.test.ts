@@ -54,19 +54,35 @@ async function balance({ lab, hosts }: LabCluster, module: string) {
       };
       await eventually(`the balancer to choose ${names || 'nobody'}`, look, 20_000);
     },
-    /** Kills an agent, and asserts that the port stays open until the next one has taken over. */
-    async outlasts(cluster: LabCluster, host: Host): Promise<void> {
-      const { startedWallMs } = await cluster.client(host).status();
-      const loop = `while : </dev/tcp/${host.address()}/9010; do sleep 0.005; done`;
-      const watch = await lb.spawn(['bash', '-c', loop]);
-      host.kill(agentCommand);
-      await cluster.until('the next agent', ([one]) => one?.startedWallMs !== startedWallMs, [
-        host,
-      ]);
-      watch.kill('SIGKILL');
-      assert.equal(await watch.ended, 137, 'the port has closed');
-    },
   };
+}
+
+/** Asserts that the health port of a server refuses nobody during some work. */
+async function staysOpen({ lab }: LabCluster, host: Host, work: () => Promise<unknown>) {
+  const loop = `while : </dev/tcp/${host.address()}/9010; do sleep 0.005; done`;
+  const watch = await lab.host('lb').spawn(['bash', '-c', loop]);
+  await work();
+  watch.kill('SIGKILL');
+  assert.equal(await watch.ended, 137, 'the port has closed');
+}
+
+async function outlastsAgent(cluster: LabCluster, host: Host): Promise<void> {
+  const { startedWallMs } = await cluster.client(host).status();
+  await staysOpen(cluster, host, () => {
+    host.kill(agentCommand);
+    return cluster.until('the next agent', ([one]) => one?.startedWallMs !== startedWallMs, [host]);
+  });
+}
+
+async function startFarm(cluster: LabCluster, edit: (xml: string) => string, on = cluster.hosts) {
+  const { lab } = cluster;
+  const macros = { VIP4: lab.vip(1), VIP6: lab.vip(1, 6), PORTS: '10', TOOL: toolPath() };
+  await cluster.install('web', farmFolder, (xml) =>
+    withPort(edit(setMacros(xml, { ...macros, TYPE: 'vmac_directed' })))
+      .replaceAll(/<host name="s3".*/g, '')
+      .replace('<farm ', '<farm udp_sessions="off" '),
+  );
+  await cluster.startModule('web', on);
 }
 
 async function twoServers(t: TestContext) {
@@ -94,7 +110,7 @@ describe('the health port behind HAProxy', { skip: absent, timeout: 400_000 }, (
     await balancer.chooses(a);
     await eventually('the risk to end', async () => (await isAtRisk()) === null || null);
     assert.match(await cluster.cli(a, ['status', 'db']), /health port +9010 is open/);
-    await balancer.outlasts(cluster, a);
+    await outlastsAgent(cluster, a);
     await cluster.client(a).swap('db', true, true);
     await balancer.chooses(b);
     await pair.settled();
@@ -102,6 +118,9 @@ describe('the health port behind HAProxy', { skip: absent, timeout: 400_000 }, (
     await lab.partition([b.name], [a.name, 'wit']);
     await balancer.chooses(a);
     assert.deepEqual(await onAll([a, b], (host) => balancer.ready(host)), ['Ready', 'NotReady']);
+    await lab.heal();
+    await pair.settled();
+    await staysOpen(cluster, a, () => b.power().then(() => pair.becomes(a, 'ALONE Ready')));
   });
 
   test('a manual mirror is offered by its primary, unless that waits for its secondary', async (t) => {
@@ -113,7 +132,7 @@ describe('the health port behind HAProxy', { skip: absent, timeout: 400_000 }, (
     await Promise.all([cluster.cli(b, ['second', 'db']), cluster.cli(a, ['prim', 'db'])]);
     const balancer = await balance(cluster, 'db');
     await balancer.chooses(a);
-    await balancer.outlasts(cluster, a);
+    await outlastsAgent(cluster, a);
     await b.power();
     await balancer.chooses();
     await cluster.client(a).prim('db', true, false);
@@ -132,7 +151,7 @@ describe('the health port behind HAProxy', { skip: absent, timeout: 400_000 }, (
     assert.equal(await balancer.ready(standby), 'NotReady', 'the standby asks for clients');
     assert.equal(await balancer.ready(standby, '?running'), 'Ready');
     await balancer.chooses(holder);
-    await balancer.outlasts(cluster, holder);
+    await outlastsAgent(cluster, holder);
     await cluster.client(holder).swap('front', true, true);
     await balancer.chooses(standby);
     standby.kill(agentCommand, 'SIGSTOP');
@@ -141,18 +160,11 @@ describe('the health port behind HAProxy', { skip: absent, timeout: 400_000 }, (
 
   for (const hasVip of [true, false]) {
     test(`a farm ${hasVip ? 'with' : 'without'} a virtual IP loses no request in a drain or a stop`, async (t) => {
-      const { lab, cluster, a, b } = await twoServers(t);
-      const macros = { VIP4: lab.vip(1), VIP6: lab.vip(1, 6), PORTS: '10', TOOL: toolPath() };
-      await cluster.install('web', farmFolder, (xml) =>
-        withPort(setMacros(hasVip ? xml : withoutVip(xml), macros)).replaceAll(
-          /<host name="s3".*/g,
-          '',
-        ),
-      );
-      await cluster.startModule('web');
+      const { cluster, a, b } = await twoServers(t);
+      await startFarm(cluster, hasVip ? String : withoutVip);
       const balancer = await balance(cluster, 'web');
       await balancer.chooses(a, b);
-      await balancer.outlasts(cluster, a);
+      await outlastsAgent(cluster, a);
       await cluster.client(b).drain('web', b.name, true);
       assert.equal(await balancer.answerers(), a.name, 'a drained server gets clients');
       assert.equal(await balancer.ready(b), 'NotReady');
@@ -167,23 +179,54 @@ describe('the health port behind HAProxy', { skip: absent, timeout: 400_000 }, (
         assert.match(await balancer.answerers(), /^(s1,)?s2$/, 'a request is lost');
       await stopping;
       assert.equal(await balancer.answerers(), b.name, 'a request is lost');
-      if (!hasVip) return;
-      await cluster.startModule('web', [a]);
-      await cluster.client(b).power('web', b.name, null, 0);
-      await balancer.chooses(a);
+      await staysOpen(cluster, b, async () => {
+        await cluster.startModule('web', [a]);
+        await balancer.chooses(a, b);
+        if (hasVip) {
+          await cluster.client(a).power('web', a.name, null, 0);
+          await balancer.chooses(b);
+        }
+        await a.power();
+        await cluster.settled('web', [b]);
+      });
     });
   }
+
+  test('the last member keeps its route during a drain, until its connections end', async (t) => {
+    const { lab, cluster, a } = await twoServers(t);
+    await startFarm(
+      cluster,
+      (xml) => xml.replace('<interface>', '<interface name="eth0" arrival="route">'),
+      [a],
+    );
+    const balancer = await balance(cluster, 'web');
+    await balancer.chooses(a);
+    const lb = lab.host('lb');
+    await lb.exec(['ip', 'route', 'add', lab.vip(1), 'via', a.address()]);
+    const hold = `exec 3<>/dev/tcp/${lab.vip(1)}/1080 && : >/run/held && exec cat <&3`;
+    const client = await lb.spawn(['bash', '-c', hold]);
+    await eventually('a connection', async () => lb.exists('/run/held') || null);
+    const isOffered = async () =>
+      (await a.exec(['ip', 'address', 'show', 'holdfast0'])).stdout.includes(lab.vip(1));
+    const draining = cluster.client(a).drain('web', a.name, true);
+    await balancer.chooses();
+    assert.ok(await isOffered(), 'the connection has lost its route');
+    client.kill('SIGKILL');
+    await draining;
+    await eventually('the route to go', async () => !(await isOffered()) || null);
+  });
 
   test('a light module is offered while its application answers', async (t) => {
     const { cluster, a } = await twoServers(t);
     const ready = '<ready kind="tcp" port="1080" interval="100ms" action="noaction"/>';
     const xml = withPort(`<safe><service mode="light">${ready}</service></safe>`);
     await cluster.install('one', farmFolder, () => xml, [a]);
+    a.writeFile('/etc/holdfast/modules/one/bin/start_both', '#!/bin/sh\n', 0o755);
     const application = await serve(a);
     await cluster.startModule('one', [a]);
     const balancer = await balance(cluster, 'one');
     await balancer.chooses(a);
-    await balancer.outlasts(cluster, a);
+    await outlastsAgent(cluster, a);
     application.kill('SIGKILL');
     await balancer.chooses();
   });

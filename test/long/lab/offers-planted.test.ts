@@ -45,7 +45,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'the agent offers a drained member',
-    edit: inPrograms('serving && !draining && (', 'serving && ('),
+    edit: inPrograms('hasShare && !draining', 'hasShare'),
     test: ['long/lab/health-port', 'a farm without'],
     seen: /a drained server gets clients/,
   },

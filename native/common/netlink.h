@@ -9,7 +9,7 @@
 #include "common/fd.h"
 #include "common/result.h"
 
-namespace holdfast::link {
+namespace holdfast {
 
 /** A netlink request that is built in place, from a body of fixed type and attributes. */
 template <typename Body>
@@ -79,4 +79,4 @@ class Netlink {
   Fd socket_;
 };
 
-}  // namespace holdfast::link
+}  // namespace holdfast

@@ -1,4 +1,4 @@
-#include "link/netlink.h"
+#include "common/netlink.h"
 
 #include <net/if.h>
 #include <sys/ioctl.h>
@@ -8,7 +8,7 @@
 #include <cerrno>
 #include <vector>
 
-namespace holdfast::link {
+namespace holdfast {
 namespace {
 
 /**
@@ -128,4 +128,4 @@ Result<int> Netlink::dump(nlmsghdr* message, const char* call,
   }
 }
 
-}  // namespace holdfast::link
+}  // namespace holdfast
