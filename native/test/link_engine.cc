@@ -20,6 +20,7 @@
 #include "link/notify.h"
 #include "test/privileges.h"
 
+using namespace holdfast;
 using namespace holdfast::link;
 
 namespace {

@@ -342,9 +342,9 @@ export class Farm {
     return memberTakesClients(this.status());
   }
 
-  /** Returns for how much longer a balancer may send clients that another member could serve. */
+  /** Returns for how much longer a balancer may send new clients here. */
   noticeLeftMs(): number {
-    return this.status().members.length > 1 ? this.#notice.leftMs() : 0;
+    return this.#notice.leftMs();
   }
 
   get running(): boolean {

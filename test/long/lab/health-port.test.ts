@@ -170,6 +170,9 @@ describe('the health port behind HAProxy', { skip: absent, timeout: 400_000 }, (
       assert.equal(await balancer.ready(b), 'NotReady');
       await cluster.client(b).drain('web', b.name, false);
       await balancer.chooses(a, b);
+      // After SIGTERM, the application would wait for its clients by itself.
+      const kill = '#!/bin/sh\ncd "$SAFEUSERVAR"; kill -KILL $(cat *.pid); rm -f *.pid\n';
+      a.writeFile('/etc/holdfast/modules/web/bin/stop_both', kill, 0o755);
       const stop = { isOver: false };
       const stopping = cluster
         .client(a)

@@ -39,7 +39,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'the agent offers a standby',
-    edit: inPrograms('isServing && farm?.takesClients === true', 'isServing'),
+    edit: inPrograms('?.takesClients === true', ' !== null'),
     test: ['long/lab/health-port', 'floating addresses'],
     seen: /the standby asks for clients/,
   },
@@ -51,7 +51,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'the agent stops a member before the balancer has noticed',
-    edit: inPrograms('farm?.noticeLeftMs() ?? 0', '0'),
+    edit: inPrograms('?.noticeLeftMs() ?? 0', ' && 0'),
     test: ['long/lab/health-port', 'a farm without'],
     seen: /a request is lost/,
   },
