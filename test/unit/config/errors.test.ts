@@ -122,6 +122,7 @@ describe('errors of any file', () => {
 describe('the registry of configuration errors', () => {
   it('holds nothing that is never said', () => {
     const elsewhere = new Set([
+      ...['510', '511', '512', '513', '514'], // arrival.test.ts
       '053',
       '054',
       '055',
