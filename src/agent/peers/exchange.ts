@@ -31,7 +31,8 @@ import { parsePairMessage } from '../mirror/automatic/wire.ts';
 import { lansOf, type PeerTable, reachText } from './peers.ts';
 import { suspectMs } from '../configuration/deadlines.ts';
 import { type SwitchPortParts, SwitchPorts } from '../switch-port/service.ts';
-import { readyMembers, TunnelWatches } from '../tunnel/watch.ts';
+import { readyMembers } from '../tunnel/members.ts';
+import { TunnelWatches } from '../tunnel/watch.ts';
 import { usesTunnel } from '../../config/tunnel.ts';
 
 export interface ExchangePorts extends Pick<SwitchPortParts, 'paths'> {

@@ -1,13 +1,9 @@
 /** Tells each farm whether its tunnel reaches the members that serve, and raises its alert. */
-import type { ClusterConfig } from '../../config/model.ts';
 import { alertId } from '../../messages/alert-ids.ts';
 import { errorOf } from '../../messages/explain.ts';
 import { type Reason, reason } from '../../messages/reason.ts';
-import { moduleFlag } from '../../native/beat.ts';
 import { overheadTo, type TunnelPath } from '../../native/tunnel.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
-import { moduleKey } from '../network/fabric.ts';
-import type { PeerTable } from '../peers/peers.ts';
 import { type PathState, type ProbedTunnel, roundMs, TunnelProbes } from './probes.ts';
 import type { Tunnel } from './tunnel.ts';
 
@@ -28,16 +24,6 @@ export interface TunnelWatch {
 interface Watcher {
   readonly module: string;
   readonly onRound: () => void;
-}
-
-/** @see TunnelWatchPorts.members */
-export function readyMembers({ nodes }: ClusterConfig, peers: PeerTable, module: string) {
-  if (!peers.complete) return null;
-  const key = moduleKey(module);
-  return nodes.flatMap(({ id }) => {
-    const isReady = ((peers.modulesOf(id).get(key)?.flags ?? 0) & moduleFlag.ready) !== 0;
-    return isReady && (peers.get(id)?.reach ?? 'silent') !== 'silent' ? id : [];
-  });
 }
 
 export class TunnelWatches {
