@@ -92,6 +92,8 @@ export type FarmBar = 'stranded' | 'link' | 'route' | 'rules' | 'tunnel' | 'unfi
 
 export class Farm {
   readonly rules: readonly BalancingRule[];
+  /** The other servers that lack a steady BGP session. */
+  unrouted: readonly number[] = [];
   readonly #config: ModuleConfig;
   readonly #ports: FarmPorts;
   readonly #places: readonly Place[];
@@ -232,6 +234,12 @@ export class Farm {
 
   protected get yieldsRoute(): boolean {
     return this.#bars.has('route');
+  }
+
+  /** True if somebody has clients to serve, and no other member would receive and forward their packets. */
+  get needsOwnRoutes(): boolean {
+    if (this.hasStandIn((node) => !this.unrouted.includes(node))) return false;
+    return this.owned() + this.holding() > 0 || this.hasStandIn(() => true);
   }
 
   protected onPortFaults(): void {}

@@ -227,12 +227,7 @@ export class HostedModule implements Hosted {
       !this.#config.float && (farm?.status().serving === true || this.#state.phase === 'closing');
     return {
       takesClients: isServing && farm?.takesClients === true,
-      // Otherwise, another member receives the packets of held connections, and forwards them.
-      keepsRoutes:
-        mayHold &&
-        farm !== null &&
-        farm.owned() + farm.holding() > 0 &&
-        !farm.hasStandIn(() => true),
+      keepsRoutes: mayHold && farm?.needsOwnRoutes === true,
       leaseSlot: groupsOf(this.#config).length > 0 ? this.#ports.leaseSlot : null,
     };
   }

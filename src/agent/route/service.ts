@@ -136,9 +136,22 @@ export class RouteWatch {
         hasStandIn: (lacksMax) => this.#hasStandIn(hosted, lacksMax),
       });
     }
-    farm?.bar('route', watched.fitness.yields);
-    pair?.onUnrouted?.(watched.fitness.yields);
+    const { yields } = watched.fitness;
+    if (farm !== null) farm.unrouted = this.#lacking(name, 1);
+    farm?.bar('route', yields);
+    pair?.onUnrouted?.(yields || this.#isWorseStandby(hosted, lacks));
     return watched;
+  }
+
+  /** Returns the other servers that lack sessions for at least so many address families. */
+  #lacking(module: string, least: number): number[] {
+    return [...this.#heard].flatMap(([node, all]) => ((all.get(module) ?? 0) >= least ? node : []));
+  }
+
+  /** A standby gets no grace: it has no clients to lose, and must not be handed any. */
+  #isWorseStandby(hosted: Hosted, lacks: number): boolean {
+    if (lacks === 0 || this.#lacking(hosted.name, lacks).length > 0) return false;
+    return !['PRIM', 'ALONE'].includes(hosted.status().state);
   }
 
   #hasStandIn({ name, farm }: Hosted, lacksMax: number): boolean {

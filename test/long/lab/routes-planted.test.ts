@@ -42,7 +42,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'a primary without a session keeps its role',
-    edit: inPrograms('onUnrouted?.(watched.fitness.yields)', 'onUnrouted?.(false)'),
+    edit: inPrograms('onUnrouted?.(yields ||', 'onUnrouted?.(false ||'),
     test: ['long/lab/routes', 'lost its session: bird'],
     seen: /answers of db from s2/,
   },

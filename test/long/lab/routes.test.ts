@@ -109,6 +109,18 @@ scenario('one of two uplinks suffices, in each address family', { uplinks: 2 }, 
     await routing.routed(site.vips(module)[0] ?? '', ['s1']);
 });
 
+scenario('planned moves do not leave clients without a route', {}, async (site) => {
+  const { a, b, cluster } = site.pair;
+  await site.routing.stopDaemon(b);
+  await site.alerted(b, 'HF-ROUTE-001');
+  await assert.rejects(cluster.cli(a, ['swap', '-m', 'db']), /no steady BGP session/);
+  await site.served(only('s1'));
+  await cluster.cli(a, ['farm', 'drain', 's1', '-m', 'web']);
+  const clients = await site.clients('tcp', 'web');
+  await onAll(clients, (load) => load.until(({ servers }) => (servers['s2'] ?? 0) > 80, 20_000));
+  for (const vip of site.vips('web')) await site.routing.routed(vip, ['s1']);
+});
+
 scenario('wrong lines are reported: bird', {}, async (site) => {
   const { a, b } = site.pair;
   const lines = new Map([a, b].map((host) => [host, host.readFile('/etc/bird/bird.conf')]));
