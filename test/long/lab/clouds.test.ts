@@ -78,7 +78,7 @@ for (const [way, prepare] of Object.entries(ways)) {
     const { primary, lab } = world;
     const protect = `holdfast protect postgresql --vip ${vip} --timing vm --arrival`;
     const arrival = await prepare(world);
-    t.diagnostic(await sh(primary, `${protect} ${arrival}`));
+    await sh(primary, `${protect} ${arrival}`);
     await world.untilProtected('postgresql');
     assert.match(await sh(primary, `${protect} ${arrival}`), /nothing was changed/);
     assert.match(await sh(primary, `${protect} arp 2>&1`, false), /HF-PROTECT-011/);

@@ -44,7 +44,8 @@ mount -t cgroup2 cgroup2 sys/fs/cgroup
 mount -t bpf -o mode=0700 bpf sys/fs/bpf
 
 mount -t tmpfs -o mode=0755 tmpfs dev
-for device in null zero full random urandom tty fuse; do
+mkdir -p dev/net
+for device in null zero full random urandom tty fuse net/tun; do
   touch "dev/$device"
   mount --bind "/dev/$device" "dev/$device"
 done

@@ -13,7 +13,7 @@ const witness = '</lans><arbiter type="witness" name="w" addr="10.0.0.9"/>';
 const cluster = config(parseClusterConfig(edited(mirrorClusterXml, ['</lans>', witness])));
 const values = {
   VIP: '192.0.2.1',
-  LAN: cluster.lans.find(({ nodes }) => nodes.length === 2)!.name,
+  LAN: cluster.lans.find(({ nodes }) => nodes.length === 2)?.name ?? '',
 };
 const template = (name: string): string =>
   fillMacros(readFileSync(`${packageRoot}/modules/${name}/conf/userconfig.xml`, 'utf8'), values)
@@ -62,14 +62,14 @@ test('a wrong option is refused with its cause, and its text stays text', () => 
     ['balancer:1,port=2', /two values for port/],
   ] as const)
     assert.throws(() => parseArrival(option), cause);
-  assert.match(parse('float', 'balancer,prot=1').errors[0]!.message, /prot/);
-  assert.match(parse('float', 'balancer:<%PORT%&').errors[0]!.message, /<%PORT%&/);
+  assert.match(parse('float', 'balancer,prot=1').errors[0]?.message ?? '', /prot/);
+  assert.match(parse('float', 'balancer:<%PORT%&').errors[0]?.message ?? '', /<%PORT%&/);
 });
 
 test('behind a proxy, nginx does not listen on the address of the balancer', () => {
   const [proxied, passed] = ['balancer', 'balancer,mode=passthrough'].map((option) =>
     config(parse('nginx_farm', option)),
   );
-  assert.deepEqual([proxied!.ready?.addr, proxied!.user?.vars['VIP']], ['127.0.0.1', '']);
-  assert.deepEqual([passed!.ready?.addr, passed!.user?.vars['VIP']], [values.VIP, values.VIP]);
+  assert.deepEqual([proxied?.ready?.addr, proxied?.user?.vars['VIP']], ['127.0.0.1', '']);
+  assert.deepEqual([passed?.ready?.addr, passed?.user?.vars['VIP']], [values.VIP, values.VIP]);
 });

@@ -221,7 +221,7 @@ export class MirrorVip {
     this.#neighbours.stop();
   }
 
-  #addresses(isWanted = (_: PartVip): boolean => true): readonly Neighbour[] {
+  #addresses(isWanted: (vip: PartVip) => boolean = () => true): readonly Neighbour[] {
     return this.#places.flatMap(({ device, vips }) =>
       vips.filter(isWanted).map(({ addr }) => ({ device: device.name, addr })),
     );

@@ -475,7 +475,7 @@ export const rows: readonly Row[] = [
         'the gateway that does not is an alert after 20 s, until it does',
       ],
     ],
-    note: 'A lab has no provider whose routes could be changed. A module’s scripts are where that is called.',
+    note: 'The time depends on the balancer, the provider or the router. `test/long/lab/clouds.test.ts` tries each of them.',
   },
   {
     number: 60,
