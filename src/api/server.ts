@@ -222,8 +222,11 @@ export function buildApi(options: BuildOptions): FastifyInstance {
     const { module } = request.params;
     const status = agent.status().modules.find(({ name }) => name === module);
     const runs = status?.readiness === 'Ready' && status.state !== 'SECOND';
-    // A module that depends on this one must not stop because this server is drained.
-    const isReady = runs && (status.takesClients !== false || request.query.running !== undefined);
+    // A module that depends on this one must not stop because this server is drained. The checks
+    // of older agents send no query.
+    const isCheck =
+      request.query.running !== undefined || request.headers['user-agent'] === 'holdfast-check';
+    const isReady = runs && (status.takesClients !== false || isCheck);
     return reply
       .status(isReady ? 200 : 404)
       .type('text/plain; charset=utf-8')

@@ -193,8 +193,7 @@ function beginChecker(config: CheckConfig, deps: CheckerDeps): Checker {
         return startDependency(checkResource(config), config.name, config.run, deps);
       const addr = config.addr ?? '127.0.0.1';
       const ca = config.port === apiPort ? deps.clusterCa : null;
-      const query = config.port === apiPort ? '?running' : '';
-      const path = `/var/modules/${config.name}/ready.txt${query}`;
+      const path = `/var/modules/${config.name}/ready.txt?running`;
       const target = { port: config.port, path, ca };
       // It is an agent that answers here, and a busy agent does not show that the module runs.
       const probe = (one: string, signal: AbortSignal) =>

@@ -265,7 +265,7 @@ test('module: asks for ready.txt of the other module', async (t) => {
   assert.equal((await next(1)).state, 'down');
   ready.value = true;
   assert.deepEqual(await next(2), { resource: 'module.x', state: 'up', reason: 'answers' });
-  assert.equal(seen[0], '/var/modules/db/ready.txt');
+  assert.equal(seen[0], '/var/modules/db/ready.txt?running');
 });
 
 test('intf: follows the device that carries the address', async (t) => {

@@ -399,6 +399,15 @@ describe('rights', () => {
 });
 
 describe('ready.txt', () => {
+  test('of a drained server turns balancers away, but not the checks of any version', async () => {
+    cluster.node(0).agent.modules = [moduleStatus('web', { takesClients: false })];
+    const path = '/var/modules/web/ready.txt';
+    const headers = { 'user-agent': 'holdfast-check' };
+    assert.equal((await ask('GET', path)).status, 404);
+    assert.equal((await ask('GET', `${path}?running`)).status, 200);
+    assert.equal((await ask('GET', path, { headers })).status, 200);
+  });
+
   test('is 200 only while the module is Ready', async () => {
     const { agent } = cluster.node(0);
     for (const [readiness, status] of [
