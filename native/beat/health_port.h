@@ -27,6 +27,8 @@ class HealthPort {
   int open(int64_t until);
   /** Neither accepts nor refuses connections until the next open() or close(). */
   void pause() { deadline_.set(0); }
+  /** Without the socket filter, the kernel would complete handshakes during a pause. */
+  bool can_pause() const { return deadline_.is_attached(); }
   void close();
 
   /** Appends the descriptors for which serve() has something to do once they are readable. */

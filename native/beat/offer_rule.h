@@ -12,22 +12,25 @@ enum class OfferState : uint8_t {
 };
 
 /**
- * A lease that has merely run out often returns with the next heartbeat. A refused probe or a
- * withdrawn route would cost clients much more than such a gap, so an offer pauses for this long.
+ * A lease that has merely run out often returns with the next heartbeat. A withdrawn route would
+ * cost clients much more than such a gap, so an entry pauses for this long.
  */
-inline constexpr int64_t offer_pause_ns = 250 * ns_per_ms;
+inline constexpr int64_t entry_pause_ns = 250 * ns_per_ms;
+/** A silent port attracts no clients, so it can also wait for the answer of a distant arbiter. */
+inline constexpr int64_t port_pause_ns = 2 * ns_per_s;
 
 struct OfferInput {
   int64_t now_ns;
   bool wanted;
   int64_t agent_until_ns;  // when the agent counts as hung, unless it gives a sign of life
   int64_t lease_end_ns;    // 0 = revoked; INT64_MAX = the module has no lease
+  int64_t pause_ns = entry_pause_ns;
 };
 
 inline OfferState next_offer_state(OfferState state, const OfferInput& in) {
   if (!in.wanted || in.now_ns >= in.agent_until_ns) return OfferState::withdrawn;
   if (in.now_ns < in.lease_end_ns) return OfferState::active;
-  const bool is_gap = in.now_ns - in.lease_end_ns < offer_pause_ns;
+  const bool is_gap = in.lease_end_ns != 0 && in.now_ns - in.lease_end_ns < in.pause_ns;
   return is_gap && state != OfferState::withdrawn ? OfferState::paused : OfferState::withdrawn;
 }
 

@@ -115,6 +115,7 @@ OfferInput Offers::input_of(const Offer& offer) const {
   // The clock is read first, so that a stall here does not make a running lease look expired.
   OfferInput in{boot_ns(), command.wish == OfferWish::on, 0, INT64_MAX};
   in.agent_until_ns = static_cast<int64_t>(agent_alive_ns_.load()) + agent_deadline_ns_.load();
+  if (offer.port) in.pause_ns = offer.port->can_pause() ? port_pause_ns : 0;
   if (command.slot != no_slot) {
     in.lease_end_ns =
         static_cast<int64_t>(__atomic_load_n(leases_ + command.slot, __ATOMIC_ACQUIRE));

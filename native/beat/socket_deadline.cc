@@ -48,7 +48,7 @@ void SocketDeadline::attach(int socket) {
   load.attr.license = reinterpret_cast<uint64_t>("");
   const Fd program(load.run(BPF_PROG_LOAD));
   const int number = program.get();
-  if (program.valid()) setsockopt(socket, SOL_SOCKET, SO_ATTACH_BPF, &number, sizeof number);
+  if (setsockopt(socket, SOL_SOCKET, SO_ATTACH_BPF, &number, sizeof number) != 0) map_.reset();
 }
 
 void SocketDeadline::set(int64_t until) {

@@ -13,6 +13,7 @@ namespace holdfast::beat {
 class SocketDeadline {
  public:
   void attach(int socket);
+  bool is_attached() const { return map_.valid(); }
   /** `until` is a boot time. */
   void set(int64_t until);
 

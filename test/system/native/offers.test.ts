@@ -150,6 +150,21 @@ describe('the offers of holdfastd', { skip: lacks('namespaces', 'BPF'), timeout:
     await until('the end of the offers with their lease', 'ECONNREFUSED');
   });
 
+  test('in a gap of the lease, the port outlasts the entries, but answers nothing', async (t) => {
+    const [{ host }, { host: peer }] = await Promise.all([start(t), start(t, 60_000, 1)]);
+    host.announce({ leaseSlots: [3], lease: { rule: 'peer', peer: 1, leaseMs: 300 } });
+    peer.announce({ flags: 9, lease: { rule: 'off' } });
+    order(host, { leaseSlot: 3 });
+    await until('the offers', reply);
+    peer.signal('SIGSTOP');
+    // The status is 0 after a handshake, 1 after a refusal, and 124 after silence.
+    const script = `while [[ $(ip address) = *${routed[0]}/* ]]; do sleep 0.02; done
+      timeout 0.5 bash -c ': </dev/tcp/127.0.0.1/${port}'; echo $?`;
+    assert.equal(await run('bash', '-c', script), '124\n', 'the port is not silent');
+    peer.signal('SIGCONT');
+    await until('their return', reply);
+  });
+
   test('a frozen holdfastd completes no handshake, and a killed one leaves nothing', async (t) => {
     const { host } = await offering(t);
     host.signal('SIGSTOP');
