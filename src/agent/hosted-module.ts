@@ -21,6 +21,8 @@ export interface AutomaticIntake {
   onLease(held: boolean): void;
   /** Handles whether the other server is better for want of a BGP session on this one. */
   onUnrouted?(on: boolean): void;
+  /** The same for a health port or a route that this server could not offer. */
+  onUnoffered?(on: boolean): void;
 }
 
 /** An installed module on this node, whatever its mode. */

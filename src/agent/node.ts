@@ -43,6 +43,9 @@ import { inspectModule } from './inspection/inspect.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { ModuleTable } from './module-table.ts';
 import { Observation } from './observation/service.ts';
+import { noticeMsOf } from './farm/notice.ts';
+import { inspectHealthPort } from './inspection/health-port.ts';
+import { OfferFitness } from './offers/fitness.ts';
 import { Offers } from './offers/service.ts';
 import { PathProbes } from './path/service.ts';
 import { Providers } from './provider/service.ts';
@@ -95,7 +98,7 @@ export class HostNode implements Agent {
     const lifecycle = (this.#lifecycle = new Lifecycle(context, exchange));
     const onLearned = (module: string): void => this.protection.makeDue(module);
     const observation = (this.observation = new Observation({ ...context, onLearned }));
-    this.#offers = new Offers({ ...context, leaseHeld: (module) => exchange.leaseHeld(module) });
+    this.#offers = this.#openOffers();
     const { changed } = this.#offers;
     const movers = (this.#providers = new Providers({ ...context, makeDue: onLearned }));
     const runners = new Runners(
@@ -131,6 +134,18 @@ export class HostNode implements Agent {
       inspect: async (module) =>
         this.#review(module, await this.proofs.complete(module, await this.inspect(module))),
     });
+  }
+
+  #openOffers(): Offers {
+    const context = this.#context;
+    const fitness = new OfferFitness({
+      ...context,
+      nodeName: (node) => this.#exchange.nodeName(node),
+      risksOf: (module) => this.protection.risks(module).risks,
+      inspect: (config) => inspectHealthPort(config, context.fabric.link, true),
+      changed: () => this.#offers.changed(),
+    });
+    return new Offers({ ...context, fitness, leaseHeld: (name) => this.#exchange.leaseHeld(name) });
   }
 
   /**
@@ -274,6 +289,10 @@ export class HostNode implements Agent {
       { ...this.#context, providers: this.#providers, observation: this.observation },
       module,
     );
+
+  balancerNoticeMs(module: string): number {
+    return noticeMsOf(this.#table.hosted(module).config);
+  }
 
   /** Lets `sync`, which is loaded later, add to the inspections on which the verdict rests. */
   reviewInspections(review: Review): void {

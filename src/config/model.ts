@@ -218,7 +218,7 @@ export interface BalancerConfig {
   /** The address on which it listens, or null for all. */
   readonly addr: string | null;
   readonly mode: 'proxy' | 'passthrough';
-  /** How long the balancer needs to notice that the port has closed. */
+  /** How long the balancer needs to notice that the port has closed or opened. */
   readonly noticeMs: number;
 }
 

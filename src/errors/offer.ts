@@ -22,4 +22,9 @@ export const offerErrors = {
       'with {module}, this server would have more than {max} health ports and routed addresses',
     hint: 'Use fewer addresses, or move some modules to other servers.',
   },
+  'HF-OFFER-005': {
+    sentence:
+      'this server leaves the clients of {module} to others, because its health port or its routes do not work',
+    hint: '`holdfast status` shows an alert with the cause. If there is none, check that the firewall admits the port of <balancer>, and that this server has its address.',
+  },
 } as const;

@@ -89,6 +89,7 @@ const phrases = {
   serverWaits: 'this server is {reason}',
   noLink: 'no link on {devices}',
   noSession: 'no steady BGP session',
+  noOffer: 'no working health port or route',
   deadPort: 'a dead switch port on {devices}',
   lacksLink: 'it has {reason}',
   copyBroken: 'its copy has failed',

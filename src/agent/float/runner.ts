@@ -39,6 +39,8 @@ const swapMs = 10_000;
 /** How often a holder announces the addresses while a second one may draw the clients away. */
 const insistMs = 500;
 
+type FaultKind = 'link' | 'kernel' | 'offer';
+
 export class FloatFarm extends Farm {
   readonly #config: ModuleConfig;
   readonly #ports: FloatPorts;
@@ -47,7 +49,7 @@ export class FloatFarm extends Farm {
   readonly #tracks: Tracks;
   readonly #waiter: StateWaiter;
   /** What makes this server unfit apart from its tracks, with the timer that ends it. */
-  readonly #faults = new Map<'link' | 'kernel', { readonly why: Why; end?: NodeJS.Timeout }>();
+  readonly #faults = new Map<FaultKind, { readonly why: Why; end?: NodeJS.Timeout }>();
   #unsubscribe = (): void => {};
   /** The power that replaces the priority during a swap. It ends with this agent. */
   #swapping: number | null = null;
@@ -56,6 +58,7 @@ export class FloatFarm extends Farm {
   /** True while this server holds the addresses for its side of a divided clients' network. */
   #holdsApart = false;
   #insisting: NodeJS.Timeout | undefined;
+  #isUnoffered: boolean | null = false;
   #isPublishDue = false;
   #isOver = false;
 
@@ -287,8 +290,19 @@ export class FloatFarm extends Farm {
       this.dispatch({ kind: 'power', group: null, power });
     }
     const isUntried = this.#tracks.status().some(({ state }) => state === 'init');
-    this.bar('unfit', this.#isFaulty || isUntried);
+    this.bar('unfit', this.#isFaulty || isUntried || this.#isUnoffered === null);
     this.#publishSoon();
+  }
+
+  /** Leaves the addresses to others while this server could not offer them, or does not know (null). */
+  setUnoffered(on: boolean | null): void {
+    if (on === this.#isUnoffered) return;
+    this.#isUnoffered = on;
+    const values = { module: this.#config.name };
+    if (on)
+      return this.#setFault('offer', reasonOfError(new HoldfastError('HF-OFFER-005', values)));
+    this.#faults.delete('offer');
+    this.#judge();
   }
 
   #lookAtLinks(): void {
@@ -298,7 +312,7 @@ export class FloatFarm extends Farm {
     this.#setFault('link', reasonOfError(new HoldfastError('HF-AGENT-028', values)));
   }
 
-  #setFault(kind: 'link' | 'kernel', why: Why): void {
+  #setFault(kind: FaultKind, why: Why): void {
     clearTimeout(this.#faults.get(kind)?.end);
     this.#faults.set(kind, { why });
     this.#judge();

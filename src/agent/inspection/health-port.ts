@@ -6,19 +6,22 @@ import type { RiskFinding } from '../../contract/protection.ts';
 import { reason } from '../../messages/reason.ts';
 import type { Link } from '../../native/link.ts';
 import { missingRules, readRulesets } from '../firewall/check.ts';
+import { needsHealthPort } from '../offers/rule.ts';
 
 export async function inspectHealthPort(
   config: ModuleConfig,
   link: Pick<Link, 'addresses'>,
+  isStandby: boolean,
   read = readRulesets,
 ): Promise<readonly RiskFinding[]> {
   if (config.balancer === undefined) return [];
   const { port, addr: bound } = config.balancer;
+  const blocksSwap = isStandby && needsHealthPort(config);
   const own = link.addresses();
   const vips = virtualAddrsOf(config);
   const isOne = bound !== null && bound !== '::' && bound !== '0.0.0.0';
   if (isOne && !vips.includes(bound) && own.every(({ addr }) => addr !== bound)) {
-    return [{ reason: reason('HF-RISK-160', { addr: bound, port }), blocksSwap: false }];
+    return [{ reason: reason('HF-RISK-160', { addr: bound, port }), blocksSwap }];
   }
   const all = own
     .filter(({ device, addr }) => device !== 'lo' && !vips.includes(addr))
@@ -35,5 +38,5 @@ export async function inspectHealthPort(
   const [[addr], [command]] = [addrs, commands];
   // Only the balancer knows which address it checks, so one that is open is enough.
   if (addr === undefined || command === undefined || commands.includes('')) return [];
-  return [{ reason: reason('HF-RISK-055', { addr, port, command }), blocksSwap: false }];
+  return [{ reason: reason('HF-RISK-055', { addr, port, command }), blocksSwap }];
 }

@@ -263,8 +263,9 @@ async function lookAtTracks({ ports, hosted }: Look): Promise<Part> {
   }
 }
 
-async function lookAtHealthPort({ ports, hosted }: Look): Promise<Part> {
-  return { findings: await inspectHealthPort(hosted.config, ports.fabric.link), traits: [] };
+async function lookAtHealthPort({ ports, hosted, role }: Look): Promise<Part> {
+  const findings = await inspectHealthPort(hosted.config, ports.fabric.link, role === 'standby');
+  return { findings, traits: [] };
 }
 
 async function lookAtNetwork({ ports, hosted, role }: Look): Promise<Part> {

@@ -41,6 +41,10 @@ export class LightAddresses {
     for (const group of this.#groups) group.abandon();
   }
 
+  has(addr: string): boolean {
+    return this.#groups.some((group) => group.has(addr));
+  }
+
   status(): readonly CardsStatus[] {
     return this.#groups.map((group) => group.status());
   }

@@ -126,6 +126,12 @@ export class MovingAddresses {
     clearTimeout(this.#asking);
   }
 
+  /** Returns whether this address is on a card that still exists. */
+  has(addr: string): boolean {
+    const isThere = this.#isPlaced && this.#indexes[this.#state.at] !== undefined;
+    return isThere && this.#addrs.includes(addr);
+  }
+
   status(): CardsStatus {
     const { cards, at } = this.#state;
     return {

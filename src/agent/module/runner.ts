@@ -32,7 +32,7 @@ import { groupsOf } from '../farm/filter-rules.ts';
 import { Handshakes } from '../farm/handshakes.ts';
 import { checkStopped, heldAlert, type Hosted, triesStatus } from '../hosted-module.ts';
 import type { LightAddresses } from '../light/addresses.ts';
-import type { Intake } from '../offers/rule.ts';
+import { type Intake, neededAddrsOf } from '../offers/rule.ts';
 import type { ModulePorts } from './ports.ts';
 import { movesClients, settingsOf, stopNeededFor } from './settings.ts';
 import { StateWaiter } from '../state-waiter.ts';
@@ -221,7 +221,10 @@ export class HostedModule implements Hosted {
 
   intake(): Intake {
     const isServing = this.#state.phase === 'serving';
-    if (this.#config.service.mode === 'light') return { takesClients: isServing, leaseSlot: null };
+    if (this.#config.service.mode === 'light') {
+      const isPlaced = neededAddrsOf(this.#config).every((addr) => this.#addresses?.has(addr));
+      return { takesClients: isServing && isPlaced, leaseSlot: null };
+    }
     const farm = this.#farm;
     const mayHold =
       !this.#config.float && (farm?.status().serving === true || this.#state.phase === 'closing');

@@ -2,6 +2,8 @@
  * Decides whether this server should get new clients of a module. The health port, the routes and
  * ready.txt all follow it. holdfastd adds the lease and the life of the agent.
  */
+import { arrivalOf, arrivesBy } from '../../config/arrival.ts';
+import type { ModuleConfig } from '../../config/model.ts';
 import type { FarmStatus } from '../../contract/agent.ts';
 import { isSilent } from '../../core/manual/recovery.ts';
 import type { ManualFacts, ManualState } from '../../core/manual/types.ts';
@@ -49,4 +51,16 @@ export function manualTakesClients(
   if (!connected) return null;
   if (!ready && !peerConnected) return false;
   return settings.hasHealth && recovery.gate === 'untried' ? null : true;
+}
+
+/** Returns the addresses that must be on a server before it asks the network for their clients. */
+export function neededAddrsOf({ vip }: ModuleConfig): readonly string[] {
+  return (vip?.interfaces ?? [])
+    .filter((iface) => arrivalOf(iface) !== 'arp')
+    .flatMap((iface) => iface.virtualInterface?.addrs.map(({ addr }) => addr) ?? []);
+}
+
+/** Returns whether clients depend on the health port. Otherwise, it may only serve a monitor. */
+export function needsHealthPort(config: ModuleConfig): boolean {
+  return config.balancer !== undefined && (config.vip === null || arrivesBy(config, 'balancer'));
 }

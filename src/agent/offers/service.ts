@@ -19,6 +19,8 @@ import {
 } from '../../native/beat-offers.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
 import type { Hosted } from '../hosted-module.ts';
+import type { Fails, OfferFitness } from './fitness.ts';
+import { needsHealthPort } from './rule.ts';
 
 type Module = Pick<Hosted, 'config' | 'stopped' | 'intake'>;
 
@@ -28,6 +30,7 @@ export interface OfferPorts {
   readonly module: (name: string) => Module | null;
   readonly leaseHeld: (module: string) => boolean;
   readonly alert: Alerts['set'];
+  readonly fitness?: Pick<OfferFitness, 'judge'>;
 }
 
 /** Runners report their changes at once. This covers the rest, such as a retry that has succeeded. */
@@ -117,6 +120,17 @@ export class Offers {
       alert(alertId('offer', { module }), faults.has(module), 'critical', text);
     }
     this.#alerted = [...faults.keys()];
+    this.#ports.fitness?.judge((name) => this.#fails(name, orders));
+  }
+
+  #fails(name: string, orders: readonly OfferOrder[]): Fails {
+    const config = this.#ports.module(name)?.config;
+    const needed =
+      config && offersOf(config).filter(({ port }) => port === 0 || needsHealthPort(config));
+    if (needed === undefined || needed.length === 0) return false;
+    const isOrdered = orders.some(({ key }) => key === nameKey(name));
+    if (!isOrdered || this.#faultOf(name, needed) !== null) return true;
+    return needed.some((id) => this.#reportOn(id) === undefined) ? null : false;
   }
 
   #faultOf(module: string, own: readonly OfferId[]): HoldfastError | null {

@@ -34,6 +34,10 @@ export function serves({ readiness, farm }: ModuleStatus): boolean {
   return farm.serving && !farm.draining && farm.groups.every(({ power }) => power > 0);
 }
 
+/** Returns whether a farm member has all of its offers. Floating addresses have no such members. */
+export const isOffered = ({ float, offers = [] }: ModuleStatus): boolean =>
+  float === undefined && offers.length > 0 && offers.every(({ active }) => active);
+
 /** The reasons for which a secondary refuses a swap although it is up to date. */
 const isUnfit = (why: Why): boolean => isReason(why, 'cutOff', 'held');
 
@@ -94,7 +98,10 @@ export function restartOf({ node, modules }: Server, servers: readonly Server[])
       if (farm === null) continue;
       const isShared = others.some((other) => {
         const copy = copyOn(others, other.node, name);
-        return copy !== undefined && serves(copy) && farm.members.includes(other.node);
+        if (copy === undefined) return false;
+        // A member that asks for clients in vain cannot replace one that gets them.
+        if (isOffered(own) && copy.takesClients === true && !isOffered(copy)) return false;
+        return serves(copy) && farm.members.includes(other.node);
       });
       // A drain that is under way is waited for, too.
       if (isShared) drains.push(name);

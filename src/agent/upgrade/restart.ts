@@ -4,7 +4,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError, messageOf } from '../../errors.ts';
-import type { EventRecord } from '../../contract/agent.ts';
+import type { EventRecord, ModuleStatus } from '../../contract/agent.ts';
 import { hasNotStarted } from '../hosted-module.ts';
 import { unordered } from '../history/order-context.ts';
 import {
@@ -25,7 +25,14 @@ import {
   runAsBefore,
 } from './moves.ts';
 import { lackOf, type Note, NoteFile, type Ran, ranOf } from './restart-record.ts';
-import { type Restart, restartOf, type Server, unnoticed } from './restart-plan.ts';
+import {
+  isOffered,
+  type Restart,
+  restartOf,
+  type Server,
+  serves,
+  unnoticed,
+} from './restart-plan.ts';
 import type { OwnUnit } from './systemd-unit.ts';
 
 export interface RestartPorts extends MovePorts {
@@ -33,6 +40,8 @@ export interface RestartPorts extends MovePorts {
   look(): Promise<void>;
   silence(forMs: number, by: string): Promise<void>;
   readonly record: (text: string) => void;
+  /** Returns how long the balancer of a farm needs to notice a change of its health port. */
+  readonly balancerNoticeMs?: (module: string) => number;
 }
 
 /** A server that is not back after this time is reported like any other. */
@@ -154,6 +163,7 @@ export class PlannedRestart implements UpgradeCommands {
       await delay(lookMs, null, { ref: false });
     }
     await this.#beNoticed();
+    await this.#beReadmitted();
     await this.#endSilence();
     this.#forget();
     if (failure === null) record('back after the restart for an upgrade');
@@ -168,6 +178,33 @@ export class PlannedRestart implements UpgradeCommands {
       const others = await otherServers(this.#ports);
       const reasons = unnoticed(agent.status(), others);
       if (reasons.length === 0 || nowMs() > byMs) return;
+      this.#step = { phase: 'starting', reasons };
+      await delay(lookMs, null, { ref: false });
+    }
+  }
+
+  /** Waits until the offers of each farm have lasted long enough for its balancer to send clients. */
+  async #beReadmitted(): Promise<void> {
+    const { agent, nowMs, balancerNoticeMs } = this.#ports;
+    const byMs = nowMs() + noticeMs;
+    const offeredMs = new Map<string, number>();
+    const isAwaited = (own: ModuleStatus): boolean => {
+      if (!isOffered(own)) {
+        offeredMs.delete(own.name);
+        return (
+          own.offers !== undefined && own.float === undefined && serves(own) && nowMs() <= byMs
+        );
+      }
+      const sinceMs = offeredMs.get(own.name) ?? nowMs();
+      offeredMs.set(own.name, sinceMs);
+      return nowMs() - sinceMs < (balancerNoticeMs?.(own.name) ?? 0);
+    };
+    for (;;) {
+      const awaited = agent.status().modules.filter(isAwaited);
+      if (awaited.length === 0) return;
+      const reasons = awaited.map(
+        ({ name }) => `the clients of ${name} may not be sent to ${agent.node} yet`,
+      );
       this.#step = { phase: 'starting', reasons };
       await delay(lookMs, null, { ref: false });
     }

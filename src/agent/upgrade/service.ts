@@ -10,7 +10,8 @@ import { ownUnit } from './systemd-unit.ts';
 
 export interface RestartParts {
   readonly paths: Pick<Paths, 'run'>;
-  readonly node: RestartPorts['agent'] & { readonly release: ReleaseWatch };
+  readonly node: RestartPorts['agent'] &
+    Pick<RestartPorts, 'balancerNoticeMs'> & { readonly release: ReleaseWatch };
   readonly beat: { nowMs(): number };
   readonly service: { readonly client: RestartPorts['other'] };
   readonly alertDesk: AlertCommands;
@@ -26,6 +27,7 @@ export function openRestart(parts: RestartParts): UpgradeCommands {
     unit: ownUnit(),
     nowMs: () => beat.nowMs(),
     other: (name) => service.client(name),
+    balancerNoticeMs: (module) => node.balancerNoticeMs?.(module) ?? 0,
     look: () => node.release.look(),
     silence: (forMs, by) => silenceRestart(alertDesk, node.node, forMs, by),
     record: (text) => void journal.append({ kind: 'command', text, data: {} }),

@@ -19,12 +19,16 @@ export const hasOnlyDeadPorts = ({ down, dead }: Links): boolean => dead?.length
 
 /** Stands in `down` for a missing BGP session. No device has a blank in its name. */
 export const bgpLink = 'BGP session';
+/** The same for a health port or a route that cannot be offered. */
+export const offerLink = 'an offer';
 
-export const lacksOnlyBgp = ({ down }: Links): boolean => down.join() === bgpLink;
+const isDevice = (name: string): boolean => name !== bgpLink && name !== offerLink;
+
+export const lacksNoDevice = ({ down }: Links): boolean => down.length > 0 && !down.some(isDevice);
 
 export function noLink(links: Links): Why {
-  if (lacksOnlyBgp(links)) return reason('noSession');
-  const devices = [...new Set(links.down)].filter((one) => one !== bgpLink).join(', ');
+  if (lacksNoDevice(links)) return reason(links.down.includes(bgpLink) ? 'noSession' : 'noOffer');
+  const devices = [...new Set(links.down)].filter(isDevice).join(', ');
   return reason(hasOnlyDeadPorts(links) ? 'deadPort' : 'noLink', { devices });
 }
 

@@ -105,6 +105,7 @@ describe('the health port behind HAProxy', { skip: absent, timeout: 400_000 }, (
     const isAtRisk = async () =>
       /HF-OFFER-001|health port/.exec(JSON.stringify((await pair.status(a)).protection));
     await eventually('the taken port of the standby to be a risk', isAtRisk);
+    await assert.rejects(cluster.client(a).swap('db', true), /no working health port/);
     other.kill('SIGKILL');
     const balancer = await balance(cluster, 'db');
     await balancer.chooses(a);
@@ -156,6 +157,45 @@ describe('the health port behind HAProxy', { skip: absent, timeout: 400_000 }, (
     await balancer.chooses(standby);
     standby.kill(agentCommand, 'SIGSTOP');
     await balancer.chooses(holder);
+  });
+
+  test('a priority does not draw addresses to a server that cannot offer them', async (t) => {
+    const { lab, cluster, a, b } = await twoServers(t);
+    await onAll([a, b], (host) => serve(host));
+    const takers = await onAll([a, b], (host) => serve(host, 9010));
+    await cluster.cli(a, ['float', lab.vip(1), '-m', 'front', '--prefer', 's1', '--preempt']);
+    await onAll([a, b], (host) => cluster.client(host).command('front', 'stop'));
+    const xml = withPort(a.readFile('/etc/holdfast/modules/front/conf/userconfig.xml'))
+      .replace(/<interface\b/, '$& arrival="balancer"')
+      .replace('<balancer', '$& mode="passthrough"');
+    await onAll([a, b], (host) => cluster.client(host).applyConfig('front', xml));
+    await onAll([a, b], (host) => cluster.client(host).command('front', 'start'));
+    const roles = (wanted: string) =>
+      cluster.until(
+        wanted,
+        (all) => all.map((one) => one?.modules[0]?.float?.role).join() === wanted,
+      );
+    // A fault that both have makes neither unfit.
+    await roles('holder,standby');
+    takers[1]?.kill('SIGKILL');
+    await roles('unfit,holder');
+    const balancer = await balance(cluster, 'front');
+    await staysOpen(cluster, b, async () => {
+      await cluster.client(a).command('front', 'stop');
+      const rules =
+        'table inet t { chain c { type filter hook input priority 0; tcp dport 9010 drop; }; }';
+      await a.exec(['nft', rules]);
+      takers[0]?.kill('SIGKILL');
+      await cluster.client(a).command('front', 'start');
+      await roles('unfit,holder');
+      const { startedWallMs } = await cluster.client(a).status();
+      a.kill(agentCommand);
+      await cluster.until('the next agent', ([one]) => one?.startedWallMs !== startedWallMs, [a]);
+      await roles('unfit,holder');
+      await balancer.chooses(b);
+    });
+    await a.exec(['nft', 'delete table inet t']);
+    await balancer.chooses(a);
   });
 
   for (const hasVip of [true, false]) {
@@ -217,6 +257,26 @@ describe('the health port behind HAProxy', { skip: absent, timeout: 400_000 }, (
     client.kill('SIGKILL');
     await draining;
     await eventually('the route to go', async () => !(await isOffered()) || null);
+  });
+
+  test('a light module offers a route only while it has the card for the address', async (t) => {
+    const { lab, cluster, a } = await twoServers(t);
+    const xml = `<safe><service mode="light"><vip><interface_list>
+      <interface name="late0" arrival="route"><real_interface>
+        <virtual_addr addr="${lab.vip(1)}" where="one_side_alias"/>
+      </real_interface></interface></interface_list></vip></service></safe>`;
+    await cluster.install('one', farmFolder, () => xml, [a]);
+    a.writeFile('/etc/holdfast/modules/one/bin/start_both', '#!/bin/sh\n', 0o755);
+    await cluster.startModule('one', [a]);
+    const status = () => cluster.client(a).module('one');
+    assert.equal((await status()).takesClients, false, 'offered without the address');
+    for (const [change, active] of [
+      ['add late0 up type veth peer name late1', true],
+      ['delete late0', false],
+    ] as const) {
+      await a.exec(['ip', 'link', ...change.split(' ')]);
+      await eventually(change, async () => (await status()).offers?.[0]?.active === active || null);
+    }
   });
 
   test('a light module is offered while its application answers', async (t) => {

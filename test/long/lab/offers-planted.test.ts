@@ -17,6 +17,11 @@ const bugs: readonly PlantedBug[] = [
     seen: /offered without a lease/,
   },
   {
+    name: 'holdfastd lets the kernel accept connections in a gap of the lease',
+    ...inDaemon('offers.cc', 'if (port) port->pause();', '', 'a gap of the lease'),
+    seen: /the port is not silent/,
+  },
+  {
     name: 'holdfastd ignores a hung agent',
     ...inDaemon('offers.cc', 'agent_alive_ns_.load()', 'in.now_ns', 'a hung agent'),
     seen: /the end of the offers of a hung agent/,
@@ -42,6 +47,12 @@ const bugs: readonly PlantedBug[] = [
     edit: inPrograms('?.takesClients === true', ' !== null'),
     test: ['long/lab/health-port', 'floating addresses'],
     seen: /the standby asks for clients/,
+  },
+  {
+    name: 'the agent offers a route without having the address',
+    edit: inPrograms(' && isPlaced, leaseSlot', ', leaseSlot'),
+    test: ['long/lab/health-port', 'offers a route only'],
+    seen: /offered without the address/,
   },
   {
     name: 'the agent offers a drained member',

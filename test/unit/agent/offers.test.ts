@@ -28,7 +28,9 @@ test('beside an old holdfastd, a module with offers has an alert until it stops'
   const intake = () => ({ takesClients: false, leaseSlot: null });
   const module = { config: moduleOf(), stopped: false, intake };
   const alerts: string[] = [];
+  const fails: unknown[] = [];
   const offers = new Offers({
+    fitness: { judge: (failsOf) => void fails.push(failsOf('web')) },
     beat: {},
     modules: () => [['web', module]],
     module: () => module,
@@ -37,6 +39,7 @@ test('beside an old holdfastd, a module with offers has an alert until it stops'
   });
   t.after(() => offers.abandon());
   offers.start();
+  assert.deepEqual(fails, [true]);
   module.stopped = true;
   offers.changed();
   await Promise.resolve();
@@ -66,12 +69,13 @@ test('a health port belongs to one module, and not to its application', () => {
 
 test('an inspection finds a health port that no balancer can reach', async () => {
   const link = { addresses: () => [{ device: 'eth0', addr: '192.0.2.1', prefix: 24 }] };
-  const inspect = async (attributes: string, rule: string) => {
+  const inspect = async (attributes: string, rule: string, isStandby = true) => {
     const iptables = `*filter\n:INPUT DROP [0:0]\n-A INPUT -p tcp ${rule} -j ACCEPT\nCOMMIT\n`;
     const read = async () => ({ nft: '', iptables, ip6tables: '', isLoose: true });
-    return JSON.stringify(await inspectHealthPort(moduleOf(attributes), link, read));
+    return JSON.stringify(await inspectHealthPort(moduleOf(attributes), link, isStandby, read));
   };
-  assert.match(await inspect('', '--dport 80'), /HF-RISK-055.*--dport 9010/);
+  assert.match(await inspect('', '--dport 80'), /HF-RISK-055.*--dport 9010.*"blocksSwap":true/);
+  assert.match(await inspect('', '--dport 80', false), /"blocksSwap":false/);
   assert.equal(await inspect('', '-s 192.0.2.9/32 --dport 9010'), '[]');
-  assert.match(await inspect('addr="192.0.2.2"', '--dport 9010'), /HF-RISK-160/);
+  assert.match(await inspect('addr="192.0.2.2"', '--dport 9010'), /HF-RISK-160.*"blocksSwap":true/);
 });

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { whyNoDevice } from '../../../checkers/address.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
 import type { MirrorDriver } from '../../../core/mirror/driver.ts';
-import { allLinked, bgpLink, type Links } from '../../../core/mirror/messages.ts';
+import { allLinked, bgpLink, type Links, offerLink } from '../../../core/mirror/messages.ts';
 import type { AutomaticPorts, MirrorAddress } from './ports.ts';
 import { linkless } from '../../network/interfaces.ts';
 import type { PortWatch } from '../../switch-port/faults.ts';
@@ -24,6 +24,7 @@ export class LinkWatch {
   #timer: NodeJS.Timeout | undefined;
   #inMaintenance = false;
   #isUnrouted = false;
+  #isUnoffered = false;
   #vip: MirrorAddress | null = null;
   #switchPorts: PortWatch | undefined;
 
@@ -42,6 +43,12 @@ export class LinkWatch {
   setUnrouted(on: boolean): void {
     if (on === this.#isUnrouted) return;
     this.#isUnrouted = on;
+    this.look();
+  }
+
+  setUnoffered(on: boolean): void {
+    if (on === this.#isUnoffered) return;
+    this.#isUnoffered = on;
     this.look();
   }
 
@@ -75,7 +82,10 @@ export class LinkWatch {
 
   #found(): Links {
     const { checks, config, loop, vip, streamAddr } = this.#ports;
-    const down = linkless(config(), vip()?.devices ?? []).concat(this.#isUnrouted ? bgpLink : []);
+    const down = linkless(config(), vip()?.devices ?? []).concat(
+      this.#isUnrouted ? bgpLink : [],
+      this.#isUnoffered ? offerLink : [],
+    );
     const { peer } = loop.state.config;
     const faults = (this.#switchPorts?.faults() ?? []).filter(
       ({ device, better }) => better.includes(peer) && !down.includes(device),

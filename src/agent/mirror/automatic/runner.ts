@@ -281,6 +281,10 @@ export class AutomaticMirror implements Hosted {
     this.#links.setUnrouted(on);
   }
 
+  onUnoffered(on: boolean): void {
+    this.#links.setUnoffered(on);
+  }
+
   async command(verb: ModuleVerb): Promise<void> {
     if (verb === 'stop' || verb === 'forcestop') {
       this.#stops += 1;

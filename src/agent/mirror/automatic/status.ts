@@ -8,7 +8,7 @@ import {
   type Phase,
 } from '../../../core/mirror/machine.ts';
 import { loopCount } from '../../../core/mirror/loops.ts';
-import { hasOnlyDeadPorts, lacksOnlyBgp } from '../../../core/mirror/messages.ts';
+import { hasOnlyDeadPorts, lacksNoDevice } from '../../../core/mirror/messages.ts';
 import { holdWhy, linkWhy, shownOf } from '../../../core/mirror/status.ts';
 import { isPrimary, isPrimaryYet, isSecondaryYet } from '../../../core/mirror/state.ts';
 import { isLasting, waitOf } from '../../../core/recovery/backoff.ts';
@@ -171,8 +171,8 @@ export function tellAlerts(
   const link = linkWhy(state);
   alert(
     alertId('link', { module: name }),
-    // A dead switch port and a lost BGP session have alerts of their own.
-    link !== null && !hasOnlyDeadPorts(state.links) && !lacksOnlyBgp(state.links),
+    // A dead switch port, a lost BGP session and a failed offer have alerts of their own.
+    link !== null && !hasOnlyDeadPorts(state.links) && !lacksNoDevice(state.links),
     'critical',
     `${name}: ${sentenceOf(link ?? '')}`,
   );

@@ -206,7 +206,8 @@ export class ManualMirror implements Hosted {
   }
 
   intake(): Intake {
-    const takesClients = manualTakesClients(this.#state, this.#facts());
+    const takesClients =
+      !this.#vip?.isMissing(this.#config) && manualTakesClients(this.#state, this.#facts());
     return { takesClients, leaseSlot: this.#vip?.leaseSlot ?? null };
   }
 

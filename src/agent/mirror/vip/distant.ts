@@ -10,6 +10,7 @@ import { virtualAddrsOf } from '../../../config/conflicts.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
 import { nearest, type OwnAddress } from '../../../config/reach.ts';
 import { mirrorTiming } from '../../../core/mirror/machine.ts';
+import { neededAddrsOf } from '../../offers/rule.ts';
 import type { MirrorPortsOptions } from '../ports.ts';
 import type { MirrorPhase, MirrorRole } from '../state.ts';
 import type { MirrorAddress } from '../automatic/ports.ts';
@@ -73,6 +74,12 @@ export class DistantVip {
    */
   get leaseSlot(): number | undefined {
     return this.#leaseSlot;
+  }
+
+  /** Returns true while clients that were sent to this server would not find their address open. */
+  isMissing(config: ModuleConfig): boolean {
+    const isNeeded = this.#wanted !== 'off' && neededAddrsOf(config).length > 0;
+    return isNeeded && this.#vip?.status().open !== true;
   }
 
   /**

@@ -3,6 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
+import { lookMs } from '../../../../src/agent/upgrade/moves.ts';
 import type { AutomaticStatus, ModuleStatus } from '../../../../src/contract/agent.ts';
 import { NoteFile, ranOf } from '../../../../src/agent/upgrade/restart-record.ts';
 import { restartOf } from '../../../../src/agent/upgrade/restart-plan.ts';
@@ -31,6 +33,7 @@ function comeBack(t: TestContext, own: ModuleStatus, other: ModuleStatus) {
     other: () => ({ ask: async () => n2() }),
     silence: async () => {},
     record: () => {},
+    balancerNoticeMs: () => 30_000,
   } as unknown as RestartPorts);
   restart.resume();
   const step = async () => (await restart.status()).step;
@@ -72,6 +75,35 @@ describe('a server that returns from its restart', () => {
     assert.match(await waitsFor(), /does not count n1/);
     world.nowMs += 60_000;
     await back();
+  });
+
+  const member = (offer: { addr: string; port: number; active: boolean }) =>
+    moduleStatus({ takesClients: true, offers: [offer] });
+  const open = { addr: '::', port: 9010, active: true };
+
+  test('is not back until its health port has been open for the notice', async (t) => {
+    const offer = { ...open, active: false };
+    const { world, waitsFor, back } = comeBack(t, member(offer), member(open));
+    assert.equal(await waitsFor(), 'the clients of web may not be sent to n1 yet');
+    offer.active = true;
+    for (const nowMs of [5000, 34_999]) {
+      world.nowMs = nowMs;
+      await delay(lookMs);
+      assert.notEqual(await waitsFor(), '');
+    }
+    world.nowMs = 35_000;
+    await back();
+  });
+
+  test('does not stand in for the next server if its health port stays closed', async (t) => {
+    const closed = member({ ...open, active: false });
+    const { world, waitsFor, back, risksOfN2 } = comeBack(t, closed, member(open));
+    await waitsFor();
+    world.nowMs += 60_000;
+    await back();
+    assert.match(risksOfN2().join(), /no other server serves it/);
+    world.other = closed;
+    assert.deepEqual(risksOfN2(), []);
   });
 
   test('does not wait for a server on which the farm is stopped', async (t) => {

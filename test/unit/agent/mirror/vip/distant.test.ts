@@ -36,7 +36,7 @@ function make(over: Partial<DistantVipPorts> = {}) {
     reannounce: say('reannounce'),
     guard: say('guard'),
     adopt: (isOpen) => void done.push(`adopt ${isOpen}`),
-    status: () => ({ addrs: [], open: false, device: null, hook: null }),
+    status: () => ({ addrs: [], open: done.at(-1) === 'open', device: null, hook: null }),
     abandon: say('abandon'),
     remove: say('remove'),
   };
@@ -84,4 +84,21 @@ test('an address that belongs to no network of the server is reported, and nothi
   assert.match(alerts.get('module.db.vip') ?? '', /10\.1\.0\.100 does not belong to any network/);
   await follow('unmounting');
   assert.equal(alerts.size, 0);
+});
+
+test('a routed address is missing until it is open, unless it is left to the operator', async () => {
+  const section = module.vip ?? assert.fail();
+  const iface = { ...(section.interfaces[0] ?? assert.fail()), arrival: 'route' } as const;
+  const routed = { ...module, vip: { ...section, interfaces: [iface] } };
+  const failing = make({ open: () => assert.fail('there is no eth0') }).vip;
+  failing.adopt(routed, 'serving', 'prim');
+  assert.deepEqual([failing.isMissing(routed), failing.isMissing(module)], [true, false]);
+  failing.abandon();
+  for (const isAutomatic of [true, false]) {
+    const { vip } = make({ isAutomatic: () => isAutomatic });
+    await vip.follow(routed, 'starting', 'prim');
+    assert.equal(vip.isMissing(routed), isAutomatic);
+    await vip.follow(routed, 'serving', 'prim');
+    assert.equal(vip.isMissing(routed), false);
+  }
 });
