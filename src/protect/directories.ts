@@ -161,5 +161,9 @@ export async function ownedBy(
   const sharing = peers.filter(({ field }) => users.includes(field('User'))).map(({ id }) => id);
   const tenants = await tenantsOf(found, users, sharing);
   const taken = [...others.flatMap(writtenBy), ...tenants.map(({ dir }) => dir)];
-  return found.filter(({ path }) => !taken.some((one) => isWithin(one, [path])));
+  // A service such as nginx changes its user itself, so that only the name shows what it owns.
+  const named = others.map((unit) => `/var/lib/${unit.replace(/\.service$/, '')}`);
+  return found.filter(
+    ({ path }) => !isWithin(path, named) && !taken.some((one) => isWithin(one, [path])),
+  );
 }

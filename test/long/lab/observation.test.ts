@@ -133,9 +133,13 @@ describe('observation', {
     await world.onBoth(
       'install -d -o www-data /var/www/html/uploads; systemctl start mariadb apache2',
     );
+    await world.onBoth(
+      'install -d -o www-data /var/lib/relay/body; systemd-run -u relay sleep 600',
+    );
     const plan = await holdfast('protect mariadb apache2 --vip 10.50.1.2 --dry-run');
     assert.match(plan, /\/var\/www\/html\/uploads \(www-data may write there\)/);
     assert.doesNotMatch(plan, /will not listen/);
+    assert.doesNotMatch(plan, /relay/, 'that folder belongs to another service');
   });
 
   test('a takeover does not wait for the observer, and the list survives it', async () => {
