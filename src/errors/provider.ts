@@ -31,7 +31,7 @@ export const providerErrors = {
   },
   'HF-PROVIDER-008': {
     sentence: 'nothing moves the addresses with arrival="provider"',
-    hint: 'Add <provider type="aws"> or <provider type="hetzner"> to userconfig.xml, or write the script bin/move_clients and make it executable.',
+    hint: 'Add <provider type="aws"> or <provider type="hetzner"> to userconfig.xml, or write the script bin/move_clients, make it executable, and run `holdfast module copy --replace`.',
   },
   'HF-PROVIDER-009': {
     sentence: 'the clients could not be moved to this server: {reason}',
@@ -40,6 +40,10 @@ export const providerErrors = {
   'HF-PROVIDER-010': {
     sentence: '{provider} has not confirmed lately that the clients could be moved to this server',
     hint: 'The validation is still waiting for an answer, or for the rate limit. If this lasts, look for other programs that use up that limit.',
+  },
+  'HF-PROVIDER-011': {
+    sentence: 'the script move_clients cannot start: {reason}',
+    hint: 'Correct it, and bring it to the other servers with `holdfast module copy --replace`.',
   },
   'HF-CONFIG-540': {
     sentence:

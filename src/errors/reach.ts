@@ -13,7 +13,7 @@ export const reachErrors = {
   },
   'HF-CONFIG-141': {
     sentence: 'virtual IP {addr} is not in any network of {where}, so clients would not find it',
-    hint: 'Use a free address from a network that the servers are on (`ip addr` lists them), or name the device in <interface name="…">. If a balancer, a provider or a route brings the clients, say so in <interface arrival="…">.',
+    hint: 'Use a free address from a network that the servers are on (`ip addr` lists them), or name the device in <interface name="…">. If a balancer, a provider or a route brings the clients, say so with --arrival, or in <interface arrival="…">.',
   },
   'HF-CONFIG-142': {
     sentence: 'virtual IP {addr} already belongs to module {module}',
@@ -62,5 +62,10 @@ export const reachErrors = {
   'HF-CONFIG-514': {
     sentence: 'this monitor asks {addr}, which belongs to a proxy, so another server may answer it',
     hint: 'To monitor the application of this module, check it at 127.0.0.1.',
+  },
+  'HF-CONFIG-530': {
+    sentence:
+      'a farm with arrival="{arrival}" forwards through a tunnel, which hook="{hook}" cannot reach',
+    hint: 'Remove the attribute `hook`.',
   },
 } as const;

@@ -87,7 +87,7 @@ export const riskErrors = {
   },
   'HF-RISK-022': {
     sentence: 'the servers differ in {name}: {value} on {one}, but {otherValue} on {other}',
-    hint: '`holdfast sync {module}` makes configuration, units and users equal, and --install adds packages; anything else needs the same change on each server. If the difference is intended, accept this risk, or leave the file out with <ignore> in <inspect>.',
+    hint: '`holdfast sync {module}` makes configuration, units and users equal, and --install adds packages. `holdfast module copy --replace` copies scripts. Anything else needs the same change on each server. If the difference is intended, accept this risk, or leave the file out with <ignore> in <inspect>.',
   },
   'HF-RISK-023': {
     sentence: 'a newer version of Holdfast reports the risk {code}',

@@ -20,9 +20,4 @@ export const tunnelErrors = {
     sentence: 'the tunnel to {peers} has not been tested yet',
     hint: 'That takes a few seconds at most.',
   },
-  'HF-CONFIG-530': {
-    sentence:
-      'a farm with arrival="{arrival}" forwards through a tunnel, which hook="{hook}" cannot reach',
-    hint: 'Remove the attribute `hook`.',
-  },
 } as const;

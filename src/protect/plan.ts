@@ -15,6 +15,7 @@ import { clientCommand, type ProtectOrder, type ProtectPlan } from '../contract/
 import { type ErrorRecord, HoldfastError } from '../errors.ts';
 import { checkModuleName } from '../module/name.ts';
 import { inSubprocess } from '../system/subprocess.ts';
+import { arrivalNotes, arrivalObstacles } from './arrival.ts';
 import { besideOlder, describeAttachments } from './attachments.ts';
 import { commandFile, commandScript } from './checks-xml.ts';
 import { chooseChecks, parseHealth } from './checks.ts';
@@ -466,7 +467,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
   const taken = installed.filter((name) => !watches.includes(name));
   const module = order.module ?? moduleName(app.named[0] ?? '', taken);
   if (taken.includes(module)) throw wrongValue(module, 'a name that no module has');
-  const errors = obstaclesOf(design, cluster);
+  const errors = [...obstaclesOf(design, cluster), ...arrivalObstacles(design, older, services)];
   const attachments = describeAttachments(module, design.app);
   const xml = moduleXml(design);
   // Under the name of a module of `watch`, the draft would count as a change of that module.
@@ -513,6 +514,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
       ...rehearsalSteps(design),
     ],
     notes: [
+      ...arrivalNotes(design, module),
       ...notesOf(design),
       ...replyNotes({ ...design, rewritesReplies: surveys.every((one) => one.rewritesReplies) }),
       ...attachments.notes,

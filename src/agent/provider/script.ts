@@ -1,5 +1,5 @@
 /** Makes a mover of a module's script `move_clients`. */
-import { statSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { probeScript } from '../../checkers/probes.ts';
 import { virtualAddrsOf } from '../../config/conflicts.ts';
@@ -8,6 +8,7 @@ import { providedAddrsOf } from '../../config/provider.ts';
 import { HoldfastError } from '../../errors.ts';
 import { moduleDirs } from '../../module/name.ts';
 import { scriptTimeoutMs } from '../../module/scripts.ts';
+import { whyUnstartable } from '../../module/unstartable.ts';
 import { withoutSecret } from '../../provider/api.ts';
 import type { Mover } from '../../provider/mover.ts';
 import { executeScript, type ScriptPorts, type ScriptRun } from '../app/scripts.ts';
@@ -19,11 +20,12 @@ const questionLimitMs = 60_000;
 /** What the script is told about its module. */
 export type ScriptMoment = Pick<ScriptRun, 'current' | 'action' | 'variables'>;
 
-/** Throws HF-PROVIDER-008 unless a module has the script. */
+/** Throws HF-PROVIDER-008 or -011 unless the script of a module can start. */
 export function needScript(paths: ScriptPorts['paths'], module: string): void {
   const script = join(moduleDirs(paths, module).bin, 'move_clients');
-  const mode = statSync(script, { throwIfNoEntry: false })?.mode ?? 0;
-  if ((mode & 0o111) === 0) throw new HoldfastError('HF-PROVIDER-008');
+  if (!existsSync(script)) throw new HoldfastError('HF-PROVIDER-008');
+  const reason = whyUnstartable(script);
+  if (reason !== null) throw new HoldfastError('HF-PROVIDER-011', { reason });
 }
 
 export function scriptMover(config: ModuleConfig, ports: ScriptPorts, now: ScriptMoment): Mover {

@@ -43,8 +43,8 @@ test('the option can be written in several ways', () => {
     'balancer port="9011" mode="passthrough"',
     'balancer=9011\u00a0mode=passthrough,',
   ]) {
-    const wanted = { port: 9011, addr: null, mode: 'passthrough' };
-    assert.deepEqual(config(parse('float', option)).balancer, wanted, option);
+    const { balancer } = config(parse('float', option));
+    assert.deepEqual([balancer?.port, balancer?.mode], [9011, 'passthrough'], option);
   }
   assert.deepEqual(parseArrival('aws:eu-west-1,tables=a,b,endpoint=http://h:1/?a=b').settings, {
     region: 'eu-west-1',

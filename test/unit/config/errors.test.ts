@@ -123,6 +123,8 @@ describe('the registry of configuration errors', () => {
   it('holds nothing that is never said', () => {
     const elsewhere = new Set([
       ...['510', '511', '512', '513', '514'], // arrival.test.ts
+      ...['500', '530'], // agent/offers.test.ts, agent/tunnel/watch.test.ts
+      ...['540', '541', '542', '543', '544', '545'], // provider/config.test.ts
       '053',
       '054',
       '055',
