@@ -86,4 +86,9 @@ export const pathErrors = {
       '{node} runs at {vendor}, whose network may ignore ARP announcements, and has never been seen to answer at {addr}',
     hint: 'Choose another `arrival` in <interface>; see docs/operate/clouds.md. If this network does honour announcements, `holdfast drill --live {module}` proves it.',
   },
+  'HF-PATH-036': {
+    sentence:
+      'a request from {observer} through the proxy at port {port} of {addr} fails: {reason}',
+    hint: "Check the address and the application port of {node} and the other members in the proxy's backend, and that the firewalls admit the proxy there. Its checks of the health port show neither. If both are right, look at the application.",
+  },
 } as const;

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { allClientAddrsOf } from '../../config/arrival.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
-import { isFailure } from '../../core/path/assess.ts';
+import { isFailedRequest, isFailure } from '../../core/path/assess.ts';
 import type { PathEvidence } from '../../core/path/types.ts';
 import { alertId } from '../../messages/alert-ids.ts';
 import type { HoldfastEvent } from '../../messages/events.ts';
@@ -116,7 +116,7 @@ export class ModuleWatch {
       if (evidence?.state === 'answered' && module(name)?.supervisor.isOverdue === true)
         return { addr, state: 'doubtful', reason: reason('HF-PATH-011', { node }) };
       // A farm that fails open has an alert of its own, and still serves its other pages.
-      if (evidence?.reason.code === 'HF-PATH-002' && status(name).failsOpen !== undefined)
+      if (evidence && isFailedRequest(evidence) && status(name).failsOpen !== undefined)
         return { ...evidence, state: 'doubtful' };
       // A probe enters the farm at only one server. A tunnel that has failed has its own alert.
       const tunnel = evidence?.state === 'answered' ? module(name)?.farm?.tunnelObstacle() : null;

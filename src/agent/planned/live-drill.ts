@@ -19,6 +19,7 @@ import { messageOf } from '../../errors.ts';
 import { type Reason, reason } from '../../messages/reason.ts';
 import { within } from '../../system/time-limit.ts';
 import { runsUnits } from '../drill/settings.ts';
+import { noticeMsOf } from '../farm/notice.ts';
 import { orderer, unordered } from '../history/order-context.ts';
 import { hasNotStarted } from '../hosted-module.ts';
 import { type Ran, ranSchema } from '../state/former-run.ts';
@@ -235,15 +236,21 @@ export class LiveDrill {
   async #drain(ran: Ran): Promise<Reason | null> {
     const { agent, table } = this.#ports;
     const node = this.#node;
-    const { drainTimeoutMs } = table.hosted(this.#module).config;
+    const { config } = table.hosted(this.#module);
+    const noticeMs = noticeMsOf(config);
+    // The connections of a proxy go to the server's own address, so no drain cuts them.
+    const isProxied = noticeMs > 0 && config.vip?.interfaces.every(({ proxied }) => proxied);
+    const cutMs = isProxied ? Infinity : config.drainTimeoutMs;
+    // Until a balancer has noticed the drain, this server would answer the probes of the others.
+    const awayMs = Math.min(Math.max(carryMs, noticeMs), cutMs / 2);
     this.#say(`${node} is drained`);
     // The drill does not wait for connections to end, because those that outlast `drain_timeout` would be cut.
     agent.drain(this.#module, node, true).catch(() => null);
     try {
-      const isCarried = await this.#isCarried(Math.min(carryMs, drainTimeoutMs / 2));
+      const isCarried = await this.#isCarried(awayMs);
       if (!isCarried) return reason('HF-DRILL-062', { node });
       this.#say(`the others have its clients after ${duration(this.#recoveryMs ?? 0)}`);
-      await this.#observe(Math.min(probeMs, drainTimeoutMs / 3));
+      await this.#observe(Math.min(probeMs, cutMs / 3));
     } finally {
       await this.#restore(ran);
     }
@@ -259,6 +266,8 @@ export class LiveDrill {
         node,
         reason: this.#status().why[0] ?? 'it gets no clients',
       });
+    // If the next member left before the balancer has readmitted this one, none might remain.
+    if (noticeMs > 0) await this.#until(noticeMs, () => false);
     await this.#awaitReturn();
     return null;
   }
@@ -268,7 +277,7 @@ export class LiveDrill {
     const { nowMs } = this.#ports;
     const beganMs = nowMs();
     let isCarried = false;
-    await this.#until(shareMs, async () => {
+    await this.#until(shareMs + forMs, async () => {
       const asked = askOthers<ModuleStatus>(this.#ports, modulePath(this.#module));
       let answers = null;
       // A server that has just died does not answer, but the farm notices its loss.

@@ -37,6 +37,10 @@ export const isOpen = ({ outcome }: PortResult): boolean =>
 
 export const isFailure = (state: PathState): boolean => state === 'failed' || state === 'partial';
 
+/** Returns whether a connection was accepted, but its request failed. */
+export const isFailedRequest = ({ reason: why }: PathEvidence): boolean =>
+  why.code === 'HF-PATH-002' || why.code === 'HF-PATH-036';
+
 export function provenAfter(before: Proven, { observation, routers }: Round): Proven {
   const { way, ports = [] } = observation ?? {};
   const answered = ports.filter(({ outcome }) => outcome === 'answered');
@@ -100,6 +104,9 @@ function carrierFinding(round: Round, seen: Seen, proven: Proven): Finding {
     return ['unobserved', reason('HF-PATH-033', names)];
   const [state, why] = portFinding(round, seen, proven);
   if (state === 'unobserved') return [state, why];
+  const isAnonymous = carrier === 'proxy' && hasArrived === undefined;
+  // Nothing shows which member of a farm the proxy has tried, or whether it has reached any.
+  if (isAnonymous && why.code === 'HF-PATH-002') return [state, { ...why, code: 'HF-PATH-036' }];
   if (state !== 'answered') {
     const isLost = hasArrived === undefined ? isSilent : !hasArrived;
     return [state, isLost ? reason('HF-PATH-030', names) : why];
@@ -109,7 +116,6 @@ function carrierFinding(round: Round, seen: Seen, proven: Proven): Finding {
     const isCertain = carrier !== 'proxy' || why.code === 'probeAnswered';
     return [isCertain ? 'partial' : 'doubtful', reason('HF-PATH-031', names)];
   }
-  const isAnonymous = carrier === 'proxy' && hasArrived === undefined;
   return [state, isAnonymous ? reason('probeProxied', names) : why];
 }
 

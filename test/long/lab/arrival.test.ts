@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, test, type TestContext } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { Lab } from '../../../src/lab/lab.ts';
@@ -159,6 +160,37 @@ describe('addresses that do not arrive by ARP', { skip, timeout: 600_000 }, () =
     await verdict('web', /is protected\n.*the proxy in front of s1/);
     await proxy();
     await verdict('web', /is down/);
+  });
+
+  test('a live drill of a farm finds a wrong port in the backend of its proxy', async (t) => {
+    const addr = other.address();
+    const proxy = async (portOfS2: number): Promise<void> => {
+      other.kill(/^haproxy|^nginx/);
+      other.writeFile(
+        '/run/haproxy.cfg',
+        `listen app\n bind ${addr}:8080\n mode http\n option httpchk\n option redispatch 1
+        timeout connect 100\n default-server check port 9013 inter 1500 fall 3 rise 3
+        server s1 ${s1.address()}:8080\n server s2 ${s2.address()}:${portOfS2}\n`,
+      );
+      await untilSaid(
+        () => sh(other, 'haproxy -D -n 100 -f /run/haproxy.cfg && echo runs'),
+        /runs/,
+      );
+    };
+    const drill = () => sh(s1, 'holdfast drill --live --yes shop; echo exit $?');
+    await start(t, 'shop', 'farm', 'balancer', addr, '<balancer port="9013" notice="6s"/>');
+    await proxy(8080);
+    await verdict('shop', /is protected/);
+    assert.match(await drill(), /exit 0/);
+
+    await proxy(8081);
+    // Until it has passed some checks, HAProxy gives up a server at the first failure.
+    await delay(4500);
+    await verdict('shop', /is protected/);
+    assert.match(await drill(), /through the proxy at port 8080 [^]*exit [1-9]/);
+    assert.equal(await get(`${addr}:8080`), 's1', 'the drill ends before s1 is readmitted');
+    await cluster.client(s1).drain('shop', 's1', true);
+    await verdict('shop', /HF-PATH-036.* of s2 .* backend/);
   });
 
   test('each member of a farm answers the checks of a pass-through balancer itself', async (t) => {
