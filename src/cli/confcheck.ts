@@ -13,7 +13,7 @@ import {
   sharedHealth,
 } from '../config/index.ts';
 import { vipsOf } from '../config/conflicts.ts';
-import { checkReach, type OwnAddress, type ReachProblems } from '../config/reach.ts';
+import { checkReach, type ReachProblems } from '../config/reach.ts';
 import { type ErrorRecord, HoldfastError } from '../errors.ts';
 import { isModuleName, moduleDirs } from '../module/name.ts';
 import { listModules } from '../module/package.ts';
@@ -21,7 +21,7 @@ import { scriptWarnings } from '../module/script-check.ts';
 import type { Paths } from '../system/paths.ts';
 import { unresolvedNames } from './names.ts';
 import { dependencyFaults } from '../config/dependencies.ts';
-import { ownInterfaces } from '../system/own-interfaces.ts';
+import { ownAddresses } from '../system/own-interfaces.ts';
 
 export interface FileReport {
   readonly file: string;
@@ -208,15 +208,6 @@ function besideOthers(
       });
   });
   return { errors: [], warnings };
-}
-
-function ownAddresses(): readonly OwnAddress[] {
-  return Object.entries(ownInterfaces()).flatMap(([device, list]) =>
-    (list ?? []).map(({ address, cidr }) => {
-      const prefix = Number(cidr?.split('/')[1] ?? 128);
-      return { device, addr: address, prefix };
-    }),
-  );
 }
 
 async function wantedFiles(options: ConfcheckOptions): Promise<readonly Wanted[]> {

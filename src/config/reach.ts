@@ -96,6 +96,8 @@ export function checkReach(
       } else if (what !== null) {
         const values = { addr, prefix: found.prefix, what };
         errors.push(new HoldfastError('HF-CONFIG-083', values, place));
+      } else if (arrivalOf(iface) === 'route') {
+        warnings.push(new HoldfastError('HF-ROUTE-012', { addr }, place));
       }
     }
   }

@@ -3,6 +3,24 @@ const compare = 'Compare its configuration with the lines of `holdfast route con
 const show =
   "Check the router, the cable, and the firewall for TCP port 179 and UDP port 3784. `birdc show protocols all` or `vtysh -c 'show bgp neighbors'` has the details.";
 
+/** What inspections find. */
+export const routeRisks = {
+  'HF-ROUTE-012': {
+    sentence:
+      'the routed address {addr} is in a subnet of this server, where neighbours do not use the route, and so may not reach it',
+    hint: 'Choose an address outside the subnets of the servers, or arrival="arp". If all clients come through the router, accept this risk.',
+  },
+  'HF-ROUTE-015': {
+    sentence:
+      '{unit} is running but not enabled, so this server would announce no routes after a reboot',
+    hint: 'Run `systemctl enable {unit}`.',
+  },
+  'HF-ROUTE-016': {
+    sentence: 'systemd could not be asked whether the routing daemon is enabled: {reason}',
+    hint: 'Check that `systemctl status` answers. `holdfast risk list` asks again.',
+  },
+} as const;
+
 export const routeErrors = {
   'HF-ROUTE-001': {
     sentence: 'neither BIRD nor FRR is running, so no routed address can be announced',
@@ -52,4 +70,15 @@ export const routeErrors = {
     hint: 'Add --router-id with an IPv4 address of this server, or with any other that is unique in your AS.',
     exit: 64,
   },
+  'HF-ROUTE-013': {
+    sentence:
+      'BGP is established, but BFD is down ({sessions}), so the router would keep the routes of a dead server for the hold time',
+    hint: 'Open UDP port 3784 in both directions, and enable BFD on the router. FRR also needs bfdd=yes. If the router has no BFD, delete the line `bfd on;` or `neighbor … bfd` on this server.',
+  },
+  'HF-ROUTE-014': {
+    sentence:
+      'the neighbour {addr} is in no subnet of this server, so its session would not come up',
+    hint: "Name this server's own router, which `ip route` shows, or add multihop settings. If you have already appended these lines, replace them.",
+  },
+  ...routeRisks,
 } as const;

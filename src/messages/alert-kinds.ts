@@ -367,6 +367,7 @@ const moduleKinds = {
   bgpSession: ofModule(310, 'bgp-session', 'yes', 'A server has no BGP session that could announce the routed addresses of a module.', 'Check BIRD or FRR, and the router.'),
   bgpUplink: ofModule(311, 'bgp-uplink', 'no', 'A server has lost some of its BGP sessions.', 'Check that router, and the cable to it.'),
   bgpExport: ofModule(312, 'bgp-export', 'yes', 'The routing daemon exports other addresses than the server offers, or over the wrong card.', 'Compare its configuration with the lines of `holdfast route config`.'),
+  bgpBfd: ofModule(313, 'bgp-bfd', 'no', 'A BGP session is established, but its BFD is not, so the router would notice a dead server late.', 'Open UDP port 3784, and enable BFD on the router.'),
   unfit: ofModule(260, 'unfit', 'shown', 'The secondary of a mirror would not take over, because a check with the action `wait` fails.', why),
   track: ofModule(292, 'track:{name}', 'shown', 'A track of floating addresses is down, so that this server is unfit or has a lower priority.', why),
   notify: ofModule(293, 'notify', 'no', 'The notify script of floating addresses has failed.', '`holdfast log -m {module}` shows what it printed. It runs again at the next change of the role.'),

@@ -9,6 +9,7 @@ import { pathErrors } from '../errors/path.ts';
 import { tunnelErrors } from '../errors/tunnel.ts';
 import { refusalErrors } from '../errors/refusal.ts';
 import { rehearsalErrors } from '../errors/rehearsal.ts';
+import { routeRisks } from '../errors/route.ts';
 import type { EventData, Report } from './events.ts';
 import { asReason, type Reason, type Why } from './reason.ts';
 
@@ -177,6 +178,7 @@ const errors = () => ({
   ...inspectionErrors,
   ...observationErrors,
   ...pathErrors,
+  ...routeRisks,
   ...tunnelErrors,
   'HF-AGENT-026': agentErrors['HF-AGENT-026'],
   'HF-AGENT-027': agentErrors['HF-AGENT-027'],

@@ -8,3 +8,12 @@ export function ownInterfaces(): ReturnType<typeof networkInterfaces> {
   const { [offerDevice]: _entries, ...own } = networkInterfaces();
   return own;
 }
+
+export function ownAddresses(): { device: string; addr: string; prefix: number }[] {
+  return Object.entries(ownInterfaces()).flatMap(([device, list]) =>
+    (list ?? []).map(({ address, cidr }) => {
+      const prefix = Number(cidr?.split('/')[1] ?? 128);
+      return { device, addr: address, prefix };
+    }),
+  );
+}

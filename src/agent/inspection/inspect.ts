@@ -25,6 +25,7 @@ import { doubtAbout, findingsOf } from '../observation/findings.ts';
 import { isObserved } from '../observation/recorder.ts';
 import type { Observation } from '../observation/service.ts';
 import type { Providers } from '../provider/service.ts';
+import { routedAddrs } from '../route/service.ts';
 import { checksumOf } from './checksums.ts';
 import type { inspectFiles, Known, Role } from './files.ts';
 import { inspectHealthPort } from './health-port.ts';
@@ -37,6 +38,7 @@ import {
   inspectTunnel,
 } from './network.ts';
 import { isWithin, needsNoCopy, readMounts, typeAt } from './places.ts';
+import { inspectRoutes } from './routes.ts';
 import { judgePrerequisites } from './script.ts';
 
 export type InspectionPorts = Pick<
@@ -114,6 +116,7 @@ async function inspectIfSteady(ports: InspectionPorts, module: string): Promise<
       lookAtFiles(look),
       lookAtNetwork(look),
       lookAtHealthPort(look),
+      inspectRoutes(routedAddrs(hosted.config), ports.fabric.link.addresses()),
       lookAtTracks(look),
       askProvider(look),
     ]);

@@ -5,12 +5,15 @@ import { hostRoute, type OpenDaemon, type Session, sessionMark } from './session
 
 /** The code of the last line is followed by a blank, and that of the others by a hyphen. */
 const lastLine = /(^|\n)\d{4} .*\n$/;
+/** The columns are the neighbour, the device and the state. */
+const bfdNotUp = /^(?:\d{4}-| )(\S+) +\S+ +(?:AdminDown|Down|Init) /gm;
 
 const field = (text: string, name: string): string | null =>
   new RegExp(`^ +${name}: +(.*\\S)`, 'm').exec(text)?.[1] ?? null;
 
-/** Reads the answer to `show protocols all`. */
-export function birdSessions(answer: string): Session[] {
+/** Reads the answers to `show protocols all` and `show bfd sessions`. */
+export function birdSessions(answer: string, bfd = ''): Session[] {
+  const silent = [...bfd.matchAll(bfdNotUp)].map(([, addr]) => addr);
   const protocols = answer.split(/^1002-/m).map((block) => {
     const [head = '', ...channels] = block.replace(/^\d{4}-/gm, ' ').split(/^ +Channel /m);
     const [name = '', type, , state] = head.split(/\s+/);
@@ -40,6 +43,7 @@ export function birdSessions(answer: string): Session[] {
         localAddr: field(head, 'Source address'),
         down: isUp && field(channel, 'State') === 'UP' ? null : state,
         obstacle: obstacleOf(channel),
+        isBfdDown: silent.includes(field(head, 'Neighbor address')?.replace(/%.*/, '')),
       }));
   });
 }
@@ -49,7 +53,11 @@ export const openBird: OpenDaemon = async (run, signal) => {
   if (socket === null) return null;
   await socket.read();
   return {
-    sessions: async () => birdSessions(await socket.ask('show protocols all\n')),
+    sessions: async () =>
+      birdSessions(
+        await socket.ask('show protocols all\n'),
+        await socket.ask('show bfd sessions\n'),
+      ),
     exports: async ({ name }, addr) =>
       /^1007-/m.test(await socket.ask(`show route ${hostRoute(addr)} exported '${name}'\n`)),
   };

@@ -13,6 +13,7 @@ const Neighbour = z.object({
   nbrDesc: z.string().regex(sessionMark),
   bgpState: z.string(),
   hostLocal: z.string().optional(),
+  peerBfdInfo: z.object({ status: z.string().optional() }).optional(),
   addressFamilyInfo: keyed(z.object({ outboundEbgpRequiresPolicy: z.unknown().optional() })),
   neighborCapabilities: z
     .object({
@@ -44,6 +45,7 @@ export function frrSessions(neighbours: string, config: string): Session[] {
         localAddr: data.hostLocal ?? null,
         down: data.bgpState === 'Established' ? unagreed : data.bgpState,
         obstacle: source.test(config) ? unfiltered : '`redistribute connected` is missing',
+        isBfdDown: data.peerBfdInfo !== undefined && data.peerBfdInfo.status !== 'Up',
       };
     });
   });

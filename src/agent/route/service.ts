@@ -13,6 +13,7 @@ import type { Hosted } from '../hosted-module.ts';
 import { moduleKey } from '../network/fabric.ts';
 import type { NodeContext } from '../node-parts.ts';
 import { Kept } from '../state/runtime.ts';
+import { BfdWatch } from './bfd.ts';
 import { bypassFault, exportFault, sessionFaults, uplinkFault } from './faults.ts';
 import { type Survey, surveyDaemons } from './survey.ts';
 
@@ -29,7 +30,7 @@ const exportsEach = 4;
 /** A module that has started, or has a new agent, needs this long to hear from the others. */
 const startMs = 2000;
 
-const alertNames = ['bgpSession', 'bgpUplink', 'bgpExport'] as const;
+const alertNames = ['bgpSession', 'bgpUplink', 'bgpExport', 'bgpBfd'] as const;
 
 const Report = z.object({ kind: z.literal('routes'), lacks: z.record(z.string(), z.int()) });
 
@@ -41,7 +42,7 @@ interface Watched {
 }
 
 /** @param isChecked leaves out interfaces whose faults are not to move the module */
-function routedAddrs({ vip }: ModuleConfig, isChecked = false): string[] {
+export function routedAddrs({ vip }: ModuleConfig, isChecked = false): string[] {
   return (vip?.interfaces ?? [])
     .filter((iface) => arrivalOf(iface) === 'route' && (iface.check || !isChecked))
     .flatMap((iface) => iface.virtualInterface?.addrs.map(({ addr }) => addr) ?? []);
@@ -50,6 +51,7 @@ function routedAddrs({ vip }: ModuleConfig, isChecked = false): string[] {
 export class RouteWatch {
   readonly #ports: RoutePorts;
   readonly #watched = new Map<string, Watched>();
+  readonly #bfd = new BfdWatch();
   readonly #heard = new Map<number, ReadonlyMap<string, number>>();
   readonly #told = new Map<number, string>();
   /** Lists the modules that do not yield, so that a new agent moves no clients. */
@@ -94,6 +96,7 @@ export class RouteWatch {
     if (addrs.length + this.#watched.size === 0) return;
     const survey = await surveyDaemons(withExports ? addrs : []);
     const modules = this.#routed();
+    this.#bfd.see(modules.length > 0 ? survey.sessions : [], this.#ports.nowMs());
     for (const name of this.#watched.keys()) {
       if (modules.some((one) => one.name === name)) continue;
       this.#watched.delete(name);
@@ -189,6 +192,7 @@ export class RouteWatch {
     const [fault = null] = sessionFaults(survey, addrs);
     this.#alert('bgpSession', name, fault);
     this.#alert('bgpUplink', name, fault === null ? uplinkFault(survey, addrs) : null);
+    this.#alert('bgpBfd', name, this.#bfd.fault(addrs));
   }
 
   #reportExports({ name, config, farm }: Hosted, survey: Survey, watched: Watched): void {
@@ -204,7 +208,7 @@ export class RouteWatch {
   }
 
   #alert(kind: (typeof alertNames)[number], module: string, fault: HoldfastError | null): void {
-    const severity = kind === 'bgpUplink' ? 'warning' : 'critical';
+    const severity = kind === 'bgpUplink' || kind === 'bgpBfd' ? 'warning' : 'critical';
     const text = fault === null ? '' : `${fault.line()}. ${fault.hint}`;
     this.#ports.alert(alertId(kind, { module }), fault !== null, severity, text);
   }

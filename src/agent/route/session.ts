@@ -20,6 +20,8 @@ export interface Session {
   readonly down: string | null;
   /** Why it evidently would not export an offer. */
   readonly obstacle: string | null;
+  /** Whether it asks for BFD, and that is not up. */
+  readonly isBfdDown: boolean;
 }
 
 export interface DaemonClient {

@@ -8,8 +8,11 @@ import {
   daemons,
   type Peering,
 } from '../../agent/route/daemon-config.ts';
+import { nearest } from '../../config/reach.ts';
 import { parseAddress, whyNotAddress } from '../../config/values.ts';
 import { HoldfastError } from '../../errors.ts';
+import { ownAddresses } from '../../system/own-interfaces.ts';
+import { recordsOf, warningLines } from '../exit.ts';
 import { act, type CommonOptions, printJson, type Run, wholeNumber, withJson } from '../run.ts';
 
 interface RouteOptions extends CommonOptions {
@@ -43,10 +46,20 @@ export function routeCommand(program: Command, run: Run): void {
   act<RouteOptions>(run, config, async (options, given = '') => {
     const daemon = daemons.find((name) => name === given.trim().toLowerCase().replace(/2$/, ''));
     if (daemon === undefined) throw refusal(given, 'bird or frr');
-    const text = daemonConfig(daemon, peeringOf(options));
+    const peering = peeringOf(options);
+    const text = daemonConfig(daemon, peering);
+    warnOfDistantNeighbours(run, peering);
     if (options.json === true) printJson(run.io, { daemon, file: configFiles[daemon], text });
     else run.io.out(text);
   });
+}
+
+/** This is no error, since the lines may be meant for another server, or for multihop. */
+function warnOfDistantNeighbours({ io }: Run, { neighbours }: Peering): void {
+  for (const { addr } of neighbours) {
+    if (nearest(ownAddresses(), addr) !== null) continue;
+    io.err(recordsOf(new HoldfastError('HF-ROUTE-014', { addr })).map(warningLines).join(''));
+  }
 }
 
 function peeringOf({ neighbor, remoteAs, ...options }: RouteOptions): Peering {

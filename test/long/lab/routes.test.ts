@@ -28,6 +28,19 @@ function judged({ pair }: RoutedSite, expected: RegExp): Promise<void> {
 }
 
 for (const daemon of ['bird', 'frr'] as const) {
+  scenario(`a firewall that drops BFD causes a warning: ${daemon}`, { daemon }, async (site) => {
+    const { a, b } = site.pair;
+    const chain = 'chain input { type filter hook input priority 0; udp dport 3784 drop; }';
+    await site.routing.stopDaemon(b);
+    await b.exec(['nft', `table inet bfd { ${chain}; }`]);
+    await site.routing.startDaemon(b);
+    await site.alerted(b, 'HF-ROUTE-013');
+    await site.alerted(a, '');
+    await site.served(shared);
+    await b.exec(['nft', 'delete table inet bfd']);
+    await site.alerted(b, '');
+  });
+
   scenario(
     `clients leave a server that has lost its session: ${daemon}`,
     { daemon },
@@ -161,4 +174,10 @@ scenario('wrong lines are reported: frr', { daemon: 'frr' }, async (site) => {
   }
   b.kill(/^\S*zebra/, 'SIGSTOP');
   await site.alerted(b, 'HF-ROUTE-002');
+});
+
+scenario('an address in the subnet of a server is a risk', {}, async ({ pair: { b, cluster } }) => {
+  await b.exec(['ip', 'address', 'add', '192.0.2.200/24', 'dev', 'eth0']);
+  assert.match(await cluster.cli(b, ['risk', 'list', 'db']), /HF-ROUTE-012/);
+  await cluster.cli(b, ['risk', 'accept', 'HF-ROUTE-012', 'db']);
 });

@@ -39,3 +39,11 @@ test('wrong input prints no lines', async () => {
   }
   assert.match((await config('quagga')).err, /bird or frr/);
 });
+
+test('a neighbour outside the subnets of the server gets its lines, and a warning', async () => {
+  const { code, out, err } = await config('bird', '--neighbor', '127.0.0.9,2001:db8:dead::1');
+  assert.equal(code, 0);
+  assert.match(out, /neighbor 2001:db8:dead::1/);
+  assert.match(err, /warning\[HF-ROUTE-014\].*2001:db8:dead::1/);
+  assert.doesNotMatch(err, /127\.0\.0\.9/);
+});

@@ -54,3 +54,13 @@ test('the servers have the address of a pass-through balancer, but not that of a
     { held: [vip], shown: [vip] },
   ]);
 });
+
+test('only a routed address gets a warning for being in a subnet of the server', () => {
+  const all = [...own, { device: 'eth0', addr: '192.168.1.7', prefix: 24 }];
+  const codes = ['route', 'provider', 'arp'].map((way) => {
+    const { config } = read('float', `arrival="${way}"`);
+    assert.ok(config && cluster);
+    return checkReach(config, cluster, all, '').warnings.map(({ code }) => code);
+  });
+  assert.deepEqual(codes, [['HF-ROUTE-012'], [], []]);
+});

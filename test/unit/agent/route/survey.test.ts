@@ -6,6 +6,7 @@ import { createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { BfdWatch } from '../../../../src/agent/route/bfd.ts';
 import { birdSessions } from '../../../../src/agent/route/bird.ts';
 import { sessionFaults } from '../../../../src/agent/route/faults.ts';
 import { type Survey, surveyDaemons } from '../../../../src/agent/route/survey.ts';
@@ -50,4 +51,22 @@ test('a daemon that is missing, hangs or breaks off has no session', async (t) =
   assert.match(await found(20), /HF-ROUTE-002.*does not answer/);
   server.on('connection', (socket: Socket) => socket.on('error', () => {}).end('0001 BI'));
   assert.match(await found(), /HF-ROUTE-002.*closed the connection/);
+});
+
+test('BFD is missed only after BGP has been established without it for a while', () => {
+  const watch = new BfdWatch();
+  const codeAt = (nowMs: number, down: string | null, isBfdDown: boolean) => {
+    watch.see(
+      [{ name: 'tor', family: 4, localAddr: null, obstacle: null, down, isBfdDown }],
+      nowMs,
+    );
+    return watch.fault(['192.0.2.1'])?.code;
+  };
+  assert.equal(codeAt(0, 'Active', true), undefined);
+  assert.equal(codeAt(60_000, null, true), undefined);
+  assert.equal(codeAt(69_000, null, true), undefined);
+  assert.equal(codeAt(70_000, null, true), 'HF-ROUTE-013');
+  assert.equal(watch.fault(['2001:db8::1']), null);
+  assert.equal(codeAt(71_000, null, false), undefined);
+  assert.equal(codeAt(72_000, null, true), undefined);
 });
