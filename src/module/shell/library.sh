@@ -81,13 +81,6 @@ start_dependents() {
 
 # order start|stop UNIT: waits until systemd has carried out the order. Returns 2 if the opposite order has cancelled it.
 order() {
-    # holdfast.service stops before the routing daemons, so each would wait for the other.
-    case $1:${2%.service} in
-        stop:bird | stop:frr)
-            [ "$(systemctl is-active holdfast)" != deactivating ] ||
-                set -- --job-mode=ignore-dependencies "$@"
-            ;;
-    esac
     said=$(LC_ALL=C systemctl "$@" 2>&1)
     code=$?
     [ -z "$said" ] || echo "$said" >&2

@@ -1,6 +1,5 @@
 /** Tests how the scripts of modules start and stop services, and the units that depend on them, with a real systemd. */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { packageRoot } from '../../../src/system/version.ts';
@@ -84,31 +83,6 @@ describe('the services of a module', { skip: lacksForSystemd(), timeout: 120_000
     server.writeFile('/run/go', '');
     assert.equal(await stopping, 0);
     assert.equal(await server.property('slow', 'ActiveState'), 'inactive');
-  });
-
-  test('the routing daemons outlast Holdfast, whose modules can still stop them', async () => {
-    const shipped = readFileSync(join(packageRoot, 'packaging/holdfast.service'), 'utf8');
-    const ordering = shipped.match(/^After=.*/gm) ?? [];
-    const service = 'ExecStart=sleep infinity\nExecStop=sh /run/stop\nTimeoutStopSec=20';
-    unit('holdfast', ordering.join('\n'), service);
-    for (const name of ['bird', 'frr']) unit(name, '');
-    server.writeFile(
-      '/run/stop',
-      `SAFEUSERVAR=/run; SERVICES="bird frr.service"; . ${common}
-      systemctl is-active bird frr >/run/seen
-      end_services no
-      systemctl is-active bird frr >>/run/seen; true`,
-    );
-    // Like a shutdown, the stop of this unit stops all three in one transaction.
-    unit('all', 'PropagatesStopTo=holdfast.service bird.service frr.service');
-    await systemctl('daemon-reload');
-    for (const stopped of ['all', 'holdfast']) {
-      await systemctl('start', 'all', 'holdfast', 'bird', 'frr');
-      await systemctl('stop', stopped);
-      await server.untilProperty('holdfast', 'ActiveState', 'inactive');
-      const { stdout } = await server.exec(['cat', '/run/seen']);
-      assert.equal(stdout, 'active\nactive\ninactive\ninactive\n', stopped);
-    }
   });
 
   test('one of several databases may be broken, but not all', async () => {
