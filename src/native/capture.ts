@@ -27,6 +27,8 @@ interface Cap {
 }
 
 const bufferBytes = 16 * 1024 * 1024;
+/** The destructor of `cap` can crash within a garbage collection, so its objects are never freed. */
+const kept: Cap[] = [];
 
 function loadWrapper(): CaptureAddon {
   const { RTLD_NOW, RTLD_GLOBAL } = constants.dlopen;
@@ -53,6 +55,7 @@ export function startCapture(
   const wrapper = loadWrapper();
   const library = loadBound('cap') as { Cap: new () => Cap };
   const cap = new library.Cap();
+  kept.push(cap);
   const frame = Buffer.alloc(65_535);
   cap.on('packet', (bytes) => onFrame({ ...wrapper.header(), bytes: frame.subarray(0, bytes) }));
   if (cap.open(device, filter, bufferBytes, frame) !== 'ETHERNET') {
