@@ -108,6 +108,7 @@ describe('a first mirror in the browser', { skip: lacks, timeout: 600_000 }, () 
 
     await tabTo('radio', /^A witness/);
     await page.keyboard.press('ArrowDown');
+    await page.keyboard.press('ArrowDown');
 
     // What was typed and chosen is still there after a look at another page.
     await page.goto(new URL('#/alerts', page.url()).href);
