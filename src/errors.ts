@@ -1,5 +1,6 @@
 import { agentErrors } from './errors/agent.ts';
 import { arbiterErrors } from './errors/arbiter.ts';
+import { backupRecoveryErrors } from './errors/backup-recovery.ts';
 import { channelErrors } from './errors/channels.ts';
 import { cliErrors } from './errors/cli.ts';
 import { clusterErrors } from './errors/cluster.ts';
@@ -55,6 +56,7 @@ export interface ErrorSpec {
 export const errorRegistry = {
   ...agentErrors,
   ...arbiterErrors,
+  ...backupRecoveryErrors,
   ...channelErrors,
   ...cliErrors,
   ...clusterErrors,
