@@ -1,6 +1,7 @@
 import { agentErrors } from './errors/agent.ts';
 import { arbiterErrors } from './errors/arbiter.ts';
 import { backupRecoveryErrors } from './errors/backup-recovery.ts';
+import { backupRestoreErrors } from './errors/backup-restore.ts';
 import { channelErrors } from './errors/channels.ts';
 import { cliErrors } from './errors/cli.ts';
 import { clusterErrors } from './errors/cluster.ts';
@@ -57,6 +58,7 @@ export const errorRegistry = {
   ...agentErrors,
   ...arbiterErrors,
   ...backupRecoveryErrors,
+  ...backupRestoreErrors,
   ...channelErrors,
   ...cliErrors,
   ...clusterErrors,
