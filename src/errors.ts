@@ -2,6 +2,7 @@ import { agentErrors } from './errors/agent.ts';
 import { arbiterErrors } from './errors/arbiter.ts';
 import { backupRecoveryErrors } from './errors/backup-recovery.ts';
 import { backupRestoreErrors } from './errors/backup-restore.ts';
+import { backupViewErrors } from './errors/backup-view.ts';
 import { channelErrors } from './errors/channels.ts';
 import { cliErrors } from './errors/cli.ts';
 import { clusterErrors } from './errors/cluster.ts';
@@ -59,6 +60,7 @@ export const errorRegistry = {
   ...arbiterErrors,
   ...backupRecoveryErrors,
   ...backupRestoreErrors,
+  ...backupViewErrors,
   ...channelErrors,
   ...cliErrors,
   ...clusterErrors,
