@@ -4,6 +4,7 @@ import { availableParallelism } from 'node:os';
 import { createInterface } from 'node:readline';
 import { start } from '../system/spawn.ts';
 import { encodeValue, replicaProgram } from './replica.ts';
+import { startInView, type View, type ViewSource } from './view.ts';
 
 export interface SandboxOptions {
   readonly command: readonly string[];
@@ -16,9 +17,13 @@ export interface SandboxOptions {
   readonly scratch: string | null;
   /** Lets the command boot a systemd. The server's own ends the sandbox after this time. */
   readonly systemd?: { readonly limitMs: number };
+  /** Shows `dirs` as they are at this moment, whatever the mirror changes later. */
+  readonly view?: ViewSource;
 }
 
 export interface Sandbox {
+  /** If it ends early, so does the sandbox. */
+  readonly view?: View;
   /** Killing this process ends all others. Null if there is no sandbox. */
   readonly pid: Promise<number | null>;
   /** Resolves when nothing is left of it: with null, or with why it could not be made. */
@@ -73,7 +78,9 @@ export function openSandbox(options: SandboxOptions): Sandbox {
   ];
   const { LANG, HOLDFAST_ROOT } = process.env;
   const env = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LANG, HOLDFAST_ROOT };
-  const child = start(program, args, { cwd: '/', detached: true, env });
+  const how = { cwd: '/', detached: true, env };
+  const view = options.view && startInView(options.view, [program, ...args], how);
+  const child = view?.child ?? start(program, args, how);
   let said = '';
   child.stderr
     ?.setEncoding('utf8')
@@ -91,6 +98,7 @@ export function openSandbox(options: SandboxOptions): Sandbox {
     return next === undefined || next.done === true ? null : next.value;
   };
   return {
+    ...(view && { view }),
     pid: nextLine().then((line) => (line === null ? null : Number(line))),
     ended,
     run(input) {

@@ -3,32 +3,20 @@
  * in this file: the engine ends its pause by itself, and kills the sandbox. Without replicated
  * directories, there is no engine, and the first change of phase ends it.
  */
-import { freemem } from 'node:os';
-import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { engineStatus } from '../../native/engine-status.ts';
-import { virtualAddrsOf } from '../../config/conflicts.ts';
-import { replicatedDirsOf } from '../../config/conflicts.ts';
-import { leaderOf } from '../../config/dependencies.ts';
-import type { ModuleConfig, ReadyConfig } from '../../config/model.ts';
+import type { ModuleConfig } from '../../config/model.ts';
 import type { DrillReport } from '../../contract/protection.ts';
 import { type ErrorCode, HoldfastError } from '../../errors.ts';
 import { type Reason, reason } from '../../messages/reason.ts';
-import { scriptTimeoutMs } from '../../module/scripts.ts';
-import { openSandbox, type Sandbox } from '../../native/sandbox.ts';
+import { engineStatus } from '../../native/engine-status.ts';
+import type { Sandbox } from '../../native/sandbox.ts';
 import type { Paths } from '../../system/paths.ts';
 import { within } from '../../system/time-limit.ts';
-import { packageRoot } from '../../system/version.ts';
 import type { Journal } from '../history/journal.ts';
 import type { Hosted } from '../hosted-module.ts';
 import { controlSocket, type EngineAccess, type EngineClient } from '../mirror/engine/process.ts';
-import { engineFolder } from '../mirror/ports.ts';
-import type { UseOrder } from './data-use.ts';
+import { orderFor, type RehearsalOptions, sandboxFor, setupMs, unitsOrderFor } from './orders.ts';
 import type { RehearsalOrder, RehearsalResult } from './rehearsal-steps.ts';
-import { drillOf, runsUnits } from './settings.ts';
-import { surroundingsOf } from './surroundings.ts';
-import type { UnitsOrder } from './unit-steps.ts';
-import { ownInterfaces } from '../../system/own-interfaces.ts';
 
 export interface RehearsalPorts {
   readonly paths: Paths;
@@ -38,24 +26,10 @@ export interface RehearsalPorts {
   readonly journal?: Pick<Journal, 'onEvent'>;
 }
 
-export interface RehearsalOptions {
-  /** Without it, no systemd is booted. */
-  readonly use?: UseOrder;
-  /** The folder of a staged change, which is applied to the view first. */
-  readonly candidate?: string;
-  /** A rehearsal of this module has passed before. */
-  readonly hasPassed?: boolean;
-  /** Why a failed start is known to be caused by the sandbox. */
-  readonly obstacle?: string | null;
-  readonly signal?: AbortSignal | undefined;
-}
-
-type Request = Omit<ReadyConfig, 'addr' | 'port' | 'path' | 'startTimeoutMs'> & { path?: string };
+export type { RehearsalOptions };
 
 /** The version of the control socket that added `pause`. */
 const sinceVersion = 5;
-/** The time for the pause to begin and the view to be made, in addition to the module's limit. */
-const setupMs = 60_000;
 const endMs = 10_000;
 const lookMs = 20;
 
@@ -81,82 +55,6 @@ const interrupted = (pause: string): RehearsalResult =>
 async function pauseOf(engine: EngineClient): Promise<string> {
   const status = await engine.request('status', []).catch(() => ({}));
   return engineStatus(status).pause ?? 'none';
-}
-
-/** Throws HF-DRILL-001 unless the module is fit. */
-function orderFor({ paths, node }: RehearsalPorts, config: ModuleConfig): RehearsalOrder {
-  const { name, ready, user } = config;
-  const drill = drillOf(config);
-  if (drill === undefined || user === null) {
-    throw new HoldfastError('HF-DRILL-001', { module: name });
-  }
-  return {
-    paths,
-    module: { name, node, vars: { ...user.vars, HOLDFAST_DRILL: '1' } },
-    drill,
-    ready,
-    scriptTimeoutMs: scriptTimeoutMs(user, false),
-    dirs: replicatedDirsOf(config),
-  };
-}
-
-const memoryOf = ({ drill }: ModuleConfig): number =>
-  drill?.memoryBytes ?? Math.ceil(freemem() / 2);
-
-/** Returns what the sandbox must know about the units, or why they cannot be rehearsed. */
-async function unitsOrderFor(
-  config: ModuleConfig,
-  options: RehearsalOptions,
-): Promise<UnitsOrder | Reason | null> {
-  const { use, candidate = null, hasPassed = false, obstacle = null } = options;
-  if (use === undefined) return null;
-  if (config.user?.vars['SERVICES'] === '' && config.rfs === null)
-    return reason('HF-DRILL-014', { reason: 'it starts no unit, and the kernel does its work' });
-  if (!runsUnits(config)) return null;
-  const around = await surroundingsOf(use.units, virtualAddrsOf(config));
-  if (around.obstacle !== null) return reason('HF-DRILL-014', { reason: around.obstacle });
-  if (config.drill?.proof === true && use.dirs.length > 0 && use.reference === null)
-    return reason('HF-DRILL-017');
-  const leader = leaderOf(config);
-  const doubt = around.doubt ?? (leader && `it needs the module ${leader}`) ?? obstacle;
-  // The sandbox has no way to other machines, so it runs only the requests to this one.
-  const own = ['localhost', '127.0.0.1', '::1', ...virtualAddrsOf(config)];
-  const requests = config.checks.flatMap((one): Request[] => {
-    if (!['prim', 'both'].includes(one.when) || one.action === 'noaction') return [];
-    if (one.kind === 'script')
-      return one.exec.startsWith('presets/') ? [{ ...one, path: one.exec }] : [];
-    const isRequest = one.kind === 'tcp' || one.kind === 'http' || one.kind === 'greeting';
-    return isRequest && own.includes(one.addr) ? [one] : [];
-  });
-  return {
-    ...{
-      use,
-      candidate,
-      hasPassed: hasPassed && obstacle === null,
-      around: { ...around, doubt },
-      memoryBytes: memoryOf(config),
-    },
-    requests: requests.map((one) => ({ addr: '', port: 0, path: '', startTimeoutMs: 0, ...one })),
-  };
-}
-
-function sandboxFor(config: ModuleConfig, { paths, dirs, drill, units }: RehearsalOrder): Sandbox {
-  const own = Object.values(ownInterfaces())
-    .flatMap((addresses) => addresses ?? [])
-    .flatMap(({ internal, address }) => (internal || address.startsWith('fe80:') ? [] : [address]));
-  const { scratch } = drill;
-  return openSandbox({
-    command: [process.execPath, join(packageRoot, 'dist/programs/rehearsal.js')],
-    dirs,
-    state: engineFolder(paths, config.name),
-    addresses: [...new Set([...virtualAddrsOf(config), ...own])],
-    memoryBytes: memoryOf(config),
-    ...(units && { systemd: { limitMs: drill.timeoutMs + 2 * setupMs } }),
-    scratch:
-      scratch === undefined || dirs.length === 0
-        ? null
-        : join(scratch, `holdfast-rehearsal-${config.name}`),
-  });
 }
 
 async function whilePaused(
