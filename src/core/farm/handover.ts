@@ -7,8 +7,8 @@
  *  3. The next owner gets the bucket. The former one goes on relaying for a moment, because it cannot know which of
  *     the two filters has this view first.
  *
- * Each step waits until both have confirmed the one before. If anything else happens, the move begins again, or
- * passes through `nobody` like any other (next-view.ts).
+ * Each step waits until both have confirmed the one before. From the second step on, new orders wait for the end of
+ * the move. After a failure, it begins again, or passes through `nobody` like any other (next-view.ts).
  */
 import { type Bitmaps, emptyMaps, isEmpty, nodesOf, ownedBy, ownsAny, sameBytes } from './bits.ts';
 import { freshStatus, groupsOf, hasInstalled, type Work } from './state.ts';
@@ -50,6 +50,26 @@ export function canRelay(work: Work, members: bigint): boolean {
 export function mayGive(work: Work, node: number): boolean {
   if (node === work.config.me) return work.ready && work.settled && work.excludedBy === null;
   return work.lead?.followers[node] !== undefined && freshStatus(work, node)?.ready === true;
+}
+
+/**
+ * Returns a group's target without the planned changes that must wait until the last move is complete in every
+ * filter. Otherwise, one node could still relay SYNs that the other no longer accepts.
+ */
+export function afterLastMove(
+  work: Work,
+  base: View,
+  { group, target }: { readonly group: number; readonly target: Uint8Array },
+  givers: ReadonlyMap<number, Bitmaps>,
+): Uint8Array {
+  const waits = base.moves?.relayed ?? [...givers.keys()].some((node) => !hasInstalled(work, node));
+  if (!waits) return target;
+  return target.map((wanted, b) => {
+    const owner = base.owners[group]?.[b] ?? nobody;
+    if (!has(givers.get(owner)?.[group], b)) return wanted;
+    const next = base.moves?.to[group]?.[b] ?? nobody;
+    return givers.has(next) ? next : owner;
+  });
 }
 
 /**

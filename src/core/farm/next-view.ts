@@ -17,7 +17,15 @@ import {
   unionMaps,
 } from './bits.ts';
 import { floatTable, isPreempting } from './float.ts';
-import { canRelay, handOver, mayGive, type Plan, relayedTo, sameMoves } from './handover.ts';
+import {
+  afterLastMove,
+  canRelay,
+  handOver,
+  mayGive,
+  type Plan,
+  relayedTo,
+  sameMoves,
+} from './handover.ts';
 import { openWitnessed } from './member.ts';
 import { heirsOf, needsHeirs } from './standby.ts';
 import {
@@ -218,6 +226,9 @@ export function nextView(work: Work, base: View | null, members: bigint): Draft 
   const floats = work.config.float !== undefined;
   // A view that leaves a node out takes nothing from the others, so that each of them can announce it at once.
   const shrinks = base !== null && (base.members & ~members) !== 0n;
+  const isPlanned = !floats && !shrinks && base === work.view && base?.leader === me;
+  const relays = isPlanned && canRelay(work, members);
+  const givers = giversOf(work, members, claims);
   const powers: Record<number, number>[] = [];
   const plans: Plan[] = [];
   for (let g = 0; g < groups; g++) {
@@ -227,17 +238,18 @@ export function nextView(work: Work, base: View | null, members: bigint): Draft 
     const told = base?.owners[g] ?? new Uint8Array(bucketCount).fill(nobody);
     // When two leaders meet, the better view may be that of a node that has given up everything in the meantime.
     const previous = base === work.view ? told : servedNow(told, nodesOf(members), owned);
-    const target = floats
+    const wanted = floats
       ? floatTable(work, weights, previous)
       : work.out.rules.table(weights, previous, homesOf(work.config)[g]);
+    const target = relays
+      ? afterLastMove(work, base, { group: g, target: wanted }, givers)
+      : wanted;
     const keeps = shrinks ? serving(weights) : 0n;
     plans.push(allowed(work, { previous, target, claims, owned, group: g, keeps }));
   }
-  const isPlanned = !floats && !shrinks && base === work.view && base?.leader === me;
-  const placed: Pick<View, 'owners' | 'moves'> =
-    isPlanned && canRelay(work, members)
-      ? handOver(work, base, plans, giversOf(work, members, claims))
-      : { owners: plans.map((plan) => plan.owners) };
+  const placed: Pick<View, 'owners' | 'moves'> = relays
+    ? handOver(work, base, plans, givers)
+    : { owners: plans.map((plan) => plan.owners) };
   const { owners } = placed;
   // A follower that is left out for a moment may return unchanged, and then still holds what it held.
   const followers = maskOf(nodeKeys(work.lead?.followers ?? {}));

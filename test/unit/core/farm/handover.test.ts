@@ -20,8 +20,8 @@ function acceptors(bench: Bench, bucket: number): ReadonlySet<number> {
 }
 
 /** Delivers the messages one by one. After each, every SYN must be accepted by exactly one node. */
-function deliverStepwise(bench: Bench, order: 'first' | 'last'): void {
-  while (bench.letters.length > 0) {
+function deliverStepwise(bench: Bench, order: 'first' | 'last', limit = Infinity): void {
+  for (let left = limit; left > 0 && bench.letters.length > 0; left--) {
     // The messages between two nodes keep their order.
     const { from, to } = bench.letters.at(order === 'first' ? 0 : -1) ?? assert.fail();
     const at = bench.letters.findIndex((letter) => letter.from === from && letter.to === to);
@@ -58,6 +58,22 @@ describe('farm: handing buckets over', () => {
           deliverStepwise(bench, order);
           assert.equal(bench.owned(node) === 0, on);
           assert.equal(bench.state(0).view?.moves, undefined);
+        }
+      });
+    }
+  }
+
+  for (const order of ['first', 'last'] as const) {
+    for (const delayMs of [0, 150]) {
+      it(`loses no SYN when an order interrupts a move (${order} first, ${delayMs} ms late)`, () => {
+        for (let steps = 1; steps < 16; steps += 2) {
+          const bench = held(3);
+          bench.give(0, { kind: 'power', group: 0, power: 6 });
+          deliverStepwise(bench, order, steps);
+          bench.give(0, { kind: 'drain', on: true });
+          bench.advance(delayMs);
+          deliverStepwise(bench, order);
+          assert.deepEqual(bench.ownership(), { '1': 2048, '2': 2048 });
         }
       });
     }
