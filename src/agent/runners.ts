@@ -26,6 +26,7 @@ interface RunnerPorts extends NodeContext, Pick<Configured, 'clusterOf'> {
   readonly changed?: () => void;
   readonly movers?: Movers;
   readonly observation?: CheckPorts['observation'];
+  readonly startGate?: CheckPorts['startGate'];
 }
 
 export class Runners {
@@ -40,6 +41,7 @@ export class Runners {
     this.#checks = {
       ...openCheckPorts(ports, (module, by) => lifecycle.reboots?.want(module, by)),
       observation: ports.observation,
+      startGate: ports.startGate,
       members: new MemberHealth(ports.channel, (module) => servingMembers(ports, module)),
       whereabouts: new ModuleWhereabouts(ports),
       untilFollowersStop: (module, signal) => this.groups.untilFollowersStop(module, signal),

@@ -4,10 +4,10 @@
  * primary was in, so no copy is half-restored without having the note.
  */
 import type { Stats } from 'node:fs';
-import { lstat, readFile, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { lstat, readFile, rename, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import * as z from 'zod';
-import { ifMissing, replaceFile, syncDirectory } from '../system/durable.ts';
+import { ifMissing, syncDirectory, writeSynced } from '../system/durable.ts';
 
 /** The engine replicates names that begin with this, whatever `<notreplicated>` says. */
 export const restoreNoteName = '.holdfast-restore';
@@ -59,11 +59,18 @@ export async function readNote(dirs: readonly string[]): Promise<RestoreNote | '
 export async function writeNote(dirs: readonly string[], note: RestoreNote): Promise<void> {
   const path = (await findNote(dirs))?.path ?? restoreNotePaths(dirs)[0];
   if (path === undefined) throw new Error('a restore needs a directory');
-  await replaceFile(path, `${JSON.stringify(note)}\n`, 0o600, { temporary: `${path}.new` });
+  // The temporary file must be a new one, because anybody's link could have that name.
+  const temporary = `${path}.new`;
+  await rm(temporary, { force: true });
+  await writeSynced(temporary, `${JSON.stringify(note)}\n`, 0o600);
+  await rename(temporary, path);
+  await syncDirectory(dirname(path));
 }
 
 export async function removeNote(dirs: readonly string[]): Promise<void> {
   for (const dir of dirs) {
+    // If the removal is lost in a power cut, the note must return as the complete one.
+    await syncDirectory(dir);
     await rm(join(dir, restoreNoteName), { force: true });
     await syncDirectory(dir);
   }

@@ -20,7 +20,7 @@ export const backupRestoreErrors = {
     http: 409,
   },
   'HF-BACKUP-405': {
-    sentence: 'the backup {backup} contains none of the directories of {module}',
+    sentence: 'the backup {backup} does not contain {dirs}',
     hint: 'Choose another one from `holdfast backup list {module}`, or use `holdfast backup extract`.',
   },
   'HF-BACKUP-406': {
@@ -30,7 +30,7 @@ export const backupRestoreErrors = {
     http: 409,
   },
   'HF-BACKUP-407': {
-    sentence: 'nothing was restored, because the present data of {module} was not saved: {reason}',
+    sentence: 'the present data of {module} could not be saved: {reason}',
     hint: 'Remove the cause, and repeat the command. If you can do without that data, add --no-save.',
   },
   'HF-BACKUP-408': {

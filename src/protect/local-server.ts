@@ -9,6 +9,7 @@ import { refuseHolders } from '../agent/mirror/engine/directory-holders.ts';
 import { hasNftables } from '../agent/mirror/vip/reply-source.ts';
 import { closeSync } from '../agent/sync/run.ts';
 import { removeOnly } from '../agent/watch/remove.ts';
+import { readNote } from '../backup/restore-note.ts';
 import { hasNamesake } from '../cluster/modules/first-start.ts';
 import { stopOn } from '../cluster/modules/undo.ts';
 import { allClientAddrsOf } from '../config/arrival.ts';
@@ -23,6 +24,7 @@ import { Turns } from '../system/keyed-queue.ts';
 import type { Paths } from '../system/paths.ts';
 import { DurableFile } from '../system/store.ts';
 import { inSubprocess } from '../system/subprocess.ts';
+import { within } from '../system/time-limit.ts';
 import { run, systemctl } from './commands.ts';
 import { ExtensionSteps } from './extension-steps.ts';
 import { installNameLibrary, isNameFile } from './host-name.ts';
@@ -54,11 +56,17 @@ export interface ServerState {
   readonly notes: readonly string[];
   /** A server that cannot extend a module omits this. */
   readonly isExtending?: boolean;
+  readonly isHalfRestored?: boolean;
 }
 
 export const surveyMs = 180_000;
 
 const dirsOf = ({ plan }: ProtectRecord): string[] => plan.directories.map(({ path }) => path);
+
+/** A disk that fails must not keep a module from being removed. */
+async function hasRestoreNote(record: ProtectRecord): Promise<boolean> {
+  return (await within(5000, readNote(dirsOf(record)), () => null).catch(() => null)) !== null;
+}
 
 async function relink({ links }: ProtectRecord): Promise<void> {
   for (const { path, target } of links) if (!existsSync(path)) await symlink(target, path);
@@ -165,6 +173,7 @@ export class LocalServer {
       record,
       notes,
       isExtending: found?.open !== undefined,
+      isHalfRestored: found?.isDone === true && (await hasRestoreNote(found)),
     };
   }
 

@@ -20,6 +20,9 @@ export async function undo(team: Team, record: ProtectRecord, force: boolean): P
   if (silent.length > 0 && !force)
     throw new HoldfastError('HF-PROTECT-031', { node: silent.join(', '), module });
   const before = answers.filter((state) => state !== null);
+  // systemd would start the application, and knows nothing of the restore.
+  if (!force && before.some(({ isHalfRestored }) => isHalfRestored))
+    throw new HoldfastError('HF-BACKUP-401', { module });
   // A refusal must come while the application still runs.
   endingOf(record, before);
   const isMember = (state: ServerState): boolean => state.record?.id === record.id;

@@ -37,6 +37,7 @@ import type { ResourceState } from '../../core/checks/failover-rules.ts';
 import { changedChecks, momentOf, rulesOf } from './check-rules.ts';
 import { aliveAlert, sharedAddrs } from './health-gate.ts';
 import { careOf, withListedUnits } from './listed-units.ts';
+import type { StartGate } from './scripts.ts';
 import type { Why } from '../../messages/reason.ts';
 
 /** What the checks of a module need from their node. */
@@ -52,6 +53,7 @@ export interface CheckPorts extends Omit<CheckerDeps, 'report' | 'state' | 'modu
     | undefined;
   /** Resolves when the applications that run with a module have stopped. */
   readonly untilFollowersStop?: (module: string, signal: AbortSignal) => Promise<void>;
+  readonly startGate?: StartGate | undefined;
 }
 
 /** What the results of the checks lead to. */

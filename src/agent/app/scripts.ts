@@ -23,6 +23,23 @@ export interface ScriptPorts {
 
 export type ScriptNews = ScriptOutcome & { readonly kind: 'scriptDone' };
 
+/** Why a script must not run. It counts as a failure of that script. */
+export type StartObstacle = Pick<ScriptOutcome, 'why' | 'isRefusal'>;
+
+export interface StartSignals {
+  readonly cancelled: AbortSignal;
+  /** Aborts when the mirror is to stop or to give up its role as soon as the start has ended. */
+  readonly leaving: AbortSignal;
+}
+
+/** What a mirror must pass before its application may start on the replicated data. */
+export interface StartGate {
+  /** Never rejects. */
+  pass(config: ModuleConfig, signals: StartSignals): Promise<StartObstacle | null>;
+  /** Returns what the start of a module waits for. */
+  why(module: string): readonly string[];
+}
+
 export class ModuleScripts {
   readonly #config: () => ModuleConfig;
   readonly #ports: ScriptPorts;
@@ -55,11 +72,14 @@ export class ModuleScripts {
   }
 
   /** @param before what the script waits for */
-  run(effect: ScriptRun, before?: (signal: AbortSignal) => Promise<void>): void {
+  run(effect: ScriptRun, before?: (signal: AbortSignal) => Promise<StartObstacle | void>): void {
     const abort = new AbortController();
     this.#running = abort;
     this.#end = this.#end.then(async () => {
-      if (before !== undefined) await before(abort.signal);
+      const obstacle = before && (await before(abort.signal));
+      if (obstacle) {
+        return this.#news({ kind: 'scriptDone', script: effect.script, ok: false, ...obstacle });
+      }
       const run = { ...effect, signal: abort.signal };
       const outcome = await executeScript(this.#config(), this.#ports, run);
       this.#news({ kind: 'scriptDone', ...outcome });

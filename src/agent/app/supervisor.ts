@@ -37,6 +37,8 @@ export class Supervisor {
   readonly #members: CheckPorts['members'];
   readonly #observation: CheckPorts['observation'];
   readonly #beforeStop: (signal: AbortSignal) => Promise<void>;
+  readonly #startGate: CheckPorts['startGate'];
+  #leaving = new AbortController();
 
   constructor(
     config: () => ModuleConfig,
@@ -47,6 +49,7 @@ export class Supervisor {
     this.#config = config;
     this.#members = checks.members;
     this.#observation = checks.observation;
+    this.#startGate = checks.startGate;
     this.#beforeStop = async (signal) => checks.untilFollowersStop?.(config().name, signal);
     this.#scripts = new ModuleScripts(config, ports, tell);
     this.#checks = new ModuleChecks(config(), checks, {
@@ -87,6 +90,7 @@ export class Supervisor {
       case 'run': {
         const isOrderlyStop = effect.script === 'stop_prim' && !effect.force;
         const observe = async () => this.#observation?.beforeScript(this.#config(), effect.script);
+        if (effect.script === 'start_prim') return this.#startPrim(effect, observe);
         return this.#scripts.run(effect, isOrderlyStop ? this.#beforeStop : observe);
       }
       case 'cancel':
@@ -99,8 +103,18 @@ export class Supervisor {
     }
   }
 
+  #startPrim(run: ScriptRun, observe: () => Promise<void>): void {
+    this.#leaving = new AbortController();
+    const leaving = this.#leaving.signal;
+    this.#scripts.run(run, async (cancelled) => {
+      const obstacle = await this.#startGate?.pass(this.#config(), { cancelled, leaving });
+      return obstacle ?? observe();
+    });
+  }
+
   /** Takes the state of the module, with which monitors start and end. */
   follow(module: CheckedModule): void {
+    if (module.leaving) this.#leaving.abort();
     this.#checks.follow(module);
   }
 
@@ -137,7 +151,7 @@ export class Supervisor {
   }
 
   why(): readonly Why[] {
-    return this.#checks.why();
+    return [...(this.#startGate?.why(this.#config().name) ?? []), ...this.#checks.why()];
   }
 
   /** Ends the monitoring, and leaves the application and a running script to the next agent. */
