@@ -19,6 +19,8 @@ export interface SandboxOptions {
   readonly systemd?: { readonly limitMs: number };
   /** Shows `dirs` as they are at this moment, whatever the mirror changes later. */
   readonly view?: ViewSource;
+  /** Disposable folders that are shown in the place of directories, and are really changed. */
+  readonly substitutes?: readonly { readonly folder: string; readonly dir: string }[];
 }
 
 export interface Sandbox {
@@ -46,7 +48,7 @@ function inScope(memoryBytes: number, limitMs: number): string[] {
     CPUWeight: 25,
     IOWeight: 25,
     TasksMax: '25%',
-    RuntimeMaxSec: Math.ceil(limitMs / 1000),
+    RuntimeMaxSec: limitMs === Infinity ? 'infinity' : Math.ceil(limitMs / 1000),
     KillSignal: 'SIGKILL',
   };
   return [
@@ -56,10 +58,19 @@ function inScope(memoryBytes: number, limitMs: number): string[] {
   ];
 }
 
+/** Returns the words that run a command in the sandbox with this pid. */
+export const entering = (pid: number, hasSystemd: boolean): string[] => [
+  replicaProgram,
+  '--sandbox',
+  `enter pid=${pid}${hasSystemd ? ' systemd=yes' : ''}`,
+];
+
 export function openSandbox(options: SandboxOptions): Sandbox {
   const words = Object.entries({
     dir: options.dirs,
     state: [options.state],
+    substitute: options.substitutes?.map(({ folder }) => folder) ?? [],
+    for: options.substitutes?.map(({ dir }) => dir) ?? [],
     address: options.addresses,
     // The limit of a scope includes the changed files, and must leave room for the processes.
     memory: [String(Math.floor(options.memoryBytes * (options.systemd ? 0.6 : 1)))],

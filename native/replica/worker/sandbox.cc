@@ -21,6 +21,7 @@
 #include <csignal>
 #include <cstdio>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 
 #include "replica/worker/control.h"
@@ -123,6 +124,17 @@ bool overlay(const std::string& path, const std::string& layer, bool is_copy = f
   return mount_with(",index=on") || mount_with(",index=off");
 }
 
+/** Shows a disposable folder in the place of a directory, which the server may have lost. */
+void substitute(const std::string& folder, const std::string& dir) {
+  std::error_code error;
+  const std::string at = view + std::filesystem::weakly_canonical(dir, error).string();
+  if (!error) std::filesystem::create_directories(at, error);
+  if (error) give_up(dir + ": " + error.message());
+  require(mount(folder.c_str(), at.c_str(), nullptr, MS_BIND, nullptr) == 0 &&
+              mount("", at.c_str(), nullptr, MS_REMOUNT | MS_BIND | MS_NODEV, nullptr) == 0,
+          "mounting " + folder);
+}
+
 void show_files(const Request& request, const Fd& scratch) {
   // The type of the topmost mount at each path, with parents first. A `dir` has none.
   std::map<std::string, std::string> types;
@@ -192,6 +204,8 @@ void enter_view(const Request& request) {
   const mode_t mask = umask(0);
   require(chdir("/sys") == 0 && mkdir(view.c_str(), 0755) == 0, "creating the view");
   show_files(request, scratch);
+  const auto folders = request.all("substitute"), dirs = request.all("for");
+  for (size_t at = 0; at < dirs.size(); at++) substitute(folders.at(at), dirs[at]);
   show_kernel();
   if (boots(request)) {
     show_container();
@@ -355,6 +369,38 @@ void make_scratch(const Request& request, const std::string& scratch) {
   require(mkdir(scratch.c_str(), 0700) == 0, scratch);
 }
 
+/** Moves this process, and its future children, into the sandbox whose first process is `pid`. */
+void join_sandbox(const std::string& pid, bool has_systemd) {
+  const auto first = open_pidfd(atoi(pid.c_str()));
+  const Fd root = open_path("/proc/" + pid + "/root");
+  const int spaces = CLONE_NEWNS | CLONE_NEWPID | CLONE_NEWNET | CLONE_NEWIPC | CLONE_NEWUTS |
+                     (has_systemd ? CLONE_NEWUSER : 0);
+  require(first.ok() && root.valid() && setns(first.value.get(), spaces) == 0 &&
+              fchdir(root.get()) == 0 && chroot(".") == 0,
+          "entering the sandbox");
+  if (!has_systemd) drop_capabilities();
+}
+
+int run_inside(const Request& request, char** command) {
+  std::error_code ignored;
+  const auto folder = std::filesystem::current_path(ignored);
+  join_sandbox(std::string(request.get("pid")), boots(request));
+  std::filesystem::current_path(folder, ignored);
+  // A terminal sends these to the command too, which decides whether they end it.
+  for (const int each : {SIGINT, SIGQUIT}) signal(each, [](int) {});
+  const pid_t child = fork();
+  require(child >= 0, "entering the sandbox");
+  if (child == 0) {
+    execvp(command[0], command);
+    const int status = errno == ENOENT ? 127 : 126;
+    perror(command[0]);
+    _exit(status);
+  }
+  int status = 0;
+  while (waitpid(child, &status, 0) < 0 && errno == EINTR) continue;
+  return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
 }  // namespace
 
 int run_sandbox(const char* line, char** command) {
@@ -366,6 +412,7 @@ int run_sandbox(const char* line, char** command) {
   if (!scratch.empty()) make_scratch(request, scratch);
   // When memory is short, the kernel ends these processes first.
   write_file("/proc/self/oom_score_adj", "1000");
+  if (request.verb == "enter") return run_inside(request, command);
   const auto [init, last] = (boots(request) ? start_container : start_plain)(request, command);
   const auto process = open_pidfd(last);
   require(process.ok(), "pidfd_open");
