@@ -48,6 +48,18 @@ const stuckLimitMs = 60_000;
 /** The root directory of a rehearsal's processes, as others see it (native/replica/worker/sandbox.cc). */
 const rehearsalRoot = '/holdfast-rehearsal';
 
+/** Returns whether the process with this folder in /proc runs in a sandbox. */
+export function isSandboxed(folder: string): boolean {
+  try {
+    const root = readlinkSync(`${folder}/root`);
+    return (
+      root.startsWith(rehearsalRoot) || isOfRehearsal(readFileSync(`${folder}/cgroup`, 'utf8'))
+    );
+  } catch {
+    return false;
+  }
+}
+
 /**
  * Returns null if the number of running processes is as configured, otherwise the reason, or undefined if that depends
  * on processes whose command line cannot be read.
@@ -118,18 +130,7 @@ export class ProcessTable {
 
   /** Leaves out the processes of rehearsals. */
   #real(processes: readonly Process[]): readonly Process[] {
-    return processes.filter(({ id }) => {
-      try {
-        const folder = `${this.#folder}/${Number.parseInt(id, 10)}`;
-        const root = readlinkSync(`${folder}/root`);
-        return (
-          !root.startsWith(rehearsalRoot) &&
-          !isOfRehearsal(readFileSync(`${folder}/cgroup`, 'utf8'))
-        );
-      } catch {
-        return true;
-      }
-    });
+    return processes.filter(({ id }) => !isSandboxed(`${this.#folder}/${Number.parseInt(id, 10)}`));
   }
 
   async #read(): Promise<readonly Process[]> {

@@ -1,6 +1,7 @@
 /** Finds files outside the replicated directories that the processes of an application have open for writing. */
 import { constants, readdirSync, readlinkSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { isSandboxed } from '../../checkers/processes.ts';
 import { parseCgroup } from '../../core/checks/services.ts';
 import { reportedMax, type Scope } from './links.ts';
 import { isDisposable, isWithin, needsNoCopy, orNull, readMounts, textOf } from './places.ts';
@@ -61,6 +62,7 @@ export function findWrites(scope: Scope, app: Application, known: readonly strin
   let left = descriptorsMax;
   for (const pid of rotated(namesIn('/proc'))) {
     if (left <= 0 || !/^\d+$/.test(pid) || !belongsTo(app, pid)) continue;
+    if (isSandboxed(`/proc/${pid}`)) continue;
     // Standard output and standard error are logs, whatever their names are.
     for (const fd of rotated(namesIn(`/proc/${pid}/fd`).filter((name) => Number(name) > 2))) {
       if (left-- <= 0) break;
