@@ -17,6 +17,7 @@ import {
 import { followHostName } from './cluster/membership/host-name.ts';
 import { openPeers } from './cluster/transport/peer-links.ts';
 import { PeopleService } from './cluster/users/service.ts';
+import type { BackupParts } from './api/backup-ports.ts';
 import type { ConsoleSocket } from './api/server.ts';
 import { clusterKeys, keyFiles, loadKeys, type NodeKeys } from './cluster/certificates/pki.ts';
 import { Authority } from './cluster/certificates/authority.ts';
@@ -274,7 +275,10 @@ async function main(): Promise<void> {
     const { link } = fabric;
     const planned = openPlannedWork({ paths, node, beat, service, alertDesk, journal });
     const { drills } = planned;
-    const setUp = await openSetUp({ agent: node, cluster: service, paths, journal, link, drills });
+    const setUp = await openSetUp({
+      ...{ agent: node, cluster: service, paths, journal, link, drills },
+      ...{ clusterId, alerts, secretOf, alertDesk, channel },
+    });
     const api = await startApi(node, {
       keys,
       cluster: service,
@@ -310,17 +314,21 @@ async function main(): Promise<void> {
   await end(await stopping, 0);
 }
 
-/** Loads what installs and protects modules. Only the API needs it. */
-async function openSetUp(parts: Omit<SyncParts, 'local' | 'deployer'>) {
+/** Loads what installs, protects and backs up modules. No takeover needs it. */
+async function openSetUp(parts: Omit<SyncParts, 'local' | 'deployer'> & BackupParts) {
   const { Deployer } = await import('./cluster/modules/deployer.ts');
   const { Protector } = await import('./protect/protector.ts');
   const { LocalServer } = await import('./protect/local-server.ts');
   const { SyncService } = await import('./sync/service.ts');
+  const { Backups } = await import('./agent/backup/service.ts');
+  const { backupPorts } = await import('./api/backup-ports.ts');
   const deployer = new Deployer(parts);
   const shared = { ...parts, deployer, local: new LocalServer(parts.agent, parts.paths) };
   const sync = new SyncService(shared);
   sync.start();
-  return { deployer, sync, protector: new Protector({ ...shared, sync }) };
+  const backups = new Backups(backupPorts(shared));
+  backups.start();
+  return { deployer, sync, backups, protector: new Protector({ ...shared, sync }) };
 }
 
 /** Finds out whether this agent could take over from the running one, and changes nothing. */

@@ -1,5 +1,6 @@
 import { agentErrors } from './errors/agent.ts';
 import { arbiterErrors } from './errors/arbiter.ts';
+import { backupErrors } from './errors/backup.ts';
 import { backupRecoveryErrors } from './errors/backup-recovery.ts';
 import { backupRestoreErrors } from './errors/backup-restore.ts';
 import { backupViewErrors } from './errors/backup-view.ts';
@@ -58,6 +59,7 @@ export interface ErrorSpec {
 export const errorRegistry = {
   ...agentErrors,
   ...arbiterErrors,
+  ...backupErrors,
   ...backupRecoveryErrors,
   ...backupRestoreErrors,
   ...backupViewErrors,

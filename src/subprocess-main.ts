@@ -22,6 +22,8 @@ const tasks: Readonly<Record<TaskName, Task>> = {
   discovery: async (order) => (await import('./protect/attachments.ts')).discoverAll(order),
   additions: async (order) => (await import('./protect/additions.ts')).findAdditions(order),
   survey: async (order) => (await import('./protect/survey.ts')).survey(order),
+  backupContents: async (order) => (await import('./agent/backup/contents.ts')).findContents(order),
+  backupPlace: async (order) => (await import('./agent/backup/place.ts')).examinePlace(order),
   directories: lookAtDirectories,
   inspection: inspectFiles,
   links: searchLinks,

@@ -83,7 +83,9 @@ export class Lifecycle {
     const runsAfter = dependenciesOf(hosted.config).flatMap((one) =>
       one.run === 'after' ? one.name : [],
     );
+    const backup = hosted.config.backup && entry.backupStatus?.(hosted.config.backup);
     const planned = {
+      ...(backup && { backup }),
       ...(runsWith !== null && { runsWith }),
       ...(runsAfter.length > 0 && { runsAfter }),
       ...(activity && { activity }),

@@ -38,6 +38,7 @@ import { runningServices, withModules } from './watch/discovery.ts';
 import { startUpkeep } from './network/upkeep.ts';
 import type { Inspection } from '../contract/protection.ts';
 import type { TimingQuery, TimingRow, DetectionStatus } from '../contract/timing.ts';
+import { backupSecretUsers } from './backup/secrets.ts';
 import { ActiveCluster } from './configuration/active-cluster.ts';
 import { inspectModule } from './inspection/inspect.ts';
 import { Lifecycle } from './lifecycle.ts';
@@ -323,6 +324,7 @@ export class HostNode implements Agent {
     return [
       ...bucketSecretUsers(this.cluster().config, this.#tester()),
       ...this.configs().flatMap(providerSecretUsers),
+      ...this.configs().flatMap((config) => backupSecretUsers(this.#context, config)),
     ];
   }
 

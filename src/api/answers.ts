@@ -23,6 +23,7 @@ import type {
   ChannelTest,
   SettingChanged,
 } from '../contract/alert-delivery.ts';
+import type { Backup, BackupSetup } from '../contract/backup.ts';
 import type { Deployed } from '../contract/deployment.ts';
 import type { Protected, ProtectPlan, ProtectProgress, Unprotected } from '../contract/protect.ts';
 import type { Synced } from '../contract/sync.ts';
@@ -164,6 +165,9 @@ export interface JsonAnswers {
   readonly ArbiterAnswer: ArbiterAnswer;
   readonly 'AuditRecord[]': readonly AuditRecord[];
   readonly AuthorityStatus: AuthorityStatus;
+  readonly Backup: Backup;
+  readonly 'Backup[]': readonly Backup[];
+  readonly BackupSetup: BackupSetup;
   readonly BundlePart: BundlePart;
   readonly TimedCheckup: TimedCheckup;
   readonly ServerTrace: ServerTrace;

@@ -1,6 +1,7 @@
 /** What a route of the API is. The server, the checks and the OpenAPI description work with this form. */
 import * as z from 'zod';
 import type { Alerts } from '../agent/alerts/active-alerts.ts';
+import type { Backups } from '../agent/backup/service.ts';
 import type { Agent } from '../contract/agent.ts';
 import type { NodeHistory } from '../agent/history/history.ts';
 import type { Journal } from '../agent/history/journal.ts';
@@ -126,6 +127,7 @@ export interface RouteContext {
   readonly deployer?: Deployer;
   readonly protector?: Protector;
   readonly sync?: SyncService;
+  readonly backups?: Backups;
   readonly tracer?: Tracer;
   readonly drills?: DrillCommands;
   readonly evacuation?: EvacuationCommands;

@@ -4,6 +4,7 @@
  */
 import type { Route, RouteContext } from './route.ts';
 import { alertRoutes } from './routes/alerts.ts';
+import { backupRoutes } from './routes/backup.ts';
 import { clusterRoutes } from './routes/cluster.ts';
 import { consoleRoutes } from './routes/console.ts';
 import { doctorRoutes } from './routes/doctor.ts';
@@ -46,6 +47,7 @@ export function routes(context: RouteContext): Route[] {
     ...historyRoutes(context),
     ...alertRoutes(context),
     ...drillRoutes(context),
+    ...backupRoutes(context),
     ...evacuationRoutes(context),
     ...doctorRoutes(context),
     ...traceRoutes(context),

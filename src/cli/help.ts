@@ -28,7 +28,7 @@ const groups: readonly (readonly [string, readonly string[]])[] = [
   ['Floating addresses', ['float', 'unfloat', 'import']],
   [
     'Mirrors',
-    ['swap', 'failover', 'verify', 'resync', 'prim', 'second', 'primforce', 'quarantine'],
+    ['swap', 'failover', 'backup', 'verify', 'resync', 'prim', 'second', 'primforce', 'quarantine'],
   ],
   [
     'Maintain and tune',

@@ -3,6 +3,7 @@ import { Command } from 'commander';
 import { HoldfastError, messageOf } from '../errors.ts';
 import { version } from '../system/version.ts';
 import { alertCommands } from './commands/alert.ts';
+import { backupCommands } from './commands/backup.ts';
 import { benchCommand } from './commands/bench.ts';
 import { checkerCommand } from './commands/checker.ts';
 import { clusterCommands } from './commands/cluster.ts';
@@ -82,6 +83,7 @@ export async function buildProgram(run: Run, withLab: boolean, asJson = false): 
   mirrorCommands(program, run);
   pairCommands(program, run);
   quarantineCommands(program, run);
+  backupCommands(program, run);
   checkerCommand(program, run);
   clusterCommands(program, run);
   drillCommand(program, run);

@@ -13,18 +13,21 @@ export const drillDefaults: DrillConfig = {
   backlogBytes: 64 * 2 ** 20,
 };
 
+/** Returns the interval of a schedule, or null for 0. */
+export function readInterval(element: Element, name: string, fields: Fields): number | null {
+  if (/^0+[a-z]*$/.test(fields.text(element, name))) return null;
+  return fields.msWithin(element, name, [60_000, '1m'], [durationMsMax, '365d']);
+}
+
 export function readDrill(service: Element, fields: Fields): Pick<ModuleConfig, 'drill'> {
   const element = childOf(service, 'drill');
   if (element === undefined) return {};
   const probe = fields.text(element, 'probe');
   belowBin(element, 'probe', probe, fields);
-  const isScheduled = !/^0+[a-z]*$/.test(fields.text(element, 'every'));
   return {
     drill: {
       probe: probe === '' ? null : probe,
-      everyMs: isScheduled
-        ? fields.msWithin(element, 'every', [60_000, '1m'], [durationMsMax, '365d'])
-        : null,
+      everyMs: readInterval(element, 'every', fields),
       timeoutMs: fields.msWithin(element, 'timeout', [1000, '1s'], [86_400_000, '1d']),
       backlogBytes: sizeWithin(element, 'backlog', { low: 2 ** 20, high: 2 ** 35 }, fields),
       ...(fields.given(element, 'scratch') && { scratch: fields.text(element, 'scratch') }),

@@ -14,6 +14,21 @@ import type { ServerCheckConfig } from './server-checks.ts';
 
 export type { DefaultPrim } from '../core/mirror/types.ts';
 
+export interface BackupConfig {
+  /** A location of restic, without credentials. */
+  readonly repository: string;
+  /** The name of the secret with the password. */
+  readonly secret: string;
+  /** Null if backups are made only on request. */
+  readonly everyMs: number | null;
+  /** "all", or rules of `restic forget` such as "within=2d daily=14". */
+  readonly keep: string;
+  /** The time between rehearsals of the latest backup, or null if there is no schedule. */
+  readonly rehearseEveryMs: number | null;
+  /** The module's signature without this element, on which no takeover depends. */
+  readonly signatureWithout: string;
+}
+
 export interface DrillConfig {
   /** A script in bin/, or null if the health gate alone decides. */
   readonly probe: string | null;
@@ -581,6 +596,7 @@ export interface ModuleConfig {
   readonly dns: DnsConfig | null;
   /** Absent unless the module declares itself fit for rehearsals. */
   readonly drill?: DrillConfig;
+  readonly backup?: BackupConfig;
   /** Absent unless the file has `<probe>`; see `probeOf` for the defaults. */
   readonly probe?: ProbeConfig;
   readonly balancer?: BalancerConfig;

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { withArrivals } from './arrival-checks.ts';
 import { readBalancer } from './arrival.ts';
+import { readBackup } from './backup.ts';
 import { checkForm } from './check-form.ts';
 import { readChecks } from './checks.ts';
 import type { Parsed } from './cluster.ts';
@@ -150,6 +151,7 @@ function readService(
     rfs,
     dns: mode === 'mirror' ? readDns(element, copies, fields, cluster) : null,
     ...(mode === 'mirror' && readDrill(element, fields)),
+    ...(mode === 'mirror' && readBackup(element, fields)),
     ...readProbe(element, fields, cluster),
     ...readBalancer(childOf(element, 'balancer'), fields),
     ...readProvider(element, mode === 'mirror' || floats, fields, cluster),
@@ -174,6 +176,7 @@ function belongsElsewhere(service: Element, mode: Mode, byHand: boolean, fields:
   else {
     wrong(childOf(service, 'heart'), 'mirror');
     wrong(childOf(service, 'dns'), 'mirror');
+    wrong(childOf(service, 'backup'), 'mirror');
     if (mode !== 'light') wrong(childOf(service, 'rfs'), 'mirror');
     if (mode !== 'light') wrong(childOf(service, 'drill'), 'mirror');
     wrong(childOf(childOf(service, 'check'), 'splitbrain'), 'mirror');

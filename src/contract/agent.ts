@@ -1,6 +1,7 @@
 /** The interface of the agent. The API, the command line and the lab share these types. */
 import type { ClusterConfig } from '../config/model.ts';
 import type { ErrorRecord } from '../errors.ts';
+import type { BackupStatus } from './backup.ts';
 import type { FloatStatus } from './float.ts';
 import type { Protection, ProtectionCommands } from './protection.ts';
 import type { ObservationCommands } from './observation.ts';
@@ -270,6 +271,8 @@ export interface ModuleStatus {
   readonly pair: AutomaticStatus | null;
   /** Null unless the module is in maintenance. Servers with older versions do not report it. */
   readonly maintenance?: MaintenanceStatus | null;
+  /** Present if the module has a repository for backups. The answers to orders may lack it. */
+  readonly backup?: BackupStatus;
   /** Present while a drill or an evacuation is under way on this server. */
   readonly activity?: Activity;
   /** Present from the beginning of an evacuation until the module is started again. */

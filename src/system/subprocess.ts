@@ -12,6 +12,8 @@ import { whileWorking } from './work-limit.ts';
 /** The tasks in subprocess-main.ts. */
 export type TaskName =
   | 'additions'
+  | 'backupContents'
+  | 'backupPlace'
   | 'bundle'
   | 'certificate'
   | 'doctor'

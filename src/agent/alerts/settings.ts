@@ -23,6 +23,14 @@ const againMs = 5000;
 
 const nameOf = ({ kind, name }: Pick<Setting, 'kind' | 'name'>): string => `${kind} ${name}`;
 
+const fileIn = (state: string): string => join(state, 'alert-settings.json');
+
+/** Reads the secrets for a program other than the agent, and changes nothing. */
+export async function storedSecrets(state: string): Promise<ReadonlyMap<string, string | null>> {
+  const all = (await DurableFile.inspect(fileIn(state), stored)) ?? [];
+  return new Map(all.filter(({ kind }) => kind === 'secret').map((one) => [one.name, one.value]));
+}
+
 export class AlertSettings {
   readonly #file: DurableFile<readonly Setting[]>;
   readonly #all = new Map<string, Setting>();
@@ -41,7 +49,7 @@ export class AlertSettings {
     state: string,
     onTrouble: (error: HoldfastError | null) => void,
   ): Promise<AlertSettings> {
-    const opened = await DurableFile.open(join(state, 'alert-settings.json'), stored);
+    const opened = await DurableFile.open(fileIn(state), stored);
     const settings = new AlertSettings(opened.file, onTrouble);
     for (const one of opened.stored.value ?? []) settings.#all.set(nameOf(one), one);
     onTrouble(opened.stored.damage);

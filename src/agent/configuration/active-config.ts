@@ -7,11 +7,12 @@
 import { alertId } from '../../messages/alert-ids.ts';
 import { type Parsed, parseClusterConfig } from '../../config/cluster.ts';
 import { broughtBy, sharedHealth } from '../../config/conflicts.ts';
-import type { ClusterConfig, ModuleConfig } from '../../config/model.ts';
+import type { BackupConfig, ClusterConfig, ModuleConfig } from '../../config/model.ts';
 import { parseModuleConfig } from '../../config/module.ts';
 import { checkReach, type OwnAddress } from '../../config/reach.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
+import type { BackupStatus } from '../../contract/backup.ts';
 import type { Activity } from '../../contract/planned-work.ts';
 import type { DrillReport } from '../../contract/protection.ts';
 import type { Hosted } from '../hosted-module.ts';
@@ -33,6 +34,8 @@ export interface Entry {
   activity?: Activity | undefined;
   /** The drills that count for the verdict. */
   lastDrills?: readonly DrillReport[];
+  /** Missing until the record of the backups has been read. */
+  backupStatus?: (config: BackupConfig) => BackupStatus | undefined;
 }
 
 export interface ConfiguredPorts {

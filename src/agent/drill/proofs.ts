@@ -42,7 +42,8 @@ const saveEveryMs = 600_000;
 const obstacleMs = 7 * 86_400_000;
 const packageDatabases = ['/var/lib/dpkg/status', '/var/lib/rpm/rpmdb.sqlite'];
 
-async function setupOf({ signature }: ModuleConfig, traits: readonly Trait[]): Promise<Setup> {
+async function setupOf(config: ModuleConfig, traits: readonly Trait[]): Promise<Setup> {
+  const signature = config.backup?.signatureWithout ?? config.signature;
   const facts = traits
     .filter(({ key }) => key?.code !== 'firewallTrait')
     .map(({ name, value }) => `${name} ${value}`);

@@ -4,7 +4,7 @@ import { type Finding, numbered, type Source } from './source.ts';
 
 const leafs = ['errors', 'messages', 'system'];
 const engines = ['native', 'config', 'contract', ...leafs];
-const workers = ['arbiter', 'module', 'presets', 'checkers', 'alerts', 'dns', 'provider'];
+const workers = ['arbiter', 'module', 'presets', 'checkers', 'alerts', 'dns', 'provider', 'backup'];
 const belowAgent = ['core', ...engines, ...workers];
 const belowApi = ['cluster', 'client', 'agent', ...belowAgent];
 
@@ -29,6 +29,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   alerts: ['config', 'contract', ...leafs],
   dns: ['config', ...leafs],
   provider: ['config', ...leafs],
+  backup: ['module', ...engines],
   client: ['config', 'contract', ...leafs],
   agent: belowAgent,
   cluster: belowApi,

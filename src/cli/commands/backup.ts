@@ -1,0 +1,9 @@
+/** backup: the commands that save a mirror's data, and get it back. */
+import type { Command } from 'commander';
+import type { Run } from '../run.ts';
+import { backupJobCommands } from './backup-job.ts';
+
+export function backupCommands(program: Command, run: Run): void {
+  const backup = program.command('backup').description("back up a mirror's data, and get it back");
+  backupJobCommands(backup, run);
+}
