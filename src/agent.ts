@@ -322,13 +322,15 @@ async function openSetUp(parts: Omit<SyncParts, 'local' | 'deployer'> & BackupPa
   const { SyncService } = await import('./sync/service.ts');
   const { Backups } = await import('./agent/backup/service.ts');
   const { backupPorts } = await import('./api/backup-ports.ts');
+  const { openRestores } = await import('./agent/backup/restores.ts');
   const deployer = new Deployer(parts);
   const shared = { ...parts, deployer, local: new LocalServer(parts.agent, parts.paths) };
   const sync = new SyncService(shared);
   sync.start();
   const backups = new Backups(backupPorts(shared));
   backups.start();
-  return { deployer, sync, backups, protector: new Protector({ ...shared, sync }) };
+  const restores = openRestores(parts, backups, (node) => parts.cluster.client(node));
+  return { deployer, sync, backups, restores, protector: new Protector({ ...shared, sync }) };
 }
 
 /** Finds out whether this agent could take over from the running one, and changes nothing. */

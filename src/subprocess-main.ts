@@ -31,6 +31,7 @@ const tasks: Readonly<Record<TaskName, Task>> = {
   reader: async (input) => (await pki()).signReader(input),
   rename: async (input) => (await pki()).signRenamed(input),
   restore: restoreFiles,
+  restoreStep: async (step) => (await import('./backup/restore-files.ts')).carryOutStep(step),
   scripts: examineScripts,
   sync: async (order) => (await import('./agent/sync/tasks.ts')).carryOutTask(order),
   trace: async (order) => (await import('./trace/capture.ts')).capture(order),

@@ -12,6 +12,7 @@ import { readUserlogs } from '../module/userlog.ts';
 import { providerSecretUsers } from '../provider/credentials.ts';
 import type { SecretUser } from '../system/secret.ts';
 import { version } from '../system/version.ts';
+import { RestoreGate } from './backup/restore-gate.ts';
 import { Configured } from './configuration/active-config.ts';
 import { detectionStatus } from './heartbeats/statistics.ts';
 import { Exchange } from './peers/exchange.ts';
@@ -64,6 +65,7 @@ export class HostNode implements Agent {
   readonly protection: ProtectionService;
   readonly observation: Observation;
   readonly proofs: Proofs;
+  readonly restoreGate: RestoreGate;
   readonly #context: NodeContext;
   readonly #table: ModuleTable;
   readonly #cluster: ActiveCluster;
@@ -102,8 +104,9 @@ export class HostNode implements Agent {
     this.#offers = this.#openOffers();
     const { changed } = this.#offers;
     const movers = (this.#providers = new Providers({ ...context, makeDue: onLearned }));
+    const startGate = (this.restoreGate = new RestoreGate(parts.name));
     const runners = new Runners(
-      { ...context, changed, clusterOf, exchange, movers, observation },
+      { ...context, changed, clusterOf, exchange, movers, observation, startGate },
       lifecycle,
     );
     this.#mirrors = runners.mirrors;

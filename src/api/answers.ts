@@ -28,6 +28,7 @@ import type { Deployed } from '../contract/deployment.ts';
 import type { Protected, ProtectPlan, ProtectProgress, Unprotected } from '../contract/protect.ts';
 import type { Synced } from '../contract/sync.ts';
 import type { Protection, RiskList } from '../contract/protection.ts';
+import type { RestorePlan, RestoreStatus } from '../contract/backup-restore.ts';
 import type { EvacuationPlan, ExplainedDrill } from '../contract/planned-work.ts';
 import type { UsedFiles } from '../contract/observation.ts';
 import type { UpgradeStatus } from '../contract/upgrade.ts';
@@ -160,6 +161,9 @@ export interface JsonAnswers {
   readonly SettingChanged: SettingChanged;
   readonly WitnessTest: WitnessTest;
   readonly EvacuationPlan: EvacuationPlan;
+  readonly RestorePlan: RestorePlan;
+  readonly RestoreStatus: RestoreStatus;
+  readonly 'RestoreStatus[]': readonly RestoreStatus[];
   readonly ExplainedDrill: ExplainedDrill;
   readonly 'ExplainedDrill[]': readonly ExplainedDrill[];
   readonly ArbiterAnswer: ArbiterAnswer;

@@ -1,6 +1,7 @@
 /** What a route of the API is. The server, the checks and the OpenAPI description work with this form. */
 import * as z from 'zod';
 import type { Alerts } from '../agent/alerts/active-alerts.ts';
+import type { Restores } from '../agent/backup/restores.ts';
 import type { Backups } from '../agent/backup/service.ts';
 import type { Agent } from '../contract/agent.ts';
 import type { NodeHistory } from '../agent/history/history.ts';
@@ -128,6 +129,7 @@ export interface RouteContext {
   readonly protector?: Protector;
   readonly sync?: SyncService;
   readonly backups?: Backups;
+  readonly restores?: Restores;
   readonly tracer?: Tracer;
   readonly drills?: DrillCommands;
   readonly evacuation?: EvacuationCommands;

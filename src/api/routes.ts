@@ -5,6 +5,7 @@
 import type { Route, RouteContext } from './route.ts';
 import { alertRoutes } from './routes/alerts.ts';
 import { backupRoutes } from './routes/backup.ts';
+import { restoreRoutes } from './routes/backup-restore.ts';
 import { clusterRoutes } from './routes/cluster.ts';
 import { consoleRoutes } from './routes/console.ts';
 import { doctorRoutes } from './routes/doctor.ts';
@@ -48,6 +49,7 @@ export function routes(context: RouteContext): Route[] {
     ...alertRoutes(context),
     ...drillRoutes(context),
     ...backupRoutes(context),
+    ...restoreRoutes(context),
     ...evacuationRoutes(context),
     ...doctorRoutes(context),
     ...traceRoutes(context),

@@ -14,6 +14,8 @@ export interface ResticOptions {
   readonly limitMs?: number;
   /** Runs restic on a view. If that ends early, restic is killed, and the call rejects. */
   readonly view?: ViewSource;
+  /** A command that prepares something, and then replaces itself with its further arguments. */
+  readonly before?: readonly string[];
   /** If true, restic yields the processor and the disks to everything else. */
   readonly isBackground?: boolean;
   /** If true, the command only reads, and therefore goes on if it cannot get a lock. */
@@ -73,9 +75,9 @@ function failureOf(repository: Repository, command: string, stderr: readonly str
 }
 
 async function runOnce(repository: Repository, args: readonly string[], options: ResticOptions) {
-  const { signal, limitMs, isBackground = false } = options;
+  const { signal, limitMs, isBackground = false, before = [] } = options;
   signal?.throwIfAborted();
-  const words = [...confined, ...(isBackground ? yielding : []), 'restic', ...args];
+  const words = [...confined, ...(isBackground ? yielding : []), ...before, 'restic', ...args];
   const surroundings = { cwd: '/', env: repository.env };
   const view = options.view && startInView(options.view, ['setpriv', ...words], surroundings);
   const child = view?.child ?? start('setpriv', words, surroundings);

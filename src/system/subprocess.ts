@@ -26,6 +26,7 @@ export type TaskName =
   | 'reader'
   | 'rename'
   | 'restore'
+  | 'restoreStep'
   | 'scripts'
   | 'sync'
   | 'trace'

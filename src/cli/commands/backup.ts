@@ -2,8 +2,10 @@
 import type { Command } from 'commander';
 import type { Run } from '../run.ts';
 import { backupJobCommands } from './backup-job.ts';
+import { restoreCommand } from './backup-restore.ts';
 
 export function backupCommands(program: Command, run: Run): void {
   const backup = program.command('backup').description("back up a mirror's data, and get it back");
   backupJobCommands(backup, run);
+  restoreCommand(backup, run);
 }

@@ -1,0 +1,143 @@
+/** What a restore does with restic: it saves the present data, and writes a backup in its place. */
+import { mkdir, readFile, statfs } from 'node:fs/promises';
+import type { SkipPattern } from '../config/model.ts';
+import { bytesText } from '../config/values.ts';
+import type { Backup, BackupDirectory, BackupProgress } from '../contract/backup.ts';
+import { HoldfastError } from '../errors.ts';
+import { execute } from '../system/spawn.ts';
+import { unlessAborted } from '../system/time-limit.ts';
+import type { Repository } from './repository.ts';
+import { askRestic, messageIn, runRestic } from './restic.ts';
+import { foreignNames, skippedBy } from './restore-files.ts';
+import type { RestoreRepository, RestoreSource } from './restore.ts';
+import { listBackups, sizeOf } from './snapshots.ts';
+
+export interface ResticRestore {
+  readonly repository: Repository;
+  /** Backs up the directories of this server as they are. */
+  readonly save: () => Promise<Backup>;
+  readonly dirs: readonly string[];
+  readonly skip: readonly SkipPattern[];
+  /** A folder that stays empty, because only restic sees what is mounted there. */
+  readonly mountPoint: string;
+  readonly signal: AbortSignal;
+  readonly onProgress: (progress: Omit<BackupProgress, 'step'>) => void;
+}
+
+/** Half of what the kernel allows for a command line. */
+const exclusionBytesMax = 1 << 20;
+
+/**
+ * Mounts each directory where restic will write it. With `--target /`, restic would also change the
+ * folders above it, and would write beneath the engine's mount if that went away.
+ */
+const mountScript = `target=$1; shift
+mount -n -t tmpfs -o mode=700,size=1m restore "$target"
+while [ "$1" != -- ]; do mkdir -p "$target$2"; mount -n --bind "$1" "$target$2"; shift 2; done
+shift; exec "$@"`;
+
+export const resticRestore = (task: ResticRestore): RestoreRepository => ({
+  open: (id) => open(task, id),
+  savePresent: () => savePresent(task),
+});
+
+async function savePresent(task: ResticRestore): Promise<string> {
+  const { repository, signal } = task;
+  const { id } = await unlessAborted(task.save(), signal);
+  // restic does not store again what the repository seems to have, even if that is damaged.
+  const before = ['sh', '-c', 'exec "$@" >/dev/null', 'sh'];
+  await runRestic(repository, ['dump', id, '/'], { signal, before, onlyReads: true });
+  return id;
+}
+
+async function open(task: ResticRestore, id: string): Promise<RestoreSource> {
+  const { repository, signal, mountPoint } = task;
+  const backup = (await listBackups(repository, signal)).find((one) => one.id.startsWith(id));
+  if (backup === undefined) throw new Error(`the repository has no backup ${id.slice(0, 8)}`);
+  const places = backup.dirs.filter(({ dir }) => task.dirs.includes(dir));
+  const { bytes, exclusions } = await survey(task, backup, places);
+  const makesHoles = (await askRestic(repository, ['restore', '-h'], signal)).includes('--sparse');
+  // With holes, the size of the files says nothing about the space that they need.
+  if (!makesHoles) await checkRoom(task, backup, bytes);
+  await mkdir(mountPoint, { recursive: true, mode: 0o700 });
+  const args = ['restore', backup.id, `--target=${mountPoint}`, ...exclusions];
+  if (makesHoles) args.push('--sparse');
+  return { dirs: places.map(({ dir }) => dir), write: () => write(task, args, places, bytes) };
+}
+
+/** Reads all folders of a backup, to find its size and what is not replicated data. */
+async function survey(task: ResticRestore, backup: Backup, places: readonly BackupDirectory[]) {
+  const isSkipped = skippedBy(task.skip);
+  const isWanted = (path: string, isDirectory: boolean): boolean =>
+    places.some(({ path: root }) => {
+      if (!path.startsWith(`${root}/`)) return `${root}/`.startsWith(`${path}/`);
+      const inner = path.slice(root.length + 1);
+      return !foreignNames.includes(inner) && !isSkipped(inner, isDirectory);
+    });
+  const unwanted: string[] = [];
+  let bytes = 0;
+  const onLine = (line: string): void => {
+    const { path, type, size = 0 } = messageIn(line);
+    // The content of a folder follows it directly.
+    if (typeof path !== 'string' || path.startsWith(`${unwanted.at(-1) ?? '.'}/`)) return;
+    if (isWanted(path, type === 'dir')) bytes += Number(size);
+    else unwanted.push(path);
+  };
+  const options = { signal: task.signal, onLine };
+  await runRestic(task.repository, ['ls', '--json', '--no-lock', backup.id], options);
+  const exclusions = unwanted.map((path) => `--exclude=${path.replace(/[\\*?[\]]/g, '\\$&')}`);
+  if (Buffer.byteLength(exclusions.join()) <= exclusionBytesMax) return { bytes, exclusions };
+  throw new Error(`restic cannot leave out ${unwanted.length} paths that <notreplicated> matches`);
+}
+
+/** Rejects with HF-BACKUP-413 only if the backup certainly does not fit. */
+async function checkRoom(task: ResticRestore, backup: Backup, listedBytes: number): Promise<void> {
+  const { repository, dirs, signal } = task;
+  const disks = await unlessAborted(Promise.all(dirs.map((dir) => statfs(dir))), signal);
+  const free = disks.reduce((sum, { bfree, bsize }) => sum + bfree * bsize, 0);
+  if (listedBytes <= free) return;
+  const { error, stdout } = await execute('du', ['-cDsxB1', '--', ...dirs], { signal });
+  if (error !== null) return;
+  const room = free + Number.parseInt(stdout.trimEnd().split('\n').at(-1) ?? '', 10);
+  // The listing counts a file once for each of its names.
+  const needed = Math.min(listedBytes, await sizeOf(repository, backup, signal));
+  if (needed <= room) return;
+  const values = { module: repository.module, needed: bytesText(needed), room: bytesText(room) };
+  throw new HoldfastError('HF-BACKUP-413', values);
+}
+
+async function write(
+  { repository, mountPoint, signal, onProgress }: ResticRestore,
+  args: readonly string[],
+  places: readonly BackupDirectory[],
+  totalBytes: number,
+): Promise<void> {
+  const mounts = places.flatMap(({ dir, path }) => [dir, path]);
+  const unshare = ['unshare', '--mount', '--propagation=slave'];
+  const before = [...unshare, 'sh', '-ec', mountScript, 'sh', mountPoint, ...mounts, '--'];
+  let pid: number | undefined;
+  // restic reports no progress of its own before version 0.16.
+  const look = async (): Promise<void> => {
+    const written = /^wchar: (\d+)/m.exec(await readFile(`/proc/${pid}/io`, 'utf8'))?.[1];
+    if (pid) onProgress({ doneBytes: Math.min(Number(written ?? 0), totalBytes), totalBytes });
+  };
+  const timer = setInterval(() => void look().catch(() => null), 1000);
+  try {
+    const damage = new AbortController();
+    await runRestic(repository, args, {
+      signal: AbortSignal.any([signal, damage.signal]),
+      before,
+      onlyReads: true,
+      onStart: (child) => (pid = child.pid),
+      onLine: () => undefined,
+      onErrorLine(line) {
+        // restic goes on after an error, and old versions even exit with 0.
+        const reason = /ignoring error for (.*)/.exec(line)?.[1]?.replaceAll(mountPoint, '');
+        if (reason !== undefined) damage.abort(new Error(reason));
+      },
+    });
+  } finally {
+    pid = undefined;
+    clearInterval(timer);
+  }
+}

@@ -1,0 +1,75 @@
+/**
+ * The steps of a restore, on a primary whose application is stopped. Their order is what makes it
+ * safe: wherever they end, the data is unchanged, or completely restored, or has the note.
+ */
+import type { SkipPattern } from '../config/model.ts';
+import type { RestoreOrder, RestoreStatus } from '../contract/backup-restore.ts';
+import { HoldfastError, messageOf } from '../errors.ts';
+import type { FileStep } from './restore-files.ts';
+import type { RestoreNote } from './restore-note.ts';
+
+/** A backup that has been found in the repository. */
+export interface RestoreSource {
+  /** Those of the mirror's directories that it contains. */
+  readonly dirs: readonly string[];
+  /** Writes its files into these directories. */
+  write(): Promise<void>;
+}
+
+export interface RestoreRepository {
+  open(backup: string): Promise<RestoreSource>;
+  /** Backs up the directories as they are, and returns the id once the backup has been read back. */
+  savePresent(): Promise<string>;
+}
+
+export interface RestorePorts {
+  readonly module: string;
+  readonly dirs: readonly string[];
+  readonly skip: readonly SkipPattern[];
+  readonly repository: RestoreRepository;
+  readonly files: (step: FileStep) => Promise<void>;
+  readonly report: (news: Partial<Pick<RestoreStatus, 'phase' | 'saved'>>) => void;
+}
+
+/** Carries out an order. `unfinished` is the note of an attempt that has not been completed. */
+export async function restore(
+  ports: RestorePorts,
+  order: RestoreOrder,
+  unfinished: RestoreNote | null,
+): Promise<void> {
+  const { module, dirs, skip, repository, files, report } = ports;
+  const { id, backup } = order;
+  const source = await repository.open(backup);
+  const touched = dirs.filter((dir) => unfinished?.dirs.includes(dir));
+  const needed = source.dirs.length === 0 ? dirs : touched;
+  const lacking = needed.filter((dir) => !source.dirs.includes(dir)).join(', ');
+  if (lacking !== '') throw new HoldfastError('HF-BACKUP-405', { module, backup, dirs: lacking });
+  await files({ step: 'checkNoWriter', dirs });
+
+  // Half-restored data is not worth saving, and must not take the place of what was saved before.
+  const saved = unfinished === null ? await savePresent(ports, order) : unfinished.saved;
+  report({ phase: 'removing', saved });
+  if (unfinished !== null) {
+    // That attempt may have filled the disk, so that a new note would not fit.
+    await files({ step: 'syncNote', dirs });
+    await files({ step: 'clear', dirs: touched, skip });
+  }
+  const note: RestoreNote = { version: 1, id, backup, saved, dirs: source.dirs, isComplete: false };
+  await files({ step: 'writeNote', dirs, note });
+  await files({ step: 'clear', dirs: source.dirs, skip });
+  report({ phase: 'writing' });
+  await source.write();
+  report({ phase: 'syncing' });
+  await files({ step: 'flush', dirs: source.dirs, skip });
+  await files({ step: 'writeNote', dirs, note: { ...note, isComplete: true } });
+  await files({ step: 'removeNote', dirs });
+}
+
+async function savePresent(ports: RestorePorts, { save }: RestoreOrder): Promise<string | null> {
+  if (!save) return null;
+  ports.report({ phase: 'saving' });
+  return ports.repository.savePresent().catch((cause: unknown) => {
+    const values = { module: ports.module, reason: messageOf(cause) };
+    throw new HoldfastError('HF-BACKUP-407', values, null, cause);
+  });
+}
