@@ -1,6 +1,7 @@
 /** What the commands for backups share. */
 import { bytesText } from '../config/values.ts';
 import type { BackupProgress, BackupWork } from '../contract/backup.ts';
+import { backupProgressText } from '../messages/backup-facts.ts';
 import type { Io } from './io.ts';
 
 /** Returns the configuration in force and the repository with its secrets. It needs root. */
@@ -10,11 +11,8 @@ export async function localBackups(io: Io, module: string) {
   return openLocally(io.paths, (await io.connect().status()).node, module);
 }
 
-export function progressText({ step, doneBytes, totalBytes }: BackupProgress): string {
-  if (!totalBytes) return doneBytes > 0 ? `${step}: ${bytesText(doneBytes)}` : step;
-  const percent = Math.floor((100 * Math.min(doneBytes, totalBytes)) / totalBytes);
-  return `${step}: ${bytesText(doneBytes)} of ${bytesText(totalBytes)} (${percent} %)`;
-}
+export const progressText = (progress: BackupProgress): string =>
+  backupProgressText(progress, bytesText);
 
 /** Shows the progress of the agents' work on stderr until `result` settles. */
 export async function withProgress<T>(
