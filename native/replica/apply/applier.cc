@@ -16,6 +16,7 @@
 #include "replica/apply/changes.h"
 #include "replica/apply/reserve.h"
 #include "replica/apply/undo.h"
+#include "replica/view/views.h"
 #include "replica/wire/upheld.h"
 
 namespace holdfast::replica {
@@ -26,6 +27,8 @@ namespace {
 // space.
 constexpr std::chrono::microseconds short_pause{500}, long_pause{50'000};
 constexpr uint64_t left_out_bytes_per_us = 32;
+// How long a full disk waits for the space of views.
+constexpr std::chrono::seconds views_limit{20};
 
 struct Item {
   Batch batch;
@@ -47,6 +50,9 @@ struct Applier::Impl {
   int run_record(const Record& record);
   int change(const Record& record);
   bool make_room();
+  bool has_views() const { return options.views != nullptr && options.views->any(); }
+  void pin_views();
+  int save_for_views(const Record& record);
   int save_undo(std::span<const uint8_t> records);
   int write_undo(std::span<const uint8_t> records);
   int end_resync(const JournalPoint& end);
@@ -109,6 +115,7 @@ int Applier::begin_resync(const JournalPoint& from) {
   // This is safe because the thread is idle, and takes the mutex before it does anything.
   const std::lock_guard lock(in.mutex);
   if (in.busy || !in.queue.empty() || in.failed || in.stopping) return EBUSY;
+  if (in.has_views()) in.options.views->end(ViewEnd::resync);
   if (const int error = in.changes.begin(ApplyMode::resync); error != 0) return error;
   in.applied = in.settled = from;
   in.at_lsn = from.tail.lsn;
@@ -139,6 +146,31 @@ bool Applier::Impl::push(Item item) {
 
 void Applier::stop_comparing() {
   impl_->skips_checks = true;
+}
+
+void Applier::pin_views() {
+  const std::lock_guard lock(impl_->mutex);
+  impl_->pin_views();
+}
+
+/** Pins views between two batches. The caller holds the mutex. */
+void Applier::Impl::pin_views() {
+  if (has_views() && !busy && !failed && changes.mode() == ApplyMode::normal)
+    options.views->pin(applied.tail.lsn);
+}
+
+/** Pins the views whose moment lies before this record, and lets all save what it will change. */
+int Applier::Impl::save_for_views(const Record& record) {
+  if (!has_views() || changes.mode() != ApplyMode::normal) return 0;
+  if (const Lsn last = record.head.lsn - 1; options.views->is_due(last)) {
+    if (const int error = changes.flush_times(); error != 0) return error;
+    options.views->pin(last);
+  }
+  // A takeover would not spend this time.
+  busy_time.stop();
+  options.views->before(record);
+  busy_time.start();
+  return 0;
 }
 
 uint64_t Applier::queued() const {
@@ -223,6 +255,7 @@ void Applier::Impl::loop() {
       if (error == 0 && !changes.waits()) settled = applied;
       if (failed) queue.clear();
       count();
+      pin_views();
     }
     if (error == 0) {
       const Lsn lsn = applied.tail.lsn;
@@ -302,6 +335,8 @@ int Applier::Impl::end_resync(const JournalPoint& end) {
  * nothing.
  */
 bool Applier::Impl::make_room() {
+  // Freed blocks can be used again only after the file system has committed that they are free.
+  if (has_views() && options.views->free(ViewEnd::space, views_limit)) return tree.sync_all() == 0;
   if (release_reserve(tree)) return true;
   if (changes.mode() != ApplyMode::resync || !options.make_room) return false;
   bool any = false;
@@ -399,6 +434,7 @@ int Applier::Impl::run_record(const Record& record) {
 }
 
 int Applier::Impl::change(const Record& record) {
+  if (const int error = save_for_views(record); error != 0) return error;
   int error = changes.apply(record);
   while (lacks_room(error) && make_room()) error = changes.apply_again(record);
   if (!lacks_room(error) || changes.mode() != ApplyMode::resync || !no_way_back) return error;

@@ -25,15 +25,16 @@
  * In a resync (ApplyMode::resync), the undo log is written before each batch, up to the record
  * `synced`, which is the last one of its batch.
  *
- * If a change does not fit on the disk, the applier releases the reserve (reserve.h). If that is
- * not enough, it fails, except in a resync: there it gives up the undo log and removes the files
- * that only the log needed. Changes that still do not fit are left out and reported until there is
- * space.
+ * If a change does not fit on the disk, the applier ends all views, and then releases the reserve
+ * (reserve.h). If that is not enough, it fails, except in a resync: there it gives up the undo log
+ * and removes the files that only the log needed. Changes that still do not fit are left out and
+ * reported until there is space.
  */
 namespace holdfast::replica {
 
 struct Faults;
 class Undo;
+class Views;
 
 /** Complete, validated records (parse_record, follows), in order and without gaps. */
 struct Batch {
@@ -46,6 +47,7 @@ struct ApplierOptions {
   uint64_t max_queued = 32u << 20;  // bytes of records; `submit` waits while more are queued
   const Faults* faults = nullptr;   // tests only
   Undo* undo = nullptr;             // undo log of a resync; null = none is written
+  Views* views = nullptr;           // null = there are none
   bool keep_orphans = false;        // the copy is not whole (Changes::keep_orphans)
   /**
    * Ends a resync (Changes::end_resync) and durably keeps those files of the orphanage that must
@@ -140,6 +142,9 @@ class Applier {
    * still compared, because they decide what the source sends. Any thread may call this.
    */
   void stop_comparing();
+
+  /** Call this after adding a view, because an idle applier would not pin it. Any thread may. */
+  void pin_views();
 
   /** Returns the number of bytes queued. */
   uint64_t queued() const;

@@ -164,12 +164,12 @@ int Changes::file(FileId id, FileRef& out) {
 }
 
 /**
- * In a resync: returns true for a file that was removed earlier and exists only because it is still
- * open here. It counts as missing, so the source sends it again.
+ * Returns true for a file that was removed earlier and exists only
+ * because it is still open here, perhaps for a view. It counts as missing.
  */
 bool Changes::removed(FileId id, const OpenFile& file) {
   struct stat now;
-  if (mode_ != ApplyMode::resync || fstat(file.fd.get(), &now) != 0 || now.st_nlink != 0) {
+  if (fstat(file.fd.get(), &now) != 0 || now.st_nlink != 0) {
     return false;
   }
   tree_.drop(id);
@@ -178,7 +178,7 @@ bool Changes::removed(FileId id, const OpenFile& file) {
 
 int Changes::find(FileId id, FileRef& out) {
   Result<FileRef> opened = tree_.open(id);
-  if (opened.ok() && !removed(id, *opened.value)) {
+  if (opened.ok() && (mode_ != ApplyMode::resync || !removed(id, *opened.value))) {
     out = std::move(opened.value);
     return 0;
   }

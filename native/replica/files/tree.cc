@@ -12,6 +12,8 @@
 #include <unordered_map>
 #include <utility>
 
+#include "replica/files/open_handle.h"
+
 namespace holdfast::replica {
 namespace {
 
@@ -35,25 +37,6 @@ int handle_of(int directory, const char* name, int flags, Handle& out) {
   out.size = kernel.get()->handle_bytes;
   std::memcpy(out.bytes, kernel.get()->f_handle, out.size);
   return 0;
-}
-
-/**
- * open_by_handle_at may return ENOMEM for a file that is gone, while its inode number is being
- * given to a new file. (The kernel's iget_locked returns null for an inode with I_CREATING, and
- * ext4 takes that for a lack of memory.) Soon afterwards it returns ESTALE. So ENOMEM is believed
- * only if it lasts for most of a second.
- */
-int open_handle(int root, const Handle& handle, int flags) {
-  KernelHandle kernel;
-  kernel.get()->handle_type = handle.type;
-  kernel.get()->handle_bytes = handle.size;
-  std::memcpy(kernel.get()->f_handle, handle.bytes, handle.size);
-  int fd = open_by_handle_at(root, kernel.get(), flags | O_CLOEXEC);
-  for (useconds_t wait = 50; fd < 0 && errno == ENOMEM && wait <= longest_wait_us; wait *= 2) {
-    usleep(wait);
-    fd = open_by_handle_at(root, kernel.get(), flags | O_CLOEXEC);
-  }
-  return fd;
 }
 
 bool only_reading(int error) {
@@ -90,6 +73,25 @@ struct Shard {
 };
 
 }  // namespace
+
+/**
+ * open_by_handle_at may return ENOMEM for a file that is gone, while its inode number is being
+ * given to a new file. (The kernel's iget_locked returns null for an inode with I_CREATING, and
+ * ext4 takes that for a lack of memory.) Soon afterwards it returns ESTALE. So ENOMEM is believed
+ * only if it lasts for most of a second.
+ */
+int open_handle(int root, const Handle& handle, int flags) {
+  KernelHandle kernel;
+  kernel.get()->handle_type = handle.type;
+  kernel.get()->handle_bytes = handle.size;
+  std::memcpy(kernel.get()->f_handle, handle.bytes, handle.size);
+  int fd = open_by_handle_at(root, kernel.get(), flags | O_CLOEXEC);
+  for (useconds_t wait = 50; fd < 0 && errno == ENOMEM && wait <= longest_wait_us; wait *= 2) {
+    usleep(wait);
+    fd = open_by_handle_at(root, kernel.get(), flags | O_CLOEXEC);
+  }
+  return fd;
+}
 
 struct Tree::Impl {
   Ids& ids;

@@ -24,8 +24,6 @@ constexpr std::chrono::milliseconds gather_time{5};
 constexpr size_t gather_bytes = 256 * 1024;
 // The receiver has one buffer and will soon need another, so the applier may not have those two.
 constexpr unsigned most_lent = Feed::buffers - 2;
-// How often Pause::look is called.
-constexpr std::chrono::milliseconds look_each{20};
 
 }  // namespace
 
@@ -85,8 +83,7 @@ void Feed::add(Buffer* buffer, size_t offset, size_t size, const JournalPoint& a
     end_ = end;
     added_ = end.cursor;
     gathered_ += size;
-    if (pause_.ended && end.cursor - pause_at_ > pause_.backlog) end_pause(PauseState::journal);
-    wake = pause_state_ != PauseState::held && (!gathering_ || gathered_ >= gather_bytes);
+    wake = !gathering_ || gathered_ >= gather_bytes;
     if (queue_.size() < max_chunks) {
       const std::lock_guard pool_lock(pool_->mutex);
       buffer->users++;
@@ -100,7 +97,6 @@ void Feed::urge() {
   {
     const std::lock_guard lock(mutex_);
     urged_ = true;
-    end_pause(PauseState::journal);
   }
   wake_.notify_one();
 }
@@ -110,7 +106,6 @@ void Feed::ask_checkpoint() {
     const std::lock_guard lock(mutex_);
     // An earlier request is served first, or constant writing could postpone it for ever.
     if (asked_ <= freed_) asked_ = end_.cursor;
-    end_pause(PauseState::takeover);
   }
   wake_.notify_one();
 }
@@ -129,7 +124,6 @@ void Feed::fail(int error, const char* call) {
     const std::lock_guard lock(mutex_);
     failed_call_.store(error_ == 0 ? call : failed_call(), std::memory_order_relaxed);
     error_.compare_exchange_strong(none, error);
-    end_pause(PauseState::failure);
   }
   wake_.notify_one();
   if (none == 0 && hooks_.moved) hooks_.moved();
@@ -139,7 +133,6 @@ void Feed::rest() {
   {
     const std::lock_guard lock(mutex_);
     rest_wanted_ = true;
-    end_pause(PauseState::resync);
   }
   wake_.notify_one();
 }
@@ -168,52 +161,10 @@ void Feed::restart(const JournalPoint& at) {
   wake_.notify_one();
 }
 
-bool Feed::pause(Pause pause) {
-  const std::lock_guard lock(mutex_);
-  if (pause_.ended) return false;
-  pause_ = std::move(pause);
-  // The other half takes what arrives while the applier catches up.
-  pause_.backlog = std::min(pause_.backlog, journal_.size() / 2);
-  pause_at_ = end_.cursor;
-  pause_state_ = PauseState::asked;
-  if (rest_wanted_) end_pause(PauseState::resync);
-  if (error_ != 0) end_pause(PauseState::failure);
-  wake_.notify_one();
-  return true;
-}
-
-void Feed::resume(PauseState reason) {
-  const std::lock_guard lock(mutex_);
-  end_pause(reason);
-}
-
-/** The caller holds the mutex. */
-void Feed::end_pause(PauseState reason) {
-  if (!pause_.ended || (pause_outlasts != nullptr && pause_outlasts(reason))) return;
-  pause_state_ = reason;
-  std::exchange(pause_, {}).ended();
-  wake_.notify_one();
-}
-
-/** Takes one step of a pause. It begins with a checkpoint, which a takeover then need not make. */
-void Feed::hold_back(std::unique_lock<std::mutex>& lock) {
-  if (const PauseState now = pause_.look(); now != PauseState::held) end_pause(now);
-  if (pause_state_ == PauseState::held) {
-    wake_.wait_for(lock, look_each);
-  } else if (pause_state_ == PauseState::asked) {
-    lock.unlock();
-    const bool there = target_.drain() && checkpoint();
-    lock.lock();
-    if (!there) end_pause(PauseState::failure);
-    if (at_pause()) pause_state_ = PauseState::held;
-  }
-}
-
 Result<JournalPoint> Feed::finish() {
   {
     const std::lock_guard lock(mutex_);
     finishing_ = true;
-    end_pause(PauseState::takeover);
   }
   wake_.notify_one();
   if (thread_.joinable()) thread_.join();
@@ -227,7 +178,6 @@ void Feed::stop() {
   {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
-    end_pause(PauseState::takeover);
   }
   wake_.notify_one();
   if (thread_.joinable()) thread_.join();
@@ -247,8 +197,6 @@ void Feed::run() {
       const bool taken = target_.end_replay();
       lock.lock();
       if (!taken) break;
-    } else if (at_pause()) {
-      hold_back(lock);
     } else if (position_.cursor < end_.cursor) {
       if (from_memory(lock)) continue;
       uint64_t limit = queue_.empty() ? end_.cursor : queue_.front().at.cursor;
@@ -306,7 +254,7 @@ bool Feed::wait_for_work(std::unique_lock<std::mutex>& lock) {
 
 void Feed::wait_for_records(std::unique_lock<std::mutex>& lock) {
   const auto ready = [this] {
-    return stopping_ || finishing_ || rest_wanted_ || error_ != 0 || at_pause() ||
+    return stopping_ || finishing_ || rest_wanted_ || error_ != 0 ||
            position_.cursor < end_.cursor || due();
   };
   const auto ready_or_urgent = [&] { return ready() || is_urgent(); };

@@ -11,7 +11,6 @@
 #include "replica/apply/applier.h"
 #include "replica/receive/takeover_time.h"
 #include "replica/state/journal.h"
-#include "replica/wire/pause.h"
 
 /**
  * Passes the records that are durable in the journal to the applier, in order: from memory while
@@ -108,15 +107,6 @@ class Feed {
   /** Ends the pause and continues at `at`. Everything that was added before is forgotten. */
   void restart(const JournalPoint& at);
 
-  /**
-   * Has everything applied that is durable now, and holds later records back. `urge`, `rest`,
-   * `fail`, `finish` and `stop` all end that. Returns false if there is a pause already.
-   */
-  bool pause(Pause pause);
-  /** Ends what `pause` has begun, if anything. */
-  void resume(PauseState reason);
-  PauseState pause_state() const { return pause_state_; }
-
   /** The cursor before which nothing in the journal is needed any more. */
   uint64_t freed() const { return freed_.load(std::memory_order_acquire); }
   /** The LSN of the last record before that cursor. */
@@ -155,9 +145,6 @@ class Feed {
   void run();
   bool wait_for_work(std::unique_lock<std::mutex>& lock);
   void stand_still(std::unique_lock<std::mutex>& lock);
-  bool at_pause() const { return pause_.ended && position_.cursor >= pause_at_; }
-  void hold_back(std::unique_lock<std::mutex>& lock);
-  void end_pause(PauseState reason);
   void wait_for_records(std::unique_lock<std::mutex>& lock);
   bool from_memory(std::unique_lock<std::mutex>& lock);
   bool lend(Buffer* buffer);
@@ -186,10 +173,7 @@ class Feed {
   bool rest_wanted_ = false;
   bool gathering_ = false;  // the thread is waiting for more records to apply together
   size_t gathered_ = 0;     // bytes added since the thread last took some
-  Pause pause_;             // empty unless a pause is asked for or held
-  uint64_t pause_at_ = 0;   // the journal's end when it was asked for
 
-  std::atomic<PauseState> pause_state_{PauseState::none};
   std::atomic<bool> stopping_{false};
   std::atomic<bool> urged_{false};
   std::atomic<bool> resting_{false};

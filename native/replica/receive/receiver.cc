@@ -241,7 +241,6 @@ Result<Tail> Receiver::end() {
   if (!started_) return Outcome::failure(EINVAL, "start");
   // The journal may hold minutes of work for `verify`, and a takeover must not wait for that.
   target_.stop_comparing();
-  feed_.resume(PauseState::takeover);
   orderly_ = true;
   stopping_ = true;
   ring_bell(end_);
@@ -272,14 +271,6 @@ Result<Tail> Receiver::stop() {
 void Receiver::cut(int64_t ms) {
   cut_until_ns_ = boot_ns() + ms * ns_per_ms;
   wake();
-}
-
-bool Receiver::pause(Pause pause) {
-  if (!feed_.pause(std::move(pause))) return false;
-  // In this order, a resync that begins right now is either seen here or ends the pause itself.
-  if (state_ != DiskState::in_sync) feed_.resume(PauseState::resync);
-  if (failed_) feed_.resume(PauseState::failure);
-  return true;
 }
 
 void Receiver::applied(Lsn lsn) {

@@ -54,6 +54,7 @@ struct ReceiverOptions {
   int64_t group_ms = 5;             // records that no barrier asks for are written after this time
   FeedOptions feed;
   WatermarkFile* watermarks = nullptr;  // null = none are kept
+  Views* views = nullptr;               // null = there are none
 };
 
 /** What `status` shows. */
@@ -107,9 +108,8 @@ class Receiver {
   /** Drops the connection and accepts none for `ms`. */
   void cut(int64_t ms);
   void ask_checkpoint() { feed_.ask_checkpoint(); }
-  /** See Feed::pause. It ends at once if this copy is not in sync. */
-  bool pause(Pause pause);
-  PauseState pause_state() const { return feed_.pause_state(); }
+  /** Returns true if the files and the journal together are a state that the primary has had. */
+  bool is_in_sync() const { return !unfit_ && state_ == DiskState::in_sync && !failed_; }
   /**
    * Returns true if nothing is accepted any more because there was no room for a change. It is
    * worth trying again later.
@@ -247,7 +247,6 @@ class Receiver {
   std::vector<EpochStart> history_;  // epochs of that primary; empty = it sent none
   bool begun_ = false;               // it has sent records, or this side has sent `ready`
   bool catching_up_ = false;         // this copy is outdated until `synced` arrives
-  bool unfit_ = false;               // only a resync is accepted
   bool marks_lost_ = false;          // until a resync has ended; guarded by super_mutex_
   bool changed_ = false;             // the same
   Stage stage_ = Stage::none;
@@ -264,6 +263,7 @@ class Receiver {
   std::atomic<bool> ended_{false};  // `synced` of this run is in the journal: no way back
 
   std::atomic<bool> connected_{false}, failed_{false}, replaying_{false};
+  std::atomic<bool> unfit_{false};  // only a resync is accepted
   std::atomic<int> error_{0};
   std::atomic<uint64_t> turned_away_{0};  // the last refusal, see told(); 0 while connected
   std::atomic<uint32_t> peer_node_{0};

@@ -184,7 +184,6 @@ bool Receiver::begin_catching_up() {
     if (super_.save(next) != 0) return false;
     note(next);
   }
-  feed_.resume(PauseState::resync);
   follow_primary();
   catching_up_ = true;
   told_applied_ = 0;

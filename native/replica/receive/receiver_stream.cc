@@ -11,6 +11,7 @@
 #include "common/clock.h"
 #include "replica/receive/receiver.h"
 #include "replica/state/watermark_file.h"
+#include "replica/view/views.h"
 #include "replica/wire/upheld.h"
 
 /** The receiving thread: socket, checks, journal, acknowledgements. */
@@ -340,6 +341,7 @@ void Receiver::acknowledge(Lsn durable) {
 
 /** Reports the backlog if it has changed enough to matter, or in any case with `always`. */
 void Receiver::tell_backlog(bool always) {
+  if (options_.views != nullptr) options_.views->set_slowed(feed_.backlog() > journal_.size() / 2);
   // A primary that refuses this copy closes the connection, and a failed write would hide why.
   if (channel_ == nullptr || !begun_ || (hello_.flags & hello_backlog) == 0) return;
   const bool is_news = feed_.checkpointed() != told_backlog_.checkpointed ||
@@ -360,6 +362,12 @@ void Receiver::tick(int64_t now) {
   for (uint32_t volume = 0; volume < options_.volumes.size(); volume++) {
     struct statvfs space;
     if (fstatvfs(options_.volumes[volume], &space) != 0) continue;
+    if (options_.views != nullptr) {
+      // Views give their space back when it is needed, so the primary may count on it.
+      const Views::Usage held = options_.views->usage(uint8_t(volume));
+      space.f_bavail = std::min(space.f_bavail + held.bytes / space.f_frsize, space.f_blocks);
+      space.f_favail = std::min(space.f_favail + held.files, space.f_files);
+    }
     // Counted in units of f_frsize, as in statvfs. The free space is what ordinary users may use.
     channel_->post(Frame::space,
                    SpaceBody{space.f_blocks, space.f_bavail, space.f_files, space.f_favail,
@@ -429,6 +437,8 @@ void Receiver::leave(Leave reason, int error) {
 void Receiver::fail(Leave reason, int error, const char* call) {
   failed_ = true;
   error_ = error;
+  if (options_.views != nullptr)
+    options_.views->end(lacks_room(error) ? ViewEnd::space : ViewEnd::failure);
   // During a resync the copy is not lost: the undo log leads back, or the end of the resync is in
   // the journal.
   const bool in_resync = state_ == DiskState::inconsistent;

@@ -2,22 +2,22 @@
 #include <string_view>
 
 #include "replica/wire/faults.h"
-#include "replica/wire/pause.h"
+#include "replica/wire/view_faults.h"
 
 /**
  * Linked into holdfast-replica-faulty only. HOLDFAST_FAULTS lists members of Faults, separated by
- * commas. Or it is `pause_outlasts_` and the name of a PauseState.
+ * commas. Those of ViewFaults have the prefix `view_`.
  */
 namespace holdfast::replica {
 
 namespace {
 
-constexpr std::string_view outlasts = "pause_outlasts_";
+struct All : Faults, ViewFaults {};
 
-Faults read_environment() {
+All read_environment() {
   const struct {
     std::string_view name;
-    bool Faults::*fault;
+    bool All::*fault;
   } known[] = {{"ack_without_peer", &Faults::ack_without_peer},
                {"ack_before_durable", &Faults::ack_before_durable},
                {"skip_journal_check", &Faults::skip_journal_check},
@@ -40,16 +40,20 @@ Faults read_environment() {
                {"allocate_unsynced", &Faults::allocate_unsynced},
                {"journal_skips_record", &Faults::journal_skips_record},
                {"checkpoint_ahead", &Faults::checkpoint_ahead},
+               {"view_skips_overwrite", &ViewFaults::skips_overwrite},
+               {"view_skips_truncation", &ViewFaults::skips_truncation},
+               {"view_skips_rename", &ViewFaults::skips_rename},
+               {"view_outlasts_resync", &ViewFaults::outlasts_resync},
                {"unchecked", &Faults::unchecked},
                {"undo_skipped", &Faults::undo_skipped}};
-  Faults faults;
+  All faults;
   const char* text = getenv("HOLDFAST_FAULTS");
   std::string_view left = text == nullptr ? "" : text;
   while (!left.empty()) {
     const size_t comma = left.find(',');
     const std::string_view name = left.substr(0, comma);
     left.remove_prefix(comma == std::string_view::npos ? left.size() : comma + 1);
-    bool found = name.starts_with(outlasts);
+    bool found = false;
     for (const auto& one : known) {
       if (one.name != name) continue;
       faults.*one.fault = true;
@@ -63,10 +67,8 @@ Faults read_environment() {
 
 }  // namespace
 
-bool pause_outlasts(PauseState reason) {
-  const char* text = getenv("HOLDFAST_FAULTS");
-  const std::string_view name = text == nullptr ? "" : text;
-  return name.starts_with(outlasts) && name.substr(outlasts.size()) == name_of(reason);
+ViewFaults view_faults_of_environment() {
+  return read_environment();
 }
 
 const Faults* faults_of_environment() {

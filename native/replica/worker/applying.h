@@ -27,6 +27,7 @@ struct ApplyingOptions {
   TargetFiles* files = nullptr;        // undo log and quarantine
   bool keep_orphans = false;           // the copy is not whole (changes.h)
   const Faults* faults = planted_faults();
+  Views* views = nullptr;
 };
 
 class Applying final : public ApplyTarget, public ApplierSink {
@@ -39,6 +40,7 @@ class Applying final : public ApplyTarget, public ApplierSink {
   /** Starts with a replay from the checkpoint. Returns 0 or errno. */
   int start(const JournalPoint& checkpoint) { return applier_.start(checkpoint, mode_); }
   void stop() { applier_.stop(); }
+  void pin_views() { applier_.pin_views(); }
   ApplierCounters counters() const { return applier_.counters(); }
 
   bool submit(Batch batch) override { return applier_.submit(std::move(batch)); }
@@ -69,6 +71,7 @@ class Applying final : public ApplyTarget, public ApplierSink {
   static ApplierOptions applier_options(const ApplyingOptions& options) {
     ApplierOptions out;
     out.faults = options.faults;
+    out.views = options.views;
     out.keep_orphans = options.keep_orphans;
     if (TargetFiles* files = options.files; files != nullptr) {
       out.undo = &files->undo();

@@ -166,6 +166,14 @@ void Control::answer(uint64_t client, std::string line) {
   wake();
 }
 
+Fd Control::hand_over(uint64_t id) {
+  Client& client = clients_[id];
+  epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, client.fd.get(), nullptr);
+  Fd socket = std::exchange(client, {}).fd;
+  client.ended = true;  // so `settle` removes it
+  return socket;
+}
+
 void Control::event(std::string_view name, std::span<const Field> fields) {
   Line line("event " + std::string(name));
   for (const Field& field : fields) {

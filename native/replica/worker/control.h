@@ -93,6 +93,8 @@ class Control final : public Events {
 
   /** Answers that client's request; `line` has no newline. Does nothing if the client is gone. */
   void answer(uint64_t client, std::string line);
+  /** Gives up a client's socket instead of answering. Only for ControlHandler::request. */
+  Fd hand_over(uint64_t client);
 
   using Events::event;
   void event(std::string_view name, std::span<const Field> fields) override;

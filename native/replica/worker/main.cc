@@ -11,6 +11,7 @@
 #include "replica/worker/holder.h"
 #include "replica/worker/holders.h"
 #include "replica/worker/sandbox.h"
+#include "replica/worker/viewing.h"
 #include "replica/worker/worker.h"
 
 /**
@@ -37,6 +38,10 @@
  *
  * Prints a line `holder pid= name= how= dir= path=` for each process that reaches one of the
  * directories without going through the engine (holders.h), encoded as on the control socket.
+ *
+ * holdfast-replica --view LINE PROGRAM ARGUMENT...
+ *
+ * Runs a program that sees a secondary's directories as they are at this moment (viewing.h).
  *
  * holdfast-replica --sandbox LINE PROGRAM ARGUMENT...
  *
@@ -130,6 +135,8 @@ int main(int count, char** arguments) {
   if (count > 1 && strcmp(arguments[1], "--look") == 0) return look(count, arguments);
   if (count > 1 && strcmp(arguments[1], "--holders") == 0) return print_holders(count, arguments);
   if (count > 1 && strcmp(arguments[1], "--guard") == 0) return guard(count, arguments);
+  if (count > 3 && strcmp(arguments[1], "--view") == 0)
+    return run_in_view(arguments[2], arguments + 3);
   if (count > 3 && strcmp(arguments[1], "--sandbox") == 0)
     return run_sandbox(arguments[2], arguments + 3);
   Options options;

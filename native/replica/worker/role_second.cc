@@ -6,17 +6,20 @@
 #include <mutex>
 #include <thread>
 
+#include "common/clock.h"
 #include "replica/apply/reserve.h"
 #include "replica/apply/target.h"
 #include "replica/files/scan.h"
 #include "replica/receive/receiver.h"
 #include "replica/state/watermark_file.h"
+#include "replica/view/view.h"
+#include "replica/view/views.h"
 #include "replica/worker/applying.h"
 #include "replica/worker/copy_mark.h"
 #include "replica/worker/link_status.h"
 #include "replica/worker/mirror.h"
-#include "replica/worker/pausing.h"
 #include "replica/worker/returning.h"
+#include "replica/worker/viewing.h"
 #include "replica/worker/volumes.h"
 
 /** role=second: the directories are read-only and get the primary's changes. */
@@ -27,6 +30,8 @@ namespace {
 constexpr size_t max_open_files = 4096;
 // A copy that had no room is opened again after the first pause, which then doubles each time.
 constexpr std::chrono::seconds look_each{1}, first_pause{2}, longest_pause{60};
+// How long a stop, and a replay, wait for views to close their files.
+constexpr std::chrono::milliseconds stop_limit{200}, replay_limit{20'000};
 
 bool lacks_room(const Failure& failure) {
   return failure.code == "ENOSPC" || failure.code == "EDQUOT";
@@ -42,6 +47,7 @@ class SecondRole final : public Role {
         returning_(context_, line_, volumes_, tree_, ids_),
         listen_(line.addresses.listen) {}
   ~SecondRole() override {
+    views_->end(ViewEnd::stop);
     stop_looking();
     (void)stop_receiving();
   }
@@ -59,11 +65,7 @@ class SecondRole final : public Role {
     if (receiver_ && !beginning_) receiver_->cut(ms);
     return {};
   }
-  Failure pause(Pause pause) {
-    const std::lock_guard lock(mutex_);
-    if (beginning_ || !receiving_) return Failure::of(EBUSY, "the copy is being opened again");
-    return receiver_->pause(std::move(pause)) ? Failure{} : Failure::of(EBUSY, "it pauses already");
-  }
+  Failure view(const Request& request, Fd& client);
 
  private:
   Failure discard();
@@ -96,6 +98,7 @@ class SecondRole final : public Role {
   bool marks_lost_ = false;
   bool foreign_ = false;  // content without a history
   bool changed_ = false;  // others changed files while no engine ran; its marks say which
+  const std::shared_ptr<Views> views_ = std::make_shared<Views>();
   std::unique_ptr<TargetFiles> files_;
   std::unique_ptr<Applying> applying_;
   std::unique_ptr<Receiver> receiver_;
@@ -271,6 +274,7 @@ Failure SecondRole::start_receiving() {
   ApplyingOptions how;
   how.mode = inconsistent ? ApplyMode::resync : ApplyMode::replay;
   how.files = files_.get();
+  how.views = views_.get();
   how.keep_orphans = unfit;
   applying_ = std::make_unique<Applying>(tree_, ids_, hooks(), std::move(how));
   files_->on_stop([this] { applying_->stop(); });
@@ -294,6 +298,7 @@ Failure SecondRole::start_receiving() {
   options.changed = changed_;
   options.folder = line_.state;
   options.resync = files_.get();
+  options.views = views_.get();
   options.watermarks = &*watermarks_;
   const JournalPoint from = fresh_ ? JournalPoint{0, fresh_tail_} : super_.state().checkpoint;
   if (const int error = applying_->start(from); error != 0)
@@ -366,6 +371,28 @@ Failure SecondRole::readdress(const Addresses& addresses) {
   return {};
 }
 
+Failure SecondRole::view(const Request& request, Fd& client) {
+  ViewOptions options;
+  if (Failure wrong = parse_view(request, options); wrong.failed()) return wrong;
+  const std::lock_guard lock(mutex_);
+  if (beginning_ || !receiving_ || !receiver_->is_in_sync())
+    return Failure::of("STATE", "the copy is not in sync");
+  const ReceiverStatus now = receiver_->status();
+  options.lsn = std::max(now.received, now.durable);
+  const auto view = std::make_shared<View>(tree_, own_ids_, options);
+  if (!views_->add(view)) return Failure::of("BUSY", "too many views are open");
+  // In this order, a resync that begins right now is either seen here or ends the view itself.
+  if (!receiver_->is_in_sync()) view->end(ViewEnd::resync);
+  applying_->pin_views();
+  Line ok("ok");
+  ok.add("time_ms", uint64_t(wall_ns() / ns_per_ms)).add("epoch", now.epoch);
+  ok.add("peer", now.connected ? "connected" : "lost");
+  for (const std::string& dir : line_.dirs) ok.add("dir", dir);
+  for (const std::string& context : line_.contexts) ok.add("context", context);
+  serve_view(views_, view, std::move(client), std::move(ok));
+  return {};
+}
+
 Failure SecondRole::stop_receiving() {
   Failure failure;
   if (receiving_.exchange(false)) {
@@ -419,6 +446,7 @@ bool SecondRole::compare(const ForeignChanges& changes) {
 
 /** Does what `open` does, for directories that are mounted already. Returns true if it succeeds. */
 bool SecondRole::begin_again(const ForeignChanges* changes) {
+  views_->free(ViewEnd::resync, replay_limit);
   (void)stop_receiving();
   receiver_.reset();
   applying_.reset();
@@ -449,6 +477,7 @@ void SecondRole::stop_looking() {
 }
 
 Failure SecondRole::close(Leaving how) {
+  views_->end(how == Leaving::to_next_role ? ViewEnd::takeover : ViewEnd::stop);
   stop_looking();
   reserve_.stop();
   Failure failure = stop_receiving();
@@ -461,6 +490,8 @@ Failure SecondRole::close(Leaving how) {
   if (const int error = tree_.protection().restore(tree_, ids_); error != 0) {
     context_.events.warning("append-only and immutable files have not got these flags back", error);
   }
+  // The disk may be unmounted next.
+  if (how != Leaving::to_next_role) views_->free(ViewEnd::stop, stop_limit);
   const Failure left = returning_.leave(how);
   return failure.failed() ? failure : left;
 }
@@ -468,6 +499,8 @@ Failure SecondRole::close(Leaving how) {
 void SecondRole::status(Line& line) const {
   line.add("role", "second").add("files", ids_.count());
   returning_.status(line);
+  const Views::Usage views = views_->usage();
+  line.add("views", views.lasting).add("view_bytes", views.bytes).add("view_memory", views.memory);
   const std::lock_guard lock(mutex_);
   if (!beginning_ && !waiting_) return show(line);
   // It is beginning again, which may take as long as applying its journal, or waits to do so.
@@ -491,7 +524,7 @@ void SecondRole::show(Line& line) const {
   }
   line.add("quarantined", files_->quarantined());
   line.add("last", now.received).add("received", now.received).add("durable", now.durable);
-  line.add("applied", now.applied).add("pause", name_of(receiver_->pause_state()));
+  line.add("applied", now.applied);
   line.add("journal_used", now.backlog.bytes).add("journal_size", now.backlog.journal_size);
   replica::show(now.backlog, line);
   line.add("journal_full", now.journal_full).add("writes", now.writes);
@@ -509,8 +542,8 @@ void SecondRole::show(Line& line) const {
 
 }  // namespace
 
-Failure pause_second(Role& role, Pause pause) {
-  return static_cast<SecondRole&>(role).pause(std::move(pause));
+Failure view_second(Role& role, const Request& request, Fd& client) {
+  return static_cast<SecondRole&>(role).view(request, client);
 }
 
 std::unique_ptr<Role> make_second_role(RoleContext context, const OpenLine& line) {

@@ -19,8 +19,8 @@
 #include "common/clock.h"
 #include "common/versions.h"
 #include "replica/worker/control.h"
-#include "replica/worker/pausing.h"
 #include "replica/worker/role.h"
+#include "replica/worker/viewing.h"
 
 namespace holdfast::replica {
 
@@ -29,6 +29,7 @@ namespace {
 struct Job {
   uint64_t client = 0;
   Request request;
+  Fd socket;  // of a client that asks for a view
 };
 
 constexpr size_t max_jobs = 64;
@@ -86,9 +87,9 @@ bool lock_shared() {
  * The versions of the control socket that this engine serves, which `status` names. The agent
  * chooses among them. `status`, `watch`, `close` and `quit` work in all versions. Version 2 adds
  * `close follows=1`, version 3 `readdress` and `open from=`, version 4 `close guard=1` and
- * `open watch=1`, and version 5 `pause`.
+ * `open watch=1`, and version 8 `view`, which replaces the `pause` of version 5.
  */
-constexpr Versions control_versions{1, 7};
+constexpr Versions control_versions{1, 8};
 
 Leaving leaving_of(const Request& close) {
   if (close.get("follows") == "1") return Leaving::to_next_role;
@@ -120,6 +121,7 @@ class Worker final : public ControlHandler {
   void start_holder();
   void serve();
   void serve_one(Job& job);
+  void open_view(Job& job);
   void resume();
   Failure open_role(const Request& request, const OpenLine& line, bool resumed);
   Failure readdress(const Request& request);
@@ -194,7 +196,8 @@ void Worker::post(uint64_t client, Request request) {
   {
     std::lock_guard lock(jobs_mutex_);
     if (client == 0 || jobs_.size() < max_jobs) {
-      jobs_.push_back({client, std::move(request)});
+      Fd socket = request.verb == "view" ? control_.hand_over(client) : Fd();
+      jobs_.push_back({client, std::move(request), std::move(socket)});
       jobs_ready_.notify_one();
       return;
     }
@@ -360,12 +363,8 @@ Failure Worker::for_role(const Request& request) {
   if (request.verb == "readdress") return readdress(request);
   if (request.verb == "speed") return role_->set_speed(request.get("speed", ""));
   if (request.verb == "checkpoint") return role_->ask_checkpoint(), Failure{};
-  if (request.verb == "pause") {
-    if (line_.role != RoleKind::second) return Failure::of("ROLE", "only a secondary pauses");
-    Pause pause;
-    const Failure wrong = parse_pause(request, pause);
-    return wrong.failed() ? wrong : pause_second(*role_, std::move(pause));
-  }
+  if (request.verb == "pause")
+    return Failure::of(ENOTSUP, "this engine is newer than its agent, and rehearses only on views");
   char* end = nullptr;
   const bool is_time = request.verb == "cut" || request.verb == "giveup";
   const std::string text(request.get(is_time ? "ms" : "epoch", "0"));
@@ -380,7 +379,15 @@ Failure Worker::for_role(const Request& request) {
   return Failure::of(EINVAL, "no such verb: " + request.verb);
 }
 
+void Worker::open_view(Job& job) {
+  const Failure failure = role_ && line_.role == RoleKind::second
+                              ? view_second(*role_, job.request, job.socket)
+                              : Failure::of("ROLE", "only a secondary has views");
+  if (failure.failed()) send_line(job.socket, Line::error(failure.code, failure.text));
+}
+
 void Worker::serve_one(Job& job) {
+  if (job.socket.valid()) return open_view(job);
   const Request& request = job.request;
   Failure failure;
   if (request.verb == "open") {

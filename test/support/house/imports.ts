@@ -190,6 +190,7 @@ const replicaFolders = [
   'send',
   'receive',
   'apply',
+  'view',
   'resync',
   'serve',
   'files',
