@@ -126,6 +126,27 @@ groups:
           summary: '{{ $labels.instance }} cannot use the arbiter of {{ $labels.module }}.'
           description: The mirror keeps serving, but no server can take over.
 
+  # Both servers of a mirror report its backups, so these rules also fire while one of them is dead.
+  - name: holdfast-backups
+    rules:
+      - alert: HoldfastBackupMissing
+        expr: max by (job, module) (holdfast_backup_overdue + holdfast_backup_failed) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A backup of {{ $labels.module }} was missed or has failed.
+          description: Run `holdfast status` to see why, and how old the latest one is.
+
+      - alert: HoldfastBackupDoesNotStart
+        expr: max by (job, module) (holdfast_backup_rehearsal_failed) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The application of {{ $labels.module }} did not start on its backup.
+          description: Run `holdfast status` to see why, and `holdfast backup rehearse` to try again.
+
   - name: holdfast-alerts
     rules:
       # Everything that an agent reports itself. The severity is the agent's.

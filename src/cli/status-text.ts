@@ -15,6 +15,7 @@ import type {
 import type { FloatStatus } from '../contract/float.ts';
 import { bucketCount } from '../core/farm/types.ts';
 import { bytesText } from '../config/values.ts';
+import { backupFacts, backupWorkText } from '../messages/backup-facts.ts';
 import { pairRows } from './pair-text.ts';
 import { risksText, verdictText } from './protection-text.ts';
 import { releaseText } from './release-text.ts';
@@ -154,6 +155,19 @@ function whyText(modules: readonly ModuleStatus[]): string {
     .join('');
 }
 
+/** Returns whether a mirror's backups work, and what is under way. */
+function backupText({ name, backup }: ModuleStatus, nowMs: number, hasHints = false): string {
+  if (backup === undefined) return '';
+  const facts = backupFacts(backup, nowMs, duration).flatMap(({ text, error }) => [
+    error ? `${text}: ${error.message}` : text,
+    ...(error && hasHints ? [`  ${error.code}: ${error.hint}`] : []),
+  ]);
+  const lines = [...facts, ...backup.work.map((work) => backupWorkText(work, bytesText))];
+  const when = backup.everyMs === null ? 'on request' : `every ${duration(backup.everyMs)}`;
+  const title = `backups of ${name} go to ${backup.repository} ${when}`;
+  return titled(title, lines.map((line) => `  ${line}\n`).join(''));
+}
+
 /** Returns a line for a module that is older than its template. */
 function updateText({ name, updateAvailable }: ModuleStatus): string {
   if (updateAvailable !== true) return '';
@@ -192,6 +206,7 @@ export function nodeText(status: NodeStatus, nowMs: number, color: boolean): str
     head + releaseText(status.node, status.release),
     modules === '' ? 'no module is installed\n' : modules,
     status.modules.map(({ name, protection }) => verdictText(name, protection, color)).join(''),
+    status.modules.map((module) => backupText(module, nowMs)).join(''),
     titled('why:', whyText(status.modules)),
     status.modules.map(updateText).join(''),
     peers,
@@ -371,6 +386,7 @@ export function moduleText(module: ModuleStatus, color: boolean, detail = false)
     table([module.name, module.mode], [['', stateCell(module)]], color) +
     lines.join('') +
     risksText(module.name, module.protection, color) +
+    backupText(module, Date.now(), true) +
     updateText(module)
   );
 }

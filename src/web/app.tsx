@@ -25,6 +25,7 @@ const later: Readonly<Record<string, () => Promise<Page>>> = {
   servers: async () => (await import('./pages/server.tsx')).ServerPage,
   wall: async () => (await import('./pages/wall.tsx')).Wall,
   activity: async () => (await import('./pages/activity.tsx')).Activity,
+  'module-backups': async () => (await import('./pages/backups.tsx')).Backups,
   'module-charts': async () => (await import('./pages/charts.tsx')).Charts,
   'module-log': async () => (await import('./pages/log.tsx')).ModuleLog,
   'module-timeline': async () => (await import('./pages/timeline.tsx')).Timeline,

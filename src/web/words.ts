@@ -2,6 +2,7 @@
  * What states mean for the people who are responsible for a service. Pure functions, so that the tests can go
  * through every state.
  */
+import type { BackupStatus } from '../contract/backup.ts';
 import type { ModuleSummary, ServerView } from '../contract/answers/overview.ts';
 import type { Readiness } from '../contract/agent.ts';
 import type { DrillReport, Protection } from '../contract/protection.ts';
@@ -119,6 +120,15 @@ export function copiesOf(
     const found = error === null ? summary?.modules.find(({ name }) => name === module) : undefined;
     return found === undefined ? [] : [{ ...found, node }];
   });
+}
+
+/** Returns the state of a mirror's backups, from the server that knows the latest one. */
+export function backupsOf(
+  copies: ReturnType<typeof copiesOf>,
+): { readonly node: string; readonly status: BackupStatus } | null {
+  const known = copies.flatMap(({ node, backup }) => (backup ? { node, status: backup } : []));
+  known.sort((one, other) => (other.status.latest?.wallMs ?? 0) - (one.status.latest?.wallMs ?? 0));
+  return known[0] ?? null;
 }
 
 /**

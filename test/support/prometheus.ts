@@ -14,15 +14,18 @@ export function promtool(args: readonly string[], input = ''): void {
 
 const namesIn = (text: string): string[] => [...new Set(text.match(/\bholdfast_\w+/g))];
 
-/** Only the agents of farms, and those with distant copies, have some of the metrics. */
+/** Only the agents of farms, and those with distant copies or backups, have some of the metrics. */
 const kindOf = (name: string): string =>
-  /^holdfast_(?:replica_)?(farm|distant)_/.exec(name)?.[1] ?? 'pair';
+  /^holdfast_(?:replica_)?(farm|distant|backup)_/.exec(name)?.[1] ?? 'pair';
 
 /**
  * Checks pages that real agents have written. promtool must accept them, and the manual must list each of their
  * metrics. Together, they must contain every metric of this kind that the rules or the dashboard name.
  */
-export function assertMetrics(pages: readonly string[], kind: 'pair' | 'farm' | 'distant'): void {
+export function assertMetrics(
+  pages: readonly string[],
+  kind: 'pair' | 'farm' | 'distant' | 'backup',
+): void {
   for (const page of pages) promtool(['check', 'metrics'], page);
   const all = pages.join('');
   const wanted = namesIn(read(rulesFile) + read(dashboardFile)).filter(

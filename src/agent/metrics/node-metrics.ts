@@ -14,6 +14,7 @@ import type {
   ReplicaStatus,
 } from '../../contract/agent.ts';
 import type { Protection } from '../../contract/protection.ts';
+import { writeBackup } from './backup-metrics.ts';
 import { MetricsPage } from './prometheus-format.ts';
 import type { NodeContext } from '../node-parts.ts';
 import { writeRelease } from '../upgrade/running-release.ts';
@@ -123,6 +124,7 @@ function writeModule(page: MetricsPage, module: ModuleStatus): void {
   if (protection !== undefined) writeProtection(page, module.name, protection);
   if (replica !== null) writeReplica(page, module.name, replica);
   if (pair !== null) writePair(page, module.name, pair);
+  if (module.backup !== undefined) writeBackup(page, module.name, module.backup);
   if (module.float !== undefined) writeFloat(page, module.name, module.float);
   if (farm === null) return;
   page.gauge('holdfast_farm_view_epoch', 'Number of the view in force.', farm.viewEpoch, labels);

@@ -58,7 +58,7 @@ export function summaryKey(summary: ServerSummary): string {
 
 function moduleSummary(module: ModuleStatus, sinceWallMs: number | null): ModuleSummary {
   const { name, mode, state, readiness, why, maintenance = null, protection } = module;
-  const { activity, evacuated, farm, float, pair, cards = [] } = module;
+  const { activity, evacuated, farm, float, pair, backup, cards = [] } = module;
   const addrs = farm?.vips ?? pair?.vip?.addrs ?? cards.flatMap((card) => card.addrs);
   return {
     name,
@@ -75,6 +75,7 @@ function moduleSummary(module: ModuleStatus, sinceWallMs: number | null): Module
     farm: farmSummary(module),
     ...(float && { float: { role: float.role } }),
     mirror: mirrorSummary(module),
+    ...(backup && { backup }),
     ...(protection && {
       protection: { ...protection, risks: protection.risks.slice(0, risksMax) },
     }),

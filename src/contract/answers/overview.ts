@@ -11,6 +11,7 @@ import type {
   PeerStatus,
   Readiness,
 } from '../agent.ts';
+import type { BackupStatus } from '../backup.ts';
 import type { FloatStatus } from '../float.ts';
 import type { Protection } from '../protection.ts';
 import type { Activity } from '../planned-work.ts';
@@ -73,6 +74,8 @@ export interface ModuleSummary {
   /** Present if the module has floating addresses. */
   readonly float?: Pick<FloatStatus, 'role'>;
   readonly mirror: MirrorSummary | null;
+  /** Present if the mirror has a repository for backups. */
+  readonly backup?: BackupStatus;
   /** The verdict with its most important risks. Servers with older versions do not report it. */
   readonly protection?: Protection;
 }

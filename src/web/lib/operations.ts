@@ -2,6 +2,7 @@
 import { signal } from '@preact/signals';
 import type { Operation } from '../../contract/answers/operation.ts';
 import type { ModuleSummary } from '../../contract/answers/overview.ts';
+import type { BackupProof } from '../../contract/backup.ts';
 import type { Deployed } from '../../contract/deployment.ts';
 import type { ExplainedDrill } from '../../contract/planned-work.ts';
 import { gaveUp } from '../words.ts';
@@ -94,6 +95,7 @@ async function resultOf(node: string, answer: Response): Promise<unknown> {
   const { verb, result } = operation;
   if (verb === 'start' || verb === 'restart') refuseStopped(result as ModuleSummary | null);
   if (verb === 'drill') refuseUnpassed(result as ExplainedDrill | null);
+  if (verb === 'rehearse') refuseUnproven(result as BackupProof | null);
   if (verb === 'deploy') refuseUndone(result as Deployed | null);
   return result;
 }
@@ -116,6 +118,10 @@ function refuseUnpassed(report: ExplainedDrill | null): void {
     message: report.text,
     hint: report.remedy,
   });
+}
+
+function refuseUnproven(proof: BackupProof | null): void {
+  if (proof?.error) throw new Refusal(409, proof.error);
 }
 
 /** The order to start was carried out, but nobody would call it done if the application has failed at once. */

@@ -21,6 +21,7 @@ const tabs: readonly (readonly [string, string])[] = [
   ['timeline', 'Timeline'],
   ['log', 'Log'],
   ['charts', 'Charts'],
+  ['backups', 'Backups'],
   ['config', 'Configuration'],
 ];
 
@@ -66,6 +67,7 @@ export function ModulePage({
       <nav class="tabs" aria-label={`Pages of ${name}`}>
         {tabs
           .filter(([path]) => path !== 'config' || may('admin'))
+          .filter(([path]) => path !== 'backups' || mode === 'mirror')
           .map(([path, label]) => (
             <a
               key={path}

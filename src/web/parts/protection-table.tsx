@@ -5,14 +5,29 @@ import { call, ofModule } from '../lib/api.ts';
 import { allServers, moduleNames } from '../lib/live.ts';
 import { link } from '../lib/route.ts';
 import { duration, list, plural } from '../lib/text.ts';
-import { arbiterRisk, copiesOf, drillWords, protectionOf, verdictWords } from '../words.ts';
+import {
+  arbiterRisk,
+  backupsOf,
+  copiesOf,
+  drillWords,
+  protectionOf,
+  verdictWords,
+} from '../words.ts';
 import { Mark } from './state.tsx';
 import { Table } from './table.tsx';
-import { Time } from './time.tsx';
+import { Time, useNow } from './time.tsx';
 import '../styles/lists.css';
 
 const tones = { protected: 'good', atRisk: 'warn', down: 'bad' } as const;
-const heads = ['Module', 'Verdict', 'Address', 'Arbiter', 'Last takeover', 'Last drill'];
+const heads = [
+  'Module',
+  'Verdict',
+  'Address',
+  'Arbiter',
+  'Last takeover',
+  'Last drill',
+  'Latest backup',
+];
 /** The journals are read only when the states have settled, so that this never competes with a takeover. */
 const settledMs = 1000;
 /** Any server of a farm knows of a lost one, so a few are enough. */
@@ -75,8 +90,38 @@ function Row({ name }: { readonly name: string }) {
           <small class={drill.outcome === 'failed' ? 'fault' : ''}>{drillWords(drill)}</small>
         )}
       </td>
+      <LatestBackup name={name} copies={copies} />
     </tr>
   );
+}
+
+function LatestBackup({ name, copies }: { readonly name: string; readonly copies: Copies }) {
+  const status = backupsOf(copies)?.status;
+  const href = link('modules', name, 'backups');
+  if (status === undefined) {
+    return <td>{copies[0]?.mode === 'mirror' ? <a href={href}>Not set up</a> : '–'}</td>;
+  }
+  const { latest, isOverdue, failure, lastProof, lastPassedProof } = status;
+  return (
+    <td>
+      <a href={href}>{latest === null ? 'None yet' : <Ago at={latest.wallMs} />}</a>
+      {isOverdue && <small class="fault">Overdue</small>}
+      {failure !== null && <small class="fault">Last attempt failed</small>}
+      {lastProof?.outcome === 'failed' ? (
+        <small class="fault">Rehearsal failed</small>
+      ) : (
+        lastPassedProof !== null && (
+          <small>
+            Rehearsed <Ago at={lastPassedProof.endedWallMs} />
+          </small>
+        )
+      )}
+    </td>
+  );
+}
+
+function Ago({ at }: { readonly at: number }) {
+  return <>{duration(Math.max(1000, useNow() - at))} ago</>;
 }
 
 function Arbiter({ copies }: { readonly copies: Copies }) {

@@ -241,7 +241,7 @@ describe('the files of the page', () => {
   const sizeOf = (names: readonly string[]): number =>
     names.reduce((sum, name) => sum + statSync(join(folder, `${name}.gz`)).size, 0);
 
-  test('are small enough for a slow line: 45 KB for the first view, 140 KB in all', () => {
+  test('are small enough for a slow line: 45 KB for the first view, 145 KB in all', () => {
     const all = readdirSync(folder).filter((name) => !/\.(br|gz)$/.test(name));
     const html = readFileSync(join(folder, 'index.html'), 'utf8');
     const first = new Set(['index.html', ...all.filter((name) => html.includes(name))]);
@@ -253,6 +253,6 @@ describe('the files of the page', () => {
     }
     assert.ok(first.size > 2, [...first].join());
     assert.ok(sizeOf([...first]) < 45 * 1024, `first view: ${sizeOf([...first])} bytes`);
-    assert.ok(sizeOf(all) < 140 * 1024, `all: ${sizeOf(all)} bytes`);
+    assert.ok(sizeOf(all) < 145 * 1024, `all: ${sizeOf(all)} bytes`);
   });
 });

@@ -52,7 +52,7 @@ function Secret({ name, isStored, users, store }: SecretProps) {
         <b>{name}</b>
         <p class={isStored ? 'muted' : 'mistake'}>
           {users === ''
-            ? 'Nothing uses it.'
+            ? 'No alert uses it, but backups, a bucket or a provider may.'
             : `It is ${isStored ? 'stored' : 'missing'} for ${users}.`}
         </p>
       </div>
@@ -100,7 +100,10 @@ function Secret({ name, isStored, users, store }: SecretProps) {
           onClose={() => setRemoving(false)}
         >
           <p class="consequence">
-            It is removed from all servers.{users !== '' && ` Without it, ${users} will fail.`}
+            It is removed from all servers.{' '}
+            {users === ''
+              ? 'If it is the only password of a repository, its backups are lost.'
+              : `Without it, ${users} will fail.`}
           </p>
         </FormDialog>
       )}

@@ -19,13 +19,13 @@ import type { World, WorldOptions } from './world.ts';
 const disk = '/run/disk';
 const timeoutMs = 60_000;
 
-async function mountDisk(pair: Pair, host: Host): Promise<void> {
+export async function mountDisk(pair: Pair, host: Host, size = '64M'): Promise<void> {
   const image = join(pair.lab.dir, `${host.name}.ext4`);
   const script = `
     set -e
     mkdir -p ${disk} ${dir}
     if [ ! -e ${image} ]; then
-      truncate -s 64M ${image}
+      truncate -s ${size} ${image}
       mkfs.ext4 -q -b 4096 -m 0 -E lazy_itable_init=0,lazy_journal_init=0 ${image}
     fi
     mount -o loop ${image} ${disk}
@@ -46,6 +46,13 @@ export const diskWorld: WorldOptions = {
 /** Shuts down the disk of a server: no more data reaches it, and every access fails. */
 async function pull(host: Host): Promise<void> {
   await host.exec([builtFile('replica_tool'), 'pull', disk]);
+}
+
+/** Cuts the power of a server so that its disk loses what was not synced. */
+export async function pullPower(host: Host): Promise<void> {
+  host.stopAll();
+  await pull(host);
+  await host.power();
 }
 
 /** Powers a server off and on, which mounts its disk again. */
