@@ -16,7 +16,7 @@ export interface BackupFact {
 
 /** Returns how old the latest backup is, when one last started, and what has failed since. */
 export function backupFacts(
-  { latest, isOverdue, failure, lastProof, lastPassedProof }: BackupStatus,
+  { latest, isOverdue, failure, lastProof, lastPassedProof, rehearseEveryMs }: BackupStatus,
   nowMs: number,
   duration: (ms: number) => string,
 ): BackupFact[] {
@@ -30,19 +30,20 @@ export function backupFacts(
     isOverdue ? { tone: 'bad', text: `${made.text}, and a scheduled one was missed` } : made,
   ];
   if (failure !== null) {
-    const text = `the last attempt failed on ${failure.node} ${age(failure.wallMs)} ago`;
+    const text = `the last attempt failed ${age(failure.wallMs)} ago on ${failure.node}`;
     facts.push({ tone: 'bad', text, error: failure.error });
   }
   const hasFailed = lastProof?.outcome === 'failed';
   if (lastProof !== null && lastProof.outcome !== 'passed') {
     const { backupId, node, endedWallMs, error } = lastProof;
-    const end = `${hasFailed ? 'failed' : 'was interrupted'} on ${node} ${age(endedWallMs)} ago`;
+    const end = `${hasFailed ? 'failed' : 'was interrupted'} ${age(endedWallMs)} ago on ${node}`;
     const text = `the rehearsal of backup ${shortId({ id: backupId })} ${end}`;
     facts.push({ tone: hasFailed ? 'bad' : 'idle', text, error });
   }
   if (lastPassedProof !== null) {
     const text = `the application last started on a backup ${age(lastPassedProof.endedWallMs)} ago`;
-    facts.push({ tone: hasFailed ? 'idle' : 'good', text });
+    const isOld = nowMs - lastPassedProof.endedWallMs > 2 * (rehearseEveryMs ?? Infinity);
+    facts.push({ tone: hasFailed || isOld ? 'idle' : 'good', text });
   } else if (latest !== null) {
     facts.push({ tone: 'warn', text: 'no rehearsal has shown yet that a backup starts' });
   }

@@ -104,7 +104,7 @@ function Progress({ work }: { readonly work: BackupWork }) {
     <li>
       <Mark tone="moving" />
       <div class="grow">
-        {upper(backupWorkText(work, bytes))}{' '}
+        {backupWorkText(work, bytes)}.{' '}
         <span class="muted">
           It began at <Time at={beganWallMs} />.
         </span>
@@ -227,7 +227,7 @@ function Commands({
   return (
     <Dialog title="Get data back" onClose={onClose} wide>
       <p>
-        This backup has the data of {exact(backup.wallMs)}. Run one of these commands as root on a
+        This backup was made at {exact(backup.wallMs)}. Run one of these commands as root on a
         server of {name}.
       </p>
       <div>

@@ -30,7 +30,7 @@ test('the status has the age of the latest backup and its last start, as in the 
 });
 
 test('the status names each failure, and that of one module adds the remedy', () => {
-  assert.match(shown(troubled), /missed\n.*db2 2 min ago: .*full\n.*4f1c09ab failed.*missing\n/);
+  assert.match(shown(troubled), /missed\n.*2 min ago on db2: .*full\n.*4f1c09ab failed.*missing\n/);
   assert.match(shown(troubled), /db2 is making a backup.*25 %/);
   assert.match(moduleText(moduleStatus({ backup: troubled }), false), /HF-BACKUP-203: Repair it/);
 });
@@ -38,6 +38,7 @@ test('the status names each failure, and that of one module adds the remedy', ()
 test('nothing is green without evidence', () => {
   const tones = (status: BackupStatus) => backupFacts(status, nowMs, String).map((one) => one.tone);
   assert.deepEqual(tones(working), ['good', 'good']);
+  assert.deepEqual(tones({ ...working, rehearseEveryMs: 3600_000 }), ['good', 'idle']);
   assert.deepEqual(tones(empty), ['warn']);
   assert.deepEqual(tones(troubled), ['bad', 'bad', 'bad', 'idle']);
   const lastProof = { ...troubled.lastProof, outcome: 'interrupted' } as const;
