@@ -33,7 +33,7 @@ export const credentialsSecretOf = (secret: string): string => `${secret}.creden
 
 /** None of these names another repository, or a program that would run as root. */
 const allowedVariable =
-  /^(?:(?:AWS|B2|AZURE|GOOGLE|OS|ST|SWIFT|RESTIC_(?:REST|AWS))_\w+|RESTIC_(?:CACERT|TLS_CLIENT_CERT|COMPRESSION|PACK_SIZE)|SSL_CERT_(?:FILE|DIR)|(?:HTTPS?|NO)_PROXY|TMPDIR|GOMAXPROCS)$/;
+  /^(?:(?:AWS|B2|AZURE|GOOGLE|OS|ST|SWIFT|RESTIC_(?:REST|AWS))_\w+|RESTIC_(?:CACERT|TLS_CLIENT_CERT|COMPRESSION|PACK_SIZE|FEATURES)|SSL_CERT_(?:FILE|DIR)|(?:HTTPS?|NO)_PROXY|TMPDIR|GOMAXPROCS)$/;
 
 /** Reads variables as shell scripts, systemd and the files of AWS have them. */
 export function credentialsIn(secret: string): Record<string, string> {

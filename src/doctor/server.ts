@@ -10,6 +10,7 @@ import { consoleOf } from '../config/console.ts';
 import type { DoctorFinding, ServerCheckup } from '../contract/doctor.ts';
 import type { Paths } from '../system/paths.ts';
 import { within } from '../system/time-limit.ts';
+import { checkRepository } from './backups.ts';
 import { type Findings, found, type Level, passed, unchecked } from './finding.ts';
 import {
   checkFirewall,
@@ -28,7 +29,7 @@ import {
   checkStorage,
   checkTimeSource,
 } from './platform.ts';
-import { type Membership, readModules, readSetup } from './setup.ts';
+import { type InstalledModule, type Membership, readModules, readSetup } from './setup.ts';
 
 export interface CheckupOrder {
   readonly paths: Paths;
@@ -90,7 +91,7 @@ export async function checkServer({
     guarded('ports', checkOwnPorts(paths, isNew)),
     ...(member === null
       ? [guarded('ports', checkFirewall([apiPort, peerPort]))]
-      : checkLans(member)),
+      : [...checkLans(member), ...checkRepositories(paths, member, modules)]),
     ...peers.flatMap((addr) => checkPath({ addr, peer: addr }, false)),
   ]);
   return {
@@ -98,6 +99,18 @@ export async function checkServer({
     hasCaKey: existsSync(keyFiles(paths).caKey),
     backupWallMs: await lastBackupWallMs(paths),
   };
+}
+
+/** A distant copy makes no backups. */
+function checkRepositories(
+  paths: Paths,
+  { cluster, keys: { node } }: Membership,
+  modules: readonly InstalledModule[],
+) {
+  const me = cluster.nodes.find(({ name }) => name === node)?.id;
+  return modules
+    .filter(({ config }) => config?.backup && config.servers.some((id) => id === me))
+    .map(({ name }) => guarded('repository', checkRepository(paths, node, name)));
 }
 
 async function checkOwnPorts(paths: Paths, isNew: boolean): Promise<Findings> {

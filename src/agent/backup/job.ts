@@ -63,19 +63,17 @@ export class BackupJob {
     const [contents, earlier] = await Promise.all([contentsOf(module), this.list()]);
     const attempt = `${Date.now().toString(36)}${randomBytes(3).toString('hex')}`;
     await state.change((one) => ({ ...one, open: [...one.open, attempt] }));
-    try {
-      const order = { ...contents, kind, cluster, attempt, earlier };
-      const bytes = await this.#write(order, report, signal);
-      const backup = { ...(await snapshots.backupFrom(state.repository, attempt)), bytes };
-      await state.change((one) => ({ ...one, open: one.open.filter((name) => name !== attempt) }));
-      const sizes = state.record.facts.sizes.slice(1 - rememberedMax);
-      await state.note({ sizes: [...sizes, [shortId(backup), bytes]] });
-      record(module, `backup ${shortId(backup)} made: ${bytesText(bytes)}`);
-      return backup;
-    } catch (error) {
+    const order = { ...contents, kind, cluster, attempt, earlier };
+    const bytes = await this.#write(order, report, signal).catch(async (error: unknown) => {
       await state.change((one) => withRejected(one, [attempt]));
       throw error;
-    }
+    });
+    await state.change((one) => ({ ...one, open: one.open.filter((name) => name !== attempt) }));
+    const backup = { ...(await snapshots.backupFrom(state.repository, attempt)), bytes };
+    const sizes = state.record.facts.sizes.slice(1 - rememberedMax);
+    await state.note({ sizes: [...sizes, [shortId(backup), bytes]] });
+    record(module, `backup ${shortId(backup)} made: ${bytesText(bytes)}`);
+    return backup;
   }
 
   async #write(order: snapshots.SaveOrder, report: ReportProgress, given?: AbortSignal) {

@@ -1,7 +1,7 @@
 /** Takes each backup to the secondary, starts those that are due, and raises their alerts. */
 import { setTimeout as delay } from 'node:timers/promises';
+import { zonedTime } from '../../backup/human-time.ts';
 import type { Repository } from '../../backup/repository.ts';
-import { duration } from '../../config/values.ts';
 import type { Backup, BackupOrder, BackupProof, BackupSetup } from '../../contract/backup.ts';
 import type { BackupStatus, BackupWork } from '../../contract/backup.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
@@ -120,8 +120,8 @@ export class Backups {
     const hosted = this.#ports.table.get(module)?.hosted;
     if (!hosted || !pairOf(this.#ports, hosted.config).includes(this.#ports.agent.node))
       return false;
-    const { state, readiness } = hosted.status();
-    return state === 'SECOND' && readiness === 'Ready';
+    const { state, readiness, replica } = hosted.status();
+    return state === 'SECOND' && readiness === 'Ready' && replica?.peerState === 'connected';
   }
 
   /** Follows the configuration, renews the alerts, and starts what is due. Never rejects. */
@@ -241,11 +241,11 @@ export class Backups {
     state.isOverdue =
       config.everyMs !== null &&
       isOverdue(record, config.everyMs, nowMs) &&
-      (state.isOverdue || !state.isSaving);
-    const age = duration(Math.abs(nowMs - (latest?.wallMs ?? record.sinceWallMs)));
+      (state.isOverdue || !(state.isSaving || this.#scheduled.has(state)));
+    const since = () => zonedTime(latest?.wallMs ?? record.sinceWallMs);
     const growth = config.keep === 'all' ? null : retentionFailure(record, nowMs);
     const messages = {
-      backupMissed: state.isOverdue ? `${module} has had no backup for ${age}` : null,
+      backupMissed: state.isOverdue ? `${module} has had no backup since ${since()}` : null,
       backupFailed: failure && `the last backup of ${module} has failed: ${failure.error.message}`,
       backupRetention: growth && `old backups of ${module} stay: ${growth.error.message}`,
     };

@@ -1,0 +1,215 @@
+/** Tests `backup set`, the schedule and its alerts on a real mirror. The tests build on each other. */
+import assert from 'node:assert/strict';
+import * as fs from 'node:fs';
+import { join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import { newRecord, withFacts } from '../../../src/agent/backup/record.ts';
+import { textOf } from '../../../src/agent/inspection/places.ts';
+import type { Backup, BackupSetup, BackupStatus } from '../../../src/contract/backup.ts';
+import type { Host } from '../../../src/lab/host.ts';
+import { packageRoot } from '../../../src/system/version.ts';
+import { dir, module, Pair } from '../../support/lab/pair-support.ts';
+import { eventually, skip } from '../../support/lab/support.ts';
+
+const holdfast = `${process.execPath} ${join(packageRoot, 'dist/programs/holdfast.js')}`;
+const userconfig = '/etc/holdfast/modules/db/conf/userconfig.xml';
+
+describe('the backups of a mirror', { skip, timeout: 600_000 }, () => {
+  let pair: Pair;
+  let repository: string;
+  let password: string;
+  const sh = async (host: Host, script: string): Promise<string> =>
+    (await host.exec(['sh', '-c', `exec 2>&1; ${script}`], { check: false, timeoutMs: 90_000 }))
+      .stdout;
+  const said = (host: Host, line: string) => sh(host, `${holdfast} ${line}`);
+  const answer = async <T>(host: Host, line: string): Promise<T> =>
+    JSON.parse(await pair.cluster.cli(host, [...line.split(' '), '--json'])) as T;
+  const restic = (line: string, where = repository) =>
+    sh(pair.a, `RESTIC_PASSWORD=${password} restic -q --no-cache -r ${where} ${line}`);
+  const stored = (folder: string): string[] => fs.readdirSync(join(repository, folder));
+  const until = (host: Host, what: string, holds: (status: BackupStatus) => unknown) =>
+    eventually(
+      what,
+      async () => {
+        const { backup } = await pair.status(host);
+        return backup !== undefined && holds(backup) ? backup : null;
+      },
+      60_000,
+    );
+  async function alerts(host: Host): Promise<string> {
+    const all = (await pair.cluster.client(host).status()).alerts;
+    return all.flatMap(({ id }) => /backup-(\w+)/.exec(id)?.[1] ?? []).join();
+  }
+
+  /** Tells a server that its latest backup is two days old. */
+  async function letTimePass(host: Host): Promise<void> {
+    const { latest } = await until(host, 'the end of all work', ({ work }) => work.length === 0);
+    const wallMs = Date.now() - 2 * 86_400_000;
+    const facts = { latest: latest && { ...latest, wallMs } };
+    const record = withFacts(newRecord(repository, wallMs), facts, Date.now());
+    const json = { step: 'exchange', news: { node: host.name, record, work: [] } };
+    await pair.cluster.client(host).ask({ method: 'POST', path: '/modules/db/backups/step', json });
+  }
+
+  /** Begins a backup that would take very long, and resolves when the primary sees its progress. */
+  async function endlessBackup(primary: Host) {
+    await sh(primary, `truncate -s 200G ${dir}/large; sync ${dir}/large`);
+    const output = said(primary, 'backup now');
+    await until(primary, 'progress', ({ work }) => work.some(({ doneBytes }) => doneBytes > 1e6));
+    await sh(primary, `rm ${dir}/large; sync ${dir}`);
+    return { output };
+  }
+
+  before(async () => {
+    pair = await Pair.up({
+      edit(xml, lab) {
+        fs.writeFileSync(join(lab.dir, 'app.conf'), 'setting');
+        return xml.replace(
+          '</service>',
+          `<inspect><compare path="${lab.dir}/app.conf"/></inspect>$&`,
+        );
+      },
+    });
+    repository = join(pair.lab.dir, 'repository');
+    await pair.ready();
+    await sh(pair.a, `cd ${dir}; echo one | tee file same; sync file same .`);
+  });
+  after(() => pair.down());
+
+  test('a place that only one server has is refused', async () => {
+    assert.match(await said(pair.a, 'backup set db /run/own'), /HF-BACKUP-213/);
+    assert.ok(!pair.a.exists('/run/own'));
+  });
+
+  test('so are other mistakes, which change nothing', async () => {
+    const xml = pair.b.readFile(userconfig);
+    await sh(pair.a, `ln -s ${dir} /run/link`);
+    assert.match(await said(pair.a, 'backup now'), /HF-BACKUP-201/);
+    assert.match(await said(pair.a, 'backup set db /run/link/backups'), /replicated directory/);
+    assert.match(await said(pair.a, `backup set db ${pair.lab.dir}`), /contains other files/);
+    pair.b.writeFile(userconfig, `${xml}<!-- an edit -->`);
+    assert.match(await said(pair.a, `backup set db ${repository}`), /HF-BACKUP-218/);
+    pair.b.writeFile(userconfig, xml);
+    assert.equal(pair.a.readFile(userconfig), xml);
+  });
+
+  test('one command sets it up, and the application runs on', async () => {
+    const client = pair.cluster.client(pair.a);
+    const [last] = await client.events({ module, limit: 1 });
+    const line = `backup set db ${repository} --keep 3 --rehearse off`;
+    assert.match(await said(pair.a, line), /Keep the password somewhere else/);
+    ({ password } = await answer<{ password: string }>(pair.b, 'backup password'));
+    const events = await client.events({ module, after: last?.seq ?? 0 });
+    assert.deepEqual(
+      events.filter(({ kind }) => kind === 'transition'),
+      [],
+    );
+    assert.equal((await answer<BackupSetup>(pair.b, line)).changed, false);
+    const holders = await sh(pair.a, `grep -rl ${password} /etc/holdfast /var/l*/holdfast`);
+    assert.doesNotMatch(holders, /^(?!.*alert-settings).+/m);
+  });
+
+  test('the password cannot be lost by mistake', async () => {
+    const [, secret] = /secret="(.+?)"/.exec(pair.a.readFile(userconfig)) ?? [];
+    const wrong = `echo wrong | ${holdfast} backup set db --password-file -`;
+    assert.match(await sh(pair.a, wrong), /HF-BACKUP-204/);
+    for (const [value, code] of [
+      [null, 'HF-NOTIFY-004'],
+      ['wrong', 'HF-BACKUP-204'],
+    ]) {
+      const call = {
+        method: 'PUT',
+        path: '/alerts/secret',
+        json: { name: secret, value },
+      } as const;
+      await assert.rejects(pair.cluster.client(pair.a).ask(call), { code });
+    }
+  });
+
+  test('the standby makes the first backup, and plain restic reads the next', async () => {
+    const { latest } = await until(pair.a, 'the first backup', (one) => one.latest);
+    assert.equal(latest?.node, 's2');
+    // Neither its size nor its time of modification shows that this file has changed.
+    await sh(
+      pair.a,
+      `cd ${dir}; touch -r file /run/t; echo two >file; touch -r /run/t file; sync file`,
+    );
+    const made = await answer<Backup>(pair.a, 'backup now');
+    assert.deepEqual(await answer(pair.b, 'backup list'), [made, latest]);
+    assert.equal(await restic('restore latest --tag holdfast=db --target /run/out'), '');
+    const restored = (path: string): string => pair.a.readFile(`/run/out${path}`);
+    assert.equal(restored(`${dir}/file`), 'two\n');
+    assert.equal(restored(`${pair.lab.dir}/app.conf`), 'setting');
+    assert.equal(restored(userconfig), pair.a.readFile(userconfig));
+  });
+
+  test('unchanged files are not read again', async () => {
+    await sh(pair.a, `cd ${dir}; head -c 30M /dev/zero >same; sync same`);
+    const bytesRead = async (): Promise<number> => {
+      let most = 0;
+      const timer = setInterval(() => {
+        const one = pair.b.processes().find(({ command }) => command.startsWith('restic backup'));
+        const counters = one === undefined ? '' : textOf(`/proc/${one.id.pid}/io`);
+        most = Math.max(most, Number(/rchar: (\d+)/.exec(counters)?.[1] ?? 0));
+      }, 20);
+      await answer(pair.a, 'backup now').finally(() => clearInterval(timer));
+      return most;
+    };
+    assert.ok((await bytesRead()) > 2e6);
+    assert.ok((await bytesRead()) < 2e6);
+    assert.equal(stored('snapshots').length, 3, 'the first backup has expired');
+  });
+
+  test('a failure alerts on both servers until a backup succeeds', async () => {
+    fs.renameSync(repository, `${repository}.away`);
+    assert.match(await said(pair.a, 'backup now'), /HF-BACKUP-205/);
+    assert.deepEqual([await alerts(pair.a), await alerts(pair.b)], ['failed', 'failed']);
+    assert.match(await said(pair.a, 'doctor'), /s1 finds no repository/);
+    fs.renameSync(`${repository}.away`, repository);
+    await answer(pair.b, 'backup now');
+    assert.deepEqual([await alerts(pair.a), await alerts(pair.b)], ['', '']);
+  });
+
+  test('a swap ends a backup without a trace, and the new standby repeats it', async () => {
+    await answer(pair.a, 'backup set db --keep 100');
+    const former = stored('snapshots');
+    const { output } = await endlessBackup(pair.a);
+    await pair.cluster.cli(pair.a, ['swap', module]);
+    assert.match(await output, /HF-BACKUP-106/);
+    const { latest } = await until(pair.b, 'a backup of s1', (one) => one.latest?.node === 's1');
+    assert.deepEqual(
+      stored('snapshots').filter((id) => !former.includes(id)),
+      [latest?.id],
+    );
+    await eventually('no lock', async () => stored('locks').length === 0 || null, 60_000);
+  });
+
+  test('without a standby, the primary alerts, and the backup follows when that returns', async () => {
+    const count = stored('snapshots').length;
+    const { output } = await endlessBackup(pair.b);
+    await pair.a.power();
+    assert.match(await output, /error\[HF-/);
+    await letTimePass(pair.b);
+    await until(pair.b, 'a missed backup', ({ isOverdue }) => isOverdue);
+    assert.equal(await alerts(pair.b), 'missed');
+    assert.match(await said(pair.b, 'backup now'), /HF-BACKUP-210/);
+    await pair.boot(pair.a);
+    await until(pair.b, 'a backup', ({ isOverdue, work }) => !isOverdue && work.length === 0);
+    assert.equal(stored('snapshots').length, count + 1);
+    assert.equal(await alerts(pair.b), '');
+  });
+
+  test("another cluster's backups must be adopted, and turning it off loses nothing", async () => {
+    const other = join(pair.lab.dir, 'other');
+    await restic('init', other);
+    await restic(`backup --tag holdfast=db,cluster=other ${userconfig}`, other);
+    const set = `echo ${password} | ${holdfast} backup set db ${other} --password-file -`;
+    assert.match(await sh(pair.b, set), /HF-BACKUP-215/);
+    assert.match(await sh(pair.b, `${set} --adopt`), /The latest backup is from/);
+    await answer(pair.b, 'backup off');
+    assert.equal((await pair.status(pair.a)).backup, undefined);
+    assert.equal(fs.readdirSync(join(other, 'snapshots')).length, 1);
+    const again = await answer<BackupSetup>(pair.a, `backup set db ${repository} --every off`);
+    assert.equal(again.status?.latest?.node, 's1');
+  });
+});
