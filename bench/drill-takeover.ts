@@ -1,6 +1,6 @@
 /**
- * `drill-takeover [--rounds N]`: measures how much longer a takeover of PostgreSQL takes in the middle of a rehearsal
- * whose backlog is nearly full. Rounds with and without one take turns.
+ * `drill-takeover [--rounds N]`: measures how much longer a takeover of PostgreSQL takes in the middle of a rehearsal,
+ * whose view has to keep what pgbench overwrites. Rounds with and without one take turns.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { DrillReport } from '../src/contract/protection.ts';
@@ -13,7 +13,7 @@ import { median, plain } from './suite/statistics.ts';
 import { dir, module, settled } from './takeover/holdfast.ts';
 import { asPostgres, limitMs, postgresqlMirror } from './takeover/postgresql.ts';
 
-/** What pgbench has added to the journal at the fault: three quarters of the default backlog. */
+/** What pgbench has added to the journal at the fault. */
 const writtenBytes = 48 * 2 ** 20;
 
 async function until(what: string, everyMs: number, look: () => Promise<boolean>): Promise<void> {

@@ -48,6 +48,10 @@ const benches: Readonly<Record<string, Entry>> = {
     question: 'does a takeover take longer in the middle of a rehearsal?',
     load: () => import('./drill-takeover.ts'),
   },
+  'view-cost': {
+    question: 'what does the view of a backup cost the writer, a takeover and the standby?',
+    load: () => import('./view-cost.ts'),
+  },
   'steady-verdict': {
     question: 'does a healthy mirror stay protected under load, and what do its inspections cost?',
     load: () => import('./steady-verdict.ts'),

@@ -63,6 +63,11 @@ const goals: readonly Goal[] = [
     ids: ['drill-takeover'],
   },
   {
+    what: 'mirror: a view for a backup',
+    toReach: 'the writer keeps >= 0.8 of its rate; a takeover takes <= 1 s longer',
+    ids: ['view-'],
+  },
+  {
     what: 'mirror: the verdict under load',
     toReach: 'protected for 30 minutes without an alert; inspections < 0.5 % of a core',
     ids: ['steady-verdict'],
