@@ -43,7 +43,7 @@ export function describeEngineWith(variant: 'asan' | 'tsan'): void {
     (!existsSync(program) &&
       `${program} is not built: node tools/native-tests.mjs holdfast-replica`);
   describe(`the engine with ${variant}`, { skip, timeout: 600_000 }, () => {
-    for (const name of ['fsx', 'prefix']) {
+    for (const name of ['fsx', 'prefix', 'view-model']) {
       test(name, () =>
         runWith(program, fileURLToPath(new URL(`./${name}.test.js`, import.meta.url))),
       );

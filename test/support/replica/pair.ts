@@ -137,6 +137,10 @@ export class Side {
     this.#fault = fault;
   }
 
+  get control(): string {
+    return this.#control;
+  }
+
   get log(): string {
     return join(this.#folder, `${this.name}.log`);
   }
