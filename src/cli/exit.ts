@@ -18,6 +18,7 @@ export const exitCodes = {
   usage: 64,
   unavailable: 69,
   internal: 70,
+  noView: 125,
 } as const;
 
 /** The meaning of each code, for the reference documentation. */
@@ -30,6 +31,10 @@ export const exitMeanings: readonly (readonly [number, string])[] = [
   [exitCodes.usage, 'the command line is not valid'],
   [exitCodes.unavailable, 'the agent, or the node named by -H, does not answer'],
   [exitCodes.internal, 'an internal error; with `status -q`, any other error'],
+  [
+    exitCodes.noView,
+    '`backup exec` had no view, or it ended early; otherwise the code is that of its command',
+  ],
 ];
 
 /** The exit codes of SafeKit's `state -q`. */

@@ -47,4 +47,16 @@ export const backupViewErrors = {
     hint: 'What was read is incomplete. Try again at a quieter time.',
     http: 409,
   },
+  'HF-BACKUP-110': {
+    sentence: 'only the standby has a view of {module}, and that is {node}',
+    hint: 'Run the command there. With --if-standby, both servers can have the same cron job.',
+  },
+  'HF-BACKUP-111': {
+    sentence: '{module} has no view, because it replicates no directories',
+    hint: 'Run your backup program directly.',
+  },
+  'HF-BACKUP-112': {
+    sentence: 'the standby has lost the primary of {module}, so the latest changes may be missing',
+    hint: '`holdfast status {module}` shows why.',
+  },
 } as const;
