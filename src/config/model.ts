@@ -35,7 +35,7 @@ export interface DrillConfig {
   /** The time between scheduled rehearsals, or null if there is no schedule. */
   readonly everyMs: number | null;
   readonly timeoutMs: number;
-  /** How much may wait in the secondary's journal before a rehearsal gives way. */
+  /** @deprecated It has no effect, because a rehearsal holds no changes back. */
   readonly backlogBytes: number;
   /** A folder for the changes of a rehearsal. Without one, they are kept in memory. */
   readonly scratch?: string;

@@ -44,8 +44,8 @@ export const rehearsalErrors = {
     hint: 'Repeat the drill when the mirror has a secondary again.',
   },
   'HF-DRILL-010': {
-    sentence: 'the rehearsal gave way because too many changes were waiting in the journal',
-    hint: 'Repeat the drill when the application writes less. Or raise backlog in <drill>, and journal in <rfs> to twice that; a takeover during a rehearsal may then take longer.',
+    sentence: 'the rehearsal gave way because too much was changed on the primary meanwhile',
+    hint: "Repeat the drill when the application writes less. The secondary's disk needs room for all that is overwritten or removed during a rehearsal.",
   },
   'HF-DRILL-011': {
     sentence: 'the rehearsal gave way because the copy had to be brought up to date',
@@ -87,5 +87,9 @@ export const rehearsalErrors = {
   'HF-DRILL-020': {
     sentence: 'the application starts, but reports an error in {path}: {reason}',
     hint: 'It probably runs without what that file provides. Correct the file on the primary.',
+  },
+  'HF-DRILL-021': {
+    sentence: 'the rehearsal could not begin yet: {reason}',
+    hint: 'Repeat the drill when that has ended.',
   },
 } as const;

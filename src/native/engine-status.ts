@@ -76,7 +76,6 @@ export const engineFields = {
   failed: flag,
   ownFailed: flag,
   bypassed: flag,
-  pause: word,
   diskWaitMs: number,
   baseEpoch: number,
   baseLsn: number,

@@ -65,6 +65,13 @@ export const entering = (pid: number, hasSystemd: boolean): string[] => [
   `enter pid=${pid}${hasSystemd ? ' systemd=yes' : ''}`,
 ];
 
+/** A sandbox that is killed with its view cannot remove its scratch folder itself. */
+function removing(scratch: string | null, view: ViewSource): ViewSource {
+  if (scratch === null) return view;
+  const script = '"$@"; code=$?; rm -rf --one-file-system -- "$0"; exit $code';
+  return { ...view, before: [...(view.before ?? []), 'sh', '-c', script, scratch] };
+}
+
 export function openSandbox(options: SandboxOptions): Sandbox {
   const words = Object.entries({
     dir: options.dirs,
@@ -90,7 +97,8 @@ export function openSandbox(options: SandboxOptions): Sandbox {
   const { LANG, HOLDFAST_ROOT } = process.env;
   const env = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LANG, HOLDFAST_ROOT };
   const how = { cwd: '/', detached: true, env };
-  const view = options.view && startInView(options.view, [program, ...args], how);
+  const view =
+    options.view && startInView(removing(options.scratch, options.view), [program, ...args], how);
   const child = view?.child ?? start(program, args, how);
   let said = '';
   child.stderr

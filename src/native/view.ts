@@ -13,6 +13,8 @@ export interface ViewSource {
   readonly module: string;
   /** The control socket of the standby's engine. */
   readonly control: string;
+  /** Also shows the standby's own files in paths that are not replicated. */
+  readonly withLocalFiles?: boolean;
   /** Replaces the engine's bound on the memory of the view. */
   readonly memoryBytes?: number;
   /** Words that precede the wrapper on its command line, for example `nice`. */
@@ -111,16 +113,20 @@ function endOf(module: string, line: string, exit: number | string): ViewEnd {
 
 /**
  * Runs a command on a standby, with a read-only view of this moment at the paths of the replicated
- * directories. If the view ends early, the command is killed.
+ * directories. If the view ends early, the command and its descendants are killed before any of
+ * their reads fails.
  */
 export function startInView(
-  { module, control, memoryBytes, before = [] }: ViewSource,
+  { module, control, withLocalFiles = false, memoryBytes, before = [] }: ViewSource,
   command: readonly string[],
   { stdio = ['pipe', 'pipe', 'pipe'], ...options }: ViewSpawnOptions = {},
 ): View {
-  const bound = memoryBytes === undefined ? '' : ` memory=${memoryBytes}`;
-  const request = `view control=${encodeValue(control)} report=${reportFd} signal=${sigkill}`;
-  const [file = '', ...args] = [...before, replicaProgram, '--view', request + bound, ...command];
+  const request = [
+    `view control=${encodeValue(control)} report=${reportFd} signal=${sigkill}`,
+    ...(withLocalFiles ? ['local=1'] : []),
+    ...(memoryBytes === undefined ? [] : [`memory=${memoryBytes}`]),
+  ].join(' ');
+  const [file = '', ...args] = [...before, replicaProgram, '--view', request, ...command];
   const child = start(file, args, { ...options, stdio: [...stdio, 'pipe'] });
   // A process that could not be started has no streams.
   const report = child.pid === undefined ? null : child.stdio[reportFd];

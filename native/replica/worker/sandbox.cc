@@ -344,12 +344,15 @@ Processes start_container(const Request& request, char** command) {
   give_up(std::string(command[0]) + ": " + strerror(errno));
 }
 
-/** Unlike st_dev, this is the same for all subvolumes of a btrfs. */
+/** Unlike st_dev, this is the same for all subvolumes of a btrfs. It looks beneath a view. */
 dev_t file_system_of(const std::string& path) {
   struct statx is {};
   require(statx(AT_FDCWD, path.c_str(), 0, STATX_MNT_ID, &is) == 0, path);
-  for (const MountInfo& each : read_mounts().value)
-    if (uint64_t(each.id) == is.stx_mnt_id) return makedev(each.device_major, each.device_minor);
+  const std::vector<MountInfo> mounts = read_mounts().value;
+  const auto with_id = [&](int id) { return std::ranges::find(mounts, id, &MountInfo::id); };
+  auto found = with_id(int(is.stx_mnt_id));
+  if (found != mounts.end() && found->type == "fuse.holdfast-view") found = with_id(found->parent);
+  if (found != mounts.end()) return makedev(found->device_major, found->device_minor);
   return makedev(is.stx_dev_major, is.stx_dev_minor);
 }
 

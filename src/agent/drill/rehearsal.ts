@@ -1,26 +1,27 @@
 /**
- * Rehearses a takeover on a secondary (docs/decisions/a-rehearsal-runs-on-overlays.md). No takeover waits for anything
- * in this file: the engine ends its pause by itself, and kills the sandbox. Without replicated
- * directories, there is no engine, and the first change of phase ends it.
+ * Rehearses a takeover on a secondary (docs/decisions/a-rehearsal-runs-on-overlays.md). No takeover
+ * waits for anything in this file: the engine ends the view by itself, and the sandbox with it.
+ * Without replicated directories, there is no engine, and the first change of phase ends it.
  */
-import { setTimeout as delay } from 'node:timers/promises';
 import type { ModuleConfig } from '../../config/model.ts';
 import type { DrillReport } from '../../contract/protection.ts';
-import { type ErrorCode, HoldfastError } from '../../errors.ts';
+import { type ErrorCode, HoldfastError, messageOf } from '../../errors.ts';
 import { type Reason, reason } from '../../messages/reason.ts';
 import { engineStatus } from '../../native/engine-status.ts';
 import type { Sandbox } from '../../native/sandbox.ts';
+import { viewsSinceVersion } from '../../native/view.ts';
 import type { Paths } from '../../system/paths.ts';
 import { within } from '../../system/time-limit.ts';
 import type { Journal } from '../history/journal.ts';
 import type { Hosted } from '../hosted-module.ts';
-import { controlSocket, type EngineAccess, type EngineClient } from '../mirror/engine/process.ts';
+import { controlSocket, type EngineAccess } from '../mirror/engine/process.ts';
 import { orderFor, type RehearsalOptions, sandboxFor, setupMs, unitsOrderFor } from './orders.ts';
 import type { RehearsalOrder, RehearsalResult } from './rehearsal-steps.ts';
 
 export interface RehearsalPorts {
   readonly paths: Paths;
   readonly node: string;
+  /** @deprecated A view reaches the engine by itself. */
   readonly engine: Pick<EngineAccess, 'connect'>;
   readonly hosted: (module: string) => Pick<Hosted, 'config' | 'status'>;
   readonly journal?: Pick<Journal, 'onEvent'>;
@@ -28,18 +29,17 @@ export interface RehearsalPorts {
 
 export type { RehearsalOptions };
 
-/** The version of the control socket that added `pause`. */
-const sinceVersion = 5;
 const endMs = 10_000;
-const lookMs = 20;
 
-/** Why a rehearsal has no result, by the state of the engine's pause. */
-const interruptions: Readonly<Record<string, ErrorCode>> = {
-  none: 'HF-DRILL-009',
-  takeover: 'HF-DRILL-009',
-  journal: 'HF-DRILL-010',
-  resync: 'HF-DRILL-011',
-  failure: 'HF-DRILL-011',
+/** Why a rehearsal has no result, by the error of its view. A later one may have more luck. */
+const interruptions: Partial<Record<ErrorCode, ErrorCode>> = {
+  'HF-BACKUP-101': 'HF-DRILL-009',
+  'HF-BACKUP-103': 'HF-DRILL-021',
+  'HF-BACKUP-106': 'HF-DRILL-009',
+  'HF-BACKUP-107': 'HF-DRILL-011',
+  'HF-BACKUP-108': 'HF-DRILL-010',
+  'HF-BACKUP-109': 'HF-DRILL-010',
+  'HF-BACKUP-401': 'HF-DRILL-021',
 };
 
 const unfinished = (why: Reason): RehearsalResult => ({
@@ -49,38 +49,22 @@ const unfinished = (why: Reason): RehearsalResult => ({
   log: [],
 });
 
-const interrupted = (pause: string): RehearsalResult =>
-  unfinished({ code: interruptions[pause] ?? 'HF-DRILL-013', values: {} });
-
-async function pauseOf(engine: EngineClient): Promise<string> {
-  const status = await engine.request('status', []).catch(() => ({}));
-  return engineStatus(status).pause ?? 'none';
-}
-
-async function whilePaused(
-  engine: EngineClient,
-  sandbox: Sandbox,
-  order: RehearsalOrder,
-): Promise<RehearsalResult> {
-  await engine.request('pause', [
-    ['pid', String(await sandbox.pid)],
-    ['owner', String(process.pid)],
-    ['backlog', String(order.drill.backlogBytes)],
-    ['ms', String(order.drill.timeoutMs + setupMs)],
-  ]);
-  let pause: string;
-  while ((pause = await pauseOf(engine)) === 'asked') await delay(lookMs);
-  if (pause !== 'held') return interrupted(pause);
-  const answer = await sandbox.run(JSON.stringify(order));
-  // A result counts only if the files have not changed beneath the application.
-  pause = await pauseOf(engine);
-  if (pause !== 'held') return interrupted(pause);
-  sandbox.end();
-  // The next rehearsal may follow at once.
-  for (let leftMs = endMs; leftMs > 0 && (await pauseOf(engine)) === 'held'; leftMs -= lookMs) {
-    await delay(lookMs);
+/**
+ * Waits until nothing is left of a sandbox. Returns why its answer does not count, or null. Throws
+ * HF-DRILL-005 if it could not be made.
+ */
+async function whyVoid(module: string, sandbox: Sandbox): Promise<Reason | null> {
+  let fault = await sandbox.ended;
+  try {
+    await sandbox.view?.ended;
+  } catch (error) {
+    fault = messageOf(error);
+    const code = error instanceof HoldfastError && interruptions[error.code as ErrorCode];
+    if (code) return { code, values: { reason: fault } };
+    if ((await sandbox.pid) !== null) return reason('HF-DRILL-013');
   }
-  return answer === null ? interrupted('exit') : (JSON.parse(answer) as RehearsalResult);
+  if (fault !== null) throw new HoldfastError('HF-DRILL-005', { module, reason: fault });
+  return null;
 }
 
 export class Rehearsals {
@@ -115,7 +99,8 @@ export class Rehearsals {
     const hasCopy = hosted.config.rfs !== null;
     if (state !== 'SECOND' || (hasCopy && copy !== 'in_sync'))
       throw new HoldfastError('HF-DRILL-002', where);
-    if (hasCopy && controlHighest < sinceVersion) throw new HoldfastError('HF-DRILL-003', where);
+    if (hasCopy && controlHighest < viewsSinceVersion)
+      throw new HoldfastError('HF-DRILL-003', where);
     if (this.#running.has(module)) throw new HoldfastError('HF-DRILL-004', where);
   }
 
@@ -127,25 +112,21 @@ export class Rehearsals {
     const { name: module, rfs } = config;
     const gaveWay = unfinished(reason('HF-DRILL-018'));
     if (signal.aborted) return gaveWay;
-    const sandbox = sandboxFor(config, order);
+    const view = { module, control: controlSocket(order.paths, module), withLocalFiles: true };
+    const sandbox = sandboxFor(config, order, rfs === null ? {} : { view });
     signal.addEventListener('abort', () => sandbox.end());
     this.#running.add(module);
-    const ended = sandbox.ended.finally(() => this.#running.delete(module));
-    const [result] = await Promise.allSettled([
-      rfs === null ? this.#whileStandby(sandbox, order) : this.#inSandbox(sandbox, order),
-    ]);
-    sandbox.end();
-    const fault = await within(endMs, ended, () => null);
+    void sandbox.ended.then(() => this.#running.delete(module));
+    const result = await this.#whileStandby(sandbox, order).finally(() => sandbox.end());
+    const why = await within(endMs, whyVoid(module, sandbox), () => null);
     if (signal.aborted) return gaveWay;
-    if (fault !== null) throw new HoldfastError('HF-DRILL-005', { module, reason: fault });
-    if (result.status === 'rejected') throw result.reason;
-    return result.value;
+    return why === null ? result : unfinished(why);
   }
 
   async #whileStandby(sandbox: Sandbox, order: RehearsalOrder): Promise<RehearsalResult> {
     let cause = 'exit';
     const unsubscribe = this.#ports.journal?.onEvent(({ module, kind }) => {
-      if (module !== order.module.name || kind !== 'transition') return;
+      if (module !== order.module.name || kind !== 'transition' || sandbox.view) return;
       cause = 'takeover';
       sandbox.end();
     });
@@ -153,21 +134,7 @@ export class Rehearsals {
     const answer = await within(order.drill.timeoutMs + setupMs, running, () => null).finally(
       unsubscribe,
     );
-    return answer === null ? interrupted(cause) : (JSON.parse(answer) as RehearsalResult);
-  }
-
-  async #inSandbox(sandbox: Sandbox, order: RehearsalOrder): Promise<RehearsalResult> {
-    const { name } = order.module;
-    // A worker that is killed cannot end the sandbox, and the next one knows nothing of the pause.
-    const options = { name, onClosed: () => sandbox.end() };
-    const engine = await this.#ports.engine.connect(controlSocket(order.paths, name), options);
-    const limitMs = order.drill.timeoutMs + setupMs;
-    try {
-      return await within(limitMs, whilePaused(engine, sandbox, order), () =>
-        interrupted('timeout'),
-      );
-    } finally {
-      engine.close();
-    }
+    if (answer !== null) return JSON.parse(answer) as RehearsalResult;
+    return unfinished(reason(cause === 'exit' ? 'HF-DRILL-013' : 'HF-DRILL-009'));
   }
 }

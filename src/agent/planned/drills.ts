@@ -198,7 +198,7 @@ export class Drills implements DrillCommands {
     await running?.ended();
   }
 
-  /** Returns whether a move is under way, or a comparison, which would wait for a rehearsal. */
+  /** Returns whether a move is under way, or a comparison, with which a rehearsal would share the disk. */
   async #isBusy(module: string): Promise<boolean> {
     return (await this.#copies(module)).some(
       ([, { activity = 'rehearsal', replica }]) =>

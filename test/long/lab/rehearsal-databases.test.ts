@@ -38,8 +38,7 @@ describe('a rehearsal of PostgreSQL', needs('/usr/lib/postgresql'), () => {
   let db: Pgbench;
 
   before(async () => {
-    const edit = (xml: string) => patient(xml).replace('<drill ', '<drill backlog="128m" ');
-    pair = await Pair.up({ folder: 'modules/postgresql', edit });
+    pair = await Pair.up({ folder: 'modules/postgresql', edit: patient });
     await pair.ready();
     // Not even the probe may log in locally.
     db = await Pgbench.prepare(pair);

@@ -9,13 +9,6 @@ import { assertFound, type PlantedBug } from '../../support/planted.ts';
 const agent = 'dist/programs/agent-main.js';
 const lab = 'long/lab/rehearsal';
 
-const outlasts = (reason: string, name: string): PlantedBug => ({
-  name: `a pause ignores the reason "${reason}"`,
-  engine: `pause_outlasts_${reason}`,
-  test: ['long/replica/pause', name],
-  seen: /the user of the pause is killed/,
-});
-
 const leaks = (what: string, name: string, seen: RegExp): PlantedBug => ({
   name: `the sandbox has the server's ${what}`,
   preload: 'test/fixtures/disk/leaky-sandbox.cc',
@@ -30,10 +23,6 @@ const leaks = (what: string, name: string, seen: RegExp): PlantedBug => ({
 });
 
 const bugs: readonly PlantedBug[] = [
-  outlasts('takeover', 'ends at a takeover'),
-  outlasts('journal', 'ends before the journal is full'),
-  outlasts('resync', 'ends at a resync'),
-  outlasts('exit', 'ends with its owner'),
   leaks('network', 'reaches nothing outside', /it reaches the primary/),
   leaks('files', 'changes no file', /var\/mark/),
   {

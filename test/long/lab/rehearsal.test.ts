@@ -112,7 +112,7 @@ describe('a rehearsal', { skip, timeout: 900_000 }, () => {
   test('uses a scratch folder, unless that is on the disk of the copy', async (t) => {
     t.after(() => configure(''));
     await configure('scratch="/var/log/holdfast"');
-    await assert.rejects(rehearse(pair), /is on the same file system as/);
+    await assert.rejects(rehearse(pair), /is on the same file system as \/run\/data/);
     await configure('scratch="/run/scratch"');
     await assert.rejects(rehearse(pair), /could not be set up: .*No such file/);
     await sh(pair.b, 'mkdir /run/scratch; mount -t tmpfs -o size=8m scratch /run/scratch');
@@ -122,21 +122,25 @@ describe('a rehearsal', { skip, timeout: 900_000 }, () => {
     await until('the folder to be empty', async () => (await sh(pair.b, 'ls /run/scratch')) === '');
   });
 
-  test('gives way to a filling journal', async (t) => {
+  test('keeps its moment, and its hard links, while the copy moves on', async (t) => {
     t.after(() => configure(''));
     await configure('backlog="1m"');
-    const { report } = await holdRehearsal(pair);
-    await sh(pair.a, `head -c 2M /dev/urandom >${dir}/large; sync ${dir}/large`);
-    assertOutcome(await report, 'interrupted', 'HF-DRILL-010');
-    await nothingLeft(pair.b);
+    await sh(pair.a, `cd ${dir}; echo before >large; ln large link; sync large`);
+    const probe = `cd ${dir}; echo own >>large; test "$(xargs <link)" = 'before own'`;
+    const held = await holdRehearsal(pair, probe);
+    await sh(pair.a, `cd ${dir}; head -c 8M /dev/urandom >large; rm link; sync large`);
     await assertEqualCopies(pair);
+    assertOutcome(await held.goOn(), 'passed');
   });
 
-  test('ends with the agent', async () => {
+  test('ends with the agent, and leaves no scratch files', async () => {
+    await sh(pair.b, 'mkdir /run/spare; mount -t tmpfs spare /run/spare');
+    await configure('scratch="/run/spare"');
     const { report } = await holdRehearsal(pair);
     assert.equal(pair.b.kill(agentCommand), 1);
     await assert.rejects(report);
     await nothingLeft(pair.b);
+    await until('the folder to be empty', async () => (await sh(pair.b, 'ls /run/spare')) === '');
     await pair.settled();
     await assertEqualCopies(pair);
   });

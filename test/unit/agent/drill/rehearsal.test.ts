@@ -36,12 +36,12 @@ test('<drill> has defaults and limits', () => {
   }
 });
 
-test('a rehearsal needs a fit module, a current secondary, and an engine that can pause', async () => {
+test('a rehearsal needs a fit module, a current secondary, and an engine that has views', async () => {
   for (const [drill, state, copy, version, code] of [
-    ['', 'SECOND', 'in_sync', '5', 'HF-DRILL-001'],
-    ['<drill/>', 'PRIM', 'in_sync', '5', 'HF-DRILL-002'],
-    ['<drill/>', 'SECOND', 'inconsistent', '5', 'HF-DRILL-002'],
-    ['<drill/>', 'SECOND', 'in_sync', '4', 'HF-DRILL-003'],
+    ['', 'SECOND', 'in_sync', '8', 'HF-DRILL-001'],
+    ['<drill/>', 'PRIM', 'in_sync', '8', 'HF-DRILL-002'],
+    ['<drill/>', 'SECOND', 'inconsistent', '8', 'HF-DRILL-002'],
+    ['<drill/>', 'SECOND', 'in_sync', '7', 'HF-DRILL-003'],
   ] as const) {
     const status: unknown = {
       state,
