@@ -149,7 +149,7 @@ describe('the backups of a mirror', { skip, timeout: 600_000 }, () => {
       let most = 0;
       const timer = setInterval(() => {
         const one = pair.b.processes().find(({ command }) => command.startsWith('restic backup'));
-        const counters = one === undefined ? '' : textOf(`/proc/${one.id.pid}/io`);
+        const counters = one === undefined ? '' : textOf(`/proc/${Number.parseInt(one.id, 10)}/io`);
         most = Math.max(most, Number(/rchar: (\d+)/.exec(counters)?.[1] ?? 0));
       }, 20);
       await answer(pair.a, 'backup now').finally(() => clearInterval(timer));
