@@ -23,7 +23,7 @@ import type {
   ChannelTest,
   SettingChanged,
 } from '../contract/alert-delivery.ts';
-import type { Backup, BackupSetup } from '../contract/backup.ts';
+import type { Backup, BackupProof, BackupSetup } from '../contract/backup.ts';
 import type { Deployed } from '../contract/deployment.ts';
 import type { Protected, ProtectPlan, ProtectProgress, Unprotected } from '../contract/protect.ts';
 import type { Synced } from '../contract/sync.ts';
@@ -171,6 +171,7 @@ export interface JsonAnswers {
   readonly AuthorityStatus: AuthorityStatus;
   readonly Backup: Backup;
   readonly 'Backup[]': readonly Backup[];
+  readonly BackupProof: BackupProof;
   readonly BackupSetup: BackupSetup;
   readonly BundlePart: BundlePart;
   readonly TimedCheckup: TimedCheckup;

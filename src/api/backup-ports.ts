@@ -23,7 +23,7 @@ export interface BackupParts extends Pick<BackupPorts, 'clusterId' | 'alerts' | 
 const searchMs = 600_000;
 const limitsMs: Readonly<Record<BackupStep['step'], number>> = {
   ...{ exchange: 10_000, describe: 30_000, look: 90_000, open: 90_000 },
-  ...{ save: backupLimitMs, now: backupLimitMs },
+  ...{ save: backupLimitMs, now: backupLimitMs, rehearse: backupLimitMs },
 };
 
 export function backupPorts(parts: SyncParts & BackupParts): BackupPorts {
@@ -32,6 +32,7 @@ export function backupPorts(parts: SyncParts & BackupParts): BackupPorts {
     ...{ agent, paths, clusterId, alerts, secretOf, table: agent.table },
     record: (module, text) => void journal.append({ module, kind: 'command', text, data: {} }),
     setSecret: (name, value) => alertDesk.setSecret(name, value, orderer()?.person ?? ''),
+    proofOf: (module) => agent.proofs.of(module),
     isConnected: (node) =>
       agent.cluster().config.nodes.some(({ id, name }) => name === node && channel.connected(id)),
     async contentsOf(module) {

@@ -2,9 +2,10 @@
 import * as z from 'zod';
 import type { ModuleConfig } from '../../config/model.ts';
 import type { Agent } from '../../contract/agent.ts';
-import { type Backup, backupWorkKinds } from '../../contract/backup.ts';
+import { type Backup, type BackupProof, backupWorkKinds } from '../../contract/backup.ts';
 import type { Paths } from '../../system/paths.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
+import type { ModuleProof } from '../drill/proofs.ts';
 import type { ModuleTable } from '../module-table.ts';
 import type { Contents } from './contents.ts';
 import { BackupRecord } from './record.ts';
@@ -25,6 +26,7 @@ export const BackupStep = z.discriminatedUnion('step', [
   z.object({ step: z.literal('save') }),
   // A distant copy does not know which server is the secondary, so it lets one of them decide.
   z.object({ step: z.literal('now') }),
+  z.object({ step: z.literal('rehearse') }),
   z.object({ step: z.literal('describe') }),
   z.object({ step: z.literal('look'), marker: z.string() }),
   z.object({
@@ -40,6 +42,8 @@ export interface StepAnswers {
   readonly exchange: News;
   readonly save: Backup;
   readonly now: Backup;
+  /** Null unless it is the secondary. */
+  readonly rehearse: { readonly proof: BackupProof | null };
   /** The signature of its userconfig.xml is null if the file has edits that are not in force. */
   readonly describe: { readonly signature: string | null; readonly hasRestic: boolean };
   readonly look: { readonly isThere: boolean };
@@ -59,6 +63,8 @@ export interface BackupPorts {
   readonly contentsOf: (module: string) => Promise<Contents>;
   /** Puts a userconfig.xml in force on all of these servers, or on none. */
   readonly configure: (module: string, xml: string, nodes: readonly string[]) => Promise<void>;
+  /** Returns what is known about rehearsals of a mirror of units. */
+  readonly proofOf: (module: string) => Pick<ModuleProof, 'useOrder' | 'obstacle'> | undefined;
   readonly isConnected: (node: string) => boolean;
   /** Asks another server. Rejects with HF-BACKUP-211 if it is too old. */
   readonly ask: <Step extends BackupStep>(

@@ -11,6 +11,7 @@ import type { Entry } from '../configuration/active-config.ts';
 import { unordered } from '../history/order-context.ts';
 import { BackupJob } from './job.ts';
 import { type BackupPorts, type BackupStep, pairOf, type StepAnswers } from './ports.ts';
+import { BackupRehearsals } from './rehearsals.ts';
 import { isDue, isOverdue, isPruneDue, retentionFailure } from './schedule.ts';
 import { Setup } from './setup.ts';
 import { BackupState, type ReportProgress } from './state.ts';
@@ -24,11 +25,12 @@ interface Opened {
 const lookMs = 1000;
 /** The time that a takeover gets before the remains of the backup that it has ended are removed. */
 const settleMs = 5000;
-const alertNames = ['backupMissed', 'backupFailed', 'backupRetention'] as const;
+const alertNames = ['backupMissed', 'backupFailed', 'backupRetention', 'backupProof'] as const;
 
 export class Backups {
   readonly #ports: BackupPorts;
   readonly #setup: Setup;
+  readonly #rehearsals: BackupRehearsals;
   readonly #opened = new Map<string, Opened>();
   readonly #jobs = new Turns(Infinity);
   readonly #changes = new Turns();
@@ -37,6 +39,7 @@ export class Backups {
   constructor(ports: BackupPorts) {
     this.#ports = ports;
     this.#setup = new Setup(ports);
+    this.#rehearsals = new BackupRehearsals(ports, (module) => this.isStandby(module));
   }
 
   /** Call this once the modules are loaded. */
@@ -44,6 +47,7 @@ export class Backups {
     const look = () => void this.look().then(() => timer.refresh());
     const timer = setTimeout(look, lookMs).unref();
     look();
+    void this.#rehearsals.sweep();
   }
 
   /** Rejects with HF-BACKUP-201 if the module has no repository, as the other methods do. */
@@ -69,10 +73,18 @@ export class Backups {
     return (await this.#state(module)).during(kind, work);
   }
 
-  /** Stores the result of a rehearsal on all servers. */
-  async addProof(module: string, proof: BackupProof): Promise<void> {
-    const passed = proof.outcome === 'passed' && { lastPassedProof: proof };
-    await (await this.#state(module)).note({ lastProof: proof, ...passed });
+  /** Has the secondary start the application on the latest backup. */
+  async rehearse(module: string): Promise<BackupProof> {
+    const { agent, table, ask, isConnected } = this.#ports;
+    const state = await this.#state(module);
+    const others = pairOf(this.#ports, table.hosted(module).config).filter(
+      (node) => node !== agent.node && isConnected(node),
+    );
+    for (const node of this.isStandby(module) ? [] : others) {
+      const { proof } = await ask(node, module, { step: 'rehearse' });
+      if (proof !== null) return proof;
+    }
+    return this.#rehearsals.run(state);
   }
 
   /** Saves the directories of this server as they are. The application must be stopped. */
@@ -108,6 +120,8 @@ export class Backups {
   async step(module: string, step: BackupStep): Promise<StepAnswers[BackupStep['step']]> {
     if (step.step === 'now') return this.now(module);
     if (step.step === 'save') return this.#inTurn(await this.#state(module));
+    if (step.step === 'rehearse')
+      return { proof: this.isStandby(module) ? await this.rehearse(module) : null };
     if (step.step !== 'exchange') return this.#setup.answer(module, step);
     const state = await this.#state(module);
     await state.hear(step.news);
@@ -134,6 +148,7 @@ export class Backups {
         const state = await this.#state(module);
         void state.exchangeIfDue();
         if (!this.#scheduled.has(state) && this.#isDue(state)) this.#schedule(state);
+        this.#rehearsals.runIfDue(state);
         this.#judge(state);
       } catch (error) {
         record(module, `the schedule of backups was not checked: ${messageOf(error)}`);
@@ -247,6 +262,7 @@ export class Backups {
     const messages = {
       backupMissed: state.isOverdue ? `${module} has had no backup since ${since()}` : null,
       backupFailed: failure && `the last backup of ${module} has failed: ${failure.error.message}`,
+      backupProof: this.#rehearsals.trouble(state),
       backupRetention: growth && `old backups of ${module} stay: ${growth.error.message}`,
     };
     for (const name of alertNames) {

@@ -44,6 +44,15 @@ export function backupRoutes(context: RouteContext): Route[] {
       handle: async ({ params }) => json(await backups().now(of(params))),
     }),
     route({
+      method: 'POST',
+      path: '/modules/:module/backups/rehearse',
+      role: 'control',
+      summary: 'Starts the application on the latest backup, in a sandbox on the secondary',
+      answer: 'BackupProof',
+      body: Empty,
+      handle: async ({ params }) => json(await backups().rehearse(of(params))),
+    }),
+    route({
       method: 'PUT',
       path: '/modules/:module/backups/settings',
       summary: 'Sets the repository, the interval and what to keep, on all servers',

@@ -1,6 +1,5 @@
 /** backup exec: runs the user's own backup program on a view of a mirror. */
 import type { ChildProcess } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { controlSocket } from '../../agent/mirror/engine/process.ts';
 import { zonedTime } from '../../backup/human-time.ts';
@@ -8,6 +7,7 @@ import type { AgentClient } from '../../client/client.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
 import { HoldfastError } from '../../errors.ts';
 import { startInView } from '../../native/view.ts';
+import { isInForeground } from '../backups.ts';
 import { exitCodes, warningLines } from '../exit.ts';
 import type { Io } from '../io.ts';
 import { act, type CommonOptions, type Run } from '../run.ts';
@@ -78,10 +78,4 @@ function forwardSignals(child: ChildProcess): void {
     process.on(signal, forward);
     child.once('close', () => process.off(signal, forward));
   }
-}
-
-function isInForeground(): boolean {
-  const stat = readFileSync('/proc/self/stat', 'latin1');
-  const [, , group, , , foregroundGroup] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return group === foregroundGroup;
 }
