@@ -109,6 +109,10 @@ int Changes::entry(const Record& record) {
       error = adopt(id, body.type, at, file);
     }
     if (error == 0) error = give(file, id, at);
+    // A former primary may have stopped replicating the file, in a change that is being rolled
+    // back.
+    if (error == 0 && file != nullptr && mode_ == ApplyMode::resync && ids_.has_flags(id, id_local))
+      ids_.set_flags(id, 0, id_local);
   }
   if (error != 0) return error;
   set_mtime(body.parent, body.parent_mtime);
