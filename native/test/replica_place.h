@@ -33,6 +33,7 @@ struct Place {
     Bytes bytes(record_size(head.payload_size));
     write_record(bytes.data(), head, parts, tail, 1);
     said.push_back(bytes);
+    if (Record record; before && parse_record(bytes, record) == ParseStatus::ok) before(record);
     return apply_one(*changes, bytes);
   }
   std::string inode(FileId file, uint32_t mode, uint64_t size = 0, std::string xattrs = {},
@@ -139,6 +140,7 @@ struct Place {
   std::unique_ptr<Life> life;
   std::unique_ptr<Changes> changes;
   std::vector<Missing> missing;
+  std::function<void(const Record&)> before;  // sees each record before it is applied
   Tail tail;
   std::vector<Bytes> said;  // all records
 };

@@ -83,6 +83,7 @@ struct Applier::Impl {
   uint64_t left_out = 0;                  // apply thread only
   bool no_way_back = false;               // apply thread only; this resync gave up its undo log
   uint64_t compared_run = 0, compared_differing = 0;  // apply thread only; for one comparison
+  bool had_views = false;                             // apply thread only; since the last make_room
   bool replaying = false;                             // apply thread only
   Lsn at_lsn = 0;                                     // LSN of the record being applied
   Record synced;                                      // this batch's `synced` record; pad = none
@@ -166,6 +167,7 @@ int Applier::Impl::save_for_views(const Record& record) {
     if (const int error = changes.flush_times(); error != 0) return error;
     options.views->pin(last);
   }
+  had_views = true;
   // A takeover would not spend this time.
   busy_time.stop();
   options.views->before(record);
@@ -335,8 +337,10 @@ int Applier::Impl::end_resync(const JournalPoint& end) {
  * nothing.
  */
 bool Applier::Impl::make_room() {
-  // Freed blocks can be used again only after the file system has committed that they are free.
-  if (has_views() && options.views->free(ViewEnd::space, views_limit)) return tree.sync_all() == 0;
+  // A view may have gone by itself just now. Its blocks can be used again only after the file
+  // system has committed that they are free.
+  if (std::exchange(had_views, false) && options.views->free(ViewEnd::space, views_limit))
+    return tree.sync_all() == 0;
   if (release_reserve(tree)) return true;
   if (changes.mode() != ApplyMode::resync || !options.make_room) return false;
   bool any = false;

@@ -29,7 +29,7 @@ struct ViewOptions {
   uint64_t max_memory = 512u << 20;  // bytes
   size_t max_kept = 32768;           // removed files that are kept open instead of being copied
   int64_t max_lag_ms = 1000;         // how long such copying may go on while the primary is slowed
-  ViewFaults faults;
+  ViewFaults faults{};
 };
 
 /** Everything about a file except its names and data. */

@@ -1,3 +1,5 @@
+#include <sys/statvfs.h>
+
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
@@ -387,7 +389,12 @@ Failure SecondRole::view(const Request& request, Fd& client) {
   Line ok("ok");
   ok.add("time_ms", uint64_t(wall_ns() / ns_per_ms)).add("epoch", now.epoch);
   ok.add("peer", now.connected ? "connected" : "lost");
-  for (const std::string& dir : line_.dirs) ok.add("dir", dir);
+  for (size_t i = 0; i < volumes_.count(); i++) {
+    // The client sees only the guard, which forbids more than the real mount does.
+    struct statvfs real {};
+    fstatvfs(tree_.root_fd(uint8_t(i)), &real);
+    ok.add("dir", volumes_.dir(i)).add("flags", real.f_flag & (ST_NOSUID | ST_NOEXEC));
+  }
   for (const std::string& context : line_.contexts) ok.add("context", context);
   serve_view(views_, view, std::move(client), std::move(ok));
   return {};

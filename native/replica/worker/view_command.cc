@@ -5,7 +5,6 @@
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
-#include <sys/statvfs.h>
 #include <sys/un.h>
 #include <sys/wait.h>
 
@@ -59,7 +58,7 @@ class ViewCommand {
   [[noreturn]] void refuse(std::string_view reason, std::string_view text) const;
   Request next_answer() const;
   void ask();
-  void mount_view(const std::string& dir, const std::string& context);
+  void mount_view(size_t volume);
   void start(char** command);
   Request become(char** command);
   void await_start(const Fd& child);
@@ -130,18 +129,21 @@ void ViewCommand::ask() {
   if (moment_.verb != "ok") refuse(moment_.get("reason"), moment_.get("text"));
 }
 
-void ViewCommand::mount_view(const std::string& dir, const std::string& context) {
+void ViewCommand::mount_view(size_t volume) {
+  const auto value = [&](const char* key) {
+    const std::vector<std::string> all = moment_.all(key);
+    return volume < all.size() ? all[volume] : "";
+  };
+  const std::string dir = value("dir"), context = value("context");
   Fd fuse(open("/dev/fuse", O_RDWR | O_CLOEXEC));
   if (!fuse.valid()) refuse("mount", with_errno("/dev/fuse"));
   std::string options = "rootmode=40000,user_id=0,group_id=0,default_permissions,allow_other,fd=" +
                         std::to_string(fuse.get());
   if (!context.empty()) options += ",context=\"" + context + '"';
-  struct statvfs real;
-  if (statvfs(dir.c_str(), &real) != 0) refuse("mount", with_errno(dir));
-  const unsigned long flags = MS_RDONLY | MS_NODEV | (real.f_flag & (MS_NOSUID | MS_NOEXEC));
+  const unsigned long flags = MS_RDONLY | MS_NODEV | strtoul(value("flags").c_str(), nullptr, 10);
   if (mount("view", dir.c_str(), "fuse.holdfast-view", flags, options.c_str()) != 0)
     refuse("mount", with_errno("mounting " + dir));
-  errno = store_send(engine_.get(), StoreVerb::keep, StoreKind::fuse, sessions_.size(), fuse.get());
+  errno = store_send(engine_.get(), StoreVerb::keep, StoreKind::fuse, volume, fuse.get());
   // If the view has ended already, the engine's last line says why.
   if (errno != 0 && errno != EPIPE) refuse("mount", with_errno("passing on " + dir));
   sessions_.push_back(std::move(fuse));
@@ -236,9 +238,7 @@ int ViewCommand::run(char** command) {
   if (unshare(CLONE_NEWNS) != 0 || mount("", "/", nullptr, MS_REC | MS_SLAVE, nullptr) != 0)
     refuse("mount", with_errno("creating a mount namespace"));
   ask();
-  const std::vector<std::string> dirs = moment_.all("dir"), contexts = moment_.all("context");
-  for (size_t i = 0; i < dirs.size(); i++)
-    mount_view(dirs[i], i < contexts.size() ? contexts[i] : "");
+  for (size_t i = 0; i < moment_.all("dir").size(); i++) mount_view(i);
   start(command);
   if (report_ >= 0) dprintf(report_, "began%s pid=%d\n", &moment_.line[strlen("ok")], child_);
 

@@ -5,7 +5,7 @@
  * How a program gets a view (view/view.h). `holdfast-replica --view` sends the request `view` to
  * the control socket, and that connection belongs to the view from then on:
  *
- *   engine:   `ok time_ms= lsn= epoch= peer= dir=… context=…`, once the moment is pinned
+ *   engine:   `ok time_ms= lsn= epoch= peer= dir=… flags=… context=…`, once the moment is pinned
  *   command:  the /dev/fuse descriptor of each directory, in messages of store.h
  *   command:  the end of its input, when the program has exited
  *   engine:   `ended reason= text= saved_bytes= memory_bytes=`, then or at any time before
