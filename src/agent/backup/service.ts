@@ -35,6 +35,7 @@ export class Backups {
   readonly #jobs = new Turns(Infinity);
   readonly #changes = new Turns();
   readonly #scheduled = new Set<BackupState>();
+  readonly #listings = new Map<object, Promise<readonly Backup[]>>();
 
   constructor(ports: BackupPorts) {
     this.#ports = ports;
@@ -59,9 +60,16 @@ export class Backups {
     return (await this.#state(module)).repository;
   }
 
-  /** Reads the backups from the repository, newest first. */
+  /** Reads the backups from the repository, newest first. Concurrent callers share one restic. */
   async list(module: string): Promise<readonly Backup[]> {
-    return new BackupJob(this.#ports, await this.#state(module)).list();
+    const state = await this.#state(module);
+    // Each new backup changes this key, so nobody gets a list from before their backup.
+    const key = state.record.facts.sizes;
+    const listing =
+      this.#listings.get(key) ??
+      new BackupJob(this.#ports, state).list().finally(() => this.#listings.delete(key));
+    this.#listings.set(key, listing);
+    return listing;
   }
 
   /** Shows work in the status of all servers while it lasts. Pruning gives way to it. */

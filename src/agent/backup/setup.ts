@@ -7,7 +7,7 @@ import { isLocalRepository } from '../../config/backup-values.ts';
 import { replicatedDirsOf } from '../../config/conflicts.ts';
 import type { BackupConfig, ModuleConfig } from '../../config/model.ts';
 import type { BackupOrder } from '../../contract/backup.ts';
-import { HoldfastError } from '../../errors.ts';
+import { HoldfastError, messageOf } from '../../errors.ts';
 import { inSubprocess } from '../../system/subprocess.ts';
 import type { examinePlace, PlaceOrder } from './place.ts';
 import { type BackupPorts, type BackupStep, membersOf, pairOf, type StepAnswers } from './ports.ts';
@@ -25,6 +25,11 @@ const newPassword = (): string =>
   randomBytes(16)
     .toString('hex')
     .replace(/.{4}\B/g, '$&-');
+
+/** A repository that merely cannot be read must never be created anew. */
+const isAbsent = (error: unknown): boolean =>
+  hasCode(error, 'HF-BACKUP-205') &&
+  /no such file|n.t exist|not ?found|\b404\b/i.test(messageOf(error));
 
 export class Setup {
   readonly #ports: BackupPorts;
@@ -98,7 +103,7 @@ export class Setup {
     if (isLocalRepository(repository)) await this.#checkShared(own, others);
     let isCreated = false;
     const id = await idOf(own).catch(async (error: unknown) => {
-      if (!hasCode(error, 'HF-BACKUP-205') || order.repository === undefined) throw error;
+      if (!isAbsent(error) || order.repository === undefined) throw error;
       // Nobody else knows a password that was made here.
       if (secretOf(secret) === null) await setSecret(secret, password);
       await runRestic(own, ['init'], { limitMs: questionMs });

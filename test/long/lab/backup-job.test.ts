@@ -7,9 +7,15 @@ import { newRecord, withFacts } from '../../../src/agent/backup/record.ts';
 import { textOf } from '../../../src/agent/inspection/places.ts';
 import type { Backup, BackupSetup, BackupStatus } from '../../../src/contract/backup.ts';
 import type { Host } from '../../../src/lab/host.ts';
+import { pidOf } from '../../../src/lab/tool.ts';
 import { packageRoot } from '../../../src/system/version.ts';
+import { keyId, noStores, secretKey, storeCommand } from '../../support/arbiter/stores.ts';
+import { sharing } from '../../support/backup/sharing-host.ts';
 import { dir, module, Pair } from '../../support/lab/pair-support.ts';
-import { eventually, skip } from '../../support/lab/support.ts';
+import { ProtectWorld } from '../../support/lab/protect.ts';
+import { sh as succeed } from '../../support/lab/spoiled/world.ts';
+import { agentCommand, eventually, skip } from '../../support/lab/support.ts';
+import { lacksForSystemd } from '../../support/lab/systemd-host.ts';
 
 const holdfast = `${process.execPath} ${join(packageRoot, 'dist/programs/holdfast.js')}`;
 const userconfig = '/etc/holdfast/modules/db/conf/userconfig.xml';
@@ -149,7 +155,7 @@ describe('the backups of a mirror', { skip, timeout: 600_000 }, () => {
       let most = 0;
       const timer = setInterval(() => {
         const one = pair.b.processes().find(({ command }) => command.startsWith('restic backup'));
-        const counters = one === undefined ? '' : textOf(`/proc/${Number.parseInt(one.id, 10)}/io`);
+        const counters = one === undefined ? '' : textOf(`/proc/${pidOf(one.id)}/io`);
         most = Math.max(most, Number(/rchar: (\d+)/.exec(counters)?.[1] ?? 0));
       }, 20);
       await answer(pair.a, 'backup now').finally(() => clearInterval(timer));
@@ -184,6 +190,15 @@ describe('the backups of a mirror', { skip, timeout: 600_000 }, () => {
     await eventually('no lock', async () => stored('locks').length === 0 || null, 60_000);
   });
 
+  test('restic ends with its agent, and the next agent removes its lock', async () => {
+    const former = stored('snapshots');
+    const { output } = await endlessBackup(pair.b);
+    pair.a.kill(agentCommand);
+    assert.match(await output, /error\[HF-/);
+    await eventually('no lock', async () => stored('locks').length === 0 || null, 60_000);
+    assert.deepEqual(stored('snapshots'), former);
+  });
+
   test('without a standby, the primary alerts, and the backup follows when that returns', async () => {
     const count = stored('snapshots').length;
     const { output } = await endlessBackup(pair.b);
@@ -197,6 +212,10 @@ describe('the backups of a mirror', { skip, timeout: 600_000 }, () => {
     await until(pair.b, 'a backup', ({ isOverdue, work }) => !isOverdue && work.length === 0);
     assert.equal(stored('snapshots').length, count + 1);
     assert.equal(await alerts(pair.b), '');
+    const record = (): string => pair.b.readFile('/var/lib/holdfast/modules/db/backups');
+    await until(pair.b, 'the daily pruning', () =>
+      /"facts".*"prunedWallMs":\d.*"stamps"/.test(record()),
+    );
   });
 
   test("another cluster's backups must be adopted, and turning it off loses nothing", async () => {
@@ -211,5 +230,46 @@ describe('the backups of a mirror', { skip, timeout: 600_000 }, () => {
     assert.equal(fs.readdirSync(join(other, 'snapshots')).length, 1);
     const again = await answer<BackupSetup>(pair.a, `backup set db ${repository} --every off`);
     assert.equal(again.status?.latest?.node, 's1');
+  });
+
+  test('a bucket works with the right credentials', { skip: noStores }, async () => {
+    const host = pair.lab.host('wit');
+    const listen = `${host.address()}:9000`;
+    const url = `http://${listen}`;
+    await host.spawn(storeCommand('minio', listen, host.kept('minio')), { stdio: 'ignore' });
+    const ask = () => pair.sh(pair.b, `curl -f --noproxy '*' ${url}/minio/health/cluster`);
+    await eventually('MinIO', async () => (await ask()).code === 0 || null, 60_000);
+    const set = (key: string) => {
+      pair.b.writeFile('/run/keys', `AWS_ACCESS_KEY_ID=${keyId}\nAWS_SECRET_ACCESS_KEY=${key}\n`);
+      return said(
+        pair.b,
+        `backup set db s3:${url}/backups --every off --credentials-file /run/keys`,
+      );
+    };
+    assert.match(await set('wrong'), /HF-BACKUP-205.*(?:signature|denied)/i);
+    assert.match(await set(secretKey), /is backed up to s3:/);
+    const made = await answer(pair.b, 'backup now');
+    assert.deepEqual(await answer(pair.b, 'backup list'), [made]);
+  });
+});
+
+describe('the backups of a protected unit', { skip: lacksForSystemd(), timeout: 600_000 }, () => {
+  test('contain its configuration, and survive its extension', async (t) => {
+    const world = new ProtectWorld();
+    t.after(() => world.down());
+    await world.up({ system: sharing() });
+    const run = (script: string) => succeed(world.primary, script);
+    await world.onBoth('echo A=1 >/etc/shop.env; mkdir /srv/more; touch /srv/more/file');
+    await world.webServer('shop', 8001, 'EnvironmentFile=/etc/shop.env');
+    assert.match(await world.protect('shop', 1), /shop is protected/);
+    const pid = await world.primary.property('shop', 'MainPID');
+    await run('holdfast backup set shop /mnt/backups --every off --rehearse off');
+    await world.untilProtected('shop');
+    assert.equal(await world.primary.property('shop', 'MainPID'), pid);
+    await run('holdfast protect shop --dir /srv/more && holdfast backup now');
+    const listing = await run('holdfast backup password | restic -qr /mnt/backups ls latest');
+    const wanted = ['/srv/more/file', '/etc/shop.env', '/etc/systemd/system/shop.service'];
+    for (const path of wanted) assert.ok(listing.split('\n').includes(path), listing);
+    assert.doesNotMatch(listing, /^\/(?:usr|etc\/holdfast\/pki)/m);
   });
 });
