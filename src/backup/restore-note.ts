@@ -9,8 +9,11 @@ import { dirname, join } from 'node:path';
 import * as z from 'zod';
 import { ifMissing, syncDirectory, writeSynced } from '../system/durable.ts';
 
-/** The engine replicates names that begin with this, whatever `<notreplicated>` says. */
-export const restoreNoteName = '.holdfast-restore';
+/**
+ * The engine replicates names that begin with this, whatever `<notreplicated>` says. It must not
+ * begin with `.holdfast`, because older engines never remove such a name in a resynchronisation.
+ */
+export const restoreNoteName = '.unfinished-restore';
 
 export const backupIdSchema = z.string().regex(/^[0-9a-f]{8,64}$/);
 

@@ -133,7 +133,7 @@ async function write(
       onErrorLine(line) {
         // restic goes on after an error, and old versions even exit with 0.
         const reason = /ignoring error for (.*)/.exec(line)?.[1]?.replaceAll(mountPoint, '');
-        if (reason !== undefined) damage.abort(new Error(reason));
+        if (reason !== undefined) damage.abort(new Error(`restic cannot restore ${reason}`));
       },
     });
   } finally {

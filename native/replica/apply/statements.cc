@@ -250,7 +250,7 @@ int Changes::inode(const Record& record) {
 /** Frees a name that is not in the listing, unless what is there is not replicated. */
 int Changes::leave_out(const Name& at, bool root) {
   const std::string_view name = at.text;
-  if (root && name.starts_with(orphanage_name)) return 0;
+  if (root && is_internal_name(name)) return 0;
   Occupant occupant;
   IdEntry entry;
   struct stat folder;

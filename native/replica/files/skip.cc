@@ -38,7 +38,7 @@ bool Skip::Rule::hit(const std::string& name) const {
 
 bool Skip::matches(const std::string& path, bool is_directory) const {
   // Every copy must learn that its data is half-restored (src/backup/restore-note.ts).
-  if (path.starts_with(".holdfast-restore")) return false;
+  if (path.starts_with(".unfinished-restore")) return false;
   bool only = false;
   for (const Rule& rule : rules_) {
     const bool hit = rule.hit(path);

@@ -27,7 +27,7 @@ namespace {
 constexpr int view_failed = 125;
 constexpr int forwarded[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};
 /** A root has this file while the mirror is half restored (src/backup/restore-note.ts). */
-constexpr const char* restore_note = "/.holdfast-restore";
+constexpr const char* restore_note = "/.unfinished-restore";
 
 /** Returns an empty text if the input ends first. Leaves the next line unread. */
 std::string read_line(const Fd& from) {

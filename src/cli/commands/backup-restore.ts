@@ -131,7 +131,8 @@ async function follow(session: Session, begun: RestoreStatus): Promise<RestoreSt
     if (!isUnderWay(status)) return status;
     [last, seenMs] = [status, io.nowMs()];
     const { node, doneBytes, totalBytes } = status;
-    const step = `${node}: ${restoreText(status)}`;
+    // The order may still be on its way to the primary.
+    const step = `${status.phase === 'stopping' ? module : node}: ${restoreText(status)}`;
     if (step === shown.step && (totalBytes === null || seenMs < shown.atMs + progressMs)) continue;
     say(
       totalBytes === null ? step : `${step}, ${bytesText(doneBytes)} of ${bytesText(totalBytes)}`,

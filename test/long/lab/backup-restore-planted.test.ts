@@ -52,7 +52,7 @@ const bugs: readonly PlantedBug[] = [
     name: 'the restored files are not synced',
     edit: inPrograms('step: "flush"', 'step: "syncNote"'),
     test: [lab, 'on a single server'],
-    seen: /a power cut would lose/,
+    seen: /the power cut has lost/,
   },
 ];
 

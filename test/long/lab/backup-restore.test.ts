@@ -1,17 +1,16 @@
 /** Tests `holdfast backup restore` from each state of a mirror, and with faults in the middle. */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { after, afterEach, before, describe, test } from 'node:test';
 import type { Host } from '../../../src/lab/host.ts';
 import { packageRoot } from '../../../src/system/version.ts';
 import { dir, module, Pair } from '../../support/lab/pair-support.ts';
+import { mountDisk, pullPower } from '../../support/lab/rows/disks.ts';
 import { eventually, skip } from '../../support/lab/support.ts';
 
 const holdfast = `${process.execPath} ${join(packageRoot, 'dist/programs/holdfast.js')}`;
 const restore = 'backup restore db --at latest --yes';
-const imageOf = (pair: Pair, host: Host): string => join(pair.lab.dir, `${host.name}.img`);
 
 /** With a script in /run/midway, restic restores only one of the two files, and then runs that. */
 const restic = `#!/bin/sh
@@ -19,11 +18,9 @@ const restic = `#!/bin/sh
 /run/restic "$@" --exclude=late; sync ${dir}/early ${dir}; touch /run/halfway; . /run/midway`;
 
 async function prepare(pair: Pair, host: Host): Promise<void> {
-  const image = imageOf(pair, host);
-  if (!fs.existsSync(image)) execFileSync('mkfs.ext4', ['-q', image, '128M']);
+  await mountDisk(pair, host);
   host.writeFile('/run/wrapper', restic);
-  const script = `mkdir -p ${dir}; mount -o loop,commit=300 ${image} ${dir}
-    chmod +x /run/wrapper; touch /run/restic; real=$(command -v restic)
+  const script = `chmod +x /run/wrapper; touch /run/restic; real=$(command -v restic)
     mount --bind $real /run/restic; mount --bind /run/wrapper $real`;
   await host.exec(['sh', '-ec', script]);
 }
@@ -64,12 +61,12 @@ describe('the restore of a mirror', { skip, timeout: 900_000 }, () => {
   async function assertRestored(): Promise<void> {
     const [primary] = await roles();
     assert.equal(await dataOn(primary), 'good good', 'it runs on half-restored data');
-    assert.equal((await pair.cluster.client(primary).verify(module)).differing, 0);
+    assert.deepEqual((await pair.cluster.client(primary).verify(module)).differences, []);
   }
 
   before(async () => {
     // The note must reach the standby although this rule matches its name.
-    const rule = '<replicated dir="%DIR%"><notreplicated regexpath="\\..*"/></replicated>';
+    const rule = '<replicated dir="%DIR%"><notreplicated regexpath=".*restore.*"/></replicated>';
     const edit = (xml: string): string => xml.replace('<replicated dir="%DIR%"/>', rule);
     pair = await Pair.up({ mount: prepare, edit });
     starts = join(pair.lab.dir, 'starts');
@@ -80,7 +77,7 @@ describe('the restore of a mirror', { skip, timeout: 900_000 }, () => {
       [ -e ${dir}/early ] || { echo no data; exit $(cat /run/exit || echo 1); }`;
     for (const host of [pair.a, pair.b]) {
       const file = '/etc/holdfast/modules/db/bin/start_prim';
-      host.writeFile(file, host.readFile(file).replace('\n', `\n${judge}\n`));
+      fs.writeFileSync(host.path(file), host.readFile(file).replace('\n', `\n${judge}\n`));
     }
     await succeeds(pair.a, `backup set db ${pair.lab.dir}/repository --every off`);
     await succeeds(pair.a, 'backup now db');
@@ -141,7 +138,9 @@ describe('the restore of a mirror', { skip, timeout: 900_000 }, () => {
     const { output } = await halfway(primary, standby);
     assert.match(await said(primary, 'why db'), /is being restored/);
     assert.match(await said(standby, 'backup exec db -- true'), /HF-BACKUP-401/);
-    await primary.power();
+    // The resynchronisation must not take this for a file of the engine.
+    await pair.sh(primary, `touch ${dir}/.holdfast-not; sync ${dir}`);
+    await pullPower(primary);
     await pair.becomes(standby, 'ALONE Ready');
     assert.equal(await dataOn(standby), 'good good', 'it runs on half-restored data');
     assert.match(await output, new RegExp(`former data back[^]*runs on ${standby.name}.*\nexit 0`));
@@ -153,7 +152,7 @@ describe('the restore of a mirror', { skip, timeout: 900_000 }, () => {
   test('it is finished after both servers have lost their power', async () => {
     const hosts = await roles();
     await halfway(...hosts);
-    await Promise.all(hosts.map((host) => host.power()));
+    await Promise.all(hosts.map(pullPower));
     for (const host of hosts) await pair.boot(host);
     await Promise.all(hosts.map((host) => said(host, 'start db')));
     await assertRestored();
@@ -189,11 +188,10 @@ describe('the restore of a mirror', { skip, timeout: 900_000 }, () => {
     await succeeds(standby, 'stop db');
     await write(primary, 'bad');
     await succeeds(primary, `${restore} --no-save`);
-    // A copy of the image lacks whatever the file system has only in memory.
-    const copy = 'cp "$0" "$0.cut"; e2fsck -fy "$0.cut" >&2; debugfs -R "cat late" "$0.cut"';
-    const late = execFileSync('sh', ['-c', copy, imageOf(pair, primary)], { stdio: 'pipe' });
-    assert.equal(String(late), 'good\n', 'a power cut would lose restored data');
+    await pullPower(primary);
     assert.equal(await pair.shown(standby), 'STOP NotReady');
+    await pair.boot(primary);
+    assert.equal(await dataOn(primary), 'good good', 'the power cut has lost restored data');
   });
 
   test('a manual mirror is restored while it is stopped, and while it runs', async () => {

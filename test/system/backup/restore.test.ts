@@ -95,8 +95,8 @@ describe('a restore with restic', { skip: lacksRights, timeout: 240_000 }, () =>
   });
 
   test('a damaged backup leaves the note', async () => {
-    await assert.rejects(restoreFrom(backup, false), /sub\/big/);
-    assert.match(sh('cat .holdfast-restore'), /"isComplete":false/);
+    await assert.rejects(restoreFrom(backup, false), /cannot restore/);
+    assert.match(sh('cat .unfinished-restore'), /"isComplete":false/);
   });
 
   test('a backup that cannot fit changes nothing', async () => {

@@ -17,6 +17,7 @@ import {
 import { dirname, join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import * as z from 'zod';
+import { restoreNoteName } from '../../../backup/restore-note.ts';
 import { HoldfastError, messageOf } from '../../../errors.ts';
 import { errnoOf } from '../../../system/durable.ts';
 import { start } from '../../../system/spawn.ts';
@@ -263,7 +264,9 @@ export async function restoreQuarantine(
               f.stored !== null &&
               paths.some((path) => path === f.path || pathBytes(f.path).equals(Buffer.from(path))),
           );
-    return topmost(chosen).map((file) => ({
+    // An outdated note would make the next start restore its backup again.
+    const harmless = chosen.filter(({ path }) => path !== restoreNoteName);
+    return topmost(harmless).map((file) => ({
       path: file.path,
       places: [
         [one.place, pathBytes(file.stored ?? '')],
