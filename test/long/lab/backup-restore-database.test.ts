@@ -7,7 +7,7 @@ import { said } from '../../support/lab/protect.ts';
 import { sh, World } from '../../support/lab/spoiled/world.ts';
 import { lacksForSystemd } from '../../support/lab/systemd-host.ts';
 
-const skip = lacksForSystemd('postgresql', 'restic');
+const skip = lacksForSystemd('postgresql');
 const ask = (host: Host, sql: string) =>
   sh(host, `cd /; runuser -u postgres -- psql -Atqc "${sql}"`);
 

@@ -105,6 +105,14 @@ test('all of a folder comes back where it was, and stays in the quarantine', asy
   assert.ok(existsSync(join(w.place, 'files/own')));
 });
 
+test('the note of a former restore does not come back', async (t) => {
+  const w = world(t);
+  writeFileSync(join(w.place, 'files/.unfinished-restore'), '{}');
+  w.line({ path: '.unfinished-restore' });
+  await restoreQuarantine(w.directories, { module: 'db', folder, paths: [], to: null });
+  assert.ok(!existsSync(join(w.directory, '.unfinished-restore')));
+});
+
 test('single files come back, elsewhere too', async (t) => {
   const w = world(t);
   const options = { module: 'db', folder, to: join(w.directory, '../elsewhere') };
