@@ -25,7 +25,7 @@ const passed: BackupProof = {
 };
 
 export const working: BackupStatus = {
-  repository: 'sftp:vault:/backups/db',
+  repository: '/mnt/backups/db',
   everyMs: 3600_000,
   keep: 'within=2d daily=14',
   rehearseEveryMs: 86_400_000,
