@@ -35,6 +35,8 @@ const killMs = 5000;
 /** After this time, restic calls a lock stale without looking for its process. */
 const staleLockMs = 30 * 60_000;
 const keptLines = 100;
+const configRetry = /^Stat\(<config.* retrying after/;
+const configRetriesMax = 3;
 
 /** restic must not outlive its caller, and must be the first to go when memory is short. */
 const confined = ['--pdeathsig', 'KILL', 'choom', '-n', '800', '--'];
@@ -64,12 +66,14 @@ function failureOf(repository: Repository, command: string, stderr: readonly str
   const telling = lines.filter(
     (line) => !/^(?:Is there a repo|storage ID|the `unlock`)/.test(line),
   );
-  const reason = telling.slice(-3).join('; ').slice(-600);
+  const causes = new Set(telling.map((line) => line.replace(/.* retrying after \S+ /, '')));
+  const reason = [...causes].slice(-3).join('; ').slice(-600);
   const values = { module, node, command, reason, repository: location };
   if (/failed to execute restic|restic.: No such file/.test(text))
     return new HoldfastError('HF-BACKUP-202', values);
   if (text.includes('wrong password')) return new HoldfastError('HF-BACKUP-204', values);
-  if (text.includes('Is there a repository')) return new HoldfastError('HF-BACKUP-205', values);
+  if (text.includes('Is there a repository') || configRetry.test(lines.at(-1) ?? ''))
+    return new HoldfastError('HF-BACKUP-205', values);
   if (text.includes('already locked')) return new HoldfastError('HF-BACKUP-206', values);
   return new HoldfastError('HF-BACKUP-203', values);
 }
@@ -119,9 +123,18 @@ async function runOnce(repository: Repository, args: readonly string[], options:
   return stdout.join('\n');
 }
 
-/** Asks something short without a lock. */
-export const askRestic = (repository: Repository, args: readonly string[], signal?: AbortSignal) =>
-  runOnce(repository, [...args, '--no-lock', '--quiet'], { signal, limitMs: questionMs });
+/** Asks something short without a lock. Newer versions would retry even wrong credentials. */
+export function askRestic(repository: Repository, args: readonly string[], given?: AbortSignal) {
+  const hopeless = new AbortController();
+  let retries = 0;
+  const onErrorLine = (line: string): void => {
+    if (configRetry.test(line) && ++retries === configRetriesMax)
+      hopeless.abort(failureOf(repository, args[0] ?? '', [line]));
+  };
+  const signal = AbortSignal.any([hopeless.signal, given ?? []].flat());
+  const options = { signal, onErrorLine, limitMs: questionMs };
+  return runOnce(repository, [...args, '--no-lock', '--quiet'], options);
+}
 
 export const hasRestic = async (): Promise<boolean> =>
   (await execute('restic', ['version'], { timeout: questionMs })).error === null;

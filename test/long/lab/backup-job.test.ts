@@ -142,7 +142,7 @@ describe('the backups of a mirror', { skip, timeout: 600_000 }, () => {
     );
     const made = await answer<Backup>(pair.a, 'backup now');
     assert.deepEqual(await answer(pair.b, 'backup list'), [made, latest]);
-    assert.equal(await restic('restore latest --tag holdfast=db --target /run/out'), '');
+    await restic('restore latest --tag holdfast=db --target /run/out');
     const restored = (path: string): string => pair.a.readFile(`/run/out${path}`);
     assert.equal(restored(`${dir}/file`), 'two\n');
     assert.equal(restored(`${pair.lab.dir}/app.conf`), 'setting');
@@ -267,7 +267,7 @@ describe('the backups of a protected unit', { skip: lacksForSystemd(), timeout: 
     await world.untilProtected('shop');
     assert.equal(await world.primary.property('shop', 'MainPID'), pid);
     await run('holdfast protect shop --dir /srv/more && holdfast backup now');
-    const listing = await run('holdfast backup password | restic -qr /mnt/backups ls latest');
+    const listing = await run('holdfast backup password | restic -r /mnt/backups ls latest');
     const wanted = ['/srv/more/file', '/etc/shop.env', '/etc/systemd/system/shop.service'];
     for (const path of wanted) assert.ok(listing.split('\n').includes(path), listing);
     assert.doesNotMatch(listing, /^\/(?:usr|etc\/holdfast\/pki)/m);
