@@ -20,7 +20,8 @@ type Snapshot = z.infer<typeof Snapshot>;
 const kindTags = { regular: 'holdfast', beforeRestore: 'holdfast-before-restore' } as const;
 /** Removing snapshots moves no data, but there may be thousands. */
 const forgetMs = 30 * 60_000;
-const pruneMs = 24 * 3600_000;
+/** Scheduled backups wait for pruning. */
+const pruneMs = 4 * 3600_000;
 
 /** restic splits tags at commas, and trims them. */
 const escaped = (path: string): string => path.replace(/[%,=\s]/g, encodeURIComponent);

@@ -1,8 +1,11 @@
 /** Makes one backup on this server, and removes the old ones. */
 import { randomBytes } from 'node:crypto';
+import { lstat } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { hasCode, removeStaleLocks } from '../../backup/restic.ts';
+import { restoreNotePaths } from '../../backup/restore-note.ts';
 import * as snapshots from '../../backup/snapshots.ts';
+import { replicatedDirsOf } from '../../config/conflicts.ts';
 import { bytesText } from '../../config/values.ts';
 import { type Backup, type BackupFailure, shortId } from '../../contract/backup.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
@@ -48,11 +51,20 @@ export class BackupJob {
       throw error;
     });
     await state.note({ latest, failure: null });
+    // A restore may need any backup. Without the record, the next agent would reject this one.
+    if (!state.isStored || (await this.#isRestoring())) return latest;
     report({ step: 'removing old backups', doneBytes: 0, totalBytes: null });
     await this.#retain('forgetFailure', () =>
       snapshots.forgetExpired(state.repository, this.#ports.clusterId, state.config.keep),
     );
     return latest;
+  }
+
+  async #isRestoring(): Promise<boolean> {
+    const dirs = replicatedDirsOf(this.#ports.table.hosted(this.#state.module).config);
+    const notes = await Promise.allSettled(restoreNotePaths(dirs).map((path) => lstat(path)));
+    const isUnfinished = notes.some(({ status }) => status === 'fulfilled');
+    return isUnfinished || this.#state.work.some(({ kind }) => kind === 'restore');
   }
 
   /** Before a restore, the application is stopped, so the directories are read without a view. */
@@ -119,8 +131,10 @@ export class BackupJob {
         await snapshots.prune(state.repository, signal);
         await state.note({ prunedWallMs: Date.now() });
       } catch (error) {
-        if (!signal.aborted) throw error;
-        await removeStaleLocks(state.repository);
+        if (signal.aborted) return removeStaleLocks(state.repository);
+        // One that has used up its time must not hold back the next backup as well.
+        if (!hasCode(error, 'HF-BACKUP-206')) await state.note({ prunedWallMs: Date.now() });
+        throw error;
       }
     });
   }

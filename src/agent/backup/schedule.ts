@@ -26,6 +26,11 @@ export function isOverdue(record: BackupRecord, everyMs: number, nowMs: number):
   return waitedMs(record, nowMs) > everyMs + Math.min(everyMs / 2, 60 * minuteMs);
 }
 
+/** A running backup excuses a delay for three intervals, and for six hours at least. */
+export function mayStillRun(record: BackupRecord, everyMs: number, nowMs: number): boolean {
+  return waitedMs(record, nowMs) <= everyMs + Math.max(3 * everyMs, 360 * minuteMs);
+}
+
 export const isPruneDue = ({ facts, sinceWallMs }: BackupRecord, nowMs: number): boolean =>
   distance(facts.prunedWallMs ?? sinceWallMs, nowMs) >= dayMs;
 

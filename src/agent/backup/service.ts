@@ -12,7 +12,7 @@ import { unordered } from '../history/order-context.ts';
 import { BackupJob } from './job.ts';
 import { type BackupPorts, type BackupStep, pairOf, type StepAnswers } from './ports.ts';
 import { BackupRehearsals } from './rehearsals.ts';
-import { isDue, isOverdue, isPruneDue, retentionFailure } from './schedule.ts';
+import { isDue, isOverdue, isPruneDue, mayStillRun, retentionFailure } from './schedule.ts';
 import { Setup } from './setup.ts';
 import { BackupState, type ReportProgress } from './state.ts';
 
@@ -261,10 +261,11 @@ export class Backups {
     const { module, record, config } = state;
     const { latest, failure } = record.facts;
     const nowMs = Date.now();
+    const isRunning = state.isSaving || this.#scheduled.has(state);
     state.isOverdue =
       config.everyMs !== null &&
       isOverdue(record, config.everyMs, nowMs) &&
-      (state.isOverdue || !(state.isSaving || this.#scheduled.has(state)));
+      (state.isOverdue || !isRunning || !mayStillRun(record, config.everyMs, nowMs));
     const since = () => zonedTime(latest?.wallMs ?? record.sinceWallMs);
     const growth = config.keep === 'all' ? null : retentionFailure(record, nowMs);
     const messages = {

@@ -51,11 +51,13 @@ export class Setup {
     const connects = (order?.repository ?? order?.password ?? order?.credentials) !== undefined;
     await this.#checkServers(config, connects);
     const found = order && connects && (await this.#connect(config, { repository, secret }, order));
-    const { hasNewSecrets = false, needsListing = false } = found || {};
+    const { hasNewSecrets = false, needsListing = false, hasOwnBackups = false } = found || {};
     const before = (await agent.storedConfig(module)).xml;
-    const xml = withBackup(before, attributes);
-    if (xml !== before) await configure(module, xml, membersOf(this.#ports, config));
     const isNewRepository = attributes?.repository !== undefined;
+    // The rules by which these backups were kept are unknown, and others might remove an archive.
+    const careful = isNewRepository && hasOwnBackups && { keep: 'all' };
+    const xml = withBackup(before, attributes && { ...careful, ...attributes });
+    if (xml !== before) await configure(module, xml, membersOf(this.#ports, config));
     return { changed: xml !== before || hasNewSecrets, isNewRepository, needsListing };
   }
 
@@ -114,7 +116,8 @@ export class Setup {
       if ((await this.#ask(other, module, opening)).id !== id)
         throw new HoldfastError('HF-BACKUP-213', { repository, other, node: agent.node });
     }
-    const [latest] = isCreated ? [] : await listBackups(own);
+    const backups = isCreated ? [] : await listBackups(own);
+    const [latest] = backups;
     const isAccepted = order.adopt === true || config.backup?.repository === repository;
     if (latest !== undefined && latest.cluster !== clusterId && !isAccepted)
       throw new HoldfastError('HF-BACKUP-215', { module, repository });
@@ -126,7 +129,8 @@ export class Setup {
       hasNewSecrets = true;
     }
     const needsListing = latest !== undefined || config.backup?.repository === repository;
-    return { hasNewSecrets, needsListing };
+    const hasOwnBackups = backups.some(({ cluster }) => cluster === clusterId);
+    return { hasNewSecrets, needsListing, hasOwnBackups };
   }
 
   /** Equal ids would prove nothing here, because a copy of a repository has the same id. */

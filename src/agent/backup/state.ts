@@ -22,6 +22,8 @@ const workLastsMs = 15_000;
 export class BackupState {
   readonly module: string;
   isOverdue = false;
+  /** False if the last change of the record has not reached the disk. */
+  isStored = true;
   readonly #ports: BackupPorts;
   readonly #file: DurableFile<BackupRecord>;
   readonly #closing = new AbortController();
@@ -108,6 +110,7 @@ export class BackupState {
     this.#record = edit(before);
     if (this.signal.aborted || JSON.stringify(before) === JSON.stringify(this.#record)) return;
     const written = await within(spreadMs, this.#file.write(this.#record), () => null);
+    this.isStored = written?.ok === true;
     if (written?.ok === false) this.#ports.record(this.module, written.error.line());
   }
 

@@ -82,6 +82,8 @@ function setCommand(backup: Command, run: Run): void {
     const setup = await io.connect().ask<BackupSetup>({ method: 'PUT', path, json, timeoutMs });
     if (options.json === true) return printJson(io, setup);
     if (setup.status !== null) io.out(settingsText(module, setup.status));
+    if (setup.isNewRepository && keep === undefined && setup.status?.keep === 'all')
+      io.out('No backup expires until you give --keep.\n');
     if (setup.isNewRepository) io.out(await passwordText(io, module, password !== undefined));
   });
 }

@@ -49,6 +49,12 @@ const bugs: readonly PlantedBug[] = [
     test: ['long/lab/backup-job', 'only one server has'],
     seen: /HF-BACKUP-213/,
   },
+  {
+    name: 'a backup expires while it is being restored',
+    edit: inPrograms('await this.#isRestoring()', 'false'),
+    test: ['long/lab/backup-job', 'a restore is unfinished'],
+    seen: /its backup has expired/,
+  },
 ];
 
 describe('planted bugs of the backup job', { skip }, () => {

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { newRecord, withFacts } from '../../../src/agent/backup/record.ts';
 import { textOf } from '../../../src/agent/inspection/places.ts';
+import { restoreNotePaths } from '../../../src/backup/restore-note.ts';
 import type { Backup, BackupSetup, BackupStatus } from '../../../src/contract/backup.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { pidOf } from '../../../src/lab/tool.ts';
@@ -230,6 +231,33 @@ describe('the backups of a mirror', { skip, timeout: 600_000 }, () => {
     assert.equal(fs.readdirSync(join(other, 'snapshots')).length, 1);
     const again = await answer<BackupSetup>(pair.a, `backup set db ${repository} --every off`);
     assert.equal(again.status?.latest?.node, 's1');
+  });
+
+  test('no backup expires by rules that nobody has chosen', async () => {
+    const archive = join(pair.lab.dir, 'archive');
+    const set = `backup set db ${archive} --every off --rehearse off`;
+    for (const line of [`${set} --keep yearly=7`, 'backup now', 'backup off'])
+      await answer(pair.b, line);
+    assert.match(await said(pair.b, set), /keeping all[^]*until you give --keep/);
+  });
+
+  test('none expires while a restore is unfinished', async () => {
+    const place = join(pair.lab.dir, 'restored');
+    const hosts = [pair.a, pair.b] as const;
+    const [primary = pair.a, standby = pair.b] =
+      (await pair.status(pair.a)).state === 'PRIM' ? hosts : hosts.toReversed();
+    await answer(primary, `backup set db ${place} --every off --rehearse off --keep 1`);
+    await answer(primary, 'backup now');
+    const running = answer(primary, 'backup now');
+    const pause = async () => standby.kill(/^restic backup/, 'SIGSTOP') || null;
+    await eventually('restic', pause, 60_000);
+    const [note = ''] = restoreNotePaths([dir]);
+    await sh(primary, `touch ${note}; sync ${note}`);
+    await eventually('the note', async () => standby.exists(note) || null, 60_000);
+    standby.kill(/^restic backup/, 'SIGCONT');
+    await running;
+    await sh(primary, `rm ${note}; sync ${dir}`);
+    assert.equal(fs.readdirSync(join(place, 'snapshots')).length, 2, 'its backup has expired');
   });
 
   test('a bucket works with the right credentials', { skip: noStores }, async () => {

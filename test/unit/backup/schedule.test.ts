@@ -8,7 +8,12 @@ import {
   withFacts,
   withRejected,
 } from '../../../src/agent/backup/record.ts';
-import { isDue, isOverdue, retentionFailure } from '../../../src/agent/backup/schedule.ts';
+import {
+  isDue,
+  isOverdue,
+  mayStillRun,
+  retentionFailure,
+} from '../../../src/agent/backup/schedule.ts';
 import type { Backup } from '../../../src/contract/backup.ts';
 
 const hourMs = 3_600_000;
@@ -43,6 +48,12 @@ test('it is missed after half an interval more, or an hour, also if there never 
     hours.map((one) => isOverdue(recordWith(facts), every * hourMs, at(one)));
   assert.deepEqual(missed({}, 1, 1.4, 1.6), [false, true]);
   assert.deepEqual(missed({ latest: backupAt(5) }, 24, 29.9, 30.1), [false, true]);
+});
+
+test('a backup that trickles does not hide the delay for ever', () => {
+  const record = recordWith({ latest: backupAt(0) });
+  assert.ok(mayStillRun(record, hourMs, at(6.9)));
+  assert.ok(!mayStillRun(record, hourMs, at(7.1)));
 });
 
 test('a lock may delay the removal of old backups for a day', () => {
