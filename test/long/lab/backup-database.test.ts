@@ -67,9 +67,8 @@ describe('backups of PostgreSQL', {
     const end = await db.start(200);
     t.after(end);
     // Otherwise, the tables would rarely change while restic reads them, and any copy would pass.
-    const loop = `while psql -Xqc 'VACUUM pgbench_accounts' -c CHECKPOINT ${db.login}
-      do sleep 0.3; done`;
-    const checkpoints = await pair.lab.host('wit').spawn(['sh', '-c', loop]);
+    const loop = `exec psql -Xq ${db.login} >/dev/null <<<'CHECKPOINT \\watch 0.01'`;
+    const checkpoints = await pair.lab.host('wit').spawn(['bash', '-c', loop]);
     t.after(() => checkpoints.kill('SIGKILL'));
     const counts = [];
     while (counts.length < 20) counts.push(await backUpAndCheck());
