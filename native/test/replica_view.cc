@@ -22,7 +22,7 @@ struct Viewed : Place {
     REQUIRE(changes->flush_times() == 0);
     view = view_of(*life, options);
     view->pin(tail.lsn);
-    before = [this](const Record& record) { view->before(record, slowed); };
+    before = [this](const Record& record) { view->before(record, behind); };
     return *view;
   }
   void fill(uint64_t offset, uint64_t size, char with) {
@@ -43,7 +43,7 @@ struct Viewed : Place {
   }
 
   std::shared_ptr<View> view;
-  std::atomic<bool> slowed{false};
+  std::atomic<bool> behind{false};
 };
 
 }  // namespace
@@ -153,9 +153,15 @@ TEST_CASE("a view ends at its limits, and the change is made" * needs(Privilege:
   }
   SUBCASE("lag") {
     place.pin({.max_lag_ms = 0});
-    place.slowed = true;
+    place.behind = true;
     place.fill(0, mib, 'y');
     CHECK(place.view->lasts());
+    expected = ViewEnd::lag;
+  }
+  SUBCASE("lag of a small file") {
+    place.resize(mib);
+    place.pin({.max_lag_ms = 0});
+    place.behind = true;
     expected = ViewEnd::lag;
   }
   SUBCASE("space") {

@@ -339,7 +339,8 @@ int Applier::Impl::end_resync(const JournalPoint& end) {
 bool Applier::Impl::make_room() {
   // A view may have gone by itself just now. Its blocks can be used again only after the file
   // system has committed that they are free.
-  if (std::exchange(had_views, false) && options.views->free(ViewEnd::space, views_limit))
+  if ((std::exchange(had_views, false) || has_views()) &&
+      options.views->free(ViewEnd::space, views_limit))
     return tree.sync_all() == 0;
   if (release_reserve(tree)) return true;
   if (changes.mode() != ApplyMode::resync || !options.make_room) return false;

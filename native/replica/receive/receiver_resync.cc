@@ -5,6 +5,7 @@
 #include "common/clock.h"
 #include "replica/receive/receiver.h"
 #include "replica/state/watermark_file.h"
+#include "replica/view/views.h"
 #include "replica/wire/stream_versions.h"
 
 /**
@@ -163,6 +164,8 @@ bool Receiver::take_resync() {
   if (asked_.rejoin == static_cast<uint32_t>(Rejoin::catch_up)) return begin_catching_up();
   if (options_.resync == nullptr || options_.folder.empty()) return false;
   stage_ = Stage::resting;
+  // The applier may be saving a large file for a view that the resync would end anyway.
+  if (options_.views != nullptr) options_.views->end(ViewEnd::resync);
   feed_.rest();
   return true;
 }

@@ -19,6 +19,8 @@ namespace holdfast::replica {
 namespace {
 
 constexpr int64_t tick_every_ns = ns_per_s;
+// A swap waits while the backlog would take longer.
+constexpr uint64_t long_takeover_ms = 500;
 // A backlog that has grown by this much is reported before the next tick.
 constexpr uint64_t backlog_step = 512u << 10;
 // How long a peer has to read why this side leaves.
@@ -341,7 +343,11 @@ void Receiver::acknowledge(Lsn durable) {
 
 /** Reports the backlog if it has changed enough to matter, or in any case with `always`. */
 void Receiver::tell_backlog(bool always) {
-  if (options_.views != nullptr) options_.views->set_slowed(feed_.backlog() > journal_.size() / 2);
+  if (options_.views != nullptr) {
+    const uint64_t ms = told_backlog_.takeover_ms;
+    options_.views->set_behind(feed_.backlog() > journal_.size() / 2 ||
+                               (ms != unknown_ms && ms > long_takeover_ms));
+  }
   // A primary that refuses this copy closes the connection, and a failed write would hide why.
   if (channel_ == nullptr || !begun_ || (hello_.flags & hello_backlog) == 0) return;
   const bool is_news = feed_.checkpointed() != told_backlog_.checkpointed ||

@@ -19,7 +19,7 @@ inline ViewEndText text_of(ViewEnd end) {
       {"failure", "the copy could not be read or written"},
       {"space", "the disk of the copy is nearly full"},
       {"memory", "so much has changed that the view has reached its memory limit"},
-      {"lag", "saving truncated or removed files would have held the primary back"}};
+      {"lag", "saving truncated or removed files would have held replication back"}};
   return texts[static_cast<int>(end)];
 }
 

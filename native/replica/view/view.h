@@ -28,7 +28,7 @@ struct ViewOptions {
   bool shows_local = false;          // files that are not replicated are shown too
   uint64_t max_memory = 512u << 20;  // bytes
   size_t max_kept = 32768;           // removed files that are kept open instead of being copied
-  int64_t max_lag_ms = 1000;         // how long such copying may go on while the primary is slowed
+  int64_t max_lag_ms = 1000;         // how long such copying may go on while the applier is behind
   ViewFaults faults{};
 };
 
@@ -69,8 +69,8 @@ class View {
   // For the applier (view_save.cc).
   /** Makes this the moment. The files must be exactly as the record `lsn` has left them. */
   void pin(Lsn lsn);
-  /** Saves what the record will change, or ends the view. `slowed` says whether the primary is. */
-  void before(const Record& record, const std::atomic<bool>& slowed);
+  /** Saves what the record will change, or ends the view. For `behind`, see Views::set_behind. */
+  void before(const Record& record, const std::atomic<bool>& behind);
 
   // For one reader (view_read.cc). They return false if the view has ended, as any error makes it.
   /** Sets `out` to 0 if nothing has this name. */
@@ -160,7 +160,8 @@ class View {
   std::vector<uint8_t> buffer_;
   std::vector<std::pair<FileId, std::string>> vacated_;  // new names that the last record removed
   int64_t pinned_ns_ = 0;                                // wall time; 0 after the first record
-  const std::atomic<bool>* slowed_ = nullptr;
+  const std::atomic<bool>* behind_ = nullptr;
+  bool is_write_ = false;  // of the present record
   int64_t lag_ns_ = 0, counted_ns_ = 0;
 };
 

@@ -30,11 +30,12 @@ void View::pin(Lsn lsn) {
   eventfd_write(bell_.get(), 1);
 }
 
-void View::before(const Record& record, const std::atomic<bool>& slowed) {
+void View::before(const Record& record, const std::atomic<bool>& behind) {
   const std::lock_guard lock(saving_mutex_);
   if (!lasts() || !pinned_) return;
-  slowed_ = &slowed;
-  if (!slowed) lag_ns_ = 0;
+  behind_ = &behind;
+  if (!behind) lag_ns_ = 0;
+  is_write_ = record.kind == Kind::write;
   counted_ns_ = boot_ns();
   if (pinned_ns_ != 0) begin_saving();
   if (!vacated_.empty()) forget_vacated();
@@ -177,7 +178,6 @@ void View::save_removed(FileId id, const struct stat& now) {
     volumes_[file->volume].kept_files++;
   } else if (size > 0) {
     save_data(id, 0, to_end);
-    count_lag();
   }
   saving_.erase(id);
   const std::lock_guard lock(mutex_);
@@ -202,7 +202,6 @@ void View::save_data(FileId id, uint64_t from, uint64_t to) {
     lock.unlock();
     const uint64_t gap_end = saved.empty() ? to : saved[0].from;
     if (from < gap_end) copy(id, from, gap_end);
-    if (to - from > piece) count_lag();
     from = saved.empty() ? to : saved[0].to;
   }
 }
@@ -225,7 +224,7 @@ void View::copy_sparse(FileId id, const OpenFile& file, uint64_t from, uint64_t 
       const std::lock_guard lock(mutex_);
       index_->add_extent(id, {std::exchange(from, data), data, ViewIndex::hole});
     }
-    for (const uint64_t hole = next(SEEK_HOLE); from < hole && lasts(); count_lag()) {
+    for (const uint64_t hole = next(SEEK_HOLE); from < hole && lasts();) {
       const uint64_t end = std::min(hole, from + piece);
       copy_piece(id, file, std::exchange(from, end), end, true);
     }
@@ -243,6 +242,7 @@ void View::copy_piece(FileId id, const OpenFile& file, uint64_t from, uint64_t t
     error = read_at(file.fd.get(), buffer_.data(), size, from);
     if (error == 0) error = spool.append({buffer_.data(), size}, at);
   }
+  if (!is_write_) count_lag();
   if (!check(error)) return;
   const std::lock_guard lock(mutex_);
   index_->add_extent(id, {from, to, at});
@@ -250,11 +250,11 @@ void View::copy_piece(FileId id, const OpenFile& file, uint64_t from, uint64_t t
 
 /**
  * Saving for a write takes about as long as the write. But one small record may truncate or remove
- * a terabyte, and the primary must not wait for a copy of that.
+ * a terabyte, and neither the primary nor a takeover may wait for a copy of that.
  */
 void View::count_lag() {
   const int64_t now = boot_ns(), spent = now - std::exchange(counted_ns_, now);
-  if (*slowed_) lag_ns_ += spent;
+  if (*behind_) lag_ns_ += spent;
   if (lag_ns_ > options_.max_lag_ms * ns_per_ms) end(ViewEnd::lag);
 }
 

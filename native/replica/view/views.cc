@@ -86,7 +86,7 @@ void Views::before(const Record& record) {
     const std::lock_guard lock(mutex_);
     saving_ = all_;
   }
-  for (const auto& view : saving_) view->before(record, slowed_);
+  for (const auto& view : saving_) view->before(record, behind_);
   saving_.clear();
 }
 

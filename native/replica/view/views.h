@@ -33,8 +33,8 @@ class Views {
   bool free(ViewEnd reason, std::chrono::milliseconds limit);
   /** Counts the space on the file system of one volume, or on all of them. */
   Usage usage(std::optional<uint8_t> volume = {}) const;
-  /** Says whether the journal is so full that the primary slows its application down. */
-  void set_slowed(bool slowed) { slowed_.store(slowed, std::memory_order_relaxed); }
+  /** Says whether the backlog is large enough to slow down the primary or a takeover. */
+  void set_behind(bool behind) { behind_.store(behind, std::memory_order_relaxed); }
 
   // For the applier, which does nothing else for views unless there are `any`.
   bool any() const { return any_; }
@@ -44,7 +44,7 @@ class Views {
   void before(const Record& record);
 
  private:
-  std::atomic<bool> any_{false}, slowed_{false};
+  std::atomic<bool> any_{false}, behind_{false};
   mutable std::mutex mutex_;  // guards the next two; never held for long
   std::vector<std::shared_ptr<View>> all_;
   unsigned waiting_ = 0;  // calls of `free`

@@ -32,8 +32,8 @@ namespace {
 constexpr size_t max_open_files = 4096;
 // A copy that had no room is opened again after the first pause, which then doubles each time.
 constexpr std::chrono::seconds look_each{1}, first_pause{2}, longest_pause{60};
-// How long a stop, and a replay, wait for views to close their files.
-constexpr std::chrono::milliseconds stop_limit{200}, replay_limit{20'000};
+// How long to wait for ended views to close their files. A takeover may be waiting too.
+constexpr std::chrono::milliseconds views_limit{200};
 
 bool lacks_room(const Failure& failure) {
   return failure.code == "ENOSPC" || failure.code == "EDQUOT";
@@ -453,7 +453,7 @@ bool SecondRole::compare(const ForeignChanges& changes) {
 
 /** Does what `open` does, for directories that are mounted already. Returns true if it succeeds. */
 bool SecondRole::begin_again(const ForeignChanges* changes) {
-  views_->free(ViewEnd::resync, replay_limit);
+  views_->free(ViewEnd::resync, views_limit);
   (void)stop_receiving();
   receiver_.reset();
   applying_.reset();
@@ -498,7 +498,7 @@ Failure SecondRole::close(Leaving how) {
     context_.events.warning("append-only and immutable files have not got these flags back", error);
   }
   // The disk may be unmounted next.
-  if (how != Leaving::to_next_role) views_->free(ViewEnd::stop, stop_limit);
+  if (how != Leaving::to_next_role) views_->free(ViewEnd::stop, views_limit);
   const Failure left = returning_.leave(how);
   return failure.failed() ? failure : left;
 }

@@ -72,6 +72,7 @@ class ViewCommand {
   std::vector<Fd> sessions_;
   pid_t child_ = 0;  // 0 once it has exited, with code_
   int code_ = 0;
+  bool was_signalled_ = false;
 };
 
 int ViewCommand::number(const char* key, int otherwise) const {
@@ -209,6 +210,7 @@ void ViewCommand::await_start(const Fd& child) {
 void ViewCommand::take_signal() {
   signalfd_siginfo info;
   if (read(signals_.get(), &info, sizeof info) != sizeof info || info.ssi_signo == SIGPIPE) return;
+  if (info.ssi_signo != SIGCHLD) was_signalled_ = true;
   // The terminal sends its signals to the program as well.
   if (info.ssi_signo != SIGCHLD && info.ssi_code != SI_KERNEL) kill(child_, int(info.ssi_signo));
   int status = 0;
@@ -247,7 +249,10 @@ int ViewCommand::run(char** command) {
   shutdown(engine_.get(), SHUT_WR);
   const Request end = next_answer();
   const bool was_whole = has_caller && end.get("reason") == "released";
-  if (!was_whole && signal_ != 0) signal_descendants(child_, signal_);
+  // An interrupted script may leave a reader behind. What a successful one leaves, such as a filter
+  // of its output, may finish.
+  const bool has_succeeded = was_whole && code_ == 0 && !was_signalled_;
+  if (!has_succeeded && signal_ != 0) signal_descendants(child_, signal_);
   sessions_.clear();
   engine_.reset();
   report(end);
