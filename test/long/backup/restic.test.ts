@@ -39,7 +39,10 @@ describe('restic', { skip, timeout: 300_000 }, () => {
   async function lock(program = 'restic') {
     const child = spawn(program, ['backup', '--stdin', '--quiet'], { env: repository.env });
     await eventually('a lock', async () => stored('locks')[0] ?? null, 30_000);
-    return { child, kill: () => Promise.all([once(child, 'exit'), child.kill('SIGKILL')]) };
+    const kill = async (): Promise<void> => {
+      if (child.kill('SIGKILL')) await once(child, 'exit');
+    };
+    return { child, kill };
   }
 
   before(async () => {
@@ -118,7 +121,11 @@ describe('restic', { skip, timeout: 300_000 }, () => {
   test('the lock of a running restic is respected, and that of a killed one is removed', async () => {
     const { kill } = await lock();
     const forget = () => snapshots.forgetExpired(repository, 'c', 'within=2d daily=1');
-    await assert.rejects(forget(), { code: 'HF-BACKUP-206' }).finally(kill);
+    try {
+      await assert.rejects(forget(), { code: 'HF-BACKUP-206' });
+    } finally {
+      await kill();
+    }
     await forget();
     assert.deepEqual(stored('locks'), []);
   });
