@@ -1,4 +1,5 @@
 /** Proves the latest backup by starting the application on it, on the secondary. */
+import type { Repository } from '../../backup/repository.ts';
 import { removeAbandoned } from '../../backup/scratch.ts';
 import { listBackups } from '../../backup/snapshots.ts';
 import { type Backup, type BackupProof, shortId } from '../../contract/backup.ts';
@@ -23,6 +24,12 @@ const lingerMs = 5000;
 const unreadable = /^HF-BACKUP-(?:20[2-5]|304|311)$/;
 
 const endedBy = (cause: string) => new HoldfastError('HF-BACKUP-317', { cause });
+
+/** A new backup may displace the latest one just after that has been chosen. */
+async function hasExpired(repository: Repository, { id, wallMs }: Backup): Promise<boolean> {
+  const all = await listBackups(repository).catch(() => []);
+  return all.every((one) => one.id !== id) && all.some((one) => one.wallMs > wallMs);
+}
 
 export class BackupRehearsals {
   readonly #ports: BackupPorts;
@@ -120,7 +127,8 @@ export class BackupRehearsals {
       return { backup, ...(await withStartedBackup(order, (started) => started)) };
     } catch (error) {
       if (backup === null || !(error instanceof HoldfastError)) throw error;
-      const outcome = unreadable.test(error.code) ? 'failed' : 'interrupted';
+      const hasFailed = unreadable.test(error.code) && !(await hasExpired(repository, backup));
+      const outcome = hasFailed ? 'failed' : 'interrupted';
       return { backup, outcome, recoveryMs: null, error };
     } finally {
       clearInterval(timer);

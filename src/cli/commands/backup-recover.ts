@@ -101,7 +101,9 @@ async function runBeside({ enter, ended }: Started, words: readonly string[], us
   ];
   const child = start(program, args, { stdio: 'inherit' });
   const [code] = (await once(child, 'exit')) as [number | null];
-  const isLost = code === killed && (await within(2000, ended, () => 'lives')) !== 'lives';
+  // A sandbox kills its processes shortly before its end is known.
+  const waitMs = code === killed ? 2000 : 0;
+  const isLost = code !== 0 && (await within(waitMs, ended, () => 'lives')) !== 'lives';
   if (code === null || isLost) throw new HoldfastError('HF-BACKUP-315');
   return code;
 }

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { BackupProof } from '../../../src/contract/backup.ts';
+import { setMacros } from '../../../src/lab/cluster.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { sharing } from '../../support/backup/sharing-host.ts';
 import { dir, Pair } from '../../support/lab/pair-support.ts';
@@ -17,9 +18,11 @@ const skip = missing === undefined ? noLab : `needs ${missing}`;
 
 const psql = (query: string) => `psql -XAtqc "${query}"`;
 const ask = (host: Host, query: string) => sh(host, `runuser -u postgres -- ${psql(query)}`);
+/** Unlike a login, a command of the lab begins outside its server's cgroup namespace. */
+const holdfast = 'nsenter --target 1 --cgroup holdfast';
 /** Returns all output, and the exit code. */
 const start = (host: Host, words: string) =>
-  sh(host, `holdfast backup start ${words} 2>&1 && echo exit 0 || echo exit $?`);
+  sh(host, `${holdfast} backup start ${words} 2>&1 && echo exit 0 || echo exit $?`);
 const rehearse = async (host: Host) =>
   JSON.parse(await sh(host, 'holdfast backup rehearse --json', false)) as BackupProof;
 const extracted = (host: Host) => sh(host, 'ls -d /var/lib/holdfast/holdfast-partial-*', false);
@@ -63,9 +66,21 @@ describe('a backup of PostgreSQL', { skip, timeout: 900_000 }, () => {
     assert.match(await start(pair.b, 'db -u nemo -- true'), /HF-BACKUP-316[^]*exit 125$/);
   });
 
+  test('leaves Ctrl-C to a command on a terminal, and reports a lost sandbox', async () => {
+    pair.b.writeFile('/run/keys', 'trap : INT; sleep 4242; read -r word; echo got $word', 0o755);
+    const keys = `until pgrep -xf 'sleep 4242' >/dev/null; do sleep 0.1; done; printf '\\003on\\n'`;
+    const terminal = "script -qec 'exec holdfast backup start db -- sh /run/keys' /dev/null";
+    assert.match(await sh(pair.b, `{ ${keys}; } | ${terminal}`), /extracting[^]*got on$/);
+    assert.match(
+      await start(pair.b, "db -- sh -c 'kill -KILL $(pgrep -o -P 1); sleep 9'"),
+      /HF-BACKUP-315/,
+    );
+  });
+
   test('leaves the primary alone', async () => {
     const script = `runuser -u postgres -- ${psql('DROP TABLE t')}; touch ${dir}/mark /run/mark
-      mount -t tmpfs none /run/lock 2>/dev/null && echo it mounts; sleep 4242; exit 0`;
+      mount -t tmpfs none /run/lock 2>/dev/null && echo it mounts
+      HOLDFAST_MODULE=db sleep 4242 7>>${dir}/data/PG_VERSION; exit 0`;
     const said = start(pair.a, `db -- sh -c '${script}'`);
     const pid = await held(pair.a);
     const risks = await sh(pair.a, 'holdfast risk list db', false);
@@ -133,6 +148,34 @@ describe('a backup of PostgreSQL', { skip, timeout: 900_000 }, () => {
     assert.match(said, /\n1\nexit 0$/);
   });
 });
+
+const others = [
+  { name: 'redis', client: 'redis-cli', store: 'SET v then', take: 'GETDEL v' },
+  {
+    name: 'mariadb',
+    client: 'mariadb',
+    store: `-e "CREATE DATABASE s; CREATE TABLE s.t AS SELECT 'then' v"`,
+    take: '-Ne "DELETE FROM s.t RETURNING v"',
+  },
+];
+
+for (const { name, client, store, take } of others) {
+  const options = { skip: existsSync(`/usr/bin/${client}`) ? skip : `needs ${client}` };
+  test(`a backup of ${name} starts beside the running one`, options, async (t) => {
+    const edit = (xml: string) => patient(setMacros(xml, { PASSWORD: 'secret' }));
+    const pair = await Pair.up({ folder: `modules/${name}`, edit });
+    t.after(() => pair.down());
+    await pair.ready();
+    const said = await sh(
+      pair.a,
+      `export REDISCLI_AUTH=secret; ${client} ${store}
+      holdfast backup set db ${join(pair.lab.dir, 'repository')} --every off --rehearse off
+      holdfast backup now; holdfast backup rehearse
+      holdfast backup start db -- ${client} ${take}; ${client} ${take}`,
+    );
+    assert.match(said, /on s2: passed.*\nthen\nthen$/);
+  });
+}
 
 describe('a backup of units', { skip: skip || lacksForSystemd(), timeout: 900_000 }, () => {
   test('starts on both servers, and passes its rehearsal', async (t) => {

@@ -1,11 +1,10 @@
 /** Tests times as people write them, and the backup that they choose. */
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
-import fc from 'fast-check';
 import { parseTime, zonedTime } from '../../../src/backup/human-time.ts';
 import { chooseBackup } from '../../../src/backup/moment.ts';
 import { HoldfastError } from '../../../src/errors.ts';
-import { firstSeed } from '../../support/random.ts';
+import { fc } from '../../support/random.ts';
 
 /** A Wednesday. */
 const nowMs = Date.parse('2026-11-04T15:30:00+01:00');
@@ -62,7 +61,7 @@ test('the time that is shown for a backup chooses it, in every zone', () => {
     const bare = shown.slice(0, 19);
     assert.equal(zonedTime(parseTime(bare, nowMs)).slice(0, 19), bare);
   });
-  fc.assert(chooses, { seed: firstSeed });
+  fc.assert(chooses);
 });
 
 test('any mixture of words is a time in the past, or is refused with a code', () => {
@@ -75,7 +74,7 @@ test('any mixture of words is a time in the past, or is refused with a code', ()
       return error instanceof HoldfastError;
     }
   });
-  fc.assert(isJudged, { seed: firstSeed });
+  fc.assert(isJudged);
 });
 
 test('a backup after the time is never chosen, however near it is', () => {
