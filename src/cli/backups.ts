@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { bytesText } from '../config/values.ts';
 import type { BackupProgress, BackupWork } from '../contract/backup.ts';
-import { backupProgressText } from '../messages/backup-facts.ts';
+import { backupProgressText } from '../contract/backup-facts.ts';
 import type { Io } from './io.ts';
 
 /** Returns the configuration in force and the repository with its secrets. It needs root. */

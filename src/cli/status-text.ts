@@ -15,7 +15,7 @@ import type {
 import type { FloatStatus } from '../contract/float.ts';
 import { bucketCount } from '../core/farm/types.ts';
 import { bytesText } from '../config/values.ts';
-import { backupFacts, backupWorkText } from '../messages/backup-facts.ts';
+import { backupFacts, backupWorkText } from '../contract/backup-facts.ts';
 import { pairRows } from './pair-text.ts';
 import { risksText, verdictText } from './protection-text.ts';
 import { releaseText } from './release-text.ts';

@@ -1,7 +1,7 @@
 /** The backups of a mirror: whether they work, what is under way, and which ones there are. */
 import { useEffect, useState } from 'preact/hooks';
 import { type Backup, type BackupStatus, type BackupWork, shortId } from '../../contract/backup.ts';
-import { backupFacts, backupWorkText } from '../../messages/backup-facts.ts';
+import { backupFacts, backupWorkText } from '../../contract/backup-facts.ts';
 import { call, ofModule } from '../lib/api.ts';
 import { allServers } from '../lib/live.ts';
 import { post } from '../lib/operations.ts';

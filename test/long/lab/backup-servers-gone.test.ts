@@ -13,7 +13,7 @@ import { lacksForSystemd } from '../../support/lab/systemd-host.ts';
 const section = /^## If both servers are gone$[^]*?^## /m.exec(read('docs/operate/data-backup.md'));
 const [restore = '', install = '', protect = '', resume = ''] = Array.from(
   section?.[0].matchAll(/```\n([^]*?)```/g) ?? [],
-  ([, block]) => block,
+  ([, block]) => block?.replaceAll(/\broot\b/g, 'srv'),
 );
 
 describe('when both servers are gone', {
@@ -31,7 +31,7 @@ describe('when both servers are gone', {
   /** Types the commands of the manual, and checks that the backups go on beside the old one. */
   async function follow(module: string, ...blocks: string[]): Promise<void> {
     const { primary } = world;
-    primary.writeFile('/root/password', `${passwords.get(module)}\n`);
+    primary.writeFile('/srv/password', `${passwords.get(module)}\n`);
     const script = blocks.join('').replaceAll(/\bdb\b|\bUNIT\b/g, module);
     await sh(primary, script.replace('ADDRESS', '10.50.1.2 --timing vm'));
     await sh(primary, `holdfast backup now ${module}`);

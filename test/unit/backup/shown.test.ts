@@ -5,7 +5,7 @@ import { writeBackup } from '../../../src/agent/metrics/backup-metrics.ts';
 import { MetricsPage } from '../../../src/agent/metrics/prometheus-format.ts';
 import { moduleText, nodeText } from '../../../src/cli/status-text.ts';
 import type { BackupStatus } from '../../../src/contract/backup.ts';
-import { backupFacts, backupWorkText } from '../../../src/messages/backup-facts.ts';
+import { backupFacts, backupWorkText } from '../../../src/contract/backup-facts.ts';
 import { empty, latest, minutesAgo, troubled, working } from '../../support/backup/sample.ts';
 import { moduleStatus, nodeStatus, nowMs } from '../../support/cli/fake.ts';
 import { read } from '../../support/house/source.ts';

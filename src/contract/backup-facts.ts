@@ -1,10 +1,5 @@
 /** What `status` and the console say about the backups of a mirror. */
-import {
-  type BackupProgress,
-  type BackupStatus,
-  type BackupWork,
-  shortId,
-} from '../contract/backup.ts';
+import { type BackupProgress, type BackupStatus, type BackupWork, shortId } from './backup.ts';
 import type { ErrorRecord } from '../errors.ts';
 
 export interface BackupFact {
