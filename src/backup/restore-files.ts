@@ -75,7 +75,11 @@ const remove: Visit = async (path, kind, isAll) => {
 const flush: Visit = async (path, kind) => {
   if (kind === 'other') return;
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
-  await file.sync().finally(() => file.close());
+  try {
+    await file.sync();
+  } finally {
+    await file.close();
+  }
 };
 
 /** Rejects with HF-BACKUP-409 if a process has survived the stop scripts, and can still write. */

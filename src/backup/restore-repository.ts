@@ -7,7 +7,7 @@ import { HoldfastError } from '../errors.ts';
 import { execute } from '../system/spawn.ts';
 import { unlessAborted } from '../system/time-limit.ts';
 import type { Repository } from './repository.ts';
-import { askRestic, messageIn, runRestic } from './restic.ts';
+import { askRestic, messageIn, type ResticOptions, runRestic } from './restic.ts';
 import { foreignNames, skippedBy } from './restore-files.ts';
 import type { RestoreRepository, RestoreSource } from './restore.ts';
 import { listBackups, sizeOf } from './snapshots.ts';
@@ -24,6 +24,8 @@ export interface ResticRestore {
   readonly onProgress: (progress: Omit<BackupProgress, 'step'>) => void;
 }
 
+/** A restic that moves less than this in so many seconds waits for a repository that hangs. */
+const stall = { bytes: 1 << 20, seconds: 600 };
 /** Half of what the kernel allows for a command line. */
 const exclusionBytesMax = 1 << 20;
 
@@ -46,14 +48,19 @@ async function savePresent(task: ResticRestore): Promise<string> {
   const { id } = await unlessAborted(task.save(), signal);
   // restic does not store again what the repository seems to have, even if that is damaged.
   const before = ['sh', '-c', 'exec "$@" >/dev/null', 'sh'];
-  await runRestic(repository, ['dump', id, '/'], { signal, before, onlyReads: true });
+  await runWatched(repository, ['dump', id, '/'], { signal, before, onlyReads: true });
   return id;
+}
+
+async function find({ repository, signal }: ResticRestore, id: string): Promise<Backup> {
+  const backup = (await listBackups(repository, signal)).find((one) => one.id.startsWith(id));
+  if (backup === undefined) throw new Error(`the repository has no backup ${id.slice(0, 8)}`);
+  return backup;
 }
 
 async function open(task: ResticRestore, id: string): Promise<RestoreSource> {
   const { repository, signal, mountPoint } = task;
-  const backup = (await listBackups(repository, signal)).find((one) => one.id.startsWith(id));
-  if (backup === undefined) throw new Error(`the repository has no backup ${id.slice(0, 8)}`);
+  const backup = await find(task, id);
   const places = backup.dirs.filter(({ dir }) => task.dirs.includes(dir));
   const { bytes, exclusions } = await survey(task, backup, places);
   const makesHoles = (await askRestic(repository, ['restore', '-h'], signal)).includes('--sparse');
@@ -62,7 +69,11 @@ async function open(task: ResticRestore, id: string): Promise<RestoreSource> {
   await mkdir(mountPoint, { recursive: true, mode: 0o700 });
   const args = ['restore', backup.id, `--target=${mountPoint}`, ...exclusions];
   if (makesHoles) args.push('--sparse');
-  return { dirs: places.map(({ dir }) => dir), write: () => write(task, args, places, bytes) };
+  return {
+    dirs: places.map(({ dir }) => dir),
+    checkExists: () => find(task, id),
+    write: () => write(task, args, places, bytes),
+  };
 }
 
 /** Reads all folders of a backup, to find its size and what is not replicated data. */
@@ -84,7 +95,7 @@ async function survey(task: ResticRestore, backup: Backup, places: readonly Back
     else unwanted.push(path);
   };
   const options = { signal: task.signal, onLine };
-  await runRestic(task.repository, ['ls', '--json', '--no-lock', backup.id], options);
+  await runWatched(task.repository, ['ls', '--json', '--no-lock', backup.id], options);
   const exclusions = unwanted.map((path) => `--exclude=${path.replace(/[\\*?[\]]/g, '\\$&')}`);
   if (Buffer.byteLength(exclusions.join()) <= exclusionBytesMax) return { bytes, exclusions };
   throw new Error(`restic cannot leave out ${unwanted.length} paths that <notreplicated> matches`);
@@ -115,26 +126,44 @@ async function write(
   const mounts = places.flatMap(({ dir, path }) => [dir, path]);
   const unshare = ['unshare', '--mount', '--propagation=slave'];
   const before = [...unshare, 'sh', '-ec', mountScript, 'sh', mountPoint, ...mounts, '--'];
+  const damage = new AbortController();
+  await runWatched(repository, args, {
+    signal: AbortSignal.any([signal, damage.signal]),
+    before,
+    onlyReads: true,
+    onWritten: (bytes) => onProgress({ doneBytes: Math.min(bytes, totalBytes), totalBytes }),
+    onLine: () => undefined,
+    onErrorLine(line) {
+      // restic goes on after an error, and old versions even exit with 0.
+      const reason = /ignoring error for (.*)/.exec(line)?.[1]?.replaceAll(mountPoint, '');
+      if (reason !== undefined) damage.abort(new Error(`restic cannot restore ${reason}`));
+    },
+  });
+}
+
+/** Ends restic if it stalls. The kernel counts its progress, which only newer versions report. */
+async function runWatched(
+  repository: Repository,
+  args: readonly string[],
+  options: ResticOptions & { signal: AbortSignal; onWritten?: (bytes: number) => void },
+): Promise<void> {
+  const stalled = new AbortController();
   let pid: number | undefined;
-  // restic reports no progress of its own before version 0.16.
+  let [movedBytes, idleSeconds] = [0, 0];
   const look = async (): Promise<void> => {
-    const written = /^wchar: (\d+)/m.exec(await readFile(`/proc/${pid}/io`, 'utf8'))?.[1];
-    if (pid) onProgress({ doneBytes: Math.min(Number(written ?? 0), totalBytes), totalBytes });
+    const counters = (await readFile(`/proc/${pid}/io`, 'utf8')).match(/\d+/g) ?? [];
+    const [read = 0, written = 0] = counters.map(Number);
+    if (pid !== undefined) options.onWritten?.(written);
+    if (read + written >= movedBytes + stall.bytes) [movedBytes, idleSeconds] = [read + written, 0];
+    else if (++idleSeconds > stall.seconds) stalled.abort(new Error('restic makes no progress'));
   };
   const timer = setInterval(() => void look().catch(() => null), 1000);
   try {
-    const damage = new AbortController();
+    const signal = AbortSignal.any([options.signal, stalled.signal]);
     await runRestic(repository, args, {
-      signal: AbortSignal.any([signal, damage.signal]),
-      before,
-      onlyReads: true,
+      ...options,
+      signal,
       onStart: (child) => (pid = child.pid),
-      onLine: () => undefined,
-      onErrorLine(line) {
-        // restic goes on after an error, and old versions even exit with 0.
-        const reason = /ignoring error for (.*)/.exec(line)?.[1]?.replaceAll(mountPoint, '');
-        if (reason !== undefined) damage.abort(new Error(`restic cannot restore ${reason}`));
-      },
     });
   } finally {
     pid = undefined;

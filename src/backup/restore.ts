@@ -12,6 +12,8 @@ import type { RestoreNote } from './restore-note.ts';
 export interface RestoreSource {
   /** Those of the mirror's directories that it contains. */
   readonly dirs: readonly string[];
+  /** Rejects if it has expired since, as it may when the standby completes a backup. */
+  checkExists(): Promise<unknown>;
   /** Writes its files into these directories. */
   write(): Promise<void>;
 }
@@ -48,6 +50,7 @@ export async function restore(
 
   // Half-restored data is not worth saving, and must not take the place of what was saved before.
   const saved = unfinished === null ? await savePresent(ports, order) : unfinished.saved;
+  await source.checkExists();
   report({ phase: 'removing', saved });
   if (unfinished !== null) {
     // That attempt may have filled the disk, so that a new note would not fit.

@@ -61,4 +61,8 @@ export const backupRestoreErrors = {
     sentence: 'nothing of {module} was restored: {reason}',
     hint: 'Remove the cause, and repeat the command.',
   },
+  'HF-BACKUP-415': {
+    sentence: '{path} marks an unfinished restore, but is damaged or does not belong to root',
+    hint: 'If no restore was under way, remove it on the primary, and start {module}. Otherwise, run `holdfast backup restore {module} --at TIME`.',
+  },
 } as const;

@@ -4,7 +4,7 @@
  * unfinished, and never lets the application start while that note is there.
  */
 import type { carryOutStep, FileStep } from '../../backup/restore-files.ts';
-import { readNote, type RestoreNote, restoreNoteName } from '../../backup/restore-note.ts';
+import { readNote, type RestoreNote, restoreNotePaths } from '../../backup/restore-note.ts';
 import type { ResticRestore } from '../../backup/restore-repository.ts';
 import { restore, type RestoreRepository } from '../../backup/restore.ts';
 import type { ModuleConfig } from '../../config/model.ts';
@@ -32,8 +32,11 @@ export interface GatePorts {
 }
 
 /** Millions of files take hours. The engine notices a disk that hangs, and the signal then aborts. */
-const inOwnProcess = (step: FileStep, signal: AbortSignal): Promise<void> =>
-  inSubprocess<typeof carryOutStep>('restoreStep', step, timerMs(Infinity), signal);
+function inOwnProcess(step: FileStep, signal: AbortSignal): Promise<void> {
+  // That search also touches the files of other disks, which nothing watches.
+  const limitMs = step.step === 'checkNoWriter' ? 120_000 : timerMs(Infinity);
+  return inSubprocess<typeof carryOutStep>('restoreStep', step, limitMs, signal);
+}
 
 const dirsOf = ({ rfs }: ModuleConfig): string[] => rfs?.directories.map(({ dir }) => dir) ?? [];
 
@@ -111,9 +114,10 @@ export class RestoreGate implements StartGate {
       const order = this.#orders.get(module) ?? (unfinished && { ...unfinished, save: false });
       this.#orders.delete(module);
       if (order !== null) return await this.#restore(config, order, unfinished, signal);
-      if (note === null) return null;
-      const reason = `the file ${restoreNoteName} is damaged, or does not belong to root`;
-      return refusalOf(new HoldfastError('HF-BACKUP-408', { module, reason }));
+      // Without backups, this is just a file to which some user has given that name.
+      if (note === null || config.backup === undefined) return null;
+      const path = restoreNotePaths(dirs).join(' or ');
+      return refusalOf(new HoldfastError('HF-BACKUP-415', { module, path }));
     } catch (error) {
       const why = `the replicated directories cannot be read: ${messageOf(error)}`;
       return { why: signal.aborted ? 'it was interrupted' : why, isRefusal: false };

@@ -43,7 +43,7 @@ import type { Backups } from './service.ts';
 export interface RestoresPorts
   extends MovePorts,
     Pick<NodeContext, 'paths' | 'hosted' | 'cluster'> {
-  readonly backups: Pick<Backups, 'repository' | 'savePresent' | 'during'>;
+  readonly backups: Pick<Backups, 'repository' | 'list' | 'savePresent' | 'during'>;
   readonly record: (module: string, text: string) => void;
   other(node: string): ReturnType<MovePorts['other']> & Pick<Agent, 'command' | 'second'>;
 }
@@ -72,7 +72,8 @@ export class Restores {
     gate.connect({
       onPhase: (status) => this.#onPhase(status),
       async repository(module, task) {
-        const report = ({ step: _, ...bytes }: BackupProgress): void => task.onProgress(bytes);
+        const report = ({ doneBytes, totalBytes }: BackupProgress): void =>
+          task.onProgress({ doneBytes, totalBytes });
         return resticRestore({
           ...task,
           repository: await backups.repository(module),
@@ -120,6 +121,10 @@ export class Restores {
   /** Resolves when the order is accepted. The restore then continues without its caller. */
   async begin(module: string, order: RestoreOrder, hops: number): Promise<RestoreStatus> {
     const { isServing } = await this.plan(module);
+    // The application is not stopped for a backup that this server cannot find.
+    if (!(await this.#ports.backups.list(module)).some(({ id }) => id.startsWith(order.backup))) {
+      throw new HoldfastError('HF-BACKUP-306', { module, id: order.backup });
+    }
     const others = (await this.statuses(module, 'all')).filter(({ id }) => id !== order.id);
     const rival = [this.#gate.status(module) ?? [], others].flat().find(isBusy);
     if (rival !== undefined) {
@@ -182,7 +187,9 @@ export class Restores {
     const waiting = this.#gate.status(module);
     const json = { ...order, hops: hops + 1 };
     try {
-      await this.#ports.other(node).ask({ method: 'POST', path: pathOf(module), json });
+      await this.#ports
+        .other(node)
+        .ask({ method: 'POST', path: pathOf(module), json, timeoutMs: 2 * waitMs });
       if (this.#gate.status(module) === waiting) this.#gate.forget(module);
     } catch (cause) {
       if (this.#gate.status(module) === waiting) this.#giveUp(module, cause, node);

@@ -50,9 +50,9 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'the restored files are not synced',
-    edit: inPrograms('step: "flush"', 'step: "syncNote"'),
-    test: [lab, 'on a single server'],
-    seen: /the power cut has lost/,
+    edit: [steps, 'flush', 'syncNote'],
+    test: [unit, 'could not be synced'],
+    seen: /half-restored/,
   },
 ];
 

@@ -13,7 +13,7 @@ const order = { id: 'first', backup: 'aaaaaaaa', save: true };
 const never = new AbortController().signal;
 
 /** The data consists of two files, and is whole if both have the same content. */
-function mirror(t: TestContext) {
+function mirror(t: TestContext, settings: object = { backup: {} }) {
   const dir = fs.mkdtempSync(join(tmpdir(), 'holdfast-restore-'));
   t.after(() => fs.rmSync(dir, { recursive: true }));
   const put = (name: string, text: string): void => fs.writeFileSync(join(dir, name), text);
@@ -23,7 +23,7 @@ function mirror(t: TestContext) {
       .readdirSync(dir)
       .map((name) => fs.readFileSync(join(dir, name), 'utf8'))
       .join();
-  const config = { name: 'db', rfs: { directories: [{ dir, skip: [] }] } };
+  const config = { name: 'db', ...settings, rfs: { directories: [{ dir, skip: [] }] } };
   const saves: string[] = [];
   /** Starts an agent, which calls `before` ahead of each step. */
   function agent(before: (step: string) => void = () => {}, dirs = [dir]) {
@@ -42,6 +42,7 @@ function mirror(t: TestContext) {
         },
         open: async (backup) => ({
           dirs,
+          checkExists: async () => before('checkExists'),
           async write() {
             put('a', backup);
             before('second half');
@@ -111,6 +112,26 @@ test('a note whose removal was lost does not undo later writes', async (t) => {
   put('b', 'later');
   assert.equal(await agent().pass(), null);
   assert.equal(content(), 'aaaaaaaa,later', 'a later write is lost');
+});
+
+test('a backup that expires meanwhile costs no data', async (t) => {
+  const { content, failAt } = mirror(t);
+  await failAt('checkExists');
+  assert.equal(content(), 'present,present');
+});
+
+test('files that could not be synced are restored again', async (t) => {
+  const { agent, content, failAt, put } = mirror(t);
+  await failAt('flush');
+  put('b', '');
+  await agent().pass();
+  assert.equal(content(), 'aaaaaaaa,aaaaaaaa', 'it started on half-restored data');
+});
+
+test('a file with the name of the note does not stop a mirror without backups', async (t) => {
+  const { agent, put } = mirror(t, {});
+  put(restoreNoteName, 'an upload');
+  assert.equal(await agent().pass(), null);
 });
 
 test('an order is carried out once', async (t) => {
