@@ -196,7 +196,8 @@ std::map<std::string, std::string> xattrs_of(int fd, const std::string& path) {
   for (ssize_t at = 0; at < size;) {
     const std::string name = list + at;
     at += static_cast<ssize_t>(name.size()) + 1;
-    if (name.starts_with("trusted.holdfast.")) continue;
+    // XFS shows each ACL under a second name.
+    if (name.starts_with("trusted.holdfast.") || name.starts_with("trusted.SGI_ACL_")) continue;
     const ssize_t got = getxattr(link.c_str(), name.c_str(), value, sizeof(value));
     require(got >= 0, path + " " + name);
     found.emplace(name, std::string(value, static_cast<size_t>(got)));

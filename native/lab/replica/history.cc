@@ -104,9 +104,10 @@ bool History::step(Domain& domain) {
   const int64_t start = clock_ns(CLOCK_MONOTONIC);
   write_all(log_.get(),
             "b " + head + " " + std::to_string(start) + " " + to_text(operation) + "\n");
-  const int error = perform(operation, root_.get(), domain.folder.get(), domain.number);
+  int error = perform(operation, root_.get(), domain.folder.get(), domain.number);
   const int64_t end = clock_ns(CLOCK_MONOTONIC);
   const int expected = domain.model.apply(operation, domain.index);
+  if (error == EEXIST && expected == ENOTEMPTY) error = expected;  // as XFS calls it
   // An operation with an unexpected result is logged as if it had not returned, because its effect
   // is unknown.
   if (error != expected) return unexpected(domain, operation, error, expected);

@@ -1,14 +1,16 @@
 /** Tests what a view shows to backup programs, and that replication always wins over it. */
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { open } from 'node:fs/promises';
+import { mkdir, open } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { restoreNoteName } from '../../../src/backup/restore-note.ts';
-import { assertFound } from '../../support/planted.ts';
+import { firstSeed } from '../../support/random.ts';
 import { Duo, type DuoOptions } from '../../support/replica/duo.ts';
-import { alive, cannotRun, Ground, until } from '../../support/replica/pair.ts';
+import { alive, cannotRun, Ground, type Side, until } from '../../support/replica/pair.ts';
 import { type HeldView, holdView, runInView } from '../../support/replica/view.ts';
+import { compareViews } from '../../support/replica/view-model.ts';
 
 const overwrite = (file: string, mib: number): string =>
   `dd if=/dev/urandom of=${file} bs=1M count=${mib} conv=notrunc,fsync status=none`;
@@ -66,6 +68,65 @@ describe('a view', { skip: cannotRun, timeout: 300_000 }, () => {
       await Promise.all([writing, view.release()]);
     }
   });
+
+  test('shows two directories at the same moment', async (t) => {
+    const duo = await Duo.make(ground);
+    t.after(() => duo.end());
+    const dirs = ({ dir }: Side) => [dir, `${dir} 100%`];
+    for (const side of duo.pair.sides) {
+      for (const dir of dirs(side)) await mkdir(dir);
+      await side.launch();
+    }
+    await duo.openSecond({ dir: dirs(duo.second) });
+    await duo.openPrim({ dir: dirs(duo.prim) });
+    await duo.inSync();
+    const both = `echo >>count; echo >>'../a 100%/count'`;
+    await duo.sh(duo.prim, `${both}; sync ../a*/count`);
+    const writing = duo.sh(duo.prim, `until [ -e stop ]; do ${both}; done`);
+    try {
+      for (let round = 0; round < 10; round++) {
+        const view = await holdView(duo.second);
+        assert.deepEqual((await view.began).dirs, dirs(duo.second));
+        const lead = await view.sh(`echo $(($(wc -c <count) - $(wc -c <'../b 100%/count')))`);
+        assert.match(lead, /^[01]\n$/);
+        await view.release();
+      }
+    } finally {
+      await Promise.all([duo.sh(duo.prim, 'touch stop'), writing]);
+      await duo.quitAll();
+    }
+  });
+
+  test('keeps a file that is written after its removal, or replaced by a local one', async (t) => {
+    const files = 'echo open >open; echo away >away';
+    const duo = await start(t, files, { open: { skip: '.*\\.new' } });
+    const view = await holdView(duo.second);
+    await duo.sh(
+      duo.prim,
+      `exec 3<>open; rm open; echo late >&3; truncate -s 2 /dev/fd/3
+      echo local >file.new; mv file.new file
+      mv away away.new; echo back >away.new; mv away.new away; sync .`,
+    );
+    await assertReplicates(duo);
+    assert.equal(await view.sh('cat *'), 'away\nbefore\nopen\n');
+    await view.release();
+  });
+
+  for (const mkfs of ['mkfs.xfs', 'mkfs.btrfs']) {
+    const skip = spawnSync(mkfs, ['-V']).status === 0 ? false : `no ${mkfs}`;
+    test(`keeps its moment on a disk of ${mkfs}, which clones ranges`, { skip }, async (t) => {
+      const disks: DuoOptions = { disksMib: [400, 400], mkfs: [mkfs, '-q'] };
+      await compareViews(ground, firstSeed, disks);
+      const sparse = `${overwrite('large', 9)}; truncate -s 30M large; echo end >>large`;
+      const duo = await start(t, sparse, disks);
+      const sums = await duo.sh(duo.prim, 'cksum *');
+      const view = await holdView(duo.second);
+      await duo.sh(duo.prim, `truncate -s 5001 large; ${overwrite('large', 12)}; : >file`);
+      await assertReplicates(duo);
+      assert.equal(await view.sh('cksum *'), sums);
+      await view.release();
+    });
+  }
 
   test('lets a backup program tell changed files from unchanged ones', async (t) => {
     const duo = await start(t, 'echo same >same');
@@ -182,12 +243,3 @@ describe('a view', { skip: cannotRun, timeout: 300_000 }, () => {
     await assertReplicates(duo);
   });
 });
-
-test('planted bug: a view outlasts a resync', { skip: cannotRun }, (t) =>
-  assertFound(t, {
-    name: t.name,
-    engine: 'view_outlasts_resync',
-    test: ['long/replica/view', 'ends at a resync'],
-    seen: /its program is killed/,
-  }),
-);

@@ -3,7 +3,7 @@
  * rename, link and remove at random, and change owners, times, xattrs and ACLs.
  */
 import assert from 'node:assert/strict';
-import { Duo, type Round } from './duo.ts';
+import { Duo, type DuoOptions, type Round } from './duo.ts';
 import { type Ground, run, tool, until } from './pair.ts';
 import { randomOf } from './prefix.ts';
 import { type HeldView, holdView } from './view.ts';
@@ -16,9 +16,12 @@ async function assertState(view: HeldView, round: Round, least: 'all' | 'none'):
   assert.equal(code, 0, `the view differs from the model: ${out}`);
 }
 
-async function moreChanges({ second }: Duo, count: number): Promise<void> {
+async function moreChanges({ second, round }: Duo, count: number): Promise<void> {
   const wanted = (await second.status()).applied + count;
-  await until('more changes', async () => (await second.status()).applied >= wanted);
+  await until('more changes', async () => {
+    assert.equal(round?.out, 'ready\n');
+    return (await second.status()).applied >= wanted;
+  });
 }
 
 async function begin(duo: Duo, seed: number): Promise<Round> {
@@ -44,11 +47,14 @@ async function compare(duo: Duo, seed: number): Promise<void> {
   await until('all is received', async () => (await duo.prim.status()).received >= end);
   const hold = () => holdView(duo.second);
   const [early, late, last] = await Promise.all([hold(), hold(), hold()]);
+  // Link counts of folders depend on the file system, so this copy is on the same one.
+  const copy = `${duo.prim.dir}.copy`;
+  await duo.sh(duo.prim, `cp -a . ${copy}`);
 
-  const second = await begin(duo, 2 * seed + 1);
+  await begin(duo, 2 * seed + 1);
   const assertEnd = async (view: HeldView): Promise<void> => {
     await assertState(view, first, 'all');
-    await duo.assertEqual(second.base ?? '', view.seen);
+    await duo.assertEqual(duo.prim.space.seen(copy), view.seen);
     await view.release();
   };
   await assertEnd(early);
@@ -64,8 +70,12 @@ async function compare(duo: Duo, seed: number): Promise<void> {
   await duo.assertEqual();
 }
 
-export async function compareViews(ground: Ground, seed: number, fault?: string): Promise<void> {
-  const duo = await Duo.start(ground, fault === undefined ? {} : { fault });
+export async function compareViews(
+  ground: Ground,
+  seed: number,
+  options?: DuoOptions,
+): Promise<void> {
+  const duo = await Duo.start(ground, options);
   try {
     await compare(duo, seed);
   } catch (cause) {

@@ -17,7 +17,7 @@ describe('the model of views', { skip: cannotRun }, () => {
   for (const fault of ['view_skips_overwrite', 'view_skips_truncation', 'view_skips_rename']) {
     test(`finds ${fault}`, () =>
       assert.rejects(async () => {
-        for (let run = 0; run < 20; run++) await compareViews(ground, firstSeed + run, fault);
+        for (let run = 0; run < 20; run++) await compareViews(ground, firstSeed + run, { fault });
       }, /the view differs from the model/));
   }
 });
