@@ -143,7 +143,9 @@ async function memoryRow(run: Run, pair: ReplicaPair, files: number): Promise<nu
     await atRest(pair);
     const walk = `find /proc/${(await view.began).pid}/root${pair.dir} -type f -size 0 | wc -l`;
     const found = Number(await sh(pair, walk, pair.second));
-    figures.push((await residentMiB(pair.second, view).finally(() => release(view))) - idleMiB);
+    if (view.child.exitCode === null)
+      figures.push((await residentMiB(pair.second, view)) - idleMiB);
+    await release(view);
     if (found !== files) throw new Error(`the view has ${found} of ${files} files`);
   }
   return figures;

@@ -25,7 +25,9 @@ export async function withPair<T>(
   await lab.host('s1').exec(['sh', '-ec', script], { timeoutMs: limitMs });
   const pair = await ReplicaPair.open(lab, { name: 'view', dir, stateDir: `${base}/state` });
   await atRest(pair);
-  return work(pair).finally(end);
+  const result = await work(pair);
+  await end();
+  return result;
 }
 
 /** Runs a script in the directory of the primary, or of another engine. */

@@ -18,7 +18,7 @@ export const backupViewErrors = {
   },
   'HF-BACKUP-104': {
     sentence: 'the view of {module} has failed: {reason}',
-    hint: 'A view needs root, mount namespaces and /dev/fuse. Look at `dmesg` on the standby, and try again.',
+    hint: 'What was read is incomplete. Look at `dmesg` on the standby, and try again.',
     http: 409,
   },
   'HF-BACKUP-105': {
@@ -56,7 +56,13 @@ export const backupViewErrors = {
     hint: 'Run your backup program directly.',
   },
   'HF-BACKUP-112': {
-    sentence: 'the standby has lost the primary of {module}, so the latest changes may be missing',
-    hint: '`holdfast status {module}` shows why.',
+    sentence:
+      'this copy of {module} is a distant one or has lost its primary, so it may lack the latest changes',
+    hint: '`holdfast status {module}` shows its state.',
+  },
+  'HF-BACKUP-113': {
+    sentence: 'the view of {module} cannot be mounted: {reason}',
+    hint: 'A view needs root, mount namespaces and /dev/fuse.',
+    http: 409,
   },
 } as const;

@@ -124,6 +124,10 @@ export function openSandbox(options: SandboxOptions): Sandbox {
       child.stdin?.write(`\n${input}\n`);
       return nextLine();
     },
-    end: () => void child.stdin?.destroy(),
+    end() {
+      child.stdin?.destroy();
+      // Nobody reads that input while the view still waits for its moment.
+      if (!hasBegun && child.stdout?.readableEnded === false) view?.kill();
+    },
   };
 }

@@ -72,6 +72,7 @@ const refusals: Readonly<Record<string, ErrorCode>> = {
   version: 'HF-BACKUP-102',
   busy: 'HF-BACKUP-103',
   program: 'HF-BACKUP-105',
+  mount: 'HF-BACKUP-113',
   restoring: 'HF-BACKUP-401',
 };
 

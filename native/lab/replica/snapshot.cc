@@ -60,6 +60,7 @@ std::map<std::string, std::string> xattrs_of(int directory, const std::string& n
   for (size_t at = 0; at < static_cast<size_t>(size);) {
     const std::string xattr = list.c_str() + at;
     at += xattr.size() + 1;
+    if (xattr.starts_with("trusted.SGI_ACL_")) continue;  // XFS shows each ACL twice
     const ssize_t got = lgetxattr(path.c_str(), xattr.c_str(), value.data(), value.size());
     require(got >= 0, "getxattr " + name);
     found.emplace(xattr, value.substr(0, static_cast<size_t>(got)));

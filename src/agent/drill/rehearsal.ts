@@ -35,6 +35,7 @@ const endMs = 10_000;
 const interruptions: Partial<Record<ErrorCode, ErrorCode>> = {
   'HF-BACKUP-101': 'HF-DRILL-009',
   'HF-BACKUP-103': 'HF-DRILL-021',
+  'HF-BACKUP-104': 'HF-DRILL-013',
   'HF-BACKUP-106': 'HF-DRILL-009',
   'HF-BACKUP-107': 'HF-DRILL-011',
   'HF-BACKUP-108': 'HF-DRILL-010',
@@ -61,7 +62,6 @@ async function whyVoid(module: string, sandbox: Sandbox): Promise<Reason | null>
     fault = messageOf(error);
     const code = error instanceof HoldfastError && interruptions[error.code as ErrorCode];
     if (code) return { code, values: { reason: fault } };
-    if ((await sandbox.pid) !== null) return reason('HF-DRILL-013');
   }
   if (fault !== null) throw new HoldfastError('HF-DRILL-005', { module, reason: fault });
   return null;

@@ -27,9 +27,15 @@ export function backupExecCommand(backup: Command, run: Run): void {
     .option('--if-standby', 'do nothing if another server is the standby; for a job on both');
   const exec = async ({ ifStandby = false }: ExecOptions, module = ''): Promise<void> => {
     if (process.getuid?.() !== 0) throw new HoldfastError('HF-CLI-017', { what: 'mount a view' });
-    const node = await otherStandby(run.io.connect(), module);
-    if (node === null) run.exitCode = await runOnView(run.io, module, command.args.slice(1));
-    else if (!ifStandby) throw new HoldfastError('HF-BACKUP-110', { module, node });
+    const client = run.io.connect();
+    const status = await client.module(module);
+    const isDistant = (status.replica?.behind ?? null) !== null;
+    if (status.replica?.role === 'second' && !(ifStandby && isDistant)) {
+      run.exitCode = await runOnView(run.io, module, command.args.slice(1), isDistant);
+      return;
+    }
+    const node = await otherStandby(client, status);
+    if (!ifStandby) throw new HoldfastError('HF-BACKUP-110', { module, node });
   };
   // For tar and borg, 1 is only a warning, which many scripts accept.
   act(run, command, exec, () => exitCodes.noView);
@@ -39,10 +45,9 @@ export function backupExecCommand(backup: Command, run: Run): void {
 const isStandby = ({ state, readiness, replica }: ModuleStatus): boolean =>
   state === 'SECOND' && readiness === 'Ready' && replica?.behind === null;
 
-/** Returns the standby, unless this server is a secondary. Throws HF-BACKUP-101 or -111. */
-async function otherStandby(client: AgentClient, module: string): Promise<string | null> {
-  const { mode, readiness, state, replica } = await client.module(module);
-  if (replica?.role === 'second') return null;
+/** Returns the name of the standby. Throws HF-BACKUP-101 or -111. */
+async function otherStandby(client: AgentClient, own: ModuleStatus): Promise<string> {
+  const { name: module, mode, readiness, state, replica } = own;
   const isRunning = readiness === 'Ready' && state !== 'STOP';
   if (mode !== 'mirror' || (isRunning && replica === null))
     throw new HoldfastError('HF-BACKUP-111', { module });
@@ -56,14 +61,20 @@ async function otherStandby(client: AgentClient, module: string): Promise<string
 }
 
 /** Returns the exit code of the command. Throws unless it has had a whole view. */
-async function runOnView(io: Io, module: string, command: readonly string[]): Promise<number> {
+async function runOnView(
+  io: Io,
+  module: string,
+  command: readonly string[],
+  isDistant: boolean,
+): Promise<number> {
   const source = { module, control: controlSocket(io.paths, module) };
   const view = startInView(source, command, { stdio: ['inherit', 'inherit', 'inherit'] });
   forwardSignals(view.child);
   const { wallMs, isConnected, dirs } = await view.began;
   // cron would mail this line after every backup.
   if (io.canAsk) io.err(`The command sees ${dirs.join(', ')} as of ${zonedTime(wallMs)}.\n`);
-  if (!isConnected) io.err(warningLines(new HoldfastError('HF-BACKUP-112', { module }).toRecord()));
+  if (isDistant || !isConnected)
+    io.err(warningLines(new HoldfastError('HF-BACKUP-112', { module }).toRecord()));
   return (await view.ended).exitCode;
 }
 

@@ -6,6 +6,7 @@ import { mkdir, open } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { restoreNoteName } from '../../../src/backup/restore-note.ts';
+import { openSandbox } from '../../../src/native/sandbox.ts';
 import { firstSeed } from '../../support/random.ts';
 import { Duo, type DuoOptions } from '../../support/replica/duo.ts';
 import { alive, cannotRun, Ground, type Side, until } from '../../support/replica/pair.ts';
@@ -131,7 +132,7 @@ describe('a view', { skip: cannotRun, timeout: 300_000 }, () => {
   test('lets a backup program tell changed files from unchanged ones', async (t) => {
     const duo = await start(t, 'echo same >same');
     const identities = async (view: HeldView) =>
-      (await view.sh("stat -c '%i %z' same file").finally(() => view.release())).split('\n');
+      (await view.sh("stat -c '%i %z' same file")).split('\n');
     const [former, unread] = [await holdView(duo.second), await holdView(duo.second)];
     const known = await identities(former);
     await duo.sh(duo.prim, 'cp -p file time; echo BEFORE 1<>file; touch -r time file; sync file');
@@ -174,6 +175,18 @@ describe('a view', { skip: cannotRun, timeout: 300_000 }, () => {
     killed.child.kill('SIGKILL');
     for (const view of [orphan, killed]) await assertEnds(view, 'HF-BACKUP-104');
     await until('no view is left', async () => (await duo.figure(duo.second, 'views')) === 0);
+  });
+
+  test('that still waits for the engine ends with its sandbox', async (t) => {
+    const { second } = await start(t);
+    await second.pause();
+    const sandbox = openSandbox({
+      ...{ command: ['cat'], dirs: [second.dir], state: second.state },
+      ...{ addresses: [], memoryBytes: 2 ** 20, scratch: null },
+      view: { module: 'db', control: second.control, before: second.space.enter },
+    });
+    sandbox.end();
+    await assert.rejects(async () => sandbox.view?.ended, { code: 'HF-BACKUP-104' });
   });
 
   test('ends at a takeover, which does not wait for it', async (t) => {
