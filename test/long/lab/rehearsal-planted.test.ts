@@ -4,7 +4,7 @@ import { describe, test } from 'node:test';
 import { packageRoot } from '../../../src/system/version.ts';
 import { skip as noLab } from '../../support/lab/support.ts';
 import { lacksForSystemd } from '../../support/lab/systemd-host.ts';
-import { assertFound, type PlantedBug } from '../../support/planted.ts';
+import { assertFound, inPrograms, type PlantedBug } from '../../support/planted.ts';
 
 const agent = 'dist/programs/agent-main.js';
 const lab = 'long/lab/rehearsal';
@@ -13,11 +13,10 @@ const leaks = (what: string, name: string, seen: RegExp): PlantedBug => ({
   name: `the sandbox has the server's ${what}`,
   preload: 'test/fixtures/disk/leaky-sandbox.cc',
   // The sandbox inherits no environment.
-  edit: [
-    agent,
+  edit: inPrograms(
     ', LANG, HOLDFAST_ROOT }',
     `, LEAK: "${what}", LD_PRELOAD: "${packageRoot}/planted.so" }`,
-  ],
+  ),
   test: [lab, name],
   seen,
 });
@@ -33,7 +32,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'the sandbox does not know the disk of the copy',
-    edit: [agent, 'dir: options.dirs,\n    state: [options.state],', ''],
+    edit: inPrograms('dir: options.dirs,\n    state: [options.state],', ''),
     test: [lab, 'uses a scratch folder'],
     seen: /Missing expected rejection/,
   },
