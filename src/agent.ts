@@ -272,11 +272,16 @@ async function main(): Promise<void> {
     // The HTTP server takes as long to load as everything else together, and the farm must not wait
     // for it.
     const { startApi } = await import('./api/server.ts');
-    const { link } = fabric;
     const planned = openPlannedWork({ paths, node, beat, service, alertDesk, journal });
-    const { drills } = planned;
     const setUp = await openSetUp({
-      ...{ agent: node, cluster: service, paths, journal, link, drills },
+      ...{
+        agent: node,
+        cluster: service,
+        paths,
+        journal,
+        link: fabric.link,
+        drills: planned.drills,
+      },
       ...{ clusterId, alerts, secretOf, alertDesk, channel },
     });
     const api = await startApi(node, {
