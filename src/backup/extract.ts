@@ -1,6 +1,6 @@
 /** Extracts the files of a backup on a server whose application or replication goes on. */
 import type { ChildProcess } from 'node:child_process';
-import { mkdir, readdir, readFile, rename } from 'node:fs/promises';
+import { mkdir, readdir, readFile, realpath, rename } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Backup, BackupProgress } from '../contract/backup.ts';
@@ -33,6 +33,14 @@ function placesOf(given: string, { dirs }: Backup): string[] {
     const full = resolve(dir, given);
     return `${full}/`.startsWith(`${dir}/`) ? path + full.slice(dir.length) : full;
   });
+}
+
+/** Whoever stands in a replicated directory means paths from there. */
+async function fromWorkingDirectory(wanted: readonly string[], { dirs }: Backup) {
+  // The working directory may be the one that was deleted.
+  const here = await realpath('.').catch(() => process.env['PWD'] ?? '/');
+  const isInside = dirs.some(({ path }) => `${here}/`.startsWith(`${path}/`));
+  return isInside ? wanted.map((one) => resolve(here, one)) : wanted;
 }
 
 /** restic would succeed without a word if a path matched nothing. */
@@ -99,7 +107,7 @@ export async function withExtracted<T>(
   { dir, wanted }: { readonly dir: string; readonly wanted: readonly string[] },
   work: (extracted: Selection & { readonly folder: string }, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const selection = await select(from, wanted);
+  const selection = await select(from, await fromWorkingDirectory(wanted, from.backup));
   return withScratch({ ...from, dir, bytes: selection.bytes }, async (folder, signal) => {
     await restoreTo(folder, { ...from, signal }, selection);
     return work({ ...selection, folder }, signal);

@@ -48,6 +48,15 @@ export const firstSteps: readonly (readonly [string, string])[] = [
   ['holdfast doctor', 'find out what is missing or wrong'],
 ];
 
+/** Arguments for the subcommands of `backup`, which are shown after a wrong command line. */
+const backupExamples: Readonly<Record<string, string>> = {
+  set: 'db /mnt/backups/db --every 1h --keep "2d daily=14"',
+  extract: 'files --at "2h ago" --into /root/back /srv/files/reports',
+  start: 'db --at 14:02 -- mariadb-dump shop orders >orders.sql',
+  restore: 'db --at 14:02',
+  exec: 'db -- tar -cz /var/lib/mysql >db.tgz',
+};
+
 /** Returns the visible subcommands of the program below their headings. */
 export function groupedCommands(program: Command): Map<string, Command[]> {
   const visible = new Help().visibleCommands(program);
@@ -78,6 +87,11 @@ export function arrangeHelp(program: Command): void {
       return grouped;
     },
   });
+  for (const command of program.commands.find((one) => one.name() === 'backup')?.commands ?? []) {
+    const example = backupExamples[command.name()];
+    if (example !== undefined)
+      command.showHelpAfterError(`example: holdfast backup ${command.name()} ${example}`);
+  }
   const width = Math.max(...firstSteps.map(([line]) => line.length));
   const steps = firstSteps.map(([line, text]) => `  ${line.padEnd(width)}  ${text}\n`).join('');
   program.addHelpText('before', `Where to begin:\n${steps}`);

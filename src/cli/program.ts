@@ -2,6 +2,7 @@
 import { Command } from 'commander';
 import { HoldfastError, messageOf } from '../errors.ts';
 import { version } from '../system/version.ts';
+import { refuseBackupSlips } from './backup-slips.ts';
 import { alertCommands } from './commands/alert.ts';
 import { backupCommands } from './commands/backup.ts';
 import { benchCommand } from './commands/bench.ts';
@@ -130,6 +131,7 @@ async function runCommand(args: readonly string[], io: Io): Promise<number> {
   const run: Run = { io, exitCode: exitCodes.done };
   const asJson = args.includes('--json');
   try {
+    refuseBackupSlips(args, io.nowMs());
     const program = await buildProgram(run, args[0] === 'lab', asJson);
     await program.parseAsync([...args], { from: 'user' });
   } catch (error) {

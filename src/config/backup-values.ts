@@ -2,14 +2,14 @@
 import { resolve } from 'node:path';
 
 const countedRules = ['last', 'hourly', 'daily', 'weekly', 'monthly', 'yearly'];
-const daysIn: Readonly<Record<string, number>> = { d: 1, w: 7, y: 365 };
+const daysIn: Readonly<Record<string, number>> = { d: 1, w: 7, mo: 31, y: 365 };
 
 export const keepForm =
   'an age such as 48h or 30d, counts such as "hourly=24 daily=7 monthly=12", or "all"';
 
 /** An age in `m` is refused, because that means months to restic and minutes to Holdfast. */
 function ruleIn(word: string): readonly [rule: string, value: string] | null {
-  const [, age, unit = 'h'] = /^(?:within=)?([1-9]\d{0,4})([hdwy])$/.exec(word) ?? [];
+  const [, age, unit = 'h'] = /^(?:within=)?([1-9]\d{0,4})([hdwy]|mo)$/.exec(word) ?? [];
   const days = daysIn[unit];
   if (age !== undefined) return ['within', days ? `${Number(age) * days}d` : `${age}h`];
   const [, rule = 'last', count] = /^(?:([a-z]+)=)?([1-9]\d{0,5})$/.exec(word) ?? [];
@@ -25,6 +25,7 @@ export function parseKeep(text: string): string | null {
   const words = plain
     .replaceAll('--keep-', '')
     .replace(/(\d)\s*(hour|day|week|year)s?\b/g, (_, last, unit: string) => `${last}${unit[0]}`)
+    .replace(/(\d)\s*months?\b/g, '$1mo')
     .replace(pair, '$1$4=$2$3')
     .match(/[^\s,;]+/g);
   if (words === null) return null;

@@ -94,6 +94,20 @@ export const cliErrors = {
     sentence: '{node} is the only server in the cluster',
     hint: 'Run `holdfast cluster token`, and then the command that it prints on the next server.',
   },
+  'HF-CLI-021': {
+    sentence: '`restore` is not a command by itself',
+    hint: '`holdfast backup restore` brings back the data of a mirror, and `holdfast cluster restore` the keys and the configuration of the cluster.',
+    exit: 64,
+  },
+  'HF-CLI-022': {
+    sentence: 'the time after --at has several words, so it needs quotes',
+    hint: 'Write --at "{time}". If only the first word is the time, write --at={first}.',
+    exit: 64,
+  },
+  'HF-CLI-023': {
+    sentence: 'nothing was changed, because the answer was not the name of the module',
+    hint: 'To continue, repeat the command, and type {module}.',
+  },
   'HF-CLI-030': {
     sentence: '{name} does not run on this server{suggestion}',
     hint: '`holdfast watch` lists what runs here. Start the application first, so that its ports are known.',

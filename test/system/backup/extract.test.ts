@@ -55,6 +55,14 @@ describe('extracting a backup', { skip }, () => {
     await assert.rejects(extractInto(fresh(), from, ['a1', 'a2']), /does not contain a2/);
   });
 
+  test('inside the data, a relative path begins at the working directory', async (t) => {
+    const former = process.cwd();
+    t.after(() => process.chdir(former));
+    process.chdir(join(data, 'sub'));
+    const into = fresh();
+    assert.deepEqual((await extractInto(into, from, ['a1'])).paths, [join(into, data, 'sub/a1')]);
+  });
+
   test('overwrites nothing, and fills no disk', async () => {
     await assert.rejects(extractInto(data, from, []), { code: 'HF-BACKUP-308' });
     const huge = { ...from, backup: { ...from.backup, bytes: 2 ** 60 } };

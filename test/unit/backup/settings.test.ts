@@ -27,6 +27,7 @@ test('what to keep is read as people write it', () => {
   ])
     assert.equal(parseKeep(text), 'within=2d hourly=24 daily=7', text);
   const read = ['10', '10 daily=7', '2w', '48h', '1y', 'ALL'].map(parseKeep);
+  assert.equal(parseKeep('6 Months, 12 monthly'), 'within=186d monthly=12');
   const ages = ['within=14d', 'within=48h', 'within=365d'];
   assert.deepEqual(read, ['last=10', 'last=10 daily=7', ...ages, 'all']);
   for (const text of [
