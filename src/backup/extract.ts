@@ -125,6 +125,8 @@ export async function extractInto(
 ): Promise<Selection> {
   await removeAbandoned(dir);
   const present = await mkdir(dir, { recursive: true, mode: 0o700 })
+    // The recursive call reports ENOENT for a read-only directory, such as the standby's copy.
+    .catch(() => mkdir(dir, { mode: 0o700 }))
     .then(() => readdir(dir))
     .catch((error: unknown) => Promise.reject(unusable(dir, error)));
   if (present.some((name) => name !== 'lost+found')) throw unusable(dir, 'it is not empty');

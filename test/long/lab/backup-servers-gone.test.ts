@@ -15,6 +15,8 @@ const [restore = '', install = '', protect = '', resume = ''] = Array.from(
   section?.[0].matchAll(/```\n([^]*?)```/g) ?? [],
   ([, block]) => block?.replaceAll(/\broot\b/g, 'srv'),
 );
+/** A fresh server has such links already, such as MariaDB's /etc/mysql/my.cnf. */
+const packagedLink = 'mkdir -p /etc/shop; ln -sf main.cf /etc/shop/link.cf';
 
 describe('when both servers are gone', {
   skip:
@@ -45,6 +47,7 @@ describe('when both servers are gone', {
     await world.up({ system: sharing(share) });
     await world.serve('postgresql');
     await sh(world.witness, `${psql} 'UPDATE t SET v = 42'`);
+    await world.onBoth(packagedLink);
     await world.webServer('wiki', 8080);
     await sh(world.primary, 'holdfast protect wiki --vip 10.50.1.2 --timing vm');
     await sh(world.primary, 'echo saved >/var/lib/wiki/v; sync /var/lib/wiki/v');
@@ -64,6 +67,7 @@ describe('when both servers are gone', {
   });
 
   test('a ready-made module comes back with its data and configuration', async () => {
+    await world.onBoth(packagedLink);
     await follow('db', restore, install, resume);
     assert.equal(await sh(world.witness, `${psql} 'SELECT v FROM t'`), '42');
     assert.equal(await sh(world.standby, 'cat /etc/shop/main.cf'), 'password = hunter2');

@@ -1,5 +1,6 @@
 /** Extracts backups with the real restic. */
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -67,6 +68,14 @@ describe('extracting a backup', { skip }, () => {
     await assert.rejects(extractInto(data, from, []), { code: 'HF-BACKUP-308' });
     const huge = { ...from, backup: { ...from.backup, bytes: 2 ** 60 } };
     await assert.rejects(extractInto(fresh(), huge, []), { code: 'HF-BACKUP-309' });
+  });
+
+  test('says that a directory is read-only', { skip: process.getuid?.() !== 0 }, async (t) => {
+    const copy = fresh();
+    if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'ro', 'tmpfs', copy]).status !== 0)
+      return t.skip('cannot mount');
+    t.after(() => spawnSync('umount', [copy]));
+    await assert.rejects(extractInto(join(copy, 'back'), from, []), /read-only/);
   });
 
   test('leaves no file if the repository is damaged', async () => {
