@@ -45,7 +45,7 @@ const benches: Readonly<Record<string, Entry>> = {
     load: () => import('./verify-takeover.ts'),
   },
   'drill-takeover': {
-    question: 'does a takeover take longer in the middle of a rehearsal?',
+    question: 'does a takeover take longer in the middle of a rehearsal or a backup?',
     load: () => import('./drill-takeover.ts'),
   },
   'view-cost': {

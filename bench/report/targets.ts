@@ -58,9 +58,9 @@ const goals: readonly Goal[] = [
     ids: ['verify-takeover'],
   },
   {
-    what: 'mirror: takeover of PostgreSQL during a rehearsal',
+    what: 'mirror: takeover of PostgreSQL during a rehearsal or a backup',
     toReach: '<= 1 s longer than without one',
-    ids: ['drill-takeover'],
+    ids: ['drill-takeover', 'backup-takeover'],
   },
   {
     what: 'mirror: a view for a backup',
