@@ -274,15 +274,8 @@ async function main(): Promise<void> {
     const { startApi } = await import('./api/server.ts');
     const planned = openPlannedWork({ paths, node, beat, service, alertDesk, journal });
     const setUp = await openSetUp({
-      ...{
-        agent: node,
-        cluster: service,
-        paths,
-        journal,
-        link: fabric.link,
-        drills: planned.drills,
-      },
-      ...{ clusterId, alerts, secretOf, alertDesk, channel },
+      ...{ agent: node, cluster: service, paths, journal, link: fabric.link },
+      ...{ drills: planned.drills, clusterId, alerts, secretOf, alertDesk, channel },
     });
     const api = await startApi(node, {
       keys,
