@@ -87,7 +87,11 @@ export const backupErrors = {
   },
   'HF-BACKUP-218': {
     sentence: 'the userconfig.xml of {module} on {node} differs from the one in force on {other}',
-    hint: "Put the right one in force with `holdfast config {module} -H '*'`, and repeat the command.",
+    hint: "Put the right one in force with `holdfast config {module} -f FILE -H '*'`, and repeat the command.",
     http: 409,
+  },
+  'HF-BACKUP-219': {
+    sentence: 'this server knows no password for that repository',
+    hint: 'Write its location as `holdfast backup set` printed it, or name the module.',
   },
 } as const;

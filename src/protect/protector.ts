@@ -174,12 +174,18 @@ export class Protector {
       };
     }
     const { module } = record.plan;
+    const backup = agent.status().modules.find((one) => one.name === module)?.backup;
     this.#running.get(module)?.abort.abort(new Error('`holdfast unprotect` has cancelled it'));
     const { changed, server, notes } = await this.#deployer
       .inTurn(module, () => undo(this.#team, record, force))
       .finally(() => this.#deployer.settleSoon());
     this.#deployer.record(module, 'unprotect has given its services back to systemd');
-    return { changed, module, server, notes };
+    if (backup === undefined) return { changed, module, server, notes };
+    const ended = [
+      `It is no longer backed up. Its backups stay in ${backup.repository}.`,
+      `\`holdfast backup password ${backup.repository}\` shows their password.`,
+    ];
+    return { changed, module, server, notes: [...notes, ...ended] };
   }
 
   #begin(module: string, names: readonly string[]): Attempt {

@@ -1,7 +1,8 @@
 /** Opens a module's repository for a command of root. The API never hands out a secret. */
 import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
-import { repositoryOf } from '../../backup/repository.ts';
+import { passwordIn, repositoryOf, secretFor } from '../../backup/repository.ts';
+import { parseRepository } from '../../config/backup-values.ts';
 import { parseClusterConfig } from '../../config/cluster.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import { parseModuleConfig } from '../../config/module.ts';
@@ -25,6 +26,15 @@ async function configInForce(paths: Paths, node: string, name: string): Promise<
     cluster && stored.xml ? parseModuleConfig(stored.xml, { name, cluster, env }) : null;
   if (parsed?.config) return parsed.config;
   throw parsed?.errors[0] ?? new HoldfastError('HF-AGENT-004', { module: name });
+}
+
+/** The password outlasts the module and its settings. Rejects with HF-BACKUP-219. */
+export async function storedPassword(paths: Paths, location: string): Promise<string> {
+  await access(paths.state, constants.W_OK);
+  const secrets = await storedSecrets(paths.state);
+  const secret = secrets.get(secretFor(parseRepository(location) ?? location));
+  if (!secret) throw new HoldfastError('HF-BACKUP-219');
+  return passwordIn(secret);
 }
 
 /** Rejects with HF-BACKUP-201 or -208. */

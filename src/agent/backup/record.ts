@@ -89,6 +89,17 @@ export function withRejected(record: BackupRecord, attempts: readonly string[]):
   return { ...record, rejected, open: record.open.filter((one) => !attempts.includes(one)) };
 }
 
+/**
+ * A repository in which the former one's latest backup is found has only moved, so its schedule
+ * goes on. The proofs do not, because it may be an incomplete copy.
+ */
+export function continued(record: BackupRecord, former: BackupRecord, found: readonly Backup[]) {
+  const { latest, sizes } = former.facts;
+  if (latest === null || found.every(({ id }) => id !== latest.id)) return record;
+  const sinceWallMs = Math.min(record.sinceWallMs, latest.wallMs);
+  return { ...withFacts(record, { sizes }, record.sinceWallMs), sinceWallMs };
+}
+
 /** Adds what another server knows about the same repository. */
 export function merged(own: BackupRecord, other: BackupRecord): BackupRecord {
   if (own.repository !== other.repository) return own;

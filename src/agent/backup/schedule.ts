@@ -1,5 +1,5 @@
 /** Decides when a backup is due, and when it has been missed. */
-import type { BackupFailure } from '../../contract/backup.ts';
+import type { Backup, BackupFailure } from '../../contract/backup.ts';
 import type { BackupRecord } from './record.ts';
 
 const minuteMs = 60_000;
@@ -12,6 +12,12 @@ const distance = (wallMs: number, nowMs: number): number => Math.abs(nowMs - wal
 /** After the adoption of a repository, people get a whole interval to restore from it. */
 function waitedMs({ facts: { latest }, sinceWallMs }: BackupRecord, nowMs: number): number {
   return Math.min(distance(sinceWallMs, nowMs), distance(latest?.wallMs ?? sinceWallMs, nowMs));
+}
+
+/** A directory that was added since the latest backup does not wait for a whole interval. */
+export function intervalAfter(latest: Backup, dirs: readonly string[], everyMs: number): number {
+  const isComplete = dirs.every((dir) => latest.dirs.some((one) => one.dir === dir));
+  return isComplete ? everyMs : Math.min(everyMs, minuteMs);
 }
 
 /** The other server need not wait after a failure, which a swap may have caused. */

@@ -2,6 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { zonedTime } from '../../backup/human-time.ts';
 import type { Repository } from '../../backup/repository.ts';
+import { replicatedDirsOf } from '../../config/conflicts.ts';
 import type { Backup, BackupOrder, BackupProof, BackupSetup } from '../../contract/backup.ts';
 import type { BackupStatus, BackupWork } from '../../contract/backup.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
@@ -11,8 +12,16 @@ import type { Entry } from '../configuration/active-config.ts';
 import { unordered } from '../history/order-context.ts';
 import { BackupJob } from './job.ts';
 import { type BackupPorts, type BackupStep, pairOf, type StepAnswers } from './ports.ts';
+import { continued } from './record.ts';
 import { BackupRehearsals } from './rehearsals.ts';
-import { isDue, isOverdue, isPruneDue, mayStillRun, retentionFailure } from './schedule.ts';
+import {
+  intervalAfter,
+  isDue,
+  isOverdue,
+  isPruneDue,
+  mayStillRun,
+  retentionFailure,
+} from './schedule.ts';
 import { Setup } from './setup.ts';
 import { BackupState, type ReportProgress } from './state.ts';
 
@@ -115,9 +124,12 @@ export class Backups {
   /** Changes the settings on all servers. With null, it turns backups off. */
   set(module: string, order: BackupOrder | null): Promise<BackupSetup> {
     return this.#changes.take(module, async () => {
+      const former = (await this.#opened.get(module)?.state)?.record;
       const outcome = await this.#setup.change(module, order);
       // The repository may have backups already, or may have been created anew.
-      if (outcome.needsListing) await this.list(module);
+      const found = outcome.needsListing ? await this.list(module) : [];
+      if (former && outcome.isNewRepository)
+        await (await this.#state(module)).change((record) => continued(record, former, found));
       if (order !== null) await (await this.#state(module)).exchange();
       await unordered(() => this.look());
       const { changed, isNewRepository } = outcome;
@@ -195,7 +207,11 @@ export class Backups {
 
   #isDue({ module, config: { everyMs }, record, work }: BackupState): boolean {
     if (everyMs === null || work.some(({ kind }) => kind !== 'rehearsal')) return false;
-    return isDue(record, everyMs, this.#ports.agent.node, Date.now()) && this.isStandby(module);
+    const { agent, table, clusterId } = this.#ports;
+    const { latest } = record.facts;
+    const dirs = replicatedDirsOf(table.hosted(module).config);
+    const waitMs = latest?.cluster === clusterId ? intervalAfter(latest, dirs, everyMs) : everyMs;
+    return isDue(record, waitMs, agent.node, Date.now()) && this.isStandby(module);
   }
 
   #schedule(state: BackupState): void {

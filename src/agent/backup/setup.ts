@@ -93,13 +93,21 @@ export class Setup {
     return repositoryOf({ module, paths, secretOf, node: agent.node }, { repository, secret: '' });
   }
 
+  /** A repository that has moved keeps its password. restic never sends that to the storage. */
+  async #passwordFor({ name, backup }: ModuleConfig, place: Omit<Opening, 'password'>) {
+    const password = backup && this.#ports.secretOf(backup.secret);
+    if (!password) return newPassword();
+    return idOf(this.#repository(name, { ...place, password })).then(() => password, newPassword);
+  }
+
   /** Opens or creates the repository, and stores the secrets once they have proved to be right. */
   async #connect(config: ModuleConfig, { repository, secret }: Target, order: BackupOrder) {
     const { agent, secretOf, setSecret, clusterId } = this.#ports;
     const { name: module } = config;
-    const password = order.password ?? secretOf(secret) ?? newPassword();
     const credentials = order.credentials ?? secretOf(credentialsSecretOf(secret));
-    const opening = { step: 'open', repository, password, credentials } as const;
+    const place = { step: 'open', repository, credentials } as const;
+    const password = order.password ?? secretOf(secret) ?? (await this.#passwordFor(config, place));
+    const opening = { ...place, password };
     const own = this.#repository(module, opening);
     const others = pairOf(this.#ports, config).filter((node) => node !== agent.node);
     if (isLocalRepository(repository)) await this.#checkShared(own, others);

@@ -88,6 +88,23 @@ function setCommand(backup: Command, run: Run): void {
   });
 }
 
+function passwordCommand(backup: Command, run: Run): void {
+  const command = withJson(backup.command('password'))
+    .description('print the password of the repository')
+    .argument('[module]', 'the module, or a former repository; optional with only one module')
+    .option('-m, --module <module>', 'the same as the argument');
+  act(run, command, async ({ json, module }: CommonOptions, given = module) => {
+    const { io } = run;
+    const { storedPassword } = await import('../../agent/backup/local.ts');
+    const password =
+      given !== undefined && /[/:]/.test(given)
+        ? await storedPassword(io.paths, given)
+        : await passwordOf(io, await chosenModule(io.connect(), 'backup password', given));
+    if (json === true) printJson(io, { password });
+    else io.out(`${password}\n`);
+  });
+}
+
 function listText(io: Io, module: string, all: readonly Backup[]): string {
   if (all.length === 0) return `${module} has no backup yet\n`;
   const rows = all.toReversed().map((one) => {
@@ -127,10 +144,7 @@ export function backupJobCommands(backup: Command, run: Run): void {
     const all = await io.connect().ask<Backup[]>({ method: 'GET', path, timeoutMs });
     return [all, listText(io, module, all)];
   });
-  add('password', 'print the password of the repository', async (module) => {
-    const password = await passwordOf(io, module);
-    return [{ password }, `${password}\n`];
-  });
+  passwordCommand(backup, run);
   add('off', 'make no more backups; the repository and its password stay', async (module) => {
     const path = `${pathOf(module)}/backups/settings`;
     const setup = await io.connect().ask<BackupSetup>({ method: 'DELETE', path, timeoutMs });

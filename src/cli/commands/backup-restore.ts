@@ -2,6 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { modulePath } from '../../agent/upgrade/moves.ts';
+import { zonedTime } from '../../backup/human-time.ts';
 import { atOption, chooseBackup } from '../../backup/moment.ts';
 import type { AgentClient } from '../../client/client.ts';
 import { ManyErrors } from '../../cluster/modules/all-or-none.ts';
@@ -51,14 +52,26 @@ export function restoreCommand(backup: Command, run: Run): void {
     const begun = await begin(session, options);
     say(`This continues without the terminal. \`holdfast backup restore ${module}\` follows it.`);
     const status = await follow(session, begun);
-    if (status.saved !== null) {
-      const undo = `holdfast backup restore ${module} --at ${status.saved.slice(0, 8)}`;
-      say(`To get the former data back: ${undo}`);
-    }
+    undoLines(status).forEach(say);
     if (status.error !== null) throw new ManyErrors([status.error]);
     if (options.json === true) printJson(io, status);
     else io.out(`${module} runs on ${status.node} with the data of ${status.backup.slice(0, 8)}\n`);
   });
+}
+
+function undoLines({ module, saved }: RestoreStatus): string[] {
+  if (saved === null) return [];
+  return [
+    `To get the former data back: holdfast backup restore ${module} --at ${saved.slice(0, 8)}`,
+  ];
+}
+
+/** Tells somebody who comes back too late to follow a restore how it has ended. */
+function outcomeLines(status: RestoreStatus): string[] {
+  const { backup, node, sinceWallMs, error } = status;
+  const when = `on ${node} at ${zonedTime(sinceWallMs)}`;
+  const end = error === null ? `succeeded ${when}.` : `failed ${when}: ${error.message}`;
+  return [`The last restore, of backup ${backup.slice(0, 8)}, ${end}`, ...undoLines(status)];
 }
 
 const get = <T>({ client, module }: Session, path: string): Promise<T> =>
@@ -70,6 +83,7 @@ async function begin(session: Session, options: RestoreOptions): Promise<Restore
   const known = await get<RestoreStatus[]>(session, 'restore');
   const running = known.find(isUnderWay);
   if (options.at === undefined && running !== undefined) return running;
+  if (options.at === undefined && known[0] !== undefined) outcomeLines(known[0]).forEach(say);
   const plan = await get<RestorePlan>(session, 'restore/preview');
   const ended = known.find(({ isPartial, phase }) => isPartial || phase === 'done');
   const unfinished = ended?.isPartial === true && !plan.isServing ? ended : undefined;

@@ -95,8 +95,10 @@ describe('the backups of a mirror', { skip, timeout: 600_000 }, () => {
     assert.match(await said(pair.a, 'backup set db /run/link/backups'), /replicated directory/);
     assert.match(await said(pair.a, `backup set db ${pair.lab.dir}`), /contains other files/);
     pair.b.writeFile(userconfig, `${xml}<!-- an edit -->`);
-    assert.match(await said(pair.a, `backup set db ${repository}`), /HF-BACKUP-218/);
-    pair.b.writeFile(userconfig, xml);
+    const refusal = await said(pair.a, `backup set db ${repository}`);
+    const [, remedy = ''] = /HF-BACKUP-218[^]*`holdfast (.+)`/.exec(refusal) ?? [];
+    await said(pair.a, remedy.replace('FILE', userconfig));
+    assert.equal(pair.b.readFile(userconfig), xml, refusal);
     assert.equal(pair.a.readFile(userconfig), xml);
   });
 
@@ -241,6 +243,19 @@ describe('the backups of a mirror', { skip, timeout: 600_000 }, () => {
     assert.match(await said(pair.b, set), /keeping all[^]*until you give --keep/);
   });
 
+  test('a moved repository keeps its password, which is still shown after `off`', async () => {
+    const [from, to] = [join(pair.lab.dir, 'from'), join(pair.lab.dir, 'to')];
+    await answer(pair.b, `backup set db ${from} --every off --rehearse off`);
+    const made = await answer(pair.b, 'backup now');
+    const shown = await answer(pair.b, 'backup password');
+    fs.renameSync(from, to);
+    await answer(pair.b, `backup set db ${to}`);
+    assert.deepEqual(await answer(pair.a, 'backup list'), [made]);
+    await answer(pair.b, 'backup off');
+    assert.deepEqual(await answer(pair.a, `backup password ${to}/`), shown);
+    assert.match(await said(pair.a, 'backup password /unknown'), /HF-BACKUP-219/);
+  });
+
   test('none expires while a restore is unfinished', async () => {
     const place = join(pair.lab.dir, 'restored');
     const hosts = [pair.a, pair.b] as const;
@@ -299,5 +314,8 @@ describe('the backups of a protected unit', { skip: lacksForSystemd(), timeout: 
     const wanted = ['/srv/more/file', '/etc/shop.env', '/etc/systemd/system/shop.service'];
     for (const path of wanted) assert.ok(listing.split('\n').includes(path), listing);
     assert.doesNotMatch(listing, /^\/(?:usr|etc\/holdfast\/pki)/m);
+    const password = await run('holdfast backup password');
+    assert.match(await run('holdfast unprotect shop'), /no longer backed up/);
+    assert.equal(await run('holdfast backup password /mnt/backups'), password);
   });
 });

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
+  continued,
   type Facts,
   merged,
   newRecord,
@@ -9,6 +10,7 @@ import {
   withRejected,
 } from '../../../src/agent/backup/record.ts';
 import {
+  intervalAfter,
   isDue,
   isOverdue,
   mayStillRun,
@@ -41,6 +43,23 @@ test('a backup is due after its interval, whichever server made the last one', (
     ['failed elsewhere', { failure: failureAt(5) }, 's2', 5, true],
   ] as const)
     assert.equal(isDue(recordWith(facts), hourMs, node, at(hours)), expected, why);
+});
+
+test('an added directory does not wait for the interval', () => {
+  const latest = { ...backupAt(5), dirs: [{ dir: '/link', path: '/data' }] };
+  assert.equal(intervalAfter(latest, ['/link'], hourMs), hourMs);
+  assert.equal(intervalAfter(latest, ['/link', '/more'], hourMs), 60_000);
+});
+
+test('a move of the repository neither puts off a backup nor hides a missed one', () => {
+  const former = recordWith({ latest: backupAt(5) });
+  const judged = (latest: Backup): boolean[] => {
+    const fresh = withFacts(newRecord('/moved', at(50)), { latest }, at(50));
+    const record = merged(fresh, continued(fresh, former, [latest]));
+    return [isDue(record, hourMs, 's1', at(50)), isOverdue(record, hourMs, at(50))];
+  };
+  assert.deepEqual(judged(backupAt(5)), [true, true]);
+  assert.deepEqual(judged(backupAt(4)), [false, false], 'it is another repository');
 });
 
 test('it is missed after half an interval more, or an hour, also if there never was one', () => {
