@@ -37,7 +37,13 @@ export class BackupJob {
     const all = listed.map((one) => ({ ...one, bytes: sizes.get(shortId(one)) ?? one.bytes }));
     const latest = all.find(({ kind }) => kind === 'regular') ?? null;
     const isWrong = before === null ? latest !== null : all.every(({ id }) => id !== before.id);
-    if (isWrong && state.record.facts.latest === before) await state.note({ latest });
+    // A backup that is under way records itself, with its size, once it has proved to be whole.
+    const isUnderWay = state.work.some(
+      ({ kind, node, beganWallMs }) =>
+        kind === 'backup' && node === latest?.node && beganWallMs <= latest.wallMs,
+    );
+    if (isWrong && !isUnderWay && state.record.facts.latest === before)
+      await state.note({ latest });
     return all;
   }
 
