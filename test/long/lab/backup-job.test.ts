@@ -20,6 +20,8 @@ import { lacksForSystemd } from '../../support/lab/systemd-host.ts';
 
 const holdfast = `${process.execPath} ${join(packageRoot, 'dist/programs/holdfast.js')}`;
 const userconfig = '/etc/holdfast/modules/db/conf/userconfig.xml';
+/** The lab's own folder may be below /dev, which a backup leaves out. */
+const settings = `/var/tmp/holdfast-test-${process.pid}.conf`;
 
 describe('the backups of a mirror', { skip, timeout: 600_000 }, () => {
   let pair: Pair;
@@ -68,19 +70,17 @@ describe('the backups of a mirror', { skip, timeout: 600_000 }, () => {
   }
 
   before(async () => {
+    fs.writeFileSync(settings, 'setting');
     pair = await Pair.up({
-      edit(xml, lab) {
-        fs.writeFileSync(join(lab.dir, 'app.conf'), 'setting');
-        return xml.replace(
-          '</service>',
-          `<inspect><compare path="${lab.dir}/app.conf"/></inspect>$&`,
-        );
+      edit(xml) {
+        return xml.replace('</service>', `<inspect><compare path="${settings}"/></inspect>$&`);
       },
     });
     repository = join(pair.lab.dir, 'repository');
     await pair.ready();
     await sh(pair.a, `cd ${dir}; echo one | tee file same; sync file same .`);
   });
+  after(() => fs.rmSync(settings, { force: true }));
   after(() => pair.down());
 
   test('a place that only one server has is refused', async () => {
@@ -148,7 +148,7 @@ describe('the backups of a mirror', { skip, timeout: 600_000 }, () => {
     await restic('restore latest --tag holdfast=db --target /run/out');
     const restored = (path: string): string => pair.a.readFile(`/run/out${path}`);
     assert.equal(restored(`${dir}/file`), 'two\n');
-    assert.equal(restored(`${pair.lab.dir}/app.conf`), 'setting');
+    assert.equal(restored(settings), 'setting');
     assert.equal(restored(userconfig), pair.a.readFile(userconfig));
   });
 
