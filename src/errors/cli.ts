@@ -104,6 +104,10 @@ export const cliErrors = {
     hint: 'Write --at "{time}". If only the first word is the time, write --at={first}.',
     exit: 64,
   },
+  'HF-CLI-023': {
+    sentence: 'nothing was changed, because the answer was not the name of the module',
+    hint: 'To continue, repeat the command, and type {module}.',
+  },
   'HF-CLI-030': {
     sentence: '{name} does not run on this server{suggestion}',
     hint: '`holdfast watch` lists what runs here. Start the application first, so that its ports are known.',

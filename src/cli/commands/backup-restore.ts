@@ -97,6 +97,9 @@ async function begin(session: Session, options: RestoreOptions): Promise<Restore
   );
   say(echo);
   if (running?.backup === backup.id) return running;
+  const proof = (await client.module(module)).backup?.lastProof;
+  if (proof?.backupId === backup.id && proof.outcome === 'failed')
+    say('This backup has FAILED its rehearsal, so it may already contain the damage.');
   consequences(module, plan, backup).forEach(say);
   if (unfinished !== undefined) say('The present data is half-restored, and is not saved.');
   else if (save) say('The present data is saved first, so that you can undo this.');
@@ -104,7 +107,7 @@ async function begin(session: Session, options: RestoreOptions): Promise<Restore
   if (options.yes !== true) {
     if (!io.canAsk || options.json === true) throw new HoldfastError('HF-BACKUP-402', { module });
     const answer = await io.ask(`To continue, type ${module}: `);
-    if (answer.trim() !== module) throw new HoldfastError('HF-CLI-012');
+    if (answer.trim() !== module) throw new HoldfastError('HF-CLI-023', { module });
   }
   const path = `${modulePath(module)}/restore`;
   return client.ask({ method: 'POST', path, json: { backup: backup.id, save }, timeoutMs });

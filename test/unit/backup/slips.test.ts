@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { refuseBackupSlips } from '../../../src/cli/backup-slips.ts';
-import { cli, FakeNode, nowMs } from '../../support/cli/fake.ts';
+import type { BackupStatus } from '../../../src/contract/backup.ts';
+import { latest, troubled, working } from '../../support/backup/sample.ts';
+import { cli, FakeNode, moduleStatus, nowMs } from '../../support/cli/fake.ts';
 
 async function refusal(line: string): Promise<string> {
   const node = new FakeNode('n1');
@@ -41,4 +43,23 @@ test('a wrong command line is answered with a right one', async () => {
   assert.match(await refusal('backup exec db tar -cz /srv'), /example: .* -- tar/);
   assert.match(await refusal('backup set db /b --keep 2d daily=7'), /example: .*--keep "/);
   assert.match(await refusal('backup restore db 4f1c09ab'), /example: .*--at/);
+});
+
+/** Returns what `backup restore` says to somebody who answers "yes". */
+async function confirmation(backup: BackupStatus): Promise<string> {
+  const preview = { node: 'n1', directories: ['/srv/db'], starts: [], followers: [] };
+  const answers: Record<string, unknown> = { restore: [], preview, backups: [latest] };
+  const node = new FakeNode('n1');
+  node.module = async () => moduleStatus({ backup });
+  node.ask = async <T>({ path }: { path: string }) => answers[path.replace(/.*\//, '')] as T;
+  return (await cli(node, ['backup', 'restore', 'db', '--at', 'latest'], { answer: 'yes' })).err;
+}
+
+test('a restore warns of a backup that has failed its rehearsal before it asks', async () => {
+  assert.match(await confirmation(troubled), /FAILED its rehearsal[^]*type db:/);
+  assert.doesNotMatch(await confirmation(working), /FAILED/);
+});
+
+test('whoever answers "yes" learns that the name was asked for', async () => {
+  assert.match(await confirmation(working), /not the name of the module/);
 });
