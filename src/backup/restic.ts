@@ -37,6 +37,8 @@ const staleLockMs = 30 * 60_000;
 const keptLines = 100;
 const configRetry = /^Stat\(<config.* retrying after/;
 const configRetriesMax = 3;
+/** restic would look for a minute for a lock that its owner has just removed. */
+const lockRetry = /^Load\(<lock.* retrying after/;
 
 /** restic must not outlive its caller, and must be the first to go when memory is short. */
 const confined = ['--pdeathsig', 'KILL', 'choom', '-n', '800', '--'];
@@ -128,7 +130,7 @@ export function askRestic(repository: Repository, args: readonly string[], given
   const hopeless = new AbortController();
   let retries = 0;
   const onErrorLine = (line: string): void => {
-    if (configRetry.test(line) && ++retries === configRetriesMax)
+    if (lockRetry.test(line) || (configRetry.test(line) && ++retries === configRetriesMax))
       hopeless.abort(failureOf(repository, args[0] ?? '', [line]));
   };
   const signal = AbortSignal.any([hopeless.signal, given ?? []].flat());

@@ -125,7 +125,7 @@ export class BackupJob {
 
   /** Removes what a killed restic has left. Only its own server can tell that its lock is stale. */
   async cleanUp(): Promise<void> {
-    await removeStaleLocks(this.#state.repository);
+    await removeStaleLocks(this.#state.repository, this.#state.signal);
     await snapshots.forgetRejected(this.#state.repository);
   }
 

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { after, before, beforeEach, describe, test } from 'node:test';
 import { findContents } from '../../../src/agent/backup/contents.ts';
 import { repositoryOf } from '../../../src/backup/repository.ts';
-import { idOf, removeStaleLocks, runRestic } from '../../../src/backup/restic.ts';
+import { askRestic, idOf, removeStaleLocks, runRestic } from '../../../src/backup/restic.ts';
 import * as snapshots from '../../../src/backup/snapshots.ts';
 import { pathsBelow } from '../../../src/system/paths.ts';
 import { freeze } from '../../support/freeze.ts';
@@ -128,6 +128,10 @@ describe('restic', { skip, timeout: 300_000 }, () => {
     }
     await forget();
     assert.deepEqual(stored('locks'), []);
+  });
+
+  test('a lock that has just been removed is not waited for', { timeout: 20_000 }, async () => {
+    await assert.rejects(askRestic(repository, ['cat', 'lock', 'a'.repeat(64)]), /no such file/);
   });
 
   test('another program with the process id of a lock gets no signal', async () => {

@@ -31,8 +31,11 @@ describe('the backups of a mirror', { skip, timeout: 600_000 }, () => {
     (await host.exec(['sh', '-c', `exec 2>&1; ${script}`], { check: false, timeoutMs: 90_000 }))
       .stdout;
   const said = (host: Host, line: string) => sh(host, `${holdfast} ${line}`);
-  const answer = async <T>(host: Host, line: string): Promise<T> =>
-    JSON.parse(await pair.cluster.cli(host, [...line.split(' '), '--json'])) as T;
+  async function answer<T>(host: Host, line: string): Promise<T> {
+    // restic has the lowest priority, so a busy machine can delay it for long.
+    const script = `${holdfast} ${line} --json`;
+    return JSON.parse((await host.exec(['sh', '-c', script], { timeoutMs: 90_000 })).stdout) as T;
+  }
   const restic = (line: string, where = repository) =>
     sh(pair.a, `RESTIC_PASSWORD=${password} restic -q --no-cache -r ${where} ${line}`);
   const stored = (folder: string): string[] => fs.readdirSync(join(repository, folder));
