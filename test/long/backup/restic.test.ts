@@ -4,7 +4,6 @@ import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, beforeEach, describe, test } from 'node:test';
 import { findContents } from '../../../src/agent/backup/contents.ts';
@@ -16,7 +15,8 @@ import { freeze } from '../../support/freeze.ts';
 import { eventually, skip } from '../../support/lab/support.ts';
 
 describe('restic', { skip, timeout: 300_000 }, () => {
-  const root = fs.mkdtempSync(join(tmpdir(), 'holdfast-restic-'));
+  // The usual folder may be below /dev, whose files never count as configuration.
+  const root = fs.mkdtempSync('/var/tmp/holdfast-restic-');
   const data = join(root, 'da,ta = 100% [ü] ');
   const user = { module: 'db', node: 's1', paths: pathsBelow(root) };
   const repository = repositoryOf(
