@@ -27,7 +27,8 @@ function ranNs(pid: number): number {
     .reduce((sum, text) => sum + Number(text.split(' ')[0]), 0);
 }
 
-const agentOn = (host: Host): number => pidOn(host, /^\S*node \S*agent\.js/);
+const agentCommand = /^\S*node \S*agent\.js/;
+const agentOn = (host: Host): number => pidOn(host, agentCommand);
 
 /** Returns the processor time of the agent and of its children that have ended, in ms. */
 export function agentCpuMs(host: Host): number {
@@ -49,4 +50,29 @@ export async function footprintOf(host: Host, watchMs: number): Promise<Footprin
   const heartbeatShare = (ranNs(daemon) - before) / 1e6 / (performance.now() - fromMs);
   const resident = /^VmRSS:\s+(\d+) kB/m.exec(readFileSync(`/proc/${agent}/status`, 'utf8'));
   return { agentMib: Number(resident?.[1]) / 1024, heartbeatShare };
+}
+
+/** The processor time of an average server at rest, in % of a core. */
+export interface Rest {
+  /** That of holdfastd, keepalived or ucarp. */
+  readonly daemon: number;
+  readonly agent: number;
+}
+
+export async function restOf(hosts: readonly Host[], watchMs: number): Promise<Rest> {
+  const processes = hosts.flatMap((host) => host.processes());
+  const percentOf = async (pattern: RegExp): Promise<number> => {
+    const pids = processes
+      .filter(({ command }) => pattern.test(command))
+      .map(({ id }) => pidOf(id));
+    const ranMs = (): number => pids.reduce((sum, pid) => sum + ranNs(pid), 0) / 1e6;
+    const [beforeMs, fromMs] = [ranMs(), performance.now()];
+    await delay(watchMs);
+    return (100 * (ranMs() - beforeMs)) / (performance.now() - fromMs) / hosts.length;
+  };
+  const [daemon, agent] = await Promise.all([
+    percentOf(/^\S*(holdfastd|keepalived|ucarp) /),
+    percentOf(agentCommand),
+  ]);
+  return { daemon, agent };
 }
