@@ -1,6 +1,6 @@
 /**
- * `daily-work [--rounds N]`: measures what applications do besides single synced writes: many small files, appends,
- * and many writers on one file. docs/reference/benchmarks.md explains the jobs and the sides.
+ * `daily-work [--rounds N] [--jobs A,B] [--sides A,B]`: measures what applications do besides single synced writes: many
+ * small files, appends, and many writers on one file. docs/reference/benchmarks.md explains the jobs and the sides.
  */
 import { type Backing, mountBacking } from '../src/lab/backing.ts';
 import type { Host } from '../src/lab/host.ts';
@@ -16,6 +16,7 @@ import { bareSide, type Side } from './write/side.ts';
 
 type JobName = keyof typeof jobs;
 const jobNames = Object.keys(jobs) as JobName[];
+const sideNames = ['bare', 'pass-through', 'fsync', 'strict', 'GlusterFS'] as const;
 
 interface Contestant extends Omit<Side, 'title'> {
   readonly title: string;
@@ -39,11 +40,13 @@ async function contestantsOf(run: Run, lab: Lab, backing: Backing): Promise<Cont
   // A mount that is not recursive shows the directories beneath the engine's.
   const plainView = '/run/beneath';
   await host.exec(['mount', '--mkdir', '--bind', '--make-private', backing.base, plainView]);
-  const own = await holdfastSides(lab, backing, ['fsync', 'strict']);
-  const peers = run.withPeers && hasGluster() ? [await glusterSide(lab, backing)] : [];
+  const wanted = run.some('sides', sideNames);
+  const own = await holdfastSides(lab, backing, wanted);
+  const withGluster = run.withPeers && wanted.includes('GlusterFS') && hasGluster();
+  const peers = withGluster ? [await glusterSide(lab, backing)] : [];
   const all = [
     { ...(await bareSide(host, backing)), beneath: null },
-    await passThrough(host, backing),
+    ...(wanted.includes('pass-through') ? [await passThrough(host, backing)] : []),
     ...own.map((side) => ({ ...side, beneath: side.dir.replace(backing.base, plainView) })),
     ...peers.map((side) => ({ ...side, beneath: `${backing.base}/brick` })),
   ];
@@ -51,22 +54,25 @@ async function contestantsOf(run: Run, lab: Lab, backing: Backing): Promise<Cont
   return all.map((side) => ({ ...side, figures: {} }));
 }
 
-async function measure(host: Host, side: Contestant): Promise<void> {
+/** Returns the chosen jobs. Those on small files need them unpacked before, and removed afterwards. */
+function jobsOf(run: Run): JobName[] {
+  const chosen = run.some('jobs', jobNames);
+  const needsTree = chosen.some((name) => jobNames.indexOf(name) <= jobNames.indexOf('remove'));
+  const needed = needsTree ? [...chosen, 'unpack', 'remove'] : chosen;
+  return jobNames.filter((name) => needed.includes(name));
+}
+
+async function measure(host: Host, side: Contestant, names: readonly JobName[]): Promise<void> {
   const note = (name: string, figure: number) => {
     side.figures[name] = [...(side.figures[name] ?? []), figure];
   };
-  for (const name of jobNames) {
+  for (const name of names) {
     note(name, await jobs[name].measure(host, side.dir));
     await side.pair?.settled();
   }
   const dirs = side.beneath === null ? [side.dir] : [side.dir, side.beneath];
-  note(
-    'copies',
-    await cachedCopies(
-      host,
-      dirs.map((dir) => `${dir}/large`),
-    ),
-  );
+  const paths = dirs.map((dir) => `${dir}/large`);
+  if (names.includes('large')) note('copies', await cachedCopies(host, paths));
   await host.exec(['sync'], { timeoutMs: 180_000 });
 }
 
@@ -107,6 +113,12 @@ function targetsOf(sides: readonly Contestant[]): Target[] {
     ofBare('cached', 'read cached small files', 2),
     ofBare('unpack', 'unpack them', 4),
     ofBare('remove', 'remove them', 4),
+    target(
+      'strict',
+      'unpack them with ack="strict", time / that of bare',
+      ratioOf(of('strict', 'unpack'), of('bare', 'unpack')),
+      13,
+    ),
     target('copies', 'copies in the page cache', medianOf(of('fsync', 'copies')), 1.2),
   ];
 }
@@ -114,9 +126,10 @@ function targetsOf(sides: readonly Contestant[]): Target[] {
 export const bench: Bench = {
   name: 'daily-work',
   needsRoot: true,
-  options: { rounds: { type: 'string' } },
+  options: { rounds: { type: 'string' }, jobs: { type: 'string' }, sides: { type: 'string' } },
   run: async (run): Promise<Findings> => {
     const rounds = run.count('rounds', run.isQuick ? 1 : 5, 1, 100);
+    const names = jobsOf(run);
     const folders = run.isQuick ? 10 : 100;
     const lab = await Lab.up({ hosts: 2, clients: 0, offloads: true });
     run.atEnd(() => lab.down());
@@ -129,7 +142,7 @@ export const bench: Bench = {
         // One round of GlusterFS takes longer than all rounds of the others.
         if (side.title === 'GlusterFS' && round > 0) continue;
         run.say(side.title, round, rounds);
-        await measure(host, side);
+        await measure(host, side, names);
       }
     }
     const gluster = run.withPeers ? [versionOf('GlusterFS', 'glusterfs', ['--version'])] : [];

@@ -122,7 +122,7 @@ const goals: readonly Goal[] = [
   {
     what: '4 KiB write, synced, on two servers',
     toReach:
-      '<= 1.7 x (tmpfs) and 1.3 x (ext4) the floor program; >= 5 x faster than GlusterFS replica 2 on tmpfs',
+      '<= 1.5 x (tmpfs; p99 2.5 x) and 1.3 x (ext4) the floor program; >= 5 x faster than GlusterFS replica 2 on tmpfs',
     ids: ['write-synced', 'write-gluster'],
   },
   { what: '4 KiB write, not synced', toReach: 'added p50 <= 25 us', ids: ['write-buffered'] },
@@ -157,6 +157,7 @@ const goals: readonly Goal[] = [
     ids: ['daily-cached', 'daily-unpack', 'daily-remove'],
   },
   { what: 'page cache for a file that was read', toReach: '<= 1.2 copies', ids: ['daily-copies'] },
+  { what: 'unpacking with `ack="strict"`', toReach: '<= 13 x bare', ids: ['daily-strict'] },
   {
     what: 'what the agent takes',
     toReach: '< 120 MiB of memory; heartbeats < 1 % of a core',

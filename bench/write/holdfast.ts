@@ -5,7 +5,7 @@
 import type { Backing } from '../../src/lab/backing.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { ReplicaPair, ReplicaProcess } from '../../src/lab/replica.ts';
-import type { Side, SideName } from './side.ts';
+import type { Side } from './side.ts';
 
 const policies = [
   { title: 'fsync', ack: 'fsync', async: 'none' },
@@ -27,7 +27,7 @@ async function mountSide(lab: Lab, backing: Backing): Promise<Side> {
 export async function holdfastSides(
   lab: Lab,
   backing: Backing,
-  wanted: readonly SideName[],
+  wanted: readonly string[],
 ): Promise<readonly Side[]> {
   const sides = wanted.includes('mount') ? [await mountSide(lab, backing)] : [];
   for (const [at, policy] of policies.entries()) {

@@ -22,6 +22,8 @@ export const network = 'network';
 
 const p50s = (row: Row | undefined) =>
   row?.runs.map(({ timesUs }) => percentile(timesUs, 0.5)) ?? [];
+const p99s = (row: Row | undefined) =>
+  row?.runs.map(({ timesUs }) => percentile(timesUs, 0.99)) ?? [];
 const rates = (row: Row | undefined) => row?.runs.map(({ opsPerS }) => opsPerS) ?? [];
 
 /** Returns the ratio to the bare file system, of times or of rates. */
@@ -52,7 +54,7 @@ export function tablesOf(kind: BackingKind, rows: readonly Row[]): readonly Tabl
           name: row.side.title,
           cells: [
             hasTimes ? medianOf(p50s(row)) : null,
-            hasTimes ? medianOf(runs.map(({ timesUs }) => percentile(timesUs, 0.99))) : null,
+            hasTimes ? medianOf(p99s(row)) : null,
             medianOf(rates(row).map((rate) => (isMb ? (rate * job.bytes) / 1e6 : rate))),
             medianOf(runs.map(({ cpuUs }) => cpuUs)),
             ratioTo(bare, row),
@@ -90,6 +92,7 @@ export function targetsOf(kind: BackingKind, rows: readonly Row[]): readonly Tar
     limit,
   });
   const floor = ratioOf(p50s(find('fdatasync', shipped)), p50s(find('fdatasync', 'floor')));
+  const tail = ratioOf(p99s(find('fdatasync', shipped)), p99s(find('fdatasync', 'floor')));
   const buffered = addedUs(find('buffered', shipped), find('buffered', 'bare'));
   const isMemory = kind === 'tmpfs';
   const againstGluster = isMemory
@@ -106,7 +109,8 @@ export function targetsOf(kind: BackingKind, rows: readonly Row[]): readonly Tar
       1,
     );
   return [
-    target('synced', '4 KiB synced: p50, x the floor', floor, '<=', isMemory ? 1.7 : 1.3),
+    target('synced', '4 KiB synced: p50, x the floor', floor, '<=', isMemory ? 1.5 : 1.3),
+    ...(isMemory ? [target('synced-p99', '4 KiB synced: p99, x the floor', tail, '<=', 2.5)] : []),
     target('buffered', '4 KiB not synced: added p50, us', buffered, '<=', 25),
     pgbench('pgbench-1', '1 client'),
     pgbench('pgbench', '8 clients'),
