@@ -348,6 +348,24 @@ int farm_xdp(struct xdp_md* ctx) {
 }
 
 /*
+ * Returns whether a TCP or UDP header follows a plain IP header, and both are directly readable.
+ * This is a global function so that its branches do not multiply the verifier's paths.
+ */
+__attribute__((noinline)) bool farm_has_plain_headers(struct __sk_buff* skb) {
+  struct ethhdr* eth = (void*)(long)skb->data;
+  void* end = (void*)(long)skb->data_end;
+  struct iphdr* ip = (void*)(eth + 1);
+  struct ipv6hdr* ip6 = (void*)(eth + 1);
+  if ((void*)(ip + 1) > end) return false;
+  bool is4 = eth->h_proto == bpf_htons(ETH_P_IP) && ip->ihl == 5;
+  if (!is4 && eth->h_proto != bpf_htons(ETH_P_IPV6)) return false;
+  __u8 proto = is4 ? ip->protocol : ip6->nexthdr;
+  void* l4 = is4 ? (void*)(ip + 1) : (void*)(ip6 + 1);
+  if (proto == IPPROTO_TCP) return l4 + sizeof(struct tcphdr) <= end;
+  return proto == IPPROTO_UDP && l4 + sizeof(struct udphdr) <= end;
+}
+
+/*
  * Makes the headers directly readable. 256 bytes are enough for two VLAN tags, IPv6 with extension
  * headers, and the packet that an ICMP error quotes.
  */
@@ -355,7 +373,9 @@ int farm_xdp(struct xdp_md* ctx) {
 
 static __always_inline void farm_pull(struct __sk_buff* skb) {
   __u32 want = skb->len < FARM_LINEAR ? skb->len : FARM_LINEAR;
-  if ((long)skb->data + want > (long)skb->data_end) bpf_skb_pull_data(skb, want);
+  if ((long)skb->data + want <= (long)skb->data_end) return;
+  /* The payload often lies in other pages. It is never read, and a pull may reallocate the head. */
+  if (!farm_has_plain_headers(skb)) bpf_skb_pull_data(skb, want);
 }
 
 SEC("tc")

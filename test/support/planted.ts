@@ -85,7 +85,8 @@ function plant({ edit, rebuilds, engine, preload }: PlantedBug, layer: string): 
       const library = join(layer, relative(packageRoot, builtFile(rebuilds)));
       mkdirSync(dirname(library), { recursive: true });
       const files = ['-o', library, join(layer, file)];
-      if (rebuilds.endsWith('.bpf.o')) execFileSync('clang', [...bpfFlags, ...files]);
+      const headers = `-I${dirname(join(packageRoot, file))}`;
+      if (rebuilds.endsWith('.bpf.o')) execFileSync('clang', [...bpfFlags, headers, ...files]);
       else if (rebuilds === 'holdfastd') execFileSync('g++', [...files, ...restOfDaemon(file)]);
       else execFileSync('g++', ['-std=c++20', '-shared', '-fPIC', ...files]);
     }

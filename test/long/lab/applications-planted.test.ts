@@ -37,6 +37,13 @@ const bugs: readonly PlantedBug[] = [
     seen: /a former primary must not use the address/,
   },
   {
+    name: 'the filter overlooks that IP options push the TCP header out of reach',
+    edit: ['native/filter/farm.bpf.c', ' && ip->ihl == 5', ''],
+    rebuilds: 'farm_conntrack.bpf.o',
+    test: ['system/native/filter-pages', 'its bucket decides'],
+    seen: /IPv4 options are misjudged/,
+  },
+  {
     name: 'a check counts a busy application as dead',
     edit: ['dist/src/checkers/poll.js', 'instanceof Unsure', 'instanceof Unsure && !error.kind'],
     test: ['unit/checkers/poll', 'an application that is alive is never down'],
