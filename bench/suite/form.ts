@@ -119,9 +119,10 @@ export const storedText = (results: readonly Result[]): string =>
 export type Verdict = 'met' | 'MISSED' | 'not measured';
 
 export function verdictOf({ figure: { value }, relation: how, limit }: Target): Verdict {
-  // No quantity with a target can be negative. A negative value is a difference that is smaller
-  // than the noise of its two measurements.
-  if (value === null || value < 0) return 'not measured';
+  if (value === null) return 'not measured';
+  // A negative value is a difference that is smaller than the noise of its two measurements. It
+  // meets an upper limit only if the same noise in the other direction would have met it too.
+  if (value < 0) return how.startsWith('<') && -value < limit ? 'met' : 'not measured';
   const isMet = {
     '<': value < limit,
     '<=': value <= limit,

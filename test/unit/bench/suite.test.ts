@@ -109,9 +109,11 @@ describe('a result', () => {
     assert.match(targetsText(targets), /^b +1 +>= 2 +MISSED$/m);
   });
 
-  test('a difference below 0 is noise, and meets no target', () => {
+  test('a difference below 0 is noise, and meets only an upper limit beyond that noise', () => {
     const target = { id: 'a', what: 'a', digits: 0, relation: '<', limit: 2 } as const;
-    assert.equal(verdictOf({ ...target, figure: plain(-1) }), 'not measured');
+    assert.equal(verdictOf({ ...target, figure: plain(-1) }), 'met');
+    assert.equal(verdictOf({ ...target, figure: plain(-3) }), 'not measured');
+    assert.equal(verdictOf({ ...target, relation: '>=', figure: plain(-1) }), 'not measured');
     assert.equal(verdictOf({ ...target, figure: plain(0) }), 'met');
   });
 
