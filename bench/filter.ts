@@ -88,6 +88,14 @@ function targetsOf(rows: readonly Row[], flips: readonly number[]): readonly Tar
       relation: '<=',
       limit: 1.35,
     },
+    {
+      id: 'filter-tc',
+      what: 'foreign at tc / bare drop at tc',
+      figure: ratioOf(of('foreign, tc'), of('drop at tc, bare')),
+      digits: 2,
+      relation: '<=',
+      limit: 1.35,
+    },
     times('filter-xt-cluster', 'iptables xt_cluster', 5),
     times('filter-nft-netdev', 'nft jhash, netdev', 2.5),
     times('filter-nft-prerouting', 'nft jhash, prerouting', 2.5),
@@ -146,7 +154,7 @@ export const bench: Bench = {
           kind: 'distribution',
           title: 'Cost of a packet',
           unit: 'ns',
-          lines: rows.slice(0, 9).map(({ name, chunks }) => ({
+          lines: rows.slice(0, 10).map(({ name, chunks }) => ({
             name,
             histogram: histogramOf(chunks),
           })),

@@ -20,6 +20,10 @@ const benches: Readonly<Record<string, Entry>> = {
     question: 'what does the filter cost per packet, beside nftables and xt_cluster?',
     load: () => import('./filter.ts'),
   },
+  'farm-requests': {
+    question: 'what does a request to nginx cost in a farm, beside HAProxy and DNAT?',
+    load: () => import('./farm-requests.ts'),
+  },
   'farm-failover': {
     question: 'how long do clients wait when a server of a farm loses its power?',
     load: () => import('./farm-failover.ts'),

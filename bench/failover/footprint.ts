@@ -21,7 +21,7 @@ function pidOn(host: Host, command: RegExp): number {
  * Returns the time for which all threads of a process have run, in ns (schedstat,
  * Documentation/scheduler).
  */
-function ranNs(pid: number): number {
+export function ranNs(pid: number): number {
   return readdirSync(`/proc/${pid}/task`)
     .map((thread) => readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'))
     .reduce((sum, text) => sum + Number(text.split(' ')[0]), 0);

@@ -46,6 +46,22 @@ export function bare(addon: FilterAddon, program: string, behind = false): () =>
   };
 }
 
+/** A program at tc has this qdisc only if the kernel has no tcx. It would slow down the other rows. */
+function removeQdisc(): void {
+  const hasQdisc = command(`tc qdisc show dev ${receiver}`).includes('clsact');
+  if (hasQdisc) command(`tc qdisc del dev ${receiver} clsact`);
+}
+
+function bareAtTc(addon: FilterAddon): () => void {
+  const loaded = addon.loadProgram(builtFile('filter_bench.bpf.o'), 'bench_tc_drop');
+  const link = addon.attachAtTc(loaded, receiver);
+  return () => {
+    link.close();
+    loaded.close();
+    removeQdisc();
+  };
+}
+
 export function filterOn(addon: FilterAddon, hook: Hook): NativeFilter {
   return new addon.NativeFilter({
     device: receiver,
@@ -93,9 +109,7 @@ export function contestantsOf(addon: FilterAddon, rig: Rig): readonly Contestant
       loaded.setLease(0, forever);
       return () => {
         loaded.detach();
-        // The filter adds this qdisc only if the kernel has no tcx. It would slow down the other rows.
-        const hasQdisc = command(`tc qdisc show dev ${receiver}`).includes('clsact');
-        if (hasQdisc) command(`tc qdisc del dev ${receiver} clsact`);
+        removeQdisc();
         if (behind) command('nft delete table netdev after');
       };
     };
@@ -106,6 +120,7 @@ export function contestantsOf(addon: FilterAddon, rig: Rig): readonly Contestant
     { name: 'HOLD, no socket', frame: tcp, start: filter(hold, 'xdp-native') },
     { name: 'QUIET, no socket', frame: tcp, start: filter(own | quiet, 'xdp-native') },
     { name: 'foreign, XDP generic', frame: udp, start: filter(0, 'xdp-generic') },
+    { name: 'drop at tc, bare', frame: udp, start: () => bareAtTc(addon) },
     { name: 'foreign, tc', frame: udp, start: filter(0, 'tc') },
     { name: 'nft jhash, netdev', frame: toHost, start: nft('netdev', ingress) },
     { name: 'nft jhash, prerouting', frame: toHost, start: nft('ip', 'prerouting priority raw') },

@@ -24,6 +24,8 @@ const places: readonly (readonly [id: RegExp, row: string, column: string])[] = 
   [/^mirror-power-(.+)$/, 'power: Holdfast $1', 'max'],
   [/^observe-cost-(.+)$/, '$1', 'cost %'],
   [/^probe-cost$/, '', 'probes'],
+  [/^requests-cpu-alone-\w+-(.+)$/, 'Holdfast, $1', 'x alone'],
+  [/^requests-p99-alone-\w+-(.+)$/, 'Holdfast, $1', 'p99 x alone'],
   [/^resync-loaded-(.+)$/, '$1 %', 'of idle'],
   [/^resync-speed-(.+)$/, '$1 %', 'of limit'],
   [/^resync-writer-(.+)$/, '$1 %', 'writer keeps'],

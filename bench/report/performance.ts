@@ -55,6 +55,19 @@ ${excerpt(tableIn(result, 'longest wait'), 'product and heartbeat interval', { .
 
 At rest, the agent needs ${figureIn(result, 'agent-memory')} MiB of memory, and \`holdfastd\` ${figureIn(result, 'agent-heartbeats')} % of a core.`;
 
+const requestCosts = {
+  'CPU us': 'processor time, µs',
+  'x alone': 'time / nginx alone',
+  'p99 ms': '99th percentile, ms',
+};
+
+const farmRequests = (result: Result) => `## Farm requests
+
+This is the cost of one request for a tiny page from nginx on two servers, in [both modes of a farm](../concepts/farm.md#how-packets-reach-every-server) and behind a balancer.
+It [includes the client and the switch](benchmarks.md#farm-requests). They all saturate two processors, so the percentile is mostly time in their queues.
+
+${result.tables.map((table) => excerpt(table, table.title, requestCosts)).join('\n\n')}`;
+
 function farmScale(result: Result): string {
   const table = tableIn(result, 'the leader');
   const title = table?.title.replace(/, ms$/, '') ?? 'the leader loses its power';
@@ -167,13 +180,19 @@ const filters = {
   'XDP_DROP, bare': 'a bare drop with native XDP',
 };
 
+/** Older results lack this comparison. */
+const besideTcDrop = (result: Result) =>
+  result.targets.some(({ id }) => id === 'filter-tc')
+    ? `At tc, the filter takes ${figureIn(result, 'filter-tc')} times as long as a program that only drops the packet there. `
+    : '';
+
 const filter = (result: Result) => `## Filter
 
 Every server of a farm receives all packets, and drops those of the others. This is the cost of one such packet on a veth pair.
 
-${excerpt(tableIn(result, 'ns per packet'), 'filter', { p50: 'median, ns', 'x bare': 'median / bare drop' }, filters)}
+${excerpt(tableIn(result, 'ns per packet'), 'filter', { p50: 'median, ns', 'x bare': 'median / bare drop with XDP' }, filters)}
 
-Activating a new table of buckets takes ${figureIn(result, 'filter-flip')} µs (99th percentile).`;
+${besideTcDrop(result)}Activating a new table of buckets takes ${figureIn(result, 'filter-flip')} µs (99th percentile).`;
 
 /** The calculation needs no more than two digits. */
 const roughly = (count: number): string =>
@@ -249,6 +268,7 @@ ${grid(['setting', 'suspect after, ms', 'sampled, two networks', 'sampled, one',
 
 const sections = {
   'farm-failover': farmFailover,
+  'farm-requests': farmRequests,
   'farm-scale': farmScale,
   'float-failover': floatFailover,
   'mirror-failover': mirrorFailover,

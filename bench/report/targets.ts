@@ -23,6 +23,16 @@ const goals: readonly Goal[] = [
     ids: ['filter-bare', 'filter-xt-cluster', 'filter-nft'],
   },
   {
+    what: 'filter, the same packet at tc, as shipped',
+    toReach: '<= 1.35 x a bare drop at tc',
+    ids: ['filter-tc'],
+  },
+  {
+    what: 'farm: processor time and p99 of a request to nginx',
+    toReach: '<= 1.1 x nginx alone; <= 0.5 x behind HAProxy; less than behind nftables DNAT',
+    ids: ['requests-'],
+  },
+  {
     what: 'table flip at 4096 buckets',
     toReach: '< 1 ms, no packet misjudged',
     ids: ['filter-flip'],

@@ -18,6 +18,7 @@
 #include "filter/rig.h"
 #include "filter/sessions.h"
 #include "filter/sockets.h"
+#include "filter/tc.h"
 #include "filter/tunnel.h"
 
 namespace holdfast::filter {
@@ -464,6 +465,18 @@ Napi::Value attach_program_js(const Napi::CallbackInfo& call) {
   return wrap(call.Env(), std::move(link));
 }
 
+Napi::Value attach_at_tc_js(const Napi::CallbackInfo& call) {
+  std::string why;
+  Device device;
+  TcHook hook(Direction::ingress);
+  const Fd& program = FdHandle::Unwrap(call[0].As<Napi::Object>())->fd();
+  if (!read_device(call[1].As<Napi::String>().Utf8Value(), &device, &why) ||
+      hook.attach(device, program.get(), &why) != 0) {
+    return fail(call.Env(), why);
+  }
+  return wrap(call.Env(), hook.link().valid() ? Fd(dup(hook.link().get())) : Fd());
+}
+
 /* Sizes, offsets and limits of farm_abi.h, for the test that compares filter-abi.ts with them. */
 Napi::Value layout(const Napi::CallbackInfo& call) {
   Napi::Env env = call.Env();
@@ -524,6 +537,7 @@ Napi::Object init(Napi::Env env, Napi::Object exports) {
   exports.Set("setGro", Napi::Function::New(env, set_gro_js));
   exports.Set("loadProgram", Napi::Function::New(env, load_program_js));
   exports.Set("attachProgram", Napi::Function::New(env, attach_program_js));
+  exports.Set("attachAtTc", Napi::Function::New(env, attach_at_tc_js));
   return exports;
 }
 

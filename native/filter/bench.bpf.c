@@ -7,6 +7,7 @@
 #include <linux/bpf.h>
 #include <linux/if_ether.h>
 #include <linux/ip.h>
+#include <linux/pkt_cls.h>
 #include <linux/udp.h>
 
 #include <bpf/bpf_endian.h>
@@ -64,6 +65,11 @@ int bench_client(struct xdp_md* ctx) {
 SEC("xdp")
 int bench_drop(struct xdp_md* ctx) {
   return XDP_DROP;
+}
+
+SEC("tc")
+int bench_tc_drop(struct __sk_buff* skb) {
+  return TC_ACT_SHOT;
 }
 
 SEC("xdp")

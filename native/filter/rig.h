@@ -32,7 +32,7 @@ bool enter_sandbox(std::string* why);
  */
 bool set_gro(const std::string& device, bool on, std::string* why);
 
-/** Loads one XDP program by name from an object file whose maps need no pins. */
+/** Loads one program by name from an object file whose maps need no pins. */
 Fd load_program(const std::string& path, const std::string& name, std::string* why);
 
 }  // namespace holdfast::filter

@@ -244,6 +244,8 @@ export interface FilterAddon {
   setGro(device: string, on: boolean): void;
   loadProgram(objectPath: string, name: string): NativeFd;
   attachProgram(program: NativeFd, device: string, native: boolean): NativeFd;
+  /** Attaches it in the same way as the filter. Without tcx, it stays until clsact is deleted. */
+  attachAtTc(program: NativeFd, device: string): NativeFd;
   /** Sends many frames from `device`, by means of the veth pair `from` and `to`. See native/filter/generator.h. */
   readonly Generator: new (
     objectPath: string,
