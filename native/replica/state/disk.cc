@@ -1,6 +1,7 @@
 #include "replica/state/disk.h"
 
 #include <fcntl.h>
+#include <pthread.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -146,7 +147,19 @@ int read_at(int fd, uint8_t* data, size_t size, uint64_t offset) {
 }
 
 WriteAside::~WriteAside() {
-  if (context_ != 0) syscall(SYS_io_destroy, context_);
+  if (context_ == 0) return;
+  (void)end();
+  // The kernel takes tens of milliseconds to destroy a context, and a takeover must not wait.
+  const auto destroy = [](void* context) -> void* {
+    syscall(SYS_io_destroy, context);
+    return nullptr;
+  };
+  void* context = reinterpret_cast<void*>(context_);
+  if (pthread_t thread; pthread_create(&thread, nullptr, destroy, context) == 0) {
+    pthread_detach(thread);
+  } else {
+    destroy(context);
+  }
 }
 
 void WriteAside::begin(int fd, const uint8_t* data, size_t size, uint64_t offset, int bell) {
