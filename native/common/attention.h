@@ -3,6 +3,7 @@
 #include <sched.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
 
 #include "common/clock.h"
@@ -45,14 +46,28 @@ class Attention {
     for (;;) {
       const int ready = poll(descriptors, count, 0);
       if (ready != 0) return ready;
+      yielded_on_.store(sched_getcpu(), std::memory_order_relaxed);
       sched_yield();
+      yielded_on_.store(nowhere, std::memory_order_relaxed);
       const int64_t before = now;
       now = boot_ns();
       if (now >= end || now - before >= busy) return 0;
     }
   }
 
+  /**
+   * Gives the processor back if a polling thread of this process has yielded it. That thread is not
+   * asleep, so its event cannot wake it. Call this between the steps of work that nobody waits for.
+   */
+  static void make_way() {
+    if (yielded_on_.load(std::memory_order_relaxed) == sched_getcpu()) sched_yield();
+  }
+
  private:
+  static constexpr int nowhere = -2;  // sched_getcpu fails with -1
+  // Threads may overwrite each other's values, which only costs time.
+  static inline std::atomic<int> yielded_on_{nowhere};
+
   int64_t last_ = 0;
   int64_t usual_ = 16 * often;  // moving average of the time between events
 };

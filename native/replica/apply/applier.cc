@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/attention.h"
 #include "common/stopwatch.h"
 #include "replica/apply/changes.h"
 #include "replica/apply/reserve.h"
@@ -29,6 +30,8 @@ constexpr std::chrono::microseconds short_pause{500}, long_pause{50'000};
 constexpr uint64_t left_out_bytes_per_us = 32;
 // How long a full disk waits for the space of views.
 constexpr std::chrono::seconds views_limit{20};
+// While less than this is queued, the applier lets the receiving thread go first.
+constexpr uint64_t small_queue = 512u << 10;
 
 struct Item {
   Batch batch;
@@ -88,6 +91,7 @@ struct Applier::Impl {
   Lsn at_lsn = 0;                                     // LSN of the record being applied
   Record synced;                                      // this batch's `synced` record; pad = none
   std::atomic<bool> skips_checks{false};              // set by stop_comparing, and never cleared
+  bool keeps_up = false;                              // apply thread only; little is queued
   Stopwatch busy_time;
   std::thread thread;
 };
@@ -141,6 +145,7 @@ bool Applier::Impl::push(Item item) {
   if (failed || stopping) return false;
   queued += item.batch.records.size();
   queue.push_back(std::move(item));
+  lock.unlock();
   wanted.notify_one();
   return true;
 }
@@ -241,6 +246,7 @@ void Applier::Impl::loop() {
       item = std::move(queue.front());
       queue.pop_front();
       busy = true;
+      keeps_up = queued < small_queue;
     }
     busy_time.start();
     const int error = run(item);
@@ -425,6 +431,12 @@ int Applier::Impl::run_batch(const Batch& batch) {
 }
 
 int Applier::Impl::run_record(const Record& record) {
+  if (keeps_up) {
+    // A takeover would not spend this time.
+    busy_time.stop();
+    Attention::make_way();
+    busy_time.start();
+  }
   records++;
   at_lsn = record.head.lsn;
   if (record.kind == Kind::synced) {

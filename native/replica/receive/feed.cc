@@ -1,5 +1,7 @@
 #include "replica/receive/feed.h"
 
+#include <sched.h>
+
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
@@ -24,6 +26,23 @@ constexpr std::chrono::milliseconds gather_time{5};
 constexpr size_t gather_bytes = 256 * 1024;
 // The receiver has one buffer and will soon need another, so the applier may not have those two.
 constexpr unsigned most_lent = Feed::buffers - 2;
+
+/** While this exists, the calling thread does not preempt another one when it wakes up. */
+class Unhurried {
+ public:
+  Unhurried() : changed_(sched_getscheduler(0) == SCHED_OTHER && set_policy(SCHED_BATCH)) {}
+  ~Unhurried() {
+    if (changed_) set_policy(SCHED_OTHER);
+  }
+
+ private:
+  static bool set_policy(int policy) {
+    const sched_param none{};
+    return sched_setscheduler(0, policy, &none) == 0;
+  }
+
+  const bool changed_;
+};
 
 }  // namespace
 
@@ -242,6 +261,8 @@ bool Feed::wait_for_work(std::unique_lock<std::mutex>& lock) {
   if (finishing_) return false;
   wait_for_records(lock);
   if (position_.cursor < end_.cursor) {
+    // The applier makes way only for a receiving thread that has yielded, not for a preempted one.
+    const Unhurried unhurried;
     gathering_ = true;
     wake_.wait_for(lock, gather_time, [this] {
       return stopping_ || finishing_ || urged_ || error_ != 0 || gathered_ >= gather_bytes;
