@@ -40,6 +40,11 @@ bool would_block(int error) {
   return error == EAGAIN || error == EWOULDBLOCK || error == EINTR;
 }
 
+/** Empties OpenSSL's errors of this thread. Looking at them is much cheaper than clearing them. */
+void clear_errors() {
+  if (ERR_peek_error() != 0) ERR_clear_error();
+}
+
 /** Polls a descriptor and `cancel` until `deadline_ns`. Returns 0, ETIMEDOUT or ECANCELED. */
 int wait_for(int fd, short events, int64_t deadline_ns, int cancel) {
   for (;;) {
@@ -218,9 +223,9 @@ Io TlsStream::read(uint8_t* to, size_t size, size_t& got) {
   got = 0;
   for (;;) {
     if (error() != 0) return Io::closed;
-    {
-      const std::lock_guard lock(mutex_);
-      ERR_clear_error();
+    // An attempt without any bytes would take as long as reading a small record.
+    if (const std::lock_guard lock(mutex_); in_at_ < in_end_ || SSL_has_pending(ssl_) == 1) {
+      clear_errors();
       if (SSL_read_ex(ssl_, to, size, &got) == 1) return Io::done;
       const int why = SSL_get_error(ssl_, 0);
       if (why == SSL_ERROR_ZERO_RETURN) return fail(ECONNRESET);
@@ -310,7 +315,7 @@ Io TlsStream::write(const iovec* parts, size_t count, size_t& taken) {
     if (taken == all && !first) return Io::done;
     first = false;
     const std::lock_guard lock(mutex_);
-    ERR_clear_error();
+    clear_errors();
     if (taken < all && !encrypt_some(parts, count, taken)) {
       ERR_clear_error();
       return fail(EPROTO);
