@@ -193,6 +193,27 @@ TEST_CASE("receiver: receipts are acknowledged at once where they are wanted") {
   }
 }
 
+TEST_CASE("receiver: records that arrive between receipts and journal writes all become durable") {
+  Secondary secondary;
+  secondary.options.group_ms = 0;
+  REQUIRE(secondary.start().ok());
+  Caller caller(secondary);
+  HelloBody hello = caller.hello_of(1, 1, 1u << 20);
+  hello.flags = hello_receipts;
+  REQUIRE(caller.call(hello) == Frame::welcome);
+  Stream stream;
+  std::vector<Bytes> sent;
+  for (int i = 1; i <= 100; i++) {
+    sent.push_back(stream.write(3000));
+    caller.send(sent.back(), i % 15 == 0 ? stream.tail.lsn : 0);
+    REQUIRE(caller.await_received(stream.tail.lsn));
+    if (i % 5 == 0) REQUIRE(caller.await_durable(stream.tail.lsn));
+  }
+  CHECK(secondary.in_journal() == sent);
+  REQUIRE(secondary.receiver->promote().ok());
+  CHECK(secondary.applier->records() == sent);
+}
+
 TEST_CASE("receiver: what was received when the connection ends is written all the same") {
   Secondary secondary;
   secondary.options.group_ms = 600'000;

@@ -218,6 +218,7 @@ std::vector<Case> cases() {
          return make_file(d + "/f") + setxattr((d + "/f").c_str(), "trusted.a", "1", 1, 0);
        },
        [](P d) { return removexattr((d + "/f").c_str(), "trusted.a"); }},
+      {"chmod", Kind::attributes, file, [](P d) { return chmod((d + "/f").c_str(), 0600); }},
       {"write", Kind::write, file,
        [](P d) {
          const Fd fd(open((d + "/f").c_str(), O_WRONLY));
@@ -241,9 +242,9 @@ TEST_CASE("a change goes on where a killed server stopped: made once, in the log
           at, [&] { return c.prepare(dir); }, [&] { return c.act(dir); });
       CHECK(outcome.error == 0);
       CHECK(outcome.killed);
-      // Records of writes and extended attributes may be repeated without changing the result.
-      const bool once =
-          c.kind != Kind::write && c.kind != Kind::set_xattr && c.kind != Kind::remove_xattr;
+      // Records of writes and attributes may be repeated without changing the result.
+      const bool once = c.kind != Kind::write && c.kind != Kind::attributes &&
+                        c.kind != Kind::set_xattr && c.kind != Kind::remove_xattr;
       size_t of_kind = 0;
       for (const Kept& record : outcome.records) of_kind += record.kind == c.kind ? 1 : 0;
       CHECK(of_kind >= 1);
@@ -284,7 +285,7 @@ TEST_CASE("a file that becomes replicated gets its name once, wherever the serve
             at, [&] { return c.prepare(dir); },
             [&] {
               // From then on, the file is replicated.
-              return c.act(dir) != 0 ? -1 : chmod((dir + "/n").c_str(), 0644);
+              return c.act(dir) != 0 ? -1 : chmod((dir + "/n").c_str(), 0664);
             },
             passed);
         CHECK(outcome.error == 0);

@@ -56,8 +56,6 @@ void say_farewell(Channel& channel) {
 
 void Receiver::run() {
   while (!stopping_) {
-    uint64_t rung;
-    if (read(wake_.get(), &rung, sizeof rung) < 0 && errno != EAGAIN) break;
     const int64_t now = boot_ns();
     if (full_) {
       journal_.free_to(feed_.freed());
@@ -205,6 +203,8 @@ void Receiver::receive() {
     heard_ns_ = boot_ns();
   }
   if (receipts_ && channel_ != nullptr && intake_.received().lsn > told_received_) {
+    // A barrier has been counted already.
+    if (drained_ && barrier_ <= told_received_) attention_.came(heard_ns_);
     acknowledge(journal_.end().tail.lsn);
   }
 }
@@ -272,18 +272,20 @@ bool Receiver::write_is_due(int64_t now) const {
   if (intake_.full() || channel_ == nullptr) return true;
   // One write serves all barriers that arrived while the last write was running.
   if (drained_ && barrier_ > journal_.end().tail.lsn && !early()) return true;
-  return now - first_ns_ >= options_.group_ms * ns_per_ms;
+  return !journal_.writing() && now - first_ns_ >= options_.group_ms * ns_per_ms;
 }
 
 /**
- * Writes the waiting records. If the batch is full and more data follows, the kernel writes it
- * while this thread receives.
+ * Writes the waiting records. The kernel writes them while this thread receives if the batch is
+ * full and more data follows, or if the primary waits for receipts but not for this write.
  */
 void Receiver::write_batch() {
   end_batch();
   if (failed_) return;
   batch_ = {intake_.waiting(), boot_ns(), intake_.sealed()};
-  const bool aside = channel_ != nullptr && !drained_ && !batch_.sealed && intake_.full();
+  const bool more_follows = !drained_ && intake_.full();
+  const bool only_receipts = receipts_ && barrier_ <= journal_.end().tail.lsn;
+  const bool aside = channel_ != nullptr && !batch_.sealed && (more_follows || only_receipts);
   const int bell = aside ? wake_.get() : -1;
   int error = intake_.begin_write(bell);
   if (error == ENOSPC) {
@@ -298,7 +300,8 @@ void Receiver::write_batch() {
   }
   if (error != 0) return fail(Leave::journal, error, "journal");
   first_ns_ = boot_ns();
-  if (!aside) end_batch();
+  // No bell rings for a write that the kernel could not do aside.
+  if (!aside || journal_.written()) end_batch();
 }
 
 /**
@@ -397,11 +400,13 @@ void Receiver::wait(int64_t now) {
     if (events != 0) wait[2] = {channel_->fd(), static_cast<short>(events), 0};
     until = tick_ns_ + tick_every_ns;
   }
-  if (!full_ && intake_.waiting() > 0) {
+  // A write that is under way rings the bell when it ends.
+  if (!full_ && intake_.waiting() > 0 && !journal_.writing()) {
     until = std::min(until, first_ns_ + options_.group_ms * ns_per_ms);
   }
   const timespec left = to_timespec(std::max<int64_t>(until - now, 0));
   if (attention_.watch(wait, 3) == 0 && ppoll(wait, 3, &left, nullptr) < 0) return;
+  if (eventfd_t rung; wait[0].revents != 0) eventfd_read(wake_.get(), &rung);
   if ((wait[2].revents & POLLOUT) != 0) channel_->flush();
   if ((wait[2].revents & ~POLLOUT) != 0) drained_ = false;
 }

@@ -86,6 +86,19 @@ int change(const Call& call, const OpenFile& f, const fuse_setattr_in& in, uint3
   return 0;
 }
 
+/**
+ * Returns true if a request needs no record in case it leaves owner and mode as they are. A killed
+ * worker may have made the change without recording it, and the roots of two copies may differ.
+ */
+bool may_go_unrecorded(const Call& call, const fuse_setattr_in& in) {
+  const bool sets_more = (in.valid & (FATTR_SIZE | FATTR_ATIME | FATTR_MTIME)) != 0;
+  return !sets_more && !call.again && call.file > max_root;
+}
+
+bool has_same_access(const struct stat& a, const struct stat& b) {
+  return a.st_mode == b.st_mode && a.st_uid == b.st_uid && a.st_gid == b.st_gid;
+}
+
 FuseStatxTime to_statx(const statx_timestamp& time) {
   return {time.tv_sec, time.tv_nsec, 0};
 }
@@ -158,12 +171,16 @@ Handled FileServer::op_setattr(Call& call) {
     }
     if (const int error = guard(touched, held); error != 0) return fail(call, error), Handled::yes;
   }
+  struct stat was {};
+  const bool compares = may_go_unrecorded(call, *in) && fstat(f->fd.get(), &was) == 0;
   uint32_t mask = 0;
   const int error = change(call, *f, *in, mask);
   if (fstat(f->fd.get(), &now) != 0) return fail(call, errno), Handled::yes;
   Lsn lsn = 0;
   if (mask != 0) {
-    if (!silent) lsn = append_attributes(r, call.file, mask, now);
+    // Without a record of its own, the request waits for all that would have come before it.
+    const bool is_same = compares && has_same_access(was, now);
+    if (!silent) lsn = is_same ? log.last() : append_attributes(r, call.file, mask, now);
     locks.changed(call.file, lsn);
     changes.fetch_add(1, std::memory_order_relaxed);
   }
