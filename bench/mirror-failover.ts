@@ -1,10 +1,12 @@
 /**
- * `mirror-failover [--rounds N] [--profiles A,B]`: measures how long clients go without an answer
+ * `mirror-failover [--rounds N] [--profiles A,B] [--faults A,B]`: measures how long clients go without an answer
  * when the primary of a mirror loses its power, when its daemon is killed, and during a swap. It
  * compares Holdfast with other products that bear the same stalls, taking turns within one
  * run. docs/reference/benchmarks.md explains what each figure includes.
  */
+import { setTimeout as delay } from 'node:timers/promises';
 import { mirrorProfiles } from '../src/core/mirror/timing.ts';
+import { restOf } from './failover/footprint.ts';
 import { keepalived } from './failover/keepalived.ts';
 import { pacemaker } from './failover/pacemaker.ts';
 import { peerFacts } from './failover/peers.ts';
@@ -14,9 +16,18 @@ import { DaemonPair } from './takeover/daemon.ts';
 import { type Round, triggers } from './takeover/figures.ts';
 import { clusterTimings, HoldfastPair, type Profile } from './takeover/holdfast.ts';
 import { type Contestant, roundOf } from './takeover/rig.ts';
-import { plotsOf, type Row, tablesOf, targetsOf } from './takeover/tables.ts';
+import {
+  type Cost,
+  costTableOf,
+  plotsOf,
+  type Row,
+  tablesOf,
+  targetsOf,
+} from './takeover/tables.ts';
 
 const profiles = ['default', 'fast'] as const satisfies readonly Profile[];
+/** How long the servers calm down after the last round, and how long they are then watched. */
+const restMs = 10_000;
 
 /**
  * Returns the longest keepalived interval that bears no longer a stall of the primary than the
@@ -33,7 +44,12 @@ function advertOf(profile: Profile): number {
  * Compares all products at the same tolerance of stalls. Each of them has one fault in turn, so that all
  * are measured under the same load.
  */
-async function contest(run: Run, profile: Profile, rounds: number): Promise<readonly Row[]> {
+async function contest(
+  run: Run,
+  profile: Profile,
+  rounds: number,
+): Promise<{ readonly rows: readonly Row[]; readonly costs: readonly Cost[] }> {
+  const faults = run.some('faults', triggers);
   const advertMs = advertOf(profile);
   const others = [ucarp(), pacemaker(mirrorProfiles[profile].claimMs)];
   const peers = [keepalived(advertMs), ...(run.withPeers ? others : [])];
@@ -50,7 +66,7 @@ async function contest(run: Run, profile: Profile, rounds: number): Promise<read
     sides.push({ title, contestant, found: [] });
   }
   for (let number = 1; number <= rounds; number++) {
-    for (const trigger of triggers) {
+    for (const trigger of faults) {
       const failed: (() => Promise<void>)[] = [];
       for (const { title, contestant, found } of sides) {
         const round = await roundOf(contestant, trigger);
@@ -64,8 +80,17 @@ async function contest(run: Run, profile: Profile, rounds: number): Promise<read
       await Promise.all(failed.map((restore) => restore()));
     }
   }
+  run.say('at rest');
+  await delay(restMs);
+  // Only Holdfast and keepalived are watched. Each lab begins with its two servers.
+  const costs = await Promise.all(
+    sides.slice(0, 2).map(async ({ title, contestant }) => ({
+      title,
+      ...(await restOf(contestant.lab.hosts.slice(0, 2), restMs)),
+    })),
+  );
   for (const end of ends) await end();
-  return triggers.flatMap((trigger) =>
+  const rows = faults.flatMap((trigger) =>
     sides.map(({ title, found }) => ({
       title,
       profile,
@@ -73,21 +98,25 @@ async function contest(run: Run, profile: Profile, rounds: number): Promise<read
       rounds: found.filter((round) => round.trigger === trigger),
     })),
   );
+  return { rows, costs };
 }
 
 export const bench: Bench = {
   name: 'mirror-failover',
   needsRoot: true,
-  options: { rounds: { type: 'string' }, profiles: { type: 'string' } },
+  options: { rounds: { type: 'string' }, profiles: { type: 'string' }, faults: { type: 'string' } },
   run: async (run): Promise<Findings> => {
     const rounds = run.count('rounds', run.isQuick ? 3 : 20, 1, 1000);
     const rows: Row[] = [];
+    const costs: Cost[] = [];
     for (const profile of run.some('profiles', profiles)) {
-      rows.push(...(await contest(run, profile, rounds)));
+      const found = await contest(run, profile, rounds);
+      rows.push(...found.rows);
+      costs.push(...found.costs);
     }
     return {
       title: `how long clients wait while the primary changes; ${rounds} rounds each`,
-      tables: tablesOf(rows),
+      tables: [...tablesOf(rows), costTableOf(costs)],
       targets: targetsOf(rows),
       plots: plotsOf(rows),
       facts: {

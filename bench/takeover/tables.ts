@@ -1,4 +1,5 @@
 /** Builds the tables, targets and plots of the mirror failover benchmark. */
+import type { Rest } from '../failover/footprint.ts';
 import { stagePlot, stageTable, type Told } from '../failover/stages.ts';
 import type { Plot, Table, Target } from '../suite/form.ts';
 import { histogramOf } from '../suite/histogram.ts';
@@ -83,6 +84,19 @@ const toldOf = (rows: readonly Row[]): readonly Told<keyof Stages>[] =>
 
 export function tablesOf(rows: readonly Row[]): readonly Table[] {
   return [tableOf(rows), stageTable(stageNames, toldOf(rows))];
+}
+
+export type Cost = Rest & Pick<Row, 'title'>;
+
+export function costTableOf(costs: readonly Cost[]): Table {
+  return {
+    title: 'processor time of a server at rest, % of a core',
+    columns: ['daemon', 'agent'].map((name) => ({ name, digits: 2 })),
+    rows: costs.map(({ title, daemon, agent }) => ({
+      name: title,
+      cells: [plain(daemon), agent === 0 ? null : plain(agent)],
+    })),
+  };
 }
 
 export function targetsOf(rows: readonly Row[]): readonly Target[] {
