@@ -1,8 +1,8 @@
-import { link, mkdir, readFile, rename, rm } from 'node:fs/promises';
+import { link, mkdir, readFile, rename, rm, unlink } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { HoldfastError } from '../errors.ts';
-import { errnoOf, replaceFile } from './durable.ts';
+import { errnoOf, ifMissing, replaceFile } from './durable.ts';
 
 /*
  * Small durable JSON files. Each consists of a header line {"kind","version","crc32"} and the JSON
@@ -169,7 +169,7 @@ export class DurableFile<T> {
         version: this.#kind.version,
         crc32: checksum(body),
       };
-      await mkdir(dirname(this.#path), { recursive: true, mode: 0o711 });
+      if (!this.#currentWhole) await mkdir(dirname(this.#path), { recursive: true, mode: 0o711 });
       await replaceFile(this.#path, `${JSON.stringify(header)}\n${body}`, 0o600, {
         temporary: `${this.#path}.new`,
         beforeRename: () => this.#keepPrevious(),
@@ -185,7 +185,7 @@ export class DurableFile<T> {
 
   async #keepPrevious(): Promise<void> {
     if (!this.#currentWhole) return;
-    await rm(`${this.#path}.previous`, { force: true });
+    await ifMissing(unlink(`${this.#path}.previous`), undefined);
     await link(this.#path, `${this.#path}.previous`);
   }
 

@@ -96,6 +96,9 @@ struct Server::Impl {
   std::atomic<size_t> reading{0};
   std::list<Parked> parked;  // protected by file_server.room_mutex
   std::list<Reader> all_readers;
+  // Readers bring in their buffers one at a time, and only when all threads exist. That work holds
+  // up mmap(2), and thus each new thread, and would occupy every processor during a takeover.
+  std::mutex touch_mutex;
   PutOff put_off{file_server.requests, [this] { return none_frees(sessions, all_readers); }};
   std::atomic<uint64_t> mounts_gone{0};
   RecentTimes change_times;
@@ -232,7 +235,10 @@ void Server::Impl::read_requests(Session& session, Reader& self, unsigned thread
     file_server.wait_again(session, *left);
   }
   uint8_t* buffer = file_server.requests.buffer(session.volume(), thread);
-  Requests::touch(buffer);
+  {
+    const std::lock_guard lock(touch_mutex);
+    Requests::touch(buffer);
+  }
   // The request stays in the buffer until it is over, because this process may be killed, too.
   if (const size_t left = file_server.requests.left_in(buffer); left > 0) {
     handle(session, self, buffer, left, true);
@@ -368,6 +374,7 @@ int Server::start() {
     impl.file_server.forget_dropped(impl.sessions);
     impl.put_off.run([&impl](Call& call) { impl.try_put_off(call); });
   });
+  const std::lock_guard starting(impl.touch_mutex);
   const unsigned count =
       impl.file_server.options.threads > 0 ? impl.file_server.options.threads : 1;
   for (const auto& session : impl.sessions) {

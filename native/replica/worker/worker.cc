@@ -33,6 +33,8 @@ struct Job {
 };
 
 constexpr size_t max_jobs = 64;
+/** A secondary that is promoted refuses its former primary for this long, while its role ends. */
+constexpr uint32_t promotion_cut_ms = 1000;
 
 /** What the process asks the kernel for. `status` shows what it got and what is missing. */
 struct Features {
@@ -87,9 +89,10 @@ bool lock_shared() {
  * The versions of the control socket that this engine serves, which `status` names. The agent
  * chooses among them. `status`, `watch`, `close` and `quit` work in all versions. Version 2 adds
  * `close follows=1`, version 3 `readdress` and `open from=`, version 4 `close guard=1` and
- * `open watch=1`, and version 8 `view`, which replaces the `pause` of version 5.
+ * `open watch=1`, version 8 `view`, which replaces the `pause` of version 5, and version 9
+ * `promote`.
  */
-constexpr Versions control_versions{1, 8};
+constexpr Versions control_versions{1, 9};
 
 Leaving leaving_of(const Request& close) {
   if (close.get("follows") == "1") return Leaving::to_next_role;
@@ -126,6 +129,7 @@ class Worker final : public ControlHandler {
   Failure open_role(const Request& request, const OpenLine& line, bool resumed);
   Failure readdress(const Request& request);
   Failure close_role(Leaving how);
+  Failure promote(const Request& request);
   Failure for_role(const Request& request);
   std::string status();
   void post(uint64_t client, Request request);
@@ -357,6 +361,18 @@ Failure Worker::close_role(Leaving how) {
   return failure;
 }
 
+/** Does `cut`, `close follows=1` and `open` without waiting for the agent in between. */
+Failure Worker::promote(const Request& request) {
+  OpenLine line;
+  if (Failure wrong = parse_open(request, line); wrong.failed()) return wrong;
+  if (!role_ || line_.role != RoleKind::second || line.role != RoleKind::prim)
+    return Failure::of("ROLE", "only a secondary can be promoted, and only to a primary");
+  // The primary is lost, so signing off would only cause a wait.
+  if (Failure failure = role_->cut(promotion_cut_ms); failure.failed()) return failure;
+  if (Failure failure = close_role(Leaving::to_next_role); failure.failed()) return failure;
+  return open_role(request, line, false);
+}
+
 /** Handles the requests that need a role. */
 Failure Worker::for_role(const Request& request) {
   if (!role_) return Failure::of("ROLE", "no role is open");
@@ -395,7 +411,9 @@ void Worker::serve_one(Job& job) {
     failure =
         role_ ? Failure::of(EBUSY, "a role is open: close it first") : parse_open(request, line);
     if (!failure.failed()) failure = open_role(request, line, false);
-  } else if (request.verb == "close")
+  } else if (request.verb == "promote")
+    failure = promote(request);
+  else if (request.verb == "close")
     failure = close_role(leaving_of(request));
   else if (request.verb == "quit") {
     // A signal ends the engine, but neither the module nor its application.

@@ -82,7 +82,7 @@ export class FakeEngine implements EngineAccess {
           const reason = { module: 'db', verb, reason: 'as told', code: 'EIO' };
           throw new HoldfastError('HF-MIRROR-003', reason);
         }
-        if (verb === 'open') this.role = new Map(values).get('role') ?? '?';
+        if (verb === 'open' || verb === 'promote') this.role = new Map(values).get('role') ?? '?';
         if (verb === 'alone') this.values['alone'] = '1';
         if (verb === 'close') this.role = 'none';
         if (verb === 'quit') this.running = false;

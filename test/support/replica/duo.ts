@@ -167,10 +167,10 @@ export class Duo {
     return disk;
   }
 
-  openPrim(values: Options = {}): Promise<void> {
+  openPrim(values: Options = {}, verb = 'open'): Promise<void> {
     const distant = this.distant.map(({ address }) => address);
     const open = { ...this.#open, distant, ...values, epoch: this.epoch };
-    return this.pair.openPrim(open, this.prim);
+    return this.pair.openPrim(open, this.prim, verb);
   }
 
   openSecond(values: Options = {}): Promise<void> {
@@ -232,6 +232,14 @@ export class Duo {
     [this.prim, this.second] = [this.second, this.prim];
     this.epoch += 1;
     await this.openPrim(values);
+    await this.alone();
+  }
+
+  /** Does the same with a single request, as an automatic mirror does. */
+  async promote(): Promise<void> {
+    [this.prim, this.second] = [this.second, this.prim];
+    this.epoch += 1;
+    await this.openPrim({}, 'promote');
     await this.alone();
   }
 

@@ -187,8 +187,8 @@ export class Side {
     return status;
   }
 
-  async open(common: Options, values: Options): Promise<void> {
-    await this.request('open', {
+  async open(common: Options, values: Options, verb = 'open'): Promise<void> {
+    await this.request(verb, {
       ...common,
       node: this.node,
       state: this.state,
@@ -431,8 +431,8 @@ export class Pair {
     return `127.0.0.1:${this.#port}`;
   }
 
-  openPrim(values: Options = {}, side: Side = this.a): Promise<void> {
-    return side.open(this.#common, { role: 'prim', peer: this.address, ...values });
+  openPrim(values: Options = {}, side: Side = this.a, verb = 'open'): Promise<void> {
+    return side.open(this.#common, { role: 'prim', peer: this.address, ...values }, verb);
   }
 
   openSecond(values: Options = {}, side: Side = this.b): Promise<void> {

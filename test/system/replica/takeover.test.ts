@@ -18,19 +18,39 @@ describe('a takeover', { skip: cannotRun }, () => {
   });
   after(() => ground.end());
 
-  test('what nobody had synced outlives the power of the new primary', async () => {
+  for (const way of ['takeOver', 'promote'] as const) {
+    test(`what nobody had synced outlives the power of the new primary (${way})`, async () => {
+      const duo = await Duo.start(ground, { disksMib: [64, 64] });
+      try {
+        // The secondary has applied these changes, but they are only in its page cache, because
+        // nothing has synced them.
+        await duo.sh(
+          duo.prim,
+          'mkdir sub; head -c 3000000 /dev/urandom >sub/new; echo a >>sub/log',
+        );
+        await duo.settled();
+        const hash = hashOf(join(duo.prim.seen, 'sub/new'));
+        await duo.crash(duo.prim);
+        await duo[way]();
+        await duo.crash(duo.prim, 'pull');
+        assert.equal(hashOf(join(duo.prim.seen, 'sub/new')), hash);
+        assert.equal(readFileSync(join(duo.prim.seen, 'sub/log'), 'utf8'), 'a\n');
+      } finally {
+        await duo.end();
+      }
+    });
+  }
+
+  test('neither a primary nor a secondary whose last checkpoint fails is promoted', async () => {
     const duo = await Duo.start(ground, { disksMib: [64, 64] });
     try {
-      // The secondary has applied these changes, but they are only in its page cache, because
-      // nothing has synced them.
-      await duo.sh(duo.prim, 'mkdir sub; head -c 3000000 /dev/urandom >sub/new; echo a >>sub/log');
+      await assert.rejects(duo.openPrim({}, 'promote'), /only a secondary can be promoted/);
+      await duo.sh(duo.prim, 'echo a >log');
       await duo.settled();
-      const hash = hashOf(join(duo.prim.seen, 'sub/new'));
       await duo.crash(duo.prim);
-      await duo.takeOver();
-      await duo.crash(duo.prim, 'pull');
-      assert.equal(hashOf(join(duo.prim.seen, 'sub/new')), hash);
-      assert.equal(readFileSync(join(duo.prim.seen, 'sub/log'), 'utf8'), 'a\n');
+      await duo.disk(duo.second).pull();
+      await assert.rejects(duo.promote(), /the last checkpoint/);
+      assert.equal((await duo.prim.status()).role, 'none');
     } finally {
       await duo.end();
     }

@@ -203,9 +203,7 @@ export class AutomaticEngine {
           heard: { primary: null, epoch: order.epoch },
         });
         // This also applies to a failed copy if it was opened by force.
-        this.#tellCopy('inSync');
-        // From here on the engine acknowledges without the peer, under the epoch that allows it.
-        return this.mirror.tell('alone', order.epoch);
+        return this.#tellCopy('inSync');
       case 'alone':
       case 'joined':
         return this.mirror.tell(order.what, order.epoch);
@@ -224,7 +222,8 @@ export class AutomaticEngine {
 
   async #open(role: MirrorRole, epoch: number, way: OpenWay): Promise<void> {
     this.#forget();
-    await this.mirror.take(role, epoch, way);
+    // A new primary acknowledges without the peer, under the epoch that allows it.
+    await this.mirror.take(role, epoch, way, role === 'prim');
     this.#role = role;
   }
 

@@ -141,7 +141,11 @@ export class AutomaticMirror implements Hosted {
         const event = { event: 'suspect', node, ...times };
         mirror.record('peer', `${node} is suspect: silent for too long`, event);
       },
-      news: (news) => this.#loop.take({ kind: 'peer', ...news }),
+      news: (news) => {
+        this.#loop.take({ kind: 'peer', ...news });
+        // This uses the primary's head start, and does no harm if the primary returns.
+        if (this.#loop.state.timers.headStart !== undefined) this.#engine.mirror.askCheckpoint();
+      },
       resumed: () => (mayNamePeer(this.#loop.state) ? undefined : this.#vip?.reannounce()),
     });
     this.#loop = automaticLoop(mirrorInit(this.#coreConfig(), randomInt(runsMax)), {

@@ -34,6 +34,8 @@ const stuckMs = 900;
 
 /** The connection of a secondary is cut for this long before its role ends. */
 const cutMs = 1000;
+/** The version of the control socket that added `promote`. */
+const promoteSinceVersion = 9;
 /** After one of these errors, the copy tries again by itself. */
 const noRoom: ReadonlySet<number> = new Set([constants.errno.ENOSPC, constants.errno.EDQUOT]);
 /** The engines reconnect when a secondary gets in sync. Requests that need both wait for that. */
@@ -272,30 +274,42 @@ export class MirrorEngine {
   }
 
   /**
-   * Takes a role that was decided elsewhere, under its epoch, after closing the current one. Does nothing if the
-   * engine already has that role from an order of a previous agent.
+   * Takes a role that was decided elsewhere, under its epoch, after closing the current one. The engine keeps a role
+   * that it already has from an order of a previous agent. With `isAlone`, a primary then stops waiting for its peer.
    */
-  async take(role: MirrorRole, epoch: number, way: OpenWay): Promise<void> {
+  async take(role: MirrorRole, epoch: number, way: OpenWay, isAlone = false): Promise<void> {
     await this.#begin(role, way);
-    // If the mirror becomes manual again, it begins above this epoch. The engine need not wait for that.
-    const results = [this.#record.raise(epoch), this.#change(role, epoch, way)];
-    await Promise.allSettled(results);
-    await Promise.all(results);
+    const replica = (this.#replica ??= this.#newReplica());
+    await replica.readAfter(async () => {
+      // If the mirror becomes manual again, it begins above this epoch. The change need not wait for that.
+      const results = [this.#record.raise(epoch), this.#change(replica, role, epoch, way)];
+      await Promise.allSettled(results);
+      await Promise.all(results);
+      if (isAlone) await replica.step('alone', [['epoch', String(epoch)]]);
+    });
   }
 
-  async #change(role: MirrorRole, epoch: number, way: OpenWay): Promise<void> {
-    this.#replica ??= this.#newReplica();
-    const replica = this.#replica;
+  async #change(replica: Replica, role: MirrorRole, epoch: number, way: OpenWay): Promise<void> {
     await replica.start();
     await replica.whenSettled();
-    const { role: former, epoch: known } = this.reported;
+    const { role: former, epoch: known, controlHighest = 1 } = this.reported;
     if (former === role && (role === 'second' || known === epoch)) return;
-    // The primary is lost, so signing off would only cause a wait.
-    if (former === 'second') await replica.step('cut', [['ms', String(cutMs)]]);
-    // The directories stay protected in between, so that the next role need not scan them.
-    if (former !== 'none') await replica.step('close', [['follows', '1']]);
-    await replica.request('open', [...this.#openValues(role, epoch, way), ['decided', '1']]);
+    const values: EngineValues = [...this.#openValues(role, epoch, way), ['decided', '1']];
+    if (former === 'second' && controlHighest >= promoteSinceVersion) {
+      await replica.step('promote', values);
+    } else {
+      // The primary is lost, so signing off would only cause a wait.
+      if (former === 'second') await replica.step('cut', [['ms', String(cutMs)]]);
+      // The directories stay protected in between, so that the next role need not scan them.
+      if (former !== 'none') await replica.step('close', [['follows', '1']]);
+      await replica.step('open', values);
+    }
     this.#holders.watchSoon();
+  }
+
+  /** Has a secondary sync its files now, which its promotion would have to do first. An older engine refuses that. */
+  askCheckpoint(): void {
+    this.#replica?.step('checkpoint', []).catch(() => undefined);
   }
 
   #openValues(role: MirrorRole, epoch: number, way: OpenWay): EngineValues {

@@ -111,6 +111,8 @@ export class Replica {
   #isGone = false;
   #asking: Promise<void> | null = null;
   #askAgain = false;
+  /** How many calls of `readAfter` are under way. */
+  #unread = 0;
 
   constructor(options: ReplicaOptions) {
     this.#options = options;
@@ -187,6 +189,17 @@ export class Replica {
     return answer;
   }
 
+  /** Runs several steps and reads the status once at their end, instead of after each of their events. */
+  async readAfter(steps: () => Promise<void>): Promise<void> {
+    this.#unread += 1;
+    try {
+      await steps();
+    } finally {
+      this.#unread -= 1;
+      if (!this.#ended) await this.#refresh();
+    }
+  }
+
   /** Like `request`, but does not read the status afterwards. This is for a request that another one follows at once. */
   async step(verb: string, values: EngineValues): Promise<EngineAnswer> {
     const client = this.#client;
@@ -199,7 +212,7 @@ export class Replica {
       const engine = `the running engine of ${this.#options.module}`;
       throw tooFarApart(engine, 'control socket', controlVersions, theirs);
     }
-    const isPrim = verb === 'open' && values.some(([key, is]) => key === 'role' && is === 'prim');
+    const isPrim = values.some(([key, is]) => key === 'role' && is === 'prim');
     if (!isPrim) return client.request(verb, values);
     const before = this.mayHaveServed;
     this.#mayHaveServed = true;
@@ -266,7 +279,7 @@ export class Replica {
         if (this.#ended) return;
         this.#options.onEvent(name, values);
         // The status then shows the effects of an event at once, not only after the next interval.
-        void this.#refresh();
+        if (this.#unread === 0) void this.#refresh();
       },
       onClosed: () => void this.#onClosed(client),
     });

@@ -157,6 +157,23 @@ test('a takeover withdraws the consent before it claims, and before anything wai
   assert.equal(w.world.engine.opened().get('epoch'), '5');
 });
 
+test('the engine syncs during the head start, and is promoted only under a durable epoch', async (t) => {
+  const { w, pair } = await following(t);
+  const { engine } = w.world;
+  engine.values['control_highest'] = '9';
+  engine.event('looked');
+  const steps: string[] = [];
+  w.register.onSwap = () => steps.push('claim');
+  engine.onRequest = (verb) =>
+    steps.push(`${verb} ${/"promised":(\d+)/.exec(readFileSync(pairFile(w), 'utf8'))?.[1]}`);
+  pair.onPeer(1, { ...heard, reach: 'silent' });
+  await becomes(pair, 'ALONE Ready');
+  assert.deepEqual(
+    steps.filter((step) => !step.startsWith('readdress')),
+    ['checkpoint 4', 'claim', 'promote 5', 'alone 5'],
+  );
+});
+
 test('an engine that came to wait for a peer which is away, and not named: a new epoch', async (t) => {
   const w = automaticWorld(t);
   const pair = await w.agent();
