@@ -17,6 +17,10 @@ Timing asking(StandbyGuards guards = {}) {
   return {pulse, 4 * pulse, pulse * 15 / 8, 5000 * ms, pulse, {}, guards};
 }
 
+Timing counting(StandbyGuards guards = {}) {
+  return {pulse, 4 * pulse, 3 * pulse, 5000 * ms, 0, {}, guards};
+}
+
 StandbyGuards without(bool StandbyGuards::*guard) {
   StandbyGuards guards;
   guards.*guard = false;
@@ -69,8 +73,8 @@ struct Watch {
 }  // namespace
 
 TEST_CASE("standby: the remaining members take over one datagram after the last verdict") {
-  for (uint64_t seed = 1; seed <= 40; seed++) {
-    World world(3, 1 + seed % 2, seed, asking());
+  for (uint64_t seed = 1; seed <= 80; seed++) {
+    World world(3, 1 + seed % 2, seed, seed <= 40 ? asking() : counting());
     serve(world);
     world[2].dead = true;
     while (world[0].reach(2) != Reach::silent || world[1].reach(2) != Reach::silent) {
@@ -147,8 +151,8 @@ TEST_CASE("standby: a member that another one still hears is not taken over") {
 TEST_CASE("standby: a member that returns has no lease before the takeover has ended") {
   const auto overlaps = [](StandbyGuards guards) {
     int found = 0;
-    for (uint64_t seed = 1; seed <= 30; seed++) {
-      World world(3, 1, seed, asking(guards));
+    for (uint64_t seed = 1; seed <= 60; seed++) {
+      World world(3, 1, seed, seed <= 30 ? asking(guards) : counting(guards));
       serve(world);
       world.drops = [](const Datagram& d) { return d.from == 2; };
       Watch watch{world};

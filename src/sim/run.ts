@@ -35,6 +35,8 @@ export interface SimOptions {
   readonly faults?: readonly FaultKind[];
   /** The servers ask before they judge, with the shortest `ask`, and their views name heirs. */
   readonly asks?: boolean;
+  /** Which servers expect heirs without asking: all, as shipped, or all but an older one. */
+  readonly heirs?: 'all' | 'mixed';
   /** The farm has floating addresses. Whether and when they preempt depends on the seed. */
   readonly floats?: boolean;
   /** Plans further faults at fixed times. */
@@ -49,6 +51,11 @@ export const variants = {
   hearsay: { faults: [], scene: planHearsay },
   handover: { faults: [], scene: planHandover },
   handoverAsk: { asks: true, faults: [], scene: planHandover },
+  heirs: { heirs: 'all' },
+  heirsMixed: { heirs: 'mixed' },
+  heirsStandby: { heirs: 'all', faults: [], scene: planStandby },
+  heirsHearsay: { heirs: 'all', faults: [], scene: planHearsay },
+  heirsHandover: { heirs: 'all', faults: [], scene: planHandover },
   float: { floats: true },
   floatAsk: { floats: true, asks: true },
 } as const satisfies Record<string, SimOptions>;
@@ -177,7 +184,12 @@ function makeWorld(seed: number, options: SimOptions): World {
     nodes,
     groups,
     ...(options.floats === true && { float }),
-    timing: { ...timing, ...(options.asks === true ? askTiming : {}), drainTimeoutMs },
+    timing: {
+      ...timing,
+      standby: options.heirs === 'all' || (options.heirs === 'mixed' && me !== seed % count),
+      ...(options.asks === true ? askTiming : {}),
+      drainTimeoutMs,
+    },
   });
   const rules = options.rules ?? farmRules;
   const world = new World(

@@ -110,6 +110,7 @@ const statusSchema = z.object({
   closeMark: z.number(),
   sessions: z.boolean().optional(),
   relays: z.boolean().optional(),
+  standby: z.boolean().optional(),
 });
 
 const messageSchema = z.discriminatedUnion('kind', [

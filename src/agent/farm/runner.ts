@@ -30,7 +30,7 @@ import { type BalancingPorts, FarmBalancing } from './balancing.ts';
 import { BalancerNotice } from './notice.ts';
 import { FarmNews } from './view-events.ts';
 import { balancingOf, groupsOf, partRules, partVips } from './filter-rules.ts';
-import { type ClusterTimes, retimed } from './timing.ts';
+import { type ClusterTimes, retimed, timesFor } from './timing.ts';
 import { linkless } from '../network/interfaces.ts';
 import { memberTakesClients } from '../offers/rule.ts';
 import { StateWaiter } from '../state-waiter.ts';
@@ -149,7 +149,7 @@ export class Farm {
     this.#state = farmInit({
       me: ports.me,
       nodes,
-      timing,
+      timing: timesFor(config, timing),
       groups: groupsOf(config).map((group) => ({ name: group.name, powers: group.powers })),
       sessions: config.udpSessions,
       float: config.float,
@@ -167,7 +167,7 @@ export class Farm {
   /** Follows a change of the times after which the heartbeats suspect a server. */
   retime(times: ClusterTimes): void {
     const { config } = this.#state;
-    const timing = retimed(config.timing, times);
+    const timing = retimed(config.timing, timesFor(this.#config, times));
     // With another configuration, the core calculates its home tables again, which delays a failover.
     if (isDeepStrictEqual(timing, config.timing)) return;
     this.#state = { ...this.#state, config: { ...config, timing } };
@@ -562,6 +562,9 @@ function hasClients(snapshot: Snapshot | null, me: number): boolean {
 }
 
 function countFlag(flags: Uint8Array, bit: number): number {
+  // All buckets of floating addresses are alike, and their takeover would wait for the loop.
+  const isUniform = Buffer.compare(flags.subarray(1), flags.subarray(0, -1)) === 0;
+  if (isUniform) return ((flags[0] ?? 0) & bit) === 0 ? 0 : flags.length;
   let count = 0;
   for (const flag of flags) if ((flag & bit) !== 0) count++;
   return count;

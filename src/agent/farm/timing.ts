@@ -1,5 +1,5 @@
 /** The times on which the decisions of a farm rely. */
-import type { ClusterConfig } from '../../config/model.ts';
+import type { ClusterConfig, ModuleConfig } from '../../config/model.ts';
 import { shortestSuspectMs } from '../../config/silence.ts';
 import type { FarmTiming } from '../../core/farm/types.ts';
 import { suspectMs } from '../configuration/deadlines.ts';
@@ -23,6 +23,15 @@ export function clusterTimes(ports: TimingPorts): ClusterTimes {
   const suspect = allAsk ? shortestSuspectMs(cluster) : suspectMs(cluster);
   const standby = cluster.askMs !== undefined;
   return { heartbeatMs, suspectMs: suspect, leaseMs, agentDeadlineMs, standby };
+}
+
+/**
+ * Adds standby for a module whose servers all receive every packet. In `vmac_directed`, most clients of a lost server
+ * need the next view anyway, and naming heirs would delay it.
+ */
+export function timesFor<Times extends ClusterTimes>({ vip }: ModuleConfig, times: Times): Times {
+  const isFlooded = vip?.interfaces.some((one) => one.virtualInterface?.type === 'vmac_invisible');
+  return isFlooded ? { ...times, standby: true } : times;
 }
 
 /**

@@ -1,5 +1,13 @@
 /** Turns a view into the table that the filter of one node enforces, and into the node's announcement. */
-import { emptyMaps, isEmpty, isWithin, ownedBy, ownsAny, unionMaps } from './bits.ts';
+import {
+  bucketsByNode,
+  emptyMaps,
+  isEmpty,
+  isWithin,
+  ownedBy,
+  ownsAny,
+  unionMaps,
+} from './bits.ts';
 import { withHandover } from './handover.ts';
 import type { FarmRules } from './rules.ts';
 import { standsBy, withStandby } from './standby.ts';
@@ -56,11 +64,16 @@ export function compile(view: View, me: number, opens: boolean, rules: FarmRules
       }
     }
     const sessions = view.stays === undefined ? 0 : tableFlag.sessions;
-    for (let b = 0; b < flags.length; b++) {
+    // If one node has everything, as with floating addresses, the first bucket stands for all.
+    const isUniform =
+      holders.length === 0 && bucketsByNode(owner).size === 1 && !owner.includes(nobody);
+    const distinct = isUniform ? 1 : bucketCount;
+    for (let b = 0; b < distinct; b++) {
       let bits = flags[b] as number;
       if (owner[b] === me) bits = opens ? bits | own : hold;
       if (bits !== 0) flags[b] = bits | sessions;
     }
+    flags.fill(flags[0] as number, distinct);
     return { flags, owner, holder, view: rules.tagOf(view), stay };
   });
 }

@@ -27,7 +27,7 @@ import {
   sameMoves,
 } from './handover.ts';
 import { openWitnessed } from './member.ts';
-import { heirsOf, needsHeirs } from './standby.ts';
+import { allStandBy, heirsOf, needsHeirs } from './standby.ts';
 import {
   announcedName,
   freshStatus,
@@ -191,7 +191,7 @@ function unionOf(
 /** Returns everything on which `nextView` depends, as one string. If it is unchanged, so is the next view. */
 export function inputsOf(work: Work, members: bigint): string {
   const parts: unknown[] = [work.view?.epoch, members, openWitnessed(work), work.lead?.version];
-  parts.push(staysOf(work, null, members) !== undefined, work.config.timing.standby);
+  parts.push(staysOf(work, null, members) !== undefined, allStandBy(work, members));
   parts.push(work.install, work.installDone, work.closeMark, work.epochMax, isPreempting(work));
   parts.push(canRelay(work, members));
   for (let g = 0; g < groupsOf(work); g++) {
@@ -329,6 +329,13 @@ interface Change {
 /** Returns a plan whose owners are the target, but `nobody` for each bucket that its new owner must not have yet. */
 function allowed(work: Work, change: Change): Plan {
   const owners = kept(change);
+  if ([...change.claims.values()].every((maps) => maps !== null && isEmpty(maps)))
+    return {
+      previous: change.previous,
+      target: owners,
+      owners,
+      contested: new Uint8Array(bitmapBytes),
+    };
   const { any, twice } = unionOf(change.claims, change.group);
   let result = owners;
   for (const [to, given] of bucketsByNode(owners)) {
@@ -356,7 +363,7 @@ function allowed(work: Work, change: Change): Plan {
 
 /** Returns the target, except that the nodes in `keeps` retain what they already have. */
 function kept({ previous, target, keeps }: Change): Uint8Array {
-  if (keeps === 0n || target === previous) return target;
+  if (target === previous || !nodesOf(keeps).some((node) => previous.includes(node))) return target;
   const owners = target.slice();
   for (let b = 0; b < bucketCount; b++) {
     const from = previous[b] ?? nobody;

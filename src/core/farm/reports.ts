@@ -59,6 +59,7 @@ function statusOf(work: Work): StatusMessage {
     closeMark: work.closeMark,
     sessions: work.config.sessions === true,
     relays: true,
+    standby: work.config.timing.standby === true,
   };
 }
 

@@ -3,7 +3,7 @@
  * agents have agreed on the next view. See "Standby" in docs/internals/heartbeat.md.
  */
 import { nodesOf } from './bits.ts';
-import { sameName, type Work } from './state.ts';
+import { peerOf, sameName, type Work } from './state.ts';
 import { bucketCount, type CompiledTable, nobody, tableFlag, type View } from './types.ts';
 
 /** Each member and group costs the leader one more table for a view. Larger farms do without heirs. */
@@ -12,11 +12,19 @@ const heirTablesMax = 128;
 /** A table that names no node. */
 const none = new Uint8Array(bucketCount).fill(nobody);
 
+/** Returns true if all members expect heirs. The next agent of any other might not keep the promise of a vote. */
+export function allStandBy(work: Work, members: bigint): boolean {
+  const { me, timing } = work.config;
+  return nodesOf(members).every(
+    (node) => (node === me ? timing : peerOf(work, node).status)?.standby === true,
+  );
+}
+
 /** Returns true if the view should name heirs. A view that moves buckets is replaced too soon for that. */
 export function needsHeirs(work: Work, { members, owners, moves }: View): boolean {
   if (moves !== undefined) return false;
   // An heir would need floating addresses on its device in advance.
-  if (work.config.timing.standby !== true || work.config.float !== undefined) return false;
+  if (work.config.float !== undefined || !allStandBy(work, members)) return false;
   const count = nodesOf(members).length;
   if (count < 2 || count * owners.length > heirTablesMax) return false;
   return owners.some((owner) => !owner.includes(nobody));

@@ -141,6 +141,8 @@ export interface StatusMessage {
   readonly sessions?: boolean | undefined;
   /** It understands `View.moves`. Absent if it has an older version. */
   readonly relays?: boolean | undefined;
+  /** Its `FarmTiming.standby`. Absent if it has an older version. */
+  readonly standby?: boolean | undefined;
 }
 
 /** "I hear a server that may serve under this view, and it does not hear me." */

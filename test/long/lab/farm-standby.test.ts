@@ -2,17 +2,22 @@
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
+import type { ClusterTiming } from '../../../src/lab/cluster.ts';
 import { signal } from '../../../src/lab/tool.ts';
 import { calm, processesOf, Traffic } from '../../support/lab/fault-support.ts';
 import { Farm, skip } from '../../support/lab/support.ts';
 
 const all = ['s1', 's2', 's3'];
 /** The agents may stand still for the whole test without counting as hung. */
-const timing = { heartbeatMs: 100, askMs: 100, leaseMs: 187, agentDeadlineMs: 60_000 };
+const common = { heartbeatMs: 100, agentDeadlineMs: 60_000 };
 /** A view must have been announced for `suspect` and two intervals before anybody votes under it. */
-const standbyMs = 250 + 2 * timing.heartbeatMs;
+const standbyMs = 6 * common.heartbeatMs;
+const options = { skip, timeout: 180_000 };
 
-describe('standby', { skip, timeout: 180_000 }, () => {
+describe('standby as shipped', options, () => testStandby({ ...common, leaseMs: 300 }));
+describe('standby with ask', options, () => testStandby({ ...common, askMs: 100, leaseMs: 187 }));
+
+function testStandby(timing: ClusterTiming): void {
   let farm: Farm;
   before(async () => {
     farm = await Farm.up({ modes: ['invisible'], timing });
@@ -71,4 +76,4 @@ describe('standby', { skip, timeout: 180_000 }, () => {
     const { resets, closed, doubles } = await kept.stop();
     assert.deepEqual({ resets, closed, doubles }, { resets: 0, closed: 0, doubles: 0 });
   });
-});
+}

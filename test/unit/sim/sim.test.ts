@@ -69,6 +69,17 @@ if (replay !== undefined) {
       for (let seed = 1; seed <= seeds / 20; seed++) mustHold(seed, 'standby');
     });
 
+    it('heirs without questions, as shipped: one answer at most, whole again after', () => {
+      for (let seed = 1; seed <= seeds / 8; seed++) mustHold(seed, 'heirs');
+      for (const variant of [
+        'heirsMixed',
+        'heirsStandby',
+        'heirsHearsay',
+        'heirsHandover',
+      ] as const)
+        for (let seed = 1; seed <= seeds / 20; seed++) mustHold(seed, variant);
+    });
+
     it('a server that only a third one hears: one answer at most, whole again after', () => {
       for (let seed = 1; seed <= seeds / 20; seed++) mustHold(seed, 'hearsay');
     });
