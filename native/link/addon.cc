@@ -216,7 +216,7 @@ class Link : public Napi::ObjectWrap<Link> {
     const auto address = address_in(info, 1);
     if (!address) return info.Env().Undefined();
     const auto mac = mac_in(info, 2);
-    if (mac) check(info.Env(), link::announce(text_of(info[0]), *address, *mac));
+    if (mac) check(info.Env(), link::announce(announcer_, text_of(info[0]), *address, *mac));
     return info.Env().Undefined();
   }
 
@@ -428,6 +428,7 @@ class Link : public Napi::ObjectWrap<Link> {
 
   /** Ends the thread first, so that it cannot ring a doorbell that is being destroyed. */
   void shut_down() {
+    announcer_ = Fd();
     if (!monitor_) return;
     monitor_->stop();
     monitor_.reset();
@@ -438,6 +439,7 @@ class Link : public Napi::ObjectWrap<Link> {
 
   link::Engine engine_;
   link::Routes routes_;
+  Fd announcer_;
   std::unique_ptr<link::Monitor> monitor_;
   Napi::ThreadSafeFunction doorbell_;
   napi_env env_ = nullptr;

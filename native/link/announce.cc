@@ -27,10 +27,9 @@ namespace {
 constexpr int probes = 3;
 
 /**
- * Opens a packet socket bound to a device. With ethertype 0, the socket is only for sending. It
- * joins no multicast group, because that reprograms the card, and some cards receive nothing
- * meanwhile. Answers to an IPv6 probe go to ff02::1, which the kernel has joined on every device
- * with IPv6.
+ * Opens a packet socket bound to a device. It joins no multicast group, because that reprograms the
+ * card, and some cards receive nothing meanwhile. Answers to an IPv6 probe go to ff02::1, which the
+ * kernel has joined on every device with IPv6.
  */
 Result<Fd> open_packet(const std::string& device, uint16_t ethertype) {
   sockaddr_ll address{};
@@ -112,18 +111,32 @@ Result<std::optional<Mac>> inquire(int fd, const Frame& frame, const Matcher& ma
 
 }  // namespace
 
-Result<int> announce(const std::string& device, const Address& address, const Mac& mac) {
+Result<int> announce(Fd& sender, const std::string& device, const Address& address,
+                     const Mac& mac) {
   const Result<Mac> own = mac_of(device);
   if (!own.ok()) return Result<int>::failure(own.error, own.call);
-  const Result<Fd> opened = open_packet(device, 0);
-  if (!opened.ok()) return Result<int>::failure(opened.error, opened.call);
-  const int fd = opened.value.get();
+  sockaddr_ll to{};
+  to.sll_family = AF_PACKET;
+  to.sll_ifindex = static_cast<int>(if_nametoindex(device.c_str()));
+  if (to.sll_ifindex == 0) return Result<int>::failure(ENODEV, "if_nametoindex");
+  // With protocol 0, the socket receives nothing.
+  if (!sender.valid()) sender.reset(socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  if (!sender.valid()) return Result<int>::failure(errno, "socket");
+  const auto tell = [&](const Frame& frame) {
+    const auto* target = reinterpret_cast<const sockaddr*>(&to);
+    if (sendto(sender.get(), frame.bytes, frame.size, 0, target, sizeof to) >= 0)
+      return Result<int>::success(0);
+    const int error = errno;
+    // Frames that are stuck in one device must not take the room of those for the others.
+    if (error == EAGAIN) sender = Fd();
+    return Result<int>::failure(error, "send");
+  };
   if (address.family == AF_INET6) {
-    return send_frame(fd, unsolicited_na(own.value, mac, address, is_router(device)));
+    return tell(unsolicited_na(own.value, mac, address, is_router(device)));
   }
-  const Result<int> request = send_frame(fd, gratuitous_arp(own.value, mac, address, false));
+  const Result<int> request = tell(gratuitous_arp(own.value, mac, address, false));
   if (!request.ok()) return request;
-  return send_frame(fd, gratuitous_arp(own.value, mac, address, true));
+  return tell(gratuitous_arp(own.value, mac, address, true));
 }
 
 Result<std::optional<Mac>> probe(const std::string& device, const Address& address,

@@ -2,6 +2,7 @@
 #include <optional>
 #include <string>
 
+#include "common/fd.h"
 #include "common/result.h"
 #include "link/address.h"
 
@@ -10,9 +11,10 @@ namespace holdfast::link {
 /**
  * Announces to the whole network that `address` is at `mac`. For IPv4, sends a gratuitous ARP
  * request and reply. For IPv6, sends an unsolicited neighbour advertisement with the Override flag.
- * Each is sent once.
+ * Each is sent once. `sender` is opened if necessary. The caller keeps it, because closing a packet
+ * socket blocks for 10 ms or more, which would delay the next address.
  */
-Result<int> announce(const std::string& device, const Address& address, const Mac& mac);
+Result<int> announce(Fd& sender, const std::string& device, const Address& address, const Mac& mac);
 
 /**
  * Asks the network who has `address`, three times within `timeout_ms`. Returns the first MAC that

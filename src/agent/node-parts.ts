@@ -1,4 +1,5 @@
 /** The parts from which src/agent.ts builds a node, and the context that its classes share. */
+import { afterHurry } from '../system/hurry.ts';
 import type { ClusterConfig } from '../config/model.ts';
 import type { Beat } from '../native/beat.ts';
 import type { Paths } from '../system/paths.ts';
@@ -80,7 +81,7 @@ export function nodeContext(parts: NodeParts, table: ModuleTable, cluster: () =>
       data: EventRecord['data'] = {},
     ): void => {
       const { seq } = journal.append({ module, kind, text, data });
-      logger.info(text, { seq, kind, ...(module === null ? {} : { module }) });
+      afterHurry(() => logger.info(text, { seq, kind, ...(module === null ? {} : { module }) }));
     },
   };
 }

@@ -63,6 +63,10 @@ export class FloatingAddresses {
     this.#moveRoutes();
   }
 
+  practise(): void {
+    this.#vip.practise();
+  }
+
   reannounce(): void {
     this.#vip.reannounce();
   }

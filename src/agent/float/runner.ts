@@ -8,6 +8,7 @@ import type { FloatStatus } from '../../contract/float.ts';
 import { maskOf } from '../../core/farm/bits.ts';
 import { powerOf } from '../../core/farm/deaf.ts';
 import { holderOf, swapPower } from '../../core/farm/float.ts';
+import { farmStep } from '../../core/farm/machine.ts';
 import { freshStatus, isMember, mayServe, peerOf } from '../../core/farm/state.ts';
 import { priorityOf } from '../../core/farm/tracks.ts';
 import { bucketCount, type FarmTiming, nobody } from '../../core/farm/types.ts';
@@ -38,6 +39,8 @@ const refusedMs = 10_000;
 const swapMs = 10_000;
 /** How often a holder announces the addresses while a second one may draw the clients away. */
 const insistMs = 500;
+/** How often a standby practises the takeover. V8 discards code that has not run for a while. */
+const practiceMs = 10_000;
 
 type FaultKind = 'link' | 'kernel' | 'offer';
 
@@ -60,6 +63,7 @@ export class FloatFarm extends Farm {
   #insisting: NodeJS.Timeout | undefined;
   #isUnoffered: boolean | null = false;
   #isPublishDue = false;
+  #practiceDueMs = 0;
   #isOver = false;
 
   constructor(
@@ -353,5 +357,31 @@ export class FloatFarm extends Farm {
     this.#ports.notify.tell(this.#config, word);
     this.#waiter.changed();
     this.#ports.changed();
+    if (word === 'BACKUP' && this.#isFit) this.#practise();
+  }
+
+  /** Calculates a takeover and discards it. Otherwise, clients would wait while that code is compiled. */
+  #practise(): void {
+    const { state } = this;
+    const { nowMs } = state;
+    const isCalm = nowMs >= state.listenUntilMs && holderOf(state.view) !== nobody;
+    if (!isCalm || nowMs < this.#practiceDueMs) return;
+    this.#practiceDueMs = nowMs + practiceMs;
+    const news = state.others.map(
+      (node) =>
+        ({
+          kind: 'peer',
+          node,
+          reach: 'silent',
+          boot: peerOf(state, node).boot,
+          hung: false,
+        }) as const,
+    );
+    farmStep(state, { kind: 'news', news, nowMs });
+    try {
+      this.#addresses.practise();
+    } catch {
+      // The filter is full at the moment. A real takeover would report that.
+    }
   }
 }

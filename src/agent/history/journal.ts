@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { errnoOf, syncDirectory, ifMissing } from '../../system/durable.ts';
 import { Appender, type AppendTarget } from '../../system/appender.ts';
+import { afterHurry, catchUp } from '../../system/hurry.ts';
 import type { EventRecord } from '../../contract/agent.ts';
 import { withOrderer } from './order-context.ts';
 
@@ -132,7 +133,7 @@ export class Journal {
 
   /**
    * Adds a record. Queries and listeners (which must not throw) see it at once, and it is stored on
-   * disk soon after.
+   * disk soon after. Within `hurry`, the listeners and the disk wait for its end.
    */
   append(entry: JournalEntry): EventRecord {
     const record: EventRecord = {
@@ -146,9 +147,11 @@ export class Journal {
       data: boundData(withOrderer(entry.kind, entry.data ?? {}), entry.dataChars),
     };
     this.#remember(record);
-    const json = JSON.stringify(record);
-    if (this.#diskUsable) this.#appender.push(record.seq, `${checksum(json)} ${json}\n`);
-    for (const listener of this.#listeners) listener(record);
+    afterHurry(() => {
+      const json = JSON.stringify(record);
+      if (this.#diskUsable) this.#appender.push(record.seq, `${checksum(json)} ${json}\n`);
+      for (const listener of this.#listeners) listener(record);
+    });
     return record;
   }
 
@@ -203,10 +206,12 @@ export class Journal {
    * now.
    */
   flush(): Promise<boolean> {
+    catchUp();
     return this.#appender.flush();
   }
 
   close(): Promise<void> {
+    catchUp();
     return this.#appender.close();
   }
 

@@ -27,6 +27,7 @@ import {
   type OpenFilterOptions,
   type WhichSockets,
 } from '../../native/filter.ts';
+import { packConfig } from '../../native/filter-abi.ts';
 import type { Link, LinkAddress } from '../../native/link.ts';
 import { DeviceHook } from './device-hook.ts';
 import { quietKernel } from './arp-sysctls.ts';
@@ -248,6 +249,11 @@ export class FarmDevice {
     this.#addAddresses(module, part);
   }
 
+  /** Encodes the configuration that `setPart` would commit, and discards it. Throws if it does not fit. */
+  practise(module: string, part: DevicePart): void {
+    packConfig(this.#layOut(new Map(this.#parts).set(module, part)).config);
+  }
+
   /**
    * Ends the collecting of parts while an agent takes over an active filter. All parts are
    * committed together, because a commit without one of them would silence it for a moment.
@@ -312,11 +318,12 @@ export class FarmDevice {
    * or of this device.
    */
   announce(module: string): void {
-    const mac = this.#options.link.devices().find((device) => device.name === this.name)?.mac;
+    const { name } = this;
+    const mac = this.#options.link.devices().find((device) => device.name === name)?.mac;
     const part = this.#parts.get(module);
     if (mac === undefined || part === undefined) return;
     for (const vip of part.vips.filter(({ isUnannounced }) => !isUnannounced))
-      this.#options.link.announce(this.name, vip.addr, vip.farmMac ?? mac);
+      this.#options.link.announce(name, vip.addr, vip.farmMac ?? mac);
   }
 
   /** Returns the virtual IPs of a module at which this server answers at least some clients. */
@@ -423,7 +430,7 @@ export class FarmDevice {
    * another prefix length.
    */
   #entries({ addr }: PartVip, all: readonly LinkAddress[]): readonly LinkAddress[] {
-    return all.filter((entry) => entry.device === this.name && entry.addr === addr);
+    return all.filter((entry) => entry.addr === addr && entry.device === this.name);
   }
 
   #isWhole(vip: PartVip, all: readonly LinkAddress[]): boolean {
@@ -481,12 +488,18 @@ export class FarmDevice {
   }
 
   #merge(): FilterConfig {
+    const { config, places } = this.#layOut(this.#parts);
+    this.#places = places;
+    return config;
+  }
+
+  #layOut(all: ReadonlyMap<string, DevicePart>) {
     const vips: FilterVip[] = [];
     const rules: FilterRule[] = [];
     const tables: FilterTable[] = [];
     const places = new Map<string, PartPlace>();
     const isGuard = ([, part]: readonly [string, DevicePart]): boolean => part.isGuard === true;
-    const parts = [...this.#parts].toSorted((a, b) => Number(isGuard(a)) - Number(isGuard(b)));
+    const parts = [...all].toSorted((a, b) => Number(isGuard(a)) - Number(isGuard(b)));
     let localTable: number | undefined;
     for (const [name, part] of parts) {
       // If space is short, addresses that are in use take precedence over those that are only
@@ -520,8 +533,7 @@ export class FarmDevice {
         tables.push({ ...table, stay: stayOf(table, part.leaseSlot, group) });
       }
     }
-    this.#places = places;
-    return {
+    const config: FilterConfig = {
       vips,
       rules,
       tables,
@@ -530,6 +542,7 @@ export class FarmDevice {
       macs: this.#macs,
       tunnel: this.#tunnel,
     };
+    return { config, places };
   }
 }
 

@@ -15,6 +15,7 @@ import { type Fabric, moduleKey } from '../network/fabric.ts';
 import { Farm } from '../farm/runner.ts';
 import type { AutomaticIntake } from '../hosted-module.ts';
 import { type Heard, Inquiries, parseInquiry } from '../heartbeats/inquiries.ts';
+import { afterHurry, hurry } from '../../system/hurry.ts';
 import type { Logger } from '../../system/logger.ts';
 import { addNews, type News, newsFor } from './farm-updates.ts';
 import { FarmLinks } from '../farm/link-watch.ts';
@@ -327,6 +328,12 @@ export class Exchange {
 
   /** Handles heartbeat events in order. */
   onBeat(events: readonly BeatEvent[]): void {
+    const isLoss = events.some((event) => event.kind === 'peer' && event.reach === 'silent');
+    if (isLoss) hurry(() => this.#onEvents(events));
+    else this.#onEvents(events);
+  }
+
+  #onEvents(events: readonly BeatEvent[]): void {
     const news: News = new Map();
     for (const event of events) {
       if (event.kind === 'fault') {
@@ -335,7 +342,7 @@ export class Exchange {
         this.#onLease(event, news);
       } else if (this.#ports.peerTable.onBeat(event)) {
         if (event.kind === 'peer') this.#retimeFarms();
-        if (event.kind !== 'module') this.switchPorts.wake();
+        if (event.kind !== 'module') afterHurry(() => this.switchPorts.wake());
         this.#steerChannel(event);
         this.#feedFarms(event, news);
         if (event.kind === 'peer') this.#feedPairs(event);
@@ -379,6 +386,7 @@ export class Exchange {
         reach: event.reach,
         hung: event.hung,
         heardMs: event.heardMs,
+        noticedMs: event.atMs,
       });
     }
   }

@@ -99,6 +99,8 @@ export class MirrorVip {
    * next order waits for it.
    */
   #work: Promise<void> = Promise.resolve();
+  /** The number of orders in `#work`. */
+  #unfinished = 0;
   #abandoned = false;
 
   constructor(config: ModuleConfig, ports: MirrorVipPorts) {
@@ -136,8 +138,21 @@ export class MirrorVip {
     this.#stopTimers();
     // The filter closes immediately, without waiting for the current change.
     if (vip !== 'open') this.#shut();
-    this.#work = this.#work.then(() => this.#move(vip));
+    // Clients are waiting, and a floating address has no application to wait for.
+    const isImmediate =
+      vip === 'open' && this.#config.float !== undefined && this.#unfinished === 0;
+    this.#unfinished++;
+    const move = isImmediate ? this.#move(vip) : this.#work.then(() => this.#move(vip));
+    const finish = (): void => void this.#unfinished--;
+    move.then(finish, finish);
+    this.#work = move;
     return this.#work;
+  }
+
+  /** Runs as much of `open` as has no effect, so that a takeover finds that code compiled. */
+  practise(): void {
+    for (const place of this.#places)
+      place.device.practise(this.#config.name, this.#part(place, 'open'));
   }
 
   /**
@@ -319,8 +334,8 @@ export class MirrorVip {
     for (const place of this.#places) {
       place.nextMs = agoMs === 0 ? this.#openedMs : this.#openedMs + agoMs + refreshMs;
     }
-    this.#neighbours.start(this.#openedMs);
     this.#announceDue();
+    this.#neighbours.start(this.#openedMs);
     this.#ports.clients?.serve(this.#config, () => this.#packets());
   }
 

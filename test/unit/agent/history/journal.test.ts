@@ -11,6 +11,7 @@ import {
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { Journal, type JournalOptions } from '../../../../src/agent/history/journal.ts';
+import { hurry } from '../../../../src/system/hurry.ts';
 import { eventually, temporaryPaths } from '../../../support/module/helpers.ts';
 import { lacks } from '../../../support/privileges.ts';
 
@@ -240,4 +241,35 @@ test('segments that cannot be read are not written over', async (t) => {
   assert.equal(journal.query(all).length, 1);
   await journal.close();
   assert.deepEqual(segments(options.folder), ['events-000000000001.log']);
+});
+
+test('in a hurry, listeners wait for its end, and no record is lost or out of order', async (t) => {
+  const { options } = setup(t);
+  const journal = await Journal.open(options);
+  const add = (text: string) => journal.append({ kind: 'peer', text });
+  const heard: string[] = [];
+  journal.onEvent(({ text }) => {
+    heard.push(text);
+    if (text === 'silent') add('alert');
+  });
+  const failing = (): void => {
+    add('silent');
+    add('view');
+    assert.equal(heard.length, 0);
+    throw new Error('refused');
+  };
+  assert.throws(() => hurry(failing), /refused/);
+  assert.deepEqual(heard, ['silent', 'view', 'alert']);
+  await new Promise((resolve) => {
+    hurry(() => {
+      add('last');
+      resolve(journal.close());
+    });
+  });
+  const next = await Journal.open(options);
+  assert.deepEqual(
+    next.query(all).map(({ text }) => text),
+    ['silent', 'view', 'alert', 'last'],
+  );
+  await next.close();
 });
