@@ -4,14 +4,15 @@
  * products at the same heartbeat interval, taking turns within one run.
  * docs/reference/benchmarks.md explains what each figure includes.
  */
+import { setTimeout as delay } from 'node:timers/promises';
 import type { ClusterTiming } from '../src/lab/cluster.ts';
 import { type Pull, stageNames, summaryOf } from './failover/figures.ts';
 import { DaemonRig } from './failover/daemon.ts';
-import { type Footprint, footprintOf } from './failover/footprint.ts';
+import { type Footprint, footprintOf, type Rest, restOf } from './failover/footprint.ts';
 import { HoldfastRig } from './failover/holdfast.ts';
-import { keepalived } from './failover/keepalived.ts';
 import { peerFacts } from './failover/peers.ts';
-import { pullOf, type Rig } from './failover/rig.ts';
+import { pullOf, roundPauseMs } from './failover/rig.ts';
+import { costTable, holdfastSide, keepalivedSide, restMs, type Side } from './failover/sides.ts';
 import { stagePlot, stageTable } from './failover/stages.ts';
 import { ucarp } from './failover/ucarp.ts';
 import type { Bench, Findings, Run } from './suite/bench.ts';
@@ -25,104 +26,116 @@ import { medianOf, plain, ratioOf } from './suite/statistics.ts';
  */
 const shipped = { heartbeatMs: 50, lostCount: 4 } as const;
 
-/** How long the processor time and memory of the agent are observed. */
-const restMs = 5000;
-
-/** Sets the lease to its default, three quarters of the silence after which a server is suspect. */
-function timingOf(heartbeatMs: number, lostCount: number): ClusterTiming {
-  if (heartbeatMs === shipped.heartbeatMs && lostCount === shipped.lostCount) return {};
-  return { heartbeatMs, lostCount, leaseMs: Math.floor((3 * heartbeatMs * lostCount) / 4) };
+/** A setting of Holdfast, and the keepalived with which one target compares it. */
+interface Match {
+  readonly id: string;
+  readonly own: Side;
+  readonly rival: Side;
 }
 
 interface Row {
-  readonly title: string;
-  readonly heartbeatMs: number;
-  /** For Holdfast, the title of the row with which it is compared. */
-  readonly rival: string | null;
-  readonly isHoldfast: boolean;
-  /** Holdfast asks before it judges. */
-  readonly asks: boolean;
+  readonly side: Side;
   readonly pulls: readonly Pull[];
-  /** The resources that one of its servers uses when idle. Null for other products. */
+  /** For Holdfast, what it is compared with. The table shows the first. */
+  readonly rivals: readonly (Match & { readonly pulls: readonly Pull[] })[];
+  readonly rest: Rest;
+  /** The resources that one of its servers uses when idle. Null unless this is Holdfast as shipped. */
   readonly footprint: Footprint | null;
 }
+
+const up = (timing: ClusterTiming) => HoldfastRig.up(timing);
+const shippedSide = holdfastSide(shipped, up);
+const ucarpSide: Side = {
+  title: ucarp().title,
+  intervalMs: 1000,
+  bearsMs: Number.NaN,
+  fullyMs: Number.NaN,
+  up: () => DaemonRig.up(ucarp()),
+};
 
 /**
  * Returns the keepalived that bears no longer a stall than this. It bears two of its intervals, which are hundredths
  * of a second, so it cannot match less than 20 ms.
  */
-const bearing = (stallMs: number) => keepalived(Math.max(10, 10 * Math.floor(stallMs / 20)));
+const bearing = (stallMs: number) => keepalivedSide(Math.max(10, 10 * Math.floor(stallMs / 20)));
 
-const gaps = (row: Row | undefined) => row?.pulls.map(({ gapMs }) => gapMs) ?? [];
+const gaps = ({ pulls }: Pick<Row, 'pulls'>) => pulls.map(({ gapMs }) => gapMs);
 
-/**
- * Compares each row of Holdfast with a keepalived that bears the same stall. Each product has one
- * power cut in turn, so that all are measured under the same load.
- */
+function matchesOf(run: Run, heartbeatMs: number, lostCount: number): readonly Match[] {
+  const own = holdfastSide({ heartbeatMs, lostCount }, up);
+  const rival = bearing((lostCount - 1) * heartbeatMs);
+  const asking = holdfastSide({ heartbeatMs, lostCount, askMs: heartbeatMs }, up);
+  const ifShipped = (match: Match) => (own.title === shippedSide.title ? [match] : []);
+  const matches = {
+    count: [
+      { id: `${heartbeatMs}`, own, rival },
+      ...ifShipped({ id: 'equal', own, rival: keepalivedSide(70, 198) }),
+    ],
+    ask: [{ id: `ask-${heartbeatMs}`, own: asking, rival: bearing(asking.bearsMs) }],
+    short: ifShipped({
+      id: 'short',
+      own: holdfastSide({ heartbeatMs: 10, lostCount: 15 }, up),
+      rival,
+    }),
+    lease: ifShipped({
+      id: 'lease',
+      own: holdfastSide({ heartbeatMs: 10, lostCount: 18, leaseMs: 150 }, up),
+      rival,
+    }),
+  };
+  return run.some('rows', ['count', 'ask', 'short', 'lease']).flatMap((name) => matches[name]);
+}
+
+/** Each side has one power cut in turn, so that all are measured under the same load. */
 async function contest(
   run: Run,
-  heartbeatMs: number,
-  lostCount: number,
+  matches: readonly Match[],
   pulls: number,
 ): Promise<readonly Row[]> {
-  const holdfast = `Holdfast ${heartbeatMs} ms x ${lostCount}`;
-  const asking = `Holdfast ${heartbeatMs} ms, ask ${heartbeatMs} ms`;
-  // The lease has its default, three quarters of 2.5 intervals.
-  const leaseMs = Math.floor((15 * heartbeatMs) / 8);
-  const names = run.some('rows', ['count', 'ask']);
-  const rivals = { count: bearing((lostCount - 1) * heartbeatMs), ask: bearing(1.5 * heartbeatMs) };
-  const distinct = new Map(names.map((name) => [rivals[name].title, rivals[name]]));
-  const peers = [...distinct.values(), ...(run.withPeers ? [ucarp()] : [])];
-  const own = {
-    count: [holdfast, () => HoldfastRig.up(timingOf(heartbeatMs, lostCount))],
-    ask: [asking, () => HoldfastRig.up({ heartbeatMs, lostCount, askMs: heartbeatMs, leaseMs })],
-  } as const;
-  const sides: readonly (readonly [string, () => Promise<Rig>])[] = [
-    ...names.map((name) => own[name]),
-    ...peers.map((peer) => [peer.title, () => DaemonRig.up(peer)] as const),
+  const sides = [
+    ...matches.map(({ own }) => own),
+    ...matches.map(({ rival }) => rival),
+    ...(run.withPeers ? [ucarpSide] : []),
   ];
   const rows = [];
   const ends = [];
-  for (const [title, up] of sides) {
-    run.say(`${title}: building the lab`);
-    const rig = await up();
+  for (const side of new Map(sides.map((one) => [one.title, one])).values()) {
+    run.say(`${side.title}: building the lab`);
+    const rig = await side.up();
     ends.push(run.atEnd(() => rig.lab.down()));
-    rows.push({
-      title,
-      heartbeatMs,
-      rival: { [holdfast]: rivals.count.title, [asking]: rivals.ask.title }[title] ?? null,
-      isHoldfast: title === holdfast || title === asking,
-      asks: title === asking,
-      rig,
-      pulls: [] as Pull[],
-    });
+    rows.push({ side, rig, pulls: [] as Pull[] });
   }
   for (let number = 0; number < pulls; number++) {
+    await delay(roundPauseMs);
     const pulled: (() => Promise<void>)[] = [];
-    for (const { title, rig, pulls: seen } of rows) {
-      const pull = await pullOf(rig, number, heartbeatMs);
+    for (const { side, rig, pulls: seen } of rows) {
+      const pull = await pullOf(rig, number, side.intervalMs);
       seen.push(pull);
       pulled.push(() => rig.restore(rig.lab.host(pull.victim)));
-      run.say(`${title}: ${pull.victim}: ${pull.gapMs.toFixed(1)} ms`, number + 1, pulls);
+      run.say(`${side.title}: ${pull.victim}: ${pull.gapMs.toFixed(1)} ms`, number + 1, pulls);
     }
     // Restores all of them together after the last measurement, because starting takes processor
     // time.
     await Promise.all(pulled.map((restore) => restore()));
   }
-  const measured = [];
-  for (const { rig, ...row } of rows) {
-    const host = row.isHoldfast && !row.asks ? rig.lab.hosts[0] : undefined;
-    if (host !== undefined) run.say(`${row.title}: at rest`);
-    const footprint = host === undefined ? null : await footprintOf(host, restMs);
-    measured.push({ ...row, footprint });
-  }
+  run.say('at rest');
+  await delay(restMs);
+  const pullsBy = new Map(rows.map((row) => [row.side.title, row.pulls]));
+  const measured = await Promise.all(
+    rows.map(async ({ rig: { lab }, side, pulls: seen }) => {
+      const [rest, footprint] = await Promise.all([
+        restOf(lab.hosts, restMs),
+        side.title === shippedSide.title ? footprintOf(lab.host('s1'), restMs) : null,
+      ]);
+      const rivals = matches
+        .filter(({ own }) => own === side)
+        .map((match) => ({ ...match, pulls: pullsBy.get(match.rival.title) ?? [] }));
+      return { side, pulls: seen, rivals, rest, footprint };
+    }),
+  );
   for (const end of ends) await end();
   return measured;
 }
-
-/** Returns the row of keepalived that bears the same stall. */
-const peerOf = (rows: readonly Row[], row: Row) =>
-  rows.find((one) => one.title === row.rival && one.heartbeatMs === row.heartbeatMs);
 
 function tableOf(rows: readonly Row[]): Table {
   return {
@@ -139,9 +152,9 @@ function tableOf(rows: readonly Row[]): Table {
     ],
     rows: rows.map((row) => {
       const { p95Ms, maxMs, hitShare, othersMaxMs, quietMaxMs, lateMaxMs } = summaryOf(row.pulls);
-      const peer = peerOf(rows, row);
+      const [peer] = row.rivals;
       return {
-        name: row.title,
+        name: row.side.title,
         cells: [
           medianOf(gaps(row)),
           // With fewer pulls, it would only repeat the maximum.
@@ -158,39 +171,34 @@ function tableOf(rows: readonly Row[]): Table {
   };
 }
 
-function targetsOf(rows: readonly Row[], lostCount: number): readonly Target[] {
-  return rows
-    .filter(({ isHoldfast }) => isHoldfast)
-    .flatMap((row): Target[] => {
-      const { heartbeatMs } = row;
-      const isShipped =
-        !row.asks && heartbeatMs === shipped.heartbeatMs && lostCount === shipped.lostCount;
-      const longest: Target = {
-        id: 'farm-power',
-        what: 'default timing, max, ms',
-        figure: plain(summaryOf(row.pulls).maxMs),
-        digits: 1,
-        relation: '<',
-        limit: 300,
-      };
-      const ratio: Target = {
-        id: `farm-keepalived-${row.asks ? 'ask-' : ''}${heartbeatMs}`,
-        what: `heartbeats of ${heartbeatMs} ms${row.asks ? ' with ask' : ''}: p50 / p50 of keepalived`,
-        figure: ratioOf(gaps(row), gaps(peerOf(rows, row))),
-        digits: 2,
-        relation: '<=',
-        limit: 1.05,
-      };
-      return isShipped ? [longest, ratio, ...restTargets(row.footprint)] : [ratio];
-    });
+function targetsOf(row: Row): readonly Target[] {
+  const longest: Target = {
+    id: 'farm-power',
+    what: 'default timing, max, ms',
+    figure: plain(summaryOf(row.pulls).maxMs),
+    digits: 1,
+    relation: '<',
+    limit: 300,
+  };
+  const ratios = row.rivals.map(
+    (match): Target => ({
+      id: `farm-keepalived-${match.id}`,
+      what: `${row.side.title}: p50 / p50 of ${match.rival.title}`,
+      figure: ratioOf(gaps(row), gaps(match)),
+      digits: 2,
+      relation: '<=',
+      limit: 1,
+    }),
+  );
+  return row.footprint === null ? ratios : [longest, ...ratios, ...restTargets(row.footprint)];
 }
 
-function restTargets(footprint: Footprint | null): readonly Target[] {
+function restTargets(footprint: Footprint): readonly Target[] {
   return [
     {
       id: 'agent-memory',
       what: 'agent at rest, memory, MiB',
-      figure: plain(footprint?.agentMib),
+      figure: plain(footprint.agentMib),
       digits: 0,
       relation: '<',
       limit: 120,
@@ -198,7 +206,7 @@ function restTargets(footprint: Footprint | null): readonly Target[] {
     {
       id: 'agent-heartbeats',
       what: 'holdfastd at rest, % of a core',
-      figure: plain(footprint === null ? null : 100 * footprint.heartbeatShare),
+      figure: plain(100 * footprint.heartbeatShare),
       digits: 2,
       relation: '<',
       limit: 1,
@@ -220,22 +228,22 @@ export const bench: Bench = {
     const lostCount = run.count('lost', shipped.lostCount, 3, 20);
     const rows: Row[] = [];
     for (const pulse of run.some('pulses', [String(shipped.heartbeatMs), '10'])) {
-      rows.push(...(await contest(run, Number(pulse), lostCount, pulls)));
+      const matches = matchesOf(run, Number(pulse), lostCount);
+      if (matches.length > 0) rows.push(...(await contest(run, matches, pulls)));
     }
-    // With `ask`, clients are answered before the journals have anything to show.
     const told = rows
-      .filter(({ isHoldfast, asks }) => isHoldfast && !asks)
-      .map((row) => ({ name: row.title, failovers: row.pulls.map(({ stages }) => stages) }));
+      .filter(({ rivals }) => rivals.length > 0)
+      .map((row) => ({ name: row.side.title, failovers: row.pulls.map(({ stages }) => stages) }));
     return {
       title: `how long clients wait when a server's power is pulled; ${pulls} pulls each`,
-      tables: [tableOf(rows), ...(told.length > 0 ? [stageTable(stageNames, told)] : [])],
-      targets: targetsOf(rows, lostCount),
+      tables: [tableOf(rows), stageTable(stageNames, told), costTable(rows)],
+      targets: rows.flatMap(targetsOf),
       plots: [
         {
           kind: 'distribution',
           title: 'Farm: longest wait after a power pull',
           unit: 'ms',
-          lines: rows.map((row) => ({ name: row.title, histogram: histogramOf(gaps(row)) })),
+          lines: rows.map((row) => ({ name: row.side.title, histogram: histogramOf(gaps(row)) })),
         },
         stagePlot('Farm: where the time of a failover goes', stageNames, told),
       ],

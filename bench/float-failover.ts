@@ -2,12 +2,15 @@
  * `float-failover [--pulls N] [--kills N] [--rows LIST]`: measures how long clients wait when the holder of a floating
  * address loses its power, and how many servers answer after its daemon is killed. All products bear the same stalls.
  */
+import { setTimeout as delay } from 'node:timers/promises';
+import type { ClusterTiming } from '../src/lab/cluster.ts';
 import type { Host } from '../src/lab/host.ts';
-import { DaemonRig } from './failover/daemon.ts';
-import { type Pull, summaryOf } from './failover/figures.ts';
+import { type Pull, stageNames, summaryOf } from './failover/figures.ts';
 import { FloatRig } from './failover/float.ts';
-import { keepalived } from './failover/keepalived.ts';
-import { port, pullOf, type Rig } from './failover/rig.ts';
+import { restOf } from './failover/footprint.ts';
+import { port, pullOf, type Rig, roundPauseMs } from './failover/rig.ts';
+import { costTable, holdfastSide, keepalivedSide, restMs } from './failover/sides.ts';
+import { stageTable } from './failover/stages.ts';
 import type { Bench, Findings } from './suite/bench.ts';
 import { versionOf } from './suite/facts.ts';
 import type { Table, Target } from './suite/form.ts';
@@ -15,22 +18,15 @@ import { histogramOf } from './suite/histogram.ts';
 import { medianOf, plain, ratioOf } from './suite/statistics.ts';
 import { roundOf } from './takeover/rig.ts';
 
-/**
- * Each side suspects a server after one interval and 100 ms. keepalived counts in hundredths of a second, so it cannot
- * match the 156 ms of Holdfast's default timing.
- */
+const up = (timing: ClusterTiming) => FloatRig.up(timing);
+
+/** Each side bears a stall of 100 ms without a takeover. With `lease`, it does not silence the address either. */
 const sides = {
-  count: {
-    title: 'Holdfast 32 ms x 4',
-    intervalMs: 32,
-    up: () => FloatRig.up({ heartbeatMs: 32, lostCount: 4, leaseMs: 96 }),
-  },
-  ask: {
-    title: 'Holdfast 50 ms, ask 75 ms',
-    intervalMs: 50,
-    up: () => FloatRig.up({ heartbeatMs: 50, askMs: 75, leaseMs: 112 }),
-  },
-  keepalived: { title: 'keepalived 50 ms', intervalMs: 50, up: () => DaemonRig.up(keepalived(50)) },
+  count: holdfastSide({ heartbeatMs: 32, lostCount: 4 }, up),
+  ask: holdfastSide({ heartbeatMs: 50, lostCount: 4, askMs: 75 }, up),
+  short: holdfastSide({ heartbeatMs: 10, lostCount: 11 }, up),
+  lease: holdfastSide({ heartbeatMs: 10, lostCount: 14, leaseMs: 110 }, up),
+  keepalived: keepalivedSide(50),
 } as const;
 
 interface Row {
@@ -106,7 +102,7 @@ function targetsOf(row: Row, rows: readonly Row[]): readonly Target[] {
       figure: ratio(row, rows),
       digits: 2,
       relation: '<=',
-      limit: 1.05,
+      limit: 1,
     },
     {
       id: `float-holders-${row.side}`,
@@ -127,13 +123,17 @@ export const bench: Bench = {
     const pulls = run.count('pulls', run.isQuick ? 3 : 20, 1, 1000);
     const kills = run.count('kills', run.isQuick ? 1 : 2, 1, 1000);
     const rows: Row[] = [];
-    for (const side of [...run.some('rows', ['count', 'ask']), 'keepalived'] as const) {
+    for (const side of [
+      ...run.some('rows', ['count', 'ask', 'short', 'lease']),
+      'keepalived',
+    ] as const) {
       run.say(`${sides[side].title}: building the lab`);
       const rig = await sides[side].up();
       run.atEnd(() => rig.lab.down());
       rows.push({ side, rig, pulls: [], holders: [] });
     }
     for (let round = 1; round <= pulls + kills; round++) {
+      await delay(roundPauseMs);
       const failed: [Rig, string][] = [];
       for (const row of rows) {
         run.say(sides[row.side].title, round, pulls + kills);
@@ -143,13 +143,25 @@ export const bench: Bench = {
       // Starting takes processor time, so it waits for the last measurement of the round.
       await Promise.all(failed.map(([rig, name]) => rig.restore(rig.lab.host(name))));
     }
+    run.say('at rest');
+    await delay(restMs);
+    const costs = await Promise.all(
+      rows.map(async ({ side, rig }) => ({
+        side: sides[side],
+        rest: await restOf(rig.lab.hosts, restMs),
+      })),
+    );
+    const told = rows.slice(0, -1).map((row) => ({
+      name: sides[row.side].title,
+      failovers: row.pulls.map(({ stages }) => stages),
+    }));
     const lines = rows.map((row) => ({
       name: sides[row.side].title,
       histogram: histogramOf(gaps(row)),
     }));
     return {
       title: `how long clients wait when the holder of an address loses its power; ${pulls} pulls each`,
-      tables: [tableOf(rows)],
+      tables: [tableOf(rows), stageTable(stageNames, told), costTable(costs)],
       targets: rows.slice(0, -1).flatMap((row) => targetsOf(row, rows)),
       plots: [
         {

@@ -8,13 +8,13 @@ import { percentile } from '../suite/statistics.ts';
 import type { StagesOf } from './stages.ts';
 
 /**
- * The stages of a farm's failover, one after the other:
- *  - silence: from the last heartbeat, which may be earlier than the power cut, until all other
- *    servers suspect the server;
- *  - agreement: until all of them have the view without it;
- *  - tables: until their filters accept its clients, and the one that waited longest is answered.
+ * The stages of a failover, one after the other:
+ *  - detection: from the last heartbeat, which may be earlier than the power cut, until the
+ *    heartbeat threads of all other servers suspect the server;
+ *  - decision: until all of them have the view without it, or its heirs have answered all clients;
+ *  - announcement: until that view is in force, and the client that waited longest is answered.
  */
-export const stageNames = ['silence', 'agreement', 'tables'] as const;
+export const stageNames = ['detection', 'decision', 'announcement'] as const;
 export type Stages = StagesOf<(typeof stageNames)[number]>;
 
 /** A power cut, as the probing clients saw it. */
@@ -103,14 +103,15 @@ export function stagesOf(
   endMs: number,
 ): Stages | null {
   const missed = journals.map((events) => events.find(({ data }) => data['reach'] === 'silent'));
-  const views = journals.map((events) => events.find(({ kind }) => kind === 'view'));
+  const views = journals.map((events) => events.find(({ data }) => data['event'] === 'view'));
   const heardMs = Math.max(...missed.map((event) => Number(event?.data['heardMs'])));
-  const missedMs = Math.max(...missed.map((event) => event?.bootMs ?? Number.NaN));
+  const missedMs = Math.max(...missed.map((event) => Number(event?.data['noticedMs'])));
   const viewMs = Math.max(...views.map((event) => event?.bootMs ?? Number.NaN));
+  const decidedMs = Math.min(viewMs, endMs);
   const stages = {
-    silence: missedMs - heardMs,
-    agreement: viewMs - missedMs,
-    tables: endMs - viewMs,
+    detection: missedMs - heardMs,
+    decision: decidedMs - missedMs,
+    announcement: endMs - decidedMs,
   };
   return Object.values(stages).every((ms) => ms >= 0) ? stages : null;
 }

@@ -2,6 +2,8 @@
 import { type ClusterTiming, LabCluster } from '../../src/lab/cluster.ts';
 import type { Host } from '../../src/lab/host.ts';
 import { Lab } from '../../src/lab/lab.ts';
+import type { Stages } from './figures.ts';
+import { stagesIn } from './holdfast.ts';
 import { type Rig, serve } from './rig.ts';
 
 export class FloatRig implements Rig {
@@ -34,8 +36,8 @@ export class FloatRig implements Rig {
     return this.lab.host(this.#holder);
   }
 
-  async stages(): Promise<null> {
-    return null;
+  stages(victim: Host, pulledMs: number, endMs: number): Promise<Stages | null> {
+    return stagesIn(this.#cluster, victim, pulledMs, endMs);
   }
 
   async restore(host: Host): Promise<void> {

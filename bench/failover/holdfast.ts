@@ -2,6 +2,7 @@
  * Runs Holdfast in the benchmark: a farm of three servers that assigns each client to one of them
  * (on_addr).
  */
+import { setTimeout as delay } from 'node:timers/promises';
 import { bucketCount } from '../../src/core/farm/types.ts';
 import { type ClusterTiming, LabCluster } from '../../src/lab/cluster.ts';
 import type { Host } from '../../src/lab/host.ts';
@@ -12,6 +13,22 @@ import { port, type Rig } from './rig.ts';
 import { eventsSince } from './stages.ts';
 
 const module = 'probe';
+
+/** Implements `Rig.stages` for a farm or a floating address. */
+export async function stagesIn(
+  cluster: LabCluster,
+  victim: Host,
+  pulledMs: number,
+  endMs: number,
+): Promise<Stages | null> {
+  // Heirs answer before the journals have the next view.
+  await delay(100);
+  const left = cluster.hosts.filter(({ name }) => name !== victim.name);
+  return stagesOf(
+    await Promise.all(left.map((host) => eventsSince(cluster, host, pulledMs))),
+    endMs,
+  );
+}
 
 export class HoldfastRig implements Rig {
   readonly lab: Lab;
@@ -63,12 +80,8 @@ export class HoldfastRig implements Rig {
     return host;
   }
 
-  async stages(victim: Host, pulledMs: number, endMs: number): Promise<Stages | null> {
-    const left = this.cluster.hosts.filter((host) => host !== victim);
-    return stagesOf(
-      await Promise.all(left.map((host) => eventsSince(this.cluster, host, pulledMs))),
-      endMs,
-    );
+  stages(victim: Host, pulledMs: number, endMs: number): Promise<Stages | null> {
+    return stagesIn(this.cluster, victim, pulledMs, endMs);
   }
 
   /** The agent starts the module by itself (boot="auto"), as it does after a power cut. */

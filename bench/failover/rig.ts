@@ -52,7 +52,10 @@ export interface Rig {
 const probe = { kind: 'udp', count: 30, intervalMs: 5, timeoutMs: 2 } as const;
 
 /** How long the undisturbed service is observed before each power cut. */
-const quietMs = 1000;
+const quietMs = 500;
+
+/** The pause before each round, in which the restarted agents finish their first work. */
+export const roundPauseMs = 500;
 
 /** A gap longer than this ends the benchmark, because something is broken. */
 const gapMaxMs = 20_000;
@@ -74,8 +77,11 @@ export async function pullOf(rig: Rig, number: number, heartbeatMs: number): Pro
     const victim = rig.victim(number);
     const quiet = await load.mark('pull');
     const hit = servedBy(await load.clients(), victim.name);
-    await victim.power();
-    const { records, endMs } = await overOf(load, hit, victim.name);
+    // A short wait is over before the lab has removed the server, so the clients are watched meanwhile.
+    const [{ records, endMs }] = await Promise.all([
+      overOf(load, hit, victim.name),
+      victim.power(),
+    ]);
     const { worstTickUs } = await load.stats();
     return {
       victim: victim.name,

@@ -12,6 +12,7 @@ const places: readonly (readonly [id: RegExp, row: string, column: string])[] = 
   [/^detection-proposal$/, 'slost_count', 'false suspicions'],
   [/^detection-short$/, 'slost_count 2', 'false suspicions'],
   [/^farm-keepalived-ask-(.+)$/, 'Holdfast $1 ms, ask', 'x keepalived'],
+  [/^farm-keepalived-(?:short|lease)$/, 'Holdfast 10 ms', 'x keepalived'],
   [/^farm-keepalived-(.+)$/, 'Holdfast $1 ms', 'x keepalived'],
   [/^farm-messages-(.+)$/, '$1 nodes', 'for each pair'],
   [/^farm-power$/, 'Holdfast 50 ms', 'max'],

@@ -80,7 +80,7 @@ ${excerpt(table, 'machine', { 'clients wait p50': waits.p50, 'clients wait max':
 
 const floatFailover = (result: Result) => `## Floating addresses
 
-The holder loses its power, and the table shows the longest wait of any client. All rows tolerate a stall of 100 ms; as shipped, Holdfast tolerates 156 ms and takes longer.
+The holder loses its power, and the table shows the longest wait of any client. All rows tolerate a stall of 100 ms without a takeover, though it may [briefly silence](benchmarks.md#float-failover) Holdfast's address; as shipped, Holdfast tolerates 156 ms and takes longer.
 
 ${excerpt(tableIn(result, 'longest wait'), 'product and heartbeat interval', { ...waits, 'holders after kill -9': 'holders after the daemon is killed' })}`;
 

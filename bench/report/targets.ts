@@ -115,12 +115,12 @@ const goals: readonly Goal[] = [
   { what: 'a dead switch port', toReach: 'clients wait <= 3 s', ids: ['dead-port'] },
   {
     what: 'beside keepalived',
-    toReach: '<= 1.05 x at the same stalls borne',
+    toReach: 'farm <= 1.0 x, mirror <= 1.05 x at the same stalls borne',
     ids: ['farm-keepalived', 'mirror-keepalived'],
   },
   {
     what: 'floating address',
-    toReach: '<= 1.05 x keepalived at the same stalls borne; one holder after `kill -9`',
+    toReach: '<= 1.0 x keepalived at the same stalls borne; one holder after `kill -9`',
     ids: ['float-'],
   },
   {

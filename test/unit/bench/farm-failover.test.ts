@@ -125,20 +125,25 @@ describe('where the time went', () => {
     return { seq: bootMs, wallMs: 0, bootMs, node: 's2', module: null, kind, text: '', data };
   }
   const journal = (heardMs: number, missedMs: number, viewMs: number) => [
-    event(missedMs, 'peer', { reach: 'silent', heardMs }),
-    event(viewMs, 'view', { epoch: 7 }),
+    event(missedMs + 1, 'peer', { reach: 'silent', heardMs, noticedMs: missedMs }),
+    event(viewMs, 'view', { event: 'view', epoch: 7 }),
   ];
 
   test('each part lasts until the last server is through with it, and nothing is left over', () => {
     const stages = stagesOf([journal(1000, 1207, 1212), journal(1001, 1208, 1210)], 1215);
-    assert.deepEqual(stages, { silence: 207, agreement: 4, tables: 3 });
+    assert.deepEqual(stages, { detection: 207, decision: 4, announcement: 3 });
+  });
+
+  test('heirs that answer before the next view have nothing to announce', () => {
+    const stages = stagesOf([journal(1000, 1207, 1230)], 1209);
+    assert.deepEqual(stages, { detection: 207, decision: 2, announcement: 0 });
   });
 
   test('of journals that do not tell of one plain failover nothing is made', () => {
     const whole = journal(1000, 1207, 1212);
     assert.equal(stagesOf([whole, whole.slice(0, 1)], 1215), null, 'no view');
     assert.equal(stagesOf([whole, whole.slice(1)], 1215), null, 'nobody was missed');
-    assert.equal(stagesOf([whole, whole], 1211), null, 'answered before it could be');
+    assert.equal(stagesOf([whole, whole], 1206), null, 'answered before it could be');
   });
 
   test('medians of those failovers whose journals tell', () => {
