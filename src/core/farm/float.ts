@@ -48,8 +48,9 @@ export function isPreempting(state: FarmState): boolean {
 }
 
 /** Tables are never modified, and what has been derived from one is cached with it. */
-const tables: Uint8Array[] = [];
-const tableOf = (holder: number) => (tables[holder] ??= new Uint8Array(bucketCount).fill(holder));
+const holderTables: Uint8Array[] = [];
+const holderTable = (holder: number) =>
+  (holderTables[holder] ??= new Uint8Array(bucketCount).fill(holder));
 
 /** Returns the table that gives all buckets to the member that should hold the addresses. */
 export function floatTable(work: Work, weights: readonly Weight[], previous: Uint8Array) {
@@ -57,7 +58,7 @@ export function floatTable(work: Work, weights: readonly Weight[], previous: Uin
   const best = bestOf(weights, holder);
   const isFit = weights.some(({ node, power }) => node === holder && power > 0);
   const stays = work.out.rules.holderStays(isFit, best.power === swapPower || isPreempting(work));
-  return stays || best.node === holder ? previous : tableOf(best.node);
+  return stays || best.node === holder ? previous : holderTable(best.node);
 }
 
 /**
