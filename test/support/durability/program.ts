@@ -99,6 +99,8 @@ export class Program {
       mode: { kind: 'mode', path },
       attribute: { kind: 'attribute', path },
     };
+    // The file is created with this mode, and a chmod that keeps it has nothing to wait for.
+    this.#values.set(this.#whole.mode, S_IFREG + 0o644);
     this.#ways = few(ways);
     this.#syncs = few(syncs);
     this.#odds = {
