@@ -16,6 +16,7 @@ import {
   throughputOf,
   type Waits,
   waitsWithin,
+  writtenShareOf,
 } from './resync/figures.ts';
 import { linkBytesPerS } from './resync/link.ts';
 import { Rig } from './resync/rig.ts';
@@ -94,9 +95,9 @@ interface Results {
   readonly costs: readonly Cost[];
   /** The throughput of one TLS stream, in bytes per second. */
   readonly links: readonly number[];
-  /** The same of the secondary's disk, and of the first copy. */
+  /** The same of the secondary's disk. */
   readonly disks: readonly number[];
-  readonly firstCopies: readonly number[];
+  readonly firstCopies: readonly Pass[];
 }
 
 async function measure(run: Run, sizes: Sizes): Promise<Results> {
@@ -115,7 +116,7 @@ async function measure(run: Run, sizes: Sizes): Promise<Results> {
   const costs: Cost[] = [];
   const links: number[] = [];
   const disks: number[] = [];
-  const firstCopies: number[] = [];
+  const firstCopies: Pass[] = [];
   const total = rounds * (parts.size + 1);
   let done = 0;
   for (let round = 0; round < rounds; round++) {
@@ -127,7 +128,7 @@ async function measure(run: Run, sizes: Sizes): Promise<Results> {
       run.say(`${part * 100} % changed`, done++, total);
       await measurePart(rig, part, 2 * round, aroundMs, seen);
     }
-    firstCopies.push(perS(await rig.firstCopy()));
+    firstCopies.push(await rig.firstCopy());
     await rig.compare();
   }
   await run.end();
@@ -159,10 +160,18 @@ export const bench: Bench = {
         {
           id: 'resync-first',
           what: 'first copy: speed / the slower of link and disk',
-          figure: plain(median(firstCopies) / limit),
+          figure: plain(median(firstCopies.map(perS)) / limit),
           digits: 2,
           relation: '>=',
           limit: 0.7,
+        },
+        {
+          id: 'resync-written-first',
+          what: 'first copy: bytes that the secondary writes / bytes copied',
+          figure: plain(median(firstCopies.map(writtenShareOf))),
+          digits: 3,
+          relation: '<=',
+          limit: 1.1,
         },
       ],
       plots: [

@@ -162,6 +162,11 @@ const goals: readonly Goal[] = [
     ids: ['resync-speed', 'resync-first'],
   },
   {
+    what: "the secondary's writes in a resync of large files",
+    toReach: '<= 2.1 x bytes changed; <= 1.1 x for a first copy',
+    ids: ['resync-written'],
+  },
+  {
     what: 'small files',
     toReach: 'cached reads <= 2 x bare; unpacking and removing <= 4 x',
     ids: ['daily-cached', 'daily-unpack', 'daily-remove'],

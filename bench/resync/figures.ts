@@ -96,6 +96,8 @@ export interface Pass {
   readonly wireBytes: number;
   /** Bytes read from the source's files. */
   readonly readBytes: number;
+  /** Bytes that the block device of the target has written. */
+  readonly writtenBytes?: number;
   /** The time from the start of the peer until it is in sync. */
   readonly backMs: number;
   /** The time from the first step of the resync until the peer is in sync. */
@@ -126,6 +128,7 @@ export interface Row {
   readonly changedBytes: number;
   readonly sentShare: number;
   readonly readShare: number;
+  readonly writtenShare: number;
   readonly backMs: number;
   /** Changed bytes per second of the resync. */
   readonly bytesPerS: number;
@@ -143,6 +146,9 @@ export interface Row {
 }
 
 export const perS = ({ changedBytes, resyncMs }: Pass) => (changedBytes * 1000) / resyncMs;
+
+export const writtenShareOf = ({ writtenBytes = Number.NaN, changedBytes }: Pass) =>
+  writtenBytes / changedBytes;
 
 /**
  * Returns the medians over the passes. The durations of the writes are evaluated for all passes
@@ -163,6 +169,7 @@ export function rowOf(
     changedBytes: of(quiet, ({ changedBytes }) => changedBytes),
     sentShare: of(quiet, (pass) => pass.wireBytes / pass.changedBytes),
     readShare: of(quiet, (pass) => pass.readBytes / pass.changedBytes),
+    writtenShare: of(quiet, writtenShareOf),
     backMs: of(quiet, ({ backMs }) => backMs),
     bytesPerS,
     ofLimit: bytesPerS / limitBytesPerS,
@@ -194,15 +201,16 @@ export function targetsOf(rows: readonly Row[]): readonly Target[] {
       relation: '>=',
     });
     // Smaller parts are scattered blocks, and their resync is too short for a rate.
-    const speeds = [
+    const large = [
       least('speed', 'speed / the slower of link and disk', row.ofLimit, 0.7),
       least('loaded', 'speed under a busy writer / without it', row.ofIdle, 0.5),
       least('writer', "the writer's rate meanwhile / in sync", row.writerKeeps, 0.5),
+      most('written', 'bytes that the secondary writes / bytes changed', row.writtenShare, 2.1),
     ];
     return [
       most('sent', 'bytes sent / bytes changed', row.sentShare, 1.1),
       most('read', 'bytes read / bytes changed', row.readShare, 1.1),
-      ...(row.part === 1 ? speeds : []),
+      ...(row.part === 1 ? large : []),
     ];
   });
 }

@@ -21,6 +21,7 @@ import type { Changed, Task, Tree } from './writer.ts';
  * peer comes back.
  */
 const ringBytes = 16 << 20;
+const journalBytes = 256 << 20;
 const applicationBytes = 16 << 20;
 const taskMs = 600_000;
 const backMs = 600_000;
@@ -32,6 +33,7 @@ interface Seen {
 
 /** A return of the peer, with its stages in ms on the shared clock. */
 export interface Return extends Pass {
+  readonly writtenBytes: number;
   /**
    * When the processes of the peer were started, when the resync began, and when the peer was in
    * sync.
@@ -62,6 +64,7 @@ export class Rig {
       dir: `${backing.base}/data`,
       stateDir: `${backing.base}/state`,
       ringBytes,
+      journalBytes,
     });
     const tree = { dir: `${pair.dir}/tree`, files, fileBytes: 1 << 20 };
     const rig = new Rig(lab, pair, tree);
@@ -102,10 +105,20 @@ export class Rig {
     return wireBytes(stdout, this.host.device());
   }
 
+  /** Syncs the other server's file system, and returns the bytes that its device has written. */
+  async #written(): Promise<number> {
+    const read = 'sync -f "$0"; cat "/sys/dev/block/$(mountpoint -d "$0")/stat"';
+    const { stdout } = await this.lab
+      .host('s2')
+      .exec(['sh', '-ec', read, dirname(this.pair.dir)], { timeoutMs: taskMs });
+    return 512 * Number(stdout.trim().split(/\s+/)[6]);
+  }
+
   /** Starts the other server again. Resolves when it is in sync. */
   async back(changedBytes: number): Promise<Return> {
     this.#seen.length = 0;
     this.#refused = null;
+    const writtenBefore = await this.#written();
     const before = await this.#wire();
     const startMs = nowMs();
     await this.pair.startSecond();
@@ -130,6 +143,7 @@ export class Rig {
       kind: begun?.values['kind'] ?? 'catch_up',
       wireBytes: (await this.#wire()) - before,
       readBytes: Number(done?.values['read'] ?? 0),
+      writtenBytes: (await this.#written()) - writtenBefore,
       backMs: toMs - startMs,
       resyncMs: toMs - fromMs,
       peerMs: startMs,
@@ -145,7 +159,9 @@ export class Rig {
     await this.part();
     const erase = `rm -rf ${this.pair.dir}/* ${this.pair.dir}/.holdfast* ${dirname(this.pair.dir)}/state/*; sync`;
     await this.lab.host('s2').exec(['sh', '-ec', erase], { timeoutMs: taskMs });
-    return this.back(files * fileBytes);
+    const copy = await this.back(files * fileBytes);
+    // A new secondary fills its journal with zeros before the copy begins, whatever its size.
+    return { ...copy, writtenBytes: copy.writtenBytes - journalBytes };
   }
 
   /** Returns how many bytes a second the other server's disk takes in one long, synced write. */

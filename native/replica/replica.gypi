@@ -34,6 +34,7 @@
       'files/verify.cc',
       'files/xattrs.cc',
       'receive/feed.cc',
+      'receive/gaps.cc',
       'receive/intake.cc',
       'receive/receiver.cc',
       'receive/receiver_resync.cc',

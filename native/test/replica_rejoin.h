@@ -49,6 +49,7 @@ class Returned {
   ReceiverOptions options;
   EventList events;
   bool unfit = false;
+  std::atomic<int64_t> held_until_ns{0};  // until then, the applier stands still after a batch
   std::unique_ptr<Super> super;
   std::unique_ptr<Life> life;
   std::unique_ptr<TargetFiles> files;
@@ -99,6 +100,7 @@ class Source {
   std::deque<std::pair<Lsn, Bytes>> kept;  // the ring, beginning after `base`
   std::vector<Bytes> out;                  // records to be sent
   std::vector<EpochStart> epochs{{1, 0, 1, 0}};
+  uint32_t hello_flags = 0;
 
   std::unique_ptr<Channel> channel;
   WelcomeBody welcome{};

@@ -40,7 +40,10 @@ int Returned::start(const Faults* faults) {
                                         options.journal_bytes, events);
   if (const int error = files->start(); error != 0) return error;
   ApplyingHooks hooks;
-  hooks.applied = [this](Lsn lsn) { receiver->applied(lsn); };
+  hooks.applied = [this](Lsn lsn) {
+    while (boot_ns() < held_until_ns) usleep(1000);
+    receiver->applied(lsn);
+  };
   hooks.replayed = [this](Lsn lsn) { receiver->replayed(lsn); };
   hooks.failed = [this](const ApplyFailure& failure) {
     receiver->apply_failed(failure.error, failure.call);
@@ -75,6 +78,7 @@ int Returned::start(const Faults* faults) {
 void Returned::retire() {
   // Stop the threads as if the process had ended at some point, beginning with those that accept
   // new work.
+  held_until_ns = 0;
   if (applying) applying->stop();
   receiver.reset();
   applying.reset();
@@ -198,6 +202,7 @@ bool Source::call(const Returned& to, Lsn applied) {
   hello.last = stream.tail.lsn;
   hello.history = static_cast<uint32_t>(epochs.size());
   hello.applied = applied;
+  hello.flags = hello_flags;
   Bytes body(sizeof hello + epochs.size() * sizeof(EpochStart));
   std::memcpy(body.data(), &hello, sizeof hello);
   std::memcpy(body.data() + sizeof hello, epochs.data(), epochs.size() * sizeof(EpochStart));

@@ -20,8 +20,6 @@ constexpr std::string_view access_acl = "system.posix_acl_access";
 // If a batch changes more files than this, their times are set before the batch ends, while their
 // descriptors are still in the cache.
 constexpr size_t max_times = 256;
-// Smaller pieces of a resync wait for the checkpoint, which can write neighbouring ones together.
-constexpr size_t written_back_from = 128 * 1024;
 
 timespec to_timespec(bool there, const Time& time) {
   if (!there) return {0, UTIME_OMIT};
@@ -260,7 +258,7 @@ int Changes::write(const Record& record) {
       write_all(to->fd.get(), record.data.data(), record.data.size(), record.write.offset);
   if (error != 0) return fail(error, "pwrite");
   written_ += record.data.size();
-  if (mode_ == ApplyMode::resync && record.data.size() >= written_back_from) {
+  if (mode_ == ApplyMode::resync && record.data.size() >= large_write) {
     // The disk would otherwise be idle between two checkpoints. The next one reports any error.
     sync_file_range(to->fd.get(), static_cast<off_t>(record.write.offset),
                     static_cast<off_t>(record.data.size()), SYNC_FILE_RANGE_WRITE);

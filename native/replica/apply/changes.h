@@ -48,6 +48,12 @@ namespace holdfast::replica {
 
 struct Faults;
 
+/**
+ * In a resync, the disk begins to write this much data at once. Smaller pieces wait for the
+ * checkpoint, which can write neighbouring ones together.
+ */
+inline constexpr size_t large_write = 128 * 1024;
+
 /** Finds the parent directory of `folder` and its name there. Returns ESTALE if it has no name. */
 int where_is(const OpenFile& folder, Fd& parent, std::string& name);
 

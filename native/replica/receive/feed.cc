@@ -72,6 +72,8 @@ void Feed::begin_at(const JournalPoint& checkpoint, const JournalPoint& end) {
   added_ = end.cursor;
   freed_ = submitted_ = asked_ = checkpoint.cursor;
   checkpointed_ = checkpoint.tail.lsn;
+  gaps_end_ = 0;
+  checkpoint_ns_ = 0;
 }
 
 Feed::Buffer* Feed::take() {
@@ -110,6 +112,27 @@ void Feed::add(Buffer* buffer, size_t offset, size_t size, const JournalPoint& a
     }
   }
   if (wake) wake_.notify_one();
+}
+
+void Feed::add_unwritten(std::span<const uint8_t> records, const JournalPoint& at,
+                         const JournalPoint& end) {
+  const auto copy = std::make_shared<std::vector<uint8_t>>(records.begin(), records.end());
+  {
+    const std::lock_guard lock(mutex_);
+    end_ = end;
+    added_ = end.cursor;
+    gathered_ += records.size();
+    unwritten_.push_back({at.cursor, {copy, *copy, end}});
+  }
+  wake_.notify_one();
+}
+
+void Feed::close_gaps(uint64_t cursor) {
+  {
+    const std::lock_guard lock(mutex_);
+    gaps_end_ = cursor;
+  }
+  wake_.notify_one();
 }
 
 void Feed::urge() {
@@ -206,7 +229,8 @@ void Feed::run() {
   std::unique_lock lock(mutex_);
   bool finished = false;
   while (!stopping_ && error_ == 0 && !finished) {
-    if (due()) {
+    // The applier gets what has arrived first, so that it has work while gaps are closed.
+    if (due() || (gaps_end_ > freed_ && position_.cursor == end_.cursor)) {
       lock.unlock();
       checkpoint();
       lock.lock();
@@ -217,11 +241,12 @@ void Feed::run() {
       lock.lock();
       if (!taken) break;
     } else if (position_.cursor < end_.cursor) {
-      if (from_memory(lock)) continue;
+      if (from_unwritten(lock) || from_memory(lock)) continue;
       uint64_t limit = queue_.empty() ? end_.cursor : queue_.front().at.cursor;
       // The chunk could not be lent, because the applier has enough buffers. Read the same records
       // from the journal.
       if (limit == position_.cursor) limit = queue_.front().end.cursor;
+      if (!unwritten_.empty()) limit = std::min(limit, unwritten_.front().cursor);
       if (replaying_) limit = std::min(limit, replay_end_);
       lock.unlock();
       from_journal(limit);
@@ -276,7 +301,7 @@ bool Feed::wait_for_work(std::unique_lock<std::mutex>& lock) {
 void Feed::wait_for_records(std::unique_lock<std::mutex>& lock) {
   const auto ready = [this] {
     return stopping_ || finishing_ || rest_wanted_ || error_ != 0 ||
-           position_.cursor < end_.cursor || due();
+           position_.cursor < end_.cursor || gaps_end_ > freed_ || due();
   };
   const auto ready_or_urgent = [&] { return ready() || is_urgent(); };
   if (is_urgent()) {
@@ -308,6 +333,18 @@ bool Feed::from_memory(std::unique_lock<std::mutex>& lock) {
     buffer->lent--;
   });
   submit({std::move(memory), {chunk.buffer->memory.data() + chunk.offset, chunk.size}, chunk.end});
+  lock.lock();
+  return true;
+}
+
+/** Submits the next records if they have bypassed the journal. */
+bool Feed::from_unwritten(std::unique_lock<std::mutex>& lock) {
+  if (unwritten_.empty() || unwritten_.front().cursor != position_.cursor) return false;
+  Batch batch = std::move(unwritten_.front().batch);
+  unwritten_.pop_front();
+  lock.unlock();
+  reader_.reset();
+  submit(std::move(batch));
   lock.lock();
   return true;
 }
@@ -386,10 +423,12 @@ bool Feed::due() const {
 }
 
 bool Feed::checkpoint() {
+  const int64_t began_ns = boot_ns();
   takeover_.begin_checkpoint(reading());
   const Result<JournalPoint> point = target_.checkpoint();
   takeover_.end_checkpoint(reading(), point.ok() ? unfreed(point.value.cursor) : 0);
   checked_ns_ = boot_ns();
+  checkpoint_ns_ = checked_ns_ - began_ns;
   since_bytes_ = 0;
   if (!point.ok()) {
     fail(point.error, point.call);

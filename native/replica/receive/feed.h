@@ -15,7 +15,8 @@
 /**
  * Passes the records that are durable in the journal to the applier, in order: from memory while
  * the applier keeps up, otherwise from the journal. So only the size of the journal limits how much
- * can wait to be applied, and the receiving thread never waits for the applier.
+ * can wait to be applied, and the receiving thread never waits for the applier. Records that
+ * bypass the journal (gaps.h) stay in memory until they are applied.
  */
 namespace holdfast::replica {
 
@@ -86,6 +87,11 @@ class Feed {
    */
   void add(Buffer* buffer, size_t offset, size_t size, const JournalPoint& at,
            const JournalPoint& end);
+  /** Adds a copy of records for which the journal has only a gap between `at` and `end`. */
+  void add_unwritten(std::span<const uint8_t> records, const JournalPoint& at,
+                     const JournalPoint& end);
+  /** Asks for a checkpoint that reaches this cursor, up to which everything has been applied. */
+  void close_gaps(uint64_t cursor);
   /** Asks for a checkpoint as soon as one can free something, because the journal is full. */
   void urge();
   /** Asks for a checkpoint that covers everything added so far, ahead of a planned takeover. */
@@ -116,6 +122,8 @@ class Feed {
   /** Estimates how long `finish` would take now. */
   std::optional<int64_t> takeover_ns() const;
   uint64_t checkpoints() const { return checkpoints_.load(std::memory_order_relaxed); }
+  /** How long it took to sync the files for the last checkpoint. */
+  int64_t checkpoint_ns() const { return checkpoint_ns_; }
   /** How many bytes the applier got from the journal instead of from memory. */
   uint64_t read_back() const { return read_back_.load(std::memory_order_relaxed); }
   /** 0, or the errno that stopped the feed. `failed_call` names what failed. */
@@ -136,6 +144,10 @@ class Feed {
     size_t offset, size;
     JournalPoint at, end;
   };
+  struct Unwritten {
+    uint64_t cursor;  // where its gap begins
+    Batch batch;
+  };
   /** All buffers. Batches at the applier keep the pool alive. */
   struct Pool {
     std::mutex mutex;
@@ -147,6 +159,7 @@ class Feed {
   void stand_still(std::unique_lock<std::mutex>& lock);
   void wait_for_records(std::unique_lock<std::mutex>& lock);
   bool from_memory(std::unique_lock<std::mutex>& lock);
+  bool from_unwritten(std::unique_lock<std::mutex>& lock);
   bool lend(Buffer* buffer);
   bool from_journal(uint64_t limit);
   bool submit(Batch batch);
@@ -168,7 +181,9 @@ class Feed {
   std::mutex mutex_;  // locked before the pool's mutex
   std::condition_variable wake_;
   std::deque<Chunk> queue_;
-  JournalPoint end_;  // of what is durable in the journal
+  std::deque<Unwritten> unwritten_;
+  JournalPoint end_;       // of what was added
+  uint64_t gaps_end_ = 0;  // see close_gaps
   bool finishing_ = false;
   bool rest_wanted_ = false;
   bool gathering_ = false;  // the thread is waiting for more records to apply together
@@ -182,6 +197,7 @@ class Feed {
   std::atomic<uint64_t> asked_{0};                 // a checkpoint should reach this cursor soon
   std::atomic<Lsn> checkpointed_{0};
   std::atomic<uint64_t> checkpoints_{0};
+  std::atomic<int64_t> checkpoint_ns_{0};
   std::atomic<uint64_t> read_back_{0};
   std::atomic<int> error_{0};
   std::atomic<const char*> failed_call_{""};

@@ -49,6 +49,7 @@ bool Intake::took(size_t bytes) {
     }
     tail_ = tail_after(record.head);
     parsed_ += record.head.size;
+    if (record.kind == Kind::write && record.data.size() >= large_write) bulk_ += record.head.size;
     if (record.kind == Kind::synced) {
       sealed_ = true;
       sealed_run_ = record.synced.run;
@@ -65,6 +66,7 @@ void Intake::clear() {
   (void)end_write();
   forget_written();
   fill_ = parsed_ = start_;
+  bulk_ = 0;
   sealed_ = false;
   tail_ = journal_.end().tail;
 }
@@ -81,6 +83,7 @@ int Intake::begin_write(int bell) {
   written_ = {buffer_, start_, size, journal_.end()};
   const int error = journal_.begin_write(bytes + start_, size, tail_, bell);
   sealed_ = false;
+  bulk_ = 0;
   start_ = parsed_ = next;
   fill_ = next + part;
   if (start_ + batch_room <= Feed::buffer_bytes) return error;
@@ -95,6 +98,20 @@ void Intake::pass_on() {
   if (written_.buffer == nullptr) return;
   feed_.add(written_.buffer, written_.offset, written_.size, written_.from, journal_.end());
   forget_written();
+}
+
+bool Intake::bypass() {
+  const size_t size = waiting();
+  if (block_up(size) > journal_.room()) return false;
+  uint8_t* bytes = buffer_->memory.data();
+  const JournalPoint from = journal_.end();
+  journal_.skip(size, tail_);
+  feed_.add_unwritten({bytes + start_, size}, from, journal_.end());
+  std::memmove(bytes + start_, bytes + parsed_, fill_ - parsed_);
+  fill_ -= size;
+  parsed_ = start_;
+  bulk_ = 0;
+  return true;
 }
 
 void Intake::forget_written() {

@@ -63,6 +63,8 @@ class Intake {
   bool sealed() const { return sealed_; }
   /** Number of the resync that this `synced` ends. */
   uint64_t sealed_run() const { return sealed_run_; }
+  /** Returns true if the waiting records consist mostly of large writes. */
+  bool is_bulk() const { return 2 * bulk_ > waiting(); }
   /** The tail after the last complete record. */
   const Tail& received() const { return tail_; }
 
@@ -76,6 +78,11 @@ class Intake {
   int end_write() { return journal_.end_write(); }
   /** Passes the written records on to the feed. */
   void pass_on();
+  /**
+   * Passes the waiting records on without writing them (gaps.h). Returns false if the journal has
+   * no room for their gap yet.
+   */
+  bool bypass();
 
  private:
   Journal& journal_;
@@ -84,6 +91,7 @@ class Intake {
   size_t start_ = 0;   // where the batch begins, a multiple of journal_block
   size_t parsed_ = 0;  // end of its complete records
   size_t fill_ = 0;    // end of the received bytes
+  size_t bulk_ = 0;    // bytes of large writes in the batch
   Tail tail_;
   uint64_t epoch_ = 0;
   bool sealed_ = false;

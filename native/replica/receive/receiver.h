@@ -12,6 +12,7 @@
 #include "replica/apply/reserve.h"
 #include "replica/apply/target.h"
 #include "replica/receive/feed.h"
+#include "replica/receive/gaps.h"
 #include "replica/receive/intake.h"
 #include "replica/state/lineage.h"
 #include "replica/state/super.h"
@@ -195,6 +196,9 @@ class Receiver {
   bool begin_catching_up();
   void go_on();
   int begin_resync();
+  bool planted(bool Faults::*fault) const { return faults_ != nullptr && faults_->*fault; }
+  bool bypass_journal();
+  void close_gaps();
   void tell_touched();
   bool tell_reports();
   void note(const SuperState& state);
@@ -227,7 +231,7 @@ class Receiver {
 
   // Used only by the receiving thread.
   bool drained_ = true;  // there is nothing more to read at the moment
-  bool full_ = false;    // the journal has no room for the waiting records
+  bool full_ = false;    // the waiting records need a checkpoint first
   bool receipts_ = false;
   Lsn barrier_ = 0;  // the latest one received
   Lsn told_received_ = 0;
@@ -253,7 +257,8 @@ class Receiver {
   ResyncBody asked_{};
   Marked touched_;
   size_t touched_at_ = 0;
-  Lsn told_applied_ = 0;
+  Lsn told_applied_ = 0;  // an open gap limits what the source hears of it
+  Gaps gaps_;
 
   Reports reports_;
   bool reports_begun_ = false;                     // a connection of this process has got reports

@@ -275,6 +275,43 @@ int Receiver::begin_resync() {
 }
 
 /**
+ * Passes the waiting records on without the journal, or lets them wait until gaps are closed
+ * (gaps.h). Returns false if they are to be written instead.
+ */
+bool Receiver::bypass_journal() {
+  if (intake_.sealed()) {
+    full_ = gaps_.any() && !planted(&Faults::synced_behind_gap);
+    return full_;
+  }
+  // The order matters, because `synced` clears `ended_` after it has changed the state.
+  const bool in_resync = !ended_ && state_ == DiskState::inconsistent;
+  if (!in_resync && !planted(&Faults::gap_after_synced)) return false;
+  if (!intake_.is_bulk() || !gaps_.pay_off(feed_.checkpoint_ns())) return false;
+  full_ = gaps_.full();
+  if (full_) return true;
+  journal_.free_to(feed_.freed());
+  const JournalPoint at = journal_.end();
+  if (!intake_.bypass()) return false;
+  gaps_.add(at, journal_.end(), boot_ns());
+  return true;
+}
+
+/** Acknowledges what checkpoints have made durable, and asks for the next one if it is due. */
+void Receiver::close_gaps() {
+  if (!gaps_.any() || failed_) return;
+  gaps_.close_to(feed_.freed());
+  const JournalPoint end = journal_.end();
+  const Lsn durable = gaps_.durable(end.tail.lsn);
+  if (durable_.exchange(durable) != durable) {
+    acknowledge(durable);
+    wake();  // a batch or a caller may have been waiting for this
+  }
+  const bool awaited = full_ || channel_ == nullptr || barrier_ > durable;
+  const uint64_t due = gaps_.take_due(applied_, end.cursor, awaited, boot_ns());
+  if (due != 0) feed_.close_gaps(due);
+}
+
+/**
  * Reports what only this copy may have changed, if it was a primary that was not stopped in order
  * or if others changed its files. Then sends `ready`.
  */

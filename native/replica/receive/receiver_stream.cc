@@ -68,6 +68,7 @@ void Receiver::run() {
     greet();
     if (channel_ != nullptr) receive();
     if (write_is_due(boot_ns())) write_batch();
+    close_gaps();
     go_on();
     tick(boot_ns());
     tell_backlog(false);
@@ -80,6 +81,7 @@ void Receiver::run() {
     write_batch();
     end_batch();
     if (!full_) continue;
+    close_gaps();
     pollfd bell{wake_.get(), POLLIN, 0};
     poll(&bell, 1, 100);
     uint64_t rung;
@@ -94,7 +96,7 @@ void Receiver::run() {
   leave(Leave::stop, 0);
 }
 
-/** Takes the next caller, once everything that the previous one sent is in the journal. */
+/** Takes the next caller, once everything that the previous one sent is durable. */
 void Receiver::greet() {
   Caller caller;
   {
@@ -107,8 +109,8 @@ void Receiver::greet() {
   if (channel_ != nullptr) lose("lost", ECONNABORTED);
   if (intake_.waiting() > 0) write_batch();
   end_batch();
-  if (full_) {
-    // Tried again when there is room, unless a newer caller has come by then.
+  if (full_ || (gaps_.any() && !failed_ && !planted(&Faults::welcome_behind_gap))) {
+    // Tried again after a checkpoint, unless a newer caller has come by then.
     const std::lock_guard lock(caller_mutex_);
     if (!caller_.channel) caller_ = std::move(caller);
     return;
@@ -131,6 +133,7 @@ void Receiver::greet() {
   told_applied_ = 0;
   epoch_ = hello_.epoch;
   intake_.begin(hello_.epoch);
+  gaps_.set_window(uint64_t{hello_.flags >> window_shift & most_window_mib} << 20);
   receipts_ = (hello_.flags & hello_receipts) != 0;
   told_received_ = tail.lsn;
   barrier_ = 0;
@@ -281,7 +284,7 @@ bool Receiver::write_is_due(int64_t now) const {
  */
 void Receiver::write_batch() {
   end_batch();
-  if (failed_) return;
+  if (failed_ || bypass_journal()) return;
   batch_ = {intake_.waiting(), boot_ns(), intake_.sealed()};
   const bool more_follows = !drained_ && intake_.full();
   const bool only_receipts = receipts_ && barrier_ <= journal_.end().tail.lsn;
@@ -314,7 +317,7 @@ void Receiver::end_batch() {
   if (error != 0) return fail(Leave::journal, error, "journal");
   const int64_t took = boot_ns() - batch_.began_ns;
   const Lsn durable = journal_.end().tail.lsn;
-  durable_ = durable;
+  durable_ = gaps_.durable(durable);
   write_last_ns_ = took;
   write_total_ns_ += took;
   if (took > write_most_ns_) write_most_ns_ = took;
@@ -340,8 +343,10 @@ void Receiver::acknowledge(Lsn durable) {
     return feed_.fail(invariant_error, "acknowledgement");
   }
   if (tell_reports()) told_applied_ = applied;
+  const Lsn most = planted(&Faults::gap_acknowledged) ? written : gaps_.durable(told_received_);
   // If the connection is over, the next read will notice.
-  channel_->post(Frame::ack, AckBody{told_received_, durable, told_applied_});
+  channel_->post(Frame::ack,
+                 AckBody{told_received_, std::min(durable, most), std::min(told_applied_, most)});
 }
 
 /** Reports the backlog if it has changed enough to matter, or in any case with `always`. */
@@ -439,7 +444,7 @@ void Receiver::leave(Leave reason, int error) {
   if (channel_ == nullptr) return;
   if (reason == Leave::protocol) protocol_errors_++;
   const LeaveBody body{static_cast<uint32_t>(error), static_cast<uint32_t>(reason),
-                       journal_.end().tail.lsn};
+                       gaps_.durable(journal_.end().tail.lsn)};
   if (channel_->post(Frame::leave, body) != Io::closed) say_farewell(*channel_);
   lose("left", error, name_of(reason));
 }

@@ -166,7 +166,7 @@ bool Resync::Impl::await_turn() {
     progress.rate = pace->rate(now);
     progress.rate_forecasts = pace->rate_forecasts(now, progress.left_bytes, left_items);
     const uint64_t size = stream.ring_size();
-    const uint64_t share = options.ring_share != 0 ? options.ring_share : size / 4;
+    const uint64_t share = options.ring_share != 0 ? options.ring_share : resync_window(size);
     // A quarter of the ring is left to the application's changes, whatever fills the rest.
     const bool full =
         is_ahead(std::max<uint64_t>(share, 1)) || stream.ring_used() > size - size / 4;

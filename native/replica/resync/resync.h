@@ -37,6 +37,11 @@ enum class Speed : uint8_t {
 
 inline constexpr const char* speed_names[] = {"normal", "hurry", "yield"};
 
+/** Returns how many bytes of a ring statements may fill. */
+constexpr uint64_t resync_window(uint64_t ring_size) {
+  return ring_size / 4;
+}
+
 struct ResyncOptions {
   uint64_t run = 1;               // number of this resync
   uint64_t bytes_per_second = 0;  // `reiallowedbw`; 0 = no limit

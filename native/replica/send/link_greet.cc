@@ -145,6 +145,9 @@ bool Link::greet(Channel& channel, Greeting& greeting, int64_t deadline_ns) {
   hello.applied = applied_.load();
   hello.flags = options_.strict || options_.second ? uint32_t{hello_receipts} : 0;
   if (!options_.distant) hello.flags |= hello_backlog;
+  // A distant copy needs the whole window for the round trip, and has no time for checkpoints.
+  const uint64_t window_mib = options_.distant ? 0 : resync_window(ring_.size()) >> 20;
+  hello.flags |= uint32_t(std::min<uint64_t>(window_mib, most_window_mib)) << window_shift;
   if (options_.watermarks != nullptr) hello.flags |= hello_watermarks;
   hello.flags |= stream_versions.highest << version_shift;
   {

@@ -90,12 +90,15 @@ bool Link::take_ready(const ReadyBody& ready) {
 
 /**
  * Asks the peer what it has applied. Without that, a peer that has nothing to write sends no
- * acknowledgement.
+ * acknowledgement. Once nothing is left to state, the peer should not wait for more before it makes
+ * the rest durable (gaps.h).
  */
 void Link::ask_applied(int64_t now_ns) {
   if (!run_.stating() || applied_.load() >= sender_.sent()) return;
   if (!run_.may_ask(now_ns, applied_poll)) return;
-  if (!sender_.channel()->sending()) sender_.post(Frame::barrier, BarrierBody{callers_.durable()});
+  if (sender_.channel()->sending()) return;
+  const bool stated = options_.rejoining->progress().left_bytes == 0;
+  sender_.post(Frame::barrier, BarrierBody{stated ? callers_.received() : callers_.durable()});
 }
 
 /** Begins to state what is dirty. */

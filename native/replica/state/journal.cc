@@ -122,6 +122,10 @@ int Journal::end_write() {
   return error == ENOSPC ? EIO : error;
 }
 
+void Journal::skip(size_t size, const Tail& tail) {
+  end_ = {end_.cursor + block_up(size), tail};
+}
+
 void Journal::free_to(uint64_t cursor) {
   free_ = std::clamp(cursor, free_, end_.cursor);
 }

@@ -76,6 +76,12 @@ class Journal {
   /** Waits for the write. Returns 0 or errno; 0 also if no write was begun. */
   int end_write();
 
+  /**
+   * Continues as if `size` bytes of records up to `tail` had been written. They must have room. A
+   * recovery that starts before them ends there.
+   */
+  void skip(size_t size, const Tail& tail);
+
   /** Where the next write will go. */
   JournalPoint end() const { return end_; }
   /** Frees everything before this point, because it has been applied and checkpointed. */

@@ -30,6 +30,10 @@ struct Faults {
   bool allocate_unsynced = false;     // fallocate ignores O_SYNC
   bool journal_skips_record = false;  // the first record of a batch is left out of the journal
   bool checkpoint_ahead = false;      // a checkpoint frees records that have not been applied
+  bool gap_acknowledged = false;      // records behind a gap in the journal count as durable
+  bool welcome_behind_gap = false;    // a new connection continues behind such a gap
+  bool synced_behind_gap = false;     // a resync ends behind such a gap
+  bool gap_after_synced = false;      // large writes bypass the journal after the resync too
   bool unchecked = false;             // invariants do not stop the other bugs (upheld.h)
 };
 

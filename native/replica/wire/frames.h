@@ -69,6 +69,12 @@ enum HelloFlags : uint32_t {
   hello_watermarks = 16,  // the primary keeps watermarks, and asks for those of the copy
 };
 
+/**
+ * The second byte of the flags of `hello` says how many MiB of statements the primary sends before
+ * it waits for them (gaps.h). With 0, the secondary writes every record to its journal.
+ */
+inline constexpr uint32_t window_shift = 8, most_window_mib = 255;
+
 struct WelcomeBody {
   uint64_t epoch;  // epoch of the last record that the secondary has
   Lsn durable;

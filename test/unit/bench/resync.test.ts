@@ -164,6 +164,7 @@ describe('a row', () => {
     kind: 'dirty',
     wireBytes: 10.5 * mib,
     readBytes: 10 * mib,
+    writtenBytes: 20.5 * mib,
     backMs: 700,
     resyncMs: 500,
   };
@@ -201,6 +202,7 @@ describe('a row', () => {
     assert.deepEqual(of({}), []);
     assert.deepEqual(of({ wireBytes: 11.1 * mib }), ['resync-sent-100.0 MISSED']);
     assert.deepEqual(of({ readBytes: 12 * mib }), ['resync-read-100.0 MISSED']);
+    assert.deepEqual(of({ writtenBytes: 22 * mib }), ['resync-written-100.0 MISSED']);
     assert.deepEqual(of({ resyncMs: 600 }), ['resync-speed-100.0 MISSED']);
     assert.deepEqual(of({}, 1001), ['resync-loaded-100.0 MISSED']);
     assert.deepEqual(of({}, 500, [0.49]), ['resync-writer-100.0 MISSED']);
