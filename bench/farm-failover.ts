@@ -11,7 +11,7 @@ import { DaemonRig } from './failover/daemon.ts';
 import { type Footprint, footprintOf, type Rest, restOf } from './failover/footprint.ts';
 import { HoldfastRig } from './failover/holdfast.ts';
 import { peerFacts } from './failover/peers.ts';
-import { pullOf, roundPauseMs } from './failover/rig.ts';
+import { pullOf } from './failover/rig.ts';
 import { costTable, holdfastSide, keepalivedSide, restMs, type Side } from './failover/sides.ts';
 import { stagePlot, stageTable } from './failover/stages.ts';
 import { ucarp } from './failover/ucarp.ts';
@@ -106,7 +106,6 @@ async function contest(
     rows.push({ side, rig, pulls: [] as Pull[] });
   }
   for (let number = 0; number < pulls; number++) {
-    await delay(roundPauseMs);
     const pulled: (() => Promise<void>)[] = [];
     for (const { side, rig, pulls: seen } of rows) {
       const pull = await pullOf(rig, number, side.intervalMs);

@@ -8,7 +8,7 @@ import type { Host } from '../src/lab/host.ts';
 import { type Pull, stageNames, summaryOf } from './failover/figures.ts';
 import { FloatRig } from './failover/float.ts';
 import { restOf } from './failover/footprint.ts';
-import { port, pullOf, type Rig, roundPauseMs } from './failover/rig.ts';
+import { port, pullOf, type Rig } from './failover/rig.ts';
 import { costTable, holdfastSide, keepalivedSide, restMs } from './failover/sides.ts';
 import { stageTable } from './failover/stages.ts';
 import type { Bench, Findings } from './suite/bench.ts';
@@ -133,7 +133,6 @@ export const bench: Bench = {
       rows.push({ side, rig, pulls: [], holders: [] });
     }
     for (let round = 1; round <= pulls + kills; round++) {
-      await delay(roundPauseMs);
       const failed: [Rig, string][] = [];
       for (const row of rows) {
         run.say(sides[row.side].title, round, pulls + kills);

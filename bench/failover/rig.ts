@@ -52,10 +52,7 @@ export interface Rig {
 const probe = { kind: 'udp', count: 30, intervalMs: 5, timeoutMs: 2 } as const;
 
 /** How long the undisturbed service is observed before each power cut. */
-const quietMs = 500;
-
-/** The pause before each round, in which the restarted agents finish their first work. */
-export const roundPauseMs = 500;
+const quietMs = 1000;
 
 /** A gap longer than this ends the benchmark, because something is broken. */
 const gapMaxMs = 20_000;
