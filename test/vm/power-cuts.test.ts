@@ -15,8 +15,9 @@ describe('power cuts on disks that forget', () => {
   before(async () => {
     cluster = await GuestCluster.up();
     // Changes that overflow the ring need a resync, and the limit makes it last long enough to be interrupted.
+    // With a smaller ring, the resync would leave no gaps in the journal.
     writer = await startLedger(cluster, (xml) =>
-      xml.replace('<rfs ', '<rfs ring="8m" reiallowedbw="1024" '),
+      xml.replace('<rfs ', '<rfs ring="16m" reiallowedbw="1024" '),
     );
   });
   after(() => cluster?.lab.down());
@@ -44,7 +45,7 @@ describe('power cuts on disks that forget', () => {
       const firstBlock = 'head -c 4096 /srv/data/bulk | cksum';
       await cut(secondary);
       await primary.sh(
-        'dd if=/dev/urandom of=/srv/data/bulk bs=1M count=16 conv=notrunc,fsync; sync /srv/data',
+        'dd if=/dev/urandom of=/srv/data/bulk bs=1M count=24 conv=notrunc,fsync; sync /srv/data',
       );
       const [head, whole] = [
         await primary.sh(firstBlock),

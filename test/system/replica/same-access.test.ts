@@ -1,5 +1,6 @@
 /** Tests a chmod or chown that leaves a file as it is, which needs no record of its own. */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { chmod, chown, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
@@ -41,6 +42,19 @@ describe('the same owner and mode', { skip: cannotRun, timeout: 120_000 }, () =>
       const root = duo.prim.seen;
       const { mode } = await stat(root);
       assert.equal(await recordsOf(() => chmod(root, mode)), 1, 'the roots may differ');
+      await duo.settled();
+      await duo.assertEqual();
+    }));
+
+  test('a chown to the same owner removes the capabilities from both copies', () =>
+    withFile({}, async (duo, path) => {
+      const netRaw = '0x0100000200200000000000000000000000000000';
+      const attributes = () =>
+        execFileSync('getfattr', ['--absolute-names', '-m-', path]).toString();
+      execFileSync('setfattr', ['-n', 'security.capability', '-v', netRaw, path]);
+      assert.match(attributes(), /security\.capability/);
+      await chown(path, 0, 0);
+      assert.doesNotMatch(attributes(), /security\.capability/);
       await duo.settled();
       await duo.assertEqual();
     }));
