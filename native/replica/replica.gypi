@@ -133,6 +133,7 @@
         'worker/guard.cc',
         'worker/holder.cc',
         'worker/holders.cc',
+        'worker/journal_place.cc',
         'worker/link_status.cc',
         'worker/mirror.cc',
         'worker/mounts.cc',

@@ -121,6 +121,13 @@ function sharedReplicas(modules: readonly ModuleConfig[]): HoldfastError[] {
         errors.push(new HoldfastError('HF-CONFIG-078', { name: clash.name, other, reason }));
       }
     }
+    const journal = rfs?.journalDir;
+    const owner =
+      journal && modules.find((one) => replicatedDirsOf(one).some((dir) => nested(dir, journal)));
+    if (owner) {
+      const reason = `use ${journal} both for a journal and for replicated files`;
+      errors.push(new HoldfastError('HF-CONFIG-078', { name: owner.name, other, reason }));
+    }
     const port = rfs?.port ?? null;
     const name = port === null ? undefined : ports.get(port);
     if (name !== undefined) {

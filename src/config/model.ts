@@ -556,6 +556,8 @@ export interface RfsConfig {
   readonly ringBytes: number;
   /** Size of the secondary's journal, which holds changes until they are in the directory. */
   readonly journalBytes: number;
+  /** The folder of the journal, if it is not the state folder. */
+  readonly journalDir?: string;
   readonly sendTimeoutMs: number;
   readonly lockTimeoutMs: number;
   /** A primary gives up its role if its disk does not respond for this long; 0 means never. */

@@ -81,6 +81,7 @@ export function readRfs(
   if (fields.given(element, 'acl') && !fields.on(element, 'acl')) {
     ignored(element, 'acl', 'access control lists are always replicated', fields);
   }
+  const directories = readDirectories(element, fields);
   return {
     async: fields.oneOf(element, 'async', ['none', 'second']),
     ack: fields.oneOf(element, 'ack', ['fsync', 'strict']),
@@ -95,8 +96,24 @@ export function readRfs(
     port: fields.given(element, 'port') ? fields.int(element, 'port') : null,
     lan: network.lan,
     distant: readDistant(element, network.servers, fields, cluster),
-    directories: readDirectories(element, fields),
+    directories,
+    ...(fields.given(element, 'journaldir') && {
+      journalDir: readJournalDir(element, directories, fields),
+    }),
   };
+}
+
+function readJournalDir(
+  rfs: Element,
+  directories: readonly ReplicatedDir[],
+  fields: Fields,
+): string {
+  const value = posix.resolve('/', fields.text(rfs, 'journaldir'));
+  const dir = directories.find((one) => value === '/' || nested(one.dir, value))?.dir;
+  if (dir !== undefined) {
+    fields.problems.error('HF-CONFIG-139', fields.line(rfs, 'journaldir'), { value, dir });
+  }
+  return value;
 }
 
 /** Reads a number of bytes. Reports an error if it is out of bounds. */

@@ -91,6 +91,27 @@ export async function checkStorage(dir: string, mustLast: boolean): Promise<Doct
   }
 }
 
+/** Checks the `journaldir` of a mirror. `file` is its present journal, which needs no further space. */
+export async function checkJournal(
+  dir: string,
+  bytes: number,
+  file: string | null,
+): Promise<DoctorFinding> {
+  try {
+    await access(dir, constants.W_OK);
+    const { type, bavail, bsize } = await statfs(dir);
+    if (file !== null && dirname(file) === dir) await access(file);
+    else if (bavail * bsize <= bytes)
+      throw new Error(`${dir} has no room for ${Math.ceil(bytes / 2 ** 20)} MiB`);
+    if (inMemory.includes(type)) return found('storage', 'critical', 'HF-DOCTOR-018', { dir });
+    if ((await stat(dir)).dev === (await stat('/')).dev)
+      return found('storage', 'note', 'HF-DOCTOR-019', { dir });
+    return passed('storage', `${dir} can hold the journal`);
+  } catch (error) {
+    return found('storage', 'critical', 'HF-DOCTOR-015', { dir, reason: messageOf(error) });
+  }
+}
+
 /** Runs the engine's probe in a temporary folder. It never writes to one of the `replicated` directories. */
 export async function checkFileSystem(
   dir: string,

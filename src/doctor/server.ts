@@ -8,6 +8,8 @@ import { keyFiles } from '../cluster/certificates/pki.ts';
 import { apiPort, peerPort } from '../cluster/transport/dial.ts';
 import { consoleOf } from '../config/console.ts';
 import type { DoctorFinding, ServerCheckup } from '../contract/doctor.ts';
+import { journalFileOf } from '../module/journal-file.ts';
+import { moduleDirs } from '../module/name.ts';
 import type { Paths } from '../system/paths.ts';
 import { within } from '../system/time-limit.ts';
 import { checkRepository } from './backups.ts';
@@ -25,6 +27,7 @@ import {
   checkFilter,
   checkFuse,
   checkInstallation,
+  checkJournal,
   checkKernel,
   checkStorage,
   checkTimeSource,
@@ -81,6 +84,7 @@ export async function checkServer({
     ...[paths.state, paths.log].map((dir) =>
       guarded('storage', checkStorage(dir, dir === paths.state)),
     ),
+    ...modules.map((module) => guarded('storage', checkJournalOf(paths, module))),
     ...tried.map((dir) =>
       guarded(
         'filesystem',
@@ -99,6 +103,12 @@ export async function checkServer({
     hasCaKey: existsSync(keyFiles(paths).caKey),
     backupWallMs: await lastBackupWallMs(paths),
   };
+}
+
+async function checkJournalOf(paths: Paths, { name, config }: InstalledModule): Promise<Findings> {
+  if (config?.rfs?.journalDir === undefined) return [];
+  const file = await journalFileOf(moduleDirs(paths, name));
+  return [await checkJournal(config.rfs.journalDir, config.rfs.journalBytes, file)];
 }
 
 /** A distant copy makes no backups. */

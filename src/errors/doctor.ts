@@ -60,6 +60,14 @@ export const doctorErrors = {
     sentence: '{dir} is in memory, so a reboot erases the state of Holdfast',
     hint: 'Put this directory on a disk.',
   },
+  'HF-DOCTOR-018': {
+    sentence: '{dir} is in memory, so a power failure erases acknowledged changes in the journal',
+    hint: 'Set journaldir of <rfs> to a folder on a disk.',
+  },
+  'HF-DOCTOR-019': {
+    sentence: 'the journal in {dir} has no file system of its own',
+    hint: 'If its device should be mounted there, stop the module, mount it, and move the journal onto it.',
+  },
   'HF-DOCTOR-020': {
     sentence: 'port {port}, which Holdfast needs for {use}, is in use',
     hint: '`ss -tulpn` shows the program. Stop it, or give it another port.',

@@ -5,6 +5,11 @@
 const manualChoice =
   'Neither copy is overwritten until you choose. First run `holdfast stop -m {module}` on both servers. To keep the data of {node}, run `holdfast second fullsync -m {module}` on {self}, then `holdfast prim -m {module} --force` on {node}. To keep the data of {self}, run `holdfast second fullsync -m {module}` on {node}, then `holdfast prim -m {module}` on {self}.';
 
+export const lostJournalHint =
+  'Mount the device that had the journal. If it is lost or was restored, create the folder on its replacement, and run `holdfast second fullsync -m {module}` here while the other server is primary. If no other copy is left, `holdfast primforce -m {module}` (for a manual mirror `holdfast prim -m {module} --force`) gives up the changes that were only in the journal.';
+export const journalFolderHint =
+  'Mount its device, create the folder, and make room for the journal, or change journaldir of <rfs>. Then run `holdfast start -m {module}`.';
+
 export const mirrorErrors = {
   'HF-MIRROR-001': {
     sentence: 'the replication engine of {module} did not start: {reason}',
@@ -251,6 +256,16 @@ export const mirrorErrors = {
     sentence:
       'the {verb} of {module} was cancelled, because a {later} was ordered while it waited for the secondary',
     hint: '`holdfast events {module}` shows both commands. Repeat yours if it is still wanted.',
+    http: 409,
+  },
+  'HF-MIRROR-051': {
+    sentence: 'the journal of this copy cannot be used: {reason}',
+    hint: lostJournalHint,
+    http: 409,
+  },
+  'HF-MIRROR-052': {
+    sentence: 'the folder for the journal cannot be used: {reason}',
+    hint: journalFolderHint,
     http: 409,
   },
   'HF-MIRROR-060': {

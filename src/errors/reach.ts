@@ -3,6 +3,10 @@
  * those who rely on it.
  */
 export const reachErrors = {
+  'HF-CONFIG-139': {
+    sentence: 'journaldir="{value}" overlaps the replicated directory {dir}',
+    hint: 'Each server has its own journal. Give it a separate folder, preferably on another device.',
+  },
   'HF-CONFIG-138': {
     sentence: 'mode="mirror" needs two servers, but {node} is the only one in cluster.xml',
     hint: 'Run `holdfast cluster token` here, and the command that it prints on the second server. Until then, write mode="light".',

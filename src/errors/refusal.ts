@@ -3,6 +3,8 @@
  * next step. The state machines report only codes and values. The sentences of older servers are compared
  * with these entries from top to bottom, so a specific entry must come before a general one.
  */
+import { journalFolderHint, lostJournalHint } from './mirror.ts';
+
 export const refusalErrors = {
   // What follows a failure, in all modes. These come first, because the output of a script may contain any words.
   'HF-MIRROR-180': {
@@ -180,6 +182,16 @@ export const refusalErrors = {
   'HF-MIRROR-198': {
     sentence: 'waiting: two replicated directories share a file: {reason}',
     hint: 'Replace one of the two names with a copy, then run `holdfast prim -m {module}` on the server with the right data. `find DIR -type f -links +1` lists such files.',
+    http: 409,
+  },
+  'HF-MIRROR-192': {
+    sentence: 'waiting: the journal of this copy cannot be used: {reason}',
+    hint: lostJournalHint,
+    http: 409,
+  },
+  'HF-MIRROR-193': {
+    sentence: 'waiting: the folder for the journal cannot be used: {reason}',
+    hint: journalFolderHint,
     http: 409,
   },
   'HF-MIRROR-176': {

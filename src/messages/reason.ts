@@ -93,6 +93,8 @@ const specific: Partial<Record<Name, Partial<Record<string, keyof Wording>>>> = 
     otherDirectory: 'HF-MIRROR-129',
     unsuitableDirectory: 'HF-MIRROR-176',
     linkedDirectories: 'HF-MIRROR-198',
+    'HF-MIRROR-051': 'HF-MIRROR-192',
+    'HF-MIRROR-052': 'HF-MIRROR-193',
   },
   awaitsArbiter: {
     registerEmpty: 'HF-MIRROR-112',

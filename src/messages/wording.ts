@@ -169,6 +169,8 @@ const errors = () => ({
   'HF-MIRROR-018': mirrorErrors['HF-MIRROR-018'],
   'HF-MIRROR-031': mirrorErrors['HF-MIRROR-031'],
   'HF-MIRROR-044': mirrorErrors['HF-MIRROR-044'],
+  'HF-MIRROR-051': mirrorErrors['HF-MIRROR-051'],
+  'HF-MIRROR-052': mirrorErrors['HF-MIRROR-052'],
   'HF-MIRROR-056': mirrorErrors['HF-MIRROR-056'],
   'HF-MIRROR-060': mirrorErrors['HF-MIRROR-060'],
   'HF-MIRROR-061': mirrorErrors['HF-MIRROR-061'],

@@ -6,6 +6,7 @@ import { HoldfastError } from '../errors.ts';
 import type { Paths } from '../system/paths.ts';
 import { errnoOf, replaceFile, syncDirectory, writeSynced, ifMissing } from '../system/durable.ts';
 import { type FileChange, undoExchange } from './exchange.ts';
+import { journalFileOf } from './journal-file.ts';
 import { checkModuleName, isModuleName, type ModuleDirs, moduleDirs } from './name.ts';
 import { deflatedEntry, readZip, writeZip, type ZipEntry } from './zip.ts';
 
@@ -184,7 +185,10 @@ export async function uninstallModule(paths: Paths, name: string): Promise<void>
     await rename(dirs.root, old);
     await syncDirectory(paths.modules);
     await rm(old, { recursive: true, force: true });
+    const journal = await journalFileOf(dirs);
     await rm(dirs.state, { recursive: true, force: true });
+    // A broken device must not prevent the removal.
+    if (journal !== null) await rm(journal).catch(() => undefined);
   } catch (error) {
     throw new HoldfastError('HF-MODULE-020', { name, reason: errnoOf(error) }, null, error);
   }

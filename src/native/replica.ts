@@ -125,6 +125,8 @@ const refusals: Readonly<Record<string, ErrorCode>> = {
   EMEDIUMTYPE: 'HF-MIRROR-043',
   FILESYSTEM: 'HF-MIRROR-044',
   LINKS: 'HF-MIRROR-056',
+  JOURNAL: 'HF-MIRROR-051',
+  JOURNALDIR: 'HF-MIRROR-052',
 };
 
 /** Returns true if the engine itself has answered with this error. After any other, it may have carried out the request. */
@@ -345,12 +347,14 @@ export async function lookAtDirectories(
   dirs: readonly string[],
   force: boolean,
   probe = false,
+  journalDir?: string,
 ): Promise<LookRefusal | null> {
   const args = [
     '--look',
     state,
     ...(force ? ['--force'] : []),
     ...(probe ? ['--probe'] : []),
+    ...(journalDir === undefined ? [] : ['--journaldir', journalDir]),
     ...dirs,
   ];
   const { error, stdout } = await execute(replicaProgram, args, { cwd: '/' });

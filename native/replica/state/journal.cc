@@ -1,5 +1,7 @@
 #include "replica/state/journal.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
@@ -38,9 +40,14 @@ Result<bool> Journal::open(const std::string& path, uint64_t size) {
   if (size == 0 || size % journal_block != 0 || size > max_cursor) {
     return Result<bool>::failure(EINVAL, "open");
   }
+  // A link leads to another device. If that is absent, no empty journal may take its place.
+  struct stat is {};
+  const bool linked = lstat(path.c_str(), &is) == 0 && S_ISLNK(is.st_mode);
+  if (linked && stat(path.c_str(), &is) != 0) return Result<bool>::failure(errno, "journal");
   Result<DurableFile> file = open_durable(path, size, nullptr);
   if (!file.ok()) return Result<bool>::failure(file.error, file.call);
-  if (file.value.size != size) return Result<bool>::failure(EINVAL, "fstat");
+  const bool sealed = linked && file.value.size == size + journal_block;
+  if (file.value.size != size && !sealed) return Result<bool>::failure(EINVAL, "fstat");
   file_ = std::move(file.value);
   size_ = size;
   free_ = 0;

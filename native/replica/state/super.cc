@@ -1,5 +1,7 @@
 #include "replica/state/super.h"
 
+#include <unistd.h>
+
 #include <bit>
 #include <cerrno>
 #include <cstring>
@@ -12,7 +14,8 @@ namespace {
 
 // The two digits are the version of the whole state folder, because the superblock is opened before
 // its other files. All versions keep the size of a slot and the places of `magic` and `crc`.
-constexpr uint64_t slot_magic = 0x3130'5055'5346'4448;  // "HDFSUP01"
+constexpr uint64_t slot_magic = 0x3130'5055'5346'4448;    // "HDFSUP01"
+constexpr uint64_t sealed_magic = 0x3230'5055'5346'4448;  // "HDFSUP02", only with a seal
 constexpr size_t magic_letters = 6;
 constexpr uint64_t slots = 2;
 static_assert(std::endian::native == std::endian::little);
@@ -37,7 +40,9 @@ struct Slot {
   Tail base;
   uint64_t resync;
   uint32_t base_state;
-  uint8_t rest[860];
+  uint32_t padding;
+  Seal seal;
+  uint8_t rest[840];
 };
 static_assert(sizeof(Slot) == disk_block && std::has_unique_object_representations_v<Slot>);
 
@@ -47,9 +52,10 @@ uint32_t crc_of(const Slot& slot) {
   return crc32c(0, &copy, sizeof copy);
 }
 
-void encode(const SuperState& state, uint64_t sequence, Slot& slot) {
+void encode(const SuperState& state, const Seal& seal, uint64_t sequence, Slot& slot) {
   slot = Slot{};
-  slot.magic = slot_magic;
+  slot.magic = seal.id == 0 ? slot_magic : sealed_magic;
+  slot.seal = seal;
   slot.sequence = sequence;
   slot.node = state.node;
   std::memcpy(slot.set, state.set, sizeof slot.set);
@@ -70,7 +76,8 @@ void encode(const SuperState& state, uint64_t sequence, Slot& slot) {
 }
 
 bool whole(const Slot& slot, uint64_t index) {
-  return slot.magic == slot_magic && slot.crc == crc_of(slot) && slot.sequence % slots == index &&
+  return (slot.magic == slot_magic || slot.magic == sealed_magic) && slot.crc == crc_of(slot) &&
+         slot.sequence % slots == index &&
          slot.state <= static_cast<uint32_t>(DiskState::inconsistent) && slot.required_peer <= 1 &&
          slot.role <= 2 && slot.clean <= 1 && slot.history_size <= max_history &&
          slot.base_state <= static_cast<uint32_t>(DiskState::inconsistent);
@@ -79,7 +86,8 @@ bool whole(const Slot& slot, uint64_t index) {
 /** Returns true for an intact slot that a later version has written. */
 bool is_newer(const Slot& slot) {
   return std::memcmp(&slot.magic, &slot_magic, magic_letters) == 0 &&
-         std::memcmp(&slot.magic, &slot_magic, sizeof slot_magic) > 0 && slot.crc == crc_of(slot);
+         std::memcmp(&slot.magic, &sealed_magic, sizeof sealed_magic) > 0 &&
+         slot.crc == crc_of(slot);
 }
 
 SuperState decode(const Slot& slot) {
@@ -101,13 +109,41 @@ SuperState decode(const Slot& slot) {
   return state;
 }
 
+/**
+ * Reads or writes the last block of an existing file. It avoids the page cache, because a large
+ * page could also hold records, and bring back their former contents.
+ */
+template <typename Transfer>
+int transfer_last_block(const std::string& path, const AlignedBuffer& block, Transfer transfer) {
+  if (access(path.c_str(), F_OK) != 0) return errno;
+  const Result<DurableFile> file = open_durable(path, 0, nullptr);
+  if (!file.ok()) return file.error;
+  return transfer(file.value.fd.get(), block.data(), disk_block, file.value.size - disk_block);
+}
+
 }  // namespace
+
+int Seal::check(const std::string& journal) const {
+  const AlignedBuffer block(disk_block);
+  if (const int error = transfer_last_block(journal, block, read_at); error != 0) return error;
+  Seal found;
+  std::memcpy(&found, block.data(), sizeof found);
+  if (planted_faults() != nullptr && planted_faults()->seal_ignored) return 0;
+  // The journal gets each count first, so a crash can leave it one ahead.
+  return found.id == id && (found.count == count || found.count == count + 1) ? 0 : ESTALE;
+}
+
+int Seal::write(const std::string& journal) const {
+  const AlignedBuffer block(disk_block);
+  std::memcpy(block.data(), this, sizeof *this);
+  return transfer_last_block(journal, block, write_at);
+}
 
 Result<bool> Super::open(const std::string& path) {
   AlignedBuffer buffer(slots * disk_block);
   Slot slot;
   // An even number, because it goes into the first slot, which `open_durable` writes in a new file.
-  encode(SuperState(), slots, slot);
+  encode(SuperState(), Seal(), slots, slot);
   std::memcpy(buffer.data(), &slot, sizeof slot);
   Result<DurableFile> file = open_durable(path, slots * disk_block, buffer.data());
   if (!file.ok()) return Result<bool>::failure(file.error, file.call);
@@ -123,19 +159,39 @@ Result<bool> Super::open(const std::string& path) {
     if (!whole(slot, index) || slot.sequence <= newest) continue;
     newest = slot.sequence;
     found = decode(slot);
+    seal_ = slot.seal;
   }
   if (newest == 0) return Result<bool>::failure(EBADMSG, "read");
   state_ = found;
   sequence_ = newest;
+  journal_ = path.substr(0, path.rfind('/') + 1) + "journal";
   fd_ = std::move(file.value.fd);
   return Result<bool>::success(file.value.made);
 }
 
 int Super::save(const SuperState& state) {
+  // No other save touches the journal's device, so that its failure can still be recorded.
+  const bool advances =
+      seal_.id != 0 && needs_journal(state) &&
+      (!needs_journal(state_) || state.checkpoint.cursor != state_.checkpoint.cursor);
+  if (!advances) return write(state, seal_);
+  const Seal next{seal_.id, seal_.count + 1};
+  int error = seal_.check(journal_);
+  if (error == 0) error = next.write(journal_);
+  return error == 0 ? write(state, next) : error;
+}
+
+int Super::save_seal(const Seal& seal) {
+  // An older version judges by both slots.
+  const int error = write(state_, seal);
+  return error == 0 ? write(state_, seal) : error;
+}
+
+int Super::write(const SuperState& state, const Seal& seal) {
   if (state.history_size > max_history) return EINVAL;
   AlignedBuffer buffer(disk_block);
   Slot slot;
-  encode(state, sequence_ + 1, slot);
+  encode(state, seal, sequence_ + 1, slot);
   std::memcpy(buffer.data(), &slot, sizeof slot);
   const uint64_t offset = (sequence_ + 1) % slots * disk_block;
   const int error = write_at(fd_.get(), buffer.data(), disk_block, offset);
@@ -143,6 +199,7 @@ int Super::save(const SuperState& state) {
   if (error != 0) return error;
   sequence_++;
   state_ = state;
+  seal_ = seal;
   return 0;
 }
 

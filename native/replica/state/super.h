@@ -58,6 +58,26 @@ struct SuperState {
   EpochStart history[max_history] = {};
 };
 
+/** Returns true if the journal may have changes that the files lack. */
+inline bool needs_journal(const SuperState& state) {
+  if (state.role != 2) return state.state == DiskState::inconsistent;
+  return state.clean == 0 && state.state != DiskState::none;
+}
+
+/**
+ * Ties a journal outside the state folder to the superblock, because its device can be replaced or
+ * restored separately. Both have the seal; the journal has it in an extra block at its end.
+ */
+struct Seal {
+  uint64_t id = 0;     // random, or 0 if the journal has no seal
+  uint64_t count = 0;  // grows with each checkpoint
+
+  /** Returns 0 if the journal has this seal, ESTALE if it has another one, or errno. */
+  int check(const std::string& journal) const;
+  /** Durably gives the journal this seal. Returns 0 or errno. */
+  int write(const std::string& journal) const;
+};
+
 class Super {
  public:
   /** Opens or creates the file. Fails with EBADMSG if neither slot is intact. */
@@ -68,8 +88,15 @@ class Super {
    * be acknowledged on the strength of it.
    */
   int save(const SuperState& state);
+  const Seal& seal() const { return seal_; }
+  /** Durably replaces the seal. While there is one, older versions refuse the state folder. */
+  int save_seal(const Seal& seal);
 
  private:
+  int write(const SuperState& state, const Seal& seal);
+
+  std::string journal_;
+  Seal seal_;
   Fd fd_;
   uint64_t sequence_ = 0;
   SuperState state_;

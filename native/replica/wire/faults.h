@@ -35,6 +35,7 @@ struct Faults {
   bool synced_behind_gap = false;     // a resync ends behind such a gap
   bool gap_after_synced = false;      // large writes bypass the journal after the resync too
   bool unchecked = false;             // invariants do not stop the other bugs (upheld.h)
+  bool seal_ignored = false;          // any journal on another device is taken for the right one
 };
 
 /**

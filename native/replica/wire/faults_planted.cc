@@ -48,6 +48,7 @@ All read_environment() {
                {"view_skips_truncation", &ViewFaults::skips_truncation},
                {"view_skips_rename", &ViewFaults::skips_rename},
                {"view_outlasts_resync", &ViewFaults::outlasts_resync},
+               {"seal_ignored", &Faults::seal_ignored},
                {"unchecked", &Faults::unchecked},
                {"undo_skipped", &Faults::undo_skipped}};
   All faults;

@@ -10,6 +10,7 @@
 #include "replica/worker/guard.h"
 #include "replica/worker/holder.h"
 #include "replica/worker/holders.h"
+#include "replica/worker/journal_place.h"
 #include "replica/worker/sandbox.h"
 #include "replica/worker/viewing.h"
 #include "replica/worker/worker.h"
@@ -21,9 +22,9 @@
  * soon as it has created SOCKET, it lets go of the caller's stdin, stdout and stderr. Errors before
  * that are reported on stderr, with exit code 1 or 2.
  *
- * holdfast-replica --look STATE [--force] [--probe] DIR...
+ * holdfast-replica --look STATE [--force] [--probe] [--journaldir FOLDER] DIR...
  *
- * Checks whether these directories could be opened for the copy with the state folder STATE, and
+ * Checks whether the journal and these directories could be opened for the state folder STATE, and
  * changes nothing. Exits with 0, or with 3 if they could not; stdout then gives the reason: a code,
  * a space and a sentence. No engine may be running for that copy. With --force, checks as for a
  * primary that is opened by force and therefore accepts what is there (copy_mark.h). With --probe,
@@ -97,6 +98,7 @@ int guard(int count, char** arguments) {
 int look(int count, char** arguments) {
   bool force = false;
   bool probe = false;
+  std::string journaldir;
   std::vector<std::string> dirs;
   for (int i = 3; i < count; i++) {
     const std::string word = arguments[i];
@@ -104,11 +106,15 @@ int look(int count, char** arguments) {
       force = true;
     else if (word == "--probe")
       probe = true;
+    else if (word == "--journaldir" && i + 1 < count)
+      journaldir = arguments[++i];
     else
       dirs.push_back(word);
   }
   if (count < 3 || dirs.empty()) return 2;
-  return answer(look_at_directories(arguments[2], dirs, force, probe));
+  const Failure failure = look_at_directories(arguments[2], dirs, force, probe);
+  return answer(failure.failed() ? failure
+                                 : look_at_journal(arguments[2], journaldir, dirs, force));
 }
 
 int print_holders(int count, char** arguments) {

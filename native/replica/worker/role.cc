@@ -58,7 +58,7 @@ bool known_key(std::string_view key) {
       "listen",   "cert",    "key",         "ca",          "async",   "ack",     "ring",
       "journal",  "skip",    "sendtimeout", "locktimeout", "threads", "tocheck", "resyncrate",
       "fullsync", "discard", "force",       "marks",       "distant", "decided", "from",
-      "context",  "watch",   "export"};
+      "context",  "watch",   "export",      "journaldir"};
   for (const auto& known : keys)
     if (key == known) return true;
   return false;
@@ -86,6 +86,8 @@ Failure check_paths(const OpenLine& line) {
       if (i != j && is_below(dir, line.dirs[j]))
         return Failure::of(EINVAL, "dir=" + dir + " is inside dir=" + line.dirs[j]);
   }
+  if (!line.journaldir.empty() && !line.journaldir.starts_with('/'))
+    return Failure::of(EINVAL, "journaldir= is not an absolute path");
   if (!line.state.starts_with('/')) return Failure::of(EINVAL, "state= is not an absolute path");
   return {};
 }
@@ -142,6 +144,7 @@ Failure parse_open(const Request& request, OpenLine& out) {
   if (request.has("set") && !read_set(request.get("set"), out.set))
     return Failure::of(EINVAL, "set= is 32 hexadecimal digits");
   out.state = request.get("state");
+  out.journaldir = request.get("journaldir");
   out.dirs = request.all("dir");
   out.addresses = Addresses::of(request);
   out.cert = request.get("cert");

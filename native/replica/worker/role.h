@@ -46,6 +46,7 @@ struct OpenLine {
   uint32_t node = 0;
   uint64_t epoch = 0;
   std::string state;              // folder with super, journal and ids
+  std::string journaldir;         // another folder for the journal, or empty
   std::vector<std::string> dirs;  // real paths
   Addresses addresses;
   std::string cert, key, ca;      // PEM files

@@ -13,6 +13,7 @@
 #include "replica/worker/copy_mark.h"
 #include "replica/worker/distant.h"
 #include "replica/worker/front.h"
+#include "replica/worker/journal_place.h"
 #include "replica/worker/link_status.h"
 #include "replica/worker/mirror.h"
 #include "replica/worker/outside_links.h"
@@ -396,6 +397,9 @@ Failure PrimRole::open() {
   }
   returning_.look_at_mounts();
   if (Failure failure = front_.open_files(); failure.failed()) return failure;
+  if (Failure failure = check_set(super_.state(), line_, context_.resume); failure.failed())
+    return failure;
+  if (Failure failure = place_journal(super_, line_, context_); failure.failed()) return failure;
   if (Failure failure = check(); failure.failed()) return failure;
   if (Failure failure = returning_.find_changes(); failure.failed()) return failure;
   watermarks_.emplace(line_.state, context_.events, true);

@@ -18,6 +18,7 @@
 #include "replica/view/views.h"
 #include "replica/worker/applying.h"
 #include "replica/worker/copy_mark.h"
+#include "replica/worker/journal_place.h"
 #include "replica/worker/link_status.h"
 #include "replica/worker/mirror.h"
 #include "replica/worker/returning.h"
@@ -335,6 +336,7 @@ Failure SecondRole::open() {
   } else if (!context_.resume && line_.discard) {
     if (Failure failure = discard(); failure.failed()) return failure;
   }
+  if (Failure failure = place_journal(super_, line_, context_); failure.failed()) return failure;
   watermarks_.emplace(line_.state, context_.events, false);
   const auto ids = ids_.open(volumes_.state_path("ids"));
   if (!ids.ok()) return Failure::of(ids.error, volumes_.state_path("ids"));

@@ -322,6 +322,7 @@ export function openValues(
     // An older engine refuses these keys, so they are sent only if they are needed.
     ...(contexts.some(([, context]) => context !== '') ? contexts : []),
     ...(rfs.exported === true ? [['export', '1'] as const] : []),
+    ...(rfs.journalDir === undefined ? [] : [['journaldir', rfs.journalDir] as const]),
     ['peer', hostPort(peer, port)],
     ['listen', hostPort(listen, port)],
     ...(role === 'prim' ? distant : []).map((addr) => ['distant', hostPort(addr, port)] as const),

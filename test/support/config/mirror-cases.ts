@@ -277,6 +277,12 @@ export const mirrorCases: readonly Case[] = [
   one('115:16', /\/var\/lib\/holdfast, a directory of Holdfast/, dir('/var/lib/holdfast/x')),
   one('115:16', /\/etc\/holdfast, a directory of Holdfast/, dir('/etc/holdfast')),
   one('115:16', /dir="\/var" overlaps \/var\/lib\/holdfast,/, dir('/var')),
+  ...['/srv/data', '/srv/x/../data/journal/', '/'].map((value) =>
+    one('139:9', /overlaps the replicated directory \/srv\/data/, [
+      'journal=',
+      `journaldir="${value}" journal=`,
+    ]),
+  ),
   one('089:16', /more than 16 replicated directories/, [
     confXml,
     many(16, (n) => confXml.replace('/srv/conf', `/data/${n}`)),

@@ -136,7 +136,7 @@ test('a copy whose state a newer engine wrote is refused and left as it is', liv
   const file = join(engine.state, 'super');
   const bytes = readFileSync(file);
   const slot = bytes.subarray(0, 4096);
-  slot.write('HDFSUP02');
+  slot.write('HDFSUP03');
   slot.writeUInt32LE(0, 16);
   slot.writeUInt32LE(crc32c(slot), 16);
   writeFileSync(file, bytes);

@@ -421,6 +421,11 @@ describe('two mirrors on the same servers', () => {
       'two modules, "one" and "two", replicate nested directories: /srv/conf, /srv/conf/deep',
     ]);
   });
+  it('do not replicate the journals of each other', () => {
+    const xml = edited(mirrorXml, ...elsewhere, ['ring="16m"', 'journaldir="/srv/data/journal"']);
+    const modules = [config(parse(mirrorXml, 'one')), config(parse(xml, 'two'))];
+    assert.match(conflictsBetween(modules).join(), /both for a journal and for replicated files/);
+  });
   it('have ports of their own', () => {
     const port = (xml: string) => edited(xml, ['ring="16m"', 'port="7000"']);
     const modules = ['one', 'two'].map((name, index) =>

@@ -56,7 +56,12 @@ const giveUpEveryMs = 500;
 const closeLimitMs = 20_000;
 
 /** No further attempt changes these answers to `open`. */
-const lasting: ReadonlySet<string> = new Set(['HF-MIRROR-031', 'HF-MIRROR-043', 'HF-MIRROR-056']);
+const lasting: ReadonlySet<string> = new Set([
+  'HF-MIRROR-031',
+  'HF-MIRROR-043',
+  'HF-MIRROR-052',
+  'HF-MIRROR-056',
+]);
 
 const copies: Readonly<Record<string, CopyState>> = {
   none: 'none',

@@ -269,7 +269,9 @@ export class MirrorEngine {
     }
     const dirs = rfs.directories.map(({ dir }) => dir);
     const state = engineFolder(this.#ports.paths, config.name);
-    const found = await this.#ports.engine.look(state, dirs, force, probe);
+    const found = await this.#ports.engine.look(state, dirs, force, probe, rfs.journalDir);
+    if (found?.code === 'JOURNAL') return reason('HF-MIRROR-051', { reason: found.text });
+    if (found?.code === 'JOURNALDIR') return reason('HF-MIRROR-052', { reason: found.text });
     return found && readDirectoryFault(found.text);
   }
 

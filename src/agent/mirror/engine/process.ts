@@ -45,6 +45,7 @@ export interface EngineAccess {
     dirs: readonly string[],
     force: boolean,
     probe: boolean,
+    journalDir?: string,
   ): Promise<LookRefusal | null>;
   /** @see guardDirectories */
   guard(state: string, dirs: readonly string[]): Promise<string | null>;

@@ -14,7 +14,7 @@ export interface Superblock {
 
 const slotBytes = 4096;
 const slots = 2;
-const magic = 'HDFSUP01';
+const magic = /^HDFSUP0[12]$/;
 const at = { sequence: 8, crc: 16, epoch: 40, state: 48 } as const;
 const states: readonly CopyState[] = ['none', 'inSync', 'stale', 'failed', 'inconsistent'];
 
@@ -44,7 +44,7 @@ export function readSuperblock(path: string): Superblock {
 }
 
 function isWhole(slot: Buffer, index: number): boolean {
-  if (slot.length !== slotBytes || slot.toString('latin1', 0, magic.length) !== magic) return false;
+  if (slot.length !== slotBytes || !magic.test(slot.toString('latin1', 0, 8))) return false;
   if (slot.readBigUInt64LE(at.sequence) % BigInt(slots) !== BigInt(index)) return false;
   const copy = Buffer.from(slot);
   copy.writeUInt32LE(0, at.crc);
