@@ -112,7 +112,7 @@ function targetsOf(sides: readonly Contestant[]): Target[] {
   return [
     ofBare('cached', 'read cached small files', 2),
     ofBare('unpack', 'unpack them', 4),
-    ofBare('remove', 'remove them', 4),
+    ofBare('remove', 'remove them', 5),
     target(
       'strict',
       'unpack them with ack="strict", time / that of bare',

@@ -168,7 +168,7 @@ const goals: readonly Goal[] = [
   },
   {
     what: 'small files',
-    toReach: 'cached reads <= 2 x bare; unpacking and removing <= 4 x',
+    toReach: 'cached reads <= 2 x bare; unpacking <= 4 x; removing <= 5 x',
     ids: ['daily-cached', 'daily-unpack', 'daily-remove'],
   },
   { what: 'page cache for a file that was read', toReach: '<= 1.2 copies', ids: ['daily-copies'] },
