@@ -146,11 +146,14 @@ function tableOf(rows: readonly Row[]): Table {
       { name: 'x keepalived', digits: 2, interval: true },
       { name: 'clients hit %', digits: 0 },
       { name: 'others max', digits: 1 },
+      { name: 'again max', digits: 1 },
       { name: 'quiet max', digits: 1 },
       { name: 'prober late', digits: 1 },
     ],
     rows: rows.map((row) => {
-      const { p95Ms, maxMs, hitShare, othersMaxMs, quietMaxMs, lateMaxMs } = summaryOf(row.pulls);
+      const { p95Ms, maxMs, hitShare, othersMaxMs, againMaxMs, quietMaxMs, lateMaxMs } = summaryOf(
+        row.pulls,
+      );
       const [peer] = row.rivals;
       return {
         name: row.side.title,
@@ -162,6 +165,7 @@ function tableOf(rows: readonly Row[]): Table {
           peer === undefined ? null : ratioOf(gaps(row), gaps(peer)),
           plain(100 * hitShare),
           hitShare === 1 ? null : plain(othersMaxMs),
+          plain(againMaxMs),
           plain(quietMaxMs),
           plain(lateMaxMs),
         ],

@@ -74,17 +74,19 @@ function tableOf(rows: readonly Row[]): Table {
       { name: 'max', digits: 1 },
       { name: 'x keepalived', digits: 2, interval: true },
       { name: 'holders after kill -9', digits: 0 },
+      { name: 'again max', digits: 1 },
       { name: 'quiet max', digits: 1 },
       { name: 'prober late', digits: 1 },
     ],
     rows: rows.map((row) => {
-      const { maxMs, quietMaxMs, lateMaxMs } = summaryOf(row.pulls);
+      const { maxMs, againMaxMs, quietMaxMs, lateMaxMs } = summaryOf(row.pulls);
       const relative = row.side === 'keepalived' ? null : ratio(row, rows);
       const cells = [
         medianOf(gaps(row)),
         plain(maxMs),
         relative,
         worst(row),
+        plain(againMaxMs),
         plain(quietMaxMs),
         plain(lateMaxMs),
       ];

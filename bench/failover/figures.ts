@@ -22,6 +22,8 @@ export interface Pull {
   readonly victim: string;
   /** The longest wait for an answer among the clients of the failed server. */
   readonly gapMs: number;
+  /** Their longest wait after all of them had been answered once, which `gapMs` would hide if it is shorter. */
+  readonly againMs?: number;
   /** The number of clients that the failed server had served, and of all clients. */
   readonly hit: number;
   readonly clients: number;
@@ -125,6 +127,7 @@ export interface Summary {
   /** The average fraction of the clients that a power cut affected. */
   readonly hitShare: number;
   readonly othersMaxMs: number;
+  readonly againMaxMs: number;
   readonly quietMaxMs: number;
   readonly lateMaxMs: number;
 }
@@ -140,6 +143,7 @@ export function summaryOf(pulls: readonly Pull[]): Summary {
     maxMs: percentile(gaps, 1),
     hitShare: sum(({ hit }) => hit) / sum(({ clients }) => clients),
     othersMaxMs: most(({ othersMs }) => othersMs),
+    againMaxMs: most(({ againMs }) => againMs ?? 0),
     quietMaxMs: most(({ quietMs }) => quietMs),
     lateMaxMs: most(({ lateMs }) => lateMs),
   };

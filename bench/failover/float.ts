@@ -3,7 +3,7 @@ import { type ClusterTiming, LabCluster } from '../../src/lab/cluster.ts';
 import type { Host } from '../../src/lab/host.ts';
 import { Lab } from '../../src/lab/lab.ts';
 import type { Stages } from './figures.ts';
-import { stagesIn } from './holdfast.ts';
+import { excludedIn, stagesIn } from './holdfast.ts';
 import { type Rig, serve } from './rig.ts';
 
 export class FloatRig implements Rig {
@@ -34,6 +34,10 @@ export class FloatRig implements Rig {
 
   victim(): Host {
     return this.lab.host(this.#holder);
+  }
+
+  excluded(victim: Host): Promise<void> {
+    return excludedIn(this.#cluster, victim);
   }
 
   stages(victim: Host, pulledMs: number, endMs: number): Promise<Stages | null> {

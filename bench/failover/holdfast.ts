@@ -2,7 +2,6 @@
  * Runs Holdfast in the benchmark: a farm of three servers that assigns each client to one of them
  * (on_addr).
  */
-import { setTimeout as delay } from 'node:timers/promises';
 import { bucketCount } from '../../src/core/farm/types.ts';
 import { type ClusterTiming, LabCluster } from '../../src/lab/cluster.ts';
 import type { Host } from '../../src/lab/host.ts';
@@ -14,6 +13,16 @@ import { eventsSince } from './stages.ts';
 
 const module = 'probe';
 
+/** Implements `Rig.excluded` for a farm or a floating address. */
+export function excludedIn(cluster: LabCluster, victim: Host): Promise<void> {
+  return cluster.until(
+    `a view without ${victim.name}`,
+    (statuses) =>
+      statuses.every(({ modules }) => modules[0]?.farm?.members.includes(victim.name) === false),
+    cluster.hosts.filter(({ name }) => name !== victim.name),
+  );
+}
+
 /** Implements `Rig.stages` for a farm or a floating address. */
 export async function stagesIn(
   cluster: LabCluster,
@@ -21,8 +30,6 @@ export async function stagesIn(
   pulledMs: number,
   endMs: number,
 ): Promise<Stages | null> {
-  // Heirs answer before the journals have the next view.
-  await delay(100);
   const left = cluster.hosts.filter(({ name }) => name !== victim.name);
   return stagesOf(
     await Promise.all(left.map((host) => eventsSince(cluster, host, pulledMs))),
@@ -78,6 +85,10 @@ export class HoldfastRig implements Rig {
     const host = hosts[pull % hosts.length];
     if (host === undefined) throw new Error('the lab has no servers');
     return host;
+  }
+
+  excluded(victim: Host): Promise<void> {
+    return excludedIn(this.cluster, victim);
   }
 
   stages(victim: Host, pulledMs: number, endMs: number): Promise<Stages | null> {

@@ -40,6 +40,8 @@ export interface Rig {
    * ms of CLOCK_BOOTTIME.
    */
   stages(victim: Host, pulledMs: number, endMs: number): Promise<Stages | null>;
+  /** Resolves when all others have a view without the server, if the product has views. */
+  excluded?(victim: Host): Promise<void>;
   /** Powers the server on again. Resolves when it is a full member again. */
   restore(host: Host): Promise<void>;
 }
@@ -53,6 +55,9 @@ const probe = { kind: 'udp', count: 30, intervalMs: 5, timeoutMs: 2 } as const;
 
 /** How long the undisturbed service is observed before each power cut. */
 const quietMs = 1000;
+
+/** How long all products are left alone after their first answers, before anybody asks for their views. */
+const afterMs = 300;
 
 /** A gap longer than this ends the benchmark, because something is broken. */
 const gapMaxMs = 20_000;
@@ -75,18 +80,26 @@ export async function pullOf(rig: Rig, number: number, heartbeatMs: number): Pro
     const quiet = await load.mark('pull');
     const hit = servedBy(await load.clients(), victim.name);
     // A short wait is over before the lab has removed the server, so the clients are watched meanwhile.
-    const [{ records, endMs }] = await Promise.all([
+    const [{ records, endMs, phase }] = await Promise.all([
       overOf(load, hit, victim.name),
       victim.power(),
     ]);
+    // A takeover may expire before the next view, and a promise outlasts that by up to 3.25 intervals.
+    await delay(afterMs);
+    await rig.excluded?.(victim);
+    await delay(4 * heartbeatMs);
+    const first = gapsOf(records, hit);
+    const again = gapsOf(await answeredAgain(load), hit);
     const { worstTickUs } = await load.stats();
     return {
       victim: victim.name,
-      ...gapsOf(records, hit),
+      gapMs: Math.max(first.gapMs, again.gapMs),
+      othersMs: Math.max(first.othersMs, again.othersMs),
+      againMs: again.gapMs,
       hit: hit.length,
       clients: records.length,
       quietMs: quiet.longestGapUs / 1000,
-      lateMs: worstTickUs / 1000,
+      lateMs: Math.max(phase.worstTickUs, worstTickUs) / 1000,
       stages: endMs === null ? null : await rig.stages(victim, quiet.atUs / 1000, endMs),
     };
   } finally {
@@ -96,18 +109,31 @@ export async function pullOf(rig: Rig, number: number, heartbeatMs: number): Pro
 
 /**
  * Waits until all affected clients have been answered by another server. Returns the figures of all
- * clients, and when the one that waited longest was answered.
+ * clients, and when the one that waited longest was answered. Later waits count in a new phase.
  */
 async function overOf(load: LoadGenerator, hit: readonly number[], victim: string) {
   const end = performance.now() + gapMaxMs;
   const seen = new Map<number, number>();
   for (;;) {
     const records = await load.clients();
-    if (isOver(records, hit, victim)) return { records, endMs: answeredMs(records, seen) };
+    if (isOver(records, hit, victim)) {
+      return { records, endMs: answeredMs(records, seen), phase: await load.mark('again') };
+    }
     for (const [index, since] of waitsOf(records, victim)) seen.set(index, since);
     if (performance.now() > end) {
       throw new Error(`after the power of ${victim} was pulled, clients had no answer for 20 s`);
     }
     await delay(20);
   }
+}
+
+/** Returns the figures once every client has had another answer, because a wait counts only when it ends. */
+async function answeredAgain(load: LoadGenerator) {
+  const before = await load.clients();
+  for (const end = performance.now() + gapMaxMs; performance.now() < end; ) {
+    await delay(20);
+    const records = await load.clients();
+    if (records.every(({ answers }, at) => answers > (before[at]?.answers ?? 0))) return records;
+  }
+  throw new Error('after a takeover, clients had no answer for 20 s');
 }

@@ -56,6 +56,8 @@ class Puppet implements Rig, Contestant {
   readonly vip: string;
   readonly port = port;
   takeoverMs = 0;
+  /** For how long the new holder drops the address again before it has its view. */
+  relapseMs = 0;
 
   constructor(lab: Lab) {
     this.lab = lab;
@@ -95,6 +97,15 @@ class Puppet implements Rig, Contestant {
     return Object.create(host, { power: { value: () => this.fail(host) } }) as Host;
   }
 
+  async excluded(victim: Host): Promise<void> {
+    if (this.relapseMs === 0) return;
+    const holder = this.lab.host(victim.name === 's1' ? 's2' : 's1');
+    await this.#address('del', holder);
+    await delay(this.relapseMs);
+    await this.#address('add', holder);
+    await this.lab.clients[0]?.forgetNeighbours('to', this.vip);
+  }
+
   settled(): Promise<void> {
     return Promise.resolve();
   }
@@ -126,6 +137,15 @@ describe('failover: a takeover that takes 1 s longer', { skip }, () => {
   }
 
   test('farm-failover', () => isAdded((round) => pullOf(puppet, round, 10)));
+  test('farm-failover sees a second gap, whether it is longer than the first or shorter', async (t) => {
+    t.after(() => (puppet.relapseMs = 0));
+    puppet.relapseMs = 500;
+    for (const round of [0, 1]) {
+      puppet.takeoverMs = round * 1000;
+      const { gapMs, againMs = 0 } = await pullOf(puppet, round, 10);
+      assert.ok(againMs >= 400 && gapMs >= againMs, `${gapMs} ms, and again ${againMs} ms`);
+    }
+  });
   test('mirror-failover', () => isAdded(() => roundOf(puppet, 'swap')));
 
   test('clients that stay with a killed daemon have waited for nothing', async () => {
