@@ -27,7 +27,7 @@ import {
   sameMoves,
 } from './handover.ts';
 import { openWitnessed } from './member.ts';
-import { allStandBy, heirsOf, needsHeirs } from './standby.ts';
+import { allStandBy, heirsOf, needsHeirs, tableForHeirs } from './standby.ts';
 import {
   announcedName,
   freshStatus,
@@ -238,9 +238,11 @@ export function nextView(work: Work, base: View | null, members: bigint): Draft 
     const told = base?.owners[g] ?? new Uint8Array(bucketCount).fill(nobody);
     // When two leaders meet, the better view may be that of a node that has given up everything in the meantime.
     const previous = base === work.view ? told : servedNow(told, nodesOf(members), owned);
+    const home = floats ? undefined : homesOf(work.config)[g];
     const wanted = floats
       ? floatTable(work, weights, previous)
-      : work.out.rules.table(weights, previous, homesOf(work.config)[g]);
+      : (tableForHeirs(work, g, { weights, previous, homes: home }) ??
+        work.out.rules.table(weights, previous, home));
     const target = relays
       ? afterLastMove(work, base, { group: g, target: wanted }, givers)
       : wanted;

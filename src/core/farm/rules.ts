@@ -52,8 +52,10 @@ export interface FarmRules {
   readonly mayIssue: (refusal: string | null) => boolean;
   /** Whether a node may own buckets while its application does not answer. */
   readonly mayOwnUnready: () => boolean;
-  /** Whether a node answers an own bucket although it has voted. `wasOwn`: it owned or inherited the bucket then. */
-  readonly isKept: (wasOwn: boolean) => boolean;
+  /** Whether a node answers an own bucket although it has voted. `isFree`: no other heir can answer it. */
+  readonly isKept: (isFree: boolean) => boolean;
+  /** Whether a member allows views with heirs. `says`: its `FarmTiming.standby`, which an older agent does not report. */
+  readonly expectsHeirs: (says: boolean | undefined) => boolean;
   /** Whether a node that hears nobody leaves the farm to others that hear it. */
   readonly mayYield: (theyCanServe: boolean) => boolean;
   /** How long it continues to serve after it has stopped announcing its view. */
@@ -90,7 +92,8 @@ export const farmRules: FarmRules = {
   resumes: (isSettled) => isSettled,
   mayIssue: (refusal) => refusal === null,
   mayOwnUnready: () => false,
-  isKept: (wasOwn) => wasOwn,
+  isKept: (isFree) => isFree,
+  expectsHeirs: (says) => says === true,
   mayYield: (theyCanServe) => theyCanServe,
   holderStays: (isFit, isPreempted) => isFit && !isPreempted,
   skippedEpochs,
