@@ -96,7 +96,7 @@ class Resync {
   }
 
   void hear(const Missing& missing) {
-    adopted += missing.adopted ? 1 : 0;
+    adopted += missing.adopted && missing.parent != 0 ? 1 : 0;  // a repeated report has no name
     dirty_.swap(heard_);
     if (missing.file != 0) all_of(missing.file);
     if (missing.parent != 0 && !missing.adopted) name(missing.parent, missing.name);

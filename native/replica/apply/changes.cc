@@ -53,6 +53,8 @@ int Changes::begin(ApplyMode mode) {
   orphanages_.clear();
   waiting_.clear();
   told_.clear();
+  unreported_.clear();
+  tells_again_ = mode == ApplyMode::resync;
   dropping_ = false;
   if (mode == ApplyMode::resync) keeps_orphans_ = false;
   for (size_t volume = 0; volume < tree_.volumes(); volume++) {
@@ -96,6 +98,7 @@ void Changes::forget_unlinked() {
 }
 
 void Changes::checkpointed(Lsn saved) {
+  reports_saved(saved);
   for (; !nameless_.empty() && nameless_.front().first <= saved; nameless_.pop_front()) {
     // The file may have been replicated again under the same id, which it then keeps.
     IdEntry entry;
@@ -109,6 +112,7 @@ void Changes::checkpointed(Lsn saved) {
 int Changes::apply(const Record& record) {
   lsn_ = record.head.lsn;
   statement_ = record.kind > Kind::check;
+  if (std::exchange(tells_again_, false)) tell_again();
   if (times_.size() > max_times) {
     if (const int error = flush_times(); error != 0) return error;
   }

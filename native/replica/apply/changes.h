@@ -69,7 +69,8 @@ enum class ApplyMode {
  * itself is missing (and everything in it, if it is a directory). With a name, that name is
  * missing, and `file` is the file it should refer to, or 0 if the record does not say. If `adopted`
  * is set, a foreign file of the right type was found at the name and is `file` from now on: the
- * source has to state its attributes and compare its data (for a directory, its names).
+ * source has to state its attributes and compare its data (for a directory, its names). It is also
+ * set, without a name, for a file that was adopted or created earlier (Changes::tell_again).
  */
 struct Missing {
   FileId file = 0;
@@ -136,8 +137,8 @@ class Changes {
    */
   int end_resync(const KeepOrphan& keep);
   /**
-   * Removes the ids of files that lost their last name up to `saved`. Call this when every future
-   * replay will start after `saved`.
+   * Removes the ids of files that lost their last name up to `saved`, and notes that the reports up
+   * to there are durable. Call this when every future replay will start after `saved`.
    */
   void checkpointed(Lsn saved);
 
@@ -236,6 +237,8 @@ class Changes {
   int listing(const Record& record);
   int leave_out(const Name& at, bool root);
   void tell(FileId id, const Name* name = nullptr, bool adopted = false);
+  void tell_again();
+  void reports_saved(Lsn saved);
   void arrived(FileId id);
 
   Tree& tree_;
@@ -259,6 +262,8 @@ class Changes {
   Times* last_times_ = nullptr;
   std::deque<std::pair<Lsn, FileId>> nameless_;  // removed files, in the order of their removal
   Lsn lsn_ = 0;
+  std::deque<std::pair<Lsn, FileId>> unreported_;  // files with id_unreported, oldest report first
+  bool tells_again_ = false;                       // the next record is the first in resync mode
   uint64_t displaced_ = 0, skipped_ = 0, written_ = 0;
 };
 

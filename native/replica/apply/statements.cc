@@ -37,6 +37,18 @@ std::vector<std::string_view> names_of(const Record& record) {
   return names;
 }
 
+std::vector<FileId> unreported_in(const Ids& ids) {
+  std::vector<FileId> found;
+  ids.for_each(
+      [](void* to, const IdEntry& entry) {
+        if ((entry.flags & id_unreported) != 0)
+          static_cast<std::vector<FileId>*>(to)->push_back(entry.id);
+        return true;
+      },
+      &found);
+  return found;
+}
+
 }  // namespace
 
 void Changes::tell(FileId id, const Name* name, bool adopted) {
@@ -54,6 +66,23 @@ void Changes::tell(FileId id, const Name* name, bool adopted) {
     if (told_.size() < max_told) told_.insert(id);
   }
   missing_(missing);
+}
+
+/**
+ * Reports the files that were created or adopted without their content, if that report may have
+ * been lost with an earlier process. A replay would not repeat it, because it finds these files.
+ */
+void Changes::tell_again() {
+  for (const FileId id : unreported_in(ids_)) {
+    unreported_.emplace_back(lsn_, id);
+    if (missing_) missing_({id, 0, {}, true, 0, 0});
+  }
+}
+
+void Changes::reports_saved(Lsn saved) {
+  for (; !unreported_.empty() && unreported_.front().first <= saved; unreported_.pop_front()) {
+    ids_.set_flags(unreported_.front().second, 0, id_unreported);
+  }
 }
 
 /** Notes that a file exists, so that it is reported again if it goes missing. */
@@ -77,6 +106,7 @@ int Changes::adopt(FileId id, uint32_t type, const Name& at, FileRef& out) {
   entry.id = id;
   entry.type = type;
   entry.volume = at.volume;
+  entry.flags = id_unreported;
   if (fstat(at.fd, &folder) != 0) return fail(errno, "fstat");
   if (folder.st_dev != now.st_dev) return 0;
   struct stat again;
@@ -87,6 +117,7 @@ int Changes::adopt(FileId id, uint32_t type, const Name& at, FileRef& out) {
   tree_.drop(id);
   if (const int error = find(id, out); error != 0 || out == nullptr) return error;
   arrived(id);
+  unreported_.emplace_back(lsn_, id);
   tell(id, &at, true);
   return 0;
 }
@@ -141,11 +172,19 @@ int Changes::make_nameless(const Record& record, FileRef& out) {
   entry.type = body.mode & S_IFMT;
   entry.volume = at.volume;
   entry.flags = id_unlinked | id_nameless;
+  // The source may have assumed that the file already existed here with its content.
+  const bool lacks_content = mode_ == ApplyMode::resync && (body.flags & inode_all_follows) == 0;
+  if (lacks_content) entry.flags |= id_unreported;
   if (error = tree_.identify(out->fd.get(), entry.handle, attributes); error != 0) {
     return fail(error, "name_to_handle_at");
   }
   if (error = ids_.put(entry); error != 0) return fail(error, "ids");
   tree_.add(id, out);
+  if (lacks_content) {
+    // This cannot wait, because the rest of the record may find no room and be applied again.
+    unreported_.emplace_back(lsn_, id);
+    tell(id);
+  }
   return 0;
 }
 
@@ -230,8 +269,7 @@ int Changes::inode(const Record& record) {
       !orphanages_[file->volume].has(id, *file)) {
     file.reset();
   }
-  const bool made = file == nullptr;
-  if (made) {
+  if (file == nullptr) {
     if (const int error = make_nameless(record, file); error != 0) return error;
   } else if (IdEntry entry; ids_.get(id, entry) && (entry.flags & id_unlinked) != 0) {
     ids_.set_flags(id, id_nameless, 0);  // a record will give it a name
@@ -242,8 +280,6 @@ int Changes::inode(const Record& record) {
   at.mtime = body.mtime;
   at.has_atime = at.has_mtime = true;
   arrived(id);
-  // The source may have assumed that the file already existed here with its content.
-  if (made && (body.flags & inode_all_follows) == 0) tell(id);
   return 0;
 }
 
@@ -300,6 +336,10 @@ int Changes::end_resync(const KeepOrphan& keep) {
   }
   mode_ = ApplyMode::normal;
   told_.clear();
+  reports_saved(lsn_);  // none is needed any more
+  if (std::exchange(tells_again_, false)) {
+    for (const FileId id : unreported_in(ids_)) ids_.set_flags(id, 0, id_unreported);
+  }
   forget_unlinked();
   return 0;
 }

@@ -34,6 +34,7 @@ enum IdFlags : uint8_t {
   id_unlinked = 2,        // has no name left; kept while it is open
   id_nameless = 4,        // with id_unlinked, on a secondary: a later record will give it a name
   id_linked_outside = 8,  // may have hard links that only this server has (outside_links.h)
+  id_unreported = 16,     // in a resync: the report that it lacks its content may not be saved yet
 };
 
 struct IdEntry {

@@ -103,6 +103,24 @@ describe('a copy that does not simply follow', { skip: cannotRun, timeout: 600_0
     }
   });
 
+  test('fullsync: the target is killed while it adopts files', async () => {
+    await withDuo(ground, {}, async (duo) => {
+      await duo.sh(duo.prim, 'for n in $(seq 2000); do echo right >$n; done');
+      await duo.settled();
+      await duo.second.request('close');
+      await duo.alone();
+      await duo.sh(duo.second, 'for n in $(seq 2000); do echo wrong 1<>$n; done');
+      await duo.openSecond({ fullsync: 1 });
+      await until('a report', async () => (await duo.figure(duo.second, 'missing')) > 0);
+      await duo.second.pause();
+      await duo.crash(duo.second, 'kill');
+      await duo.secondReturns();
+      await duo.inSync();
+      await duo.settled();
+      await closedAndEqual(duo);
+    });
+  });
+
   test('fullsync: files that are dirty on the primary are reused, and need no room twice', async () => {
     await withDuo(ground, { disksMib: [64, 64], statesApart: true }, async (duo) => {
       await fill(join(duo.prim.seen, 'deep/tree'), 36);
