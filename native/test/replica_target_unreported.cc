@@ -50,6 +50,34 @@ struct Begun {
   Returned target{source.history};
 };
 
+/** Returns what the file holds after the resync. `forgets` plants a bug, which drops the flag. */
+std::string content_after_kills(bool adopts, bool gap, bool forgets = false) {
+  Begun both;
+  Source& source = both.source;
+  if (adopts) std::ofstream(both.path()) << "foreign";
+  if (!adopts) source.state_inode(file);
+  source.state_entry(1, "file");
+  if (gap) source.state_data(large);
+  for (int kills = 0; kills < (forgets ? 1 : 2); kills++) {
+    both.target.held_until_ns = INT64_MAX;
+    source.resume();
+    const int64_t until = boot_ns() + patience_ns;
+    while (both.target.applying->counters().records == 0 && boot_ns() < until) usleep(500);
+    if (forgets) {
+      while (!both.is_flagged() && boot_ns() < until) usleep(500);
+      both.target.life->ids.set_flags(file, 0, id_unreported);
+    }
+    REQUIRE(both.target.start() == 0);
+    REQUIRE(source.call(both.target));
+  }
+  source.resume();
+  both.end();
+  std::string content;
+  std::ifstream(both.path()) >> content;
+  CHECK_FALSE(both.is_flagged());
+  return content;
+}
+
 }  // namespace
 
 TEST_CASE("target: a file gets its content although its report died with the process" *
@@ -58,28 +86,13 @@ TEST_CASE("target: a file gets its content although its report died with the pro
     for (const bool gap : {false, true}) {
       CAPTURE(adopts);
       CAPTURE(gap);
-      Begun both;
-      Source& source = both.source;
-      if (adopts) std::ofstream(both.path()) << "foreign";
-      if (!adopts) source.state_inode(file);
-      source.state_entry(1, "file");
-      if (gap) source.state_data(large);
-      for (int kills = 0; kills < 2; kills++) {
-        both.target.held_until_ns = INT64_MAX;
-        source.resume();
-        const int64_t until = boot_ns() + patience_ns;
-        while (both.target.applying->counters().records == 0 && boot_ns() < until) usleep(500);
-        REQUIRE(both.target.start() == 0);
-        REQUIRE(source.call(both.target));
-      }
-      source.resume();
-      both.end();
-      std::string content;
-      std::ifstream(both.path()) >> content;
-      CHECK(content == "acknowledged");
-      CHECK_FALSE(both.is_flagged());
+      CHECK(content_after_kills(adopts, gap) == "acknowledged");
     }
   }
+}
+
+TEST_CASE("target: one that forgets an unreported file is caught" * needs(Privilege::files)) {
+  CHECK(content_after_kills(true, false, true) == "foreign");
 }
 
 TEST_CASE("target: a file counts as unreported until a checkpoint has saved its report" *
