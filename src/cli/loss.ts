@@ -21,9 +21,17 @@ export function lossText(node: string, own: ModuleStatus, other: Other | null): 
     `  there, ${peer}: ${there === null ? 'does not answer' : copyText(there)}`,
     `  register: ${record === null ? 'no record is known' : recordText(record)}`,
     ...given(node, peer, own, there, record),
+    ...(own.pair?.needsJournal === true ? onlyInJournal(node, peer) : []),
     ...ownCopy(own.pair?.copy ?? 'inSync'),
   ];
   return `${lines.join('\n')}\n`;
+}
+
+function onlyInJournal(node: string, peer: string): readonly string[] {
+  return [
+    `MAY BE DISCARDED: acknowledged changes that are only in the journal of ${node}, if its device is missing, replaced or restored.`,
+    `  The files may then be inconsistent. Mount that device and try \`holdfast prim\`, or use the copy on ${peer}.`,
+  ];
 }
 
 /** Says what must happen to this copy before the application can use it. */
@@ -139,6 +147,7 @@ function given(
         '  Try `holdfast prim` first: it asks the arbiter, and refuses if a change would be lost.',
       ];
     }
+    if (own.pair?.needsJournal === true) return [];
     const same = own.pair?.arbiter.state === 'ok' ? ' `holdfast prim` does the same.' : '';
     return [
       `No acknowledged change is discarded: ${node} is up to date in epoch ${record.epoch}.${same}`,

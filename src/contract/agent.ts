@@ -184,6 +184,8 @@ export interface AutomaticStatus {
    * known to be outdated. `inconsistent`: in the middle of a resynchronisation.
    */
   readonly copy: 'none' | 'inSync' | 'stale' | 'inconsistent' | 'failed';
+  /** Present if the copy is closed, and its journal in `journaldir` may have changes that its files lack. */
+  readonly needsJournal?: boolean;
   readonly arbiter: {
     /** A description such as "witness w1 (10.0.0.9:9530)". */
     readonly text: string;

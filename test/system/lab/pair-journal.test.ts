@@ -21,6 +21,7 @@ test('a server waits for the device of its journal', { skip, timeout: 300_000 },
   await mirror.boot(b);
   await mirror.becomes(b, 'WAIT NotReady');
   await assert.rejects(cluster.client(b).prim(name, false), { code: 'HF-MIRROR-192' });
+  assert.equal((await cluster.client(b).module(name)).pair?.needsJournal, true);
   await b.keep(folder);
   await mirror.becomes(b, 'ALONE Ready');
   assert.equal((await mirror.sh(b, `cat ${dir}/file`)).stdout, 'kept\n');
@@ -29,6 +30,7 @@ test('a server waits for the device of its journal', { skip, timeout: 300_000 },
   await mirror.boot(a);
   await a.exec(['mkdir', '-p', folder]);
   await mirror.becomes(a, 'WAIT NotReady');
+  assert.equal((await cluster.client(a).module(name)).pair?.needsJournal, undefined);
   await cluster.cli(a, ['second', 'fullsync', name]);
   await mirror.becomes(a, 'SECOND Ready');
 

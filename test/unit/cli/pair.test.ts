@@ -214,6 +214,13 @@ describe('primforce', () => {
     assert.match(err, /No acknowledged change is discarded: n1 is up to date in epoch 7/);
   });
 
+  test('a copy that depends on the device of its journal promises nothing', async () => {
+    const { n1 } = servers(mirror({ role: 'none', needsJournal: true }), mirror({ role: 'none' }));
+    const { err } = await cli(n1, ['primforce']);
+    assert.match(err, /MAY BE DISCARDED: acknowledged changes that are only in the journal of n1/);
+    assert.doesNotMatch(err, /No acknowledged change/);
+  });
+
   test('a remembered record promises nothing unless the other server confirms it', async () => {
     for (const isAway of [true, false]) {
       const { n1, n2 } = servers(mirror({ role: 'none' }), mirror({ role: 'none', record: null }));

@@ -422,10 +422,15 @@ export class AutomaticMirror implements Hosted {
     const { state } = this.#loop;
     const { mirror } = this.#engine;
     const hasEngine = this.#hasData && state.engine.role !== 'none';
+    const isIdle = this.#hasData && !hasEngine && ['stopped', 'waiting'].includes(state.phase);
+    const needsJournal = isIdle && mirror.superblock().needsJournal;
     return {
       ...summaryOf(this.#config, state, this.why(), this.supervisor.resources(state.health)),
       replica: hasEngine ? mirror.status() : null,
-      pair: statusOf(state, this.#ports.register().text, this.#vip),
+      pair: {
+        ...statusOf(state, this.#ports.register().text, this.#vip),
+        ...(needsJournal && { needsJournal }),
+      },
     };
   }
 

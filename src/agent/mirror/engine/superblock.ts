@@ -10,12 +10,14 @@ export interface Superblock {
   readonly copy: CopyState;
   /** The highest epoch that this copy has received. The engine accepts no data of an older one. */
   readonly epoch: number;
+  /** A journal outside the state folder may have changes that the files lack. */
+  readonly needsJournal?: true;
 }
 
 const slotBytes = 4096;
 const slots = 2;
 const magic = /^HDFSUP0[12]$/;
-const at = { sequence: 8, crc: 16, epoch: 40, state: 48 } as const;
+const at = { sequence: 8, crc: 16, epoch: 40, state: 48, role: 56, clean: 60, seal: 3240 } as const;
 const states: readonly CopyState[] = ['none', 'inSync', 'stale', 'failed', 'inconsistent'];
 
 /**
@@ -39,8 +41,16 @@ export function readSuperblock(path: string): Superblock {
     if (sequence <= newest || copy === undefined) continue;
     newest = sequence;
     found = { copy, epoch: Number(slot.readBigUInt64LE(at.epoch)) };
+    if (needsJournal(slot, copy)) found = { ...found, needsJournal: true };
   }
   return found;
+}
+
+/** Follows `needs_journal` in native/replica/state/super.h, for a journal with a seal. */
+function needsJournal(slot: Buffer, copy: CopyState): boolean {
+  if (slot.readBigUInt64LE(at.seal) === 0n) return false;
+  const wasSecond = slot.readUInt32LE(at.role) === 2;
+  return wasSecond ? slot.readUInt32LE(at.clean) === 0 && copy !== 'none' : copy === 'inconsistent';
 }
 
 function isWhole(slot: Buffer, index: number): boolean {
