@@ -8,7 +8,7 @@ const manualChoice =
 export const lostJournalHint =
   'Mount the device that had the journal. If it is lost or was restored, create the folder on its replacement, and run `holdfast second fullsync -m {module}` here while the other server is primary. If no other copy is left, `holdfast primforce -m {module}` (for a manual mirror `holdfast prim -m {module} --force`) gives up the changes that were only in the journal.';
 export const journalFolderHint =
-  'Mount its device, create the folder, and make room for the journal, or change journaldir of <rfs>. Then run `holdfast start -m {module}`.';
+  'Mount its device, create the folder, and make room for the journal, or change journaldir of <rfs>. Then repeat the command that was refused, such as `holdfast start -m {module}`.';
 
 export const mirrorErrors = {
   'HF-MIRROR-001': {

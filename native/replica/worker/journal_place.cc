@@ -17,6 +17,8 @@
 namespace holdfast::replica {
 namespace {
 
+constexpr uint64_t least_bytes = 16u << 20;
+
 /** Where the journal was left. */
 struct Place {
   std::string file;
@@ -52,15 +54,19 @@ Failure unusable(const std::string& folder, int error) {
   return Failure::of("JOURNALDIR", folder + ": " + strerror(error));
 }
 
-Failure check_folder(const std::string& folder, const std::vector<std::string>& dirs) {
-  if (folder.empty()) return {};
-  char real[PATH_MAX];
-  if (realpath((folder + "/").c_str(), real) == nullptr) return unusable(folder, errno);
-  for (const std::string& dir : dirs) {
-    if ((std::string(real) + "/").starts_with(dir + "/"))
-      return Failure::of("JOURNALDIR", folder + " is inside the replicated directory " + dir);
-  }
-  return {};
+/** Returns the journal's size without its seal, or `otherwise` if there is no usable journal. */
+uint64_t size_of(const Place& place, uint64_t otherwise) {
+  struct stat is;
+  if (place.error != 0 || stat(place.file.c_str(), &is) != 0 || !S_ISREG(is.st_mode))
+    return otherwise;
+  return uint64_t(is.st_size) - (place.folder.empty() ? 0 : disk_block);
+}
+
+/** The place of each record depends on the size, so only a journal without changes gets another. */
+Failure refuse_resizing(uint64_t size) {
+  return Failure::of(EINVAL, "the journal may still hold changes, so set journal=\"" +
+                                 std::to_string(size) +
+                                 "\" again until this copy has been stopped while in sync");
 }
 
 /** Mirrors and servers can share a folder. src/module/journal-file.ts knows this name too. */
@@ -119,7 +125,7 @@ int link_to(const std::string& file, const std::string& path) {
  */
 Failure move_journal(Super& super, const OpenLine& line, const Place& from,
                      const std::string& folder, Events& events) {
-  if (Failure failure = check_folder(folder, line.dirs); failure.failed()) return failure;
+  if (Failure failure = check_journal_folder(folder, line.dirs); failure.failed()) return failure;
   const std::string path = line.state + "/journal";
   const std::string file = folder.empty() ? path : folder + "/" + name_for(line);
   const std::string draft = file + ".next";
@@ -150,6 +156,17 @@ bool is_in_memory(const std::string& folder) {
 
 }  // namespace
 
+Failure check_journal_folder(const std::string& folder, const std::vector<std::string>& dirs) {
+  if (folder.empty()) return {};
+  char real[PATH_MAX];
+  if (realpath((folder + "/").c_str(), real) == nullptr) return unusable(folder, errno);
+  for (const std::string& dir : dirs) {
+    if ((std::string(real) + "/").starts_with(dir + "/"))
+      return Failure::of("JOURNALDIR", folder + " is inside the replicated directory " + dir);
+  }
+  return {};
+}
+
 Failure place_journal(Super& super, const OpenLine& line, const RoleContext& context) {
   const SuperState& state = super.state();
   const bool is_prim = line.role == RoleKind::prim;
@@ -157,15 +174,20 @@ Failure place_journal(Super& super, const OpenLine& line, const RoleContext& con
   const bool was_second = state.role == uint32_t(RoleKind::second);
   if (context.resume && dispensable && !was_second) return {};
   const Place place = find_journal(super, line.state);
+  const uint64_t size = size_of(place, line.journal);
+  // No setting fits a journal that was cut short, and a failed copy can do without it.
+  const bool resized = size != line.journal && size >= least_bytes && size % disk_block == 0;
+  if (resized && needs_journal(state)) return refuse_resizing(size);
+  const bool renewed = place.error != 0 || (size != line.journal && !needs_journal(state));
   const bool forced = is_prim && line.force && !context.resume;
   Failure failure = forced ? Failure{} : refuse_lost(place, state, line.journaldir);
-  if (!failure.failed() && (place.error != 0 || place.folder != line.journaldir))
+  if (!failure.failed() && (renewed || place.folder != line.journaldir))
     failure = move_journal(super, line, place, line.journaldir, context.events);
   if (failure.failed() && dispensable) {
     // The files have everything, so the service must not fail. A takeover still opens a journal.
     context.events.warning("this primary does without the journal's folder: " + failure.text);
-    failure = was_second && place.error != 0 ? move_journal(super, line, place, "", context.events)
-                                             : Failure{};
+    failure =
+        was_second && renewed ? move_journal(super, line, place, "", context.events) : Failure{};
   }
   if (failure.failed() || super.seal().id == 0) return failure;
   if (is_in_memory(line.journaldir))
@@ -180,9 +202,9 @@ Failure look_at_journal(const std::string& state, const std::string& folder,
   const std::string path = state + "/super";
   // If the superblock cannot be read, `open` says why.
   if (access(path.c_str(), F_OK) == 0 && !super.open(path).ok()) return {};
-  if (force) return needs_journal(super.state()) ? check_folder(folder, dirs) : Failure{};
+  if (force) return needs_journal(super.state()) ? check_journal_folder(folder, dirs) : Failure{};
   const Failure failure = refuse_lost(find_journal(super, state), super.state(), folder);
-  return failure.failed() ? failure : check_folder(folder, dirs);
+  return failure.failed() ? failure : check_journal_folder(folder, dirs);
 }
 
 }  // namespace holdfast::replica

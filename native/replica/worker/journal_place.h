@@ -11,10 +11,14 @@
  */
 namespace holdfast::replica {
 
+/** Fails with JOURNALDIR if `folder` is missing or replicated. An empty name passes. */
+Failure check_journal_folder(const std::string& folder, const std::vector<std::string>& dirs);
+
 /**
  * Checks the journal before a role uses it, and moves it if the line names another folder. Fails
  * with JOURNAL if it is missing or is not this copy's latest, and with JOURNALDIR if the new folder
  * cannot take it. A primary by force gives such a journal up, and its copy then counts as failed.
+ * A journal of another size is replaced, unless it may still hold changes.
  */
 Failure place_journal(Super& super, const OpenLine& line, const RoleContext& context);
 

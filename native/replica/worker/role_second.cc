@@ -331,6 +331,9 @@ Failure SecondRole::open() {
   }
   // Only once: a worker that resumes with this line finds it done.
   if (!context_.resume && fullsync_) {
+    // An order that is refused must not cost the copy its history.
+    if (Failure failure = check_journal_folder(line_.journaldir, line_.dirs); failure.failed())
+      return failure;
     if (const int error = forget_copy(super_, line_.state); error != 0)
       return Failure::of(error, "forgetting the copy in " + line_.state);
   } else if (!context_.resume && line_.discard) {

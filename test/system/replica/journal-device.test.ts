@@ -182,6 +182,33 @@ describe('a journal on its own device', { skip: cannotRun }, () => {
     assert.equal(logOf(duo), 'one\ntwo\n');
   });
 
+  test('its size changes after an orderly stop, but not while it holds changes', async (t) => {
+    const [duo, one] = await start(t);
+    for (const [index, disk] of [one, null, null].entries()) {
+      await duo.second.request('close');
+      await duo.openSecond({ ...on(disk), journal: (19 - index) << 20 });
+      await duo.inSync();
+    }
+    await cutPower(duo);
+    await losePrimary(duo);
+    for (const disk of [null, one]) {
+      await assert.rejects(duo.openPrim({ ...on(disk), force: 1 }), /set journal="17825792" again/);
+    }
+    await duo.openPrim({ journal: 17 << 20 });
+    assert.equal(logOf(duo), 'one\ntwo\n');
+  });
+
+  test('a full synchronisation that lacks the folder leaves the copy as it was', async (t) => {
+    const [duo, one] = await start(t);
+    await cutPower(duo);
+    const journaldir = `${one.path}/missing`;
+    await assert.rejects(duo.openSecond({ journaldir, fullsync: 1 }), unusable);
+    await losePrimary(duo);
+    assert.equal(readSuperblock(superOf(duo)).copy, 'inSync');
+    await duo.openPrim(on(one));
+    assert.equal(logOf(duo), 'one\ntwo\n');
+  });
+
   test('a device that fails in use makes the copy fail durably', async (t) => {
     const [duo, one] = await start(t);
     await one.pull();
