@@ -50,7 +50,7 @@ export const doctorErrors = {
   },
   'HF-DOCTOR-015': {
     sentence: 'Holdfast cannot store anything in {dir}: {reason}',
-    hint: 'Free some space there, or repair the file system and mount it for writing.',
+    hint: 'Make sure that the folder exists and has free space, and that its file system is intact and mounted for writing.',
   },
   'HF-DOCTOR-016': {
     sentence: 'only {mib} MiB are free in {dir}',

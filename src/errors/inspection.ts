@@ -96,4 +96,8 @@ export const inspectionErrors = {
     sentence: 'the application keeps data in {path}, which is not replicated',
     hint: `Move it into a replicated directory, or add it to the module as docs/operate/protect.md describes. ${orIgnore}`,
   },
+  'HF-RISK-074': {
+    sentence: 'the journal in {dir} is in memory, so a power failure may lose confirmed data',
+    hint: 'Set journaldir of <rfs> to a folder on a disk.',
+  },
 } as const;

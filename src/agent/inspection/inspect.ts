@@ -4,6 +4,7 @@
  */
 import { createHmac } from 'node:crypto';
 import { existsSync } from 'node:fs';
+import { realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isMovedByScript } from '../network/arrival.ts';
@@ -114,6 +115,7 @@ async function inspectIfSteady(ports: InspectionPorts, module: string): Promise<
     const parts = await Promise.all([
       askScript(look),
       lookAtFiles(look),
+      lookAtJournal(look),
       lookAtNetwork(look),
       lookAtHealthPort(look),
       inspectRoutes(routedAddrs(hosted.config), ports.fabric.link.addresses()),
@@ -246,6 +248,14 @@ async function searchAll({ ports, hosted, memory }: Look, scope: Scope): Promise
   const wallMs = performance.now() - beganMs;
   memory.deepLinks = links;
   memory.searchAtMs = beganMs + Math.max(cpuMs * restFactor.cpu, wallMs * restFactor.wall);
+}
+
+async function lookAtJournal({ hosted }: Look): Promise<Part> {
+  const dir = hosted.config.rfs?.journalDir;
+  if (dir === undefined) return nothing;
+  const type = typeAt(readMounts(), await realpath(dir).catch(() => dir));
+  if (!['tmpfs', 'devtmpfs', 'ramfs'].includes(type)) return nothing;
+  return { findings: [{ reason: reason('HF-RISK-074', { dir }), blocksSwap: false }], traits: [] };
 }
 
 async function askProvider({ ports, hosted, role }: Look): Promise<Part> {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { checkJournal } from '../../../src/doctor/platform.ts';
 import { dir, module as name, Pair } from '../../support/lab/pair-support.ts';
-import { skip } from '../../support/lab/support.ts';
+import { eventually, skip } from '../../support/lab/support.ts';
 
 const folder = '/run/journals';
 
@@ -33,6 +33,11 @@ test('a server waits for the device of its journal', { skip, timeout: 300_000 },
   assert.equal((await cluster.client(a).module(name)).pair?.needsJournal, undefined);
   await cluster.cli(a, ['second', 'fullsync', name]);
   await mirror.becomes(a, 'SECOND Ready');
+
+  await eventually('the risk of a folder that is only in memory', async () => {
+    const { protection } = await cluster.client(a).module(name);
+    return protection?.risks.find(({ text }) => text.includes(`${folder} is in memory`)) ?? null;
+  });
 
   await cluster.cli(a, ['stop', name]);
   await mirror.becomes(a, 'STOP NotReady');
