@@ -103,6 +103,10 @@ describe('the OpenAPI document of an agent', { skip, timeout: 240_000 }, () => {
     await ask('GET', '/modules/plain/update');
     await ask('POST', '/modules/plain/update', {});
     await mirror.cluster.client(mirror.a).uninstallModule('plain');
+    const repository = join(mirror.lab.dir, 'repository');
+    await mirror.settled();
+    await mirror.cluster.cli(mirror.a, ['backup', 'set', 'db', repository, '--every', 'off']);
+    assert.equal((await ask('POST', '/modules/db/backup', {})).status, 200);
     const gets = Object.entries(document.json.paths)
       .filter(([path, { get }]) => get !== undefined && !path.endsWith('/stream'))
       .map(([path]) => path);
