@@ -26,6 +26,32 @@ describe('power', { skip, timeout: 240_000 }, () => {
   beforeEach(() => farm.members(['s1', 's2', 's3']));
   after(async () => farm?.down());
 
+  const views = async () => {
+    const statuses = await onAll(farm.cluster.hosts, (host) => farm.cluster.client(host).status());
+    return statuses.flatMap(({ modules }) => modules.flatMap((module) => module.farm ?? []));
+  };
+
+  /**
+   * Sends requests in every way. While a bucket is still held, a change of view can cost a new UDP
+   * session its first datagram, and holds end at any time. Only such a sample is taken again.
+   */
+  const sample = async (kind: 'tcp' | 'udp', service: Service, asked: number) => {
+    // Datagrams are distributed by the port of their socket, so each socket sends only one request.
+    const load = kind === 'tcp' ? { intervalMs: 1000 } : { count: asked, intervalMs: 10 * asked };
+    for (;;) {
+      const earlier = await views();
+      const loads = await onAll(waysOf(), (way) => farm.load(kind, { ...way, service }, load));
+      const all = await onAll(loads, (one) => settledStats(one, asked));
+      await stopAll(loads);
+      for (const stats of all) assertUnharmed(stats);
+      if (kind === 'tcp' || all.every(({ timeouts }) => timeouts === 0)) return all;
+      const groups = earlier.flatMap((view) => view.groups);
+      const wasHeld = groups.some(({ name, holding }) => name === service && holding > 0);
+      const hasChanged = (await views()).some((now, i) => now.viewEpoch !== earlier[i]?.viewEpoch);
+      if (!wasHeld || !hasChanged) return all;
+    }
+  };
+
   /**
    * Waits until the servers own these buckets of a group, and checks that the requests are
    * distributed in the same way.
@@ -39,12 +65,7 @@ describe('power', { skip, timeout: 240_000 }, () => {
     await farm.owned(service, owned);
     const sniffer = await farm.lab.sniff();
     for (const kind of ['tcp', 'udp'] as const) {
-      // Datagrams are distributed by the port of their socket, so each socket sends only one
-      // request.
-      const load = kind === 'tcp' ? { intervalMs: 1000 } : { count: asked, intervalMs: 10 * asked };
-      const loads = await onAll(waysOf(), (way) => farm.load(kind, { ...way, service }, load));
-      for (const stats of await onAll(loads, (one) => settledStats(one, asked))) {
-        assertUnharmed(stats);
+      for (const stats of await sample(kind, service, asked)) {
         if (stats.timeouts > 0) {
           const failure = `requests were lost: ${JSON.stringify(stats)}\n${await farm.cluster.story()}`;
           // If the machine itself stands still, leases rightly expire.
@@ -53,7 +74,6 @@ describe('power', { skip, timeout: 240_000 }, () => {
         }
         assertShares(stats, owned);
       }
-      await stopAll(loads);
     }
     assertSingle(await sniffer.stop());
   };
