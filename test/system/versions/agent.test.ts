@@ -49,8 +49,8 @@ test('an engine without a common version gets no order, but can be watched and e
   };
   await replica.start();
   await replica.request('verify');
-  await serves(1, 9);
-  await assert.rejects(serves(8, 9), /the running engine of db is too new/);
+  await serves(9, 99);
+  await assert.rejects(serves(98, 99), /the running engine of db is too new/);
   await assert.rejects(serves(0, 0), /the running engine of db is too old/);
   assert.equal(await replica.end(), null);
   const verbs = engine.requests.map(({ verb }) => verb);
