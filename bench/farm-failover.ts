@@ -95,7 +95,7 @@ async function contest(
   const sides = [
     ...matches.map(({ own }) => own),
     ...matches.map(({ rival }) => rival),
-    ...(run.withPeers ? [ucarpSide] : []),
+    ...(run.withPeers && matches[0]?.own.intervalMs === shippedSide.intervalMs ? [ucarpSide] : []),
   ];
   const rows = [];
   const ends = [];

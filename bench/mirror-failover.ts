@@ -51,7 +51,11 @@ async function contest(
 ): Promise<{ readonly rows: readonly Row[]; readonly costs: readonly Cost[] }> {
   const faults = run.some('faults', triggers);
   const advertMs = advertOf(profile);
-  const others = [ucarp(), pacemaker(mirrorProfiles[profile].claimMs)];
+  // ucarp has only one setting, so it is measured once.
+  const others = [
+    ...(profile === 'default' ? [ucarp()] : []),
+    pacemaker(mirrorProfiles[profile].claimMs),
+  ];
   const peers = [keepalived(advertMs), ...(run.withPeers ? others : [])];
   const contestants: readonly (readonly [string, () => Promise<Contestant>])[] = [
     [`Holdfast ${profile}`, () => HoldfastPair.up(profile)],

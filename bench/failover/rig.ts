@@ -87,7 +87,7 @@ export async function pullOf(rig: Rig, number: number, heartbeatMs: number): Pro
     // A takeover may expire before the next view, and a promise outlasts that by up to 3.25 intervals.
     await delay(afterMs);
     await rig.excluded?.(victim);
-    await delay(4 * heartbeatMs);
+    await delay(Math.min(4 * heartbeatMs, 400));
     const first = gapsOf(records, hit);
     const again = gapsOf(await answeredAgain(load), hit);
     const { worstTickUs } = await load.stats();

@@ -32,6 +32,7 @@ const places: readonly (readonly [id: RegExp, row: string, column: string])[] = 
   [/^resync-writer-(.+)$/, '$1 %', 'writer keeps'],
   [/^resync-read-(.+)$/, '$1 %', 'read x'],
   [/^resync-sent-(.+)$/, '$1 %', 'sent x'],
+  [/^resync-written-(.+)$/, '$1 %', 'written x'],
   [/^routed-wait-(.+)$/, '$1', 'max'],
   [/^steady-verdict-cost$/, '', '% of a core'],
   [/^write-pgbench-.+$/, 'fsync', 'x bare'],

@@ -53,6 +53,7 @@ Each of its rows is compared with the keepalived that tolerates [about the same 
 
 ${excerpt(tableIn(result, 'longest wait'), 'product and heartbeat interval', { ...waits, 'clients hit %': 'clients affected, %' })}
 
+With the priority 198, keepalived tolerates exactly the same stall as the shipped farm, whose clients then wait ${figureIn(result, 'farm-keepalived-equal')} times as long.
 At rest, the agent needs ${figureIn(result, 'agent-memory')} MiB of memory, and \`holdfastd\` ${figureIn(result, 'agent-heartbeats')} % of a core.`;
 
 const requestCosts = {
@@ -180,19 +181,13 @@ const filters = {
   'XDP_DROP, bare': 'a bare drop with native XDP',
 };
 
-/** Older results lack this comparison. */
-const besideTcDrop = (result: Result) =>
-  result.targets.some(({ id }) => id === 'filter-tc')
-    ? `At tc, the filter takes ${figureIn(result, 'filter-tc')} times as long as a program that only drops the packet there. `
-    : '';
-
 const filter = (result: Result) => `## Filter
 
 Every server of a farm receives all packets, and drops those of the others. This is the cost of one such packet on a veth pair.
 
 ${excerpt(tableIn(result, 'ns per packet'), 'filter', { p50: 'median, ns', 'x bare': 'median / bare drop with XDP' }, filters)}
 
-${besideTcDrop(result)}Activating a new table of buckets takes ${figureIn(result, 'filter-flip')} µs (99th percentile).`;
+At tc, the filter takes ${figureIn(result, 'filter-tc')} times as long as a program that only drops the packet there. Activating a new table of buckets takes ${figureIn(result, 'filter-flip')} µs (99th percentile).`;
 
 /** The calculation needs no more than two digits. */
 const roughly = (count: number): string =>

@@ -34,6 +34,8 @@ const probe = { kind: 'udp', count: 30, intervalMs: 5, timeoutMs: 2 } as const;
 
 /** How long the undisturbed service is observed before each fault. */
 const quietMs = 1000;
+/** Faults are spread over a whole number of Holdfast's and keepalived's heartbeat intervals. */
+const spreadMs = 350;
 
 /** All answers to a request for the address arrive within this time, including a second one. */
 const answersMs = 500;
@@ -68,7 +70,7 @@ export async function roundOf(
       10_000,
     );
     await load.mark('quiet');
-    await delay(quietMs);
+    await delay(quietMs + Math.random() * spreadMs);
     await contestant.settled();
     const quiet = await load.mark('fault');
     const before = await load.clients();
