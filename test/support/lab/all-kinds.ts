@@ -36,15 +36,16 @@ export class AllKinds {
     this.pair = pair;
   }
 
-  /** The first server becomes the primary and the holder. All timeouts are the defaults. */
-  static async up(layout: Layout): Promise<AllKinds> {
+  /** The first server becomes the primary and the holder. All timeouts are as shipped. */
+  static async up(layout: Layout, profile = 'default'): Promise<AllKinds> {
     const { thirdParty, shares } = layout;
     const flow = shares === 'nothing' || shares === 'heartbeats' ? 'net2' : 'net1';
     const pair = await Pair.up({
       ...(thirdParty === 'witness' ? {} : { arbiter: 'directory' }),
       lans: shares === 'everything' ? 1 : 2,
       clientAddresses: 20,
-      edit: (xml) => xml.replace('net1', flow).replace(' sendtimeout="3s"', ''),
+      edit: (xml) =>
+        setMacros(xml, { TIMING: profile }).replace('net1', flow).replace(' sendtimeout="3s"', ''),
     });
     try {
       const site = new AllKinds(pair);
