@@ -46,7 +46,7 @@ test('a server waits for the device of its journal', { skip, timeout: 300_000 },
   assert.equal((await mirror.sh(a, `ls ${folder}`)).stdout, '');
 });
 
-test('the doctor reports a folder that is volatile, missing, too small or emptied', async () => {
+test('the doctor reports a folder that is volatile, missing, too small or without its journal', async () => {
   assert.equal((await checkJournal('/dev/shm', 1, null)).reason?.code, 'HF-DOCTOR-018');
   assert.match((await checkJournal('/dev/shm/missing', 1, null)).text, /no such file/i);
   assert.match((await checkJournal('/dev/shm', 2 ** 60, null)).text, /has no room/);

@@ -90,7 +90,7 @@ describe('a journal on its own device', { skip: cannotRun }, () => {
     await duo.assertEqual();
   });
 
-  test('a crash at each step of each kind of move loses nothing', async (t) => {
+  test('a crash at each fsync of each kind of move loses nothing', async (t) => {
     const [duo, one, two] = await start(t);
     await cutPower(duo);
     await losePrimary(duo);

@@ -8,7 +8,7 @@ import { closedAndEqual, fill, mib, withDuo } from '../../support/replica/rows.t
 
 const options = { open: { ring: 16 * mib, resyncrate: 12 * mib }, disksMib: [256, 256] } as const;
 
-/** Suspends the target when its files have records that its journal lacks. */
+/** Suspends the target just after it has reported that its files have records that its journal lacks. */
 async function pauseInAGap(duo: Duo): Promise<void> {
   await until('an open gap', async () => {
     const { all, applied } = await duo.second.status();
