@@ -91,7 +91,7 @@ export async function checkStorage(dir: string, mustLast: boolean): Promise<Doct
   }
 }
 
-/** Checks the `journaldir` of a mirror. `file` is its present journal, which needs no further space. */
+/** Checks the `journaldir` of a mirror. `file` is its present journal, which needs no further space unless it is resized. */
 export async function checkJournal(
   dir: string,
   bytes: number,
@@ -100,8 +100,10 @@ export async function checkJournal(
   try {
     await access(dir, constants.W_OK);
     const { type, bavail, bsize } = await statfs(dir);
-    if (file !== null && dirname(file) === dir) await access(file);
-    else if (bavail * bsize <= bytes)
+    const present = file !== null && dirname(file) === dir ? await stat(file) : null;
+    // The file consists of whole blocks of 4 KiB, and has one more for its seal.
+    const stays = present !== null && Math.abs(present.size - bytes) < 2 * 4096;
+    if (!stays && bavail * bsize <= bytes)
       throw new Error(`${dir} has no room for ${Math.ceil(bytes / 2 ** 20)} MiB`);
     if (inMemory.includes(type)) return found('storage', 'critical', 'HF-DOCTOR-018', { dir });
     if ((await stat(dir)).dev === (await stat('/')).dev)

@@ -1,5 +1,6 @@
 /** Tests `journaldir` as an administrator meets it. */
 import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, statfsSync, truncateSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { checkJournal } from '../../../src/doctor/platform.ts';
 import { dir, module as name, Pair } from '../../support/lab/pair-support.ts';
@@ -51,4 +52,15 @@ test('the doctor reports a folder that is volatile, missing, too small or withou
   assert.match((await checkJournal('/dev/shm/missing', 1, null)).text, /no such file/i);
   assert.match((await checkJournal('/dev/shm', 2 ** 60, null)).text, /has no room/);
   assert.match((await checkJournal('/dev/shm', 1, '/dev/shm/missing')).text, /no such file/i);
+});
+
+test('the doctor wants room beside a journal only if its size changes', async (t) => {
+  const place = mkdtempSync('/dev/shm/holdfast-test-');
+  t.after(() => rmSync(place, { recursive: true }));
+  const { blocks, bsize } = statfsSync(place);
+  const [file, bytes] = [`${place}/journal`, 2 * blocks * bsize];
+  writeFileSync(file, '');
+  truncateSync(file, bytes + 4096);
+  assert.equal((await checkJournal(place, bytes, file)).reason?.code, 'HF-DOCTOR-018');
+  assert.match((await checkJournal(place, bytes + 2 ** 20, file)).text, /has no room/);
 });
