@@ -282,6 +282,7 @@ function summary(results: readonly Result[]): string {
   const column = (bench: keyof typeof sections, title: string, name: string) => (row: string) =>
     cellIn(tableIn(of(bench), title), row, name);
   const farm = column('farm-failover', 'longest wait', 'p50');
+  const request = column('farm-requests', 'lasting', 'CPU us');
   const float = column('float-failover', 'longest wait', 'p50');
   const mirror = column('mirror-failover', 'longest wait', 'p50');
   const commit = column('first-commit', '', 'first commit after, s');
@@ -291,6 +292,7 @@ function summary(results: readonly Result[]): string {
   const sent = column('resync', 'the way back,', 'sent x');
   const cost = (id: string) => figureIn(of('farm-failover'), id);
   return `- After a power failure, [a farm](#farm-failover) answers again in ${farm('Holdfast 50 ms x 4')} ms, and keepalived in ${farm('keepalived 70 ms')} ms. Times are medians.
+- On a lasting connection, [a request through a farm](#farm-requests) costs ${request('Holdfast, invisible')} µs of processor time instead of ${request('nginx alone')} µs, and ${request('HAProxy, mode tcp')} µs behind HAProxy.
 - [A floating address](#floating-addresses) moves in ${float('Holdfast 32 ms x 4')} ms with shortened heartbeats, and that of keepalived in ${float('keepalived 50 ms')} ms.
 - [A mirror](#mirror-failover) takes over in ${mirror('power: Holdfast default')} ms, plus your application's start. keepalived moves only an address in ${mirror('power: keepalived 350 ms')} ms.
 - A planned swap takes ${mirror('swap: Holdfast default')} ms, plus your application's stop and start.
