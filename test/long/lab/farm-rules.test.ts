@@ -2,10 +2,25 @@
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, test } from 'node:test';
 import { alerted, calm, Traffic } from '../../support/lab/fault-support.ts';
-import { eventually, Farm, skip } from '../../support/lab/support.ts';
+import { assertUnharmed, eventually, everybody, Farm, skip } from '../../support/lab/support.ts';
 
 const all = ['s1', 's2', 's3'];
 const mode = 'invisible';
+
+/**
+ * Gives these servers a further port, which needs no new view. Just after the start of a farm, a
+ * change can still be followed by two views with the same members, so a second change is tried then.
+ */
+async function addPort(farm: Farm, xml: string, names: readonly string[]): Promise<void> {
+  for (const port of [9, 10]) {
+    const epochs = await calm(farm, all);
+    const more = xml.replace('<rule ', `<rule port="${port}" proto="tcp" filter="on_addr"/><rule `);
+    for (const name of names) await farm.cluster.client(farm.host(name)).applyConfig(mode, more);
+    if (names.length < all.length) await alerted(farm, 's1', /^peer\.1\.module\./);
+    if ((await calm(farm, all))[mode] === epochs[mode]) return;
+  }
+  assert.fail(`both changes have led to new views\n${await farm.cluster.story()}`);
+}
 
 describe('other rules in a running farm', { skip, timeout: 240_000 }, () => {
   let farm: Farm;
@@ -29,11 +44,14 @@ describe('other rules in a running farm', { skip, timeout: 240_000 }, () => {
     );
 
   test('a further port on one server moves nothing', async () => {
-    const epochs = await calm(farm, all);
-    const more = byPort.replace('<rule ', '<rule port="9" proto="tcp" filter="on_addr"/><rule ');
-    await apply('s2', more);
-    await alerted(farm, 's1', /^peer\.1\.module\./);
-    assert.deepEqual(await calm(farm, all), epochs);
+    await calm(farm, all);
+    const load = await farm.load('tcp', { mode, family: 4, service: 'sticky' });
+    await everybody(load);
+    await addPort(farm, byPort, ['s2']);
+    await everybody(load);
+    const stats = await load.stop();
+    assertUnharmed(stats);
+    assert.equal(stats.moves, 0, JSON.stringify(stats));
   });
 
   test('a server with another filter stays out and says why, until it has the same again', async () => {
@@ -72,10 +90,7 @@ test('the first takeover after a change that moved nothing is reported', {
   const farm = await Farm.up({ modes: [mode] });
   t.after(() => farm.down());
   const xml = farm.host('s1').readFile(`/etc/holdfast/modules/${mode}/conf/userconfig.xml`);
-  const more = xml.replace('<rule ', '<rule port="9" proto="tcp" filter="on_addr"/><rule ');
-  const epochs = await calm(farm, all);
-  for (const name of all) await farm.cluster.client(farm.host(name)).applyConfig(mode, more);
-  assert.deepEqual(await calm(farm, all), epochs);
+  await addPort(farm, xml, all);
   await farm.host('s3').power();
   await eventually('s1 to report the takeover', async () => {
     const said = await farm.cluster.cli(farm.host('s1'), ['why', mode]);

@@ -108,7 +108,16 @@ describe('the arbiter of a mirror', { skip, timeout: 400_000 }, () => {
       processId(daemon.pid) === daemon.id ? null : true,
     );
     await pair.cluster.startAgent(b);
-    await pair.cluster.client(b).prim(module, false, true);
+    // On a busy machine, the process that reads the register may start too late for the first order.
+    await eventually('the register to answer', async () => {
+      try {
+        await pair.cluster.client(b).prim(module, false, true);
+        return true;
+      } catch (error) {
+        assert.match(String(error), /waiting for the arbiter: no answer within/);
+        return null;
+      }
+    });
     await pair.becomes(b, 'ALONE Ready');
     assert.equal((await b.exec(['cat', `${dir}/kept`])).stdout, 'kept\n');
   });
