@@ -53,7 +53,7 @@ Each of its rows is compared with the keepalived that tolerates [about the same 
 
 ${excerpt(tableIn(result, 'longest wait'), 'product and heartbeat interval', { ...waits, 'clients hit %': 'clients affected, %' })}
 
-With the priority 198, keepalived tolerates exactly the same stall as the shipped farm, whose clients then wait ${figureIn(result, 'farm-keepalived-equal')} times as long.
+With the priority 198, keepalived tolerates almost the same stall as the shipped farm, whose clients then wait ${figureIn(result, 'farm-keepalived-equal')} times as long.
 At rest, the agent needs ${figureIn(result, 'agent-memory')} MiB of memory, and \`holdfastd\` ${figureIn(result, 'agent-heartbeats')} % of a core.`;
 
 const requestCosts = {

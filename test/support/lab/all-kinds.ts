@@ -36,7 +36,7 @@ export class AllKinds {
     this.pair = pair;
   }
 
-  /** The first server becomes the primary and the holder. All timeouts are as shipped. */
+  /** The first server becomes the primary and the holder. The heartbeats are as shipped. */
   static async up(layout: Layout, profile = 'default'): Promise<AllKinds> {
     const { thirdParty, shares } = layout;
     const flow = shares === 'nothing' || shares === 'heartbeats' ? 'net2' : 'net1';
