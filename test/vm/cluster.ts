@@ -13,7 +13,7 @@ import { packageFolder } from '../../src/module/package.ts';
 import { builtFile } from '../../src/native/load.ts';
 import { packageRoot } from '../../src/system/version.ts';
 import { deb, packagesFolder } from '../package/servers.ts';
-import { Guest, limitMs, until } from './guest.ts';
+import { disks, Guest, limitMs, until } from './guest.ts';
 import { vmFolder } from './qemu.ts';
 
 export const pulseMs = 200;
@@ -28,11 +28,11 @@ export const slowModule = (xml: string): string =>
 
 const packageFile = join(packagesFolder, basename(deb()));
 
-/** The disks of a cluster without modules, which are kept as long as the image and the package stay the same. */
+/** The disks of a cluster without modules, which are kept as long as the image, the package and the set of disks stay the same. */
 const saved = join(vmFolder, 'cluster');
 const stamp = join(saved, 'made');
 const origin = (): string =>
-  [packageFile, join(vmFolder, 'image/disk')].map((file) => statSync(file).mtimeMs).join();
+  [statSync(packageFile).mtimeMs, statSync(join(vmFolder, 'image/disk')).mtimeMs, ...disks].join();
 
 /** Makes a host the arbiter of the cluster whose agent answers at this address. */
 export async function addWitness(

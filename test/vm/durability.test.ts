@@ -11,7 +11,7 @@ import { ReplicaClient, replicaProgram } from '../../src/native/replica.ts';
 import { type Rig, Tally, Trial } from '../support/durability/trial.ts';
 import { firstSeed } from '../support/random.ts';
 import { Ground, type Options, tool } from '../support/replica/pair.ts';
-import { Guest, limitMs, until } from './guest.ts';
+import { Guest, journalFolder, limitMs, until } from './guest.ts';
 
 const minutes = Number(process.env['HOLDFAST_SOAK_MINUTES'] ?? 10);
 const cuts = 4;
@@ -27,7 +27,12 @@ async function ask(guest: Guest, verb: string, values: Options = {}) {
 }
 
 /** Starts a new mirror, and the application on its primary. */
-async function rigOf(primary: Guest, secondary: Guest, name: string): Promise<Rig> {
+async function rigOf(
+  primary: Guest,
+  secondary: Guest,
+  name: string,
+  settings: Options,
+): Promise<Rig> {
   const both = [primary, secondary];
   const dir = `/srv/${name}`;
   const address = `${secondary.host.address(1)}:5600`;
@@ -35,7 +40,7 @@ async function rigOf(primary: Guest, secondary: Guest, name: string): Promise<Ri
     ask(guest, 'open', {
       ...{ set: 'ab'.repeat(16), node: 1 + both.indexOf(guest), dir },
       ...{ state: `/var/lib/holdfast/${name}`, journal: 32 << 20, sendtimeout: limitMs },
-      ...{ cert: '/opt/cert.pem', key: '/opt/key.pem', ca: '/opt/ca.pem', ...values },
+      ...{ cert: '/opt/cert.pem', key: '/opt/key.pem', ca: '/opt/ca.pem', ...settings, ...values },
     });
   async function surveyAlone(guest: Guest): Promise<string> {
     await guest.boot();
@@ -74,6 +79,7 @@ describe('generated programs on disks that forget', () => {
   async function boot(name: string, fileSystem: Guest['fileSystem']): Promise<Guest> {
     const guest = new Guest(lab.host(name), fileSystem, control);
     await guest.create();
+    await guest.mountJournalDisk();
     const keys = ['cert.pem', 'key.pem', 'ca.pem'].map((file) => join(ground.folder, file));
     for (const file of [replicaProgram, tool, ...keys]) {
       await guest.copy(file, `/opt/${basename(file)}`);
@@ -93,7 +99,10 @@ describe('generated programs on disks that forget', () => {
     test(`cut ${n + 1}: each server alone has everything that was confirmed`, async (t) => {
       const [primary, secondary] = n % 2 === 0 ? [ext4, xfs] : [xfs, ext4];
       const tally = new Tally();
-      const trial = new Trial(await rigOf(primary, secondary, `trial${n}`), firstSeed + n, tally);
+      // In the state folder, the flushes of other files could hide a missing flush of the journal.
+      const settings = n < cuts / 2 ? {} : { journaldir: journalFolder };
+      const rig = await rigOf(primary, secondary, `trial${n}`, settings);
+      const trial = new Trial(rig, firstSeed + n, tally);
       const end = performance.now() + (minutes * 60_000) / cuts;
       while (performance.now() < end) await trial.runPrograms();
       await trial.cutPower();

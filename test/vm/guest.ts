@@ -21,8 +21,11 @@ import { Pace } from '../../src/system/pace.ts';
 /** The limit of every wait. Times mean nothing under emulation, so it only ends a test that hangs. */
 export const limitMs = 1_200_000;
 
-/** They hold /, /var/lib/holdfast and /srv. With separate disks, a flush of one cannot hide a missing flush of another. */
-const disks = ['system', 'state', 'data'] as const;
+/** A folder for `journaldir`, on a disk that nothing else uses. */
+export const journalFolder = '/mnt/journal/holdfast';
+
+/** They hold /, /var/lib/holdfast, /srv and /mnt/journal. With separate disks, a flush of one cannot hide a missing flush of another. */
+export const disks = ['system', 'state', 'data', 'journal'] as const;
 
 const control = { host: '10.52.0.1', guest: '10.52.0.2' };
 
@@ -124,6 +127,14 @@ export class Guest {
       ip link set eth1 up
       ip address add ${this.host.address(1)}/16 dev eth1\n`;
     await this.sh('tee -a /etc/guest-setup | sh -e', script);
+  }
+
+  /** Provides `journalFolder`, now and after each boot. */
+  async mountJournalDisk(): Promise<void> {
+    await this.sh(
+      `tee -a /etc/guest-setup | sh -e; mkdir ${journalFolder}; sync`,
+      'mount --mkdir /dev/vdd /mnt/journal\n',
+    );
   }
 
   async boot(): Promise<void> {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { GuestCluster, type Roles } from './cluster.ts';
 import { compileLibrary } from './compile.ts';
-import type { Guest } from './guest.ts';
+import { type Guest, journalFolder } from './guest.ts';
 import { assertEqualCopies, startLedger } from './ledger.ts';
 import type { Writer } from './writer.ts';
 
@@ -37,6 +37,29 @@ describe('power cuts on disks that forget', () => {
       return await writer.lost();
     } finally {
       await cluster.lab.heal();
+    }
+  }
+
+  /**
+   * In the state folder, the watermarks that follow an acknowledgement flush the journal's disk too. A missing flush
+   * of the journal therefore shows reliably only on a disk of its own.
+   */
+  async function moveJournals(): Promise<void> {
+    const { primary, secondary } = await cluster.inSync('ledger');
+    for (const guest of [secondary, primary]) {
+      const { agent } = guest;
+      const xml = await guest.sh('cat /etc/holdfast/modules/ledger/conf/userconfig.xml');
+      if (xml.includes(journalFolder)) continue;
+      await guest.mountJournalDisk();
+      await agent.command('ledger', 'stop');
+      await cluster.until('the stop', async () => (await agent.module('ledger')).state === 'STOP');
+      await agent.applyConfig(
+        'ledger',
+        xml.replace('<rfs ', `<rfs journaldir="${journalFolder}" `),
+      );
+      await agent.command('ledger', 'start');
+      await cluster.inSync('ledger');
+      assert.match(await guest.sh(`ls ${journalFolder}`), /^holdfast-journal-/);
     }
   }
 
@@ -75,15 +98,17 @@ describe('power cuts on disks that forget', () => {
     },
   };
 
-  for (const round of [1, 2]) {
+  for (const ownDisk of [false, true]) {
+    const place = ownDisk ? 'on its own disk' : 'in the state folder';
     for (const [title, scenario] of Object.entries(scenarios)) {
       for (const fileSystem of ['ext4', 'xfs']) {
-        test(`round ${round}, primary on ${fileSystem}: ${title}`, async (t) => {
+        test(`journal ${place}, primary on ${fileSystem}: ${title}`, async (t) => {
+          if (ownDisk) await moveJournals();
           const { primary } = await cluster.inSync('ledger');
           if (primary.fileSystem !== fileSystem) await primary.agent.swap('ledger', true);
           const roles = await cluster.inSync('ledger');
           assert.equal(roles.primary.fileSystem, fileSystem);
-          await writer.goesOn();
+          await writer.justAcknowledged();
           await scenario(roles);
           await assertEqualCopies(cluster);
           await assertNothingLost();
@@ -96,6 +121,7 @@ describe('power cuts on disks that forget', () => {
   }
 
   test('a planted bug is found: the secondary does not flush its journal', async (t) => {
+    await moveJournals();
     const library = compileLibrary('unflushed', cluster.lab.dir);
     await cluster.onBoth(async (guest) => {
       await guest.copy(library, '/opt/unflushed.so');
@@ -103,10 +129,10 @@ describe('power cuts on disks that forget', () => {
     });
     await (await cluster.inSync('ledger')).secondary.agent.command('ledger', 'stopstart');
     let lost: string[] = [];
-    // A checkpoint just before the cut flushes the journal by chance.
+    // A checkpoint or a commit of the file system just before the cut saves the writes by chance.
     for (let attempt = 0; attempt < 5 && lost.length === 0; attempt++) {
       const { primary, secondary } = await cluster.inSync('ledger');
-      await writer.goesOn();
+      await writer.justAcknowledged();
       await cut(primary, secondary);
       lost = await returnWithout(primary);
     }

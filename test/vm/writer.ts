@@ -1,7 +1,9 @@
 /** A client that stores one number after the other in an application, and remembers which were acknowledged. */
 import assert from 'node:assert/strict';
-import { createInterface } from 'node:readline';
+import { once } from 'node:events';
+import { createInterface, type Interface } from 'node:readline';
 import type { GuestCluster } from './cluster.ts';
+import { limitMs } from './guest.ts';
 
 export interface Store {
   /** A command that stores the number $n, and succeeds if the application has acknowledged it. */
@@ -16,19 +18,20 @@ export class Writer {
   readonly acknowledged: string[] = [];
   readonly #cluster: Clients;
   readonly #store: Store;
+  readonly #lines: Interface;
 
-  private constructor(cluster: Clients, store: Store) {
+  private constructor(cluster: Clients, store: Store, lines: Interface) {
     this.#cluster = cluster;
     this.#store = store;
+    this.#lines = lines.on('line', (line) => this.acknowledged.push(line));
   }
 
   /** The client writes until the lab ends. */
   static async start(cluster: Clients, store: Store): Promise<Writer> {
-    const writer = new Writer(cluster, store);
     const loop = `while n=$((n + 1)); do ${store.write} >/dev/null 2>&1 && echo $n; sleep 0.4; done`;
     const { child } = await cluster.client.spawn(['sh', '-c', loop]);
     assert.ok(child.stdout !== null);
-    createInterface({ input: child.stdout }).on('line', (line) => writer.acknowledged.push(line));
+    const writer = new Writer(cluster, store, createInterface({ input: child.stdout }));
     await writer.goesOn();
     return writer;
   }
@@ -40,6 +43,12 @@ export class Writer {
       'writes to be acknowledged',
       async () => this.acknowledged.length >= wanted,
     );
+  }
+
+  /** Like `goesOn`, but ends at the very moment of an acknowledgement, when a late flush is most likely still missing. */
+  async justAcknowledged(): Promise<void> {
+    await this.goesOn();
+    await once(this.#lines, 'line', { signal: AbortSignal.timeout(limitMs) });
   }
 
   /** Waits until the application serves, and returns the acknowledged numbers that it does not have. */
