@@ -34,7 +34,8 @@ export class CommandLines {
     if (known !== undefined) return known.answer;
     let take: Asked['take'] = () => undefined;
     const answer = new Promise<string | null | undefined>((resolve) => {
-      const limit = setTimeout(() => resolve(this.#last.get(id)), limitMs);
+      // If this process was busy, the answer may be waiting in the pipe, which is read only after the timers.
+      const limit = setTimeout(() => setImmediate(() => resolve(this.#last.get(id))), limitMs);
       take = (command) => {
         clearTimeout(limit);
         resolve(command);

@@ -41,6 +41,7 @@ function startProcesses(config: ProcConfig, pollMs: number, deps: CheckerDeps): 
   const watched = new Map<string, () => void>();
   let state: CheckReport['state'] = 'init';
   let endMs: number | null = null;
+  let wasUnsure = false;
 
   const look = async (maxAgeMs?: number): Promise<string | null | undefined> => {
     const found = await processes.find(config, maxAgeMs);
@@ -57,7 +58,9 @@ function startProcesses(config: ProcConfig, pollMs: number, deps: CheckerDeps): 
     }
     const why = judgeProcesses(config, found);
     const text = `the command lines of hanging processes cannot be read: ${found.unread}`;
-    deps.warn(resource, why === undefined ? text : null);
+    // On a busy server, a single answer may be late although nothing hangs.
+    deps.warn(resource, why === undefined && wasUnsure ? text : null);
+    wasUnsure = why === undefined;
     return why;
   };
 

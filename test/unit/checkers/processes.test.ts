@@ -6,6 +6,8 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { setImmediate as turn } from 'node:timers/promises';
+import { CommandLines } from '../../../src/checkers/commands.ts';
 import {
   judgeProcesses,
   type ProcessQuery,
@@ -124,4 +126,14 @@ test('a process whose command line cannot be read delays no other, and is counte
   assert.equal(await look(hung, fresh), undefined, 'nobody knows');
   assert.equal(await look({ ...hung, atLeast: 7 }, fresh), '0 of at least 7 processes');
   assert.equal(await readFile(join(folder, '7/cmdline'), 'utf8'), '/bin/well\0-x\0');
+});
+
+test('an answer that arrives while the agent is busy is not taken for a hanging process', async () => {
+  const commands = new CommandLines('/proc');
+  await commands.of(`${process.ppid} 0`);
+  // In this phase of the event loop, the timers come before the next input.
+  await turn();
+  const answer = commands.of(`${process.pid} 0`);
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000);
+  assert.match(String(await answer), /processes\.test/);
 });

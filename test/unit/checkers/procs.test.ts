@@ -69,3 +69,25 @@ test('a process that is soon replaced has not failed, and the new one is watched
   next.kill('SIGKILL');
   await eventually(() => reports.length === 2, 'the second report');
 });
+
+test('unreadable command lines raise an alert only at the second look in a row', async (t) => {
+  const unread = [29, 0, 1, 1, 0];
+  const running = { id: '1 1', name: 'db', stuckMs: 0 };
+  const find = async () => {
+    const count = unread.shift() ?? 0;
+    return { processes: count === 0 ? [running] : [], unread: count };
+  };
+  const warnings: (string | null)[] = [];
+  const deps = {
+    timers: systemTimers,
+    processes: { find, onEnd: () => () => undefined },
+    report: () => undefined,
+    warn: (_: string, text: string | null) => void warnings.push(text),
+  } as unknown as CheckerDeps;
+  const config = { name: 'db', atLeast: 1, atMost: -1, startAfter: 0 } as ProcConfig;
+  const checker = startProc(config, 10, deps);
+  t.after(() => checker.stop());
+  await eventually(() => warnings.length >= 5, 'five looks');
+  const alert = 'the command lines of hanging processes cannot be read: 1';
+  assert.deepEqual(warnings.slice(0, 5), [null, null, null, alert, null]);
+});
