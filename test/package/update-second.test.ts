@@ -7,7 +7,14 @@ import type { Takeover } from '../../src/core/history/takeover-parts.ts';
 import { packageRoot } from '../../src/system/version.ts';
 import { eventually } from '../support/lab/support.ts';
 import { type DebianServer, skip as needsRoot } from './servers.ts';
-import { becomes, moduleOf, patienceMs, statusOf, UpdateWorld } from './update-world.ts';
+import {
+  becomes,
+  installOverReleased,
+  moduleOf,
+  patienceMs,
+  statusOf,
+  UpdateWorld,
+} from './update-world.ts';
 
 const builder = (await import(
   pathToFileURL(join(packageRoot, 'tools/lib/released-versions.mjs')).href
@@ -54,7 +61,7 @@ test('a cluster of 7e58bb78 is updated under load', { skip, timeout: 900_000 }, 
   await t.test('the package moves nothing, and the journals tell the same takeovers', async () => {
     const kept = await world.keepConnections();
     const { starts, figures } = await world.underLoad(async () => {
-      for (const server of [s2, s1]) await server.install();
+      for (const server of [s2, s1]) await installOverReleased(server, t);
     });
     t.diagnostic(`installation: ${figures}`);
     const { resets, closed, moves } = await kept.stop();

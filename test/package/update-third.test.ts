@@ -15,7 +15,7 @@ import { LabCluster } from '../../src/lab/cluster.ts';
 import { packageRoot } from '../../src/system/version.ts';
 import { assertUnharmed, everybody, onAll, stopAll } from '../support/lab/support.ts';
 import { skip as needsRoot } from './servers.ts';
-import { patienceMs, UpdateWorld } from './update-world.ts';
+import { installOverReleased, patienceMs, UpdateWorld } from './update-world.ts';
 
 const builder = (await import(
   pathToFileURL(join(packageRoot, 'tools/lib/released-versions.mjs')).href
@@ -27,6 +27,8 @@ const mixedMs = 165_000;
 const severalProbesMs = 15_000;
 /** HF-ALERT-108, which the released agent raises, too, for as long as the versions differ. */
 const versionWarning = /runs version \S+ of Holdfast, but this server runs/;
+/** What the released agent may raise when it returns before a second attempt; see `installOverReleased`. */
+const slowStartWarning = /continues: it hung|command lines of hanging processes/;
 
 /** Adds a gateway and a floating address, and lets the farm start at boot, as a healthy one does. */
 async function complete({ s1, servers }: UpdateWorld, vip: string): Promise<void> {
@@ -65,7 +67,13 @@ test('a healthy cluster of 8f956a3e is updated', { skip, timeout: 900_000 }, asy
   const journals = await onAll(servers, async (server) => {
     const agent = cluster.client(server);
     const after = (await agent.events({ limit: 1 }))[0]?.seq ?? 0;
-    return () => agent.events({ after, limit: 1000 });
+    return async () => {
+      const records = await agent.events({ after, limit: 1000 });
+      const { startedWallMs } = await agent.status();
+      return records.filter(
+        ({ wallMs, text }) => wallMs >= startedWallMs || !slowStartWarning.test(text),
+      );
+    };
   });
   const raised = async () => {
     const records = (await onAll(journals, (read) => read())).flat();
@@ -88,7 +96,7 @@ test('a healthy cluster of 8f956a3e is updated', { skip, timeout: 900_000 }, asy
 
   await t.test('a new primary beside an old server moves nothing, and warns only of that', () =>
     assertUnnoticed(async () => {
-      await s1.install();
+      await installOverReleased(s1, t);
       await delay(mixedMs);
       const all = await statuses();
       assert.notEqual(all[0]?.version, all[1]?.version);
@@ -98,7 +106,7 @@ test('a healthy cluster of 8f956a3e is updated', { skip, timeout: 900_000 }, asy
 
   await t.test('neither does the second server, and all modules are then protected', () =>
     assertUnnoticed(async () => {
-      await s2.install();
+      await installOverReleased(s2, t);
       await staysProtected();
     }),
   );

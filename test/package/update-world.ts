@@ -1,6 +1,7 @@
 /** Two servers and a witness that were installed from a released version, with a farm, a database and their clients. */
 import assert from 'node:assert/strict';
 import { basename, join as joinPath } from 'node:path';
+import type { TestContext } from 'node:test';
 import { Committer } from '../../src/demo/client.ts';
 import { account, makeTable } from '../../src/demo/mirror.ts';
 import type { ModuleStatus, NodeStatus } from '../../src/contract/agent.ts';
@@ -60,6 +61,22 @@ export async function becomes(server: DebianServer, name: string, state: string)
     return module.state === state && module.readiness === 'Ready' ? true : null;
   };
   await eventually(`${name} is ${state} on ${server.name}`, look, patienceMs);
+}
+
+/**
+ * Installs this version over a released package. Its holdfastd allows a new agent only 4 s at first, which a slow
+ * machine exceeds. As docs/operate/update.md says, a second attempt then follows by itself or on request, and must succeed.
+ */
+export async function installOverReleased(server: DebianServer, t: TestContext): Promise<void> {
+  await server.install();
+  const hangs = async () =>
+    (await server.sh('journalctl -u holdfast -o cat')).split('"agent hangs"').length - 1;
+  if ((await hangs()) === 0) return;
+  t.diagnostic(`the new agent of ${server.name} needed a second attempt`);
+  // The command may fail while holdfastd is making that attempt by itself.
+  const runs = async () => (await server.attempt('holdfast upgrade agent')).code === 0 || null;
+  await eventually('the new agent', runs, patienceMs);
+  assert.equal(await hangs(), 1);
 }
 
 /** Adds a line of the shell to the beginning of a script of a module. */
