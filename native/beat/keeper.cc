@@ -232,7 +232,7 @@ void Keeper::agent_ready() {
   }
   notify_service_manager("READY=1");
   // The signal asks the agent to have itself replaced at a good moment.
-  if (trial_.ready() && agent_ > 0) kill(agent_, SIGUSR2);
+  if (trial_.ready(agent_ > 0 ? processor_ns(agent_) : 0) && agent_ > 0) kill(agent_, SIGUSR2);
 }
 
 /** Whether this process gives the sign of life, because a planned replacement is under way. */

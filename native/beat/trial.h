@@ -61,12 +61,14 @@ class Trial {
   }
 
   /**
-   * Notes that the agent is ready. Returns true if it is the former one, and its own start has
-   * shown that the machine may have been at fault. The wanted release then gets one more chance.
+   * Notes that the agent is ready, after `used_ns` of processor time. Returns true if it is the
+   * former one, and its own start has shown that the machine may have been at fault. The wanted
+   * release then gets one more chance.
    */
-  bool ready() {
-    // The first start also waits for the other servers, so it says nothing about the machine.
-    if (serves_) usual_ns_ = waited_ns_;
+  bool ready(int64_t used_ns = 0) {
+    // The first start also waits for the other servers, and one that is not watched is not timed.
+    // Their processor time still shows how slow the machine is.
+    usual_ns_ = serves_ && watches() ? waited_ns_ : used_ns;
     const bool is_slow = verdict_ == Verdict::hung && waited_ns_ > patience_ns_ / 2;
     ready_ = true;
     waited_ns_ = 0;
@@ -114,7 +116,7 @@ class Trial {
 
   Verdict verdict_ = Verdict::none;
   int64_t patience_ns_ = long_patience_ns;
-  int64_t usual_ns_ = 0;   // how long the last replacement took to become ready
+  int64_t usual_ns_ = 0;   // how long the last agent took to become ready
   int64_t waited_ns_ = 0;  // for the agent to become ready, and then for its next sign of life
   int64_t ready_ns_ = 0;
   uint32_t strikes_ = 0;

@@ -82,6 +82,32 @@ TEST_CASE("trial: a busy machine and a boot get more time") {
   CHECK(hangs_within(boot, 20 * ns_per_s, false));
 }
 
+TEST_CASE("trial: the processor time of a boot sets the time for the first replacement") {
+  for (const bool is_slow : {true, false}) {
+    Trial trial;
+    trial.start(true);
+    CHECK_FALSE(hangs_within(trial, 20 * ns_per_s, false));
+    trial.ready(is_slow ? 2 * ns_per_s : ns_per_s / 2);
+    trial.begin(true);
+    trial.start(true);
+    CHECK(hangs_within(trial, 7 * ns_per_s, true) == !is_slow);
+    CHECK(hangs_within(trial, 2 * ns_per_s, true));
+  }
+}
+
+TEST_CASE("trial: a slow machine keeps its time after a crash of a proven agent") {
+  Trial trial = replacement();
+  CHECK_FALSE(hangs_within(trial, 2 * ns_per_s, true));
+  trial.ready(2 * ns_per_s);
+  CHECK_FALSE(hangs_within(trial, Trial::probation_ns, true));
+  CHECK(trial.ended(Ending::failed));
+  trial.start(true);
+  trial.ready(2 * ns_per_s);
+  trial.begin(true);
+  trial.start(true);
+  CHECK_FALSE(hangs_within(trial, 7 * ns_per_s, true));
+}
+
 TEST_CASE("trial: if the former agent is slow too, the new one gets one longer chance") {
   Trial trial = replacement();
   for (const bool is_first : {true, false}) {

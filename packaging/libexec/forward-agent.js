@@ -21,12 +21,15 @@ import { fileURLToPath } from 'node:url';
  */
 
 const trialFile = '/run/holdfast/forwarded.json';
+/** Holds the processor time of the last check in milliseconds, which shows how slow this machine is. */
+const checkFile = '/run/holdfast/forwarded-check';
 const exitRefused = 64;
 const exitReplace = 75;
 const maxStrikes = 3;
 const turnMs = 25;
 const askMs = 100;
-const patienceMs = 4000;
+const shortPatienceMs = 4000;
+const longPatienceMs = 30_000;
 const probationMs = 30_000;
 const replacementS = 30;
 
@@ -48,11 +51,22 @@ function readTrial() {
   return { release, sinceS: uptime(), step: 0, strikes: 0, verdict: '' };
 }
 
-function keepTrial() {
+/** Returns how long an agent may take to answer. */
+function readPatienceMs() {
   try {
-    writeFileSync(trialFile, JSON.stringify(trial));
+    const checkMs = Number(readFileSync(checkFile, 'utf8')) || 0;
+    return Math.min(Math.max(4 * checkMs, shortPatienceMs), longPatienceMs);
+  } catch {
+    return shortPatienceMs;
+  }
+}
+
+/** Leaves a value to the next run. @param {string} file @param {Trial | number} value */
+function keep(file, value) {
+  try {
+    writeFileSync(file, JSON.stringify(value));
   } catch (error) {
-    console.error(`${trialFile} cannot be written: ${error}`);
+    console.error(`${file} cannot be written: ${error}`);
   }
 }
 
@@ -64,14 +78,18 @@ function agents() {
   return [...packaged, [process.execPath, original]];
 }
 
-/** Returns whether a process is running or waits for a disk, and its processor time. @param {number} pid */
+/**
+ * Returns whether a process is running or waits for a disk, its processor time, and that of its ended children.
+ * @param {number} pid
+ */
 function activityOf(pid) {
   try {
     const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').replace(/^.*\) /s, '').split(' ');
     const usedMs = (Number(fields[11]) + Number(fields[12])) * 10;
-    return { isWorking: fields[0] === 'R' || fields[0] === 'D', usedMs };
+    const childrenMs = (Number(fields[13]) + Number(fields[14])) * 10;
+    return { isWorking: fields[0] === 'R' || fields[0] === 'D', usedMs, childrenMs };
   } catch {
-    return { isWorking: false, usedMs: 0 };
+    return { isWorking: false, usedMs: 0, childrenMs: 0 };
   }
 }
 
@@ -79,7 +97,7 @@ const trial = readTrial();
 const commands = agents();
 const isCheck = process.argv[2] === '--check';
 // Otherwise each run would begin the time for a replacement anew, and a crash loop would look alive.
-if (!isCheck) keepTrial();
+if (!isCheck) keep(trialFile, trial);
 const step = isCheck ? 0 : Math.min(trial.step, commands.length - 1);
 const isLast = step === commands.length - 1;
 const gaveWay = step === 0 ? '' : `${trial.verdict} ${basename(trial.release)}`;
@@ -125,6 +143,7 @@ function openBeat() {
 /** Gives the sign of life while the agent starts, and kills an agent that hangs. */
 function watch() {
   const beat = openBeat();
+  const patienceMs = readPatienceMs();
   let usedMs = 0;
   const turns = setInterval(() => {
     if (!seen.isReady && uptime() < trial.sinceS + replacementS) beat?.confirm();
@@ -152,11 +171,12 @@ function blame(code) {
     trial.strikes = 0;
     console.error(`The agent ${commands[step]?.[1]} does not come up. An earlier one is started.`);
   }
-  keepTrial();
+  keep(trialFile, trial);
 }
 
 child.on('exit', (code, signal) => {
   const isFinal = code === exitRefused && (seen.isReady || !existsSync('/etc/holdfast/cluster.xml'));
+  if (isCheck && code === 0) keep(checkFile, activityOf(process.pid).childrenMs);
   if (code === exitReplace) {
     rmSync(trialFile, { force: true });
   } else if (!isCheck && !isLast && !isFinal && !seen.isStopping) {

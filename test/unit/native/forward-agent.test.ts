@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -15,9 +15,12 @@ function prepare(t: TestContext, agent: string) {
   const moved = program.replaceAll(/\/(run|etc|usr\/lib)\/holdfast\//g, `${folder}/`);
   writeFileSync(join(folder, 'agent.mjs'), moved);
   writeFileSync(join(folder, 'agent.from-source.js'), agent);
-  const start = () => {
+  const start = (...words: string[]) => {
     const stdio = ['pipe', 'pipe', 'inherit', 'pipe', 'pipe'] as const;
-    const child = spawn(process.execPath, ['agent.mjs'], { cwd: folder, stdio: [...stdio] });
+    const child = spawn(process.execPath, ['agent.mjs', ...words], {
+      cwd: folder,
+      stdio: [...stdio],
+    });
     t.after(() => child.kill('SIGKILL'));
     return child;
   };
@@ -49,4 +52,19 @@ test('an agent that is still starting gets the order to stop once it is ready', 
   child.kill('SIGTERM');
   child.stdin.write('go on\n');
   assert.deepEqual(await once(child, 'exit'), [7, null]);
+});
+
+test('an agent gets more time for its start where its check was slow', async (t) => {
+  const { folder, start } = prepare(t, '');
+  for (const part of ['bin', 'dist/programs'])
+    mkdirSync(join(folder, 'current', part), { recursive: true });
+  symlinkSync(process.execPath, join(folder, 'current/bin/node'));
+  writeFileSync(
+    join(folder, 'current/dist/programs/agent.js'),
+    `const usedUs = ({ user, system } = process.cpuUsage()) => user + system;
+    if (process.argv[2] === '--check') while (usedUs() < 2_500_000);
+    else setTimeout(() => process.exit(75), 5500);`,
+  );
+  assert.deepEqual(await once(start('--check'), 'exit'), [0, null]);
+  assert.deepEqual(await once(start(), 'exit'), [75, null]);
 });
