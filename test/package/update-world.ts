@@ -64,10 +64,20 @@ export async function becomes(server: DebianServer, name: string, state: string)
 }
 
 /**
+ * In a lab, an agent shares the processors with the clients and the other servers, and its priority counts only within
+ * its session (sched(7), autogroup). Its start could then outlast the patience of a farm, so the session gets a larger share.
+ */
+async function favourAgent(server: DebianServer): Promise<void> {
+  const file = `/proc/${await server.property('holdfast', 'MainPID')}/autogroup`;
+  await server.sh(`[ ! -e ${file} ] || echo -6 >${file}`);
+}
+
+/**
  * Installs this version over a released package. Its holdfastd allows a new agent only 4 s at first, which a slow
  * machine exceeds. As docs/operate/update.md says, a second attempt then follows by itself or on request, and must succeed.
  */
 export async function installOverReleased(server: DebianServer, t: TestContext): Promise<void> {
+  await favourAgent(server);
   await server.install();
   const hangs = async () =>
     (await server.sh('journalctl -u holdfast -o cat')).split('"agent hangs"').length - 1;
