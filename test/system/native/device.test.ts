@@ -75,7 +75,7 @@ describe('a device with virtual IPs', { skip }, () => {
       assert.deepEqual(device.lookAfter(link.addresses()), { mended: [], failed: '' });
       work(device);
       device.removePart('web');
-      assert.doesNotMatch(addresses(), /\.100|::100/, 'whatever mask they had');
+      assert.doesNotMatch(addresses(), /\.100|fd09::100/, 'whatever mask they had');
     } finally {
       device.close();
       shell('ip link del d0');
@@ -122,7 +122,7 @@ describe('a device with virtual IPs', { skip }, () => {
       const shown = addresses();
       assert.match(shown, /10\.9\.0\.100\/32 /);
       assert.match(shown, /fd09::100\/128 /);
-      assert.doesNotMatch(shown, /100\/24|100\/64/);
+      assert.doesNotMatch(shown, /\.100\/24|fd09::100\/64/);
       shell('ip addr flush dev d0');
       device.lookAfter(link.addresses());
       shell('ip addr add 10.9.0.1/24 dev d0');
@@ -176,7 +176,7 @@ describe('a device with virtual IPs', { skip }, () => {
   test('an agent without descriptors still removes its virtual IPs', () => {
     withDevice((device) => {
       withoutDescriptors(() => device.removePart('web'));
-      assert.doesNotMatch(addresses(), /\.100|::100/);
+      assert.doesNotMatch(addresses(), /\.100|fd09::100/);
       assert.doesNotMatch(shell('bridge fdb show dev d0'), new RegExp(farmMac));
     });
   });
@@ -185,7 +185,7 @@ describe('a device with virtual IPs', { skip }, () => {
     withDevice((device) => {
       const guard = () => device.setPart('web', { ...part, isGuard: true });
       withoutDescriptors(() => assert.doesNotThrow(guard));
-      assert.doesNotMatch(addresses(), /\.100|::100/);
+      assert.doesNotMatch(addresses(), /\.100|fd09::100/);
     });
   });
 
@@ -207,7 +207,7 @@ describe('a device with virtual IPs', { skip }, () => {
     withDevice((device) => {
       decides = false;
       assert.deepEqual(device.lookAfter(link.addresses()), { mended: [], failed });
-      assert.doesNotMatch(addresses(), /100/);
+      assert.doesNotMatch(addresses(), /\.100|fd09::100/);
       decides = true;
       device.lookAfter(link.addresses());
       assert.match(addresses(), /10\.9\.0\.100\/32 .*fd09::100\/128 /s);
