@@ -140,12 +140,23 @@ void Engine::woke(int64_t now) {
     recent_lateness_[0] = 0;
     recent_since_ = now;
   }
-  const int64_t late = planned_ > 0 ? now - planned_ : 0;
-  if (late <= 0) return;
+  if (planned_ > 0 && now > planned_) count_lateness(now - planned_);
+}
+
+void Engine::count_lateness(int64_t late) {
   tally_.lateness_us.add(static_cast<uint64_t>(late / ns_per_us));
   worst_lateness_ = std::max(worst_lateness_, late);
   recent_lateness_[0] = std::max(recent_lateness_[0], late);
-  if (late <= config_.heartbeat_ns) return;
+}
+
+/**
+ * Makes a late thread cautious. A machine can also stall after the thread has woken up and read its
+ * sockets, so `now` must be the time by which peers are judged and leases are renewed.
+ */
+void Engine::doubt_if_late(int64_t now) {
+  if (now - woke_at_ > config_.heartbeat_ns) count_lateness(now - woke_at_);
+  const int64_t due = planned_ > 0 ? std::min(planned_, woke_at_) : woke_at_;
+  if (now - due <= config_.heartbeat_ns) return;
   // This thread is late, so heartbeats that seem to be missing may still be waiting to be read.
   doubt_until_ = now + config_.heartbeat_ns;
   for (uint32_t i = 0; i < module_count_; i++) {
@@ -160,6 +171,7 @@ void Engine::woke(int64_t now) {
 
 void Engine::tick(int64_t now, int64_t agent_alive, bool may_judge) {
   if (!config_.configured()) return;
+  doubt_if_late(now);
   agent_alive_ = agent_alive;
   hung_ = now - std::min(agent_alive, now) > config_.agent_deadline_ns;
   for (uint32_t i = 0; hung_ && i < module_count_; i++) {

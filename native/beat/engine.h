@@ -169,6 +169,8 @@ class Engine {
   int64_t take_echoes(uint32_t node, uint32_t lan, const Heartbeat& beat, int64_t arrival);
   void take_modules(uint32_t node, const Heartbeat& beat, int64_t arrival);
   void check_excluded(const WireModule& theirs);
+  void count_lateness(int64_t late);
+  void doubt_if_late(int64_t now);
   void judge(uint32_t node, int64_t now, bool may_suspect);
   void withdraw_leases(const Announcement& next);
   static void change_rule(Module& module, const ModuleConfig& next, int64_t now);

@@ -104,6 +104,19 @@ TEST_CASE("engine: an observer that was late doubts itself before it suspects") 
   CHECK(late.stats().worst_lateness_us > 1900000);
 }
 
+TEST_CASE("engine: a stall within a turn is lateness, and only a dead peer is suspected after it") {
+  for (const bool is_dead : {false, true}) {
+    World world(2);
+    world.run(2000 * ms);
+    world[1].dead = is_dead;
+    world.stall_in_turn(world[0], 300 * ms);
+    CHECK(world[0].reach(1) == Reach::both);
+    CHECK(world[0].stats().worst_lateness_us == 300000);
+    world.run(world.now + 60 * ms);
+    CHECK((world[0].reach(1) == Reach::silent) == is_dead);
+  }
+}
+
 TEST_CASE("engine: a late observer still notices a peer that is really gone") {
   World world(2);
   world.run(2000 * ms);

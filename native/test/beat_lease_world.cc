@@ -179,6 +179,19 @@ TEST_CASE("lease: after a pause the node hears the others before it serves again
   }
 }
 
+TEST_CASE("lease: a stall within a turn does not revive the lease of a node that was replaced") {
+  World world(2);
+  serve(world);
+  world.stall_in_turn(world[0], 500 * ms, [&] {
+    if (world[1].reach(0) == Reach::silent) world.announce(1, 6, 2, 1);
+  });
+  REQUIRE(world[1].serves(0, world.now));
+  bool both = world[0].serves(0, world.now);
+  world.run(world.now + 1000 * ms, [&] { both = both || world[0].serves(0, world.now); });
+  CHECK_FALSE(both);
+  CHECK(why(world[0]) == LeaseWhy::excluded_by_view);
+}
+
 TEST_CASE("lease: after a pause that nobody used the node serves again") {
   World world(2);
   serve(world);

@@ -168,6 +168,15 @@ class World {
     node.wakes_at = now;
   }
 
+  /** Pauses a node for `time` within a turn: it has read its sockets, but has yet to judge. */
+  void stall_in_turn(Node& node, int64_t time, const std::function<void()>& each = nullptr) {
+    node.engine->woke(node.local(now));
+    node.paused = true;
+    run(now + time, each);
+    node.engine->tick(node.local(now), node.agent_alive_at, true);
+    resume(node);
+  }
+
   /**
    * Resumes a node whose clock has stood still since `since`. The first `kept` of the datagrams
    * that were sent to it meanwhile arrive now, and the others are lost.
