@@ -2,14 +2,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { allBut, everyone, RoutedFarm } from '../../support/lab/routed-farm.ts';
-import { onAll, skip } from '../../support/lab/support.ts';
-
-const timing = { lostCount: 20, leaseMs: 800 };
+import { onAll, patientTiming, skip } from '../../support/lab/support.ts';
 
 for (const daemon of ['bird', 'frr'] as const) {
   const name = `with ${daemon}, only the connections of a dead server break`;
   test(name, { skip, timeout: 300_000 }, async (t) => {
-    const farm = await RoutedFarm.up({ daemon, timing, lab: { offloads: daemon === 'frr' } });
+    const farm = await RoutedFarm.up({
+      daemon,
+      timing: patientTiming,
+      lab: { offloads: daemon === 'frr' },
+    });
     t.after(() => farm.lab.down());
     await onAll(allBut('s4'), (server) => farm.join(server));
     await farm.settled(allBut('s4'));

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { alerted, calm, epochsAt, type Phase, Traffic } from '../../support/lab/fault-support.ts';
-import { Farm, skip } from '../../support/lab/support.ts';
+import { Farm, skip, standstills } from '../../support/lab/support.ts';
 import { Inconclusive } from '../../support/inconclusive.ts';
 
 const all = ['s1', 's2', 's3'];
@@ -54,7 +54,7 @@ describe('faults of networks', { skip, timeout: 300_000 }, () => {
     // If the machine itself stands still, leases rightly expire. Such a part of the minute shows nothing.
     let spoilt = 0;
     for (let parts = 0; parts < 6; ) {
-      const before = await farm.standstills();
+      const before = await standstills(farm.cluster);
       const epochs = await calm(farm, all);
       await traffic.mark();
       for (const name of all) await farm.lab.loss(name, 20, { lan: spare });
@@ -64,10 +64,11 @@ describe('faults of networks', { skip, timeout: 300_000 }, () => {
       // A packet that was lost just now counts only after its timeout.
       await traffic.healthy();
       const phase = await traffic.mark();
-      if ((await farm.standstills()) === before) {
+      try {
         await assertUnmoved(phase, epochs);
         parts += 1;
-      } else {
+      } catch (error) {
+        if ((await standstills(farm.cluster)) === before) throw error;
         t.diagnostic(`the machine stood still, and ${phase.timeouts} requests timed out`);
         if (++spoilt > 6)
           throw new Inconclusive(

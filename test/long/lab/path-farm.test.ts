@@ -1,12 +1,19 @@
 /** The path probes reach each server of a farm, in both modes and with both IP versions. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { eventually, Farm, type Mode, modes, skip } from '../../support/lab/support.ts';
+import {
+  eventually,
+  Farm,
+  type Mode,
+  modes,
+  patientTiming,
+  skip,
+} from '../../support/lab/support.ts';
 
 describe('the path probes of a farm', { skip, timeout: 300_000 }, () => {
   let farm: Farm;
   before(async () => {
-    farm = await Farm.up({ timing: { lostCount: 20, leaseMs: 800 } });
+    farm = await Farm.up({ timing: patientTiming });
   });
   after(async () => farm?.down());
 

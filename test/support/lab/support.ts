@@ -44,6 +44,12 @@ export type Service = keyof typeof services;
 const folder = 'test/fixtures/modules/lab_farm';
 const place = { invisible: 1, directed: 2 } as const;
 
+/**
+ * Timeouts for tests that forbid any loss and are not about detection. By default, a stall of 80 ms may silence a
+ * virtual IP, and the virtual machines on which tests run stall for longer than that.
+ */
+export const patientTiming = { lostCount: 20, leaseMs: 800 } as const;
+
 export interface FarmOptions {
   readonly lab?: LabOptions;
   readonly timing?: ClusterTiming;
@@ -184,13 +190,6 @@ export class Farm {
     return statuses.map(({ node, startedWallMs }) => `${node} since ${startedWallMs}`);
   }
 
-  /** Counts how often a heartbeat thread could not run for half a lease, although it has real-time priority. */
-  async standstills(): Promise<number> {
-    const found = await onAll(this.cluster.hosts, (host) => this.cluster.client(host).detection());
-    const late = found.flatMap(({ latenessUs }) => latenessUs).filter(([us]) => us >= 75_000);
-    return late.reduce((sum, [, count]) => sum + count, 0);
-  }
-
   async status(mode: Mode, name: string): Promise<ModuleStatus> {
     return this.cluster.client(this.host(name)).module(mode);
   }
@@ -215,6 +214,16 @@ export class Farm {
       ...options,
     });
   }
+}
+
+/**
+ * Counts the stalls of the machine that may have cost a lease with the default timeouts. A heartbeat thread can sleep
+ * through the first 50 ms of such a stall, so it may be only 30 ms late, which its histogram rounds down.
+ */
+export async function standstills(cluster: LabCluster): Promise<number> {
+  const found = await onAll(cluster.hosts, (host) => cluster.client(host).detection());
+  const late = found.flatMap(({ latenessUs }) => latenessUs).filter(([us]) => us >= 28_000);
+  return late.reduce((sum, [, count]) => sum + count, 0);
 }
 
 /** Returns each mode combined with each protocol family. */

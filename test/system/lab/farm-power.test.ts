@@ -1,7 +1,6 @@
 /** Tests shares according to power, cascades, and servers without any power. */
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, describe, test } from 'node:test';
-import { Inconclusive } from '../../support/inconclusive.ts';
 import {
   assertShares,
   assertSingle,
@@ -9,6 +8,7 @@ import {
   Farm,
   modes,
   onAll,
+  patientTiming,
   type Service,
   settledStats,
   skip,
@@ -20,7 +20,7 @@ describe('power', { skip, timeout: 240_000 }, () => {
   let farm: Farm;
   let agents: readonly string[];
   before(async () => {
-    farm = await Farm.up();
+    farm = await Farm.up({ timing: patientTiming });
     agents = await farm.agents();
   });
   beforeEach(() => farm.members(['s1', 's2', 's3']));
@@ -61,16 +61,14 @@ describe('power', { skip, timeout: 240_000 }, () => {
     owned: Readonly<Record<string, number>>,
     asked: number,
   ) => {
-    const standstills = await farm.standstills();
     await farm.owned(service, owned);
     const sniffer = await farm.lab.sniff();
     for (const kind of ['tcp', 'udp'] as const) {
       for (const stats of await sample(kind, service, asked)) {
         if (stats.timeouts > 0) {
-          const failure = `requests were lost: ${JSON.stringify(stats)}\n${await farm.cluster.story()}`;
-          // If the machine itself stands still, leases rightly expire.
-          if ((await farm.standstills()) === standstills) assert.fail(failure);
-          throw new Inconclusive('the machine stood still', failure);
+          assert.fail(
+            `requests were lost: ${JSON.stringify(stats)}\n${await farm.cluster.story()}`,
+          );
         }
         assertShares(stats, owned);
       }
