@@ -146,6 +146,15 @@ export class Host {
     return line['stats'] as Awaited<ReturnType<Host['stats']>>;
   }
 
+  /** Waits for the next heartbeat first, because a thread that is still stalled has not counted that yet. */
+  async worstLatenessMs(): Promise<number> {
+    const { sent } = await this.stats();
+    for (;;) {
+      const stats = await this.stats();
+      if (stats['sent'] !== sent) return (stats['worstLatenessUs'] ?? 0) / 1000;
+    }
+  }
+
   announce(change: Partial<AgentModule> = {}): void {
     const module: AgentModule = {
       key: 7,

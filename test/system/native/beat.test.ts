@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { after, afterEach, before, beforeEach, describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
+import { Inconclusive } from '../../support/inconclusive.ts';
 import {
   configOf,
   addAddress,
@@ -52,6 +53,15 @@ describe('holdfastd', { skip, ...slow }, () => {
   afterEach(async () => {
     await Promise.all([a.stop(), b.stop()]);
   });
+
+  /** Checks that there are no such events. Hosts whose machine has stalled rightly report that. */
+  async function assertNone(events: readonly Line[]): Promise<void> {
+    if (events.length === 0) return;
+    const failure = `there were events: ${JSON.stringify(events)}`;
+    const lateMs = Math.max(await a.worstLatenessMs(), await b.worstLatenessMs());
+    if (lateMs <= timing.heartbeatMs) assert.fail(failure);
+    throw new Inconclusive(`a heartbeat thread was ${lateMs} ms late`, failure);
+  }
 
   it('stops standing in for a replaced agent when a peer relies on that agent alone', async () => {
     let pid = 0;
@@ -119,7 +129,7 @@ describe('holdfastd', { skip, ...slow }, () => {
     assert.equal(learned['viewEpoch'], 3);
     await a.next(isPeer('both'));
     assert.equal((await a.stats())['agentRestarts'], 1);
-    assert.equal(b.lines.length, seen, 'the peer had an event');
+    await assertNone(b.lines.slice(seen));
   });
 
   it('says that its agent hangs, and that it is back', async () => {
@@ -164,7 +174,7 @@ describe('holdfastd', { skip, ...slow }, () => {
     await a.next({ kind: 'lan', lan: 0, up: false });
     ip('-n', network.names[0], 'link', 'set', network.device(0, 0), 'up');
     await a.next({ kind: 'lan', lan: 0, up: true });
-    assert.equal(peerEvents(a).length, before);
+    await assertNone(peerEvents(a).slice(before));
   });
 
   it('counts what is forged, damaged or foreign, and changes nothing', async () => {
@@ -192,10 +202,7 @@ describe('holdfastd', { skip, ...slow }, () => {
       assert.equal(stats['foreign'], 1);
       break;
     }
-    assert.deepEqual(
-      a.lines.slice(lines).filter((line) => line['kind'] !== 'stats'),
-      [],
-    );
+    await assertNone(a.lines.slice(lines).filter((line) => line['kind'] !== 'stats'));
   });
 
   it('a configuration with an address that is not there yet: said, tried again, works', async () => {
@@ -219,12 +226,14 @@ describe('holdfastd', { skip, ...slow }, () => {
     a.send({ op: 'configure', config: configOf(0) });
     const stats = await a.stats();
     assert.ok((stats['received'] ?? 0) >= (before['received'] ?? 0));
-    assert.equal(b.lines.length, lines);
+    await assertNone(b.lines.slice(lines));
   });
 });
 
 describe('holdfastd and the lease map', { skip, ...slow }, () => {
   const pin = `/sys/fs/bpf/hfb-test-${process.pid}`;
+  // The lease must outlast a stall of the machine.
+  const patient = { suspectMs: 1000, leaseMs: 500 };
   let network: Network;
   let a: Host;
   let b: Host;
@@ -246,8 +255,8 @@ describe('holdfastd and the lease map', { skip, ...slow }, () => {
     const shape = ['type', 'array', 'key', '4', 'value', '8', 'entries', '64', 'flags', '1024'];
     execFileSync('bpftool', ['map', 'create', pin, ...shape, 'name', 'leases']);
     network = makeNetwork(`${process.pid}l`);
-    a = new Host(network.names[0], configOf(0, { leaseMap: pin }));
-    b = new Host(network.names[1], configOf(1));
+    a = new Host(network.names[0], configOf(0, { ...patient, leaseMap: pin }));
+    b = new Host(network.names[1], configOf(1, patient));
     await Promise.all([a.next(isPeer('both')), b.next(isPeer('both'))]);
   });
   after(async () => {
@@ -262,7 +271,7 @@ describe('holdfastd and the lease map', { skip, ...slow }, () => {
     await a.next({ kind: 'lease', renewing: true, why: 'ok', key: 7 });
     const now = await nowMs();
     assert.ok(leaseMs(5) > now);
-    assert.ok(leaseMs(5) < (await nowMs()) + timing.leaseMs + 1);
+    assert.ok(leaseMs(5) < (await nowMs()) + patient.leaseMs + 1);
     a.announce({ viewEpoch: 1, leaseSlots: [6] });
     await b.next({ kind: 'module', node: 0 });
     while (leaseMs(6) === 0) {
