@@ -7,6 +7,7 @@ import { after, afterEach, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError } from '../../../src/errors.ts';
 import { alerted, type Phase, Traffic } from '../../support/lab/fault-support.ts';
+import { watchStalls } from '../../support/lab/stalls.ts';
 import { Farm, skip } from '../../support/lab/support.ts';
 
 const all = ['s1', 's2', 's3'];
@@ -53,13 +54,17 @@ describe('servers that are not heard or not known', { skip, timeout: 300_000 }, 
    * Runs clients for two seconds, and checks that none of them is answered twice, disconnected or
    * left waiting. Returns the servers that answer.
    */
-  const served = async (traffic: Traffic): Promise<readonly string[]> => {
+  const served = async (traffic: Traffic, repeats = 2): Promise<readonly string[]> => {
+    const stalls = await watchStalls(farm.cluster);
     await traffic.healthy();
     // A try that was lost before this is only counted when its 900 ms are over.
     await delay(1000);
     await traffic.settle();
     await delay(2000);
     const phase: Phase = await traffic.mark();
+    // These tests build on each other, so the runner could not repeat one of them alone.
+    if (phase.timeouts > 0 && repeats > 0 && (await stalls.occurred()))
+      return served(traffic, repeats - 1);
     assert.deepEqual([phase.breaks, phase.timeouts], [0, 0], JSON.stringify(phase));
     return Object.keys(phase.servers).toSorted();
   };

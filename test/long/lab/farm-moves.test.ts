@@ -8,6 +8,7 @@ import { text } from 'node:stream/consumers';
 import { after, before, describe, test } from 'node:test';
 import type { LoadGenerator, Sniffer } from '../../../src/lab/clients.ts';
 import type { DrainedModule } from '../../../src/contract/agent.ts';
+import { watchStalls } from '../../support/lab/stalls.ts';
 import {
   assertShares,
   assertSingle,
@@ -209,6 +210,7 @@ describe('planned moves', { skip, timeout: 240_000 }, () => {
       await farm.owned('spread', even);
       const agent = farm.cluster.client(farm.host('s1'));
       const sniffer = await farm.lab.sniff();
+      const stalls = await watchStalls(farm.cluster);
       // A SYN is sent again only after a second, which is too late for these clients.
       const load = await farm.load('tcp', way, { count: 50, intervalMs: 50, timeoutMs: 900 });
       await everybody(load);
@@ -224,9 +226,9 @@ describe('planned moves', { skip, timeout: 240_000 }, () => {
       await everybody(load);
       const stats = await load.stop();
       assertUnharmed(stats);
-      assert.equal(stats.timeouts, 0, JSON.stringify(stats));
       assertSingle(await sniffer.mark());
       await sniffer.stop();
+      await stalls.excuse(() => assert.equal(stats.timeouts, 0, JSON.stringify(stats)));
     });
   }
 

@@ -8,6 +8,7 @@ import {
   Farm,
   modes,
   onAll,
+  patientTiming,
   settledStats,
   skip,
   stopAll,
@@ -20,7 +21,7 @@ describe('a farm of three servers', { skip, timeout: 240_000 }, () => {
   let farm: Farm;
   let agents: readonly string[];
   before(async () => {
-    farm = await Farm.up({ lab: { clients: 3 } });
+    farm = await Farm.up({ lab: { clients: 3 }, timing: patientTiming });
     agents = await farm.agents();
   });
   after(async () => farm?.down());

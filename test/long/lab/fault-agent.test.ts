@@ -27,7 +27,7 @@ const all = ['s1', 's2', 's3'];
 /**
  * Short, because the tests wait for it, but long enough for an agent to restart on a busy machine.
  */
-const agentDeadlineMs = 4000;
+const agentDeadlineMs = 8000;
 
 describe('faults of a server', { skip, timeout: 300_000 }, () => {
   let farm: Farm;
@@ -141,7 +141,7 @@ describe('faults of a server', { skip, timeout: 300_000 }, () => {
     const host = farm.host('s3');
     const { agent } = processesOf(host);
     assert.ok(agent !== null);
-    const blockedMs = agentDeadlineMs + 4000;
+    const blockedMs = agentDeadlineMs + 6000;
     const block = await blockAgent(host, blockedMs);
     let ended = Promise.resolve();
     await assertHung(

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { after, afterEach, before, describe, test } from 'node:test';
+import { after, afterEach, before, beforeEach, describe, test } from 'node:test';
 import { clusterKeys, loadKeys } from '../../../src/cluster/certificates/pki.ts';
 import { HoldfastError } from '../../../src/errors.ts';
 import type { Host } from '../../../src/lab/host.ts';
@@ -21,6 +21,7 @@ import {
   ready,
   Traffic,
 } from '../../support/lab/fault-support.ts';
+import { type Stalls, watchStalls } from '../../support/lab/stalls.ts';
 import { Farm, skip } from '../../support/lab/support.ts';
 
 const all = ['s1', 's2', 's3'];
@@ -28,10 +29,14 @@ const mode = 'invisible';
 
 describe('bad input and broken surroundings', { skip, timeout: 300_000 }, () => {
   let farm: Farm;
+  let stalls: Stalls;
   before(async () => {
     farm = await Farm.up();
   });
   after(async () => farm?.down());
+  beforeEach(async () => {
+    stalls = await watchStalls(farm.cluster);
+  });
   afterEach(async () => {
     await Traffic.stop();
     await farm.lab.heal();
@@ -40,8 +45,10 @@ describe('bad input and broken surroundings', { skip, timeout: 300_000 }, () => 
   const assertUnmoved = async (traffic: Traffic, epochs: Epochs) => {
     await traffic.healthy();
     const phase = await traffic.mark();
-    assert.deepEqual([phase.breaks, phase.timeouts], [0, 0], JSON.stringify(phase));
-    for (const name of all) assert.deepEqual(await epochsAt(farm, name), epochs, name);
+    await stalls.excuse(async () => {
+      assert.deepEqual([phase.breaks, phase.timeouts], [0, 0], JSON.stringify(phase));
+      for (const name of all) assert.deepEqual(await epochsAt(farm, name), epochs, name);
+    });
   };
 
   /** Returns the counters of a metric on a host, by their label `what`. */

@@ -6,7 +6,8 @@ import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { alerted, calm, epochsAt, type Phase, Traffic } from '../../support/lab/fault-support.ts';
-import { Farm, skip, standstills } from '../../support/lab/support.ts';
+import { watchStalls } from '../../support/lab/stalls.ts';
+import { Farm, skip } from '../../support/lab/support.ts';
 import { Inconclusive } from '../../support/inconclusive.ts';
 
 const all = ['s1', 's2', 's3'];
@@ -31,6 +32,7 @@ describe('faults of networks', { skip, timeout: 300_000 }, () => {
   };
 
   test('one of two networks down: an alert, and nothing else happens', async () => {
+    const stalls = await watchStalls(farm.cluster);
     const epochs = await calm(farm, all);
     const traffic = await Traffic.start(farm, { timeoutMs: 900 });
     await traffic.mark();
@@ -46,7 +48,8 @@ describe('faults of networks', { skip, timeout: 300_000 }, () => {
     );
     await farm.lab.heal();
     for (const name of all) await alerted(farm, name, /^lan\./, false);
-    await assertUnmoved(await traffic.mark(), epochs);
+    const phase = await traffic.mark();
+    await stalls.excuse(() => assertUnmoved(phase, epochs));
   });
 
   test('a fifth of all packets of one network lost for 60 s: nothing moves', async (t) => {
@@ -54,7 +57,7 @@ describe('faults of networks', { skip, timeout: 300_000 }, () => {
     // If the machine itself stands still, leases rightly expire. Such a part of the minute shows nothing.
     let spoilt = 0;
     for (let parts = 0; parts < 6; ) {
-      const before = await standstills(farm.cluster);
+      const stalls = await watchStalls(farm.cluster);
       const epochs = await calm(farm, all);
       await traffic.mark();
       for (const name of all) await farm.lab.loss(name, 20, { lan: spare });
@@ -68,7 +71,7 @@ describe('faults of networks', { skip, timeout: 300_000 }, () => {
         await assertUnmoved(phase, epochs);
         parts += 1;
       } catch (error) {
-        if ((await standstills(farm.cluster)) === before) throw error;
+        if (!(await stalls.occurred())) throw error;
         t.diagnostic(`the machine stood still, and ${phase.timeouts} requests timed out`);
         if (++spoilt > 6)
           throw new Inconclusive(

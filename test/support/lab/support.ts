@@ -216,16 +216,6 @@ export class Farm {
   }
 }
 
-/**
- * Counts the stalls of the machine that may have cost a lease with the default timeouts. A heartbeat thread can sleep
- * through the first 50 ms of such a stall, so it may be only 30 ms late, which its histogram rounds down.
- */
-export async function standstills(cluster: LabCluster): Promise<number> {
-  const found = await onAll(cluster.hosts, (host) => cluster.client(host).detection());
-  const late = found.flatMap(({ latenessUs }) => latenessUs).filter(([us]) => us >= 28_000);
-  return late.reduce((sum, [, count]) => sum + count, 0);
-}
-
 /** Returns each mode combined with each protocol family. */
 export function waysOf(used: readonly Mode[] = modes): readonly Way[] {
   return used.flatMap((mode) => ([4, 6] as const).map((family) => ({ mode, family })));

@@ -5,9 +5,9 @@ import { after, before, describe, test } from 'node:test';
 import { setMacros } from '../../../src/lab/cluster.ts';
 import { toolPath } from '../../../src/lab/tool.ts';
 import { packageRoot } from '../../../src/system/version.ts';
-import { Inconclusive } from '../../support/inconclusive.ts';
 import { module, Pair } from '../../support/lab/pair-support.ts';
-import { eventually, standstills } from '../../support/lab/support.ts';
+import { watchStalls } from '../../support/lab/stalls.ts';
+import { eventually } from '../../support/lab/support.ts';
 import { lacksForLab } from '../../support/privileges.ts';
 
 const skip = lacksForLab();
@@ -38,7 +38,7 @@ describe('a mirror with the times of the profile fast', { skip, timeout: 180_000
       const { lease } = (await pair.status(a)).pair ?? {};
       return lease?.rule === 'own' && lease.held ? true : null;
     });
-    const stalls = await standstills(cluster);
+    const stalls = await watchStalls(cluster);
     const since = (await cluster.client(a).events({ module, limit: 1 })).at(-1)?.seq ?? 0;
     const load = await lab.load({
       kind: 'tcp',
@@ -52,12 +52,7 @@ describe('a mirror with the times of the profile fast', { skip, timeout: 180_000
     await load.stop();
     const told = await cluster.client(a).events({ module, limit: 100 });
     const lapses = told.filter(({ seq, text }) => seq > since && /lease withheld/.test(text));
-    if (lapses.length > 0 && (await standstills(cluster)) > stalls)
-      throw new Inconclusive('the machine stood still', JSON.stringify(lapses));
-    assert.deepEqual(
-      lapses.map(({ text }) => text),
-      [],
-    );
+    await stalls.excuse(() => assert.deepEqual(lapses, []));
   });
 
   test('who waits in vain is told what both servers say', async () => {

@@ -78,6 +78,8 @@ describe('holdfastd', { skip, ...slow }, () => {
     a.send({ op: 'block', ms: 20_000 });
     await b.next(isPeer('both', true));
     process.kill(pid, 'SIGKILL');
+    // If the order to stop killed a starting agent, holdfastd would wait 30 s for the next one to be ready.
+    await a.next({ kind: 'started' });
   });
 
   it('reaches its peer over IPv4 and IPv6 and counts', async () => {
