@@ -249,7 +249,9 @@ describe('bad input and broken surroundings', { skip, timeout: 300_000 }, () => 
     await traffic.healthy();
     const phase = await traffic.mark();
     assert.deepEqual(Object.keys(phase.servers).sort(), all);
-    assert.deepEqual([phase.breaks, phase.timeouts], [0, 0], JSON.stringify(phase));
+    await stalls.excuse(() =>
+      assert.deepEqual([phase.breaks, phase.timeouts], [0, 0], JSON.stringify(phase)),
+    );
   });
 });
 

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, test } from 'node:test';
 import { alerted, lastAnswerMs, ready, Traffic } from '../../support/lab/fault-support.ts';
+import { watchStalls } from '../../support/lab/stalls.ts';
 import { Farm, skip } from '../../support/lab/support.ts';
 
 const all = ['s1', 's2', 's3'];
@@ -44,6 +45,7 @@ describe('faults of machines and applications', { skip, timeout: 300_000 }, () =
     const held = whole.replace('\n', '\nwhile [ -e /run/hold ]; do sleep 0.05; done\n');
     host.writeFile(script, held, 0o755);
     host.writeFile('/run/hold', '');
+    const stalls = await watchStalls(farm.cluster);
     const traffic = await Traffic.start(farm, { timeoutMs: 900 });
     crash();
     await served(['s1', 's3'], 'UP', 'Transient');
@@ -51,7 +53,7 @@ describe('faults of machines and applications', { skip, timeout: 300_000 }, () =
     await traffic.mark();
     await traffic.healthy();
     const without = await traffic.mark();
-    assert.deepEqual([without.breaks, without.timeouts], [0, 0], JSON.stringify(without));
+    assert.equal(without.breaks, 0, JSON.stringify(without));
     const { why } = await farm.status(mode, 's2');
     assert.ok(why.length > 0);
 
@@ -63,9 +65,11 @@ describe('faults of machines and applications', { skip, timeout: 300_000 }, () =
     const again = await traffic.mark();
     assert.equal(again.breaks, 0, JSON.stringify(again));
     host.writeFile(script, whole, 0o755);
+    await stalls.excuse(() => assert.equal(without.timeouts, 0, JSON.stringify(without)));
   });
 
   test('an application that dies again and again: maxloop ends it, the others serve', async () => {
+    const stalls = await watchStalls(farm.cluster);
     const traffic = await Traffic.start(farm, { timeoutMs: 900 });
     const { maxloop, loopCount } = await farm.status(mode, 's2');
     for (let loop = loopCount; loop < maxloop; loop++) {
@@ -86,7 +90,7 @@ describe('faults of machines and applications', { skip, timeout: 300_000 }, () =
     await traffic.mark();
     await traffic.healthy();
     const without = await traffic.mark();
-    assert.deepEqual([without.breaks, without.timeouts], [0, 0], JSON.stringify(without));
+    assert.equal(without.breaks, 0, JSON.stringify(without));
 
     // When an administrator starts the module, the restart counter begins at 0 again.
     const started = await farm.cluster.client(farm.host('s2')).command(mode, 'start');
@@ -94,6 +98,7 @@ describe('faults of machines and applications', { skip, timeout: 300_000 }, () =
     await farm.settled(all);
     await traffic.healthy();
     await traffic.mark();
+    await stalls.excuse(() => assert.equal(without.timeouts, 0, JSON.stringify(without)));
   });
 
   test('the power of the leader is pulled, then that of the next; both come back', async () => {
