@@ -9,7 +9,14 @@ import type { Lab } from '../../../src/lab/lab.ts';
 import { clientAddress } from '../../../src/lab/plan.ts';
 import { toolPath } from '../../../src/lab/tool.ts';
 import { Pair } from '../../support/lab/pair-support.ts';
-import { eventually, Farm, onAll, skip, stopAll } from '../../support/lab/support.ts';
+import {
+  eventually,
+  Farm,
+  onAll,
+  patientTiming,
+  skip,
+  stopAll,
+} from '../../support/lab/support.ts';
 import { assertTold, trace } from '../../support/lab/trace.ts';
 
 const client = clientAddress(0, 0, 4);
@@ -26,7 +33,11 @@ describe('a trace of farms', { skip }, () => {
   let farm: Farm;
   before(async () => {
     // Without XDP on the switch, the filters use tc.
-    farm = await Farm.up({ lab: { lans: 2, xdpPass: false }, on: ['s1', 's2'] });
+    farm = await Farm.up({
+      lab: { lans: 2, xdpPass: false },
+      on: ['s1', 's2'],
+      timing: patientTiming,
+    });
   });
   afterEach(() => stopAll(loads.splice(0)));
   after(() => farm?.down());
