@@ -2,6 +2,7 @@
 // the same SYN, this shows it, even if the client's network stack hides the second answer. It also
 // counts the SYNs that nobody answers, which a busy client cannot tell from those answered late.
 
+#include <arpa/inet.h>
 #include <linux/filter.h>
 #include <linux/if_packet.h>
 #include <net/ethernet.h>
@@ -120,6 +121,7 @@ class Sniffer {
   std::unordered_map<Mac, uint64_t> syn_acks_by_mac_;
   std::unordered_map<Mac, uint64_t> udp_by_mac_;
   std::unordered_map<Mac, uint64_t> arp_by_mac_;
+  std::unordered_map<std::string, std::unordered_map<Mac, uint64_t>> arp_by_address_;
   // When the newest SYN-ACK or datagram from each server to this end arrived.
   std::unordered_map<Mac, uint64_t> last_us_by_mac_;
   // For the current frame: its arrival time, based on the kernel's timestamp, and whether it is
@@ -144,6 +146,7 @@ void Sniffer::clear() {
   syn_acks_by_mac_.clear();
   udp_by_mac_.clear();
   arp_by_mac_.clear();
+  arp_by_address_.clear();
   last_us_by_mac_.clear();
   examples_.clear();
   syn_acks_ = repeated_ = doubles_ = resets_ = late_resets_ = udp_ = forgotten_ = lost_ = 0;
@@ -190,7 +193,10 @@ void Sniffer::take_tcp(Mac from, const uint8_t* addresses, size_t size, const ui
 
 void Sniffer::note_arp(Mac from, const uint8_t* arp) {
   // Operation 2 is a reply (RFC 826).
-  if (arp[6] == 0 && arp[7] == 2) arp_by_mac_[from]++;
+  if (arp[6] != 0 || arp[7] != 2) return;
+  arp_by_mac_[from]++;
+  char claimed[INET_ADDRSTRLEN];
+  arp_by_address_[inet_ntop(AF_INET, arp + 14, claimed, sizeof claimed)][from]++;
 }
 
 void Sniffer::take(const uint8_t* frame, size_t length) {
@@ -288,6 +294,10 @@ std::string Sniffer::stats() {
   for (const std::string& example : examples_) {
     examples += (examples.empty() ? "" : ",") + quote(example);
   }
+  std::string claims;
+  for (const auto& [address, senders] : arp_by_address_) {
+    claims += (claims.empty() ? "" : ",") + quote(address) + ":" + counts(senders);
+  }
   return "\"at_us\":" + std::to_string(now_us()) +
          ",\"last_us_by_mac\":" + counts(last_us_by_mac_) +
          ",\"syn_acks\":" + std::to_string(syn_acks_) +
@@ -298,7 +308,7 @@ std::string Sniffer::stats() {
          ",\"forgotten\":" + std::to_string(forgotten_) + ",\"lost\":" + std::to_string(lost_) +
          ",\"syn_acks_by_mac\":" + counts(syn_acks_by_mac_) +
          ",\"udp_by_mac\":" + counts(udp_by_mac_) + ",\"arp_by_mac\":" + counts(arp_by_mac_) +
-         ",\"examples\":[" + examples + "]}";
+         ",\"arp_by_address\":{" + claims + "},\"examples\":[" + examples + "]}";
 }
 
 bool Sniffer::obey() {

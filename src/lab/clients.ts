@@ -127,6 +127,8 @@ export interface SniffStats {
   readonly udpByMac: Readonly<Record<string, number>>;
   /** ARP replies by the MAC address of their sender. */
   readonly arpByMac: Readonly<Record<string, number>>;
+  /** The same for each IP address that the replies claim, since servers also answer for their own addresses. */
+  readonly arpByAddress?: Readonly<Record<string, Readonly<Record<string, number>>>>;
   readonly examples: readonly string[];
 }
 

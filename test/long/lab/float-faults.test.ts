@@ -193,7 +193,8 @@ describe('floating addresses', { skip, timeout: 600_000 }, () => {
       await sniffer.mark();
       await lab.clients[0]?.forgetNeighbours('to', addrs[0]);
       await onAll(loads, everybody);
-      assert.deepEqual(Object.keys((await sniffer.stats()).arpByMac), [lab.host('s2').mac()]);
+      const { arpByAddress } = await sniffer.stats();
+      assert.deepEqual(Object.keys(arpByAddress?.[addrs[0]] ?? {}), [lab.host('s2').mac()]);
       await told('s2', 'MASTER');
       // By then, everything that the others last told the hung agent has expired.
       if (match === agentCommand) await delay(2500);
