@@ -13,7 +13,7 @@ import { root } from './lib/step.mjs';
 /** The releases of which every file could be imported. This list is final. */
 const openReleases = ['7f0991c', '7e58bb78', '8f956a3e'];
 /** Append each new release here. */
-const releases = [...openReleases];
+const releases = [...openReleases, 'dda1a99c'];
 
 /** The internals of 7f0991c that 7e58bb78 had already replaced. Never add to this list. */
 const withdrawn = {
