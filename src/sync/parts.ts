@@ -9,6 +9,7 @@ import type { Deployer } from '../cluster/modules/deployer.ts';
 import { replicatedDirsOf, virtualAddrsOf } from '../config/conflicts.ts';
 import type { ModuleConfig } from '../config/model.ts';
 import type { ModuleStatus } from '../contract/agent.ts';
+import type { SyncChange } from '../contract/answers/audit.ts';
 import type { Team } from '../protect/servers.ts';
 import type { Paths } from '../system/paths.ts';
 import { ownInterfaces } from '../system/own-interfaces.ts';
@@ -17,6 +18,7 @@ export interface SyncParts extends Team {
   readonly agent: HostNode;
   readonly paths: Paths;
   readonly journal: Pick<Journal, 'append'>;
+  readonly auditChange?: (change: SyncChange) => void;
   readonly deployer: Pick<Deployer, 'inTurn'>;
   readonly drills: Pick<Drills, 'rehearseChange'>;
 }

@@ -18,3 +18,14 @@ export interface AuditRecord {
   /** Why it was refused or has failed, or null if it was carried out. */
   readonly error: { readonly code: string; readonly message: string } | null;
 }
+
+/** What `sync` has changed on this server. */
+export interface SyncChange {
+  readonly module: string;
+  /** One word, such as `write` or `remove`. */
+  readonly action: string;
+  /** The path of a file, or the name of an account or a package. */
+  readonly path: string;
+  /** The server from which the change came. */
+  readonly source?: string;
+}
