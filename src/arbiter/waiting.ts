@@ -53,6 +53,11 @@ export class Waiting {
       .map(([id, { question }]) => ({ id, question }));
   }
 
+  /** Returns whether a question has been sent and still waits for its answer. */
+  hasSent(): boolean {
+    return [...this.#waits.values()].some(({ mayLand }) => mayLand);
+  }
+
   /** Must be called before the first byte of a question is sent. */
   leaves(id: number): void {
     const waits = this.#waits.get(id);

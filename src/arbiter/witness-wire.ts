@@ -1,13 +1,15 @@
 /**
  * The questions to the witness and its answers, in the format of native/witness/protocol.h: little-endian, and each
- * of a fixed size.
+ * of a fixed size. Only an order and its answer may have a body.
  */
 import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror/types.ts';
 import { agree, tooFarApart, type Versions } from '../system/protocol-versions.ts';
 import type { RegisterQuestion } from './record.ts';
 import { parseAnswer } from './record.ts';
 
-const versions: Versions = [1, 1];
+const versions: Versions = [1, 2];
+export const ordersSinceVersion = 2;
+const bodySizeMax = 65_536;
 const questionMagic = 0x31574648;
 const answerMagic = 0x31614648;
 export const questionSize = 112;
@@ -15,14 +17,34 @@ export const answerSize = 160;
 const moduleSize = 32;
 
 /** Offsets in Question. */
-const at = { id: 4, ask: 8, hasFrom: 9, moduleSize: 10, module: 16, from: 48, to: 80 } as const;
+const at = {
+  id: 4,
+  ask: 8,
+  hasFrom: 9,
+  moduleSize: 10,
+  bodySize: 13,
+  module: 16,
+  from: 48,
+  to: 80,
+} as const;
 /** Offsets in Answer. */
-const of = { id: 4, outcome: 8, hasRecord: 9, textSize: 10, record: 16, text: 48 } as const;
+const of = {
+  id: 4,
+  unlisted: 13,
+  bodySize: 14,
+  outcome: 8,
+  hasRecord: 9,
+  textSize: 10,
+  record: 16,
+  text: 48,
+} as const;
 
 /** Offsets in both. */
 const both = { version: 11, highest: 12 } as const;
 
 const asks = { read: 1, swap: 2 } as const;
+const orders = { storeMembers: 3, prepareKey: 4, installCertificate: 5 } as const;
+export type Order = keyof typeof orders;
 const outcomes = [null, 'record', 'won', 'lost', 'unknown', 'unreachable'] as const;
 
 /** Encodes a question that whyNotAsked has accepted. */
@@ -66,6 +88,38 @@ export function decodeAnswer(bytes: Buffer): {
     return { id, answer: answer.outcome === 'record' && why !== '' ? { ...answer, why } : answer };
   }
   return { id, answer: { outcome, why } };
+}
+
+export function encodeOrder(order: Order, text: string): Buffer {
+  const body = Buffer.from(text);
+  if (body.length > bodySizeMax) throw new Error('a witness accepts at most 64 KiB');
+  const head = encodeQuestion(0, { kind: 'read', module: '' });
+  head.writeUInt8(orders[order], at.ask);
+  head.writeUInt8(ordersSinceVersion, both.version);
+  head.writeUIntLE(body.length, at.bodySize, 3);
+  return Buffer.concat([head, body]);
+}
+
+/** An answer, with the fields that matter for orders. */
+export interface Reply {
+  readonly answer: ArbiterAnswer;
+  readonly highest: number;
+  readonly isUnlisted: boolean;
+  readonly body: string;
+}
+
+/** Returns null if more bytes are needed. Throws if they are not an answer. */
+export function decodeReply(bytes: Buffer): Reply | null {
+  if (bytes.length < answerSize) return null;
+  const { answer } = decodeAnswer(bytes);
+  const end = answerSize + bytes.readUInt16LE(of.bodySize);
+  if (bytes.length < end) return null;
+  return {
+    answer,
+    highest: bytes.readUInt8(both.highest),
+    isUnlisted: bytes.readUInt8(of.unlisted) === 1,
+    body: bytes.toString('utf8', answerSize, end),
+  };
 }
 
 function writeRecord(bytes: Buffer, start: number, record: ArbiterRecord): void {

@@ -1,46 +1,28 @@
-import { readFile } from 'node:fs/promises';
-import { isIPv6 } from 'node:net';
-import { connect, type TLSSocket } from 'node:tls';
+import type { TLSSocket } from 'node:tls';
 import type { ArbiterAnswer } from '../core/mirror/types.ts';
 import { type RegisterQuestion, whyNotAsked } from './record.ts';
-import type { Register, RegisterPorts } from './register.ts';
+import type { Register } from './register.ts';
 import { Waiting } from './waiting.ts';
+import {
+  dialWitness,
+  type OwnKeys,
+  ownKeys,
+  reasonOf,
+  whyNotAdmitted,
+  type WitnessOptions,
+  witnessText,
+} from './witness-dial.ts';
 import { answerSize, decodeAnswer, encodeQuestion } from './witness-wire.ts';
+
+export { type WitnessOptions, witnessSubject } from './witness-dial.ts';
 
 /** A lost connection is restored after this time, so that it exists when it is needed. */
 const redialMs = 1000;
-/**
- * How long the witness's machine may take to accept a connection. After that, the time limit of a question applies
- * to the rest. Linux repeats the request after 1 and 3 s. Beyond that, a new attempt reaches a returning machine
- * sooner.
- */
-const connectMs = 3100;
 
 /**
- * The common name in the certificate of a witness. No node can have it: names of nodes have no colon.
+ * A client of `holdfast-witness`. It makes one connection, at the first question at the latest, and keeps it until the
+ * key of either side changes.
  */
-export const witnessSubject = (name: string): string => `witness:${name}`;
-
-export interface WitnessOptions
-  extends Pick<RegisterPorts, 'clusterId' | 'keyFiles' | 'timeLimitMs'> {
-  readonly name: string;
-  readonly addr: string;
-  readonly port: number;
-}
-
-/** The messages of OpenSSL if one of the two sides does not know the other's cluster. */
-const foreign =
-  /unrecognized name|unknown ca|self-signed certificate|unable to verify|unable to get .*issuer/;
-
-function reasonOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
-  // `reason` is OpenSSL's text for an alert. The message also names source files of OpenSSL.
-  const { reason } = error as { readonly reason?: unknown };
-  const text = typeof reason === 'string' ? reason : error.message;
-  return foreign.test(text) ? `it is not a witness of this cluster (${text})` : text;
-}
-
-/** A client of `holdfast-witness`. It makes one connection, at the first question at the latest, and keeps it. */
 export class WitnessRegister implements Register {
   readonly text: string;
   readonly #options: WitnessOptions;
@@ -48,6 +30,9 @@ export class WitnessRegister implements Register {
   #socket: TLSSocket | null = null;
   /** The handshake on #socket is complete. */
   #isOpen = false;
+  /** The keys that the two sides have shown on the latest connection. */
+  #own: OwnKeys | null = null;
+  #witnessKey = '';
   /** Number of the latest attempt to connect. Events of earlier attempts are ignored. */
   #attempt = 0;
   #isDialling = false;
@@ -56,9 +41,8 @@ export class WitnessRegister implements Register {
   #isClosed = false;
 
   constructor(options: WitnessOptions) {
-    const { name, addr, port } = options;
     this.#options = options;
-    this.text = `witness ${name} (${isIPv6(addr) ? `[${addr}]` : addr}:${port})`;
+    this.text = witnessText(options);
     this.#waiting = new Waiting(options.timeLimitMs, (hasLeft) => {
       // A connection that is being established has its own time limits.
       if (hasLeft) this.#drop('it did not answer in time');
@@ -100,10 +84,23 @@ export class WitnessRegister implements Register {
   }
 
   #send(): void {
-    for (const { id, question } of this.#waiting.unsent()) {
+    const unsent = this.#waiting.unsent();
+    if (unsent.length > 0 && this.#isOutdated()) {
+      // The answers that are under way come first, so that no question fails or overtakes another.
+      if (this.#waiting.hasSent()) return;
+      this.#hangUp();
+      this.#dial();
+      return;
+    }
+    for (const { id, question } of unsent) {
       this.#waiting.leaves(id);
       this.#socket?.write(encodeQuestion(id, question));
     }
+  }
+
+  #isOutdated(): boolean {
+    if (ownKeys(this.#options, this.#own) !== this.#own) return true;
+    return whyNotAdmitted(this.#options, this.#witnessKey) !== null;
   }
 
   #dial(): void {
@@ -112,49 +109,26 @@ export class WitnessRegister implements Register {
     if (this.#redial !== null) clearTimeout(this.#redial);
     this.#redial = null;
     this.#attempt += 1;
-    const attempt = this.#attempt;
-    void this.#connect(attempt).catch((error: unknown) => {
-      if (attempt === this.#attempt) this.#drop(reasonOf(error));
-    });
+    try {
+      this.#connect(this.#attempt);
+    } catch (error) {
+      this.#drop(reasonOf(error));
+    }
   }
 
-  async #connect(attempt: number): Promise<void> {
-    const { name, addr, port, clusterId, keyFiles, timeLimitMs } = this.#options;
-    const [cert, key, ca] = await Promise.all(
-      [keyFiles.cert, keyFiles.key, keyFiles.caCert].map((file) => readFile(file, 'utf8')),
-    );
-    if (attempt !== this.#attempt) return;
-    const socket = connect({
-      host: addr,
-      port,
-      servername: clusterId,
-      minVersion: 'TLSv1.3',
-      ...(cert === undefined || key === undefined || ca === undefined ? {} : { cert, key, ca }),
-      checkServerIdentity: (_host, shown) => {
-        if (shown.subject.CN === witnessSubject(name)) return undefined;
-        return new Error(`${shown.subject.CN} answered there`);
-      },
+  #connect(attempt: number): void {
+    this.#own = ownKeys(this.#options, this.#own);
+    const socket = dialWitness(this.#options, this.#own, (key) => {
+      if (attempt !== this.#attempt) return;
+      this.#witnessKey = key;
+      this.#isDialling = false;
+      this.#isOpen = true;
+      this.#send();
     });
     this.#socket = socket;
     this.#received = Buffer.alloc(0);
     // The connection does not keep the process running. A question that waits has a timer, which does.
     socket.unref();
-    socket.setNoDelay(true);
-    socket.setKeepAlive(true, 5000);
-    const within = (ms: number) =>
-      setTimeout(() => socket.destroy(new Error(`no connection within ${ms} ms`)), ms).unref();
-    let timer = within(Math.min(connectMs, timeLimitMs));
-    socket.on('connect', () => {
-      clearTimeout(timer);
-      timer = within(timeLimitMs);
-    });
-    socket.on('secureConnect', () => {
-      clearTimeout(timer);
-      if (attempt !== this.#attempt) return;
-      this.#isDialling = false;
-      this.#isOpen = true;
-      this.#send();
-    });
     socket.on('data', (bytes) => {
       if (attempt === this.#attempt) this.#take(bytes);
     });
@@ -162,7 +136,6 @@ export class WitnessRegister implements Register {
       if (attempt === this.#attempt) this.#drop(reasonOf(error));
     });
     socket.on('close', () => {
-      clearTimeout(timer);
       if (attempt === this.#attempt) this.#drop('the connection was closed');
     });
   }
@@ -186,10 +159,10 @@ export class WitnessRegister implements Register {
         return;
       }
     }
+    this.#send();
   }
 
-  /** Ends the connection, or the attempt to connect. Its open questions get no answer. */
-  #drop(why: string): void {
+  #hangUp(): void {
     const socket = this.#socket;
     this.#attempt += 1;
     this.#socket = null;
@@ -197,6 +170,11 @@ export class WitnessRegister implements Register {
     this.#isDialling = false;
     // The listeners stay, so that a later error is not thrown.
     socket?.destroy();
+  }
+
+  /** Ends the connection, or the attempt to connect. Its open questions get no answer. */
+  #drop(why: string): void {
+    this.#hangUp();
     this.#waiting.giveUpAll(`${this.text}: ${why}`);
     if (this.#isClosed) {
       if (this.#redial !== null) clearTimeout(this.#redial);

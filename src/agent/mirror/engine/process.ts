@@ -93,7 +93,7 @@ const settleMs = 60_000;
 const underWay: readonly string[] = ['opening', 'closing', 'resuming'];
 
 /** The versions of the control socket that this agent speaks (native/replica/worker/worker.cc). */
-const controlVersions: Versions = [1, 9];
+const controlVersions: Versions = [1, 10];
 /** Verbs that mean the same in all versions, so that any engine can be watched and ended. */
 const lastingVerbs: readonly string[] = ['status', 'close', 'quit'];
 
