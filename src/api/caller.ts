@@ -49,6 +49,11 @@ export class Admittance {
     this.#options = options;
   }
 
+  /** Returns whether a connection to the HTTPS port is that of a server of the cluster. */
+  isMember(socket: Socket): boolean {
+    return isNode(this.#options.agent, socket);
+  }
+
   /** Returns who sent a request. */
   caller({ headers, raw: { socket } }: Shown): Caller {
     const { place, agent, maxRole, readers } = this.#options;

@@ -1,10 +1,28 @@
 /** Opens the places at which the API listens: the HTTPS port and the unix sockets. */
 import { chmodSync, chownSync, lstatSync, mkdirSync, rmSync } from 'node:fs';
+import type { Socket } from 'node:net';
 import { dirname } from 'node:path';
 import type { FastifyInstance } from 'fastify';
+import { Accepted } from '../cluster/transport/accepted-connections.ts';
+import type { Agent } from '../contract/agent.ts';
 import { HoldfastError, messageOf } from '../errors.ts';
 import type { Account } from '../system/accounts.ts';
 import { makePrivateFolder } from '../system/durable.ts';
+import type { Admittance } from './caller.ts';
+
+const maxStrangers = 256;
+
+/** Keeps room for the other servers on the HTTPS port. Readers count as strangers, so they cannot fill it either. */
+export function keepRoom({ server }: FastifyInstance, agent: Agent, admittance: Admittance): void {
+  const accepted = new Accepted(maxStrangers, (address) =>
+    agent.cluster().config.lans.some(({ nodes }) => nodes.some(({ addr }) => addr === address)),
+  );
+  server.maxConnections += 2 * maxStrangers;
+  server.on('connection', (socket: Socket) => accepted.add(socket));
+  server.on('secureConnection', (socket: Socket) => {
+    if (admittance.isMember(socket)) accepted.know(socket);
+  });
+}
 
 /** Rejects with HF-API-013. */
 export async function listenRemote(

@@ -3,11 +3,11 @@
  * http:// to https://.
  */
 import type { Server, Socket } from 'node:net';
+import { Accepted } from '../cluster/transport/accepted-connections.ts';
 import { HoldfastError } from '../errors.ts';
 
-const maxConnections = 256;
-/** One address cannot use up all connections, unless it is a trusted proxy. */
-const maxOfAddress = 128;
+const maxConnections = 512;
+const maxStrangers = 128;
 /** Time limit for the first byte, and for the end of a connection that does not speak TLS. */
 const firstByteMs = 10_000;
 /** The first byte of every TLS connection. */
@@ -15,20 +15,19 @@ const tlsHandshake = 22;
 
 export class Door {
   readonly #server: Server;
-  readonly #open = new Map<string, number>();
+  readonly #accepted: Accepted;
   #port: number | null = null;
 
   /** `server` speaks TLS, and does not listen yet. */
   constructor(server: Server, isTrusted: (address: string) => boolean) {
     this.#server = server;
+    this.#accepted = new Accepted(maxStrangers, isTrusted);
     server.maxConnections = maxConnections;
     const accept = server.listeners('connection');
     server.removeAllListeners('connection');
     server.on('connection', (socket: Socket) => {
-      const from = socket.remoteAddress ?? '';
-      const isOneTooMany = this.#count(socket, from) > maxOfAddress && !isTrusted(from);
-      if (isOneTooMany) socket.destroy();
-      else awaitTls(socket, () => accept.forEach((listener) => listener.call(server, socket)));
+      this.#accepted.add(socket);
+      awaitTls(socket, () => accept.forEach((listener) => listener.call(server, socket)));
     });
   }
 
@@ -48,16 +47,9 @@ export class Door {
     });
   }
 
-  /** Returns the number of connections of an address, including this one. */
-  #count(socket: Socket, from: string): number {
-    const open = (this.#open.get(from) ?? 0) + 1;
-    this.#open.set(from, open);
-    socket.once('close', () => {
-      const left = (this.#open.get(from) ?? 1) - 1;
-      if (left === 0) this.#open.delete(from);
-      else this.#open.set(from, left);
-    });
-    return open;
+  /** Records that somebody who is logged in uses a connection, so that it is never closed to make room. */
+  know(socket: Socket): void {
+    this.#accepted.know(socket);
   }
 }
 

@@ -1,5 +1,6 @@
 /** The HTTPS server of the console: the page, logins, and the agent's API for people who are logged in. */
 import type { Server as HttpsServer } from 'node:https';
+import type { Socket } from 'node:net';
 import Fastify, { type FastifyInstance } from 'fastify';
 import type { ConsoleAccess } from '../contract/answers/access.ts';
 import { HoldfastError } from '../errors.ts';
@@ -10,7 +11,7 @@ import { Later } from './later.ts';
 import { Logins } from './logins.ts';
 import { Oidc } from './oidc.ts';
 import type { Pages } from './pages.ts';
-import { addressOf, checkOrigin, plainAddress } from './visitor.ts';
+import { addressOf, checkOrigin } from './visitor.ts';
 
 /** Logins and passwords are short. Other requests go to the agent, which has its own limits. */
 const maxLoginBytes = 16 * 1024;
@@ -41,10 +42,8 @@ export class ConsoleServer {
     this.#link = link;
     this.#tls = link.access.tls;
     this.#forwarder = new Forwarder(link);
-    this.#app = build(link, pages, this.#forwarder);
-    this.#door = new Door(this.#app.server, (address) =>
-      link.access.trustProxy.includes(plainAddress(address)),
-    );
+    this.#app = build(link, pages, this.#forwarder, (socket) => this.#door.know(socket));
+    this.#door = new Door(this.#app.server, (address) => link.access.trustProxy.includes(address));
   }
 
   /** Brings the port and the certificate up to date. Rejects with HF-API-013 if the port is taken. */
@@ -59,7 +58,12 @@ export class ConsoleServer {
   }
 }
 
-function build(link: AgentLink, pages: Pages, forwarder: Forwarder): FastifyInstance {
+function build(
+  link: AgentLink,
+  pages: Pages,
+  forwarder: Forwarder,
+  onSession: (socket: Socket) => void,
+): FastifyInstance {
   const app = Fastify({
     bodyLimit: maxLoginBytes,
     requestTimeout: requestTimeoutMs,
@@ -92,7 +96,9 @@ function build(link: AgentLink, pages: Pages, forwarder: Forwarder): FastifyInst
     api.addContentTypeParser('*', (_request, payload, done) => done(null, payload));
     api.all('/api/v1/*', async (request, reply) => {
       const from = addressOf(request.raw, link.access.trustProxy);
-      await forwarder.forward(request, reply, logins.session(request), from);
+      const session = logins.session(request);
+      onSession(request.raw.socket);
+      await forwarder.forward(request, reply, session, from);
     });
   });
   app.setNotFoundHandler((request, reply) => {

@@ -3,17 +3,19 @@ import type { IncomingMessage } from 'node:http';
 import { BlockList, isIP } from 'node:net';
 import type { ConsoleAccess } from '../contract/answers/access.ts';
 import { HoldfastError } from '../errors.ts';
+import { plainAddress as plain } from '../system/plain-address.ts';
+
+/** @deprecated It is now in `system/plain-address.ts`. */
+export const plainAddress = plain;
 
 /** Returns the address of the browser. `X-Forwarded-For` counts only if a trusted proxy has sent it. */
 export function addressOf(request: IncomingMessage, trustProxy: readonly string[]): string {
-  const direct = plainAddress(request.socket.remoteAddress ?? '');
+  const direct = plain(request.socket.remoteAddress ?? '');
   if (trustProxy.length === 0) return direct;
   const proxies = new BlockList();
   for (const proxy of trustProxy) proxies.addAddress(proxy, familyOf(proxy));
   const header = request.headers['x-forwarded-for'];
-  const named = (typeof header === 'string' ? header : '')
-    .split(',')
-    .map((part) => plainAddress(part));
+  const named = (typeof header === 'string' ? header : '').split(',').map((part) => plain(part));
   // Each proxy appends the address that it sees, so only the entries behind the last stranger are reliable.
   let from = direct;
   while (isIP(from) !== 0 && proxies.check(from, familyOf(from))) {
@@ -22,11 +24,6 @@ export function addressOf(request: IncomingMessage, trustProxy: readonly string[
     from = before;
   }
   return from;
-}
-
-/** Returns an address without the prefix that IPv4 addresses have on an IPv6 socket. */
-export function plainAddress(address: string): string {
-  return address.trim().replace(/^::ffff:(?=[\d.]+$)/i, '');
 }
 
 function familyOf(address: string): 'ipv4' | 'ipv6' {

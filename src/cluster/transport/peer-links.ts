@@ -95,6 +95,8 @@ export class PeerLinks implements PeerChannel {
     this.#listener = new PeerPort(options.keys, {
       onCall: (socket) => this.#accept(socket),
       onFailedHandshake: () => this.#count('refused_handshake'),
+      isPeerAddress: (address) =>
+        [...this.#links.values()].some(({ peer }) => peer.addrs.includes(address)),
     });
   }
 

@@ -8,21 +8,24 @@ import type { NodeKeys } from '../certificates/pki.ts';
 
 export const peerProtocol = 'holdfast-peer/1';
 /** Maximum number of accepted connections: two per peer, and room for handshakes of strangers. */
-const maxConnections = 256;
+const maxConnections = 512;
+const maxStrangers = 128;
 
 export interface PortListeners {
   /** Called with a connection whose caller has shown a certificate of the cluster CA. */
   readonly onCall: (socket: TLSSocket) => void;
   readonly onFailedHandshake: () => void;
+  readonly isPeerAddress?: (address: string) => boolean;
 }
 
 export class PeerPort {
-  readonly #accepted = new Accepted(maxConnections / 2);
+  readonly #accepted: Accepted;
   readonly #server: Server;
   readonly #listeners: PortListeners;
 
   constructor(keys: NodeKeys, listeners: PortListeners) {
     this.#listeners = listeners;
+    this.#accepted = new Accepted(maxStrangers, listeners.isPeerAddress);
     this.#server = createServer({
       ...tlsIdentity(keys),
       requestCert: true,

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { test } from 'node:test';
+import { test, type TestContext } from 'node:test';
 import { Accepted } from '../../../../src/cluster/transport/accepted-connections.ts';
 
-test('of the strangers on a port the oldest gives way; who has shown a certificate stays', async (t) => {
-  const accepted = new Accepted(3);
+async function openPort(t: TestContext) {
+  const accepted = new Accepted(3, (address) => address === '127.0.0.2');
   const server = createServer();
   t.after(() => {
     accepted.close();
@@ -15,14 +15,20 @@ test('of the strangers on a port the oldest gives way; who has shown a certifica
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
   const sockets: Socket[] = [];
-  const come = async (): Promise<Socket> => {
-    const client = connect(port, '127.0.0.1');
+  const come = async (localAddress = '127.0.0.1', says = ''): Promise<Socket> => {
+    const client = connect({ port, host: '127.0.0.1', localAddress });
     client.on('error', () => undefined);
     const [socket] = (await once(server, 'connection')) as [Socket];
     accepted.add(socket);
     sockets.push(socket);
+    if (says !== '') await Promise.all([client.write(says), once(socket, 'data')]);
     return socket;
   };
+  return { accepted, sockets, come };
+}
+
+test('of the strangers on a port the oldest gives way; who has shown a certificate stays', async (t) => {
+  const { accepted, sockets, come } = await openPort(t);
   accepted.know(await come());
   await come();
   for (let i = 0; i < 3; i++) {
@@ -34,3 +40,17 @@ test('of the strangers on a port the oldest gives way; who has shown a certifica
     [false, true, false, false, false],
   );
 });
+
+for (const [crowd, from, strangerAt, says] of [
+  ['busy strangers at many addresses', '127.0.0.2', (i: number) => `127.0.1.${i}`, 'hello'],
+  ['a busy stranger, even if its address is new', '127.0.0.3', () => '127.0.1.1', 'hello'],
+  ['silent strangers at its own address', '127.0.0.2', () => '127.0.0.2', ''],
+] as const) {
+  test(`a handshake outlasts ${crowd}`, async (t) => {
+    const { sockets, come } = await openPort(t);
+    const member = await come(from, 'hello');
+    for (let i = 1; i <= 20; i++) await come(strangerAt(i), says);
+    assert.equal(member.destroyed, false, 'the member has been dropped');
+    assert.ok(sockets.filter(({ destroyed }) => !destroyed).length <= 4);
+  });
+}
