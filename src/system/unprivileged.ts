@@ -22,8 +22,10 @@ export function startUnprivileged(
   account: Account,
   stdio: StdioOptions,
 ): ChildProcess {
+  // No setuid program can give the process its rights back.
+  const words = ['--no-new-privs', '--', process.execPath, ...memoryFlags, program];
   // Node.js also takes the process out of all supplementary groups.
-  const child = start(process.execPath, [...memoryFlags, program], {
+  const child = start('setpriv', words, {
     cwd: '/',
     env: { ...systemAuthorities(), ...env },
     stdio,
