@@ -33,6 +33,7 @@ import { Alerts } from './agent/alerts/active-alerts.ts';
 import { type LoadedCluster, loadCluster } from './agent/configuration/cluster-file.ts';
 import { consoleAccount } from './system/accounts.ts';
 import { Fabric, type FabricOptions } from './agent/network/fabric.ts';
+import { auditSync, AuditTrail } from './agent/history/audit-trail.ts';
 import { Journal } from './agent/history/journal.ts';
 import { lightAddresses } from './agent/light/addresses.ts';
 import { takeLock } from './agent/lock.ts';
@@ -69,9 +70,9 @@ const exitReplace = 75;
  */
 const lifeSignMs = 35;
 
-type JournalName = 'journal' | 'audit' | 'deliveries';
+type JournalName = 'journal' | 'audit' | 'audit-sync' | 'deliveries';
 
-/** Opens the journal of events, that of orders, or that of the attempts to deliver alerts. */
+/** Opens the journal of events, that of orders, that of the changes of `sync`, or that of the attempts to deliver alerts. */
 async function openJournal(
   what: JournalName,
   by: {
@@ -82,12 +83,13 @@ async function openJournal(
   },
 ): Promise<Journal> {
   const { alerts, journals } = by.reports;
+  const alert = alertId(what === 'audit-sync' ? 'audit' : what);
   const journal = await Journal.open({
     folder: join(by.paths.state, what),
     node: by.name,
     wallMs: () => Date.now(),
     bootMs: () => by.beat.nowMs(),
-    onTrouble: (message) => alerts.set(alertId(what), message !== null, 'critical', message ?? ''),
+    onTrouble: (message) => alerts.set(alert, message !== null, 'critical', message ?? ''),
   });
   journals.push(journal);
   return journal;
@@ -117,6 +119,12 @@ interface Reports {
   journal: Journal | null;
   /** All journals that have been opened. */
   readonly journals: Journal[];
+  readonly trail: AuditTrail;
+}
+
+/** Writes what is still in memory, before the agent ends. */
+function flush({ journals, logger, trail }: Reports): Promise<unknown> {
+  return Promise.allSettled([...journals, logger, trail].map((one) => one.flush()));
 }
 
 /** Opens the log and the list of alerts. */
@@ -139,7 +147,7 @@ function openReports(paths: Paths, beat: Beat): Reports {
       });
     },
   );
-  const reports: Reports = { logger, alerts, journal: null, journals: [] };
+  const reports: Reports = { logger, alerts, journal: null, journals: [], trail: new AuditTrail() };
   return reports;
 }
 
@@ -166,14 +174,14 @@ function liveWith(beat: Beat): void {
 }
 
 function openReplacement(paths: Paths, node: HostNode, reports: Reports, isEnding: () => boolean) {
-  const { alerts, logger, journal, journals } = reports;
+  const { alerts, journal } = reports;
   return new Replacement({
     paths,
     alerts,
     isEnding,
     status: () => node.status(),
     record: (text) => journal?.append({ module: null, kind: 'transition', text, data: {} }),
-    flush: () => Promise.allSettled([...journals, logger].map((one) => one.flush())),
+    flush: () => flush(reports),
   });
 }
 
@@ -199,7 +207,7 @@ async function main(): Promise<void> {
   const beat = openBeat();
   loadProcessAddon();
   const reports = openReports(paths, beat);
-  const { logger, alerts } = reports;
+  const { logger, alerts, trail } = reports;
   failOnErrors(logger);
 
   takeLock(paths.state);
@@ -251,7 +259,7 @@ async function main(): Promise<void> {
   });
   const servers = new ServerService({
     ...{ agent: node, paths, keys, authority },
-    ...serverEvents(journal, logger),
+    ...serverEvents(journal, reports),
     tokens: new TokenStore(keyFiles(paths).tokens, name),
     age,
     onConflict: (conflict) => tellConflict(alerts, conflict),
@@ -276,11 +284,12 @@ async function main(): Promise<void> {
     const setUp = await openSetUp({
       ...{ agent: node, cluster: service, paths, journal, link: fabric.link },
       ...{ drills: planned.drills, clusterId, alerts, secretOf, alertDesk, channel },
+      auditChange: auditSync.bind(null, await open('audit-sync'), trail),
     });
     const api = await startApi(node, {
       keys,
       cluster: service,
-      ...{ servers, people, past, audit, alerts, alertDesk },
+      ...{ servers, people, past, audit, trail, alerts, alertDesk },
       ...planned,
       ...{ replacement, ...setUp, tracer: new Tracer(node, fabric, paths.bpf) },
       ...{ serverPaths: paths, socketPath: paths.agentSocket },
@@ -306,6 +315,7 @@ async function main(): Promise<void> {
     logger.info('agent ends', { why });
     await node.stopAll();
     await sender.close();
+    await flush(reports);
     await Promise.allSettled([api, channel, journal, audit, logger].map((one) => one.close()));
     process.exit(status);
   }
@@ -358,14 +368,14 @@ function openChannel(
 }
 
 /** Reports changes of the servers, and ends this agent for those that need a new one. The modules keep running. */
-function serverEvents(journal: Journal, logger: Logger) {
+function serverEvents(journal: Journal, reports: Reports) {
   const record = (text: string): void => {
     journal.append({ module: null, kind: 'config', text, data: {} });
-    logger.info(text);
+    reports.logger.info(text);
   };
   const restart = async (why: string): Promise<void> => {
     record(`${why}, so the agent is replaced`);
-    await Promise.allSettled([journal.flush(), logger.flush()]);
+    await flush(reports);
     process.exit(exitReplace);
   };
   return { record, restart };

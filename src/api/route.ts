@@ -4,6 +4,7 @@ import type { Alerts } from '../agent/alerts/active-alerts.ts';
 import type { Restores } from '../agent/backup/restores.ts';
 import type { Backups } from '../agent/backup/service.ts';
 import type { Agent } from '../contract/agent.ts';
+import type { AuditTrail } from '../agent/history/audit-trail.ts';
 import type { NodeHistory } from '../agent/history/history.ts';
 import type { Journal } from '../agent/history/journal.ts';
 import type { AlertCommands } from '../contract/alert-delivery.ts';
@@ -33,6 +34,8 @@ export const maxJsonBytes = 1024 * 1024;
 /** Who sent a request. `role` is null if they have no rights. */
 export interface Caller extends Orderer {
   readonly role: Role | null;
+  /** How the request arrived: `local`, `console`, or the address that has called the HTTPS port. */
+  readonly via?: string;
 }
 
 /**
@@ -121,6 +124,8 @@ export interface RouteContext {
   readonly past: NodeHistory;
   /** The orders that this server received through the API. */
   readonly audit: Journal;
+  /** Missing where the audit does not go to the system's journal too. */
+  readonly trail?: AuditTrail | undefined;
   readonly alerts: Alerts;
   readonly alertDesk: AlertCommands;
   readonly upgrade: UpgradeCommands;

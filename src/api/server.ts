@@ -10,15 +10,14 @@ import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest }
 import { HoldfastError } from '../errors.ts';
 import type { Account } from '../system/accounts.ts';
 import type { Agent } from '../contract/agent.ts';
-import type { Journal } from '../agent/history/journal.ts';
 import type { Operation } from '../contract/answers/operation.ts';
-import { carryOut, isChange, writeAudit } from './audit.ts';
+import { auditedAdmit, carryOut } from './audit.ts';
 import { Admittance, type Need, type Place } from './caller.ts';
 import { checked, errorAnswer } from './validation.ts';
 import { apiPort, handshakeMs, tlsIdentity } from '../cluster/transport/dial.ts';
 import { innerBody, type InnerRoute, innerRoute } from './forwarded-route.ts';
 import { JoinLimit } from '../system/rate-limit.ts';
-import { listenConsole, listenLocal, listenRemote } from './listen.ts';
+import { keepRoom, listenConsole, listenLocal, listenRemote } from './listen.ts';
 import {
   eventStreamRoute,
   openApi,
@@ -140,7 +139,7 @@ export interface BuildOptions extends ApiOptions {
 
 /** Creates a server with all routes, which does not listen yet. */
 export function buildApi(options: BuildOptions): FastifyInstance {
-  const { agent, audit, keys, limit, place, streams, views } = options;
+  const { agent, audit, keys, limit, place, streams, trail, views } = options;
   const app = Fastify({
     bodyLimit: maxJsonBytes,
     requestTimeout: requestTimeoutMs,
@@ -175,26 +174,14 @@ export function buildApi(options: BuildOptions): FastifyInstance {
   });
   const maxRole = options.console?.maxRole ?? (() => 'admin' as const);
   const admittance = new Admittance({ agent, place, maxRole, readers: options.people.readers });
-  const admit = (request: FastifyRequest, need: Need): Caller => {
-    try {
-      return admittance.admit(request, need);
-    } catch (cause) {
-      const { method, routeOptions, params } = request;
-      const caller = admittance.caller(request);
-      const path = routeOptions.url?.slice(prefix.length) ?? '';
-      const order = { method, path, params: params as Record<string, string>, caller };
-      // Like strangers, readers must not be able to displace the orders of operators.
-      const isReader = cause instanceof HoldfastError && cause.code === 'HF-API-040';
-      if (isChange(method) && caller.role !== null && !isReader) writeAudit(audit, order, cause);
-      throw cause;
-    }
-  };
+  if (place === 'https') keepRoom(app, agent, admittance);
+  const admit = auditedAdmit(admittance, options);
   const limitJoin = (from: string): void => limit.take(from);
   const table = routes({ ...options, limitJoin });
   const { operations } = views;
   for (const route of table) {
     if (place === 'console' || route.console !== true)
-      addRoute(app, route, { admit, audit, operations });
+      addRoute(app, route, { admit, audit, trail, operations });
   }
   app.get(`${prefix}/openapi.json`, (request, reply) => {
     admit(request, openApiRoute);
@@ -264,9 +251,8 @@ function addNodes(
 }
 
 /** What is behind every route of one place. */
-interface Behind {
+interface Behind extends Pick<RouteContext, 'audit' | 'trail'> {
   readonly admit: (request: FastifyRequest, need: Need) => Caller;
-  readonly audit: Journal;
   readonly operations: Operations;
 }
 
@@ -285,7 +271,7 @@ function addRoute(app: FastifyInstance, route: Route, behind: Behind): void {
 }
 
 function addHandler(scope: FastifyInstance, route: Route, behind: Behind): void {
-  const { admit, audit, operations } = behind;
+  const { admit, audit, trail, operations } = behind;
   scope.route({
     method: route.method,
     url: `${prefix}${route.path}`,
@@ -302,10 +288,10 @@ function addHandler(scope: FastifyInstance, route: Route, behind: Behind): void 
       const caller = admit(request, { ...route, role });
       const order = { params, query, body, archive, from, caller };
       if (wantsOperation(route, request.headers['prefer'])) {
-        const run = async () => (await carryOut(route, order, audit)).body;
+        const run = async () => (await carryOut(route, order, audit, trail)).body;
         return acceptOrder(reply, route, operations.begin(route, order, caller.person, run));
       }
-      const answer = await carryOut(route, order, audit);
+      const answer = await carryOut(route, order, audit, trail);
       if (answer.type !== undefined) return reply.type(answer.type).send(answer.body);
       return reply
         .type('application/json; charset=utf-8')

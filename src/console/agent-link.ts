@@ -4,7 +4,8 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { ConsoleAccess } from '../contract/answers/access.ts';
+import { logoutOf } from '../cluster/users/logouts.ts';
+import type { ConsoleAccess, Logouts, SessionId } from '../contract/answers/access.ts';
 import { type AgentRequest, keptOpen, readBody, send } from '../client/transport.ts';
 import { HoldfastError, messageOf } from '../errors.ts';
 
@@ -18,6 +19,8 @@ const maxAnswerBytes = 16 * 1024 * 1024;
 export class AgentLink {
   readonly socketPath: string;
   readonly #onChange: (access: ConsoleAccess) => void;
+  /** Logouts that the agent's answers may not contain yet. */
+  readonly #logouts = new Set<Logouts>();
   #access: ConsoleAccess | null = null;
 
   constructor(socketPath: string, onChange: (access: ConsoleAccess) => void) {
@@ -29,7 +32,8 @@ export class AgentLink {
   get access(): ConsoleAccess {
     if (this.#access === null)
       throw new HoldfastError('HF-LOGIN-007', { reason: 'it is starting' });
-    return this.#access;
+    if (this.#logouts.size === 0) return this.#access;
+    return { ...this.#access, logouts: [...(this.#access.logouts ?? []), ...this.#logouts] };
   }
 
   /** Asks for each change until `signal` ends it. */
@@ -54,6 +58,27 @@ export class AgentLink {
     const json = { name, password, invitation };
     await this.#ask({ method: 'PUT', path: '/api/v1/console/password', json });
     this.#take(await this.#ask({ path: '/api/v1/console/access' }));
+  }
+
+  /** Ends a session here at once. Resolves when the agent has stored that and has told the servers that it reaches. */
+  async endSession(session: SessionId): Promise<void> {
+    const logout = logoutOf(session);
+    this.#logouts.add(logout);
+    await this.deliver('logout', session);
+    setTimeout(() => this.#logouts.delete(logout), answerMs).unref();
+  }
+
+  /** Repeats a request until the agent answers. Rejects if it refuses. */
+  async deliver(route: 'audit' | 'logout', json: unknown): Promise<void> {
+    for (;;) {
+      try {
+        await this.#ask({ method: 'POST', path: `/api/v1/console/${route}`, json });
+        return;
+      } catch (cause) {
+        if (cause instanceof AgentRefusal) throw cause;
+        await wait(retryMs, null, { ref: false });
+      }
+    }
   }
 
   /** Returns false for the answer null: nobody has been invited. */

@@ -2,19 +2,23 @@
 import { createHash } from 'node:crypto';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { ConsoleAccess, PersonAccess } from '../contract/answers/access.ts';
+import type { LoginReport } from '../contract/answers/audit.ts';
 import type { ConsoleSession, InvitedPerson, NoSession } from '../contract/answers/session.ts';
 import { keyOf } from '../cluster/users/names.ts';
 import { HoldfastError } from '../errors.ts';
+import { within } from '../system/time-limit.ts';
 import type { AgentLink } from './agent-link.ts';
 import { Delays } from './delays.ts';
 import type { Forwarder } from './forward.ts';
-import { checkLength, Passwords } from './password.ts';
+import { LoginReports } from './login-reports.ts';
+import { checkLength, leastLength, Passwords } from './password.ts';
 import {
   begin,
   cookieName,
   isProven,
   proofOf,
   type Session,
+  sessionIdIn,
   sessionIn,
   setCookie,
   type Visitor,
@@ -23,16 +27,22 @@ import { addressOf } from './visitor.ts';
 
 /** The characters that a request may have in one field. */
 const maxText = 4000;
+/** The agent may wait this long for a server that has just failed. */
+const logoutMs = 12_000;
+
+type Method = LoginReport['method'];
 
 export class Logins {
   readonly #link: AgentLink;
   readonly #forwarder: Forwarder;
+  readonly #reports: LoginReports;
   readonly #passwords = new Passwords();
   readonly #delays = new Delays();
 
   constructor(link: AgentLink, forwarder: Forwarder) {
     this.#link = link;
     this.#forwarder = forwarder;
+    this.#reports = new LoginReports(link);
   }
 
   addRoutes(app: FastifyInstance): void {
@@ -52,11 +62,24 @@ export class Logins {
   }
 
   /** Begins a session for somebody who has shown who they are. */
-  welcome(reply: FastifyReply, visitor: Visitor, isDisplay = false): ConsoleSession {
+  welcome(
+    reply: FastifyReply,
+    visitor: Visitor,
+    isDisplay = false,
+    method: Method = 'password',
+  ): ConsoleSession {
     const { access } = this.#link;
     const { cookie, session } = begin(access, visitor, isDisplay);
     reply.header('set-cookie', cookie);
+    const { person: by, role } = session;
+    this.#reports.add({ event: 'login', method, by, role, from: this.#from(reply.request) });
     return { ...answerOf(access, session), proof: proofOf(access, cookie) };
+  }
+
+  /** Records a failed login in the audit, and throws its cause. */
+  refuse(request: FastifyRequest, method: Method, by: string, cause: unknown): never {
+    this.#reports.addFailure({ method, by, from: this.#from(request) }, cause);
+    throw cause;
   }
 
   #sessionOf({ headers: { cookie, 'holdfast-proof': proof } }: FastifyRequest): Session | null {
@@ -81,12 +104,22 @@ export class Logins {
     const name = textOf(request.body, 'name');
     const password = textOf(request.body, 'password');
     const isDisplay = (request.body as { display?: unknown }).display === true;
-    const person = await this.#identify(name, password, this.#from(request));
+    const person = await this.#identify(name, password, request);
     return this.welcome(reply, person, isDisplay);
   }
 
   /** Returns the person with this name and password. Throws HF-LOGIN-002, -003 or -004. */
-  async #identify(name: string, password: string, from: string): Promise<PersonAccess> {
+  #identify(name: string, password: string, request: FastifyRequest): Promise<PersonAccess> {
+    return this.#check(name, password, this.#from(request)).catch((cause: unknown) => {
+      const key = keyOf(name);
+      const known = this.#link.access.people.find((one) => keyOf(one.name) === key);
+      // An unknown name that is long enough may be a password in the wrong field.
+      const by = known?.name ?? (name.length < leastLength ? name : '');
+      return this.refuse(request, 'password', by, cause);
+    });
+  }
+
+  async #check(name: string, password: string, from: string): Promise<PersonAccess> {
     const key = keyOf(name);
     const attempt = this.#delays.attempt(key, from);
     const find = (): PersonAccess | undefined =>
@@ -106,10 +139,19 @@ export class Logins {
     return person;
   }
 
-  #logOut(request: FastifyRequest, reply: FastifyReply): FastifyReply {
-    this.#forwarder.endOf(request.headers.cookie);
-    const name = cookieName(this.#link.access, 'session');
-    return reply.header('set-cookie', setCookie(name, '', 0)).send({});
+  /** The browser loses its cookie in any case, but success means that no copy of it works either. */
+  async #logOut(request: FastifyRequest, reply: FastifyReply): Promise<object> {
+    const { access } = this.#link;
+    const { cookie } = request.headers;
+    reply.header('set-cookie', setCookie(cookieName(access, 'session'), '', 0));
+    const session = sessionIdIn(access, cookie);
+    if (session === null) return {};
+    this.#forwarder.endOf(cookie);
+    this.#reports.add({ event: 'logout', by: session.person, from: this.#from(request) });
+    await within(logoutMs, this.#link.endSession(session), () => {
+      throw new HoldfastError('HF-LOGIN-007', { reason: 'it has not confirmed the logout' });
+    });
+    return {};
   }
 
   async #accept(
@@ -120,15 +162,22 @@ export class Logins {
     const secretHash = createHash('sha256').update(secret).digest('hex');
     const invitation = this.#link.access.invitations.find((one) => one.secretHash === secretHash);
     if (invitation === undefined || invitation.expiresWallMs <= Date.now()) {
-      throw new HoldfastError('HF-PEOPLE-004');
+      this.refuse(
+        request,
+        'invitation',
+        invitation?.name ?? '',
+        new HoldfastError('HF-PEOPLE-004'),
+      );
     }
     const { name, role, expiresWallMs } = invitation;
     if ((request.body as { password?: unknown }).password === undefined) {
       return { name, role, expiresWallMs };
     }
-    const person = await this.#setPassword(name, textOf(request.body, 'password'), secret);
+    const person = await this.#setPassword(name, textOf(request.body, 'password'), secret).catch(
+      (cause: unknown) => this.refuse(request, 'invitation', name, cause),
+    );
     this.#delays.welcome(keyOf(name), this.#from(request));
-    return this.welcome(reply, person);
+    return this.welcome(reply, person, false, 'invitation');
   }
 
   /** Changes the password of the person who asks for it, which needs their former one. */
@@ -138,7 +187,7 @@ export class Logins {
     const former = textOf(request.body, 'former');
     const password = textOf(request.body, 'password');
     checkLength(password);
-    await this.#identify(session.person, former, this.#from(request));
+    await this.#identify(session.person, former, request);
     return this.welcome(reply, await this.#setPassword(session.person, password, null));
   }
 

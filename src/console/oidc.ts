@@ -60,7 +60,12 @@ export class Oidc {
     );
     app.get(
       callback,
-      shown((request, reply) => this.#end(request, reply)),
+      shown((request, reply) => {
+        const attempt = { name: '' };
+        return this.#end(request, reply, attempt).catch((cause: unknown) =>
+          this.#logins.refuse(request, 'oidc', attempt.name, this.#errorOf(cause)),
+        );
+      }),
     );
   }
 
@@ -92,7 +97,12 @@ export class Oidc {
     return reply.redirect(url.href);
   }
 
-  async #end(request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
+  /** Puts the person's name into `attempt` as soon as the provider has told it. */
+  async #end(
+    request: FastifyRequest,
+    reply: FastifyReply,
+    attempt: { name: string },
+  ): Promise<FastifyReply> {
     const { access } = this.#link;
     const name = cookieName(access, 'oidc');
     const begun = opened(
@@ -127,8 +137,9 @@ export class Oidc {
     const more: Claims = isComplete
       ? {}
       : { ...(await client.fetchUserInfo(config, tokens.access_token, String(claims['sub']))) };
+    attempt.name = nameOf(oidc, { ...more, ...claims });
     const visitor = visitorOf(oidc, { ...more, ...claims });
-    const { proof = '' } = this.#logins.welcome(reply, visitor);
+    const { proof = '' } = this.#logins.welcome(reply, visitor, false, 'oidc');
     reply.header('set-cookie', setCookie(name, '', 0, 'Lax'));
     return reply.redirect(`../../#proof=${proof}`);
   }
@@ -162,13 +173,15 @@ export class Oidc {
     return { client, oidc, config: await known.config };
   }
 
+  #errorOf(cause: unknown): HoldfastError {
+    if (cause instanceof HoldfastError) return cause;
+    const issuer = this.#link.access.oidc?.issuer ?? '';
+    return new HoldfastError('HF-LOGIN-008', { issuer, reason: reasonOf(cause) });
+  }
+
   /** Shows an error as a page, because the browser has left ours. */
   #show(reply: FastifyReply, cause: unknown): FastifyReply {
-    const issuer = this.#link.access.oidc?.issuer ?? '';
-    const error =
-      cause instanceof HoldfastError
-        ? cause
-        : new HoldfastError('HF-LOGIN-008', { issuer, reason: reasonOf(cause) });
+    const error = this.#errorOf(cause);
     const text = [`${error.code}: ${error.message}.`, error.hint]
       .map((line) => `<p>${line.replace(/[&<>"']/g, (sign) => `&#${sign.charCodeAt(0)};`)}</p>`)
       .join('');
@@ -203,14 +216,18 @@ function reasonOf(cause: unknown): string {
   return parts.join(': ').slice(0, 500);
 }
 
-/** Returns who has logged in. Throws HF-LOGIN-009 if none of their groups has a role. */
-export function visitorOf(oidc: OidcAccess, claims: Claims): Visitor {
+function nameOf(oidc: OidcAccess, claims: Claims): string {
   const { preferred_username: userName, email, sub } = claims;
   const own = [userName, email, sub].find((one) => typeof one === 'string' && one !== '');
   // The name of the provider's server prevents confusion with people who have a password here.
   const suffix = ` (${new URL(oidc.issuer).hostname.slice(0, maxName / 2)})`;
   const shown = Array.from(String(own).replace(/[\p{C}\p{Zl}\p{Zp}]/gu, ''));
-  const name = shown.slice(0, maxName - suffix.length).join('') + suffix;
+  return shown.slice(0, maxName - suffix.length).join('') + suffix;
+}
+
+/** Returns who has logged in. Throws HF-LOGIN-009 if none of their groups has a role. */
+export function visitorOf(oidc: OidcAccess, claims: Claims): Visitor {
+  const name = nameOf(oidc, claims);
   const listed = claimOf(claims, oidc.groupsClaim);
   const groups = (Array.isArray(listed) ? listed : [listed]).map(String);
   let best: { readonly group: string; readonly role: Role } | null = null;

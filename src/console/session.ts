@@ -1,10 +1,11 @@
 /**
  * Sessions of the console. A session is a signed cookie and nothing else, so that every server of the cluster
  * accepts it, and a restart ends none. It ends when it expires, and when the person is removed, gets another role
- * or is logged out.
+ * or logs out.
  */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
-import type { ConsoleAccess } from '../contract/answers/access.ts';
+import { isLoggedOut } from '../cluster/users/logouts.ts';
+import type { ConsoleAccess, SessionId } from '../contract/answers/access.ts';
 import { lesser, type Role } from '../contract/role.ts';
 
 const sessionMs = 8 * 3600_000;
@@ -139,16 +140,30 @@ export function sessionIn(
   header: string | undefined,
   nowMs = Date.now(),
 ): Session | null {
+  const ticket = ticketIn(access, header, nowMs);
+  return ticket !== null && isWelcome(access, ticket) ? sessionOf(access, ticket) : null;
+}
+
+/** Returns the session that a logout with this `Cookie` header ends, or null if there is none. */
+export function sessionIdIn(access: ConsoleAccess, header: string | undefined): SessionId | null {
+  const ticket = ticketIn(access, header, Date.now());
+  return ticket !== null && isWelcome(access, ticket) ? idOf(ticket) : null;
+}
+
+function idOf({ n, d, e }: Ticket): SessionId {
+  return { person: n, isDisplay: d === 1, expiresWallMs: e };
+}
+
+function ticketIn(access: ConsoleAccess, header: string | undefined, nowMs: number): Ticket | null {
   const value = cookieIn(header, cookieName(access, 'session'));
   if (value === null) return null;
   const ticket = opened(access.sessionKey, 'session', value) as Ticket | null;
-  return ticket !== null && ticket.e > nowMs && isWelcome(access, ticket)
-    ? sessionOf(access, ticket)
-    : null;
+  return ticket !== null && ticket.e > nowMs ? ticket : null;
 }
 
 /** Returns whether the person may still use the console, with the same role as when they logged in. */
 function isWelcome(access: ConsoleAccess, ticket: Ticket): boolean {
+  if (isLoggedOut(access.logouts ?? [], idOf(ticket))) return false;
   if (ticket.o !== undefined) {
     const [issuer, group] = ticket.o;
     const { oidc } = access;

@@ -107,7 +107,7 @@ async function configurations(paths: Paths, modules: readonly InstalledModule[])
 async function logs(paths: Paths, modules: readonly InstalledModule[]): Promise<Texts> {
   const folders = [
     { from: paths.log, to: 'log', form: /^(holdfast|replica-.*)\.log(\.1)?$/ },
-    ...['journal', 'audit', 'deliveries'].map((to) => ({
+    ...['journal', 'audit', 'audit-sync', 'deliveries'].map((to) => ({
       from: join(paths.state, to),
       to,
       form: /^events-\d+\.log$/,

@@ -44,4 +44,9 @@ export const loginErrors = {
     hint: 'If the claim is missing, let the provider send it, or choose another one with `holdfast console oidc --groups-claim`. Otherwise, add the person to a group at the provider, or give one of their groups a role.',
     http: 403,
   },
+  'HF-LOGIN-010': {
+    sentence: 'the servers cannot remember the logouts of more than {max} people',
+    hint: 'This browser is logged out, but a copy of its session would work until it expires. Replacing the certificate of the console ends all sessions.',
+    http: 409,
+  },
 } as const;

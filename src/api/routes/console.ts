@@ -1,6 +1,7 @@
 /** Routes that only the console's process can use. They are not for people. */
 import * as z from 'zod';
-import { json, type Route, route, type RouteContext } from '../route.ts';
+import { auditLogin } from '../audit.ts';
+import { json, roles, type Route, route, type RouteContext } from '../route.ts';
 
 const AccessQuery = z.strictObject({ after: z.string().max(64).optional() });
 const PasswordBody = z.strictObject({
@@ -9,8 +10,24 @@ const PasswordBody = z.strictObject({
   password: z.string().min(1).max(1000),
   invitation: z.string().max(200).nullable(),
 });
+const text = z.string().max(500);
+const LogoutBody = z.strictObject({
+  person: text,
+  isDisplay: z.boolean(),
+  expiresWallMs: z.number(),
+});
+const LoginReport = z.strictObject({
+  event: z.enum(['login', 'logout']),
+  method: z.enum(['password', 'invitation', 'oidc']).optional(),
+  by: text,
+  from: text,
+  role: z.enum(roles).optional(),
+  error: z.strictObject({ code: text, message: text }).optional(),
+  count: z.int().optional(),
+});
 
-export function consoleRoutes({ people: { people, access } }: RouteContext): Route[] {
+export function consoleRoutes(context: RouteContext): Route[] {
+  const { people, access } = context.people;
   return [
     route({
       method: 'GET',
@@ -32,6 +49,32 @@ export function consoleRoutes({ people: { people, access } }: RouteContext): Rou
       shown: ['name'],
       handle: async ({ body: { name, password, invitation } }) => {
         await people.setPassword(name, password, invitation);
+        return json(null);
+      },
+    }),
+    route({
+      method: 'POST',
+      path: '/console/logout',
+      console: true,
+      summary: 'Ends one session on all servers',
+      answer: 'null',
+      body: LogoutBody,
+      audit: 'never',
+      handle: async ({ body }) => {
+        await people.endSession(body);
+        return json(null);
+      },
+    }),
+    route({
+      method: 'POST',
+      path: '/console/audit',
+      console: true,
+      summary: 'Adds logins and logouts to the audit',
+      answer: 'null',
+      body: z.strictObject({ reports: z.array(LoginReport).max(100) }),
+      audit: 'never',
+      handle: ({ body: { reports } }) => {
+        for (const report of reports) auditLogin(context, report);
         return json(null);
       },
     }),

@@ -1,5 +1,6 @@
 /** Routes that make the other servers of a module equal. Both are for administrators alone. */
 import * as z from 'zod';
+import { inOrderOf } from '../../agent/history/order-context.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { SyncService } from '../../sync/service.ts';
 import { SyncStep } from '../../sync/steps.ts';
@@ -44,8 +45,11 @@ export function syncRoutes({ sync }: RouteContext): Route[] {
       limit: maxArchiveBytes,
       audit: 'console',
       shown: ['step', 'module'],
-      handle: async ({ body }) =>
-        json({ ...(await service().step(checked(SyncStep, body, 'body') as SyncStep)) }),
+      handle: async ({ body, caller }) => {
+        const step = () => service().step(checked(SyncStep, body, 'body') as SyncStep);
+        // The audit names the person with each path that the step changes.
+        return json({ ...(await (caller.person === '' ? step() : inOrderOf(caller, step))) });
+      },
     }),
   ];
 }

@@ -45,6 +45,7 @@ export class Access {
         expiresWallMs,
       })),
       oidc: people.oidc,
+      logouts: this.#options.store.state.logouts ?? [],
     };
     const revision = createHash('sha256').update(JSON.stringify(answer)).digest('hex').slice(0, 16);
     return { revision, ...answer };

@@ -11,10 +11,12 @@
  *   the removal brings them back, and that begins another `life`.
  * - An invitation that was used on any server is used.
  * - The certificate of a reader that was withdrawn on any server is withdrawn.
+ * - A session that was ended on any server has ended.
  */
-import type { OidcAccess } from '../../contract/answers/access.ts';
+import type { Logouts, OidcAccess } from '../../contract/answers/access.ts';
 import type { KeyPair } from '../certificates/pki.ts';
 import type { Role } from '../../contract/role.ts';
+import { mergeExpiries } from './logouts.ts';
 
 export interface Versioned<T> {
   readonly version: number;
@@ -62,6 +64,11 @@ export interface ReaderEntry {
   readonly isWithdrawn: boolean;
 }
 
+export interface LogoutEntry extends Logouts {
+  /** The version of the account's `sessions` at the last logout, or 0 for people of a provider. */
+  readonly version: number;
+}
+
 /** The lists are sorted by key. */
 export interface ConsoleState {
   readonly people: readonly PersonEntry[];
@@ -69,6 +76,8 @@ export interface ConsoleState {
   readonly certificate: Versioned<KeyPair | null>;
   readonly oidc: Versioned<OidcAccess | null>;
   readonly readers: readonly ReaderEntry[];
+  /** Missing in what older versions send and store. */
+  readonly logouts?: readonly LogoutEntry[] | undefined;
 }
 
 export const emptyState: ConsoleState = {
@@ -77,6 +86,7 @@ export const emptyState: ConsoleState = {
   certificate: { version: 0, value: null },
   oidc: { version: 0, value: null },
   readers: [],
+  logouts: [],
 };
 
 export function merge(a: ConsoleState, b: ConsoleState): ConsoleState {
@@ -86,6 +96,7 @@ export function merge(a: ConsoleState, b: ConsoleState): ConsoleState {
     certificate: newest(a.certificate, b.certificate),
     oidc: newest(a.oidc, b.oidc),
     readers: mergeLists(a.readers, b.readers, mergeReaders),
+    logouts: mergeLists(a.logouts ?? [], b.logouts ?? [], mergeLogouts),
   };
 }
 
@@ -129,6 +140,10 @@ function mergeInvitations(a: InvitationEntry, b: InvitationEntry): InvitationEnt
 function mergeReaders(a: ReaderEntry, b: ReaderEntry): ReaderEntry {
   const versioned = (value: ReaderEntry) => ({ version: Number(value.isWithdrawn), value });
   return newest(versioned(a), versioned(b)).value;
+}
+
+function mergeLogouts(a: LogoutEntry, b: LogoutEntry): LogoutEntry {
+  return { key: a.key, expiries: mergeExpiries(a, b), version: Math.max(a.version, b.version) };
 }
 
 function mergeLists<T extends { readonly key: string }>(

@@ -11,6 +11,7 @@ import type { PeerChannel } from '../../contract/agent.ts';
 import { exchange } from '../../client/client.ts';
 import { apiPort, dialNode, type NodeAddress } from '../transport/dial.ts';
 import type { NodeKeys } from '../certificates/pki.ts';
+import type { PersonEntry } from './merge.ts';
 import { type ConsoleStore, StateSchema } from './store.ts';
 
 export const spreadPath = '/cluster/console/state';
@@ -27,6 +28,8 @@ export interface SpreadOptions {
   /** Returns the other servers. */
   readonly nodes: () => readonly NodeAddress[];
   readonly port?: number;
+  /** Returns what a server must be told instead of the logouts, if its version does not know them. */
+  readonly widenedLogouts?: () => readonly PersonEntry[];
 }
 
 export class Spread {
@@ -94,9 +97,14 @@ export class Spread {
     try {
       const call = { method: 'PUT', path, json: store.state, timeoutMs: answerMs } as const;
       const answer = await exchange(target, call);
+      const theirs = StateSchema.parse(JSON.parse(answer.toString('utf8')));
       // It applies even if it cannot be stored.
-      await store.take(StateSchema.parse(JSON.parse(answer.toString('utf8')))).catch(() => null);
-      return true;
+      await store.take(theirs).catch(() => null);
+      const people = theirs.logouts === undefined ? (this.#options.widenedLogouts?.() ?? []) : [];
+      if (people.length === 0) return true;
+      await store.take({ people }).catch(() => null);
+      void this.all();
+      return await this.#exchange(node);
     } catch (error) {
       const isOlder = error instanceof HoldfastError && error.code === 'HF-API-003';
       if (isOlder) return true;

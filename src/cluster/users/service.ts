@@ -45,7 +45,12 @@ export class PeopleService {
     const { paths, keys, cluster, alerts } = options;
     const { node } = keys;
     this.store = store;
-    this.#spread = new Spread({ ...options, store, nodes: () => otherNodes(cluster(), node) });
+    this.#spread = new Spread({
+      ...options,
+      store,
+      nodes: () => otherNodes(cluster(), node),
+      widenedLogouts: () => this.people.widenedLogouts(),
+    });
     const me = cluster().nodes.find(({ name }) => name === node)?.id ?? 0;
     this.people = new People({
       store,

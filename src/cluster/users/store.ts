@@ -11,7 +11,7 @@ import type { OidcAccess } from '../../contract/answers/access.ts';
 import { type ConsoleState, emptyState, merge, textOf } from './merge.ts';
 import { roles } from '../../contract/role.ts';
 
-/** Used invitations are remembered for this long after they expire, because clocks may differ. */
+/** Used invitations and ended sessions are remembered for this long after they expire, because clocks may differ. */
 export const rememberMs = 24 * 3600_000;
 
 /** Withdrawn certificates count too: they are remembered, so that an old server cannot bring them back. */
@@ -71,6 +71,10 @@ export const StateSchema: z.ZodType<ConsoleState> = z.object({
     )
     .max(10_000)
     .default([]),
+  logouts: z
+    .array(z.object({ key: short, expiries: z.array(z.number()).max(1000), version }))
+    .max(10_000)
+    .optional(),
 });
 
 interface Stored {
@@ -162,6 +166,9 @@ export class ConsoleStore {
   #withoutOld(state: ConsoleState): ConsoleState {
     const sinceMs = this.#wallMs() - rememberMs;
     const invitations = state.invitations.filter(({ expiresWallMs }) => expiresWallMs > sinceMs);
-    return { ...state, invitations };
+    const logouts = (state.logouts ?? [])
+      .map((entry) => ({ ...entry, expiries: entry.expiries.filter((ms) => ms > sinceMs) }))
+      .filter(({ expiries }) => expiries.length > 0);
+    return { ...state, invitations, logouts };
   }
 }

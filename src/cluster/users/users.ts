@@ -9,7 +9,7 @@ import { createHash, randomBytes, randomInt } from 'node:crypto';
 import { consoleOf } from '../../config/console.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
-import type { OidcAccess, PersonAccess } from '../../contract/answers/access.ts';
+import type { OidcAccess, PersonAccess, SessionId } from '../../contract/answers/access.ts';
 import type { ConsoleCertificate, Invitation, Person } from '../../contract/answers/users.ts';
 import { hostPort } from '../transport/dial.ts';
 import type { KeyPair } from '../certificates/pki.ts';
@@ -28,6 +28,7 @@ import {
   textOf,
   type Versioned,
 } from './merge.ts';
+import { logoutKey, logoutOf } from './logouts.ts';
 import { keyOf, personName } from './names.ts';
 import type { ConsoleStore } from './store.ts';
 import type { Role } from '../../contract/role.ts';
@@ -37,6 +38,8 @@ const peopleMax = 200;
 /** Removed people are remembered by their names, so that an old server cannot bring them back. */
 const namesMax = 2000;
 const invitationsMax = 1000;
+/** A provider can vouch for any number of people, but the state must fit into one request. */
+const logoutsMax = 1000;
 /** The servers renew the certificate one after the other, so that they do not make several at once. */
 const turnMs = 6 * 3600_000;
 const sessionMax = 2 ** 47;
@@ -138,7 +141,7 @@ export class People {
     const account: Account = {
       rights: isSame ? former : later(former, { name, role }),
       password: own?.password ?? { version: 0, value: null },
-      sessions: own?.sessions ?? { version: 1, value: randomInt(sessionMax) },
+      sessions: isSame && own !== null ? own.sessions : later(own?.sessions, randomInt(sessionMax)),
     };
     await this.#needCertificate();
     const pending = await this.#tell({
@@ -156,13 +159,42 @@ export class People {
   async setRole(text: string, role: Role): Promise<readonly string[]> {
     const entry = this.#find(text);
     const { rights } = entry.account;
-    return await this.#change(entry, { rights: later(rights, { ...rights.value, role }) });
+    return await this.#change(entry, {
+      rights: later(rights, { ...rights.value, role }),
+      // The former sessions must not come back with the former role.
+      ...(role === rights.value.role ? {} : { sessions: otherSessions(entry.account) }),
+    });
   }
 
   /** Ends all sessions of a person. Rejects with HF-PEOPLE-002. */
   async logout(text: string): Promise<readonly string[]> {
     const entry = this.#find(text);
     return await this.#change(entry, { sessions: otherSessions(entry.account) });
+  }
+
+  /** Ends one session. Rejects with HF-LOGIN-010. */
+  async endSession(session: SessionId): Promise<void> {
+    const { logouts = [] } = this.#options.store.state;
+    const own = this.#present().find(({ account }) => account.rights.value.name === session.person);
+    const entry = { ...logoutOf(session), version: own?.account.sessions.version ?? 0 };
+    const isNew = own === undefined && !logouts.some(({ key }) => key === entry.key);
+    if (isNew && logouts.length >= logoutsMax)
+      throw new HoldfastError('HF-LOGIN-010', { max: logoutsMax });
+    await this.#tell({ logouts: [entry] });
+  }
+
+  /** Returns the changes that end all sessions of those who have ended one, for servers that cannot do less. */
+  widenedLogouts(): readonly PersonEntry[] {
+    const { logouts = [] } = this.#options.store.state;
+    const versions = new Map(logouts.map(({ key, version }) => [key, version]));
+    return this.#present().flatMap(({ account, ...entry }) => {
+      const person = account.rights.value.name;
+      const at = (isDisplay: boolean) => versions.get(logoutKey({ person, isDisplay })) ?? -1;
+      const version = Math.max(at(false), at(true));
+      if (version < account.sessions.version) return [];
+      const sessions = { version: version + 1, value: randomInt(sessionMax) };
+      return [{ ...entry, account: { ...account, sessions } }];
+    });
   }
 
   /** Rejects with HF-PEOPLE-002. */

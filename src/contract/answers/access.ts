@@ -22,6 +22,21 @@ export interface ConsoleAccess {
   readonly people: readonly PersonAccess[];
   readonly invitations: readonly InvitationAccess[];
   readonly oidc: OidcAccess | null;
+  readonly logouts?: readonly Logouts[];
+}
+
+/** What tells one session from all others. */
+export interface SessionId {
+  readonly person: string;
+  readonly isDisplay: boolean;
+  readonly expiresWallMs: number;
+}
+
+/** The sessions that one person has ended; see cluster/users/logouts.ts. */
+export interface Logouts {
+  readonly key: string;
+  /** When each of them would have expired, in ascending order. */
+  readonly expiries: readonly number[];
 }
 
 export interface PersonAccess {

@@ -1,4 +1,5 @@
 /** Who ordered what. */
+import type { Role } from '../role.ts';
 
 export interface AuditRecord {
   /** Position in the audit of this server, counted from 1. */
@@ -28,4 +29,17 @@ export interface SyncChange {
   readonly path: string;
   /** The server from which the change came. */
   readonly source?: string;
+}
+
+/** A login or a logout, as the console's process reports it. */
+export interface LoginReport {
+  readonly event: 'login' | 'logout';
+  readonly method?: 'password' | 'invitation' | 'oidc' | undefined;
+  /** For a failed login, this is only the name that was claimed. */
+  readonly by: string;
+  readonly from: string;
+  readonly role?: Role | undefined;
+  readonly error?: NonNullable<AuditRecord['error']> | undefined;
+  /** The number of failures, if they are too many to be reported one by one. */
+  readonly count?: number | undefined;
 }

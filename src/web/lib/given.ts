@@ -95,6 +95,8 @@ const others: Readonly<Record<string, string>> = {
   'PUT /cluster/config': 'Change the configuration of the cluster',
   'POST /cluster/tokens': 'Allow a server to join',
   'POST /cluster/join': 'Join the cluster',
+  'POST /console/session': 'Log in',
+  'DELETE /console/session': 'Log out',
   'PUT /console/password': 'Set a password',
   'POST /alerts/test': 'Raise a test alert',
   'POST /alerts/channels/test': 'Test the channels for alerts',

@@ -103,7 +103,7 @@ function Choice({
 
 function giverOf({ order, by, from }: GivenOrder): string {
   // Somebody who accepts an invitation has no session yet.
-  if (order === 'PUT /console/password' && by === '') return 'In the console';
+  if (order.includes(' /console/') && by === '' && from === '') return 'In the console';
   const where = from === '' ? 'on the command line' : `from ${from}`;
   return by === '' ? where.replace(/^./, (first) => first.toUpperCase()) : `${by}, ${where}`;
 }

@@ -217,7 +217,7 @@ function Account({ onHelp }: { readonly onHelp: () => void }) {
             <button type="button" onClick={() => void logOut().catch(() => setFailed(true))}>
               Log out
             </button>
-            {isFailed && <p role="alert">The server does not answer: you are still logged in.</p>}
+            {isFailed && <p role="alert">The server has not confirmed the logout.</p>}
           </li>
         </ul>
       </div>

@@ -5,7 +5,7 @@ import { after, before, describe, test } from 'node:test';
 import type { OidcAccess } from '../../../src/contract/answers/access.ts';
 import { visitorOf } from '../../../src/console/oidc.ts';
 import { freePort } from '../../support/api/fixture.ts';
-import { Console } from '../../support/console/fixture.ts';
+import { Console, until } from '../../support/console/fixture.ts';
 
 /** What these tests use of oidc-provider, which has no types of its own. */
 interface ProviderClass {
@@ -164,6 +164,22 @@ describe('OpenID Connect', { timeout: 60_000 }, () => {
     const other = await console.ask('GET', path, { cookie });
     assert.equal(other.status, 403);
     assert.match(other.text, /HF-LOGIN-008.*state/);
+  });
+
+  test('the audit learns of logins and refusals, and a logout ends the session', async () => {
+    await logIn('eve');
+    const { cookie } = (await logIn('anna')).answer;
+    await console.ask('DELETE', 'console/session', { cookie });
+    assert.equal((await console.ask('GET', 'api/v1/status', { cookie })).status, 401);
+    const { reports } = console.agent;
+    await until(() => reports.at(-1)?.event === 'logout');
+    assert.deepEqual(
+      reports.slice(-3, -1).map(({ method, by, error }) => [method, by, error?.code]),
+      [
+        ['oidc', 'eve (127.0.0.1)', 'HF-LOGIN-009'],
+        ['oidc', 'anna (127.0.0.1)', undefined],
+      ],
+    );
   });
 
   test('a missing claim is named', async () => {

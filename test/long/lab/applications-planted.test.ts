@@ -64,6 +64,28 @@ const bugs: readonly PlantedBug[] = [
     }),
   ),
   {
+    name: "strangers elsewhere interrupt a member's handshake",
+    edit: [
+      'dist/src/cluster/transport/accepted-connections.js',
+      'this.#isExpected(address)',
+      'false',
+    ],
+    test: ['unit/cluster/transport/accepted-connections', 'at many addresses'],
+    seen: /the member has been dropped/,
+  },
+  {
+    name: 'a logout is not passed on to the other servers',
+    edit: ['dist/src/cluster/users/users.js', 'logouts: [entry]', 'logouts: []'],
+    test: ['system/console/audit', 'a logout ends that session'],
+    seen: /the logout ends the stream/,
+  },
+  {
+    name: 'refused orders fill the audit',
+    edit: ['dist/src/api/audit.js', 'failures.length < maxFailures', 'true'],
+    test: ['system/console/audit', 'a flood of refusals'],
+    seen: /real records are displaced/,
+  },
+  {
     name: 'the archive for a bug report keeps the secrets that logs quote',
     edit: ['dist/src/doctor/collect.js', 'await findSecrets(paths, modules)', '[]'],
     test: ['unit/doctor/collect', 'no planted secret'],

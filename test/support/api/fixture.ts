@@ -38,6 +38,7 @@ import { Alerts } from '../../../src/agent/alerts/active-alerts.ts';
 import type { AlertCommands } from '../../../src/contract/alert-delivery.ts';
 import { openNotifier } from '../alerts/notifier.ts';
 import { NodeHistory } from '../../../src/agent/history/history.ts';
+import type { AuditTrail } from '../../../src/agent/history/audit-trail.ts';
 import { Journal } from '../../../src/agent/history/journal.ts';
 import { type Paths, pathsBelow } from '../../../src/system/paths.ts';
 import { Network } from './network.ts';
@@ -374,9 +375,11 @@ export class TestCluster {
   /** The most that anybody may do in the console. */
   maxRole: Role = 'admin';
   readonly #removals: (() => unknown)[] = [];
+  readonly #trail: AuditTrail | undefined;
   #joins = 0;
 
-  constructor(port: number) {
+  constructor(port: number, trail?: AuditTrail) {
+    this.#trail = trail;
     this.port = port;
   }
 
@@ -461,6 +464,7 @@ export class TestCluster {
       cluster,
       servers,
       audit,
+      trail: this.#trail,
       alerts: new Alerts(
         () => Date.now(),
         () => undefined,

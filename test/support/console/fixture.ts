@@ -9,6 +9,7 @@ import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { ConsoleAccess, PersonAccess } from '../../../src/contract/answers/access.ts';
+import type { LoginReport } from '../../../src/contract/answers/audit.ts';
 import { makeConsoleCertificate } from '../../../src/cluster/users/console-certificate.ts';
 import { memoryFlags } from '../../../src/system/unprivileged.ts';
 import { proofOf } from '../../../src/console/session.ts';
@@ -30,6 +31,7 @@ export function person(name: string, over: Partial<PersonAccess> = {}): PersonAc
 export class AgentStandIn {
   readonly #socketPath: string;
   readonly requests: { readonly line: string; readonly headers: IncomingMessage['headers'] }[] = [];
+  readonly reports: LoginReport[] = [];
   /** Bytes that were sent as an endless answer. */
   flooded = 0;
   #access: ConsoleAccess;
@@ -92,6 +94,11 @@ export class AgentStandIn {
     if (pathname === '/api/v1/console/password') {
       this.#setPassword(JSON.parse(body) as PasswordOrder);
       json({});
+      return;
+    }
+    if (pathname === '/api/v1/console/audit') {
+      this.reports.push(...(JSON.parse(body) as { reports: LoginReport[] }).reports);
+      json(null);
       return;
     }
     this.requests.push({ line: `${method} ${url}`, headers });

@@ -106,7 +106,8 @@ describe('console', { timeout: 90_000 }, () => {
         ['POST', 'api/v1/modules/web/stop'],
         ['DELETE', 'console/session'],
       ] as const) {
-        const answer = await console.send(method, path, { cookie, headers });
+        const login = await console.logIn('anna');
+        const answer = await console.send(method, path, { cookie: login.cookie, headers });
         assert.equal(answer.status, expected, `${method} ${JSON.stringify(headers)}`);
       }
     }
@@ -158,6 +159,8 @@ describe('console', { timeout: 90_000 }, () => {
     );
     await ended;
     assert.equal(other.isOpen(), true);
+    assert.equal(await status(), 401);
+    ({ cookie } = await console.logIn('anna'));
   });
 
   test('nobody can do more than maxrole, and a wall display only reads', async () => {
@@ -223,8 +226,14 @@ describe('console', { timeout: 90_000 }, () => {
     assert.equal(answer.status, 503);
     assert.equal(codeOf(answer), 'HF-LOGIN-007');
     assert.equal(answer.headers['retry-after'], '1');
-    assert.equal((await console.logIn('anna')).status, 200);
+    console.agent.reports.length = 0;
+    const login = await console.logIn('anna');
+    assert.equal(login.status, 200);
+    const logout = console.ask('DELETE', 'console/session', { cookie: login.cookie });
+    await until(async () => (await status(login)) === 401);
     await console.agent.start();
+    assert.equal((await logout).status, 200);
+    await until(() => /login,logout$/.test(console.agent.reports.map(({ event }) => event).join()));
     assert.equal(await status(), 200);
     await console.agent.change({ version: '9' });
     assert.match((await console.ask('GET', 'console/session', { cookie })).text, /"version":"9"/);

@@ -6,6 +6,9 @@ import { type Cleanup, launch } from './process.ts';
 export interface Journald {
   /** A command that runs another one where this journald is the system's. */
   readonly enter: readonly string[];
+  /** The path of its socket for streams of lines. */
+  readonly stream: string;
+  stop(): Promise<void>;
   /** Returns the entries with such a field, for example "MESSAGE_ID=…". A repeated field is an array. */
   entries(match: string): Record<string, string | string[]>[];
 }
@@ -36,5 +39,6 @@ export async function startJournald(t: Cleanup): Promise<Journald> {
       .filter((line) => line !== '')
       .map((line) => JSON.parse(line) as Record<string, string | string[]>);
   };
-  return { enter: ['nsenter', ...enter], entries };
+  const stream = join(socket, '../stdout');
+  return { enter: ['nsenter', ...enter], entries, stream, stop: running.stop };
 }

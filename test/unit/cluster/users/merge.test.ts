@@ -10,6 +10,7 @@ import {
   textOf,
   type Versioned,
 } from '../../../../src/cluster/users/merge.ts';
+import { isLoggedOut } from '../../../../src/cluster/users/logouts.ts';
 import { roles } from '../../../../src/api/route.ts';
 import { fc } from '../../../support/random.ts';
 
@@ -40,12 +41,14 @@ const invitation: fc.Arbitrary<InvitationEntry> = fc.record({
   expiresWallMs: low,
   isUsed: fc.boolean(),
 });
+const expiries = fc.subarray([...Array(64).keys()], { maxLength: 32 });
 const state: fc.Arbitrary<ConsoleState> = fc.record({
   people: sorted(person),
   invitations: sorted(invitation),
   certificate: versioned(fc.option(fc.record({ cert: name, key: name }))),
   oidc: fc.constant(emptyState.oidc),
   readers: sorted(fc.record({ key: name, name, issuedWallMs: low, isWithdrawn: fc.boolean() })),
+  logouts: sorted(fc.record({ key: name.map((one) => `session ${one}`), expiries, version: low })),
 });
 
 const same = (a: ConsoleState, b: ConsoleState): void => assert.equal(textOf(a), textOf(b));
@@ -84,6 +87,19 @@ describe('an old server', () => {
         const removed = merge({ ...emptyState, people: [{ key, life, account: null }] }, old);
         const there = find(removed.people, key);
         assert.ok(there?.account === null || (there?.life ?? 0) > life);
+      }),
+    );
+  });
+
+  test('does not revive a session, even if its list overflows', () => {
+    fc.assert(
+      fc.property(state, state, name, (own, old, person) => {
+        const { logouts = [] } = merge(own, old);
+        for (let expiresWallMs = 0; expiresWallMs < 64; expiresWallMs++) {
+          const session = { person, isDisplay: false, expiresWallMs };
+          if (isLoggedOut(own.logouts ?? [], session)) assert.ok(isLoggedOut(logouts, session));
+        }
+        assert.ok(!isLoggedOut(logouts, { person, isDisplay: false, expiresWallMs: 64 }));
       }),
     );
   });

@@ -59,6 +59,13 @@ beforeEach(async () => {
   for (const { name } of await people(0)) await remove(0, name);
 });
 
+test('a former role does not bring back its sessions', async () => {
+  await invite(0, 'ida', 'admin');
+  const { generation } = await person(1, 'ida');
+  for (const role of ['monitor', 'admin']) await ask(0, 'PUT', at('ida'), { role });
+  assert.notEqual((await person(1, 'ida')).generation, generation);
+});
+
 describe('an invitation', () => {
   test('makes the first person an administrator, on all servers, and the next one a reader', async () => {
     const { role, links, secret, fingerprint, pending } = await invite(0, ' Anna  Berg');
