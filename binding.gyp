@@ -1,10 +1,8 @@
 # One target per engine, so that a missing kernel library stops one engine and not the others.
 # Each folder's own .gypi lists its sources; addon.cc is the only file there that sees napi.h.
 {
-  'variables': {
-    'sanitize%': '',
-  },
   'includes': [
+    'native/hardening.gypi',
     'native/filter/filter.gypi',
     'native/beat/beat.gypi',
     'native/link/link.gypi',

@@ -82,7 +82,10 @@ EXPORTED int uname(utsname* out) noexcept {
   return result;
 }
 
-EXPORTED int gethostname(char* out, size_t size) noexcept {
+// With _FORTIFY_SOURCE, the headers already define an inline function of that name.
+EXPORTED int get_host_name(char* out, size_t size) noexcept asm("gethostname");
+
+int get_host_name(char* out, size_t size) noexcept {
   if (!is_active()) return NEXT(gethostname)(out, size);
   if (static_cast<size_t>(snprintf(out, size, "%s", shown)) < size) return 0;
   errno = ENAMETOOLONG;
@@ -92,7 +95,7 @@ EXPORTED int gethostname(char* out, size_t size) noexcept {
 /** Programs that were built with _FORTIFY_SOURCE may call this instead. */
 EXPORTED int __gethostname_chk(char* out, size_t size, size_t room) noexcept {
   if (size > room) abort();
-  return gethostname(out, size);
+  return get_host_name(out, size);
 }
 
 EXPORTED int getaddrinfo(const char* name, const char* port, const addrinfo* hints,

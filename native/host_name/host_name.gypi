@@ -6,7 +6,8 @@
       'type': 'shared_library',
       'product_prefix': '',
       'includes': ['../common.gypi'],
-      'cflags': ['-fPIC', '-U_FORTIFY_SOURCE'],
+      # No function here has a buffer on its stack, so audit tools would otherwise miss the stack protector.
+      'cflags': ['-fPIC', '-fstack-protector-all'],
       'ldflags': ['-Wl,--as-needed'],
       'libraries': ['-ldl'],
       'sources': ['host_name.cc'],

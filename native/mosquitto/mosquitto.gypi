@@ -6,7 +6,7 @@
       'type': 'shared_library',
       'product_prefix': '',
       'includes': ['../common.gypi'],
-      'cflags': ['-fPIC', '-U_FORTIFY_SOURCE'],
+      'cflags': ['-fPIC'],
       'ldflags': ['-Wl,--as-needed'],
       'libraries': ['-ldl'],
       'sources': ['save_first.cc'],

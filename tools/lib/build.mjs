@@ -96,6 +96,26 @@ function installModules() {
   writeFileSync(stamp, wanted);
 }
 
+const gyp = [process.execPath, join(root, 'node_modules/node-gyp/bin/node-gyp.js')];
+export const hardeningFile = join(root, 'native/hardening.gypi');
+
+/** Compiles the addon of the package in a folder with the hardening flags. `environment` has arguments for `env`. */
+export function compileAddon(what, folder, environment, options) {
+  const args = ['rebuild', `--directory=${folder}`, ...options, '--', '-I', hardeningFile];
+  quietly(what, 'env', [...environment, ...gyp, ...args]);
+}
+
+/** Compiles the addons in node_modules again, because npm does so without the hardening flags. */
+function hardenAddons() {
+  for (const [name, file] of addons) {
+    const stamp = addonPath(name, 'build/.holdfast-flags');
+    const hash = () => hashOf([hardeningFile, addonPath(name, file)]);
+    if (stampIs(stamp, hash())) continue;
+    compileAddon(`${name} with hardening flags`, addonPath(name, '.'), [], headerArgs());
+    writeFileSync(stamp, hash());
+  }
+}
+
 /** Copies the compiled addons to dist/addons/, which npm packs. src/native/bound.ts loads them. */
 function copyAddons() {
   const files = addons.flatMap(([name, ...own]) =>
@@ -147,7 +167,6 @@ function buildNative() {
 /** Compiles the engines whose sources are in a folder, with further environment variables. */
 export function compileNative(what, folder, variables) {
   const environment = [`--chdir=${folder}`, ...variables];
-  const gyp = [process.execPath, join(root, 'node_modules/node-gyp/bin/node-gyp.js')];
   quietly('native configure', 'env', [...environment, ...gyp, 'configure', ...headerArgs()]);
   makeNative(what, environment);
 }
@@ -162,7 +181,7 @@ export function makeNative(what, environment = []) {
   const header = 'common/precompiled.h';
   const flags = "$(filter-out '-DNODE_GYP%,$(DEFS_Release)) $(CFLAGS_Release) $(CFLAGS_CC_Release)";
   const rule =
-    `${header}.gch: ../native/${header} ../native/common.gypi; ` +
+    `${header}.gch: ../native/${header} ../native/common.gypi ../native/hardening.gypi; ` +
     `mkdir -p $(@D) && $(CXX.target) ${flags} -x c++-header $< -o $@`;
   const jobs = `-j${os.availableParallelism()}`;
   const make = [...environment, 'make', '-s', '-C', 'build', 'BUILDTYPE=Release', jobs];
@@ -306,6 +325,7 @@ export async function build(groups) {
   installModules();
   buildTypeScript();
   buildPrograms();
+  hardenAddons();
   copyAddons();
   buildConsolePage();
   buildNative();

@@ -3,11 +3,11 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { compilerVariables, emulator, ownArch, sysroot } from './architecture.mjs';
-import { addons, filesBelow } from './build.mjs';
+import { addons, compileAddon, filesBelow, hardeningFile } from './build.mjs';
 import { fetchNode, pinsFile } from './conda.mjs';
 import { kept } from './kept.mjs';
 import { needNode } from './machine.mjs';
-import { quietly, root, StepError } from './step.mjs';
+import { root, StepError } from './step.mjs';
 import { unpackSysroot } from './sysroot.mjs';
 
 /** Returns the last day on which a major version of Node.js gets security fixes, by the schedule of nodejs/Release. */
@@ -101,7 +101,7 @@ function compileAddons({ version, prefix }, arch) {
     );
   }
   const recipes = ['package-lock.json', 'tools/lib/build.mjs', 'tools/lib/runtime.mjs'];
-  const sources = [config, ...recipes.map((file) => join(root, file))];
+  const sources = [config, hardeningFile, ...recipes.map((file) => join(root, file))];
   return kept(`addons-${version}-${arch}`, sources, (folder) => {
     const names = addons.map(([name]) => name);
     const modules = join(folder, 'node_modules');
@@ -110,13 +110,13 @@ function compileAddons({ version, prefix }, arch) {
     }
     for (const name of names) {
       // npm's variables would override the options, and assertions would contain the path of the headers.
-      quietly(`${name} for Node.js ${version}`, 'env', [
+      const environment = [
         ...['--ignore-environment', `PATH=${dirname(process.execPath)}:/usr/bin:/bin`],
         ...compilerVariables(arch),
         `CXXFLAGS=-ffile-prefix-map=${prefix}=.`,
-        ...[process.execPath, join(root, 'node_modules/node-gyp/bin/node-gyp.js'), 'rebuild'],
-        ...[`--directory=${join(modules, name)}`, `--nodedir=${prefix}`],
-      ]);
+      ];
+      const what = `${name} for Node.js ${version}`;
+      compileAddon(what, join(modules, name), environment, [`--nodedir=${prefix}`]);
     }
   });
 }

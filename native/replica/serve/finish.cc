@@ -50,7 +50,7 @@ void FileServer::finish_make(Room& r, Intent& intent) {
   what.gid = p.plan.gid;
   const bool fresh = intent.lsn == 0;
   if (fresh && S_ISREG(made.st_mode) && (p.plan.mode & (S_ISUID | S_ISGID)) != 0) {
-    fchmodat(dirfd, p.name.c_str(), (made.st_mode | (p.plan.mode & 06000)) & 07777, 0);
+    (void)!fchmodat(dirfd, p.name.c_str(), (made.st_mode | (p.plan.mode & 06000)) & 07777, 0);
   }
   fstat(dirfd, &parent);
   if (fresh) own(what, dirfd, p.name.c_str(), parent, made);

@@ -1,13 +1,15 @@
 /**
  * Reads which versions of the system's libraries the programs and addons require. The limits are
- * those of docs/operate/install.md#platforms.
+ * those of docs/operate/install.md#platforms. It also checks that they are hardened.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { readdirSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { builtFile } from '../../../src/native/load.ts';
+import { missingProtections } from '../../support/native/hardening.ts';
 
 /** The newest version of each family of symbols. Those of the C++ runtime belong to GCC 11. */
 const limits: Readonly<Record<string, string>> = {
@@ -68,4 +70,18 @@ test('no program and no addon requires a newer library than the manual says', ()
 test('a newer version and an unknown library are noticed', () => {
   const newer = ['fsopen@GLIBC_2.36', 'wait@GLIBCXX_3.4.30', 'a@LIBBPF_1.1.0', 'b@ZLIB_1.2.0'];
   assert.deepEqual([...newer, 'c@GLIBC_2.4', 'd@GLIBC_2.34'].filter(isTooNew), newer);
+});
+
+test('every program, addon and library is hardened', () => {
+  for (const file of files) assert.deepEqual(missingProtections(file), [], file);
+});
+
+test('a program that was built without any protection is noticed', (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'holdfast-hardening-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, 'bare');
+  const input = '#include <stdio.h>\nint main(int count, char**) { printf("%d", count); }';
+  const flags = ['-no-pie', '-fno-stack-protector', '-Wl,-z,norelro,-z,lazy,-z,execstack'];
+  execFileSync('g++', [...flags, '-x', 'c++', '-', '-o', file], { input });
+  assert.equal(missingProtections(file).length, 7);
 });
