@@ -246,4 +246,9 @@ export const agentErrors = {
     hint: 'Run that command as root on each server to find the cause, and then try again.',
     http: 409,
   },
+  'HF-AGENT-111': {
+    sentence: 'root does not use {path}, because {reason}',
+    hint: 'An account other than root can change this place. If you have not put it there, find out who has. Otherwise, name the real path, or use a bind mount instead of the link.',
+    http: 409,
+  },
 } as const;
