@@ -74,7 +74,7 @@ witness.tests := witness_*
 
 # No case in these files runs with TSan, so they are not compiled for it.
 unthreaded := beat_ask beat_attack beat_detector beat_engine beat_lease* beat_offer_rule \
-  beat_pause beat_sha256 \
+  beat_keys beat_pause beat_sha256 \
   beat_standby beat_tally beat_trial beat_versions beat_wire replica_folders replica_marks_copies \
   replica_marks_file replica_modes replica_pace replica_power replica_record replica_reports \
   replica_statements replica_super replica_view

@@ -44,7 +44,8 @@ class BeatClient : public Napi::ObjectWrap<BeatClient> {
          InstanceMethod<&BeatClient::confirm>("confirm"),
          InstanceMethod<&BeatClient::announce>("announce"),
          InstanceMethod<&BeatClient::is_announced>("isAnnounced"),
-         InstanceMethod<&BeatClient::stats>("stats"), InstanceMethod<&BeatClient::tally>("tally"),
+         InstanceMethod<&BeatClient::ticket>("ticket"), InstanceMethod<&BeatClient::stats>("stats"),
+         InstanceMethod<&BeatClient::tally>("tally"),
          InstanceMethod<&BeatClient::versions>("versions"),
          InstanceMethod<&BeatClient::close>("close")});
   }
@@ -157,6 +158,12 @@ class BeatClient : public Napi::ObjectWrap<BeatClient> {
     const bool acts =
         shared_ != nullptr && shared_->announced.load(std::memory_order_acquire) >= number_;
     return Napi::Boolean::New(info.Env(), acts);
+  }
+
+  /** ticket(): returns the ticket of the configuration that is in force, or 0. */
+  Napi::Value ticket(const Napi::CallbackInfo& info) {
+    const uint64_t value = shared_ == nullptr ? 0 : shared_->configured.load();
+    return Napi::Number::New(info.Env(), static_cast<double>(value));
   }
 
   /**

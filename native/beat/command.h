@@ -21,7 +21,7 @@ struct CommandHeader {
 
 /**
  * The `configure` command: this struct, lan_count x CommandLan, peer_count x CommandPeer, and the
- * path of the lease map.
+ * path of the lease map. From version 4 on, a CommandTrailer follows.
  */
 struct CommandConfigure {
   uint64_t cluster;
@@ -55,6 +55,11 @@ struct CommandPeer {
   uint32_t ask_ms;
 };
 
+struct CommandTrailer {
+  uint64_t ticket;        // appears in Shared::configured once the configuration is in force
+  uint8_t other_key[32];  // also accepted, but never used to sign; the same as `key` = none
+};
+
 enum class OfferWish : uint8_t { off = 0, on = 1, unchanged = 2 };
 inline constexpr uint8_t no_slot = 255;
 
@@ -74,10 +79,11 @@ static_assert(sizeof(CommandOffer) == 64 && offsetof(CommandOffer, key) == 60);
 static_assert(sizeof(CommandConfigure) == 88 && offsetof(CommandConfigure, heartbeat_ns) == 56);
 static_assert(offsetof(CommandLan, key) == 60 && offsetof(CommandPeer, number) == 58);
 static_assert(sizeof(CommandLan) == 64 && sizeof(CommandPeer) == 64);
+static_assert(sizeof(CommandTrailer) == 40);
 
 inline constexpr size_t lease_map_path_max = 256;
 inline constexpr size_t command_max = sizeof(CommandConfigure) + max_lans * sizeof(CommandLan) +
                                       max_lans * max_nodes * sizeof(CommandPeer) +
-                                      lease_map_path_max;
+                                      lease_map_path_max + sizeof(CommandTrailer);
 
 }  // namespace holdfast::beat

@@ -78,7 +78,11 @@ bool Control::configure(const uint8_t* data, size_t size) {
                       head.lease_map_size < lease_map_path_max;
   if (!within) return false;
   const size_t lists = head.lan_count * sizeof(CommandLan) + head.peer_count * sizeof(CommandPeer);
-  if (size != sizeof head + lists + head.lease_map_size) return false;
+  const size_t trailer_at = sizeof head + lists + head.lease_map_size;
+  CommandTrailer trailer{};
+  const bool has_trailer = size == trailer_at + sizeof trailer;
+  if (!has_trailer && size != trailer_at) return false;
+  if (has_trailer) std::memcpy(&trailer, data + trailer_at, sizeof trailer);
   const bool timing = head.heartbeat_ns >= static_cast<uint64_t>(ns_per_ms) &&
                       head.suspect_ns > head.heartbeat_ns && head.lease_ns >= head.heartbeat_ns &&
                       head.agent_deadline_ns > 0 && head.suspect_ns <= longest_ns &&
@@ -86,6 +90,9 @@ bool Control::configure(const uint8_t* data, size_t size) {
   if (!timing || !parse_lans(head, data + sizeof head)) return false;
   wanted_.cluster = head.cluster;
   std::memcpy(wanted_.key, head.key, sizeof wanted_.key);
+  std::memcpy(wanted_.other_key, trailer.other_key, sizeof wanted_.other_key);
+  wanted_.has_other_key = has_trailer && !std::ranges::equal(trailer.other_key, head.key);
+  wanted_.ticket = trailer.ticket;
   wanted_.me = head.me;
   wanted_.heartbeat_ns = static_cast<int64_t>(head.heartbeat_ns);
   wanted_.suspect_ns = static_cast<int64_t>(head.suspect_ns);

@@ -14,8 +14,7 @@ bool same_address(const SocketAddress& a, const SocketAddress& b) {
 }  // namespace
 
 bool Engine::same_identity(const Config& config) const {
-  return config_.configured() && config_.me == config.me && config_.cluster == config.cluster &&
-         std::memcmp(config_.key, config.key, sizeof config.key) == 0;
+  return config_.configured() && config_.me == config.me && config_.cluster == config.cluster;
 }
 
 void Engine::configure_link(const Config& config, const Former& former, uint32_t lan, uint32_t node,
@@ -97,6 +96,7 @@ void Engine::configure(const Config& config, int64_t now) {
   // An earlier holdfastd may have left a takeover there.
   if (is_new_map) end_takeovers(UINT64_MAX);
   key_ = HmacSha256(config.key, sizeof config.key);
+  other_key_ = HmacSha256(config.other_key, sizeof config.other_key);
   // The agent identifies networks by their numbers, which have changed.
   if (moved) emit_lans(now);
 }

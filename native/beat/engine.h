@@ -45,7 +45,7 @@ class Engine {
   /** The engine adds its counts to `tally`, which must outlive it. */
   Engine(uint64_t boot, Port& port, Tally& tally) : boot_(boot), port_(port), tally_(tally) {}
 
-  /** Applies a configuration. Everything that is unchanged in it keeps its state. */
+  /** Applies a configuration. What is unchanged in it keeps its state, also under new keys. */
   void configure(const Config& config, int64_t now);
   /**
    * Applies an announcement, which must be valid, and sends heartbeats at once if anything changed.
@@ -214,6 +214,7 @@ class Engine {
   Tally& tally_;
   Config config_;
   HmacSha256 key_;
+  HmacSha256 other_key_;
   Peer peers_[max_nodes];
   LeasePeer lease_peers_[max_nodes] = {};
   uint64_t nodes_ = 0;  // peers that have an address on any network

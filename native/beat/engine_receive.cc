@@ -17,7 +17,11 @@ constexpr uint64_t time_max = uint64_t{1} << 62;
 void Engine::receive(uint32_t lan, const uint8_t* data, size_t size, int64_t arrival, int64_t now) {
   if (!config_.configured() || lan >= config_.lan_count) return;
   Heartbeat beat;
-  switch (decode(data, size, config_.cluster, key_, beat)) {
+  WireFault fault = decode(data, size, config_.cluster, key_, beat);
+  if (fault == WireFault::bad_mac && config_.has_other_key) {
+    fault = decode(data, size, config_.cluster, other_key_, beat);
+  }
+  switch (fault) {
     case WireFault::malformed:
       malformed_++;
       return;

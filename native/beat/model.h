@@ -31,8 +31,11 @@ struct LanConfig {
 
 struct Config {
   uint64_t generation = 0;
+  uint64_t ticket = 0;  // see CommandTrailer
   uint64_t cluster = 0;
   uint8_t key[32] = {};
+  bool has_other_key = false;
+  uint8_t other_key[32] = {};  // accepted as well, while the cluster's secret is being renewed
   uint32_t me = 0;
   uint32_t lan_count = 0;
   int64_t heartbeat_ns = 0;

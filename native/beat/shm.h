@@ -21,11 +21,11 @@ inline constexpr uint32_t shm_magic = 0x48464d32;
 /**
  * The versions of this memory and of the commands (command.h) that holdfastd serves. The agent
  * chooses among them, and uses nothing that its choice lacks. Version 2 adds the keys of networks,
- * and `spoken` in the lease of a farm. Version 3 adds the offers. A later version may append to
- * Shared but must not move anything. The agent of commit 7f0991c, however, accepts only the present
- * size.
+ * and `spoken` in the lease of a farm. Version 3 adds the offers, and version 4 the second key. A
+ * later version may append to Shared but must not move anything. The agent of commit 7f0991c,
+ * however, accepts only the present size.
  */
-inline constexpr Versions keeper_versions{1, 3};
+inline constexpr Versions keeper_versions{1, 4};
 inline constexpr uint32_t ring_capacity = 4096;
 
 enum class EventKind : uint8_t { peer = 1, module = 2, lan = 3, lease = 4, fault = 5 };
@@ -119,11 +119,14 @@ struct Shared {
   Seqlock<Announcement> announcement;
   /** Number of the newest announcement that the heartbeat thread has applied. */
   alignas(64) std::atomic<uint64_t> announced;
+  /** Ticket of the configuration in force. Before version 4, these bytes were padding. */
+  std::atomic<uint64_t> configured;
   SpscRing<Event, ring_capacity> events;
   Seqlock<Stats> stats;
   Tally tally;
 };
 static_assert(offsetof(Shared, serves) == 8 && offsetof(Shared, agent_alive_ns) == 64);
+static_assert(offsetof(Shared, events) == offsetof(Shared, announced) + 64);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);
 
 }  // namespace holdfast::beat

@@ -211,6 +211,7 @@ void HeartbeatThread::take_commands() {
     engine_.configure(*config, now);
     config_ = *config;
     generation_.store(config->generation, std::memory_order_release);
+    if (shared_.configured.exchange(config->ticket) != config->ticket) emitted_ = true;
   }
   if (resync) engine_.resync(now);
 }

@@ -206,6 +206,25 @@ TEST_CASE(
   }
 }
 
+TEST_CASE("thread: a trailer brings a second key, which an older agent's configuration drops") {
+  Holder a(11, 0);
+  Holder b(22, 1);
+  CommandConfigure head = head_of(0);
+  head.key[0] = 1;
+  const auto older = body_of(head, {lan_of(loopback(0))}, {peer_of(loopback(1), 0, 1)});
+  auto newer = older;
+  // The key of b consists of zeros.
+  append(newer, CommandTrailer{42, {}});
+  CHECK(a.give(frame(CommandType::configure, newer)) == Control::Outcome::more);
+  CHECK(a.wait_until([&] { return a.shared->configured.load() == 42; }));
+  CHECK(b.configure() == Control::Outcome::more);
+  auto stats = std::make_unique<Stats>();
+  CHECK(a.wait_until([&] { return a.shared->stats.read(*stats) && stats->unproven > 0; }));
+  CHECK(stats->bad_mac == 0);
+  CHECK(a.give(frame(CommandType::configure, older)) == Control::Outcome::more);
+  CHECK(a.wait_until([&] { return a.shared->stats.read(*stats) && stats->bad_mac > 0; }));
+}
+
 TEST_CASE("thread: an address that is not ours is a fault, tried again on request only") {
   Holder a(11, 0);
   const auto body = body_of(head_of(0), {lan_of("192.0.2.1")}, {peer_of("192.0.2.2", 0, 1)});

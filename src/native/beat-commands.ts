@@ -6,6 +6,7 @@ import { type OfferOrder, offersMax } from './beat-offers.ts';
 const types = { hello: 1, configure: 2, announce: 3, ready: 4, offers: 5 } as const;
 const headSize = 8;
 const configureSize = 88;
+const trailerSize = 40;
 const addressSize = 56;
 const entrySize = 64;
 const moduleSize = 48;
@@ -32,8 +33,20 @@ function nsOf(ms: number): bigint {
   return BigInt(Math.round(ms * 1e6));
 }
 
-/** Encodes the whole configuration. Values out of range are programming errors, so they throw. */
-export function encodeConfigure(config: BeatConfig): Buffer {
+/** Encodes a CommandTrailer. */
+function trailerOf({ key, otherKey }: BeatConfig, ticket: number): Buffer {
+  assert((otherKey ?? key).length === 32, 'otherKey is 32 bytes');
+  const bytes = Buffer.alloc(trailerSize);
+  bytes.writeBigUInt64LE(BigInt(ticket));
+  bytes.set(otherKey ?? key, 8);
+  return bytes;
+}
+
+/**
+ * Encodes the whole configuration: with a ticket in version 4, and otherwise without the second key. Values out of
+ * range are programming errors, so they throw.
+ */
+export function encodeConfigure(config: BeatConfig, ticket?: number): Buffer {
   const peers = config.lans.flatMap((lan, index) => lan.peers.map((peer) => ({ ...peer, index })));
   const map = Buffer.from(config.leaseMap ?? '', 'utf8');
   assert(/^[0-9a-f]{16}$/i.test(config.clusterId), 'clusterId is 16 hex digits');
@@ -44,7 +57,8 @@ export function encodeConfigure(config: BeatConfig): Buffer {
   assert(config.heartbeatMs >= 1 && config.suspectMs > config.heartbeatMs, 'timing');
   assert((config.askMs ?? 0) <= config.suspectMs, 'askMs');
   const lists = (config.lans.length + peers.length) * entrySize;
-  const { bytes, body } = frame('configure', configureSize + lists + map.length);
+  const tail = ticket === undefined ? map : Buffer.concat([map, trailerOf(config, ticket)]);
+  const { bytes, body } = frame('configure', configureSize + lists + tail.length);
   body.setBigUint64(0, BigInt(`0x${config.clusterId}`), true);
   bytes.set(config.key, headSize + 8);
   body.setUint32(40, config.me, true);
@@ -73,7 +87,7 @@ export function encodeConfigure(config: BeatConfig): Buffer {
     body.setUint32(at + addressSize + 4, config.askMs ?? 0, true);
     at += entrySize;
   }
-  bytes.set(map, headSize + at);
+  bytes.set(tail, headSize + at);
   return bytes;
 }
 

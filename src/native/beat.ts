@@ -39,6 +39,8 @@ export interface BeatConfig {
   readonly me: number;
   /** The HMAC-SHA256 key, 32 bytes. */
   readonly key: Uint8Array;
+  /** A second key that is accepted, but never used to sign; see Beat.takesTwoKeys. */
+  readonly otherKey?: Uint8Array | null | undefined;
   readonly lans: readonly BeatLan[];
   readonly heartbeatMs: number;
   /** Silence on all networks after which a peer is suspect. */
@@ -214,7 +216,7 @@ export interface BeatStats {
 }
 
 /** The versions of the commands and of the shared memory that this agent speaks (native/beat/shm.h). */
-const keeperVersions: Versions = [1, 3];
+const keeperVersions: Versions = [1, 4];
 
 export interface Beat {
   /** The version in which this agent and the running holdfastd speak. An update leaves holdfastd running. */
@@ -223,7 +225,14 @@ export interface Beat {
   readonly heartbeats: Versions;
   /** Missing if the running holdfastd is too old for them. */
   readonly offers?: BeatOffers;
+  /** False if the running holdfastd is so old that it ignores `otherKey`, and forgets its peers when `key` changes. */
+  readonly takesTwoKeys?: boolean;
   configure(config: BeatConfig): void;
+  /**
+   * Resolves when the heartbeat thread uses the newest configuration, and never if holdfastd is lost. Without
+   * `takesTwoKeys`, it resolves at once.
+   */
+  configured?(): Promise<void>;
   /**
    * Sets the module part of the heartbeats and the leases to renew, and sends it at once. After it returns, no
    * heartbeat with older content answers one that arrives from then on.
@@ -269,6 +278,7 @@ interface BeatClient {
   confirm(): void;
   announce(modules: Uint8Array): boolean;
   isAnnounced(): boolean;
+  ticket(): number;
   stats(buffer: Uint8Array): boolean;
   tally(buffer: Uint8Array): boolean;
   versions(): { readonly serves: Versions; readonly heartbeats: Versions };
@@ -291,6 +301,7 @@ class BeatOverShm implements Beat {
   readonly version: number;
   readonly heartbeats: Versions;
   readonly offers?: BeatOffers;
+  readonly takesTwoKeys: boolean;
   readonly #addon: BeatAddon;
   readonly #client: BeatClient;
   readonly #socket: Socket;
@@ -298,7 +309,9 @@ class BeatOverShm implements Beat {
   readonly #stats = new Uint8Array(layout.stats);
   #listener: ((events: readonly BeatEvent[]) => void) | null = null;
   readonly #lostListeners: (() => void)[] = [];
-  readonly #waiting: (() => void)[] = [];
+  /** The callers that wait for the heartbeat thread, each with its condition. */
+  readonly #waiting = new Map<() => void, () => boolean>();
+  #ticket = 0;
   #eventsLost: number;
   #draining = false;
   #closed = false;
@@ -320,6 +333,7 @@ class BeatOverShm implements Beat {
     }
     this.version = version;
     this.heartbeats = heartbeats;
+    this.takesTwoKeys = version >= 4;
     this.#client.restart();
     this.#eventsLost = this.#client.lost();
     this.#client.confirm();
@@ -336,7 +350,15 @@ class BeatOverShm implements Beat {
   }
 
   configure(config: BeatConfig): void {
-    this.#socket.write(encodeConfigure(config));
+    // The clock makes a ticket higher than those of the previous agents.
+    if (this.takesTwoKeys)
+      this.#ticket = Math.max(this.#ticket + 1, Math.ceil(this.nowMs() * 1000));
+    this.#socket.write(encodeConfigure(config, this.takesTwoKeys ? this.#ticket : undefined));
+  }
+
+  configured(): Promise<void> {
+    const ticket = this.#ticket;
+    return this.#until(() => this.#client.ticket() >= ticket);
   }
 
   announce(modules: readonly BeatModule[]): void {
@@ -345,10 +367,14 @@ class BeatOverShm implements Beat {
     this.#socket.write(encodeSignal('announce'));
   }
 
-  async announced(): Promise<void> {
-    if (this.#client.isAnnounced()) return;
+  announced(): Promise<void> {
+    return this.#until(() => this.#client.isAnnounced());
+  }
+
+  async #until(holds: () => boolean): Promise<void> {
+    if (holds()) return;
     await new Promise<void>((resolve) => {
-      this.#waiting.push(resolve);
+      this.#waiting.set(resolve, holds);
     });
   }
 
@@ -397,12 +423,15 @@ class BeatOverShm implements Beat {
   }
 
   /**
-   * Resolves the callers that wait for an announcement. The thread rings after it has accepted one, whether there
-   * are events or not.
+   * Resolves the callers that wait for an announcement or a configuration. The thread rings after it has accepted one,
+   * whether there are events or not.
    */
   #settle(): void {
-    if (this.#waiting.length === 0 || !this.#client.isAnnounced()) return;
-    for (const resolve of this.#waiting.splice(0)) resolve();
+    for (const [resolve, holds] of this.#waiting) {
+      if (!holds()) continue;
+      this.#waiting.delete(resolve);
+      resolve();
+    }
   }
 
   #drain(): void {
@@ -411,7 +440,9 @@ class BeatOverShm implements Beat {
   }
 
   #take(): void {
-    if (this.#listener === null || this.#draining || this.#closed) return;
+    if (this.#draining || this.#closed) return;
+    // The events wait for their listener, but the doorbell must be able to ring again.
+    if (this.#listener === null) return void this.#client.drain(new Uint8Array());
     const count = this.#client.drain(this.#events);
     if (count === batchSize) {
       // There may be more events. Other work comes first, so that a flood of them does not stop the agent.

@@ -37,6 +37,8 @@ export interface FabricOptions {
   readonly pinDir: string;
   readonly clusterId: string;
   readonly beatKey: Uint8Array;
+  /** Heartbeats that are signed with this key are accepted too. */
+  readonly otherBeatKey?: Uint8Array | null;
   readonly hashKey: Uint8Array;
 }
 
@@ -52,6 +54,7 @@ export class Fabric {
   readonly tunnel: Tunnel;
   readonly #settling: Settling;
   #cluster: ClusterConfig;
+  #beatKeys: Pick<BeatConfig, 'key' | 'otherKey'>;
   /** Nodes whose heartbeats are silent, but whose agents can be reached. */
   #spoken = 0n;
   #onAnnounced: () => void = () => undefined;
@@ -64,6 +67,7 @@ export class Fabric {
   constructor(cluster: ClusterConfig, options: FabricOptions) {
     this.#cluster = cluster;
     this.#options = options;
+    this.#beatKeys = { key: options.beatKey, otherKey: options.otherBeatKey };
     this.links = new Links(options.link);
     this.tunnel = new Tunnel({
       ...options,
@@ -101,6 +105,13 @@ export class Fabric {
   /** Returns the tag with which a probe's packet from this address names a bucket; see farm_abi.h. */
   probeTag(from: string, bucket: number): number {
     return 0xf000b000 + bucketOfHost(this.#options.hashKey, from) * 0x10000 + bucket;
+  }
+
+  /** Signs heartbeats with `key`, and accepts `other` as well. Resolves when that is in force. */
+  async setBeatKeys(key: Uint8Array, other: Uint8Array | null): Promise<void> {
+    this.#beatKeys = { key, otherKey: other };
+    this.#configureBeat();
+    await this.#options.beat.configured?.();
   }
 
   setCluster(cluster: ClusterConfig): void {
@@ -358,13 +369,13 @@ export class Fabric {
   }
 
   #beatConfig(): BeatConfig {
-    const { me, clusterId, beatKey, pinDir } = this.#options;
+    const { me, clusterId, pinDir } = this.#options;
     const leaseMap = join(pinDir, 'leases');
     const cluster = this.#cluster;
     return {
       clusterId,
       me,
-      key: beatKey,
+      ...this.#beatKeys,
       lans: cluster.lans.flatMap((lan) => {
         const own = lan.nodes.find((entry) => entry.node === me);
         if (own === undefined) return [];

@@ -22,7 +22,10 @@ export type AgentModule = Omit<BeatModule, 'viewMembers'> & {
   /** Replaces the lease with that of a farm which does without the echoes of these nodes. */
   readonly spoken?: string;
 };
-export type AgentConfig = Omit<BeatConfig, 'key'> & { readonly key: string };
+export type AgentConfig = Omit<BeatConfig, 'key' | 'otherKey'> & {
+  readonly key: string;
+  readonly otherKey?: string;
+};
 
 function say(record: unknown): void {
   const json = JSON.stringify(record, (_, value: unknown) =>
@@ -34,6 +37,7 @@ function say(record: unknown): void {
 const configOf = (config: AgentConfig): BeatConfig => ({
   ...config,
   key: Buffer.from(config.key, 'hex'),
+  otherKey: config.otherKey === undefined ? null : Buffer.from(config.otherKey, 'hex'),
 });
 
 const moduleOf = ({ spoken, ...module }: AgentModule): BeatModule => ({
@@ -78,6 +82,7 @@ createInterface({ input: process.stdin }).on('line', (line) => {
       break;
     case 'configure':
       beat.configure(configOf(command.config));
+      void beat.configured?.().then(() => say({ kind: 'configured' }));
       break;
     case 'exit':
       process.exit(command.code);

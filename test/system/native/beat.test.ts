@@ -97,6 +97,39 @@ describe('holdfastd', { skip, ...slow }, () => {
     assert.ok((stats['sent'] ?? 0) > 0 && (stats['received'] ?? 0) > 0);
   });
 
+  it('changes its keys without refusing a heartbeat, also when a new agent brings others', async () => {
+    const [old, next] = [configOf(0).key, 'c4'.repeat(32)];
+    const known = [a, b].map((host) => peerEvents(host).length);
+    const use = async (key: string, otherKey: string) => {
+      for (const id of [0, 1] as const) {
+        const host = id === 0 ? a : b;
+        host.send({ op: 'configure', config: configOf(id, { key, otherKey }) });
+        await host.next({ kind: 'configured' });
+        await delay(3 * timing.heartbeatMs);
+      }
+    };
+    await use(old, next);
+    await use(next, old);
+    await assertNone([a, b].flatMap((host, at) => peerEvents(host).slice(known[at])));
+    assert.deepEqual([(await a.stats())['badMac'], (await b.stats())['badMac']], [0, 0]);
+
+    b.send({ op: 'configure', config: configOf(1, { key: old, otherKey: next }) });
+    await b.next({ kind: 'configured' });
+    // The next agent has only the old key.
+    a.send({ op: 'exit', code: 75 });
+    await a.next({ kind: 'started' });
+    await a.next(isPeer('both'));
+    await delay(3 * timing.heartbeatMs);
+    await assertNone(
+      peerEvents(b)
+        .slice(known[1])
+        .filter((line) => line['reach'] !== 'both'),
+    );
+
+    b.send({ op: 'configure', config: configOf(1, { key: next }) });
+    await Promise.all([a.next(isPeer('silent')), b.next(isPeer('silent'))]);
+  });
+
   it('asks a peer only if that asks too, and then suspects it by the missing answers', async () => {
     // Only the questions can end a silence within the time of this test.
     const patient = { suspectMs: 600_000, askMs: 50 };
