@@ -92,13 +92,13 @@ $(if $(forgotten),$(error Add $(forgotten) to a suite in native/Makefile))
 
 replica_main := replica/worker/main.cc replica/wire/faults_planted.cc
 replica := $(filter-out $(replica_main),$(wildcard replica/*/*.cc)) common/times.cc \
-  common/tls_identity.cc
+  common/member_list.cc common/tls_identity.cc
 beat := $(wildcard $(patsubst %,beat/%.cc,control engine* health_port notify offer* socket* thread \
   wire)) common/sha256.cc
 link := $(patsubst %,link/%.cc,address announce engine frames monitor notify sockets) \
   common/netlink.cc
 filter := $(patsubst %,filter/%.cc,pins sessions sockets)
-witness := $(patsubst %,witness/%.cc,clusters connection store)
+witness := $(patsubst %,witness/%.cc,clusters connection keys orders store)
 fuzzed := $(patsubst %,replica/%.cc,receive/feed receive/intake receive/takeover_time \
   state/disk state/journal wire/record)
 

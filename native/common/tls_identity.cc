@@ -1,6 +1,5 @@
 #include "common/tls_identity.h"
 
-#include <fcntl.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
@@ -12,7 +11,7 @@
 #include <mutex>
 #include <utility>
 
-#include "common/fd.h"
+#include "common/small_file.h"
 
 namespace holdfast {
 
@@ -20,17 +19,8 @@ namespace {
 
 using Texts = std::array<std::string, 3>;
 
-std::string read_text(const std::string& path) {
-  const Fd file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  std::string text;
-  char part[4096];
-  for (ssize_t got; (got = read(file.get(), part, sizeof part)) > 0;)
-    text.append(part, static_cast<size_t>(got));
-  return text;
-}
-
 Texts read_all(const TlsFiles& files) {
-  return {read_text(files.cert), read_text(files.key), read_text(files.ca)};
+  return {read_small_file(files.cert), read_small_file(files.key), read_small_file(files.ca)};
 }
 
 /**
@@ -58,15 +48,24 @@ class LastContext {
     return same && SSL_CTX_up_ref(context_) == 1 ? context_ : nullptr;
   }
 
-  void keep(const Texts& texts, SSL_CTX* context) {
+  /** Does the same if it was loaded from these paths, whatever they contain now. */
+  SSL_CTX* find(const TlsFiles& files) {
+    const std::lock_guard lock(mutex_);
+    const bool same = context_ != nullptr && files == files_;
+    return same && SSL_CTX_up_ref(context_) == 1 ? context_ : nullptr;
+  }
+
+  void keep(const TlsFiles& files, const Texts& texts, SSL_CTX* context) {
     const std::lock_guard lock(mutex_);
     if (SSL_CTX_up_ref(context) != 1) return;
     SSL_CTX_free(std::exchange(context_, context));
+    files_ = files;
     texts_ = texts;
   }
 
  private:
   std::mutex mutex_;  // guards the other members
+  TlsFiles files_;
   Texts texts_;
   SSL_CTX* context_ = nullptr;
 };
@@ -114,6 +113,29 @@ bool TlsIdentity::make_context() {
 }
 
 Result<bool> TlsIdentity::open(const TlsFiles& files) {
+  TlsIdentity next;
+  const Result<bool> loaded = next.load(files);
+  if (!loaded.ok()) return loaded;
+  std::swap(context_, next.context_);
+  files_ = files;
+  return loaded;
+}
+
+Result<bool> TlsIdentity::open_patiently(const TlsFiles& files) {
+  for (int tries = 100;; tries--) {
+    const Result<bool> opened = open(files);
+    const bool mismatch = opened.error == EKEYREJECTED && std::string_view(opened.call) == "key";
+    if (!mismatch || tries == 0) return opened;
+    if (SSL_CTX* previous = last_context().find(files)) {
+      SSL_CTX_free(std::exchange(context_, previous));
+      files_ = files;
+      return Result<bool>::success(true);
+    }
+    usleep(20'000);
+  }
+}
+
+Result<bool> TlsIdentity::load(const TlsFiles& files) {
   const std::pair<const std::string&, const char*> all[] = {
       {files.cert, "cert"}, {files.key, "key"}, {files.ca, "ca"}};
   for (const auto& [path, what] : all) {
@@ -139,7 +161,7 @@ Result<bool> TlsIdentity::open(const TlsFiles& files) {
   ERR_clear_error();
   if (wrong != nullptr) return Result<bool>::failure(EKEYREJECTED, wrong);
   // A file may have been replaced in the meantime.
-  if (read_all(files) == texts) last_context().keep(texts, context_);
+  if (read_all(files) == texts) last_context().keep(files, texts, context_);
   return Result<bool>::success(true);
 }
 

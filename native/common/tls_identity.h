@@ -15,6 +15,8 @@ struct TlsFiles {
   std::string cert;
   std::string key;
   std::string ca;
+
+  bool operator==(const TlsFiles&) const = default;
 };
 
 /**
@@ -32,9 +34,21 @@ class TlsIdentity {
   /**
    * Loads the files. Fails with ENOENT, EACCES and so on if a file cannot be read, or with
    * EKEYREJECTED if its content is wrong. `call` in the result names the file: "cert", "key" or
-   * "ca".
+   * "ca". After a failure, the identity is as it was.
    */
   Result<bool> open(const TlsFiles& files);
+  /**
+   * Does the same for files that the agent may be replacing, one after the other. If the key does
+   * not fit, it uses the pair that this process loaded from them before, or tries again for 2 s.
+   */
+  Result<bool> open_patiently(const TlsFiles& files);
+  /**
+   * Lets new connections use what the files contain now. Returns false, and keeps the previous
+   * keys, if that cannot be loaded. No other thread may use this object meanwhile.
+   */
+  bool refresh() { return open(files_).ok(); }
+
+  const std::string& ca_file() const { return files_.ca; }
 
   /**
    * Returns the identity for the server name that a client requests (SNI, RFC 6066 §3), or null to
@@ -54,7 +68,9 @@ class TlsIdentity {
   friend struct TlsChooser;
 
   bool make_context();
+  Result<bool> load(const TlsFiles& files);
 
+  TlsFiles files_;
   ssl_ctx_st* context_ = nullptr;
   Choose choose_ = nullptr;
   void* argument_ = nullptr;

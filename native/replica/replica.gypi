@@ -3,6 +3,7 @@
 {
   'variables': {
     'replica_files': [
+      '../common/member_list.cc',
       '../common/times.cc',
       '../common/tls_identity.cc',
       'apply/applier.cc',
@@ -35,6 +36,7 @@
       'files/xattrs.cc',
       'receive/feed.cc',
       'receive/gaps.cc',
+      'receive/handshakes.cc',
       'receive/intake.cc',
       'receive/receiver.cc',
       'receive/receiver_resync.cc',
@@ -105,6 +107,7 @@
       'view/view_server.cc',
       'view/views.cc',
       'wire/channel.cc',
+      'wire/member_watch.cc',
       'wire/record.cc',
       'wire/tls.cc',
     ],

@@ -11,6 +11,7 @@
 #include <cstring>
 
 #include "common/clock.h"
+#include "witness/keys.h"
 
 namespace holdfast::witness {
 namespace {
@@ -77,6 +78,9 @@ Cluster* Clusters::load(const std::string& id) {
   const std::string folder = state_ + "/" + id;
   auto cluster = std::make_unique<Cluster>();
   cluster->id = id;
+  cluster->folder = folder;
+  // The previous process may have ended in the middle of an order.
+  if (!sync_folder(folder) || !finish_renewal(folder)) cluster->members_error = errno;
   auto opened = cluster->identity.open(
       {folder + "/witness.crt", folder + "/witness.key", folder + "/ca.crt"});
   if (opened.ok()) opened = cluster->store.open(folder + "/records");

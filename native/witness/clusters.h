@@ -5,14 +5,15 @@
 #include <string>
 
 #include "common/fd.h"
+#include "common/member_list.h"
 #include "common/result.h"
 #include "common/tls_identity.h"
 #include "witness/store.h"
 
 /**
  * The clusters that this witness serves. Each has a directory below the state directory, named
- * after the cluster's id. It contains the keys (ca.crt, witness.crt, witness.key) and the directory
- * `records`.
+ * after the cluster's id. It contains the keys (ca.crt, witness.crt, witness.key), the list
+ * `members` and the directory `records`.
  */
 namespace holdfast::witness {
 
@@ -25,9 +26,14 @@ inline constexpr size_t clients_max = 128;
 
 struct Cluster {
   std::string id;
+  std::string folder;
   TlsIdentity identity;
   Store store;
   size_t clients = 0;
+  int members_error = 0;  // of the last attempt to store the list, which is then not durable
+
+  /** The file is read each time, so that deleting it takes effect without a restart. */
+  MemberList members() const { return MemberList::beside(identity.ca_file()); }
 };
 
 class Clusters {

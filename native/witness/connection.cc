@@ -6,15 +6,46 @@
 #include <algorithm>
 #include <cstring>
 
+#include "witness/orders.h"
+
 namespace holdfast::witness {
+namespace {
+
+constexpr char not_listed[] =
+    "its member list lacks this server's key: the server was removed or replaced, or the list is "
+    "outdated";
+constexpr char list_damaged[] =
+    "its member list is damaged: on the witness, delete the file `members` in this cluster's "
+    "folder";
+static_assert(std::max(sizeof not_listed, sizeof list_damaged) <= sizeof Answer::text);
+
+Question question_in(const std::string& bytes) {
+  Question question;
+  bytes.copy(reinterpret_cast<char*>(&question), sizeof question);
+  return question;
+}
+
+Answer answer_with(const Reply& reply, const Question& question) {
+  Answer answer;
+  answer.id = question.id;
+  if (protocol_versions.has(question.version)) answer.version = question.version;
+  answer.outcome = static_cast<uint8_t>(reply.outcome);
+  if (reply.record) {
+    answer.has_record = 1;
+    answer.record = *reply.record;
+  }
+  answer.text_size = static_cast<uint8_t>(std::min(reply.text.size(), sizeof answer.text));
+  std::memcpy(answer.text, reply.text.data(), answer.text_size);
+  return answer;
+}
+
+}  // namespace
 
 void FreeSsl::operator()(ssl_st* ssl) const {
   SSL_free(ssl);
 }
 
 Answer answer_to(Store& store, const Question& question) {
-  Answer answer;
-  answer.id = question.id;
   Reply reply;
   const size_t size = std::min<size_t>(question.module_size, module_size_max);
   const std::string_view module(question.module, size);
@@ -22,8 +53,7 @@ Answer answer_to(Store& store, const Question& question) {
                         std::all_of(question.module + size, question.module + module_size_max,
                                     [](char c) { return c == 0; });
   const uint8_t version = std::max(question.version, uint8_t{1});
-  if (protocol_versions.has(version)) answer.version = version;
-  if (answer.version != version) {
+  if (!protocol_versions.has(version)) {
     reply.text = version > protocol_versions.highest
                      ? "the witness is too old for this server: update the witness"
                      : "this server is too old for the witness: update the server";
@@ -38,18 +68,11 @@ Answer answer_to(Store& store, const Question& question) {
   } else {
     reply.text = "no valid question";
   }
-  answer.outcome = static_cast<uint8_t>(reply.outcome);
-  if (reply.record) {
-    answer.has_record = 1;
-    answer.record = *reply.record;
-  }
-  answer.text_size = static_cast<uint8_t>(std::min(reply.text.size(), sizeof answer.text));
-  std::memcpy(answer.text, reply.text.data(), answer.text_size);
-  return answer;
+  return answer_with(reply, question);
 }
 
-Connection::Connection(Fd socket, const TlsIdentity& chooser, int64_t deadline_ns)
-    : socket_(std::move(socket)), ssl_(SSL_new(chooser.context())), deadline_ns_(deadline_ns) {
+Connection::Connection(Fd socket, const TlsIdentity& chooser)
+    : socket_(std::move(socket)), ssl_(SSL_new(chooser.context())) {
   if (!ssl_) return;
   // A connection is idle most of the time, so release its buffers while it is.
   SSL_set_mode(ssl_.get(), SSL_MODE_RELEASE_BUFFERS);
@@ -58,7 +81,7 @@ Connection::Connection(Fd socket, const TlsIdentity& chooser, int64_t deadline_n
 }
 
 Connection::~Connection() {
-  if (cluster_ != nullptr) cluster_->clients--;
+  if (is_known_) cluster_->clients--;
 }
 
 Connection::Next Connection::wait_or_close(int result) {
@@ -81,43 +104,96 @@ Connection::Next Connection::shake_hands(Clusters& clusters, const char*& why) {
     return next;
   }
   const char* id = SSL_get_servername(ssl_.get(), TLSEXT_NAMETYPE_host_name);
-  Cluster* cluster = id == nullptr ? nullptr : clusters.find(id);
-  if (cluster == nullptr) return Next::close;
-  if (cluster->clients >= clients_max) {
-    why = "too many of its cluster";
-    return Next::close;
+  cluster_ = id == nullptr ? nullptr : clusters.find(id);
+  peer_ = Certified::by(SSL_get0_peer_certificate(ssl_.get()));
+  return cluster_ != nullptr && try_admitting(why) ? Next::read : Next::close;
+}
+
+/**
+ * Returns false if the connection must end at once. A server that is not listed remains a stranger
+ * instead, so that answers can tell it the reason.
+ */
+bool Connection::try_admitting(const char*& why) {
+  const Membership found = cluster_->members().judge(peer_);
+  if (found == Membership::no_server) {
+    why = "its certificate is not a server's";
+    return false;
   }
-  cluster_ = cluster;
+  if (found != Membership::member) {
+    const bool is_damaged = found == Membership::unknown;
+    refusal_ = is_damaged ? list_damaged : not_listed;
+    why = is_damaged ? "the member list is damaged" : "its key is not on the member list";
+    return refusals_++ <= modules_max;
+  }
+  if (cluster_->clients >= clients_max) {
+    why = "too many of its cluster";
+    return false;
+  }
+  is_known_ = true;
   cluster_->clients++;
-  return Next::read;
+  return true;
+}
+
+bool Connection::is_removed() const {
+  if (!is_known_) return false;
+  const Membership found = cluster_->members().judge(peer_);
+  return found != Membership::member && found != Membership::unknown;
+}
+
+/** Returns the size of the current question with its body, as far as that is known. */
+size_t Connection::expected_size() const {
+  if (received_.size() < sizeof(Question)) return sizeof(Question);
+  const Question question = question_in(received_);
+  size_t body_size = 0;
+  if (question.is_order()) std::memcpy(&body_size, question.body_size, sizeof question.body_size);
+  return sizeof question + body_size;
+}
+
+/** Answers the question that was received. Returns false if the connection must end instead. */
+bool Connection::answer(const char*& why) {
+  const std::string bytes = std::exchange(received_, {});
+  const Question question = question_in(bytes);
+  if (question.magic != question_magic || is_removed()) return false;
+  if (!is_known_ && !try_admitting(why)) return false;
+  Answer head;
+  std::string body;
+  if (!is_known_) {
+    head = answer_with({Outcome::unreachable, {}, refusal_}, question);
+    head.unlisted = 1;
+  } else if (question.is_order()) {
+    const std::string given = bytes.substr(sizeof question);
+    head = answer_with(carry_out(*cluster_, peer_, Ask{question.ask}, given, body), question);
+    head.body_size = static_cast<uint16_t>(body.size());
+  } else {
+    head = answer_to(cluster_->store, question);
+  }
+  unsent_.assign(reinterpret_cast<const char*>(&head), sizeof head).append(body);
+  return true;
 }
 
 Connection::Next Connection::go_on(Clusters& clusters, const char*& why) {
   if (!ssl_) return Next::close;
   if (cluster_ == nullptr) {
     const Next next = shake_hands(clusters, why);
-    if (cluster_ == nullptr) return next;
+    if (cluster_ == nullptr || next == Next::close) return next;
   }
   for (;;) {
     ERR_clear_error();
-    if (sent_ < sizeof answer_) {
-      size_t done = 0;
-      const auto* bytes = reinterpret_cast<const uint8_t*>(&answer_) + sent_;
-      const int result = SSL_write_ex(ssl_.get(), bytes, sizeof answer_ - sent_, &done);
+    size_t done = 0;
+    if (!unsent_.empty()) {
+      const int result = SSL_write_ex(ssl_.get(), unsent_.data(), unsent_.size(), &done);
       if (result != 1) return wait_or_close(result);
-      sent_ += done;
+      unsent_.erase(0, done);
       continue;
     }
-    size_t got = 0;
-    auto* bytes = reinterpret_cast<uint8_t*>(&question_) + got_;
-    const int result = SSL_read_ex(ssl_.get(), bytes, sizeof question_ - got_, &got);
+    char part[4096];
+    const size_t wanted = std::min(sizeof part, expected_size() - received_.size());
+    const int result = SSL_read_ex(ssl_.get(), part, wanted, &done);
     if (result != 1) return wait_or_close(result);
-    got_ += got;
-    if (got_ < sizeof question_) continue;
-    got_ = 0;
-    if (question_.magic != question_magic) return Next::close;
-    answer_ = answer_to(cluster_->store, question_);
-    sent_ = 0;
+    received_.append(part, done);
+    const size_t expected = expected_size();
+    if (expected > sizeof(Question) + (is_known_ ? member_list_size_max : 0)) return Next::close;
+    if (received_.size() == expected && !answer(why)) return Next::close;
   }
 }
 

@@ -20,7 +20,7 @@ namespace {
 constexpr int64_t connect_ms = 5000;
 constexpr int64_t answer_ms = 60'000;
 /** An answer contains one certificate, or an error. */
-constexpr size_t answer_size_max = 65536;
+constexpr size_t answer_size_max = 128 * 1024;
 
 int64_t after_ms(int64_t ms) {
   return boot_ns() + ms * ns_per_ms;

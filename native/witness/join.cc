@@ -11,21 +11,20 @@
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
-#include <fstream>
-#include <sstream>
 
 #include "common/fd.h"
+#include "common/member_list.h"
+#include "common/small_file.h"
 #include "witness/commands.h"
 #include "witness/https.h"
 #include "witness/json.h"
+#include "witness/keys.h"
 #include "witness/unit.h"
 
 namespace holdfast::witness {
 namespace {
 
 namespace fs = std::filesystem;
-using Key = Owned<EVP_PKEY, EVP_PKEY_free>;
-using Memory = Owned<BIO, BIO_free>;
 
 constexpr size_t addresses_max = 64;
 
@@ -36,17 +35,8 @@ struct Admission {
   std::string key;
   std::string certificate;
   std::string own_address;
+  std::string members;  // empty if the server is too old to have a list
 };
-
-/** Returns what a PEM_write_bio function writes, or an empty text if it fails. */
-template <typename... Values>
-std::string pem(auto write, Values... values) {
-  const Memory memory(BIO_new(BIO_s_mem()));
-  if (!memory || write(memory.get(), values...) != 1) return "";
-  char* text = nullptr;
-  const long size = BIO_get_mem_data(memory.get(), &text);
-  return {text, static_cast<size_t>(size)};
-}
 
 /** Returns a certificate request in PEM format, or an empty text if OpenSSL fails. */
 std::string make_request(EVP_PKEY* key, const std::string& subject) {
@@ -84,36 +74,15 @@ std::string own_addresses() {
   return "[" + list + "]";
 }
 
-/** Returns what is wrong with the certificate that the server has sent, or null. */
-const char* fault_of(const std::string& text, X509* ca, EVP_PKEY* key, const std::string& subject) {
-  const Memory memory(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
-  const Certificate own(PEM_read_bio_X509(memory.get(), nullptr, nullptr, nullptr));
-  if (!own) return "it contains no certificate";
-  if (X509_check_issued(ca, own.get()) != X509_V_OK ||
-      X509_verify(own.get(), X509_get0_pubkey(ca)) != 1) {
-    return "the certificate was not issued by the CA of the cluster";
-  }
-  if (X509_check_private_key(own.get(), key) != 1) {
-    return "the certificate does not belong to the private key";
-  }
-  char name[128] = {};
-  X509_NAME_get_text_by_NID(X509_get_subject_name(own.get()), NID_commonName, name, sizeof name);
-  return subject == name ? nullptr : "the certificate belongs to another machine";
-}
-
 /** Returns whether a folder has intact keys for this name, from the cluster of the token. */
 bool has_keys(const fs::path& folder, const Token& token, const std::string& name) {
-  const Memory ca_file(BIO_new_file((folder / "ca.crt").c_str(), "r"));
-  const Memory key_file(BIO_new_file((folder / "witness.key").c_str(), "r"));
-  if (!ca_file || !key_file) return false;
-  const Certificate ca(PEM_read_bio_X509(ca_file.get(), nullptr, nullptr, nullptr));
-  const Key key(PEM_read_bio_PrivateKey(key_file.get(), nullptr, nullptr, nullptr));
-  std::ostringstream own;
-  own << std::ifstream(folder / "witness.crt").rdbuf();
+  (void)finish_renewal(folder);
+  const Certificate ca = read_certificate(folder / "ca.crt");
+  const Key key = read_key(folder / "witness.key");
+  const std::string own = read_small_file(folder / "witness.crt");
   Fingerprint actual{};
   return ca && key && X509_digest(ca.get(), EVP_sha256(), actual.data(), nullptr) == 1 &&
-         actual == token.ca &&
-         fault_of(own.str(), ca.get(), key.get(), "witness:" + name) == nullptr;
+         actual == token.ca && fault_of(own, ca.get(), key.get(), "witness:" + name) == nullptr;
 }
 
 /** Returns the address from which this machine would reach a server, and sends nothing to it. */
@@ -148,7 +117,7 @@ Trouble ask_admission(const Endpoint& server, const Token& token, const Argument
   Certificate ca;
   if (auto trouble = fetch_ca(server, token.ca, ca)) return trouble;
   const std::string subject = "witness:" + arguments.name;
-  const Key key(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"));
+  const Key key = make_key();
   const std::string request = make_request(key.get(), subject);
   if (request.empty()) {
     return failure("HF-CLUSTER-015", {{"file", "witness.key"}, {"reason", "OpenSSL made no key"}});
@@ -161,12 +130,19 @@ Trouble ask_admission(const Endpoint& server, const Token& token, const Argument
     return trouble;
   }
   if (response.status >= 400) return refusal_of(response);
-  admission = {json_field(response.body, {"clusterId"}), pem(PEM_write_bio_X509, ca.get()),
-               pem(PEM_write_bio_PrivateKey, key.get(), nullptr, nullptr, 0, nullptr, nullptr),
-               json_field(response.body, {"cert"}), response.own_address};
+  admission = {json_field(response.body, {"clusterId"}),
+               pem(PEM_write_bio_X509, ca.get()),
+               private_pem(key.get()),
+               json_field(response.body, {"cert"}),
+               response.own_address,
+               json_field(response.body, {"members"})};
   const char* fault = is_cluster_id(admission.cluster_id)
                           ? fault_of(admission.certificate, ca.get(), key.get(), subject)
                           : "it contains no id of a cluster";
+  if (!admission.members.empty() &&
+      MemberList::parse(admission.members).state != MemberList::State::valid) {
+    fault = "its member list is not valid";
+  }
   if (fault == nullptr) return {};
   return failure("HF-CLUSTER-017", {{"addr", server.text()}, {"reason", fault}});
 }
@@ -187,11 +163,6 @@ Trouble check_writable(const fs::path& state) {
   return {};
 }
 
-bool sync_folder(const fs::path& folder) {
-  const Fd fd(open((folder / ".").c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  return fd.valid() && fsync(fd.get()) == 0;
-}
-
 /** Creates a folder and those above it, durably and only for this user. */
 bool make_folder(const fs::path& folder) {
   if (access((folder / ".").c_str(), F_OK) == 0) return true;
@@ -199,23 +170,17 @@ bool make_folder(const fs::path& folder) {
          (mkdir(folder.c_str(), 0700) == 0 || errno == EEXIST) && sync_folder(folder.parent_path());
 }
 
-/** Replaces a file. After a crash, it has either the old or the new content. */
 Trouble write_durable(const fs::path& file, const std::string& text) {
-  std::string temporary = file.string() + ".XXXXXX";
-  const Fd fd(mkostemp(temporary.data(), O_CLOEXEC));
-  if (!fd.valid()) return unwritable(file, errno);
-  errno = ENOSPC;  // A write that ends early sets no errno.
-  if (write(fd.get(), text.data(), text.size()) == std::ssize(text) && fsync(fd.get()) == 0 &&
-      rename(temporary.c_str(), file.c_str()) == 0 && sync_folder(file.parent_path())) {
-    return {};
-  }
-  const int error = errno;
-  unlink(temporary.c_str());
-  return unwritable(file, error);
+  if (const int error = replace_file(file, text)) return unwritable(file, error);
+  return {};
 }
 
 Trouble store_keys(const fs::path& folder, const Admission& admission) {
   if (!make_folder(folder)) return unwritable(folder, errno);
+  unlink((folder / next_key_file).c_str());
+  if (!admission.members.empty()) {
+    if (auto trouble = write_durable(folder / "members", admission.members)) return trouble;
+  }
   if (auto trouble = write_durable(folder / "ca.crt", admission.ca)) return trouble;
   if (auto trouble = write_durable(folder / "witness.key", admission.key)) return trouble;
   // This file is written last, because the witness looks for it.

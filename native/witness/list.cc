@@ -7,6 +7,7 @@
 #include <cstring>
 #include <vector>
 
+#include "common/member_list.h"
 #include "witness/commands.h"
 #include "witness/json.h"
 #include "witness/store.h"
@@ -37,8 +38,8 @@ bool names_in(const std::string& folder, bool (*is_wanted)(std::string_view),
   return true;
 }
 
-Trouble read_kept(const std::string& state, std::vector<Kept>& kept) {
-  std::vector<std::string> clusters;
+Trouble read_kept(const std::string& state, std::vector<std::string>& clusters,
+                  std::vector<Kept>& kept) {
   if (!names_in(state, is_cluster_id, clusters)) return unreadable(state);
   for (const std::string& id : clusters) {
     const std::string folder = state + "/" + id + "/records";
@@ -103,18 +104,37 @@ void print_table(const std::vector<Kept>& kept) {
   }
 }
 
+void print_admitted(const std::string& state, const std::string& id) {
+  const MemberList list = MemberList::beside(state + "/" + id + "/ca.crt");
+  printf("\ncluster %s: ", id.c_str());
+  if (list.state == MemberList::State::absent) {
+    puts("there is no member list yet, so any certificate of a server is admitted");
+  } else if (list.state == MemberList::State::damaged) {
+    printf("nobody is admitted, because %s/%s/members is damaged\n", state.c_str(), id.c_str());
+  } else {
+    printf("member list %lu admits these servers\n", list.serial);
+  }
+  for (const auto& [kind, name, key] : list.lines) {
+    if (kind == "server") printf("  %s  %s\n", name.c_str(), key == "*" ? "any key" : key.c_str());
+  }
+}
+
 }  // namespace
 
 Trouble list(const Arguments& arguments) {
   std::vector<Kept> kept;
-  if (auto trouble = read_kept(arguments.state, kept)) return trouble;
+  std::vector<std::string> clusters;
+  if (auto trouble = read_kept(arguments.state, clusters, kept)) return trouble;
   if (arguments.json) {
     print_json(kept);
-  } else if (kept.empty()) {
+    return {};
+  }
+  if (kept.empty()) {
     puts("no records");
   } else {
     print_table(kept);
   }
+  for (const std::string& id : clusters) print_admitted(arguments.state, id);
   return {};
 }
 

@@ -22,16 +22,16 @@ constexpr char usage[] =
 
 constexpr char help[] = R"(
 A witness is the third machine that lets the mirrors of a Holdfast cluster take
-over automatically. To set one up, run `holdfast cluster token` on the first
-server, and then the line for a witness that it prints, here as root.
+over automatically. To set one up, run `holdfast cluster token --witness` on the
+first server, and then the command that it prints, here as root.
 
 Commands:
   join                make this machine the witness of a cluster, and start it
-  list                list the records that it keeps; nodes are shown by their ids
+  list                list its records (nodes are shown by their ids) and whom it admits
   (none)              serve in the foreground, as holdfast-witness.service does
 
 Options:
-  --token TOKEN       the token that `holdfast cluster token` printed
+  --token TOKEN       the token that `holdfast cluster token --witness` printed
   --name NAME         the name of the witness (default: the host name)
   --state FOLDER      its keys and records (default: /var/lib/holdfast-witness)
   --no-start          do not enable and start holdfast-witness.service

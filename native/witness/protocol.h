@@ -16,12 +16,15 @@
  * named a higher one. The witness answers in the version of the question. If it does not speak that
  * version, it does nothing, and answers `unreachable` in its lowest one. Commit 7f0991c sends 0 in
  * both fields, which stands for 1, and ignores them.
+ *
+ * Version 2 adds orders, which concern keys instead of records. A body may follow an order and its
+ * answer. The outcome is `won` if the order was carried out durably.
  */
 namespace holdfast::witness {
 
 static_assert(std::endian::native == std::endian::little);
 
-inline constexpr Versions protocol_versions{1, 1};
+inline constexpr Versions protocol_versions{1, 2};
 /** "HFW1" and "HFa1", in all versions. */
 inline constexpr uint32_t question_magic = 0x31574648;
 inline constexpr uint32_t answer_magic = 0x31614648;
@@ -45,7 +48,13 @@ struct Record {
 };
 static_assert(sizeof(Record) == 32);
 
-enum class Ask : uint8_t { read = 1, swap = 2 };
+enum class Ask : uint8_t {
+  read = 1,
+  swap = 2,
+  store_members = 3,        // the body is the list; `lost` if the witness has a later one
+  prepare_key = 4,          // the answer's body is the next public key, in PEM format
+  install_certificate = 5,  // the body is the certificate for that key, in PEM format
+};
 
 struct Question {
   uint32_t magic = question_magic;
@@ -55,10 +64,15 @@ struct Question {
   uint8_t module_size = 0;
   uint8_t version = protocol_versions.lowest;
   uint8_t highest = protocol_versions.highest;
-  uint8_t zero[3] = {};
+  uint8_t body_size[3] = {};  // for an order
   char module[module_size_max] = {};
   Record from;  // for a swap, if has_from
   Record to;    // for a swap
+
+  bool is_order() const {
+    return version >= 2 && protocol_versions.has(version) && Ask{ask} >= Ask::store_members &&
+           Ask{ask} <= Ask::install_certificate;
+  }
 };
 static_assert(sizeof(Question) == 112);
 
@@ -78,7 +92,8 @@ struct Answer {
   uint8_t text_size = 0;
   uint8_t version = protocol_versions.lowest;
   uint8_t highest = protocol_versions.highest;
-  uint8_t zero[3] = {};
+  uint8_t unlisted = 0;    // for `unreachable`; 1 = the member list does not admit the client
+  uint16_t body_size = 0;  // for an order
   Record record;
   char text[112] = {};
 };

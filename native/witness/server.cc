@@ -76,7 +76,7 @@ Result<Fd> listen_on(const std::string& text) {
   if (bind(fd.get(), reinterpret_cast<const sockaddr*>(&address.bytes), address.size) != 0) {
     return Result<Fd>::failure(errno, "bind");
   }
-  if (listen(fd.get(), 128) != 0) return Result<Fd>::failure(errno, "listen");
+  if (listen(fd.get(), SOMAXCONN) != 0) return Result<Fd>::failure(errno, "listen");
   return Result<Fd>::success(std::move(fd));
 }
 
@@ -141,18 +141,18 @@ uint16_t Server::port() const {
 int Server::run() {
   epoll_event events[32];
   for (;;) {
-    const int count = epoll_wait(epoll_.get(), events, 32, wait_ms());
+    const int count = epoll_wait(epoll_.get(), events, 32, connections_.empty() ? -1 : sweep_ms);
     if (count < 0 && errno != EINTR) return 1;
     for (int at = 0; at < count; at++) {
       const int fd = events[at].data.fd;
       if (fd == signals_.get()) return 0;
       if (fd == listener_.get()) {
-        accept_all();
+        accept_one();
       } else {
         serve(fd);
       }
     }
-    drop_late();
+    sweep();
     if (clusters_.is_broken()) {
       // It is unknown which data the disk contains. The next process will read it.
       fprintf(stderr, "holdfast-witness: the disk failed in the middle of a change\n");
@@ -161,27 +161,16 @@ int Server::run() {
   }
 }
 
-void Server::accept_all() {
-  for (;;) {
-    Fd socket(accept4(listener_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
-    if (!socket.valid()) return;
-    if (connections_.size() >= connections_max) {
-      refused_++;
-      continue;
-    }
-    // Clients that use up all places for unknown connections must not lock out the servers.
-    if (strangers_ >= strangers_max) drop_oldest_stranger();
-    admit(std::move(socket));
-  }
-}
-
-void Server::admit(Fd socket) {
+/** Accepts only one connection in each turn, so that a flood of them delays no question. */
+void Server::accept_one() {
+  Fd socket = strangers_.accept(listener_.get(), boot_ns() + handshake_ms * ns_per_ms);
   const int fd = socket.get();
+  if (fd < 0) return;
   set_up(fd);
-  if (!watch(epoll_, fd, EPOLLIN, EPOLL_CTL_ADD)) return;
-  const int64_t deadline_ns = boot_ns() + handshake_ms * ns_per_ms;
-  connections_[fd] = std::make_unique<Connection>(std::move(socket), chooser_, deadline_ns);
-  strangers_++;
+  connections_[fd] = std::make_unique<Connection>(std::move(socket), chooser_);
+  if (!watch(epoll_, fd, EPOLLIN, EPOLL_CTL_ADD)) return drop(fd, "epoll");
+  if (strangers_.size() > strangers_max || connections_.size() > connections_max)
+    drop(strangers_.first_to_go(), "too many connections");
 }
 
 void Server::serve(int fd) {
@@ -191,17 +180,20 @@ void Server::serve(int fd) {
   const bool was_known = connection.is_known();
   const char* why = nullptr;
   const Connection::Next next = connection.go_on(clusters_, why);
-  if (!was_known && connection.is_known()) strangers_--;
+  if (!was_known && connection.is_known()) strangers_.forget(fd);
   if (next == Connection::Next::close) return drop(fd, why);
+  note_refusal(why);
   const uint32_t events = next == Connection::Next::read ? EPOLLIN : EPOLLOUT;
   if (!watch(epoll_, fd, events, EPOLL_CTL_MOD)) drop(fd, "epoll");
 }
 
 void Server::drop(int fd, const char* why) {
-  const auto found = connections_.find(fd);
-  if (found == connections_.end()) return;
-  if (!found->second->is_known()) strangers_--;
-  connections_.erase(found);
+  strangers_.forget(fd);
+  connections_.erase(fd);
+  note_refusal(why);
+}
+
+void Server::note_refusal(const char* why) {
   if (why == nullptr) return;
   refused_++;
   // This limits the log messages that unknown clients can cause.
@@ -212,34 +204,12 @@ void Server::drop(int fd, const char* why) {
           static_cast<unsigned long long>(refused_));
 }
 
-void Server::drop_oldest_stranger() {
-  int oldest = -1;
-  int64_t first = INT64_MAX;
-  for (const auto& [fd, connection] : connections_) {
-    if (connection->is_known() || connection->deadline_ns() >= first) continue;
-    first = connection->deadline_ns();
-    oldest = fd;
-  }
-  drop(oldest, "too many without a certificate");
-}
-
-void Server::drop_late() {
-  if (strangers_ == 0) return;
+void Server::sweep() {
   const int64_t now = boot_ns();
-  for (auto at = connections_.begin(); at != connections_.end();) {
-    const auto& [fd, connection] = *at++;
-    if (!connection->is_known() && connection->deadline_ns() <= now) drop(fd, "no handshake");
-  }
-}
-
-int Server::wait_ms() const {
-  if (strangers_ == 0) return -1;
-  int64_t first = INT64_MAX;
-  for (const auto& [fd, connection] : connections_) {
-    if (!connection->is_known()) first = std::min(first, connection->deadline_ns());
-  }
-  const int64_t left = std::max<int64_t>(first - boot_ns(), 0);
-  return static_cast<int>(std::min<int64_t>(left / ns_per_ms + 1, handshake_ms));
+  if (now - swept_ns_ < sweep_ms * ns_per_ms / 2) return;
+  swept_ns_ = now;
+  for (int fd; (fd = strangers_.late(now)) >= 0;) drop(fd, "it was not admitted in time");
+  std::erase_if(connections_, [](const auto& entry) { return entry.second->is_removed(); });
 }
 
 }  // namespace holdfast::witness

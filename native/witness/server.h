@@ -6,6 +6,7 @@
 
 #include "common/fd.h"
 #include "common/result.h"
+#include "common/strangers.h"
 #include "witness/connection.h"
 
 namespace holdfast::witness {
@@ -13,11 +14,13 @@ namespace holdfast::witness {
 /** The maximum number of connections, which is enough for 64 nodes in each of 8 clusters. */
 inline constexpr size_t connections_max = 512;
 /**
- * How many connections may be open without having shown a certificate, and for how long. After the
+ * How many connections may be open without having been admitted, and for how long. After the
  * witness was unavailable, all servers of many clusters connect at the same time.
  */
 inline constexpr size_t strangers_max = 256;
 inline constexpr int64_t handshake_ms = 5000;
+/** How often late strangers, and servers that have left the member list, are disconnected. */
+inline constexpr int sweep_ms = 1000;
 
 struct ServerOptions {
   std::string state;   // the state directory
@@ -43,13 +46,11 @@ class Server {
  private:
   static const TlsIdentity* choose(void* self, const char* name);
 
-  void accept_all();
-  void admit(Fd socket);
+  void accept_one();
   void serve(int fd);
   void drop(int fd, const char* why);
-  void drop_oldest_stranger();
-  void drop_late();
-  int wait_ms() const;
+  void note_refusal(const char* why);
+  void sweep();
 
   Clusters clusters_;
   TlsIdentity chooser_;
@@ -57,7 +58,8 @@ class Server {
   Fd signals_;
   Fd epoll_;
   std::map<int, std::unique_ptr<Connection>> connections_;
-  size_t strangers_ = 0;
+  Strangers strangers_;
+  int64_t swept_ns_ = 0;
   uint64_t refused_ = 0;
   int64_t said_ns_ = 0;
 };

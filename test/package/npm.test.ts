@@ -140,7 +140,7 @@ describe('the archive of npm', { skip, timeout: 600_000 }, () => {
       await joinAs('w2');
       const now = await witness.property('holdfast-witness', 'MainPID');
       assert.notEqual(now, pid, 'it reads its new certificate');
-      assert.equal(await witness.sh('holdfast-witness list'), 'no records');
+      assert.match(await witness.sh('holdfast-witness list'), /^no records\n/);
     });
   });
 });

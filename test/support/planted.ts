@@ -22,7 +22,7 @@ export interface PlantedBug {
   readonly name: string;
   /** Replaces a text that occurs exactly once in a script or a compiled file. */
   readonly edit?: readonly [file: string, right: string, wrong: string];
-  /** What is compiled again: holdfastd, or a library or BPF object whose only source is the edited file. */
+  /** What is compiled again: a program, or a library or BPF object whose only source is the edited file. */
   readonly rebuilds?: string;
   /** A bug of holdfast-replica-faulty, for tests that start their engines themselves. */
   readonly engine?: string;
@@ -39,13 +39,14 @@ const bpfFlags = [
   ...[`-I${packageRoot}/native`, '-I/usr/include/x86_64-linux-gnu'],
 ];
 
-/** Returns the arguments that complete holdfastd, if one of its sources is compiled anew. */
-function restOfDaemon(source: string): readonly string[] {
-  const folder = join(dirname(builtFile('holdfastd')), 'obj.target/holdfastd');
+/** Returns the arguments that complete a program, if one of its sources is compiled anew. */
+function restOfProgram(program: string, source: string): readonly string[] {
+  const folder = join(dirname(builtFile(program)), 'obj.target', program);
   const objects = readdirSync(folder, { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.o') && name !== source.replace(/cc$/, 'o'))
     .map((name) => join(folder, name));
-  return ['-std=c++20', '-fno-rtti', `-I${packageRoot}/native`, ...objects];
+  if (program === 'holdfast-replica') objects.push(join(folder, '../replica_engine.a'));
+  return ['-std=c++20', '-fno-rtti', `-I${packageRoot}/native`, ...objects, '-lssl', '-lcrypto'];
 }
 
 /** The bundler decides which file of the programs has a piece of code. */
@@ -87,7 +88,8 @@ function plant({ edit, rebuilds, engine, preload }: PlantedBug, layer: string): 
       const files = ['-o', library, join(layer, file)];
       const headers = `-I${dirname(join(packageRoot, file))}`;
       if (rebuilds.endsWith('.bpf.o')) execFileSync('clang', [...bpfFlags, headers, ...files]);
-      else if (rebuilds === 'holdfastd') execFileSync('g++', [...files, ...restOfDaemon(file)]);
+      else if (!rebuilds.includes('.'))
+        execFileSync('g++', [...files, ...restOfProgram(rebuilds, file)]);
       else execFileSync('g++', ['-std=c++20', '-shared', '-fPIC', ...files]);
     }
   }

@@ -10,14 +10,14 @@
 
 #include "common/clock.h"
 #include "replica/files/disk_counters.h"
+#include "replica/receive/handshakes.h"
 #include "replica/wire/stream_versions.h"
 
 namespace holdfast::replica {
 namespace {
 
-// A caller has this long for the handshake and to identify itself. The next one has to wait
-// meanwhile.
-constexpr int64_t hear_ns = 2 * ns_per_s;
+// How often an idle accepting thread looks for late callers and for new keys.
+constexpr int idle_ms = 1000;
 
 uint16_t port_of(int socket) {
   sockaddr_storage address{};
@@ -58,7 +58,7 @@ Result<bool> Receiver::start(const ReceiverOptions& options) {
   using Outcome = Result<bool>;
   options_ = options;
   options_.fresh = nullptr;
-  const Result<bool> tls = identity_.open(options.tls);
+  const Result<bool> tls = identity_.open_patiently(options.tls);
   if (!tls.ok()) return tls;
   wake_.reset(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   end_.reset(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
@@ -151,49 +151,43 @@ int Receiver::listen_at(const std::string& address) {
 }
 
 void Receiver::accept_loop() {
+  Handshakes handshakes(identity_, {.send_timeout_ms = options_.send_timeout_ms});
   for (;;) {
-    pollfd wait[3] = {
+    std::vector<pollfd> wait{
         {listener_.get(), POLLIN, 0}, {end_.get(), POLLIN, 0}, {moved_.get(), POLLIN, 0}};
-    if (poll(wait, 3, -1) < 0 && errno != EINTR) return;
+    handshakes.prepare_poll(wait);
+    const int ready = poll(wait.data(), wait.size(), idle_ms);
+    if (ready < 0 && errno != EINTR) return;
     if (wait[1].revents != 0) return;
+    // Renewed keys are decoded now, so that a takeover need not do it.
+    if (ready == 0) identity_.refresh();
     if (wait[2].revents != 0) {
       const std::lock_guard lock(caller_mutex_);
       eventfd_t rung;
       if (eventfd_read(moved_.get(), &rung) == 0) listener_ = std::move(next_listener_);
       continue;
     }
-    if (wait[0].revents == 0) continue;
-    Fd socket(accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
-    if (!socket.valid()) {
-      // There are no descriptors or no memory left. The connection stays in the queue, so this loop
-      // would spin without a pause.
-      const bool short_of =
-          errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM;
-      if (short_of) poll(&wait[1], 1, 100);
-      continue;
+    for (const pollfd& caller : std::span(wait).subspan(3)) {
+      if (caller.revents == 0 || stopping_) continue;
+      if (boot_ns() < cut_until_ns_) {
+        handshakes.drop(caller.fd);
+      } else if (auto channel = handshakes.go_on(caller.fd)) {
+        hear(std::move(channel));
+      }
     }
-    if (boot_ns() >= cut_until_ns_) hear(std::move(socket));
+    if (wait[0].revents == 0) continue;
+    const int error = handshakes.accept(listener_.get());
+    // If there are no descriptors or no memory left, the connection stays in the queue, so this
+    // loop would spin without a pause.
+    if (error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM)
+      poll(&wait[1], 1, 100);
   }
 }
 
-/**
- * Does the handshake with a caller and, if it may be the primary, passes it on to the receiving
- * thread.
- */
-void Receiver::hear(Fd socket) {
-  auto channel = std::make_unique<Channel>();
-  const int64_t deadline = boot_ns() + hear_ns;
-  SocketOptions options;
-  options.send_timeout_ms = options_.send_timeout_ms;
-  const Result<bool> shaken = channel->start(identity_, std::move(socket), TlsStream::Side::server,
-                                             options, deadline, end_.get());
-  FrameHead head{};
+/** Reads a caller's `hello` and, if it may be the primary, passes it on to the receiving thread. */
+void Receiver::hear(std::unique_ptr<Channel> channel) {
   HelloBody hello{};
   std::vector<EpochStart> history;
-  if (!shaken.ok() || channel->await(head, deadline, end_.get()) != 0 ||
-      head.type != static_cast<uint32_t>(Frame::hello)) {
-    return;
-  }
   const auto bytes = channel->control();
   if (bytes.size() < 2 * sizeof(uint32_t)) return;
   std::memcpy(&hello, bytes.data(), std::min(bytes.size(), sizeof hello));

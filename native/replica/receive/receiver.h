@@ -156,7 +156,7 @@ class Receiver {
   Result<bool> recover(const ReceiverOptions& options);
   int save_checkpoint(const JournalPoint& point);
   void accept_loop();
-  void hear(Fd socket);
+  void hear(std::unique_ptr<Channel> channel);
   uint64_t told(Refusal reason) const;
   void refuse(Channel& channel, Refusal reason);
   Result<Tail> end();

@@ -25,7 +25,7 @@ Result<bool> Link::start(const LinkOptions& options) {
   options_ = options;
   route_.set({options.peer, options.from});
   if (!ring_.intact() || options.volumes > max_root) return Result<bool>::failure(EINVAL, "ring");
-  const Result<bool> identity = identity_.open(options.tls);
+  const Result<bool> identity = identity_.open_patiently(options.tls);
   if (!identity.ok()) return identity;
   wake_ = Fd(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   abort_ = Fd(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));

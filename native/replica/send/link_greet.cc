@@ -109,6 +109,7 @@ void Link::connect(int64_t now_ns) {
   bool good = false;
   refused_here_ = "";
   if (socket.ok()) {
+    identity_.refresh();
     const SocketOptions options{options_.send_timeout_ms, options_.send_buffer};
     const auto started = channel->start(identity_, std::move(socket.value), TlsStream::Side::client,
                                         options, deadline, abort_.get());

@@ -33,6 +33,12 @@ class Channel {
                      const SocketOptions& options, int64_t deadline_ns, int cancel) {
     return stream_.start(identity, std::move(socket), side, options, deadline_ns, cancel);
   }
+  void begin(const TlsIdentity& identity, Fd socket, TlsStream::Side side,
+             const SocketOptions& options) {
+    stream_.begin(identity, std::move(socket), side, options);
+  }
+  Io shake_hands() { return stream_.shake_hands(); }
+  short handshake_events() const { return stream_.handshake_events(); }
 
   int fd() const { return stream_.fd(); }
 

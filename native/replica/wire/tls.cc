@@ -149,15 +149,40 @@ void TlsStream::shut(int error) {
 
 Result<bool> TlsStream::start(const TlsIdentity& identity, Fd socket, Side side,
                               const SocketOptions& options, int64_t deadline_ns, int cancel) {
-  ERR_clear_error();
+  begin(identity, std::move(socket), side, options);
+  for (Io io; (io = shake_hands()) != Io::done;) {
+    if (io == Io::closed) return Result<bool>::failure(error(), "SSL_do_handshake");
+    const int error = wait_for(fd(), handshake_events(), deadline_ns, cancel);
+    if (error != 0) return Result<bool>::failure(error, "poll");
+  }
+  return Result<bool>::success(true);
+}
+
+/** OpenSSL calls this for each certificate of the peer, before a client shows its own. */
+int TlsStream::verify_member(int is_valid, X509_STORE_CTX* store) {
+  if (is_valid != 1 || X509_STORE_CTX_get_error_depth(store) != 0) return is_valid;
+  const auto* ssl =
+      static_cast<SSL*>(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
+  auto* stream = static_cast<TlsStream*>(BIO_get_data(SSL_get_rbio(ssl)));
+  stream->peer_ = Certified::by(X509_STORE_CTX_get0_cert(store));
+  if (MemberList::beside(stream->ca_file_).judge(stream->peer_) == Membership::member) return 1;
+  X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_REJECTED);
+  return 0;
+}
+
+void TlsStream::begin(const TlsIdentity& identity, Fd socket, Side side,
+                      const SocketOptions& options) {
+  ca_file_ = identity.ca_file();
   socket_ = std::move(socket);
   set_up(socket_.get(), options);
   ssl_ = SSL_new(identity.context());
   BIO* bio = BIO_new(TlsBio::method());
   if (ssl_ == nullptr || bio == nullptr) {
     BIO_free(bio);
-    return Result<bool>::failure(ENOMEM, "SSL_new");
+    fail(ENOMEM);
+    return;
   }
+  SSL_set_verify(ssl_, SSL_get_verify_mode(ssl_), verify_member);
   BIO_set_data(bio, this);
   BIO_set_init(bio, 1);
   SSL_set_bio(ssl_, bio, bio);
@@ -166,37 +191,29 @@ Result<bool> TlsStream::start(const TlsIdentity& identity, Fd socket, Side side,
   } else {
     SSL_set_accept_state(ssl_);
   }
-  return handshake(deadline_ns, cancel);
 }
 
-Result<bool> TlsStream::handshake(int64_t deadline_ns, int cancel) {
-  for (;;) {
-    const int done = SSL_do_handshake(ssl_);
-    const int why = done == 1 ? SSL_ERROR_NONE : SSL_get_error(ssl_, done);
-    const bool verified = SSL_get_verify_result(ssl_) == X509_V_OK;
-    ERR_clear_error();
-    // Flush after a failure as well: the alert tells the other side what was wrong.
-    Io io;
-    while ((io = flush()) == Io::blocked) {
-      const int error = wait_for(fd(), POLLOUT, deadline_ns, cancel);
-      if (error != 0) return Result<bool>::failure(error, "poll");
-    }
-    if (done == 1) break;
-    if (why != SSL_ERROR_WANT_READ) {
-      fail(verified ? EPROTO : EKEYREJECTED);
-      return Result<bool>::failure(error(), "SSL_do_handshake");
-    }
-    if (io == Io::closed) return Result<bool>::failure(error(), "send");
-    int error = receive();
-    if (error == EAGAIN) {
-      error = wait_for(fd(), POLLIN, deadline_ns, cancel);
-      if (error != 0) return Result<bool>::failure(error, "poll");
-    } else if (error != 0) {
-      fail(error);
-      return Result<bool>::failure(error, "recv");
-    }
-  }
-  return Result<bool>::success(true);
+Io TlsStream::shake_hands() {
+  if (watch_ || error() != 0) return flush();
+  // One call receives only once, so that a peer cannot keep the thread busy.
+  drained_ = false;
+  const int received = in_at_ < in_end_ ? 0 : receive();
+  if (received != 0 && received != EAGAIN) return fail(received);
+  ERR_clear_error();
+  const int done = SSL_do_handshake(ssl_);
+  const bool failed = done != 1 && SSL_get_error(ssl_, done) != SSL_ERROR_WANT_READ;
+  const bool rejected = SSL_get_verify_result(ssl_) != X509_V_OK;
+  ERR_clear_error();
+  // Flush after a failure as well: the alert tells the other side what was wrong.
+  const Io io = flush();
+  if (failed) return fail(rejected ? EKEYREJECTED : EPROTO);
+  if (done != 1) return io == Io::closed ? io : Io::blocked;
+  watch_.emplace(ca_file_, peer_, [this] { shut(EKEYREVOKED); });
+  return io;
+}
+
+short TlsStream::handshake_events() const {
+  return sending_.empty() ? POLLIN : POLLOUT;
 }
 
 /**
@@ -230,8 +247,10 @@ Io TlsStream::read(uint8_t* to, size_t size, size_t& got) {
       const int why = SSL_get_error(ssl_, 0);
       if (why == SSL_ERROR_ZERO_RETURN) return fail(ECONNRESET);
       if (why != SSL_ERROR_WANT_READ) {
+        // In TLS 1.3, a client learns only after its handshake that it was not admitted.
+        const bool rejected = ERR_GET_REASON(ERR_peek_error()) == SSL_R_SSLV3_ALERT_BAD_CERTIFICATE;
         ERR_clear_error();
-        return fail(EBADMSG);
+        return fail(rejected ? EKEYREJECTED : EBADMSG);
       }
     }
     const int error = receive();
@@ -386,7 +405,7 @@ Result<Fd> listen_on(const std::string& address) {
   if (bind(fd.get(), reinterpret_cast<sockaddr*>(&at), size) != 0) {
     return Result<Fd>::failure(errno, "bind");
   }
-  if (listen(fd.get(), 8) != 0) return Result<Fd>::failure(errno, "listen");
+  if (listen(fd.get(), SOMAXCONN) != 0) return Result<Fd>::failure(errno, "listen");
   return Result<Fd>::success(std::move(fd));
 }
 

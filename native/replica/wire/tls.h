@@ -5,14 +5,17 @@
 #include <cstddef>
 #include <cstdint>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "common/fd.h"
 #include "common/result.h"
 #include "common/tls_identity.h"
+#include "replica/wire/member_watch.h"
 
 struct ssl_st;
+struct x509_store_ctx_st;
 
 /**
  * TLS 1.3 (RFC 8446) between the two servers of a mirror, using OpenSSL 3. OpenSSL works in memory
@@ -51,12 +54,19 @@ class TlsStream {
 
   /**
    * Takes a connected socket and completes the handshake before `deadline_ns` (boot_ns). Both sides
-   * must present a certificate of the authority. Fails with ETIMEDOUT, ECANCELED if `cancel` (a
-   * descriptor, or -1) became readable, EKEYREJECTED if a certificate was not accepted, or EPROTO
-   * if the other side does not speak TLS 1.3.
+   * must present a certificate of the authority, and the member list must admit the peer. Fails
+   * with ETIMEDOUT, ECANCELED if `cancel` (a descriptor, or -1) became readable, EKEYREJECTED if a
+   * certificate was not accepted, or EPROTO if the other side does not speak TLS 1.3. If the peer
+   * later leaves the list, the connection ends with EKEYREVOKED.
    */
   Result<bool> start(const TlsIdentity& identity, Fd socket, Side side,
                      const SocketOptions& options, int64_t deadline_ns, int cancel);
+
+  /** Takes a socket like `start`, but leaves the handshake to `shake_hands`. */
+  void begin(const TlsIdentity& identity, Fd socket, Side side, const SocketOptions& options);
+  /** Continues the handshake without waiting. `blocked`: poll for `handshake_events`. */
+  Io shake_hands();
+  short handshake_events() const;
 
   /** The socket, for use with poll(2). It still belongs to this object. */
   int fd() const { return socket_.get(); }
@@ -99,7 +109,7 @@ class TlsStream {
   int receive();
   bool encrypt(const uint8_t* bytes, size_t size);
   bool encrypt_some(const iovec* parts, size_t count, size_t& taken);
-  Result<bool> handshake(int64_t deadline_ns, int cancel);
+  static int verify_member(int is_valid, x509_store_ctx_st* store);
 
   Fd socket_;
   std::atomic<int> error_{0};
@@ -121,6 +131,10 @@ class TlsStream {
   size_t in_at_ = 0;
   size_t in_end_ = 0;
   bool drained_ = false;  // the last recv emptied the socket's buffer
+
+  std::string ca_file_;
+  Certified peer_;
+  std::optional<MemberWatch> watch_;  // comes last, so that it ends before the socket is closed
 };
 
 /**

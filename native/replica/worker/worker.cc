@@ -90,9 +90,9 @@ bool lock_shared() {
  * chooses among them. `status`, `watch`, `close` and `quit` work in all versions. Version 2 adds
  * `close follows=1`, version 3 `readdress` and `open from=`, version 4 `close guard=1` and
  * `open watch=1`, version 8 `view`, which replaces the `pause` of version 5, and version 9
- * `promote`.
+ * `promote`. Version 10 says that the engine follows the member list and renewed keys.
  */
-constexpr Versions control_versions{1, 9};
+constexpr Versions control_versions{1, 10};
 
 Leaving leaving_of(const Request& close) {
   if (close.get("follows") == "1") return Leaving::to_next_role;

@@ -1,5 +1,5 @@
 /** witness join, run and list: use this machine as the arbiter of clusters to which it does not belong. */
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { accessSync, constants, existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { dirname } from 'node:path';
@@ -8,7 +8,6 @@ import { type KeptRecord, keptRecords } from '../../arbiter/witness-records.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { builtFile } from '../../native/load.ts';
 import { provideWitnessUnit } from '../agent-unit.ts';
-import { table } from '../format.ts';
 import { act, type CommonOptions, printJson, type Run, withJson } from '../run.ts';
 
 interface JoinOptions extends CommonOptions {
@@ -56,7 +55,7 @@ function joinCommand(witness: Command, run: Run): void {
       '<address>',
       'the address of a server in the cluster, with :PORT unless it is the default',
     )
-    .requiredOption('--token <token>', 'the token that `cluster token` printed there')
+    .requiredOption('--token <token>', 'the token that `cluster token --witness` printed there')
     .addOption(new Option('--name <name>', 'the name of the witness').default(own, 'the host name'))
     .addOption(stateOption(run))
     .option('--no-start', 'do not enable and start the witness (holdfast-witness.service)');
@@ -127,7 +126,9 @@ function listCommand(witness: Command, run: Run): void {
   const command = withJson(
     witness
       .command('list')
-      .description('list the records that this witness keeps; nodes are shown by their ids'),
+      .description(
+        'list the records of this witness (nodes are shown by their ids) and whom it admits',
+      ),
   ).addOption(stateOption(run));
   act(run, command, async ({ state, json }: ListOptions) => {
     let kept: readonly KeptRecord[];
@@ -138,15 +139,7 @@ function listCommand(witness: Command, run: Run): void {
       throw new HoldfastError('HF-ARBITER-002', { folder: state, reason }, null, cause);
     }
     if (json === true) printJson(run.io, kept);
-    else if (kept.length === 0) run.io.out('no records\n');
-    else run.io.out(table(titles, kept.map(rowOf), run.io.color));
+    else
+      run.io.out(String(execFileSync(builtFile('holdfast-witness'), ['list', `--state=${state}`])));
   });
-}
-
-const titles = ['CLUSTER', 'MODULE', 'REGISTER', 'EPOCH', 'PRIMARY', 'UP TO DATE'];
-
-function rowOf({ clusterId, module, record }: KeptRecord): string[] {
-  if (record === null) return [clusterId, module, 'damaged', '', '', ''];
-  const { incarnation, epoch, primary, inSync } = record;
-  return [clusterId, module, ...[incarnation, epoch, primary].map(String), inSync.join(', ')];
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { makeCa, makeRequest, signRequest } from '../../../src/cluster/certificates/pki.ts';
 import type { Register } from '../../../src/arbiter/register.ts';
-import { WitnessRegister } from '../../../src/arbiter/witness.ts';
+import { type WitnessOptions, WitnessRegister } from '../../../src/arbiter/witness.ts';
 import { builtFile } from '../../../src/native/load.ts';
 import { freeze } from '../freeze.ts';
 import type { World } from './contract.ts';
@@ -50,6 +50,11 @@ export async function writeKeyFiles(
 export const clusterId = '00112233aabbccdd';
 let shared: Promise<Authority> | null = null;
 
+export function sharedAuthority(): Promise<Authority> {
+  shared ??= makeAuthority(clusterId);
+  return shared;
+}
+
 /** A holdfast-witness process with its own folder, which serves one cluster. */
 export class WitnessWorld implements World {
   readonly folder = mkdtempSync(join(tmpdir(), 'holdfast-witness-'));
@@ -62,8 +67,7 @@ export class WitnessWorld implements World {
   static async make(t: TestContext): Promise<WitnessWorld> {
     const world = new WitnessWorld();
     t.after(() => world.#end());
-    shared ??= makeAuthority(clusterId);
-    const authority = await shared;
+    const authority = await sharedAuthority();
     mkdirSync(world.state, { mode: 0o700 });
     await writeKeyFiles(join(world.state, clusterId), authority, 'w1', 'witness');
     world.#files = await Promise.all(
@@ -87,19 +91,23 @@ export class WitnessWorld implements World {
     return this.client({ keyFiles: this.filesOf(node), timeLimitMs });
   }
 
+  optionsOf(keyFiles: KeyFiles): WitnessOptions {
+    return {
+      name: 'w1',
+      addr: '127.0.0.1',
+      port: this.port,
+      clusterId,
+      keyFiles,
+      timeLimitMs: 20_000,
+    };
+  }
+
   client(
     options: Partial<ConstructorParameters<typeof WitnessRegister>[0]> & {
       readonly keyFiles: KeyFiles;
     },
   ): Register {
-    const register = new WitnessRegister({
-      name: 'w1',
-      addr: '127.0.0.1',
-      port: this.port,
-      clusterId,
-      timeLimitMs: 20_000,
-      ...options,
-    });
+    const register = new WitnessRegister({ ...this.optionsOf(options.keyFiles), ...options });
     this.#registers.push(register);
     return register;
   }

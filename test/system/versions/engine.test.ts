@@ -147,5 +147,5 @@ test('a copy whose state a newer engine wrote is refused and left as it is', liv
   await assert.rejects(engine.open({ role: 'prim', force: 1 }), refusal);
   assert.deepEqual(await treeOf(engine.state), before);
   const { all } = await engine.status();
-  assert.deepEqual([all['control_lowest'], all['control_highest']], ['1', '9']);
+  assert.deepEqual([all['control_lowest'], all['control_highest']], ['1', '10']);
 });

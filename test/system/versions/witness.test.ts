@@ -41,7 +41,7 @@ test('a witness answers in its own version, and carries out nothing in another o
   });
   assert.deepEqual(await world.open(0).read('db'), { outcome: 'record', record: null });
   const answer = await swapIn(world, 1, 9);
-  assert.deepEqual([...answer.subarray(versionsAt, versionsAt + 2)], [1, 1]);
+  assert.deepEqual([...answer.subarray(versionsAt, versionsAt + 2)], [1, 2]);
   assert.deepEqual(decodeAnswer(answer).answer, { outcome: 'won' });
 
   answer.set([1, 9], versionsAt);

@@ -76,7 +76,12 @@ describe('holdfast witness list', () => {
   test('tells what the witness keeps, beside it', async (t) => {
     const world = await WitnessWorld.make(t);
     const { state } = world;
-    assert.deepEqual(await list('--state', state), { code: 0, out: 'no records\n', err: '' });
+    const admitted = `\ncluster ${clusterId}: there is no member list yet, so any certificate of a server is admitted\n`;
+    assert.deepEqual(await list('--state', state), {
+      code: 0,
+      out: `no records\n${admitted}`,
+      err: '',
+    });
     const held = { ...first, incarnation: 2, epoch: 41, primary: 1, inSync: [0, 1] };
     assert.equal((await world.open(0).swap('db', null, held)).outcome, 'won');
     assert.equal((await world.open(0).swap('web', null, first)).outcome, 'won');
@@ -86,6 +91,7 @@ describe('holdfast witness list', () => {
         'CLUSTER           MODULE  REGISTER  EPOCH  PRIMARY  UP TO DATE\n',
         '00112233aabbccdd  db      2         41     1        0, 1\n',
         '00112233aabbccdd  web     1         1      0        0\n',
+        admitted,
       ].join(''),
     );
     const file = join(state, clusterId, 'records/db');
