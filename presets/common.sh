@@ -1,6 +1,9 @@
 # The functions that the scripts of all presets can use.
 # shellcheck shell=sh
 
+# Scripts start as root. They call use_unit before they read a service's files or run its programs.
+service_unit='' service_account=''
+
 # Succeeds on a server where the application runs with the data that counts, and so must answer.
 is_serving() {
     case $HOLDFAST_STATE in
@@ -29,14 +32,24 @@ problem() {
     fi
 }
 
-# data DIRECTORY...: reports those that exist, without the links in their paths.
-data() {
+# data DIRECTORY...: reports those that exist, without the links in their paths. Nobody can make
+# another's directory count as data, either with a link or with a setting of the service.
+data() (
     for directory in "$@"; do
-        case $directory in
-            /*) [ ! -d "$directory" ] || say data "$(readlink -e "$directory")" ;;
-        esac
+        case $directory in /*) cd -P "$directory" 2>/dev/null || continue ;; *) continue ;; esac
+        maker=
+        [ "$PWD" = "$directory" ] ||
+            maker=$(namei -l -- "$directory" | awk '/^l/ && $2 != "root" { print $2; exit }')
+        for one in "$maker" "$service_account"; do
+            case ${one%%:*} in '' | root | "$(stat -c %U .)") continue ;; esac
+            (exec_as "$one" test -w .) && continue
+            say risk "$directory does not count as data, because ${one%%:*} may have chosen it but" \
+                'cannot write to it. Correct its owner, or the link or setting that leads there.'
+            continue 2
+        done
+        say data "$PWD"
     done
-}
+)
 
 # rejected COMMAND: reports a configuration with which the next start would fail.
 rejected() {
@@ -48,13 +61,21 @@ rejected() {
     fi
 }
 
-# test_configuration COMMAND...: runs the application's own test of its configuration.
+# test_configuration COMMAND...: runs the application's own test of its configuration. After
+# use_unit, it does so with look_as.
 test_configuration() {
-    if "$@" >/dev/null 2>&1; then
-        echo 'ok The application accepts its configuration.'
-    else
-        rejected "$*"
-    fi
+    ${service_account:+look_as "$service_account"} "$@" >/dev/null 2>&1
+    report_test $? "$*"
+}
+
+# report_test CODE COMMAND: reports how a test of the configuration has ended.
+report_test() {
+    case $1 in
+        0) echo 'ok The application accepts its configuration.' ;;
+        125) say risk "\`$2\` was not run, because it could not be given a read-only view of the" \
+            'files. Let Holdfast create mount namespaces.' ;;
+        *) rejected "$2" ;;
+    esac
 }
 
 # unit_property NAME UNIT
@@ -144,7 +165,9 @@ compare_accounts() {
 compare_outside() {
     case $2 in
         "$1"/*) ;;
-        *) say alike "the checksum of $2:" "$(cksum 2>/dev/null <"$2" || echo none)" ;;
+        *) say alike "the checksum of $2:" "$(
+            as_reader "$2" cksum -- "$2" 2>/dev/null | cut -d ' ' -f 1,2 | grep . || echo none
+        )" ;;
     esac
 }
 
@@ -194,12 +217,236 @@ sockets_of() {
         END { printf "%s", tcp }'
 }
 
-# run_as USER COMMAND...: unlike runuser, this writes nothing to the system's log.
+# account_words ACCOUNT: prints the words, one in each line, that make a command run with an account,
+# without this shell's variables, and unable to gain rights. An account is a user, or
+# USER:GID:GID,GID:+CAPABILITY,+CAPABILITY.
+account_words() (
+    IFS=: read -r who gid gids capabilities <<END
+${1:-root}
+END
+    IFS=: read -r _ _ uid own_gid _ home _ <<END
+$(getent passwd -- "$who")
+END
+    printf '%s\n' setpriv --no-new-privs "--reuid=${uid:-$who}" "--regid=${gid:-$own_gid}"
+    if [ -z "$gid" ]; then
+        echo --init-groups
+    else
+        echo "--groups=${gids:-$gid}"
+        for kind in bounding-set inh-caps ambient-caps; do
+            echo "--$kind=-all${capabilities:+,$capabilities}"
+        done
+    fi
+    # setpriv still has root's capabilities when it opens a program, so it only starts env.
+    printf '%s\n' -- env -i "PATH=$PATH" "HOME=${home:-/}" "USER=$who" "LOGNAME=$who"
+)
+
+# exec_as ACCOUNT COMMAND...: replaces this shell with the command, in the present directory.
+exec_as() {
+    switch=$(account_words "$1") && shift || exit
+    set -f
+    IFS=$(printf '\n\t')
+    # shellcheck disable=SC2086 # one word in each line
+    exec $switch "$@"
+}
+
+# run_as ACCOUNT COMMAND...: unlike runuser, this writes nothing to the system's log.
 run_as() (
-    account=${1:-root}
+    cd / && exec_as "$@"
+)
+
+# user_or_nobody USER: prints the user if it exists.
+user_or_nobody() {
+    id -un -- "$1" 2>/dev/null || echo nobody
+}
+
+# unit_account UNIT: prints the account of the unit's command, with those of its capabilities that
+# concern files and sockets. If systemd does not answer, that is nobody.
+unit_account() (
+    shown=$(systemctl show -p User,Group,SupplementaryGroups,DynamicUser,UID,ExecStartEx \
+        -p AmbientCapabilities,CapabilityBoundingSet -- "$1") || { echo nobody && exit; }
+    shown=$(printf '%s\n' "$shown" | sed 's/=/ /')
+    who=$(value_of User "$shown")
+    if [ "$(value_of DynamicUser "$shown")" = yes ] && ! id -- "$who" >/dev/null 2>&1; then
+        # systemd prefers the number that the unit's state has, unless another user has taken it.
+        state=$(unit_property StateDirectory "$1")
+        who=$(value_of UID "$shown" | grep -xE '[0-9]{1,5}') ||
+            { who=$(stat -c %u "/var/lib/private/${state%%[ :]*}") && ! id "$who" >&2; } ||
+            who=nobody
+    fi 2>/dev/null
+    ! value_of ExecStartEx "$shown" | grep -qE ' ; flags=[^;]*(privileged|no-setuid)' || who=root
+    who=$(id -un -- "${who:-root}" 2>/dev/null || echo "$who")
+    gids=$(
+        getent group -- "$(value_of Group "$shown")" | cut -d : -f 3
+        id -G -- "$who" 2>/dev/null || echo "$who"
+        value_of SupplementaryGroups "$shown" | xargs -r getent group -- | cut -d : -f 3
+    )
+    gids=$(say "$gids" | tr ' ' ,)
+    if [ "$who" = root ]; then kind=CapabilityBoundingSet; else kind=AmbientCapabilities; fi
+    printf '%s:%s:%s:' "$who" "${gids%%,*}" "$gids"
+    value_of "$kind" "$shown" | grep -oE 'cap_(chown|dac_\w+|fowner|set[ug]id|net_\w+)' |
+        sed 's/^cap_/+/' | paste -sd ,
+)
+
+# process_account PID: prints the account of a process. Anybody can start a set-user-ID program
+# under any name, so that of such a program is nobody.
+process_account() (
+    if cd "/proc/$1" && shown=$(cat status) && [ ! -u exe ] && [ ! -g exe ] && [ -e exe ]; then
+        who=$(value_of Uid: "$shown" | cut -f 1)
+        printf '%s:%s:%s:\n' "$(id -un "$who" || :)" "$(value_of Gid: "$shown" | cut -f 1)" \
+            "$(value_of Groups: "$shown" | sed 's/ *$//; s/ /,/g')" |
+            sed "s/^:/$who:/; s/^root:.*/root/"
+    else
+        echo nobody
+    fi 2>/dev/null
+)
+
+# use_unit UNIT: makes as_service, read_file, data, compare_outside and test_configuration work with
+# the rights of this unit, and sets service_account.
+use_unit() {
+    service_unit=$1
+    service_account=$(unit_account "$1")
+}
+
+# use_process PID: if root starts the unit, continues with the account to which it has changed.
+use_process() {
+    case ${service_account%%:*} in '' | root) service_account=$(process_account "$1") ;; esac
+}
+
+# as_service COMMAND...: runs a command that only reads, with the rights of the service. It starts
+# in the present directory, if the service can reach that.
+as_service() (
+    # shellcheck disable=SC2016 # The inner shell expands them.
+    set -- "$service_account" sh -c 'cd "$0" 2>/dev/null; exec "$@"' "$PWD" "$@"
+    if [ -n "$service_unit" ] && [ "$(unit_property DynamicUser "$service_unit")" = yes ]; then
+        look_as "$@"
+    else
+        run_as "$@"
+    fi
+)
+
+# reader_of PATH: prints the account of the service. If that is root, but a part of the path belongs
+# to another user, who could replace it with a link, it prints that user.
+reader_of() {
+    case ${service_account%%:*} in
+        '' | root) namei -l -- "$(realpath -ms -- "$1")" | awk '
+            NR > 1 && /^[^ ]/ && $2 != "root" { who = $2; exit }
+            END { print (who == "" ? "root" : who ~ /^[0-9]+$/ ? who ":" who : who) }' ;;
+        *) printf '%s\n' "$service_account" ;;
+    esac
+}
+
+# use_reader PATH: continues with that account.
+use_reader() {
+    service_account=$(reader_of "$1")
+}
+
+# as_reader PATH COMMAND...: like as_service, with the account that reader_of prints.
+as_reader() (
+    use_reader "$1"
     shift
-    cd / && exec setpriv --reuid="$account" --regid="$(id -g "$account")" --init-groups \
-        --reset-env -- "$@"
+    as_service timeout 10 "$@"
+)
+
+# read_file FILE: prints a regular file that the service can read.
+read_file() {
+    [ -f "$1" ] && as_reader "$1" cat -- "$1"
+}
+
+# only_root_changes PATH: succeeds if it exists, and nobody else can change it or the way to it.
+only_root_changes() {
+    [ -e "$1" ] && namei -l -- "$1" |
+        awk 'NR > 1 && ($2 != "root" || /^[^l]....(w|...w)/) { exit 1 }'
+}
+
+# enter_folder PATH [create]: changes to a folder, and follows no link that another user than root
+# can have made. Whatever is renamed afterwards, `.` remains that folder.
+enter_folder() {
+    case $1 in /*) cd / || return ;; esac
+    way_left=$1/ way_links=0
+    while [ -n "$way_left" ]; do
+        way_step=${way_left%%/*} way_left=${way_left#*/}
+        case $way_step in
+            '' | .) continue ;;
+            ..) way_next=${PWD%/*} ;;
+            *) way_next=${PWD%/}/$way_step ;;
+        esac
+        if [ ! -L "./$way_step" ]; then
+            [ -z "${2-}" ] || [ -e "./$way_step" ] || mkdir -m 755 "./$way_step" || return
+            cd -P "./$way_step" || return
+            [ "${PWD%/}" != "$way_next" ] || continue
+        elif [ $((way_links += 1)) -le 40 ] && [ "$(find . "./$way_step" -maxdepth 0 -uid 0 \
+            \( -type l -o ! -perm /022 -o -perm -1000 \) -printf x)" = xx ]; then
+            way_left=$(readlink "./$way_step")/$way_left
+            case $way_left in /*) cd / || return ;; esac
+            continue
+        fi
+        printf '%s\n' "$way_next is a link that root does not follow. Put the folder itself there." >&2
+        cd / && return 1
+    done
+}
+
+# unit_folders UNIT: prints the folders that systemd creates when it starts the unit.
+unit_folders() {
+    for pair in Runtime:/run State:/var/lib Cache:/var/cache Logs:/var/log; do
+        unit_property "${pair%:*}Directory" "$1" | tr ' ' '\n' | sed -n "s/:.*//; s,^.,${pair#*:}/&,p"
+    done
+}
+
+# look_as ACCOUNT COMMAND...: like run_as, but all files are read-only for the command. What it adds
+# to /run and /tmp, or writes to the folder $service_logs in /var/log, is discarded. After use_unit,
+# it finds the folders that systemd would create. Returns 125 if this view cannot be made.
+# shellcheck disable=SC2016 # The inner shell expands them.
+look_as() (
+    view='
+        trap "exit 125" EXIT
+        set -ef
+        owner=$1 folders=$2 logs=$3 real=/dev/shm/real
+        shift 3
+        mounts=$(sed -nE "/^\S+ \/(proc|sys)[ \/]/d; /^\S+ \S+ (autofs|nsfs|devpts) /d
+            s/[\\\\]/&0/g; s/^\S+ (\S+) \S+ rw.*/\1/p" /proc/self/mounts)
+        for place in $mounts; do
+            place=$(printf %b "$place")
+            mount -nci -o remount,bind,ro "$place" 2>/dev/null || [ ! -w "$place" ] ||
+                ! mountpoint -q "$place" || exit
+        done
+        mount -n -t tmpfs tmpfs /dev/shm
+        mkdir $real
+        mount -n --rbind / $real
+        # Makes a folder writable, by replacing it with one that has links to its entries.
+        open_folder() {
+            [ -d "$real$1" ] && [ ! -w "$1" ] && [ ! -L "$real$1" ] || return 0
+            if [ -L "$1" ]; then rm "$1" && mkdir "$1"; else mount -n -t tmpfs tmpfs "$1"; fi
+            find "$real$1" -mindepth 1 -maxdepth 1 -exec ln -st "$1" {} + || :
+            chown --reference="$real$1" "$1"
+            chmod --reference="$real$1" "$1"
+        }
+        open_parents() {
+            case $1 in /run/* | /var/*/*) open_parents "${1%/*}" && open_folder "${1%/*}" ;; esac
+        }
+        for place in /run /run/lock /tmp; do open_folder $place; done
+        if [ -d "$logs" ] && open_parents "$logs" && [ -w "${logs%/*}" ]; then
+            rm "$logs"
+            cp -a --attributes-only "$real$logs" "$logs" || :
+        fi
+        for place in $folders; do
+            case $(readlink "$real$place") in *private/*) ;; *) [ ! -e "$place" ] || continue ;; esac
+            open_parents "$place"
+            rm -f "$place" && install -d -o "$owner" "$place" || continue
+            state=$real/var/lib/private/${place#/var/lib/}
+            [ ! -d "$state" ] || [ "$(readlink -e "$state")" != "$state" ] ||
+                mount -n --rbind "$state" "$place"
+        done
+        exec "$@"'
+    folders=$([ -z "$service_unit" ] || unit_folders "$service_unit")
+    cd / && unshare --mount true || exit 125
+    account=$1
+    shift
+    switch=$(account_words "$account") || exit
+    set -f
+    IFS=$(printf '\n\t')
+    # shellcheck disable=SC2086 # one word in each line
+    exec unshare --mount --propagation slave sh -c "$view" sh "${account%%:*}" "$folders" \
+        "${service_logs-}" $switch "$@"
 )
 
 # value_of NAME TEXT: prints the rest of each line of the text that begins with this word.

@@ -27,5 +27,5 @@ spools() {
         for instance in $(postfix_instances); do
             postconf -c "$instance" -xh mail_spool_directory
         done
-    } | xargs -rd '\n' readlink -e | sort -u
+    } | grep ^/ | while read -r spool; do (enter_folder "$spool" 2>/dev/null && pwd); done | sort -u
 }

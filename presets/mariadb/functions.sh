@@ -3,14 +3,43 @@
 # instance to its name. The file $logins may have a section [client].
 # shellcheck shell=sh disable=SC2154
 
+# mariadb_expand FILE [DEPTH]: prints an option file, and in place of each !include or !includedir
+# the files that it names, if only root can change them.
+mariadb_expand() (
+    group=
+    while read -r word rest || [ -n "$word" ]; do
+        case $word in
+            '['*) group="$word $rest" ;;
+            '!include' | '!includedir')
+                if [ "${2:-0}" -lt 8 ] && only_root_changes "$rest"; then
+                    [ ! -f "$rest" ] || mariadb_expand "$rest" $((${2:-0} + 1))
+                    for file in "$rest"/*.cnf; do
+                        [ ! -f "$file" ] ||
+                            say '!include' "$file" | mariadb_expand /proc/self/fd/0 $((${2:-0} + 1))
+                    done
+                    word=$group rest=
+                fi
+                ;;
+        esac
+        printf '%s\n' "$word${rest:+ $rest}"
+    done <"$1"
+)
+
 # mariadb_client SECONDS PROGRAM OPTION...: logs in as /root/.my.cnf or $logins says, or as root.
+# The server knows root by its socket, so the client stays root. An option can make it load a
+# library, so it reads no file that another user can change.
 mariadb_client() (
     limit=$1 program=$2
     shift 2
-    set -- --host=localhost --protocol=socket --socket="$socket" --connect-timeout=3 "$@"
-    logins=${logins:-/etc/mysql/debian.cnf}
-    [ ! -r "$logins" ] || set -- --defaults-extra-file="$logins" "$@"
-    exec timeout "$limit" "$program" "$@"
+    first=${logins:-/etc/mysql/debian.cnf}
+    [ -n "$logins" ] || only_root_changes "$first" || first=
+    options=$(for file in "$first" /root/.my.cnf; do
+        [ ! -r "$file" ] || mariadb_expand "$file"
+    done | grep -av '^!')
+    exec timeout "$limit" "$program" --defaults-file=/proc/self/fd/3 --host=localhost \
+        --protocol=socket --socket="$socket" --connect-timeout=3 "$@" 3<<END
+$options
+END
 )
 
 # Succeeds if the server answers. A refused login is an answer too.
@@ -88,7 +117,9 @@ mariadb_report_data() {
 
 # Reports the data, the durability and the plug-ins of the running server. Sets folder and facts.
 mariadb_inspect_running() {
-    facts=$(mariadb_client 6 "$(command -v mariadb || echo mysql)" -BNr --skip-table -e "
+    # Without --local-infile=0, the server could ask the client for any file.
+    facts=$(mariadb_client 6 "$(command -v mariadb || echo mysql)" --local-infile=0 \
+        -BNr --skip-table -e "
         SHOW GLOBAL VARIABLES;
         SELECT DISTINCT 'plugin', plugin_library FROM information_schema.plugins
             WHERE plugin_library IS NOT NULL" 2>&1) && folder=$(value_of datadir "$facts")
@@ -102,7 +133,8 @@ mariadb_inspect_running() {
     data "$folder"
     mariadb_report_data "$facts"
     # A database may be a link, and a table with DATA DIRECTORY leaves a link or its path here.
-    find "$folder" -maxdepth 2 -type l -exec readlink -e {} + -o -name '*.isl' -exec awk 1 {} + |
+    as_service find "$folder" -maxdepth 2 -type l -exec readlink -e {} + \
+        -o -type f -name '*.isl' -exec awk 1 {} + |
         sed -E 's,/[^/]*\.(ibd|M[AY][DI])$,,' | data_lines
     mariadb_judge "$facts"
     say 'needs the database plug-in:' "$(value_of plugin "$facts")"
@@ -110,13 +142,13 @@ mariadb_inspect_running() {
 
 # mariadb_help OPTION...: prints the settings that would result. It must not open the real data.
 mariadb_help() {
-    run_as "$starter" timeout 6 "$server" "$@" --datadir=/nonexistent --verbose --help 2>/dev/null
+    look_as "$starter" timeout 6 "$server" "$@" --datadir=/nonexistent --verbose --help 2>/dev/null
 }
 
 # mysql_validate OPTION...: MySQL's help accepts unknown options. Its test does not, but it lacks
 # those of plug-ins, which the running server knows.
 mysql_validate() {
-    said=$(run_as "$starter" timeout 6 "$server" "$@" --validate-config 2>&1) && return
+    said=$(look_as "$starter" timeout 6 "$server" "$@" --validate-config 2>&1) && return
     name=$(printf '%s\n' "$said" | sed -nE "s/.*unknown \w+ '-*([a-z0-9_.-]+).*/\1/p" | tr - _)
     printf '%s\n' "$facts" | grep -q "^${name:-none}" ||
         rejected "$server ${files:+$files }--validate-config"
@@ -127,8 +159,7 @@ mysql_validate() {
 mariadb_plugins() {
     [ -z "$folder" ] || { value_of plugin "$facts" && return; }
     usual=$(mariadb_help --no-defaults)
-    for file in "$(value_of plugin-dir "$usual")"/*.so; do
-        file=${file##*/}
+    run_as "$starter" ls -- "$(value_of plugin-dir "$usual")" | grep '\.so$' | while read -r file; do
         prefix=$(echo "$file" | sed -E 's/^(ha|auth)_|\.so$//g; s/_/./g')
         if printf '%s\n' "$given" | grep -q "^--$prefix"; then echo "$file"; fi
     done
@@ -141,22 +172,25 @@ mariadb_inspect_next() {
     next_port=unknown
     files=$(printf '%s\n' "$@" | grep -E '^--(no-)?defaults')
     given=$(
+        set -f
         IFS=$(printf '\n\t')
         # shellcheck disable=SC2086 # one option in each line
         run_as "$starter" "$server" $files --print-defaults | sed 's/ *$//; s/ --/\n--/g'
         printf '%s\n' "$@"
     )
+    # The ready-made module passes a copy of its file, but messages name the original.
+    [ "$files" != --defaults-file=/proc/self/fd/4 ] || files=--defaults-file=$logins
     next_folder=$(printf '%s\n' "$given" | sed -n 's/^--datadir=//p' | tail -n 1)
     # Without the data, the options of the plug-ins that INSTALL PLUGIN has added are unknown.
     if ! help=$(mariadb_help "$@"); then
         help=$(mariadb_help "$@" --plugin-load-add="$(mariadb_plugins | paste -sd ';')") ||
-            rejected "$server ${files:+$files }--datadir=/nonexistent --verbose --help >/dev/null"
+            report_test $? "$server ${files:+$files }--datadir=/nonexistent --verbose --help >/dev/null"
     fi
     next=$(printf '%s\n' "$help" | sed -E '1,/^-----/d; /\(No default value\)$/d
         :dash; s/^(\w*)-/\1_/; t dash')
     [ -n "$next" ] || return 0
     next_port=$(value_of port "$next")
-    say 'has the database plug-in:' "$(ls "$(value_of plugin_dir "$next")")"
+    say 'has the database plug-in:' "$(run_as "$starter" ls -- "$(value_of plugin_dir "$next")")"
     mariadb_judge "$next"
     [ -n "$folder" ] || return 0
     [ -z "$(value_of validate_config "$next")" ] || mysql_validate "$@"

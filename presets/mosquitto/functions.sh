@@ -8,29 +8,33 @@ our_file=/etc/mosquitto/conf.d/zz-holdfast.conf
 # included DIRECTORY: prints its files in Mosquitto's order, with the one that `protect` will add.
 # That order is AaBb, so the key for sorting has the capital before each letter.
 included() {
-    folder=$(readlink -e "$1") || return
+    folder=$(as_service readlink -e -- "$1") || return
     planned=$(readlink -m "$our_file")
     {
-        find -L "$folder" -maxdepth 1 -type f -name '*.conf'
+        as_service find -L "$folder" -maxdepth 1 -type f -name '*.conf'
         if is_planning && [ "$folder" = "${planned%/*}" ]; then echo "$planned"; fi
     } | sed 'h; s/./\U&\E&/g; G; s/\n/\t/' | LC_ALL=C sort -u | cut -f 2 | while read -r part; do
         if is_planning && [ "$part" = "$planned" ]; then
-            part=${0%/*}/zz-holdfast.conf
+            text=$(cat "${0%/*}/zz-holdfast.conf")
+        else
+            text=$(read_file "$part" </dev/null) || exit
         fi
-        tr -d '\r' <"$part" && echo
+        printf '%s\n' "$text" | tr -d '\r'
     done
 }
 
 # read_settings UNIT: sets $file and $settings. A broker cannot be asked for its settings, so this
 # reads them as it does.
 read_settings() {
+    use_unit "$1"
     file=$(option_value "$1" '-c|--config-file' '')
     working_directory=$(unit_property WorkingDirectory "$1" | sed 's/^[!-]//')
     settings=$(
-        cd "${working_directory:-/}" && [ -f "$file" ] || exit
-        { tr -d '\r' <"$file" && echo; } | while read -r name value; do
+        cd "${working_directory:-/}" && text=$(read_file "$file") || exit
+        use_reader "$file"
+        printf '%s\n' "$text" | tr -d '\r' | while read -r name value; do
             case $name in
-                include_dir) included "$value" || exit ;;
+                include_dir) (use_reader "$value" && included "$value") || exit ;;
                 *) printf '%s\n' "$name $value" ;;
             esac
         done

@@ -11,7 +11,8 @@ first=$1
 shift
 for vip in "$@"; do
     mkdir "$RUNTIME_DIRECTORY/$vip"
-    cp -a /var/lib/nfs/sm /var/lib/nfs/sm.bak /var/lib/nfs/state "$RUNTIME_DIRECTORY/$vip"
+    # The folders belong to statd. Unlike cp, tar follows no link that replaces one meanwhile.
+    tar -cf - -C /var/lib/nfs sm sm.bak state | tar -xf - -C "$RUNTIME_DIRECTORY/$vip"
     sm-notify -f -v "$vip" -P "$RUNTIME_DIRECTORY/$vip"
 done
 exec sm-notify -f -v "$first"

@@ -5,7 +5,7 @@
 # pg_answers HOST PORT: succeeds if PostgreSQL accepts connections. It would log an error for each
 # request of a user that it does not know, such as root.
 pg_answers() {
-    run_as "$user" "$bin/pg_isready" -h "$1" -p "$2" -U "$user" -d postgres -t 3
+    run_as "$user" "$bin/pg_isready" -h "$1" -p "$2" -U "${user%%:*}" -d postgres -t 3
 }
 
 # pg_ready HOST PORT: the health check.
@@ -20,11 +20,16 @@ pg_ready() {
 
 # pg_locate PID: sets bin, user, folder, host and port to those of a running server.
 pg_locate() {
-    bin=$(readlink "/proc/$1/exe") && user=$(stat -c %U "/proc/$1") || return
+    use_process "$1"
+    # PostgreSQL refuses to run as root.
+    [ "$service_account" != root ] || service_account=nobody
+    user=$service_account
+    bin=$(readlink "/proc/$1/exe") || return
     bin=${bin%/*}
     folder=$(readlink "/proc/$1/cwd")
-    { read -r _ && read -r _ && read -r _ && read -r port && read -r host; } \
-        <"$folder/postmaster.pid" || return
+    { read -r _ && read -r _ && read -r _ && read -r port && read -r host; } <<END || return
+$(cd -P "/proc/$1/cwd" && exec_as "$user" dd if=postmaster.pid iflag=nonblock count=16 status=none)
+END
     [ -S "$host/.s.PGSQL.$port" ] || host=localhost
 }
 
@@ -44,6 +49,7 @@ pg_ask() {
 
 # Prints the settings of the running server, and what all its databases use, as NAME VALUE.
 pg_facts() (
+    set -f
     # The name of a database may contain any character, so it is encoded for a URI.
     query="
         SELECT name, setting FROM pg_settings
@@ -103,11 +109,13 @@ pg_report_system() {
 # pg_report_installed VERSION: reports its libraries and extensions.
 pg_report_installed() {
     say "has the PostgreSQL $1 library:" \
-        "$(find "$(pg_library_folder)" -name '*.so' -printf '%P\n' | sed 's/\.so$//')"
+        "$(run_as "$user" find "$(pg_library_folder)" -name '*.so' -printf '%P\n' |
+            sed 's/\.so$//')"
     say "has the PostgreSQL $1 extension:" "$(
         for place in "/usr/share/postgresql/$1" "${bin%/*}/share" \
             "${bin%/*}/share/postgresql" "${bin%/*}/share/pgsql"; do
-            find "$place/extension" -name '*.control' -printf '%f\n' 2>/dev/null
+            [ ! -d "$place/extension" ] ||
+                run_as "$user" find "$place/extension" -name '*.control' -printf '%f\n'
         done | sed 's/\.control$//'
     )"
 }
@@ -124,12 +132,15 @@ pg_judge() {
 # pg_inspect_running PID VERSION: reports the data, the durability and the needs of a server.
 pg_inspect_running() {
     facts=
-    pg_locate "$1" && data "$folder" "$folder/pg_wal" "$folder"/pg_tblspc/*
+    if pg_locate "$1"; then
+        data "$folder" "$folder/pg_wal"
+        as_service ls "$folder/pg_tblspc/" | while read -r space; do data "$folder/pg_tblspc/$space"; done
+    fi
     if ! facts=$(pg_facts) || [ -z "$(value_of fsync "$facts")" ]; then
-        problem "$instance does not tell its settings. Unless it hangs, let the account $user" \
+        problem "$instance does not tell its settings. Unless it hangs, let the account ${user%%:*}" \
             'log in to all databases as a superuser,' \
-            "with \`local all $user peer\` at the top of pg_hba.conf," \
-            "or with a password in ~$user/.pgpass. ${facts:-There was no answer in time.}"
+            "with \`local all ${user%%:*} peer\` at the top of pg_hba.conf," \
+            "or with a password in ~${user%%:*}/.pgpass. ${facts:-There was no answer in time.}"
         return
     fi
     pg_judge "$facts" now
@@ -193,12 +204,12 @@ pg_inspect_next() {
 
 # pg_inspect_copy OPTION...: reports what the data in $next_folder lacks on this server.
 pg_inspect_copy() {
-    for link in "$next_folder/pg_wal" "$next_folder"/pg_tblspc/*; do
-        [ ! -L "$link" ] || [ -e "$link" ] ||
-            say missing "$instance keeps data in $(readlink "$link"), which does not exist."
+    run_as "$user" find "$next_folder/pg_wal" "$next_folder/pg_tblspc/" -maxdepth 1 -xtype l \
+        -printf '%l\n' 2>/dev/null | while read -r target; do
+        say missing "$instance keeps data in $target, which does not exist."
     done
     [ "$(pg_setting dynamic_library_path "$@")" = "\$libdir" ] || return 0
-    for library in $(pg_setting shared_preload_libraries "$@" | tr ',"' '  '); do
+    for library in $(pg_setting shared_preload_libraries "$@" | tr ',"*?[' ' '); do
         file=${library#\$libdir/}
         case $file in /*) ;; *) file=$(pg_library_folder)/$file ;; esac
         [ -e "$file" ] || [ -e "$file.so" ] ||

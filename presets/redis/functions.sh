@@ -39,30 +39,40 @@ redis_expand() {
             [Ii][Nn][Cc][Ll][Uu][Dd][Ee]) ;;
             *) printf '%s\n' "$key $rest" && continue ;;
         esac
-        (
-            IFS=
-            for file in $(redis_setting include "include $rest"); do
-                unset IFS
-                if [ -f "$file" ] && [ "${1:-0}" -lt 8 ]; then
-                    redis_expand $((${1:-0} + 1)) <"$file"
-                else
-                    case $file in *[*?[]*) ;; *) say unreadable "$file" ;; esac
-                fi
-            done
-        )
+        # shellcheck disable=SC2016 # The inner shell expands the pattern.
+        as_service sh -c 'IFS=; printf "%s\n" $0' "$(redis_setting include "include $rest")" \
+            </dev/null | while IFS= read -r file; do
+            if [ "${1:-0}" -lt 8 ] && text=$(read_file "$file" </dev/null); then
+                printf '%s\n' "$text" | redis_expand $((${1:-0} + 1))
+            else
+                case $file in *[*?[]*) ;; *) say unreadable "$file" ;; esac
+            fi
+        done
     done
 }
 
 # redis_client [COMMAND...]: sends this command, or those on standard input.
-redis_client() {
+redis_client() (
+    cd / || exit
     case $address in
-        /*) timeout 3 "$client" -s "$address" "$@" ;;
-        *) timeout 3 "$client" -h "${address%:*}" -p "${address##*:}" "$@" ;;
-    esac 2>&1
-}
+        /proc/*/root/*)
+            cd -P "${address%%/root/*}/root" || exit
+            set -- -s "./${address#*/root/}" "$@"
+            ;;
+        /*) set -- -s "$address" "$@" ;;
+        *) set -- -h "${address%:*}" -p "${address##*:}" "$@" ;;
+    esac
+    # shellcheck disable=SC2016 # The inner shell expands them.
+    exec_as "$service_account" sh -c 'REDISCLI_AUTH=$(cat <&3)
+        [ -z "$REDISCLI_AUTH" ] || export REDISCLI_AUTH
+        exec timeout 3 "$0" "$@" 3<&-' "$client" "$@" 2>&1 3<<END
+$REDISCLI_AUTH
+END
+)
 
 # redis_locate PID: sets address and client for a running server.
 redis_locate() {
+    use_process "$1"
     client=$(command -v redis-cli || echo valkey-cli)
     address=$(sockets_of "$1" |
         sed -E 's/^(\*|0\.0\.0\.0):/127.0.0.1:/; s/^\[::\]/::1/; s/^\[(.*)\]/\1/; q')
@@ -155,7 +165,8 @@ redis_inspect() {
     redis_judge "$configuration" 'After its next start, '
     value_of loadmodule "$configuration" | sed -E 's/^"([^"]*)".*/\1/; t; s/\s.*//' | grep ^/ |
         while read -r file; do
-            [ -e "$file" ] || problem "$instance loads the module $file, which is not installed."
+            as_service test -e "$file" ||
+                problem "$instance loads the module $file, which is not installed."
         done
     is_serving || return 0
     [ "$(readlink -m "$(redis_setting dir "$configuration" .)")" = "$folder" ] &&

@@ -72,9 +72,9 @@ export class Lifecycle {
 
   status(name: string): ModuleStatus {
     const entry = this.#context.table.entry(name);
-    const { hosted, installed, updateAvailable = false } = entry;
-    if (hosted === null)
-      return { ...withoutConfig(name, this.why(name), installed), updateAvailable };
+    const { hosted, installed, updateAvailable = false, unsafeScripts = [] } = entry;
+    const update = { updateAvailable, ...(unsafeScripts.length > 0 && { unsafeScripts }) };
+    if (hosted === null) return { ...withoutConfig(name, this.why(name), installed), ...update };
     const status = hosted.status();
     const why = this.#reasons(hosted);
     const maintenance = this.maintenance.status(entry);
@@ -91,7 +91,7 @@ export class Lifecycle {
       ...(activity && { activity }),
       ...(record.value.evacuated && { evacuated: true as const }),
     };
-    return { ...status, ...whyFields(why), ...planned, maintenance, updateAvailable };
+    return { ...status, ...whyFields(why), ...planned, maintenance, ...update };
   }
 
   why(module: string): readonly string[] {

@@ -168,10 +168,15 @@ function backupText({ name, backup }: ModuleStatus, nowMs: number, hasHints = fa
   return titled(title, lines.map((line) => `  ${line}\n`).join(''));
 }
 
-/** Returns a line for a module that is older than its template. */
-function updateText({ name, updateAvailable }: ModuleStatus): string {
-  if (updateAvailable !== true) return '';
-  return `an update is available for ${name}: \`holdfast module update ${name} -H '*'\` applies it without a stop\n`;
+/** Returns the lines for a module that is older than its template. */
+function updateText({ name, updateAvailable, unsafeScripts }: ModuleStatus): string {
+  const danger = unsafeScripts
+    ? `${name} has old scripts that work as root on its service's files\n`
+    : '';
+  if (updateAvailable === true)
+    return `${danger}an update is available for ${name}: \`holdfast module update ${name} -H '*'\` applies it without a stop\n`;
+  if (unsafeScripts === undefined) return '';
+  return `${danger}you have edited ${unsafeScripts.join(', ')}: \`holdfast module update ${name} --dry-run\` shows what to take over\n`;
 }
 
 /** Joins the parts that are not empty, with an empty line between them. */

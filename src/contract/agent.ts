@@ -287,6 +287,8 @@ export interface ModuleStatus {
   readonly cards?: readonly CardsStatus[];
   /** True if the template of the module has changed, so that `module update` is due. Servers with older versions do not report it. */
   readonly updateAvailable?: boolean;
+  /** Present if the module needs `module update` because scripts work as root on its service's files. It lists the files to renew. */
+  readonly unsafeScripts?: readonly string[];
   /** Whether a failure would be survived. The answers to orders lack it, and servers with older versions do not report it. */
   readonly protection?: Protection;
 }

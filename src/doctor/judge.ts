@@ -51,6 +51,19 @@ export function judgeIdleness(module: string, status: NodeStatus | null): Findin
   }));
 }
 
+/** Installing a release leaves the scripts of the modules as they are. */
+export function judgeScripts(module: string, status: NodeStatus | null): Findings {
+  const own = status?.modules.find(({ name }) => name === module);
+  if (status === null || !(own?.unsafeScripts || own?.updateAvailable)) return [];
+  const place = { module, node: status.node };
+  const scripts = own.unsafeScripts?.join(', ');
+  const finding =
+    scripts === undefined
+      ? found('scripts', 'note', 'HF-DOCTOR-009', place)
+      : found('scripts', 'warning', 'HF-DOCTOR-008', { ...place, scripts });
+  return [{ ...finding, ...place }];
+}
+
 /** Counts only the difference that no delay of the request or of its answer can explain. */
 export function judgeClock(
   there: Pick<TimedCheckup, 'beganWallMs' | 'endedWallMs'>,

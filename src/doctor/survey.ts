@@ -16,6 +16,7 @@ import {
   judgeIdleness,
   judgeModule,
   judgePeers,
+  judgeScripts,
   reportOf,
 } from './judge.ts';
 import { runCheckup, usesFilter } from './service.ts';
@@ -112,6 +113,7 @@ async function inspect({ servers, leftMs }: Context, name: string) {
     .filter((one) => stateOn(one) !== undefined)
     .sort((a, b) => idleness(a) - idleness(b));
   let failure = found('protection', 'unknown', 'HF-DOCTOR-005');
+  const scripts = servers.flatMap(({ status }) => judgeScripts(name, status));
   for (const { client } of candidates) {
     try {
       const protection = await client.ask<Protection>({
@@ -121,12 +123,16 @@ async function inspect({ servers, leftMs }: Context, name: string) {
         timeoutMs: leftMs(),
       });
       const idle = servers.flatMap(({ status }) => judgeIdleness(name, status));
-      return { name, protection, findings: [...judgeModule(name, protection), ...idle] };
+      return {
+        name,
+        protection,
+        findings: [...judgeModule(name, protection), ...idle, ...scripts],
+      };
     } catch (cause) {
       if (!isOlder(cause)) failure = unchecked('protection', cause);
     }
   }
-  return { name, protection: null, findings: [{ ...failure, module: name }] };
+  return { name, protection: null, findings: [{ ...failure, module: name }, ...scripts] };
 }
 
 async function checkAll(context: Context): Promise<Findings> {

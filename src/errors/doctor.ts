@@ -28,6 +28,15 @@ export const doctorErrors = {
     sentence: 'it does not run on {node}: {reason}',
     hint: '`holdfast why {module} -H {node}` shows more.',
   },
+  'HF-DOCTOR-008': {
+    sentence:
+      "{module} needs `module update` on {node}, because old scripts work as root on its service's files: {scripts}",
+    hint: "Run `holdfast module update {module} -H '*'`. It keeps the scripts that you have edited, so take over the differences that it shows, and run it again.",
+  },
+  'HF-DOCTOR-009': {
+    sentence: 'an update is available for {module} on {node}',
+    hint: "Run `holdfast module update {module} -H '*'`, which needs no stop.",
+  },
   'HF-DOCTOR-010': {
     sentence: 'Linux {release} is older than 6.1, the oldest supported version',
     hint: 'Install a newer kernel. Before 5.12, neither farms nor mirrors can run.',

@@ -91,7 +91,7 @@ export const moduleErrors = {
   },
   'HF-MODULE-051': {
     sentence:
-      'module {name} cannot be updated, because {script} would call functions that bin/common.sh lacks: {functions}',
+      'module {name} cannot be updated, because {script} would call functions that {library} lacks: {functions}',
     hint: 'Nothing was changed. You have edited one of the two files. Bring it up to date with the difference that `holdfast module update {name} --dry-run` shows, and repeat the command.',
     http: 409,
   },

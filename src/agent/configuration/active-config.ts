@@ -31,6 +31,7 @@ export interface Entry {
   hosted: Hosted | null;
   /** True if `module update` would bring something new. */
   updateAvailable?: boolean;
+  unsafeScripts?: readonly string[];
   activity?: Activity | undefined;
   /** The drills that count for the verdict. */
   lastDrills?: readonly DrillReport[];

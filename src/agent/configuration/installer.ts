@@ -30,8 +30,8 @@ import type { Amendment, ModuleUpdate } from '../../contract/module-update.ts';
 import { unifiedDiff } from '../templates/merge.ts';
 import { Origins } from '../templates/origins.ts';
 import { lacksRequests, watchTemplate } from '../templates/history.ts';
-import { planPresetUpdate } from '../templates/preset-update.ts';
-import { planUpdate, type Situation } from '../templates/update-plan.ts';
+import { planPresetUpdate, presetConflicts } from '../templates/preset-update.ts';
+import { planUpdate, type Situation, unsafeScripts } from '../templates/update-plan.ts';
 import { formerVersions, noteVersion } from './config-history.ts';
 import { tryReady } from '../app/health-gate.ts';
 import { Turns } from '../../system/keyed-queue.ts';
@@ -148,15 +148,15 @@ export class Installer {
     this.#ports.record(name, 'config', `module ${name} installed`, { replace: true });
   }
 
-  /** Sets `updateAvailable`, and remembers the origin of files that are new. Never rejects. */
+  /** Sets `updateAvailable` and `unsafeScripts`, and remembers the origin of files that are new. Never rejects. */
   async #compare(name: string, isNew = false): Promise<void> {
     try {
       const entry = this.#ports.modules.entry(name);
       const situation = await this.#origins.situation(name, entry.record.value.xml, isNew);
       if (isNew && situation !== null) await this.#origins.remember(name, situation.origin);
-      entry.updateAvailable =
-        situation !== null &&
-        (lacksRequests(situation.inForce) || (await this.#plan(situation)).available);
+      const plan = situation && (await this.#plan(situation));
+      entry.updateAvailable = plan?.available || lacksRequests(situation?.inForce ?? null);
+      entry.unsafeScripts = plan === null ? [] : unsafeScripts(plan);
     } catch (error) {
       this.#ports.logger.info(
         `cannot compare module ${name} with its template: ${errnoOf(error)}`,
@@ -174,6 +174,7 @@ export class Installer {
       ...plan,
       source: checksumOf(JSON.stringify([situation.present, presets.present])),
       installed: { ...situation.installed, ...presets.installed },
+      errors: [...plan.errors, ...presetConflicts(situation.name, presets)],
       steps: [...presets.steps, ...plan.steps],
       available: plan.available || presets.steps.some(({ action }) => action !== 'kept'),
     };
@@ -187,6 +188,7 @@ export class Installer {
     const plan = await this.#plan(situation, amend);
     const { installed, steps, inForce, available, errors: conflicts } = plan;
     entry.updateAvailable = available || lacksRequests(situation.inForce);
+    entry.unsafeScripts = unsafeScripts(plan);
     const xml = inForce === situation.inForce ? null : inForce;
     const errors = [
       ...conflicts,

@@ -7,7 +7,7 @@ import { authorsOf } from '../../presets/former-scripts.ts';
 import { checksumOf, checksumsFile, presetFiles } from '../../presets/module-files.ts';
 import { ifMissing } from '../../system/durable.ts';
 import type { Files } from './history.ts';
-import type { Step } from './update-plan.ts';
+import { lacking, type Step } from './update-plan.ts';
 
 export interface PresetUpdate {
   readonly steps: readonly Step[];
@@ -31,6 +31,12 @@ export async function presetsOfModule(root: string) {
   if (lost === undefined) return presets;
   const folder = join(ownPresets(), lost);
   throw new HoldfastError('HF-PROTECT-040', { folder, reason: 'this server does not have it' });
+}
+
+/** Returns an error for each new script that needs more than an edited common.sh has. */
+export function presetConflicts(name: string, update: PresetUpdate): HoldfastError[] {
+  const library = 'bin/presets/common.sh';
+  return library in update.installed ? lacking(name, library, update) : [];
 }
 
 export async function planPresetUpdate(root: string, hasHooks: boolean): Promise<PresetUpdate> {

@@ -40,7 +40,7 @@ export interface Plan {
 }
 
 /** The scripts of a template need its functions, so this file is merged rather than kept. */
-const library = 'bin/common.sh';
+const moduleLibrary = 'bin/common.sh';
 
 /** Whether a farm fails open is decided at its installation, and no update changes that. */
 const configOf = ({ files }: TemplateVersion): string =>
@@ -55,7 +55,7 @@ export function planUpdate(situation: Situation, amend = (xml: string) => xml): 
     (path) => path !== userconfig,
   );
   const steps = paths.sort().flatMap((path) => stepFor(path, situation) ?? []);
-  const errors = lacking(situation, steps);
+  const errors = lacking(name, moduleLibrary, { installed, present: present.files, steps });
   const merged = merge(installed[userconfig] ?? '');
   const untried = lacksRequests(installed[userconfig] ?? null) ? checkNotes(merged?.xml ?? '') : [];
   const isMerged = merged?.xml !== installed[userconfig];
@@ -123,23 +123,47 @@ function stepFor(
       versions.filter(({ files }) => path in files),
     )?.files[path] ?? '';
   if (base === text) return step('kept');
-  const isMergeable = path === library && !fixed.has(path) && origin.files[path] !== text;
+  const isMergeable = path === moduleLibrary && !fixed.has(path) && origin.files[path] !== text;
   const merged = isMergeable ? mergeLines(base, own, text) : null;
   if (merged !== null && merged !== own) return { ...step('merged'), text: merged };
   return step('kept', 'The template has changed too. Take over what you need from the difference.');
 }
 
+interface Changes {
+  readonly installed: Files;
+  readonly present: Files;
+  readonly steps: readonly Step[];
+}
+
+/** The names with which scripts have left root, or guarded its work, since version 0.4.0. */
+const safeguard = /\b(use_unit|service_account|user_or_nobody|look_as|(enter|make)_folder)\b/;
+
+/** Returns the scripts that lack the safeguards of their new versions, even if an update keeps them. */
+export const unsafeScripts = ({ installed, steps }: Omit<Changes, 'present'>): string[] =>
+  steps
+    .filter(
+      ({ path, action }) => path.startsWith('bin/') && (path in installed || action === 'added'),
+    )
+    .filter(
+      ({ path, text }) => safeguard.test(text ?? '') && !safeguard.test(installed[path] ?? ''),
+    )
+    .map(({ path }) => path);
+
 const functionsOf = (script = ''): readonly string[] =>
   Array.from(script.matchAll(/^[ \t]*(\w+) *\(\)/gm), ([, name = '']) => name);
 
 /** Returns an error for each script that would call a function that no longer exists, or not yet. It would fail at the next takeover. */
-function lacking({ name, installed, present }: Situation, steps: readonly Step[]): HoldfastError[] {
+export function lacking(
+  name: string,
+  library: string,
+  { installed, present, steps }: Changes,
+): HoldfastError[] {
   const after = { ...installed };
   for (const { path, action, text } of steps) if (action !== 'kept') after[path] = text ?? '';
   return Object.entries(after).flatMap(([script, text]) => {
     const code = text.replace(/(^|\s)#.*/g, '');
     if (!script.startsWith('bin/') || !code.includes(basename(library))) return [];
-    const expected = text === present.files[script] ? present.files[library] : installed[library];
+    const expected = text === present[script] ? present[library] : installed[library];
     const defined = [...functionsOf(after[library]), ...functionsOf(text)];
     const words = new Set(code.split(/\W+/));
     const functions = functionsOf(expected)
@@ -147,6 +171,6 @@ function lacking({ name, installed, present }: Situation, steps: readonly Step[]
       .join(', ');
     return functions === ''
       ? []
-      : [new HoldfastError('HF-MODULE-051', { name, script, functions })];
+      : [new HoldfastError('HF-MODULE-051', { name, script, library, functions })];
   });
 }

@@ -284,21 +284,60 @@ may_begin() {
     fi
 }
 
-# own_data [FOLDER...]: gives the user everything in the data and in these folders. It may have another number on the other
-# server, and single files may have been restored by root. Links are not followed.
-own_data() {
-    stranger=$(find "$@" "$DATA/" ! -user "$user" ! -name 'holdfast-*' -print -quit) || return 1
-    [ -n "$stranger" ] || return 0
-    echo "$stranger does not belong to $user: all such files get a new owner"
-    # What the user has beside the data comes first, because only the folder of the data tells its former number.
-    former=$(stat -c %u "$DATA/") || return 1
-    if [ "$former" != 0 ] && [ "$former" != "$(id -u "$user")" ]; then
-        find "$DIR/" -samefile "$DATA/" -prune -o -uid "$former" -exec chown -h "$user:" {} + || return 1
-    fi
+# make_folder PATH MODE: creates a folder if it is missing, and gives it to the user.
+make_folder() (
+    enter_folder "$1" create && chown "$user" . && chmod "$2" .
+)
+
+# Makes an empty data.new. A database gets its name only when it is complete, so a power cut cannot leave half of one.
+begin_data() (
+    enter_folder "$DIR" create && rm -rf data.new && make_folder data.new 700
+)
+
+finish_data() (
+    enter_folder "$DIR" && mv -T data.new data && sync -f .
+)
+
+# hand_over_entries TEST...: gives the user the present folder and the files in it, as far as they pass these tests of find.
+# The folder is root's meanwhile, so that no name can be exchanged between its test and its change. A file with a second
+# name may be anybody's, unless it has the user's former number.
+hand_over_entries() {
+    owner=$(stat -c %u .) && mode=$(stat -c %a .) || return
+    [ -z "$(find . -maxdepth 0 "$@")" ] || owner=$user:
     # Servers refuse a private key of their own that others can read.
-    find "$DATA/" -type f -name '*.key' -uid 0 -exec chmod go= {} + &&
-        find "$@" "$DATA/" ! -user "$user" -exec chown -h "$user:" {} +
+    chown 0 . && chmod go-w . &&
+        find . -maxdepth 1 -type f -links 1 -name '*.key' -uid 0 "$@" -exec chmod go= {} + &&
+        find . -maxdepth 1 -type f,l,p,s "$@" \( -links 1 -o -uid "$former" ! -uid 0 \) -exec chown -h "$user:" {} +
+    code=$?
+    chmod "$mode" . && chown "$owner" . && return "$code"
 }
+
+# hand_over TEST...: does the same for the present folder and all below it, the deepest first.
+hand_over() {
+    LC_ALL=C find . -name '*[[:cntrl:]]*' -type d -prune -o "$@" \( -type d -print -o -printf '%h\n' \) |
+        LC_ALL=C sort -ru | while IFS= read -r below; do
+            (top=$PWD && enter_folder "$below" && [ "$PWD" = "$top${below#.}" ] && hand_over_entries "$@") || exit
+        done
+}
+
+# own_data [FOLDER...]: gives the user everything in the data and in these folders. It may have another number on the other
+# server, and single files may have been restored by root.
+own_data() (
+    enter_folder "$DATA" && former=$(stat -c %u .) && present=$(id -u "$user") || exit
+    for tree in "$@" "$DATA"; do
+        enter_folder "$tree" || exit
+        stranger=$(find . ! -user "$user" ! -name 'holdfast-*' -print -quit) || exit
+        [ -n "$stranger" ] || continue
+        # The user may have named this folder, with a link.
+        case $(stat -c %u .) in "$former" | "$present") ;; *) continue ;; esac
+        printf '%s\n' "$tree${stranger#.} does not belong to $user: such files get a new owner, unless they have a second name"
+        # What the user has beside the data comes first, because only the folder of the data tells its former number.
+        if [ "$former" != 0 ] && [ "$former" != "$present" ]; then
+            (enter_folder "$DIR" && hand_over -uid "$former" ! -path ./data ! -path './data/*') || exit
+        fi
+        hand_over ! -user "$user" || exit
+    done
+)
 
 # Prints what listens on the port of the module, or on its socket.
 listeners() {
@@ -309,7 +348,8 @@ listeners() {
 # Prints the distribution's services of this database that listen there. Instances on other ports are not in the way.
 rivals() {
     [ -n "$(listeners)" ] || return 0
-    for process in $(listeners -p | grep -o 'pid=[0-9]*'); do
+    # A process chooses its own name, but that is too short to imitate all of this.
+    for process in $(listeners -p | grep -oE '",pid=[0-9]+,fd=[0-9]+\)[,)]' | cut -d, -f2); do
         sed -nE "s,^[^/]*/system\.slice/([^/]*\.slice/)?(($services)(@[^/]*)?\.service)\$,\2,p" "/proc/${process#pid=}/cgroup"
     done 2>/dev/null | sort -u
 }
@@ -344,6 +384,13 @@ report_directory() {
             'Choose another directory, or write it with backslashes into argregex.'
 }
 
+# For bin/prerequisites: reports a link at which the next start would stop.
+report_links() {
+    for place in "$DATA" "$SOCKETS"; do
+        [ ! -d "$place" ] || why=$(enter_folder "$place" 2>&1) || printf 'risk %s\n' "$why"
+    done
+}
+
 # report_rivals SERVICE...: for bin/prerequisites, reports what has taken the port, or would take it after a reboot.
 report_rivals() {
     for service in "$@"; do
@@ -367,9 +414,22 @@ report_rivals() {
     fi
 }
 
-# Runs a command as the user of the database, without any other right.
+# become_here COMMAND...: replaces this shell with a command of the application's user, which gets the module's variables.
+# It cannot gain other rights, as with sudo, unless the variable ALLOW_SETUID is yes.
+become_here() {
+    set -- --reuid="$user" --regid="$(id -g "$user")" --init-groups -- env HOME=/ "$@"
+    [ "$ALLOW_SETUID" = yes ] || set -- --no-new-privs "$@"
+    exec setpriv "$@"
+}
+
+# Like become_here, but in the root directory.
+become() {
+    cd / && become_here "$@"
+}
+
+# Runs a command as the user of the application, without any other right.
 as_user() {
-    (cd / && HOME=/ exec setpriv --reuid="$user" --regid="$(id -g "$user")" --init-groups -- "$@")
+    (become "$@")
 }
 
 # Sets now to the seconds since the server was switched on, a clock that nobody sets.

@@ -125,6 +125,27 @@ const bugs: readonly PlantedBug[] = [
       seen: /did not wait for a save/,
     }),
   ),
+  ...(
+    [
+      ['follows a link of the user', '-maxdepth 0 -uid 0', '-maxdepth 0', 'a link in the place'],
+      ['gives a hard link away', '( -links 1 -o', '( -true -o', 'own_data leaves'],
+      [
+        'gives away a folder that the user names',
+        '"$former" | "$present")',
+        '*)',
+        'own_data leaves',
+      ],
+      ['lets a test write', 'for place in $mounts', 'for place in', 'look_as lets'],
+      ['lets a program gain rights', 'setpriv --no-new-privs', 'setpriv', 'run_as passes'],
+    ] as const
+  ).map(
+    ([fault, right, wrong, title]): PlantedBug => ({
+      name: `a script ${fault}`,
+      edit: ['modules/redis/bin/common.sh', right, wrong],
+      test: ['system/module/accounts', title],
+      seen: /Expected values to be strictly equal/,
+    }),
+  ),
   {
     name: 'Redis starts empty beside a snapshot',
     edit: ['modules/redis/bin/common.sh', 'cp "$snapshot"', 'cp /dev/null'],

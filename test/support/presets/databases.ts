@@ -103,8 +103,14 @@ function postgresql(version: number): Subject {
         env: 'SERVICES=own PORT=5501',
         data: ['/srv/own', '/srv/own/pg_wal'],
       },
+      "a link names root's folder as a tablespace": {
+        given: 'runuser -u postgres -- ln -s /etc/systemd /srv/own/pg_tblspc/7',
+        env: 'SERVICES=own PORT=5501',
+        data: ['/srv/own', '/srv/own/pg_wal'],
+        problem: /^risk \S+\/7 does not count as data.*$/,
+      },
       'a unit runs a script': {
-        given: `echo '${bin}/pg_ctl start -w -D /srv/own -o -p5502' >/srv/start
+        given: `rm /srv/own/pg_tblspc/7; echo '${bin}/pg_ctl start -w -D /srv/own -o -p5502' >/srv/start
           ${own('Type=oneshot', 'RemainAfterExit=yes', 'ExecStart=/bin/sh /srv/start')}; $PRESET/ready`,
         env: 'SERVICES=own PORT=5502',
         data: ['/srv/own', '/srv/own/pg_wal'],

@@ -122,6 +122,11 @@ const samba: Subject = {
       given: 'echo writable = yes >>/etc/smb.conf',
       data: [...sambaState, '/srv/our files', '/srv/users', '/srv/bob'],
     },
+    "a user shares their own folder, and another's": {
+      given: `usermod -aG sambashare bob; install -do bob /srv/mine; cd /var/lib/samba/usershares
+        runuser -u bob -- sh -c 'echo path=/srv/mine >a; echo path=/etc/cron.d >b'`,
+      data: [...sambaState, '/srv/our files', '/srv/users', '/srv/bob', '/srv/mine'],
+    },
     'the secondary reads the users from a read-only copy': {
       given: 'mount --bind -o ro /var/lib/samba /var/lib/samba',
       env: onSecondary,

@@ -21,7 +21,11 @@ export async function importReleased(
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-released-'));
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
   const archive = join(folder, 'sources.tar');
-  const more = withModules ? ['modules', 'shell', 'tools'] : [];
+  // No commit has all of these.
+  const listing = ['ls-tree', '--name-only', commit, 'modules', 'presets', 'shell', 'tools'];
+  const more = withModules
+    ? (execFileSync('git', listing, { cwd: packageRoot }).toString().match(/.+/g) ?? [])
+    : [];
   execFileSync(
     'git',
     ['archive', '-o', archive, commit, 'src', 'schema', 'package.json', ...more],

@@ -19,8 +19,10 @@ function setup(t: TestContext, module: string, programs: Readonly<Record<string,
     chmodSync(join(bin, name), 0o755);
   }
   const common = join(packageRoot, 'modules', module, 'bin/common.sh');
+  // These tests need no root, so the caller stands for the application's user.
+  const caller = 'as_user() { PATH=/usr/bin:/bin "$@"; }; run_as() { shift; "$@"; }';
   const run = (lines: string): string =>
-    execFileSync('/bin/sh', ['-c', `. ${common}\nPATH=${bin}\n${lines}`], {
+    execFileSync('/bin/sh', ['-c', `. ${common}\n${caller}\nPATH=${bin}\n${lines}`], {
       encoding: 'utf8',
       env: { PATH: '/usr/bin:/bin', DIR: folder, SAFEUSERVAR: folder, SOCKETS: folder },
     }).trim();

@@ -10,7 +10,7 @@ pattern=$(printf %s "$DATA" | sed 's/[][*?\\]/\\&/g')
 #: use members working started note wait_end kill_all
 
 #: set application the notes
-#: use may_begin own_data as_user
+#: use may_begin enter_folder make_folder hand_over_entries hand_over own_data report_links become_here become as_user
 
 conf=$SAFEUSERVAR/nginx.conf
 
@@ -36,5 +36,5 @@ answers() {
 # Succeeds if the database exists. An application that ignores the path that it is given may have any files.
 has_data() {
     [ ! -s "$DATA/notes.db" ] || return 0
-    ! grep -qF 'argv[1]' "$SAFEUSERBIN/notes.py" && [ -n "$(ls -A "$DATA" 2>/dev/null)" ]
+    ! grep -qF 'argv[1]' "$SAFEUSERBIN/notes.py" && [ -n "$(enter_folder "$DATA" 2>/dev/null && ls -A)" ]
 }

@@ -67,30 +67,28 @@ note() {
 #: use wait_end kill_all
 
 #: set application PostgreSQL
-#: use may_begin own_data
+#: use may_begin enter_folder make_folder begin_data finish_data hand_over_entries hand_over own_data report_links
 
 # The names that distributions give the service of this database.
 services='postgresql|postgresql-[0-9]+'
 
 #: use listeners rivals stop_rivals report_user report_directory report_rivals
 
-# Runs a command as the user of the database, without any other right.
-as_user() {
-    (become "$@")
-}
-
-# Like as_user, but the command replaces this shell.
-become() {
-    cd / && HOME=/ exec setpriv --reuid="$user" --regid="$user" --init-groups -- "$@"
-}
+#: use become_here become as_user
 
 user=postgres
+service_account=$user
+
+# read_data NAME: prints the beginning of a file in the data, as the user. It does not wait for a pipe.
+read_data() {
+    as_user dd if="$DATA/$1" iflag=nonblock count=16 status=none 2>/dev/null
+}
 
 # Sets pid to the main process, or fails if it does not run. The pid file may be outdated.
 master() {
-    pid=
-    read -r pid 2>/dev/null <"$DATA/postmaster.pid" || return 1
-    members | grep -qx -- "$pid"
+    pid=$(read_data postmaster.pid)
+    pid=${pid%%[!0-9]*}
+    [ -n "$pid" ] && members | grep -qx "$pid"
 }
 
 #: use seconds
@@ -100,11 +98,15 @@ says_ready() {
     state=
     while read -r line; do
         state=$line
-    done 2>/dev/null <"$DATA/postmaster.pid"
+    done <<END
+$(read_data postmaster.pid)
+END
     [ "$state" = ready ]
 }
 
-#: use is_serving is_planning say problem data run_as value_of rejected
+#: use is_serving is_planning say problem data value_of rejected
+
+#: use account_words exec_as run_as user_or_nobody process_account use_process
 
 #: preset postgresql
 
@@ -116,7 +118,19 @@ answers() {
 # Sets version to that of the data, and bin to its programs. Without data, the newest ones are used.
 programs() {
     version=
-    if read -r version 2>/dev/null <"$DATA/PG_VERSION"; then
+    if [ -e "$DATA/PG_VERSION" ]; then
+        # Until the start, the data may have another owner.
+        version=$(read_data PG_VERSION || {
+            enter_folder "$DATA" && [ "$(stat -c %h PG_VERSION)" = 1 ] && dd if=PG_VERSION iflag=nofollow,nonblock count=1
+        } 2>/dev/null)
+        case $version in
+            [1-9] | [1-9][0-9] | [1-9].[0-9]) ;;
+            *)
+                version=
+                echo "$DATA/PG_VERSION does not contain a version. Restore that file." >&2
+                return 2
+                ;;
+        esac
         bin=/usr/pgsql-$version/bin
         [ -x "$bin/postgres" ] || bin=/usr/lib/postgresql/$version/bin
         what="$version is"
@@ -128,7 +142,7 @@ programs() {
     # Enterprise Linux has one version, among all other programs.
     if found=$(command -v postgres); then
         bin=${found%/*}
-        case "$("$found" --version)." in
+        case "$(run_as "$(user_or_nobody "$user")" "$found" --version)." in
             *") $version."* | *") $version"[!0-9]*) return 0 ;;
         esac
         [ -n "$version" ] || return 0
@@ -140,8 +154,9 @@ programs() {
 # An index over texts is in the order of the C library that built it; another version may have another order.
 compare_libc() {
     libc=$(getconf GNU_LIBC_VERSION 2>/dev/null) || return 0
-    if ! read -r built 2>/dev/null <"$DATA/holdfast-libc"; then
-        echo "$libc" >"$DATA/holdfast-libc"
+    if ! built=$(read_data holdfast-libc) || [ -z "$built" ]; then
+        as_user rm -f "$DATA/holdfast-libc"
+        echo "$libc" | as_user dd of="$DATA/holdfast-libc" conv=excl status=none
     elif [ "$built" != "$libc" ]; then
         echo "WARNING: indexes over texts were built with $built, and this server has $libc. Where the collation of a database" \
             "is that of a language (psql -l), not C or C.UTF-8, they may miss rows: run REINDEX DATABASE there, then remove" \

@@ -19,12 +19,12 @@ is_noted() {
 #: use wait_end kill_all
 
 #: set application Redis
-#: use may_begin own_data
+#: use may_begin enter_folder make_folder hand_over_entries hand_over own_data report_links
 
 # The names that distributions give the service of this database.
 services='redis|redis-server|valkey|valkey-server'
 
-#: use listeners rivals stop_rivals report_user report_rivals as_user
+#: use listeners rivals stop_rivals report_user report_rivals become_here become as_user
 
 # Redis, or Valkey, which took its place in some distributions: sets server, client and user.
 programs() {
@@ -34,6 +34,7 @@ programs() {
         user=$name
         # With Valkey's package for compatibility, redis-server is Valkey.
         id -u "$user" >/dev/null 2>&1 || user=valkey
+        service_account=$(user_or_nobody "$user")
         return 0
     done
     echo "Neither Redis nor Valkey is installed on this server (apt install redis-server)" >&2
@@ -42,10 +43,15 @@ programs() {
 
 #: use seconds
 
-#: use is_serving is_planning say problem data run_as value_of
+#: use is_serving is_planning say problem data value_of
+
+#: use account_words exec_as run_as user_or_nobody process_account use_process
+
+#: use unit_property unit_folders look_as as_service reader_of use_reader as_reader read_file
 
 #: preset redis
 
+service_account=nobody
 address=127.0.0.1:$PORT
 
 # setting NAME [DEFAULT]: prints the value that redis.conf of this module gives a setting.
@@ -86,28 +92,30 @@ snapshot_id() {
 has_log() {
     [ ! -e "$logs/$log.manifest" ] && [ ! -e "$DATA/$log" ] || return 0
     # An included file may have given it another name.
-    [ -n "$(setting include)" ] && [ -n "$(find "$DATA/" -maxdepth 2 -name '*.manifest' 2>/dev/null)" ]
+    [ -n "$(setting include)" ] && [ -n "$(enter_folder "$DATA" 2>/dev/null && find . -maxdepth 2 -name '*.manifest')" ]
 }
 
 # Succeeds if the append-only file is that of a first start, and nothing has ever been written to it.
 log_is_unused() {
     [ -e "$DATA/$log" ] && [ ! -s "$DATA/$log" ] && [ ! -e "$logs" ] && return 0
-    [ -e "$logs/$log.1.base.rdb" ] &&
-        [ -z "$(find "$logs/" -type f ! -empty ! -name '*.manifest' ! \( -name '*.1.base.rdb' -size 1 \))" ] &&
-        "$name-check-rdb" "$logs/$log.1.base.rdb" | grep -q ' 0 keys read'
+    [ -e "$logs/$log.1.base.rdb" ] && own_data &&
+        written=$(as_user find "$logs/" -type f ! -empty ! -name '*.manifest' ! \( -name '*.1.base.rdb' -size 1 \)) &&
+        [ -z "$written" ] &&
+        as_user "$name-check-rdb" "$logs/$log.1.base.rdb" | grep -q ' 0 keys read'
 }
 
 # A snapshot is a valid beginning of an append-only file in the earlier form, which Redis converts by itself.
 load_snapshot() {
-    if [ -n "$(ls -A "$logs" 2>/dev/null)" ] && ! log_is_unused; then
+    own_data || return
+    if [ -n "$(as_user ls -A "$logs" 2>/dev/null)" ] && ! log_is_unused; then
         echo "$logs has no manifest, and may be newer than $snapshot. Restore $logs, or move it away." >&2
         return 78
     fi
-    if ! "$name-check-rdb" "$snapshot"; then
+    if ! as_user "$name-check-rdb" "$snapshot"; then
         echo "$snapshot is damaged, or was written by a newer version. Replace it with a snapshot that $name-check-rdb accepts." >&2
         return 78
     fi
     echo "Redis loads $snapshot, and keeps its data in $logs from now on"
-    cp "$snapshot" "$DATA/$log.new" && sync "$DATA/$log.new" && rm -rf "$logs" &&
-        mv "$DATA/$log.new" "$DATA/$log" && sync "$DATA"
+    as_user rm -f "$DATA/$log.new" && as_user cp "$snapshot" "$DATA/$log.new" && as_user sync "$DATA/$log.new" &&
+        as_user rm -rf "$logs" && as_user mv -T "$DATA/$log.new" "$DATA/$log" && as_user sync "$DATA"
 }
