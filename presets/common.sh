@@ -287,14 +287,14 @@ unit_account() (
         sed 's/^cap_/+/' | paste -sd ,
 )
 
-# process_account PID: prints the account of a process. Anybody can start a set-user-ID program
+# process_account PID: prints the real account of a process. Anybody can start a set-user-ID program
 # under any name, so that of such a program is nobody.
 process_account() (
-    if cd "/proc/$1" && shown=$(cat status) && [ ! -u exe ] && [ ! -g exe ] && [ -e exe ]; then
-        who=$(value_of Uid: "$shown" | cut -f 1)
-        printf '%s:%s:%s:\n' "$(id -un "$who" || :)" "$(value_of Gid: "$shown" | cut -f 1)" \
-            "$(value_of Groups: "$shown" | sed 's/ *$//; s/ /,/g')" |
-            sed "s/^:/$who:/; s/^root:.*/root/"
+    if cd "/proc/$1" && ids=$(awk '/^[UG]id:/ { printf "%s:", $2 }
+        sub(/^Groups:/, "") { OFS = ","; $1 = $1; print }' status) &&
+        [ ! -u exe ] && [ ! -g exe ] && [ -e exe ]; then
+        who=$(id -un "${ids%%:*}") || who=${ids%%:*}
+        if [ "$who" = root ]; then echo root; else printf '%s\n' "$who:${ids#*:}"; fi
     else
         echo nobody
     fi 2>/dev/null
@@ -307,7 +307,7 @@ use_unit() {
     service_account=$(unit_account "$1")
 }
 
-# use_process PID: if root starts the unit, continues with the account to which it has changed.
+# use_process PID: continues with the account of this process, unless the unit has named a user.
 use_process() {
     case ${service_account%%:*} in '' | root) service_account=$(process_account "$1") ;; esac
 }

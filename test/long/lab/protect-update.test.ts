@@ -49,10 +49,13 @@ describe(`a module of protect of ${release}`, { skip }, () => {
         (await world.cluster.client(standby).module(name)).updateAvailable;
       const formerStart = await start();
       assert.equal(await isOffered(), true);
+      assert.match(await sh(standby, 'holdfast status'), /has old scripts/);
+      assert.match(await sh(standby, 'holdfast doctor', false), /HF-DOCTOR-008/);
       assert.doesNotMatch(await sh(standby, `holdfast module update ${name} -H '*'`), /kept/);
       await world.untilProtected(name);
       assert.equal(await start(), formerStart);
       assert.equal(await isOffered(), false);
+      assert.doesNotMatch(await sh(standby, 'holdfast status'), /has old scripts/);
 
       if (name === 'redis') {
         await sh(primary, 'REDISCLI_AUTH=secret redis-cli config set appendfsync no');
