@@ -1,11 +1,12 @@
 /** Extracts the files of a backup on a server whose application or replication goes on. */
 import type { ChildProcess } from 'node:child_process';
-import { mkdir, readdir, readFile, realpath, rename } from 'node:fs/promises';
+import { readdir, readFile, realpath, rename } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Backup, BackupProgress } from '../contract/backup.ts';
 import { HoldfastError } from '../errors.ts';
 import { execute } from '../system/spawn.ts';
+import { inParent, makeFolders } from '../system/safe-path.ts';
 import type { Repository } from './repository.ts';
 import { messageIn, runRestic } from './restic.ts';
 import { removeAbandoned, type ScratchOrder, unusable, withScratch } from './scratch.ts';
@@ -124,16 +125,18 @@ export async function extractInto(
   wanted: readonly string[],
 ): Promise<Selection> {
   await removeAbandoned(dir);
-  const present = await mkdir(dir, { recursive: true, mode: 0o700 })
-    // The recursive call reports ENOENT for a read-only directory, such as the standby's copy.
-    .catch(() => mkdir(dir, { mode: 0o700 }))
-    .then(() => readdir(dir))
-    .catch((error: unknown) => Promise.reject(unusable(dir, error)));
-  if (present.some((name) => name !== 'lost+found')) throw unusable(dir, 'it is not empty');
+  try {
+    makeFolders(dir, 0o700);
+    const present = await readdir(dir);
+    if (present.some((name) => name !== 'lost+found')) throw new Error('it is not empty');
+  } catch (error) {
+    throw unusable(dir, error);
+  }
   return withExtracted(from, { dir, wanted }, async ({ folder, paths, bytes }) => {
     const { error, stderr } = await execute('sync', ['-f', folder]);
     if (error !== null) throw unusable(dir, stderr.trim() || error);
-    for (const name of await readdir(folder)) await rename(join(folder, name), join(dir, name));
+    for (const name of await readdir(folder))
+      await inParent(join(dir, name), (at) => rename(join(folder, name), at));
     const shown = paths.length > 0 ? paths : from.backup.dirs.map(({ path }) => path);
     return { paths: shown.map((path) => join(dir, path)), bytes };
   });

@@ -5,6 +5,7 @@ import type { SkipPattern } from '../config/model.ts';
 import { posixRegex } from '../config/posix.ts';
 import { HoldfastError } from '../errors.ts';
 import { syncDirectory } from '../system/durable.ts';
+import { inFolder, withEntry } from '../system/safe-path.ts';
 import { removeNote, type RestoreNote, restoreNoteName, writeNote } from './restore-note.ts';
 
 /** Takes a path below a replicated directory. */
@@ -38,32 +39,31 @@ const filesAtOnce = 32;
  */
 async function walk(dir: string, skip: readonly SkipPattern[], visit: Visit): Promise<void> {
   const isSkipped = skippedBy(skip);
-  const root = Buffer.from(dir);
-  const { dev } = await stat(root);
-  async function below(folder: Buffer): Promise<boolean> {
+  const { dev } = await stat(dir);
+  async function below(folder: string, above: string): Promise<boolean> {
     const names = await readdir(folder, { encoding: 'buffer' });
-    const folders: Buffer[] = [];
+    const folders: (readonly [path: Buffer, inner: string])[] = [];
     let isAll = true;
     const take = async (name: Buffer): Promise<void> => {
-      const path = Buffer.concat([folder, Buffer.from('/'), name]);
-      const inner = path.subarray(root.length + 1).toString();
+      const path = Buffer.concat([Buffer.from(`${folder}/`), name]);
+      const inner = above + name.toString();
       const stats = await lstat(path);
       const isForeign = stats.dev !== dev || foreignNames.includes(inner);
       if (isForeign || isSkipped(inner, stats.isDirectory())) isAll = false;
-      else if (stats.isDirectory()) folders.push(path);
+      else if (stats.isDirectory()) folders.push([path, inner]);
       else await visit(path, stats.isFile() ? 'file' : 'other', true);
     };
     for (let at = 0; at < names.length; at += filesAtOnce) {
       await Promise.all(names.slice(at, at + filesAtOnce).map(take));
     }
-    for (const path of folders) {
-      const isAllBelow = await below(path);
+    for (const [path, inner] of folders) {
+      const isAllBelow = await withEntry(path, (at) => below(at, `${inner}/`));
       await visit(path, 'directory', isAllBelow);
       isAll &&= isAllBelow;
     }
     return isAll;
   }
-  await below(root);
+  await inFolder(dir, (at) => below(at, ''));
 }
 
 const remove: Visit = async (path, kind, isAll) => {
@@ -118,13 +118,13 @@ export async function carryOutStep(order: FileStep): Promise<void> {
     case 'removeNote':
       return removeNote(order.dirs);
     case 'syncNote':
-      for (const dir of order.dirs) await syncDirectory(dir);
+      for (const dir of order.dirs) await inFolder(dir, syncDirectory);
       return;
     case 'clear':
     case 'flush':
       for (const dir of order.dirs) {
         await walk(dir, order.skip, order.step === 'clear' ? remove : flush);
-        await syncDirectory(dir);
+        await inFolder(dir, syncDirectory);
       }
   }
 }

@@ -4,10 +4,11 @@
  * primary was in, so no copy is half-restored without having the note.
  */
 import type { Stats } from 'node:fs';
-import { lstat, readFile, rename, rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { lstat } from 'node:fs/promises';
+import { join } from 'node:path';
 import * as z from 'zod';
-import { ifMissing, syncDirectory, writeSynced } from '../system/durable.ts';
+import { ifMissing, syncDirectory } from '../system/durable.ts';
+import { inFolder, isUnsafe, putFile, readOwn, removeFile } from '../system/safe-path.ts';
 
 /**
  * The engine replicates names that begin with this, whatever `<notreplicated>` says. It must not
@@ -39,7 +40,7 @@ export const restoreNotePaths = (dirs: readonly string[]): string[] =>
 async function findNote(dirs: readonly string[]) {
   for (const path of restoreNotePaths(dirs)) {
     const stats = await ifMissing<Stats | null>(lstat(path), null);
-    if (stats !== null) return { path, stats };
+    if (stats !== null) return path;
   }
   return null;
 }
@@ -49,8 +50,9 @@ export async function readNote(dirs: readonly string[]): Promise<RestoreNote | '
   const found = await findNote(dirs);
   if (found === null) return null;
   // The application's user may own the directory, and must not be able to order a restore.
-  if (!found.stats.isFile() || found.stats.uid !== process.getuid?.()) return 'invalid';
-  const text = await readFile(found.path, 'utf8');
+  const text = await readOwn(found).catch((error: unknown) =>
+    isUnsafe(error) ? '' : Promise.reject(error),
+  );
   try {
     return noteSchema.parse(JSON.parse(text));
   } catch {
@@ -60,21 +62,17 @@ export async function readNote(dirs: readonly string[]): Promise<RestoreNote | '
 
 /** Resolves when the note is durable on every server that could take over. */
 export async function writeNote(dirs: readonly string[], note: RestoreNote): Promise<void> {
-  const path = (await findNote(dirs))?.path ?? restoreNotePaths(dirs)[0];
+  const path = (await findNote(dirs)) ?? restoreNotePaths(dirs)[0];
   if (path === undefined) throw new Error('a restore needs a directory');
-  // The temporary file must be a new one, because anybody's link could have that name.
-  const temporary = `${path}.new`;
-  await rm(temporary, { force: true });
-  await writeSynced(temporary, `${JSON.stringify(note)}\n`, 0o600);
-  await rename(temporary, path);
-  await syncDirectory(dirname(path));
+  const temporaryName = `${restoreNoteName}.new`;
+  await putFile(path, `${JSON.stringify(note)}\n`, { mode: 0o600, temporaryName });
 }
 
 export async function removeNote(dirs: readonly string[]): Promise<void> {
   for (const dir of dirs) {
     // If the removal is lost in a power cut, the note must return as the complete one.
-    await syncDirectory(dir);
-    await rm(join(dir, restoreNoteName), { force: true });
-    await syncDirectory(dir);
+    await inFolder(dir, syncDirectory);
+    removeFile(join(dir, restoreNoteName));
+    await inFolder(dir, syncDirectory);
   }
 }

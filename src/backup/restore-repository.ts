@@ -31,12 +31,21 @@ const exclusionBytesMax = 1 << 20;
 
 /**
  * Mounts each directory where restic will write it. With `--target /`, restic would also change the
- * folders above it, and would write beneath the engine's mount if that went away.
+ * folders above it, and would write beneath the engine's mount if that went away. The
+ * application's user can put links in restic's way, and the kernel follows none in these mounts. It
+ * may also own a folder above, so each directory is entered first, and must then have its own path.
  */
 const mountScript = `target=$1; shift
 mount -n -t tmpfs -o mode=700,size=1m restore "$target"
-while [ "$1" != -- ]; do mkdir -p "$target$2"; mount -n --bind "$1" "$target$2"; shift 2; done
-shift; exec "$@"`;
+while [ "$1" != -- ]; do
+  cd -P "$1"
+  [ "$(pwd -P)" = "$1" ] || { echo "$1 leads through a symbolic link" >&2; exit 1; }
+  mkdir -p "$target$2"
+  mount -n --no-canonicalize --bind . "$target$2"
+  mount -n -o remount,bind,nosymfollow "$target$2"
+  shift 2
+done
+cd /; shift; exec "$@"`;
 
 export const resticRestore = (task: ResticRestore): RestoreRepository => ({
   open: (id) => open(task, id),

@@ -2,14 +2,14 @@
  * Temporary folders for extracted backups. They may share a disk with the replicated data, so they
  * must neither fill it nor outlive their process.
  */
-import { mkdtemp, readdir, statfs } from 'node:fs/promises';
+import { mkdir, readdir, statfs } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { bytesText } from '../config/values.ts';
 import { HoldfastError, messageOf } from '../errors.ts';
 import { startTicks } from '../module/process.ts';
-import { execute } from '../system/spawn.ts';
+import { removeTree, withPrivateFolder } from '../system/safe-path.ts';
 
 export interface ScratchOrder {
   readonly dir: string;
@@ -32,14 +32,11 @@ async function spaceIn(dir: string) {
   return { free: bavail * bsize, reserve: Math.min((blocks * bsize) / 10, reserveBytesMax) };
 }
 
-/** A million files would keep the agent's own threads busy for too long. */
-const remove = (folder: string) => execute('nice', ['rm', '-rf', '--one-file-system', folder]);
-
 /** Removes what killed processes and power failures have left in a directory. */
 export async function removeAbandoned(dir: string): Promise<void> {
   for (const name of await readdir(dir).catch(() => [])) {
     const [, host, pid, ticks] = nameForm.exec(name) ?? [];
-    if (host === hostname() && startTicks(Number(pid)) !== ticks) await remove(join(dir, name));
+    if (host === hostname() && startTicks(Number(pid)) !== ticks) await removeTree(join(dir, name));
   }
 }
 
@@ -57,14 +54,26 @@ async function rejectWhenFull(dir: string, signal: AbortSignal): Promise<never> 
  * signal of `work` also aborts if the disk fills up. Rejects with HF-BACKUP-308 to -310.
  */
 export async function withScratch<T>(
-  { dir, bytes, signal, lingerMs = 0 }: ScratchOrder,
+  order: ScratchOrder,
   work: (folder: string, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
+  const { dir } = order;
   await removeAbandoned(dir);
   const prefix = `holdfast-partial-${hostname()}-${process.pid}-${startTicks(process.pid)}-`;
-  const folder = await mkdtemp(join(dir, prefix)).catch((error: unknown) => {
-    throw unusable(dir, error);
-  });
+  let isMade = false;
+  return withPrivateFolder(dir, prefix, async (at) => {
+    // Newer versions of restic would take the name of a descriptor for a link that is in their way.
+    const folder = join(at, 'files');
+    await mkdir(folder, 0o700);
+    isMade = true;
+    return whileThereIsRoom(order, (signal) => work(folder, signal));
+  }).catch((error: unknown) => Promise.reject(isMade ? error : unusable(dir, error)));
+}
+
+async function whileThereIsRoom<T>(
+  { dir, bytes, signal, lingerMs = 0 }: ScratchOrder,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
   const end = new AbortController();
   try {
     const { free, reserve } = await spaceIn(dir);
@@ -75,10 +84,9 @@ export async function withScratch<T>(
     signal.throwIfAborted();
     signal.addEventListener('abort', () => end.abort(signal.reason), { signal: end.signal });
     rejectWhenFull(dir, end.signal).catch((error: unknown) => end.abort(error));
-    return await work(folder, end.signal);
+    return await work(end.signal);
   } finally {
     end.abort();
     if (signal.aborted) await delay(lingerMs);
-    await remove(folder);
   }
 }

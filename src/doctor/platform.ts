@@ -1,25 +1,17 @@
 /** Checks the kernel, the installation and the disks of this server. */
-import {
-  access,
-  constants,
-  mkdir,
-  mkdtemp,
-  open,
-  realpath,
-  rm,
-  stat,
-  statfs,
-} from 'node:fs/promises';
+import { access, constants, mkdir, open, realpath, stat, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { checkNativeParts } from '../agent/upgrade/self-check.ts';
 import type { DoctorFinding } from '../contract/doctor.ts';
 import { messageOf } from '../errors.ts';
 import { filterObjectPath, loadFilterAddon } from '../native/filter.ts';
 import { probeDirectory } from '../native/replica.ts';
+import { readMounts } from '../system/mounts.ts';
 import { errnoOf } from '../system/durable.ts';
 import { fuseProbe } from '../system/fuse-probe.ts';
 import { execute } from '../system/spawn.ts';
 import { version } from '../system/version.ts';
+import { isRootOnly, safeTarget, withPrivateFolder } from '../system/safe-path.ts';
 import { found, fromError, type Level, passed } from './finding.ts';
 
 /** The types of tmpfs and ramfs in statfs(2). */
@@ -114,15 +106,23 @@ export async function checkJournal(
   }
 }
 
+/** Keeps the probe out of a service's directory, if root has a folder above it in the same mount. */
+function trialPlace(dir: string): string {
+  const points = ['/', ...readMounts().map(({ point }) => point)];
+  for (let place = dir; ; place = dirname(place)) {
+    if (isRootOnly(place)) return place;
+    if (points.includes(place)) return dir;
+  }
+}
+
 /** Runs the engine's probe in a temporary folder. It never writes to one of the `replicated` directories. */
 export async function checkFileSystem(
   dir: string,
   level: Level,
   replicated: readonly string[],
 ): Promise<DoctorFinding> {
-  let trial: string | null = null;
   try {
-    const real = await nearest(dir);
+    const real = await nearest(safeTarget(dir));
     const taken = await Promise.all(replicated.map((one) => realpath(one).catch(() => one)));
     if (taken.some((one) => `${real}/`.startsWith(`${one}/`))) {
       return found('filesystem', 'note', 'HF-DOCTOR-014', { dir });
@@ -130,16 +130,15 @@ export async function checkFileSystem(
     if (!(await stat(real)).isDirectory()) throw new Error('it is not a directory');
     if (inMemory.includes((await statfs(real)).type))
       throw new Error('it is in memory, so a reboot empties it');
-    trial = await mkdtemp(join(real, '.holdfast-doctor-'));
-    const [state, data] = [join(trial, 'state'), join(trial, 'data')];
-    await Promise.all([mkdir(state), mkdir(data)]);
-    const refusal = await probeDirectory(state, data);
-    if (refusal !== null) throw new Error(refusal.text.replaceAll(data, dir));
+    await withPrivateFolder(trialPlace(real), '.holdfast-doctor-', async (trial) => {
+      const [state, data] = [join(trial, 'state'), join(trial, 'data')];
+      await Promise.all([mkdir(state), mkdir(data)]);
+      const refusal = await probeDirectory(state, data);
+      if (refusal !== null) throw new Error(refusal.text.replaceAll(data, dir));
+    });
     return passed('filesystem', `${dir} can hold a mirror`);
   } catch (error) {
     return found('filesystem', level, 'HF-DOCTOR-013', { dir, reason: messageOf(error) });
-  } finally {
-    if (trial !== null) await rm(trial, { recursive: true, force: true });
   }
 }
 

@@ -11,6 +11,7 @@ import type { Finding } from '../module/prerequisites.ts';
 import { inspectPreset } from '../presets/ask.ts';
 import { namesUnit, presetOf, readPresets } from '../presets/catalogue.ts';
 import type { Preset } from '../presets/preset.ts';
+import { safeRealPath } from '../system/safe-path.ts';
 import type { Attachments } from './attachments.ts';
 import { definitionOf, isOfServer, packagedConfiguration, packagesOf } from './belongings.ts';
 import { linesOf, readUnits, type Unit, unique } from './commands.ts';
@@ -100,7 +101,9 @@ function chosenDirectories(
     return one;
   });
   const all = outermost([...given, ...found.filter(({ path }) => !isWithin(path, ignored))]);
-  for (const { path } of all) {
+  for (const { path, given: named } of all) {
+    // A user's link must not choose what the other server gives up.
+    if (safeRealPath(named) !== path) throw wrongValue(named, 'a directory that stays in place');
     // Unasked, this would replace the SSH keys of the other server.
     const isHome = /^\/home(?:\/[^/]+)?$/.test(path) && given.every((one) => one.path !== path);
     if (isHome) throw new HoldfastError('HF-PROTECT-043', { dir: path });

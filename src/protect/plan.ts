@@ -15,6 +15,7 @@ import { clientCommand, type ProtectOrder, type ProtectPlan } from '../contract/
 import { type ErrorRecord, HoldfastError } from '../errors.ts';
 import { checkModuleName } from '../module/name.ts';
 import { inSubprocess } from '../system/subprocess.ts';
+import { safeTarget } from '../system/safe-path.ts';
 import { arrivalNotes, arrivalObstacles } from './arrival.ts';
 import { besideOlder, describeAttachments } from './attachments.ts';
 import { commandFile, commandScript } from './checks-xml.ts';
@@ -126,7 +127,7 @@ export async function existingPlan(
   const installed = (await local.modules()).find(({ name }) => name === module);
   if (!record.isDone || record.ending !== null || installed === undefined)
     throw new HoldfastError('HF-PROTECT-024', { module });
-  const dirs = await Promise.all((order.dirs ?? []).map((dir) => realpath(dir).catch(() => dir)));
+  const dirs = (order.dirs ?? []).map(safeTarget);
   const ignored = await Promise.all(
     (order.ignore ?? []).map((path) => realpath(path).catch(() => path)),
   );

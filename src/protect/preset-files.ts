@@ -1,12 +1,19 @@
 /** Fills in the files that presets need on this server. */
-import type { Stats } from 'node:fs';
-import { chmod, chown, mkdir, readFile, rm, rmdir, stat } from 'node:fs/promises';
+import { fstatSync } from 'node:fs';
+import { rmdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { ClusterConfig } from '../config/model.ts';
 import type { ProtectPlan } from '../contract/protect.ts';
 import type { Preset, PresetFile } from '../presets/preset.ts';
-import { ifMissing, replaceFile } from '../system/durable.ts';
 import { packageBase, packageRoot } from '../system/version.ts';
+import {
+  makeFolders,
+  putFile,
+  readRegular,
+  removeFile,
+  unlessAbsent,
+  withRegular,
+} from '../system/safe-path.ts';
 import { shell } from './commands.ts';
 import { ownAddresses } from './ports.ts';
 import type { FormerText } from './record.ts';
@@ -32,31 +39,27 @@ export function filesOf(
 
 /** A file that exists keeps its owner and its mode, because it may contain passwords. */
 export async function writePresetFile(path: string, text: string): Promise<void> {
-  const former = await ifMissing<Stats | null>(stat(path), null);
-  if (former === null) return replaceFile(path, text, text.startsWith('#!') ? 0o755 : 0o644);
-  const temporary = `${path}.holdfast~`;
-  const beforeRename = async (): Promise<void> => {
-    await chown(temporary, former.uid, former.gid);
-    await chmod(temporary, former.mode);
-  };
-  await replaceFile(path, text, 0o600, { temporary, beforeRename });
+  const fresh = { mode: text.startsWith('#!') ? 0o755 : 0o644 };
+  const access = unlessAbsent(() => withRegular(path, (fd) => fstatSync(fd)), fresh);
+  await putFile(path, text, access);
 }
 
 export async function writeFiles(files: readonly PresetFile[]): Promise<void> {
   for (const { path, text } of files) {
-    await mkdir(dirname(path), { recursive: true });
+    makeFolders(dirname(path));
     await writePresetFile(path, text);
   }
 }
 
-export function formerTexts(files: readonly PresetFile[]): Promise<FormerText[]> {
-  const read = (path: string) => ifMissing<string | null>(readFile(path, 'utf8'), null);
-  return Promise.all(files.map(async ({ path }) => ({ path, former: await read(path) })));
+export async function formerTexts(files: readonly PresetFile[]): Promise<FormerText[]> {
+  const read = (path: string) => unlessAbsent(() => readRegular(path).toString(), null);
+  return files.map(({ path }) => ({ path, former: read(path) }));
 }
 
 export async function restoreFiles(files: readonly FormerText[]): Promise<void> {
   for (const { path, former } of files) {
-    await (former === null ? rm(path, { force: true }) : writePresetFile(path, former));
+    if (former === null) removeFile(path);
+    else await writePresetFile(path, former);
     if (path.startsWith('/etc/systemd/system/')) await rmdir(dirname(path)).catch(() => undefined);
   }
 }

@@ -2,9 +2,18 @@
  * Moves the files of a directory into its quarantine, and back. Unlike what a first copy sets aside, they stay one
  * whole tree, which can return at any time. The layout is that of native/replica/apply/quarantine.h.
  */
-import { chmod, chown, lstat, mkdir, readdir, rm, rmdir } from 'node:fs/promises';
+import { lstat, readdir, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ifMissing, replaceFile } from '../system/durable.ts';
+import {
+  giveAccess,
+  inFolder,
+  makeFolders,
+  removeFile,
+  removeTree,
+  unlessAbsent,
+  withOwn,
+} from '../system/safe-path.ts';
 import { run } from './commands.ts';
 import type { Folder } from './record.ts';
 
@@ -54,15 +63,9 @@ async function manifestLine(dir: string, name: Buffer): Promise<string> {
   return `${JSON.stringify({ path, stored: `files/${path}`, type, size: stat.size, mtime, reason: 'foreign' })}\n`;
 }
 
-async function giveAccess(path: string, { uid, gid, mode }: Omit<Folder, 'path'>): Promise<void> {
-  await chown(path, uid, gid);
-  await chmod(path, mode);
-}
-
 export async function createMissing(folders: readonly Folder[]): Promise<void> {
   for (const folder of folders) {
-    const made = await mkdir(folder.path, { recursive: true });
-    if (made !== undefined) await giveAccess(folder.path, folder);
+    if (makeFolders(folder.path)) withOwn(folder.path, (at) => giveAccess(at, folder));
   }
 }
 
@@ -72,41 +75,51 @@ export async function setAside(
   folder: string,
   kept: readonly string[],
 ): Promise<boolean> {
-  const names = (await readdir(dir, 'buffer')).filter(
-    (name) => ![...reserved, ...kept].includes(name.toString()),
-  );
-  if (names.length === 0) return false;
-  const files = filesIn(dir, folder);
-  await mkdir(files, { recursive: true, mode: 0o700 });
-  await giveAccess(files, await lstat(dir));
-  let manifest = '';
-  for (const name of names) manifest += await manifestLine(dir, name);
-  await replaceFile(join(dirname(files), 'manifest.jsonl'), manifest, 0o600);
-  await onEntries(dir, kept, 'mv', '-t', files);
-  await run('sync', files, dirname(files), join(dir, home), dir);
-  return true;
+  return inFolder(dir, async (at) => {
+    const names = (await readdir(at, 'buffer')).filter(
+      (name) => ![...reserved, ...kept].includes(name.toString()),
+    );
+    if (names.length === 0) return false;
+    makeFolders(join(at, home), 0o700);
+    await withOwn(join(at, home), async (quarantine) => {
+      const files = join(quarantine, folder, 'files');
+      makeFolders(files, 0o700);
+      giveAccess(files, await lstat(at));
+      let manifest = '';
+      for (const name of names) manifest += await manifestLine(at, name);
+      await replaceFile(join(dirname(files), 'manifest.jsonl'), manifest, 0o600);
+      await onEntries(at, kept, 'mv', '-t', files);
+      await run('sync', files, dirname(files), quarantine, at);
+    });
+    return true;
+  });
+}
+
+async function moveBack(files: string, dir: string): Promise<void> {
+  const stat = await ifMissing<Omit<Folder, 'path'> | null>(lstat(files), null);
+  if (stat === null) return;
+  await onEntries(files, [], 'mv', '-n', '-t', dir);
+  giveAccess(dir, stat);
+  await run('sync', dir);
+  if ((await readdir(files)).length > 0) return;
+  await removeTree(dirname(files));
+  await rmdir(join(dir, home)).catch(() => undefined);
 }
 
 /** Can be repeated after an interruption, and overwrites nothing. */
 export async function bringBack(dir: string, folder: string): Promise<void> {
-  const files = filesIn(dir, folder);
-  const stat = await ifMissing<Omit<Folder, 'path'> | null>(lstat(files), null);
-  if (stat === null) return;
-  await onEntries(files, [], 'mv', '-n', '-t', dir);
-  await giveAccess(dir, stat);
-  await run('sync', dir);
-  if ((await readdir(files)).length > 0) return;
-  await rm(dirname(files), { recursive: true });
-  await rmdir(join(dir, home)).catch(() => undefined);
+  const into = (at: string) =>
+    withOwn(join(at, home), (quarantine) => moveBack(join(quarantine, folder, 'files'), at));
+  await unlessAbsent(() => inFolder(dir, into), null);
 }
 
-export const deleteCopy = (dir: string, kept: readonly string[]): Promise<void> =>
-  onEntries(dir, kept, 'rm', '-rf', '--one-file-system');
+export const deleteCopy = async (dir: string, kept: readonly string[]): Promise<void> =>
+  inFolder(dir, (at) => onEntries(at, kept, 'rm', '-rf', '--one-file-system'));
 
 /** Makes a directory an ordinary one again. Files that an interrupted resynchronisation has put away stay. */
 export async function unmark(dir: string): Promise<void> {
-  await rm(join(dir, '.holdfast-copy'), { force: true });
-  await run('find', join(dir, '.holdfast'), '-type', 'd', '-empty', '-delete').catch(
-    () => undefined,
-  );
+  removeFile(join(dir, '.holdfast-copy'));
+  const prune = (at: string) =>
+    run('find', join(at, '.holdfast'), '-type', 'd', '-empty', '-delete').catch(() => undefined);
+  await unlessAbsent(() => inFolder(dir, prune), null);
 }

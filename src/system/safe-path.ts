@@ -3,12 +3,14 @@
  * work is done through the descriptor, so that exchanging a folder meanwhile redirects nothing.
  *
  * A symbolic link counts only if root alone can have put it there, or if it leads to something
- * that the account which controls it owns anyway. All calls block, and refuse with HF-AGENT-111.
+ * that the account which controls it owns anyway. Anything else is refused with HF-AGENT-111.
+ * Opening a path blocks.
  */
 import * as fs from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { HoldfastError } from '../errors.ts';
-import { errnoOf, syncFolder } from './durable.ts';
+import { errnoOf, syncDirectory } from './durable.ts';
+import { execute } from './spawn.ts';
 
 /** The name of a file need not be UTF-8. */
 type Path = string | Buffer;
@@ -130,6 +132,19 @@ export const withEntry = <T>(path: Path, work: (at: string, stats: fs.Stats) => 
 /** Like `realpath`. Use the result to decide or to show something, and reach it in a safe way again. */
 export const safeRealPath = (path: string): string => closing(reach(path, true), pathOf);
 
+/** Like `safeRealPath`, but a path that does not exist stays as it is. */
+export const safeTarget = (path: string): string => unlessAbsent(() => safeRealPath(path), path);
+
+/** Returns `fallback` if the path that `work` uses does not exist. */
+export function unlessAbsent<T, F>(work: () => T, fallback: F): T | F {
+  try {
+    return work();
+  } catch (error) {
+    if (isAbsent(error)) return fallback;
+    throw error;
+  }
+}
+
 /** Returns true if nobody but root can change what the path means, or what it leads to. */
 export function isRootOnly(path: string): boolean {
   let isKept = true;
@@ -168,12 +183,47 @@ export const readRegular = (path: Path, bytesMax = 64 * 2 ** 20): Buffer =>
     return fs.readFileSync(fd);
   });
 
+/** Returns true for a file or folder that belongs to root, and in which nobody else can write. */
+export const isOwn = (stats: fs.Stats): boolean =>
+  (stats.isDirectory() || stats.isFile()) && isOurs(stats.uid) && !othersMayWrite(stats);
+
 /** Like `withEntry`, for a file or folder of Holdfast's own. Refuses one that a user has made. */
 export const withOwn = <T>(path: string, work: (at: string) => T): T =>
   withEntry(path, (at, stats) => {
-    const isPlain = stats.isDirectory() || (stats.isFile() && stats.nlink === 1);
-    if (isPlain && isOurs(stats.uid) && !othersMayWrite(stats)) return work(at);
+    if (isOwn(stats)) return work(at);
     throw unsafe(fs.readlinkSync(at), 'Holdfast has not made it');
+  });
+
+/** Reads a note of Holdfast's own in a folder that stays in its place. This call does not block. */
+export async function readOwn(path: string): Promise<string> {
+  const entry = await fs.promises.open(path, O_PATH | O_NOFOLLOW);
+  try {
+    const stats = await entry.stat();
+    if (!isOwn(stats) || !stats.isFile()) throw unsafe(path, 'Holdfast has not made it');
+    return await fs.promises.readFile(throughFd(entry.fd), 'utf8');
+  } finally {
+    await entry.close();
+  }
+}
+
+/** Unlike that of Node.js, this removal cannot be led out of the tree. It also occupies no thread. */
+export const removeTree = (path: string) =>
+  inParent(path, (at) => execute('nice', ['rm', '-rf', '--one-file-system', at]));
+
+/** Lends `work` a new folder in `dir` that nobody else can enter or exchange, and then removes it. */
+export const withPrivateFolder = async <T>(
+  dir: Path,
+  prefix: string,
+  work: (at: string) => Promise<T>,
+): Promise<T> =>
+  inFolder(dir, async (parent) => {
+    const folder = await fs.promises.mkdtemp(`${parent}/${prefix}`);
+    return withOwn(folder, (at) => {
+      // The owner of `dir` may have given this name to another of root's folders.
+      if (fs.readdirSync(at).length > 0) throw unsafe(dir, 'a new folder in it was exchanged');
+      fs.chmodSync(at, 0o700);
+      return work(at).finally(() => removeTree(folder));
+    });
   });
 
 /** `at` is a name that one of these functions has given. */
@@ -183,46 +233,47 @@ export function giveAccess(at: string, { uid, gid, mode }: Access): void {
 }
 
 /** Creates a folder and those above it. Returns false if it was there already. */
-export function makeFolders(path: string, mode = 0o755): boolean {
+export function makeFolders(path: Path, mode = 0o755): boolean {
+  const bytes = Buffer.from(path).toString('latin1');
   try {
     return inFolder(path, (at) => !fs.statSync(at).isDirectory());
   } catch (error) {
-    if (errnoOf(error) !== 'ENOENT' || path === dirname(path)) throw error;
+    if (errnoOf(error) !== 'ENOENT' || bytes === dirname(bytes)) throw error;
   }
-  makeFolders(dirname(path), mode);
-  inParent(path, (at) => fs.mkdirSync(at, mode));
+  const parent = Buffer.from(dirname(bytes), 'latin1');
+  makeFolders(parent, mode);
+  inFolder(parent, (at) => fs.mkdirSync(Buffer.from(`${at}/${basename(bytes)}`, 'latin1'), mode));
   return true;
 }
 
 /** Removes a file or a link, if there is one. */
-export function removeFile(path: string): void {
-  try {
-    inParent(path, fs.unlinkSync);
-  } catch (error) {
-    if (!isAbsent(error)) throw error;
-  }
+export const removeFile = (path: string): void =>
+  unlessAbsent(() => inParent(path, fs.unlinkSync), undefined);
+
+interface PutOptions extends Partial<Access> {
+  readonly mode: number;
+  readonly temporaryName?: string;
+  /** Runs when the new content is durable, and the old file is still in its place. */
+  readonly beforeRename?: () => Promise<void>;
 }
 
-/** Durably replaces whatever has this name by a new file. Its temporary name ends in `suffix`. */
-export function putFile(
-  path: string,
-  data: Uint8Array | string,
-  { uid = -1, gid = -1, mode }: Partial<Access> & Pick<Access, 'mode'>,
-  suffix = '.holdfast~',
-): void {
-  inParent(path, (at) => {
-    const temporary = at + suffix;
+/** Durably replaces whatever has this name by a new file. */
+export async function putFile(path: string, data: Uint8Array | string, options: PutOptions) {
+  const { uid = -1, gid = -1, mode, temporaryName = `.${basename(path)}.holdfast~` } = options;
+  await inParent(path, async (at) => {
+    const temporary = `${dirname(at)}/${temporaryName}`;
     removeFile(temporary);
+    const file = await fs.promises.open(temporary, 'wx', 0o600);
     try {
-      closing(fs.openSync(temporary, 'wx', 0o600), (fd) => {
-        fs.writeFileSync(fd, data);
-        giveAccess(throughFd(fd), { uid, gid, mode });
-        fs.fsyncSync(fd);
-      });
-      fs.renameSync(temporary, at);
+      await file.writeFile(data);
+      giveAccess(throughFd(file.fd), { uid, gid, mode });
+      await file.sync();
+      await options.beforeRename?.();
+      await fs.promises.rename(temporary, at);
     } finally {
+      await file.close();
       removeFile(temporary);
     }
-    syncFolder(dirname(at));
+    await syncDirectory(dirname(at));
   });
 }

@@ -27,6 +27,7 @@ import {
 import type { RehearsalOrder, RehearsalResult } from '../drill/rehearsal-steps.ts';
 import { drillOf } from '../drill/settings.ts';
 import { isWithin } from '../inspection/places.ts';
+import { isRootOnly, safeRealPath } from '../../system/safe-path.ts';
 
 export interface StartOrder extends Extraction, Omit<RehearsalOptions, 'signal' | 'candidate'> {
   readonly paths: Paths;
@@ -120,7 +121,10 @@ export async function withStartedBackup<T>(
   });
   if (backup.dirs.some((one) => isWithin(dir, [one.dir, one.path])))
     throw unusable(scratch, 'it is replicated');
-  return withExtracted(start, { dir, wanted: [] }, async ({ folder }, signal) => {
+  return withExtracted(start, { dir, wanted: [] }, async (extracted, signal) => {
+    // The sandbox finds the folder by its path.
+    const folder = safeRealPath(extracted.folder);
+    if (!isRootOnly(folder)) throw unusable(scratch, 'a user other than root can change it');
     start.onProgress({ step: 'starting', doneBytes: 0, totalBytes: null });
     const sandbox = sandboxFor(config, order, {
       dirs: [],

@@ -1,10 +1,12 @@
 /** Looks at the directories that a mirror will replicate, in a process of its own (system/subprocess.ts). */
-import { mkdir, readdir, readFile } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { unescapePath } from '../../core/checks/filesystem.ts';
+import { messageOf } from '../../errors.ts';
 import { errnoOf, ifMissing } from '../../system/durable.ts';
 import type { Prerequisite } from '../../contract/configuration.ts';
 import { readMounts } from '../../system/mounts.ts';
+import { inFolder, isUnsafe, makeFolders } from '../../system/safe-path.ts';
 
 export interface Place {
   readonly prerequisite: Prerequisite;
@@ -33,11 +35,12 @@ async function lookAt(dir: string, doIt: boolean): Promise<Place> {
   }
   try {
     const own = /^(?:lost\+found|\.holdfast.*)$/;
-    const hasFiles = (await readdir(dir)).some((name) => !own.test(name));
+    const hasFiles = (await inFolder(dir, (at) => readdir(at))).some((name) => !own.test(name));
     return { prerequisite: met(`${dir} ${hasFiles ? 'contains files' : 'is empty'}.`), hasFiles };
   } catch (error) {
     if (errnoOf(error) !== 'ENOENT') {
-      const text = `${dir} cannot be used as a directory (${errnoOf(error)}).`;
+      const why = isUnsafe(error) ? messageOf(error) : errnoOf(error);
+      const text = `${dir} cannot be used as a directory (${why}).`;
       return none({ state: 'missing', text, command: `ls -ld ${dir}` });
     }
   }
@@ -46,7 +49,7 @@ async function lookAt(dir: string, doIt: boolean): Promise<Place> {
     return none({ state: 'automatic', text, command: '' });
   }
   try {
-    await mkdir(dir, { recursive: true, mode: 0o755 });
+    makeFolders(dir);
     return none(met(`${dir} was created.`));
   } catch (error) {
     const text = `${dir} does not exist, and cannot be created (${errnoOf(error)}).`;

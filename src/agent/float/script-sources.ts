@@ -1,6 +1,8 @@
 /** Collects the text of a command and of the scripts that it calls, without running anything. */
-import { readdirSync, readFileSync, realpathSync, type Stats, statSync } from 'node:fs';
+import { readdirSync, realpathSync, type Stats, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
+import { readRegular } from '../../system/safe-path.ts';
+import { orNull } from '../inspection/places.ts';
 
 export interface ScriptSource {
   /** Null for the command itself. */
@@ -153,7 +155,8 @@ class Collector {
     if (stats.size > limits.bytes) return;
     this.isPartial ||= this.sources.length >= limits.files;
     if (this.isPartial) return;
-    const bytes = readFileSync(real);
+    const bytes = orNull(() => readRegular(file));
+    if (bytes === null) return;
     const mentions = bytes.includes('keepalived');
     // The distribution's tools call each other without end.
     if (systemFolders.test(real) && !mentions && !isDirect && !real.endsWith('.sh')) return;

@@ -1,7 +1,7 @@
 /** Searches the data of an application for the name of its server. */
-import { lstatSync, opendirSync, readFileSync } from 'node:fs';
+import { lstatSync, opendirSync } from 'node:fs';
 import { join } from 'node:path';
-import { isDisposable, isWithin, orNull } from './places.ts';
+import { isDisposable, isWithin, orNull, textOf } from './places.ts';
 
 /** This copy outlasts Holdfast, and AppArmor's base profile lets programs load it. */
 export const nameLibrary = '/usr/lib/holdfast-host-name.so';
@@ -61,7 +61,7 @@ export function mentioning(host: string, dirs: readonly string[], ignored: reado
     const stat = orNull(() => lstatSync(path));
     if (!stat?.isFile() || stat.size > Math.min(left, bytesMax.file)) continue;
     left -= stat.size;
-    if (pattern.test(orNull(() => readFileSync(path, 'latin1')) ?? '')) return path;
+    if (pattern.test(textOf(path))) return path;
   }
   return null;
 }

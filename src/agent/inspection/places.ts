@@ -3,6 +3,7 @@ import { readFileSync, realpathSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { type Mount, mountAt } from '../../core/checks/filesystem.ts';
 import { readMounts as readTable } from '../../system/mounts.ts';
+import { readRegular } from '../../system/safe-path.ts';
 
 export type { Mount };
 
@@ -17,7 +18,12 @@ export function orNull<T>(read: () => T): T | null {
   }
 }
 
-export const textOf = (file: string): string => orNull(() => readFileSync(file, 'utf8')) ?? '';
+/** Inspections read thousands of these, and no user can replace them. */
+const ofProcess = /^\/proc\/\w+\/(?:fdinfo\/)?\w+$/;
+
+/** A file that cannot be read safely is empty. */
+export const textOf = (file: string): string =>
+  orNull(() => (ofProcess.test(file) ? readFileSync(file) : readRegular(file)).toString()) ?? '';
 
 /** Resolves the links in a path whose end may not exist yet. */
 export const leadsTo = (path: string): string =>

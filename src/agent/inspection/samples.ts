@@ -1,7 +1,8 @@
 /** Reads a bounded sample of a directory, which may be huge. */
 import { lstatSync, opendirSync } from 'node:fs';
 import { join } from 'node:path';
-import { leadsTo, orNull, textOf } from './places.ts';
+import { safeRealPath } from '../../system/safe-path.ts';
+import { orNull, textOf } from './places.ts';
 
 const limits = { entries: 2000, inFolder: 200, bytes: 1 << 18 };
 
@@ -30,7 +31,7 @@ export function* textsOf(roots: readonly string[]) {
   const rank = (path: string): number => Number(!path.startsWith('/etc/'));
   let bytesLeft = 8 * limits.bytes;
   for (const root of roots.toSorted((a, b) => rank(a) - rank(b))) {
-    for (const { path, stat } of filesBelow(leadsTo(root))) {
+    for (const { path, stat } of filesBelow(orNull(() => safeRealPath(root)) ?? root)) {
       if (stat.size > limits.bytes) continue;
       if ((bytesLeft -= stat.size) < 0) return;
       yield [path, textOf(path).replace(/^[ \t]*(?:[#;%]|--|\/\/).*/gm, '')] as const;

@@ -1,9 +1,21 @@
 /** Finds, reads and writes the files of cron. Their bytes are kept as Latin-1, whatever they mean. */
-import { existsSync, type Stats } from 'node:fs';
-import { chmod, chown, mkdir, readdir, readFile, realpath, stat, utimes } from 'node:fs/promises';
+import { existsSync, fstatSync, readFileSync, type Stats } from 'node:fs';
+import { lutimes, readdir, stat, utimes } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { answerOf } from '../../system/answer.ts';
-import { ifMissing, replaceFile } from '../../system/durable.ts';
+import { ifMissing } from '../../system/durable.ts';
+import {
+  inParent,
+  isAbsent,
+  isOwn,
+  isUnsafe,
+  makeFolders,
+  putFile,
+  readRegular,
+  safeTarget,
+  unlessAbsent,
+  withRegular,
+} from '../../system/safe-path.ts';
 import { Crontab } from './crontab.ts';
 
 export const spool = '/var/spool/cron/crontabs';
@@ -33,7 +45,21 @@ async function filesIn(dirs: readonly string[]): Promise<string[]> {
 export const cronScripts = async (): Promise<string[]> =>
   (await filesIn(periods)).filter(isCronScript);
 
-export const readText = (path: string): Promise<string> => ifMissing(readFile(path, 'latin1'), '');
+/**
+ * cron ignores a system crontab that a user can write, so it counts as empty. Otherwise its lines would
+ * reach the other server in a file of root, and run there under any account that they name.
+ */
+export async function readText(path: string): Promise<string> {
+  const namesUsers = isCrontab(path) && ownerOf(path) === null;
+  try {
+    return withRegular(path, (fd) =>
+      namesUsers && !isOwn(fstatSync(fd)) ? '' : readFileSync(fd, 'latin1'),
+    );
+  } catch (error) {
+    if (isAbsent(error) || isUnsafe(error)) return '';
+    throw error;
+  }
+}
 
 export const readCrontab = async (path: string): Promise<Crontab> =>
   new Crontab(await readText(path), ownerOf(path));
@@ -48,8 +74,8 @@ export async function readCrontabs(more: readonly string[] = []): Promise<Map<st
 
 /** cron refuses a user's crontab that has another owner or mode. */
 async function accessOf(path: string): Promise<Pick<Stats, 'uid' | 'gid' | 'mode'>> {
-  if (existsSync(path)) return stat(path);
-  await mkdir(dirname(path), { recursive: true });
+  if (existsSync(path)) return withRegular(path, (fd) => fstatSync(fd));
+  makeFolders(dirname(path));
   const owner = ownerOf(path);
   // A job's line may contain a password.
   if (owner === null) return { uid: 0, gid: 0, mode: 0o600 };
@@ -60,16 +86,16 @@ async function accessOf(path: string): Promise<Pick<Stats, 'uid' | 'gid' | 'mode
 /** Rejects if somebody has changed the file since it was `former`. */
 export async function writeText(path: string, former: string, text: string) {
   if (text === former) return;
-  const real = await ifMissing(realpath(path), path);
+  const real = safeTarget(path);
   const { uid, gid, mode } = await accessOf(real);
-  const temporary = join(dirname(real), `.${basename(real)}.holdfast`);
   const beforeRename = async (): Promise<void> => {
-    await chown(temporary, uid, gid);
-    await chmod(temporary, mode);
-    if ((await readText(path)) !== former) throw new Error(`${path} is being edited`);
+    const present = unlessAbsent(() => readRegular(path).toString('latin1'), '');
+    if (present !== former) throw new Error(`${path} is being edited, or a user can change it`);
   };
-  await replaceFile(real, Buffer.from(text, 'latin1'), 0o600, { temporary, beforeRename });
+  await putFile(real, Buffer.from(text, 'latin1'), { uid, gid, mode, beforeRename });
   // cron compares whole seconds, and may have read the former text in this very one.
   const next = new Date(Date.now() + 1000);
-  if (isCrontab(path)) for (const one of [real, dirname(path)]) await utimes(one, next, next);
+  if (!isCrontab(path)) return;
+  await inParent(real, (at) => lutimes(at, next, next));
+  await utimes(dirname(path), next, next);
 }

@@ -12,8 +12,9 @@ import { makePrivateFolder, syncFolder, writeDurable } from '../../system/durabl
 import { execute } from '../../system/spawn.ts';
 import { readUnits } from '../../system/units.ts';
 import { isWithin, needsNoCopy, orNull, readMounts, textOf } from '../inspection/places.ts';
+import { isAbsent, isUnsafe, withEntry } from '../../system/safe-path.ts';
 import { AccountDatabase, type AccountKind, databases, Renumbering } from './accounts.ts';
-import { chunksOf, isAbsent, throughFd, withFile } from './entry.ts';
+import { chunksOf, withFile } from './entry.ts';
 import { change, programOptions, query } from './programs.ts';
 
 export interface RenumberOrder {
@@ -44,7 +45,6 @@ const containers = ['docker', 'containerd', 'containers', 'lxc', 'lxd', 'incus',
 );
 /** The agent starts its helpers again by itself. */
 const isHelper = ({ name }: Renumbering): boolean => /^holdfast-(?:console|alerts)$/.test(name);
-const O_PATH = 0o10_000_000;
 
 const renumbered = (all: readonly Renumbering[], kind: AccountKind, number: number): number =>
   all.find((one) => one.kind === kind && one.from === number)?.to ?? number;
@@ -148,20 +148,16 @@ function changeOwner(record: string, renumberings: readonly Renumbering[]): void
   const [, user, group, bits = '', path = ''] = /^(\d+) (\d+) (\d+) (.*)$/s.exec(record) ?? [];
   const uid = renumbered(renumberings, 'user', Number(user));
   const gid = renumbered(renumberings, 'group', Number(group));
-  const name = Buffer.from(path, 'latin1');
-  let fd: number | undefined;
   try {
-    fd = fs.openSync(name, O_PATH | fs.constants.O_NOFOLLOW);
-    const stat = fs.fstatSync(fd);
-    // The name may lead to somebody else's file by now.
-    if (![`${user}:${group}`, `${uid}:${gid}`].includes(`${stat.uid}:${stat.gid}`)) return;
-    fs.chownSync(throughFd(fd), uid, gid);
-    // A change of the owner clears the setuid and setgid bits.
-    if (stat.isFile() && bits.length > 3) fs.chmodSync(throughFd(fd), Number.parseInt(bits, 8));
+    withEntry(Buffer.from(path, 'latin1'), (at, stat) => {
+      // The name may lead to somebody else's file by now.
+      if (![`${user}:${group}`, `${uid}:${gid}`].includes(`${stat.uid}:${stat.gid}`)) return;
+      fs.chownSync(at, uid, gid);
+      // A change of the owner clears the setuid and setgid bits.
+      if (stat.isFile() && bits.length > 3) fs.chmodSync(at, Number.parseInt(bits, 8));
+    });
   } catch (error) {
-    if (!isAbsent(error)) throw error;
-  } finally {
-    if (fd !== undefined) fs.closeSync(fd);
+    if (!isAbsent(error) && !isUnsafe(error)) throw error;
   }
 }
 

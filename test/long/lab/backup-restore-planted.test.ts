@@ -28,6 +28,12 @@ const bugs: readonly PlantedBug[] = [
     seen: /the present is lost/,
   },
   {
+    name: 'restic follows the links of the application',
+    edit: ['dist/src/backup/restore-repository.js', ',nosymfollow', ''],
+    test: ['system/backup/restore', 'a link that appears meanwhile'],
+    seen: /the link was followed/,
+  },
+  {
     name: 'the application starts after a restore has failed',
     edit: [gate, 'isPartial ? refusalOf(error) : null', 'null'],
     test: [unit, 'a failure in the middle'],
@@ -38,6 +44,12 @@ const bugs: readonly PlantedBug[] = [
     edit: ['dist/src/backup/restore-repository.js', 'exec "$@" >/dev/null', 'true'],
     test: ['system/backup/restore', 'in a damaged repository'],
     seen: /the present is lost/,
+  },
+  {
+    name: 'restic follows the links of the application',
+    edit: ['dist/src/backup/restore-repository.js', ',nosymfollow', ''],
+    test: ['system/backup/restore', 'a link that appears meanwhile'],
+    seen: /the link was followed/,
   },
   {
     name: 'a takeover does not look for the note',

@@ -40,7 +40,7 @@ describe('a restore with restic', { skip: lacksRights, timeout: 240_000 }, () =>
     return backupFrom(repository, attempt);
   }
 
-  async function restoreFrom(id: string, save: boolean): Promise<string> {
+  async function restoreFrom(id: string, save: boolean, afterClearing = ''): Promise<string> {
     const skip = [{ kind: 'regex', value: '.*\\.local', only: false }] as const;
     const task = { dirs: [dir], skip, signal: new AbortController().signal, onProgress() {} };
     let saved = '';
@@ -49,7 +49,10 @@ describe('a restore with restic', { skip: lacksRights, timeout: 240_000 }, () =>
         ...task,
         module: 'db',
         repository: resticRestore({ ...task, repository, save: backUp, mountPoint: `${root}/m` }),
-        files: carryOutStep,
+        async files(step) {
+          await carryOutStep(step);
+          if (step.step === 'clear') sh(afterClearing);
+        },
         report: (news) => void (saved = news.saved ?? saved),
       },
       { id: 'one', backup: id, save },
@@ -79,6 +82,15 @@ describe('a restore with restic', { skip: lacksRights, timeout: 240_000 }, () =>
     assert.equal(others, 'own\nnew\n700\n');
     await restoreFrom(saved, false);
     assert.equal(listing(), present);
+  });
+
+  test('a link that appears meanwhile is not followed', async () => {
+    sh('mkdir private; echo root >private/marker', root);
+    const links = `ln -s ${root}/private/marker kind`;
+    // Newer versions of restic replace the link, and older ones fail.
+    await restoreFrom(backup, false, links).catch(() => null);
+    assert.equal(sh('cat private/marker', root), 'root\n', 'the link was followed');
+    await restoreFrom(backup, false);
   });
 
   test('a process that can still write prevents it', async (t) => {

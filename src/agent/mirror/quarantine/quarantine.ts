@@ -1,19 +1,10 @@
 /**
  * The files that a resynchronisation moved away on this server instead of deleting them. They are in folders
  * named `.holdfast-quarantine/YYYYMMDD-HHMMSS-epochN` in the roots of a mirror's directories, which no mount
- * shows (docs/internals/resync.md). File names may contain any bytes, so paths are buffers here. The agent uses this
- * too, so nothing here blocks it, even if the disk does not respond.
+ * shows (docs/internals/resync.md). File names may contain any bytes, so paths are buffers here. While nothing is
+ * mounted, the application's user can give that name to a link or a folder, so only root's folder counts.
  */
-import {
-  access,
-  constants,
-  lstat,
-  mkdir,
-  readdir,
-  readFile,
-  readlink,
-  statfs,
-} from 'node:fs/promises';
+import { access, constants, lstat, readdir, readFile, readlink, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import * as z from 'zod';
@@ -21,6 +12,13 @@ import { restoreNoteName } from '../../../backup/restore-note.ts';
 import { HoldfastError, messageOf } from '../../../errors.ts';
 import { errnoOf } from '../../../system/durable.ts';
 import { start } from '../../../system/spawn.ts';
+import {
+  inFolder,
+  makeFolders,
+  unlessAbsent,
+  withOwn,
+  withPrivateFolder,
+} from '../../../system/safe-path.ts';
 
 const home = '.holdfast-quarantine';
 const folderName = /^\d{8}-\d{6}-epoch\d+$/;
@@ -158,14 +156,13 @@ export async function listQuarantine(
 ): Promise<QuarantineFolder[]> {
   const found: QuarantineFolder[] = [];
   for (const { directory, real } of directories) {
-    // A directory without a quarantine has no such folder.
-    // oxlint-disable-next-line no-await-in-loop
-    const names = await readdir(join(real, home)).catch(() => []);
-    for (const folder of names.filter((name) => folderName.test(name))) {
-      // oxlint-disable-next-line no-await-in-loop
-      const files = await readManifest(join(real, home, folder, 'manifest.jsonl'));
-      found.push({ folder, directory, files });
-    }
+    const read = async (at: string): Promise<void> => {
+      for (const folder of (await readdir(at)).filter((name) => folderName.test(name))) {
+        const files = await readManifest(join(at, folder, 'manifest.jsonl'));
+        found.push({ folder, directory, files });
+      }
+    };
+    await unlessAbsent(() => withOwn(join(real, home), read), null);
   }
   return found.toSorted((a, b) => (a.folder < b.folder ? -1 : a.folder > b.folder ? 1 : 0));
 }
@@ -232,6 +229,24 @@ function topmost(files: readonly QuarantinedFile[]): QuarantinedFile[] {
   });
 }
 
+const parentOf = (path: Buffer): Buffer => path.subarray(0, path.lastIndexOf('/') + 1);
+const nameOf = (path: Buffer): Buffer => path.subarray(path.lastIndexOf('/') + 1);
+
+/** The copy gets its place only when it is complete, because `cp` would follow links that appear in it. */
+function copyOut(from: Buffer, to: Buffer): Promise<string | null> {
+  makeFolders(parentOf(to));
+  return withPrivateFolder(parentOf(to), '.restoring-', async (stage) => {
+    const copy = below(stage, nameOf(to));
+    const failure = await inFolder(parentOf(from), (at) =>
+      runOn(['cp', '-a', '-T', '--'], [below(at, nameOf(from)), copy]),
+    );
+    return (
+      failure ??
+      inFolder(parentOf(to), (at) => runOn(['mv', '-T', '-n', '--'], [copy, below(at, nameOf(to))]))
+    );
+  });
+}
+
 export interface RestoreOptions {
   readonly module: string;
   readonly folder: string;
@@ -292,9 +307,10 @@ export async function restoreQuarantine(
     if (!(await isThere(copy.from))) throw failed(copy.path, 'it is no longer there');
   }
   for (const copy of copies) {
-    const slash = copy.to.lastIndexOf('/');
-    await mkdir(copy.to.subarray(0, slash), { recursive: true });
-    const reason = await runOn(['cp', '-a', '-T', '-n', '--'], [copy.from, copy.to]);
+    const [[place, stored]] = copy.places;
+    const reason = await withOwn(dirname(place), (at) =>
+      copyOut(below(join(at, folder), stored), copy.to),
+    );
     if (reason !== null) throw failed(copy.path, reason);
   }
   return copies.map(({ path }) => path);
@@ -318,9 +334,11 @@ export async function purgeQuarantine(
 ): Promise<number> {
   const all = await quarantineFolder(module, directories, folder);
   for (const { place, directory } of all) {
-    const reason = await runOn(
-      [...(await pastGuard(directory, place)), 'rm', '-rf', '--one-file-system', '--'],
-      [Buffer.from(place)],
+    const remove = ['rm', '-rf', '--one-file-system', '--'];
+    const words = await pastGuard(directory, place);
+    // A descriptor would still lead to the guard, behind which no user can exchange anything.
+    const reason = await withOwn(dirname(place), (at) =>
+      runOn([...words, ...remove], [Buffer.from(words.length > 0 ? place : join(at, folder))]),
     );
     if (reason !== null) throw new HoldfastError('HF-MIRROR-024', { path: folder, reason });
   }
