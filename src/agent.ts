@@ -332,7 +332,11 @@ async function openSetUp(parts: Omit<SyncParts, 'local' | 'deployer'> & BackupPa
   const { backupPorts } = await import('./api/backup-ports.ts');
   const { openRestores } = await import('./agent/backup/restores.ts');
   const deployer = new Deployer(parts);
-  const shared = { ...parts, deployer, local: new LocalServer(parts.agent, parts.paths) };
+  const shared = {
+    ...parts,
+    deployer,
+    local: new LocalServer(parts.agent, parts.paths, parts.auditChange),
+  };
   const sync = new SyncService(shared);
   sync.start();
   const backups = new Backups(backupPorts(shared));

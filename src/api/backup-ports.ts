@@ -2,6 +2,7 @@
 import type { findContents } from '../agent/backup/contents.ts';
 import type { BackupPorts, BackupStep } from '../agent/backup/ports.ts';
 import { orderer } from '../agent/history/order-context.ts';
+import { syncFolderOf } from '../agent/sync/run.ts';
 import { hasCode } from '../backup/restic.ts';
 import { configureTogether } from '../cluster/modules/cluster-modules.ts';
 import { throwErrors } from '../cluster/modules/deploy-request.ts';
@@ -39,7 +40,12 @@ export function backupPorts(parts: SyncParts & BackupParts): BackupPorts {
       const scope = await scopeOf(parts, module);
       const repositories = agent.configs().flatMap(({ backup }) => backup?.repository ?? []);
       const ignored = [...scope.ignored, ...repositories, ...(await leftOut(parts))];
-      const order = { ...scope, ignored, moduleRoot: moduleDirs(paths, module).root };
+      const order = {
+        ...scope,
+        ignored,
+        syncFolder: syncFolderOf(paths, module),
+        moduleRoot: moduleDirs(paths, module).root,
+      };
       return inSubprocess<typeof findContents>('backupContents', order, searchMs);
     },
     async configure(module, xml, nodes) {

@@ -14,10 +14,12 @@ export type FileRule =
   | 'written'
   | 'stray'
   | 'tooMany'
+  | 'link'
   | 'replicated'
   | 'otherMirror'
   | 'compared'
   | 'read'
+  | 'reached'
   | 'ignored'
   | 'identity'
   | 'system'
@@ -33,6 +35,8 @@ export interface UsedFile {
   readonly rule: FileRule;
   /** That reason in words. */
   readonly text: string;
+  /** True if it is compared, but not copied before an administrator approves it. */
+  readonly needsApproval?: boolean;
 }
 
 /** What one server knows about the files of an application. */

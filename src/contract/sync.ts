@@ -17,6 +17,8 @@ export interface SyncOrder {
   readonly install?: boolean | undefined;
   /** Also replaces the files that were edited on the other servers. */
   readonly overwrite?: boolean | undefined;
+  /** Paths to keep equal from now on, also access settings and what a user's link leads to. */
+  readonly include?: readonly string[] | undefined;
   /** Paths to copy as they are, although they contain a server's name or address. */
   readonly copy?: readonly string[] | undefined;
   /** Paths to copy with the other server's name and address in place of this one's. */
@@ -44,6 +46,8 @@ export interface SyncedServer {
   readonly changes: readonly SyncChange[];
   readonly remaining: readonly SyncRemainder[];
   readonly notes: readonly string[];
+  /** The further paths that are kept equal from now on. */
+  readonly approved?: readonly string[];
   /** The folder on that server with the files that were replaced or removed, if any. */
   readonly keptIn: string | null;
 }

@@ -1,6 +1,7 @@
 /** Why `sync` refuses, fails, or leaves a difference, and the risks of changes that do not follow. */
 const overwrite =
   '`holdfast sync {module} --overwrite` then replaces the file on {target}, and keeps its former version.';
+const leaveOut = '`holdfast protect {module} --ignore {word}`';
 
 export const syncErrors = {
   'HF-SYNC-001': {
@@ -100,6 +101,30 @@ export const syncErrors = {
   'HF-RISK-118': {
     sentence: '{path} is not changed on {target}, because another module serves with it there',
     hint: 'If the change suits that module too, run `holdfast sync {module} --overwrite`.',
+  },
+  'HF-RISK-140': {
+    sentence: '{path} differs on {target}, and no administrator has approved copying it yet',
+    hint: `\`holdfast sync {module}\` copies it and lets its changes follow; --dry-run shows what that replaces. If each server has its own, run ${leaveOut}.`,
+  },
+  'HF-RISK-141': {
+    sentence:
+      "{path} differs on {target}, but is not copied, because it contains files that the application's users cannot read",
+    hint: `If it belongs to another product, run ${leaveOut}. \`holdfast sync {module} --include {word}\` keeps all of it equal.`,
+  },
+  'HF-RISK-142': {
+    sentence:
+      "{path} differs on {target}, but is not copied, because it is one of that server's own access and network settings",
+    hint: `If each server has its own, run ${leaveOut}. \`holdfast sync {module} --include {word}\` keeps it equal.`,
+  },
+  'HF-RISK-143': {
+    sentence:
+      '{value} is not copied, because only the link {path} leads there, which an unprivileged user controls',
+    hint: `Remove the link, or run ${leaveOut}. If the application needs those files, \`holdfast sync {module} --include {value}\` keeps them equal.`,
+  },
+  'HF-RISK-144': {
+    sentence:
+      "{path} is not copied, because it is a hard link to another's file in the folder of an unprivileged user",
+    hint: `Remove it, or run ${leaveOut}. If the application needs it, replace it with a copy.`,
   },
   'HF-RISK-150': {
     sentence:

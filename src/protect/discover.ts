@@ -3,7 +3,7 @@ import { existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { isWithin, orNull, textOf } from '../agent/inspection/places.ts';
 import { outermostOf } from '../agent/observation/learned.ts';
-import { isCommonFolder, treeOf } from '../agent/observation/rules.ts';
+import { isAccessSetting, isCommonFolder, treeOf } from '../agent/observation/rules.ts';
 import type { RunningService } from '../contract/agent.ts';
 import type { ProtectOrder } from '../contract/protect.ts';
 import { HoldfastError } from '../errors.ts';
@@ -197,7 +197,9 @@ export async function discover({ order, services }: DiscoveryOrder) {
     .flatMap((one) => one.processes.map(({ pid }) => pid));
   const compared = [
     ...presets.flatMap((one) => one.compare ?? []),
-    ...answers.flatMap(([, finding]) => finding.compared ?? []),
+    ...answers
+      .flatMap(([, finding]) => finding.compared ?? [])
+      .filter((path) => !isAccessSetting(path)),
     ...configurationOf(unknown),
   ].filter((path) => !isOfServer(path) && !isCommonFolder(path));
   const certain = [...given, ...known].map(({ path }) => path);

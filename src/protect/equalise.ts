@@ -1,5 +1,6 @@
 /** The place of `sync` in the plan and in the sequence of `protect`. */
 import { existsSync } from 'node:fs';
+import { outermostOf } from '../agent/observation/learned.ts';
 import type { Scope } from '../agent/sync/snapshot.ts';
 import { errorFrom } from '../cluster/modules/deploy-request.ts';
 import type { SyncedServer } from '../contract/sync.ts';
@@ -23,6 +24,7 @@ export interface EqualiserOrder {
   readonly install: boolean;
 }
 
+export const keepEqual = (path: string): string => `Keep ${path} equal.`;
 const isSoftware = ({ kind }: { kind: string }): boolean => kind === 'package' || kind === 'locale';
 /** A file that is held back merely leaves the module at risk. */
 const isRisk = ({ code }: { code: string }): boolean => code.startsWith('HF-RISK-');
@@ -45,7 +47,8 @@ export class Equaliser {
     this.#team = team;
     this.#order = order;
     this.#scope = {
-      paths: [...app.compared, ...app.needed, ...usualPaths(app)],
+      paths: app.compared,
+      expected: [...app.needed, ...usualPaths(app)],
       ignored: app.ignored,
       packages: app.packages ?? [],
       units: [...app.units, ...app.everywhere],
@@ -74,15 +77,26 @@ export class Equaliser {
     return made;
   }
 
+  /** The paths that the plan shows besides those in `<compare>`. */
+  get #shown(): string[] {
+    return outermostOf(this.#previews.flatMap(({ approved = [] }) => approved)).sort();
+  }
+
   get steps(): string[] {
-    const later = this.#previews.map(
-      ({ node }) =>
-        `After the restart, copy to ${node} what else the application reads. ${node} keeps every file that is replaced.`,
-    );
-    return [...this.changes, ...later];
+    if (this.#previews.length === 0) return [];
+    const { module, app } = this.#order;
+    return [
+      ...app.compared.map(keepEqual),
+      ...this.changes,
+      `Keep the units and their drop-ins equal. Whatever else the application reads waits for \`holdfast sync ${module}\`. Each server keeps the files that are replaced.`,
+    ];
   }
 
   get changes(): string[] {
+    return [...this.#shown.map(keepEqual), ...this.#changes];
+  }
+
+  get #changes(): string[] {
     return this.#previews.flatMap(({ node, changes }) => {
       const files = changes.filter(({ kind }) => kind === 'file');
       const rest = new Set(files.slice(listedMax));
@@ -136,10 +150,11 @@ export class Equaliser {
     const team = this.#team;
     const { module, app, here, step, install } = this.#order;
     const nodes = this.#previews.flatMap(({ node, changes }) => (changes.length > 0 ? node : []));
-    if (nodes.length === 0) return;
+    if (nodes.length === 0 && assignment !== null) return;
     // With these records, the changes are undone after a crash too. An extension already has them.
     for (const node of [here.node, ...nodes])
       if (assignment !== null) await ask(team, node, { step: 'reserve', module, assignment });
+    await team.sync?.approve(module, this.#shown);
     for (const node of nodes) {
       tell(`making ${node} equal to ${here.node}`);
       const done = await team.sync?.prepare(module, node, this.#scope, { install });
@@ -155,12 +170,13 @@ export class Equaliser {
     }
   }
 
-  /** Brings over what the application has read at its start. The verdict reports what remains. */
+  /** Brings over what the start has changed or needed, within the plan. The verdict reports the rest. */
   async afterStart(tell: (text: string) => void): Promise<void> {
     const { sync, cluster } = this.#team;
     const { module, app, install } = this.#order;
+    await sync?.approve(module, this.#shown);
     for (const { node } of this.#previews) {
-      tell(`copying to ${node} what the application has read`);
+      tell(`comparing what the application has read with ${node}`);
       const done = await sync?.prepare(module, node, null, { install }).catch((error: unknown) => {
         tell(`${node} still differs: ${messageOf(error)}`);
         return null;

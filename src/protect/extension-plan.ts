@@ -18,7 +18,7 @@ import { chooseChecks } from './checks.ts';
 import { unique } from './commands.ts';
 import { type Application, wrongValue } from './discover.ts';
 import { isPrimary } from './ending.ts';
-import { Equaliser } from './equalise.ts';
+import { Equaliser, keepEqual } from './equalise.ts';
 import { extendedXml } from './extension-xml.ts';
 import { type LocalServer, type ServerState, surveyMs } from './local-server.ts';
 import { obstaclesOn } from './obstacles.ts';
@@ -261,7 +261,7 @@ async function configure(
       (path) =>
         `Ignore ${path}${isWithin(path, installed.dirs) ? ', which is still replicated' : ''}.`,
     ),
-    ...app.compared.map((path) => `Keep ${path} equal.`),
+    ...app.compared.map(keepEqual),
     ...(isStrict && installed.ack === 'fsync'
       ? ['Let every write wait for the other server.']
       : []),

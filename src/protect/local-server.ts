@@ -16,6 +16,7 @@ import { allClientAddrsOf } from '../config/arrival.ts';
 import { parseModuleConfig } from '../config/module.ts';
 import type { Agent, ModuleStatus } from '../contract/agent.ts';
 import { fullUnitName } from '../core/checks/unit-properties.ts';
+import type { SyncChange } from '../contract/answers/audit.ts';
 import { HoldfastError } from '../errors.ts';
 import { checkModuleName, moduleDirs } from '../module/name.ts';
 import { searchHolders } from '../native/replica.ts';
@@ -79,10 +80,12 @@ async function reloadFor({ files, links, keptLinks = [] }: ProtectRecord): Promi
 export class LocalServer {
   readonly #agent: Agent;
   readonly #paths: Paths;
+  readonly #auditChange: ((change: SyncChange) => void) | undefined;
   readonly #folder: string;
   readonly #turns = new Turns(Infinity);
 
-  constructor(agent: Agent, paths: Paths) {
+  constructor(agent: Agent, paths: Paths, auditChange?: (change: SyncChange) => void) {
+    this.#auditChange = auditChange;
     this.#agent = agent;
     this.#paths = paths;
     this.#folder = join(paths.state, 'protect');
@@ -391,8 +394,9 @@ export class LocalServer {
     // Its own data needs its own configuration. Without data, only what `protect` brought is undone.
     const revert = dirs === '' ? 'ifPrepared' : 'always';
     const spared = isAsBefore ? await this.#filesOfModules() : [];
-    if (!keepsSync)
-      await closeSync(this.#paths, plan.module, { revert: isAsBefore ? revert : 'never', spared });
+    const closing = { revert: isAsBefore ? revert : 'never', spared } as const;
+    for (const one of keepsSync ? [] : await closeSync(this.#paths, plan.module, closing))
+      this.#auditChange?.({ module: plan.module, ...one });
     await relink(record);
     await removeLinks(record.keptLinks ?? []);
     await reloadFor(record);

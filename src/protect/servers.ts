@@ -16,6 +16,8 @@ export interface Synchroniser {
     scope: Scope | null,
     order: SyncOrder,
   ): Promise<SyncedServer>;
+  /** Notes the paths that a plan has shown. `prepare` copies no others. */
+  approve(module: string, shown: readonly string[]): Promise<void>;
 }
 
 export interface Team extends Servers {

@@ -152,7 +152,12 @@ export class Follower {
         const all = await Promise.all(transfers.map((one) => one.compare('remember')));
         const isEqual = all.every(({ id, held }) => id === null && held.length === 0);
         const equivalent = isEqual ? all.flatMap((one) => one.equivalent) : [];
-        followed.outcome = { findings: [], equivalent };
+        // No trait covers what lies behind a link that is not followed.
+        const links = all[0]?.held.filter(({ cause }) => cause === 'userLink') ?? [];
+        const errors = standby
+          ? links.slice(0, namedMax).map((one) => whyHeld(standby.subject, one))
+          : [];
+        followed.outcome = { findings: errors.map(findingOf), equivalent };
         return false;
       };
       const fail = (error: unknown): boolean => {
@@ -204,7 +209,11 @@ export class Follower {
       const all = [...more, ...held.slice(0, namedMax).map((one) => whyHeld(subject, one))];
       // A file that one of these risks accounts for needs no second risk as a mere difference.
       const waiting = more.some(({ code }) => code === 'HF-RISK-110') ? difference.changes : [];
-      const named = [...held.map(({ path }) => path), ...waiting.map((one) => one.subject)];
+      const named = [
+        ...held.map(({ path }) => path),
+        ...(difference.unapproved ?? []),
+        ...waiting.map((one) => one.subject),
+      ];
       const isWhole = held.length <= namedMax && (more.length === 0 || waiting.length > 0);
       const equivalent = isWhole ? [...difference.equivalent, ...named] : [];
       followed.outcome = { findings: all.map(findingOf), equivalent };

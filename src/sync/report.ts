@@ -20,10 +20,20 @@ const codes = {
   madeForServer: 'HF-RISK-117',
   inUse: 'HF-RISK-118',
   otherArchitecture: 'HF-RISK-151',
+  unapproved: 'HF-RISK-140',
+  hasSecrets: 'HF-RISK-141',
+  accessSetting: 'HF-RISK-142',
+  userLink: 'HF-RISK-143',
+  hardLink: 'HF-RISK-144',
 } as const satisfies Record<HeldFile['cause'], string>;
 
 export const whyHeld = (subject: Subject, { path, cause, name = '' }: HeldFile): HoldfastError =>
-  new HoldfastError(codes[cause], { ...subject, path, word: quoted(path), value: name });
+  new HoldfastError(codes[cause], {
+    ...subject,
+    path,
+    word: quoted(path),
+    value: cause === 'userLink' ? quoted(name) : name,
+  });
 
 export const installation = ({ kind, name, version }: Lack): SyncChange => ({
   kind,
@@ -42,7 +52,14 @@ function lackErrors(node: string, missing: readonly Lack[]) {
 
 export function reportOf(
   subject: Subject,
-  { changes, held, equivalent, lacks, obstacles }: Difference,
+  {
+    changes,
+    held,
+    equivalent,
+    lacks,
+    obstacles,
+    approved,
+  }: Difference & { approved: readonly string[] },
   { install = false }: Pick<SyncOrder, 'install'>,
 ): SyncedServer {
   const { source, target: node } = subject;
@@ -67,6 +84,7 @@ export function reportOf(
       ...versions,
       ...equivalent.map((path) => `${node} keeps its own ${path}, which was made for that server.`),
     ],
+    approved,
     keptIn: null,
   };
 }

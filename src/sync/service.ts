@@ -1,7 +1,12 @@
 /** Accepts the order `sync`, takes it to the server whose files count, and serves `protect`. */
+import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { orNull } from '../agent/inspection/places.ts';
+import { isCommonFolder, isIdentity } from '../agent/observation/rules.ts';
+import { runTask } from '../agent/sync/run.ts';
 import type { Scope } from '../agent/sync/snapshot.ts';
+import type { UsedFiles } from '../contract/observation.ts';
 import type { Protection } from '../contract/protection.ts';
 import type { Synced, SyncedServer, SyncOrder } from '../contract/sync.ts';
 import { HoldfastError } from '../errors.ts';
@@ -10,7 +15,8 @@ import { unique } from '../protect/commands.ts';
 import type { Synchroniser } from '../protect/servers.ts';
 import { enlist, enlistment } from './enlist.ts';
 import { Follower } from './follower.ts';
-import { isPrimary, recordOf, statusOf, type SyncParts } from './parts.ts';
+import { withApproval } from './listing.ts';
+import { isPrimary, leftOut, recordOf, statusOf, type SyncParts } from './parts.ts';
 import { askStep, type Member, post, type SyncStep } from './steps.ts';
 import { Target } from './target.ts';
 import { scopeOf, Transfer } from './transfer.ts';
@@ -23,6 +29,8 @@ const settleMs = 60_000;
 
 const wrong = (value: string, expected: string) =>
   new HoldfastError('HF-SYNC-002', { value, expected });
+
+const isFolder = (path: string): boolean => orNull(() => statSync(path).isDirectory()) === true;
 
 /** Accepts an order as people write it. Throws HF-SYNC-002. */
 export function tidied(order: SyncOrder, known: readonly string[]): SyncOrder {
@@ -38,10 +46,15 @@ export function tidied(order: SyncOrder, known: readonly string[]): SyncOrder {
   const [copy, adapt] = [order.copy?.map(path), order.adapt?.map(path)];
   const twice = copy?.find((one) => adapt?.includes(one));
   if (twice !== undefined) throw wrong(twice, 'possible with both --copy and --adapt');
+  const include = order.include?.map(path);
+  const wide = include?.find((one) => isIdentity(one) || (isCommonFolder(one) && isFolder(one)));
+  if (wide !== undefined)
+    throw wrong(wide, 'possible with --include, because it belongs to the whole server');
   const to =
     order.to && unique(order.to.flatMap((text) => text.match(/[^\s,;]+/g) ?? '').map(server));
   return {
     ...order,
+    ...(include && { include }),
     copy,
     adapt,
     to,
@@ -89,10 +102,23 @@ export class SyncService implements Synchroniser {
     const member = { ...(await this.#describe(module, node)), isNew: true };
     if (given === null) this.#follower.onPrepared(module);
     const scope = given ?? (await scopeOf(this.#parts, module));
-    const transfer = new Transfer(this.#parts, module, scope, member);
+    // Only the plan shows paths to the administrator.
+    const transfer = new Transfer(this.#parts, module, scope, member, order.dryRun);
     const work = () => transfer.carryOut({ ...order, force: true });
     // A change that follows by itself would be staged in the same folder.
     return order.dryRun ? work() : this.#follower.pausedFor(module, work);
+  }
+
+  approve(module: string, shown: readonly string[]): Promise<void> {
+    return runTask(this.#parts.paths, module, 'remember', { agreed: null, approval: { shown } });
+  }
+
+  /** Adds to a list of files what is copied besides, and what is held back. */
+  async explain(module: string, used: UsedFiles): Promise<UsedFiles> {
+    const scope = await scopeOf(this.#parts, module);
+    const ignored = [...scope.ignored, ...(await leftOut(this.#parts))];
+    const found = await runTask(this.#parts.paths, module, 'outline', { ...scope, ignored });
+    return { ...used, files: withApproval(used.files, found) };
   }
 
   async sync(module: string, given: SyncOrder): Promise<Synced> {
@@ -175,7 +201,7 @@ export class SyncService implements Synchroniser {
     const found = await this.#describe(module, node);
     const isRestored = !found.hasRecord && (await recordOf(parts, module)) !== undefined;
     const member = isRestored && found.status?.state === 'STOP' ? { ...found, isNew: true } : found;
-    const transfer = new Transfer(parts, module, scope, member);
+    const transfer = new Transfer(parts, module, scope, member, true);
     if (!member.isNew) {
       const report = await transfer.carryOut(order);
       const isAhead = report.remaining.some(({ code }) => code === 'HF-RISK-113');
@@ -186,7 +212,8 @@ export class SyncService implements Synchroniser {
     // Files that arrive before their package would get in the way of its installation.
     const preview = await transfer.carryOut({ ...order, dryRun: true });
     const isBlocked = preview.remaining.some(({ code }) => code === 'HF-SYNC-009');
-    if (isBlocked && !order.dryRun && !order.force) return { ...preview, changes: [] };
+    if (isBlocked && !order.dryRun && !order.force)
+      return { ...preview, changes: [], approved: [] };
     const report = order.dryRun ? preview : await transfer.carryOut({ ...order, force: true });
     const { config } = parts.agent.table.hosted(module);
     // A standby is useful even so, but a member of a farm would serve clients with the wrong files.

@@ -27,7 +27,11 @@ export const SyncStep = z.discriminatedUnion('step', [
   step('renumber', { renumberings: z.array(Renumbering).readonly() }),
   /** Each part, in base64, is appended to its file. */
   step('upload', { id: checksum, parts: z.array(z.object({ checksum, data: z.string() })) }),
-  step('apply', { id: checksum, rehearsal: z.enum(['required', 'ifPossible', 'none']) }),
+  step('apply', {
+    id: checksum,
+    rehearsal: z.enum(['required', 'ifPossible', 'none']),
+    source: z.string().max(64).optional(),
+  }),
 ]);
 export type SyncStep = z.infer<typeof SyncStep>;
 export type SyncStepOf<Name extends SyncStep['step']> = Extract<SyncStep, { step: Name }>;

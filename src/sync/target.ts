@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import { listedUnits } from '../agent/app/listed-units.ts';
 import { contentsIn } from '../agent/sync/candidate.ts';
 import { runTask, syncFolderOf, syncHome } from '../agent/sync/run.ts';
-import { SyncStore } from '../agent/sync/store.ts';
+import { type Made, SyncStore } from '../agent/sync/store.ts';
 import { journalBeside } from '../agent/sync/tasks.ts';
+import { overridesOf } from '../agent/sync/units.ts';
 import { fullUnitName } from '../core/checks/unit-properties.ts';
 import { replicatedDirsOf } from '../config/conflicts.ts';
 import { HoldfastError, messageOf } from '../errors.ts';
@@ -43,13 +44,18 @@ export class Target {
   async resume(): Promise<void> {
     const { paths } = this.#parts;
     for (const module of (await readdir(syncHome(paths)).catch(() => [])).filter(isModuleName)) {
-      const isRenumbering = existsSync(journalBeside(syncFolderOf(paths, module)));
-      if (!isRenumbering && this.#store(module).unfinished().length === 0) continue;
-      await runTask(paths, module, 'resume', {}).then(
-        () => this.#record(module, 'an interrupted sync has been completed'),
-        (error: unknown) => this.#record(module, `an interrupted sync fails: ${messageOf(error)}`),
+      await this.#complete(module).catch((error: unknown) =>
+        this.#record(module, `an interrupted sync fails: ${messageOf(error)}`),
       );
     }
+  }
+
+  async #complete(module: string): Promise<void> {
+    const { paths } = this.#parts;
+    const isRenumbering = existsSync(journalBeside(syncFolderOf(paths, module)));
+    if (!isRenumbering && this.#store(module).unfinished().length === 0) return;
+    this.#audit(module, await runTask(paths, module, 'resume', {}));
+    this.#record(module, 'an interrupted sync has been completed');
   }
 
   async describe(module: string): Promise<Member> {
@@ -101,9 +107,12 @@ export class Target {
   }
 
   async #compare({ module, ...step }: SyncStepOf<'compare'>) {
-    const own = configOf(this.#parts, module)?.inspect?.ignored ?? [];
+    if (step.purpose === 'stage') await this.#complete(module);
+    const config = configOf(this.#parts, module);
+    const { ignored: own = [], compared: named = [] } = config?.inspect ?? {};
+    const shown = (config ? listedUnits(config) : []).map(fullUnitName).flatMap(overridesOf);
     const ignored = [...own, ...(await leftOut(this.#parts))];
-    const order = { ...step, ...this.#surroundings(module), ignored };
+    const order = { ...step, ...this.#surroundings(module), ignored, configured: { shown, named } };
     const look = (inUse: readonly string[]) =>
       runTask(this.#parts.paths, module, 'difference', { ...order, inUse });
     const first = await look([]);
@@ -133,6 +142,10 @@ export class Target {
       // A package enables its units, but only the module may start them.
       if (config) await systemctl('disable', (await statesOf(listedUnits(config))).enabled);
     }
+    this.#audit(
+      module,
+      lacks.map(({ name }) => ({ action: 'install', path: name })),
+    );
     this.#record(module, `sync has installed ${lacks.map(({ name }) => name).join(', ')}`);
     return {};
   }
@@ -144,6 +157,10 @@ export class Target {
     const failed = await runTask(paths, module, 'renumber', order);
     for (const { kind, name, from, to } of renumberings)
       this.#record(module, `sync has renumbered the ${kind} ${name} from ${from} to ${to}`);
+    this.#audit(
+      module,
+      renumberings.map(({ kind, name }) => ({ action: `renumber-${kind}`, path: name })),
+    );
     return { failed };
   }
 
@@ -154,19 +171,19 @@ export class Target {
     return {};
   }
 
-  async #apply({ module, rehearsal }: SyncStepOf<'apply'>): Promise<Applied> {
+  async #apply({ module, rehearsal, source }: SyncStepOf<'apply'>): Promise<Applied> {
     const isStandby = statusOf(this.#parts, module)?.state === 'SECOND';
     if (rehearsal === 'required' || (rehearsal === 'ifPossible' && isStandby)) {
-      const result = await this.#rehearse(module);
+      const result = await this.#rehearse(module, source);
       if (rehearsal === 'required' || result.outcome !== 'impossible') return result;
     }
-    return { outcome: 'unrehearsed', keptIn: await this.#commit(module) };
+    return { outcome: 'unrehearsed', keptIn: await this.#commit(module, source) };
   }
 
-  async #rehearse(module: string): Promise<Applied> {
+  async #rehearse(module: string, source?: string): Promise<Applied> {
     const { drills } = this.#parts;
     let committing: Promise<string | null> | undefined;
-    const commit = async () => void (await (committing = this.#commit(module)));
+    const commit = async () => void (await (committing = this.#commit(module, source)));
     const { outcome, reason, text } = await drills
       .rehearseChange(module, this.#store(module).staged, commit)
       .catch((error: unknown) => {
@@ -178,13 +195,19 @@ export class Target {
     return { outcome: outcome === 'failed' ? 'failed' : 'postponed', reason: text };
   }
 
-  async #commit(module: string): Promise<string | null> {
+  async #commit(module: string, source?: string): Promise<string | null> {
     this.#refusePrimary(module);
     this.#staged.delete(module);
-    const keptIn = await runTask(this.#parts.paths, module, 'commit', {});
+    const { keptIn, made } = await runTask(this.#parts.paths, module, 'commit', {});
+    this.#audit(module, made, source);
     const kept = keptIn === null ? '' : `, and has kept the former files in ${keptIn}`;
     this.#record(module, `sync has changed this server${kept}`);
     return keptIn;
+  }
+
+  #audit(module: string, made: readonly Made[], source?: string): void {
+    for (const one of made)
+      this.#parts.auditChange?.({ module, ...one, ...(source && { source }) });
   }
 
   #store(module: string): SyncStore {

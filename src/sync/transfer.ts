@@ -2,8 +2,10 @@
 import { open } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { listedUnits } from '../agent/app/listed-units.ts';
-import type { Choices } from '../agent/sync/compare.ts';
+import { isAccessSetting } from '../agent/observation/rules.ts';
+import { joined } from '../agent/sync/approval.ts';
 import type { Difference } from '../agent/sync/difference.ts';
 import { plainFile } from '../agent/sync/entry.ts';
 import { NameExchange } from '../agent/sync/mentions.ts';
@@ -16,6 +18,7 @@ import { replyPortsOf } from '../config/reply-ports.ts';
 import type { SyncedServer, SyncOrder } from '../contract/sync.ts';
 import { HoldfastError } from '../errors.ts';
 import { isNameFile } from '../protect/host-name.ts';
+import { inParent } from '../system/safe-path.ts';
 import { leftOut, ownNames, recordOf, type SyncParts } from './parts.ts';
 import { installation, reportOf, type Subject } from './report.ts';
 import { type Applied, askStep, type Member, type SyncStepOf } from './steps.ts';
@@ -24,6 +27,8 @@ const partBytes = 1 << 20;
 /** How often, and at what interval, a command asks again while another drill is under way. */
 const patience = { tries: 90, everyMs: 2000 };
 
+const openPlain = async (path: string) => inParent(path, (at) => open(at, plainFile));
+
 /** Returns what an installed module keeps equal. It touches no replicated directory. */
 export async function scopeOf(parts: SyncParts, module: string): Promise<Scope> {
   const { config } = parts.agent.table.hosted(module);
@@ -31,6 +36,7 @@ export async function scopeOf(parts: SyncParts, module: string): Promise<Scope> 
   const equal = await parts.agent.observation.keptEqual(module);
   return {
     ...equal,
+    compared: config.inspect?.compared ?? [],
     packages: [...equal.packages, ...(replyPortsOf(config).length > 0 ? ['nftables'] : [])],
     units: [...listedUnits(config), ...(record?.everywhere ?? [])],
     users: record?.plan.users ?? [],
@@ -47,27 +53,48 @@ export class Transfer {
   readonly #parts: SyncParts;
   readonly #scope: Scope;
   readonly #target: Member;
+  readonly #widens: boolean;
 
-  /** If the target is new, this server's files replace even those that were edited there. */
-  constructor(parts: SyncParts, module: string, scope: Scope, target: Member) {
+  /**
+   * If the target is new, this server's files replace even those that were edited there. `widens`
+   * says that an administrator sees the report, and thereby approves the new paths in it.
+   */
+  constructor(parts: SyncParts, module: string, scope: Scope, target: Member, widens = false) {
+    this.#widens = widens;
     this.subject = { module, source: parts.agent.node, target: target.node };
     this.#parts = parts;
     this.#scope = scope;
     this.#target = target;
   }
 
-  async compare(purpose: SyncStepOf<'compare'>['purpose'], choices: Choices = {}) {
+  async compare(purpose: SyncStepOf<'compare'>['purpose'], choices: SyncOrder = {}) {
     const parts = this.#parts;
     const { module, target } = this.subject;
     const isFirst = this.#target.isNew;
     const scope = { ...this.#scope, ignored: [...this.#scope.ignored, ...(await leftOut(parts))] };
     const naming = await this.#naming();
-    const taken = await runTask(parts.paths, module, 'snapshot', { scope, naming, isFirst });
+    const { include = [], copy = [], adapt = [] } = choices;
+    const named = [...include, ...[...copy, ...adapt].filter(isAccessSetting)];
+    const taken = await runTask(parts.paths, module, 'snapshot', {
+      scope,
+      naming,
+      isFirst,
+      named,
+      widens: this.#widens,
+    });
     this.watched = taken.watched;
     const order = { module, snapshot: taken.packed, choices, isFirst, purpose };
     const difference = await askStep(parts, target, { step: 'compare', ...order });
-    if (purpose !== 'look') await this.#remember(difference.agreed);
-    return difference;
+    const { agreed, held } = difference;
+    const approval = joined(taken.approval, difference.approval);
+    const hasNews = agreed !== null || !isDeepStrictEqual(approval, taken.stored);
+    if (purpose !== 'look' && hasNews)
+      await runTask(parts.paths, module, 'remember', { agreed, approval });
+    const approved = [
+      ...named.filter((path) => !taken.stored.named.includes(path)),
+      ...taken.added,
+    ];
+    return { ...difference, held: [...held, ...taken.links], approved };
   }
 
   /** Sends the files of a staged change. The target checks them against their checksums. */
@@ -80,7 +107,7 @@ export class Transfer {
       askStep(this.#parts, target, { step: 'upload', module, id, parts: parts.splice(0) });
     let bytes = 0;
     for (const { path, checksum, isAdapted } of uploads) {
-      const file = await open(path, plainFile).catch(() => {
+      const file = await openPlain(path).catch(() => {
         throw new HoldfastError('HF-SYNC-005', { path });
       });
       try {
@@ -108,14 +135,16 @@ export class Transfer {
     { agreedAfter }: Difference,
     rehearsal: SyncStepOf<'apply'>['rehearsal'],
   ): Promise<Applied> {
-    const { module, target } = this.subject;
-    const ask = () => askStep(this.#parts, target, { step: 'apply', module, id, rehearsal });
+    const { module, source, target } = this.subject;
+    const ask = () =>
+      askStep(this.#parts, target, { step: 'apply', module, id, rehearsal, source });
     let applied = await ask();
     for (let tries = 1; applied.outcome === 'postponed' && tries < patience.tries; tries++) {
       await delay(patience.everyMs);
       applied = await ask();
     }
-    if ('keptIn' in applied) await this.#remember(agreedAfter);
+    if ('keptIn' in applied && agreedAfter !== null)
+      await runTask(this.#parts.paths, module, 'remember', { agreed: agreedAfter });
     return applied;
   }
 
@@ -173,10 +202,5 @@ export class Transfer {
       ([key, name]) => [isPinned && isIP(name) === 0 ? `own ${key}` : key, name] as const,
     );
     return { own: Object.fromEntries(own), other: this.#target.names };
-  }
-
-  async #remember(agreed: string | null): Promise<void> {
-    if (agreed !== null)
-      await runTask(this.#parts.paths, this.subject.module, 'remember', { agreed });
   }
 }

@@ -3,9 +3,9 @@ import { lstatSync, readdirSync, realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { BackupDirectory } from '../../contract/backup.ts';
 import { isWithin } from '../inspection/places.ts';
-import { removePackaged, type Scope } from '../sync/snapshot.ts';
-import { Tree } from '../sync/tree.ts';
-import { needsOfUnits } from '../sync/units.ts';
+import { joined } from '../sync/approval.ts';
+import { select, type SelectionOrder } from '../sync/selection.ts';
+import { SyncStore } from '../sync/store.ts';
 
 export interface Contents {
   readonly dirs: readonly BackupDirectory[];
@@ -13,7 +13,10 @@ export interface Contents {
   readonly files: readonly string[];
 }
 
-export interface ContentsOrder extends Pick<Scope, 'paths' | 'ignored' | 'units' | 'dirs'> {
+export interface ContentsOrder extends Omit<SelectionOrder, 'approval' | 'widens'> {
+  readonly dirs: readonly string[];
+  /** Where `sync` stores the module's approved paths. */
+  readonly syncFolder?: string;
   readonly moduleRoot: string;
 }
 
@@ -35,10 +38,11 @@ export async function findContents(order: ContentsOrder): Promise<Contents> {
   // Of a symbolic link, restic would save nothing but the link.
   const dirs = order.dirs.map((dir) => ({ dir, path: realpathSync(dir) }));
   const moduleRoot = realpathSync(order.moduleRoot);
-  const tree = new Tree([...order.ignored, ...dirs.flatMap(({ dir, path }) => [dir, path])]);
-  const units = await needsOfUnits(order.units);
-  for (const path of [...order.paths, ...units.files]) tree.follow(path);
-  removePackaged(tree, [...tree.found.keys()]);
+  const ignored = [...order.ignored, ...dirs.flatMap(({ dir, path }) => [dir, path])];
+  const approval = order.syncFolder ? new SyncStore(order.syncFolder).approval() : joined();
+  // A backup replaces nothing, so it also holds what the application reads before that is approved.
+  const { tree, guarded } = await select({ ...order, ignored, approval, widens: false });
+  for (const path of guarded) tree.found.delete(path);
   const found = [...tree.found].flatMap(([path, role]) =>
     role === 'needed' || isWithin(path, [moduleRoot]) ? [] : path,
   );

@@ -1,9 +1,11 @@
 /** Describes files by checksums, so that servers can compare them without showing their content. */
 import { createHmac } from 'node:crypto';
-import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { trait } from '../../core/protection/traits.ts';
 import type { Trait } from '../../contract/protection.ts';
+import { inFolder, readRegular } from '../../system/safe-path.ts';
+import { isMisleading, isPublic } from '../observation/influence.ts';
 import { isWithin, orNull } from './places.ts';
 
 /** This applies to each compared path. Files beyond it are compared by their size. */
@@ -21,7 +23,7 @@ export const checksumOf = (key: string, content: string | Uint8Array): string =>
 
 /** Returns the names that are compared. A compiled table, as of Postfix, differs even if its source does not. */
 function namesIn(folder: string): readonly string[] {
-  const names = new Set(orNull(() => readdirSync(folder)));
+  const names = new Set(orNull(() => inFolder(folder, (at) => readdirSync(at))));
   const isCompiled = (name: string): boolean =>
     names.has(/^(.+)\.(?:db|lmdb|cdb)$/.exec(name)?.[1] ?? '');
   return [...names].filter((name) => !leftover.test(name) && !isCompiled(name)).sort();
@@ -44,6 +46,8 @@ export function traitsOfPath(
     if (isWithin(path, ignored)) continue;
     const real = orNull(() => realpathSync.native(path));
     if (real === null || entered.has(real) || isWithin(real, ignored)) continue;
+    // Even the names and sizes of root's files are not for a user's link to publish.
+    if (real !== path && !isPublic(real) && isMisleading(path)) continue;
     const stat = orNull(() => statSync(real));
     const modifiedWallMs = Math.round(stat?.mtimeMs ?? 0);
     newestMs = Math.max(newestMs, modifiedWallMs);
@@ -54,7 +58,7 @@ export function traitsOfPath(
       paths.push(...names.map((name) => join(path, name)));
     } else if (stat?.isFile() === true) {
       const isRead = stat.size > 0 && stat.size <= bytesLeft;
-      const content = isRead ? orNull(() => readFileSync(real)) : null;
+      const content = isRead ? orNull(() => readRegular(real)) : null;
       bytesLeft -= content?.length ?? 0;
       const what = content === null ? `${stat.size} bytes` : checksumOf(key, content);
       const value = (stat.mode & 0o100) === 0 ? what : `${what} (executable)`;

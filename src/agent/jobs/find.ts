@@ -3,10 +3,12 @@ import { statSync } from 'node:fs';
 import { answerOf } from '../../system/answer.ts';
 import { readUnits, type Unit } from '../../system/units.ts';
 import { isDisposable, isWithin, orNull } from '../inspection/places.ts';
+import { mayName } from '../observation/influence.ts';
 import { Packages } from '../observation/packages.ts';
-import { isIdentity, isOfSystem } from '../observation/rules.ts';
+import { isAccessSetting, isIdentity, isOfSystem } from '../observation/rules.ts';
 import { cronScripts, isCronScript, isCrontab, readCrontabs, readText } from './cron-files.ts';
 import { isAtBoot } from './crontab.ts';
+import { fullPath } from './inputs.ts';
 import { belongs, type Scope } from './scope.ts';
 
 export interface Subject {
@@ -81,11 +83,15 @@ const pathsIn = (latin1: string): string[] =>
 /** Returns whether a file is a program or a setting that no package brings to the other server. */
 function isOwnScript(path: string): boolean {
   if (/^\/(?:usr\/(?!local\/)|s?bin\/|lib)/.test(path) || isDisposable(path)) return false;
-  if (isIdentity(path) || isOfSystem(path)) return false;
+  if (isIdentity(path) || isOfSystem(path) || isAccessSetting(path)) return false;
   const stat = orNull(() => statSync(path));
   const isSource = /\.(?:sh|py|php|pl|rb|m?js|jar|conf|cfg|ini|env)$/.test(path);
   return stat?.isFile() === true && (isSource || (stat.mode & 0o111) !== 0);
 }
+
+/** A user's crontab must not have root copy what that user cannot read. Only root defines timers. */
+const counts = (place: string, path: string): boolean =>
+  !place.startsWith('/') || mayName(place, path);
 
 export async function findJobs(subject: Subject) {
   const { module, dirs, scope } = subject;
@@ -117,7 +123,11 @@ export async function findJobs(subject: Subject) {
   const ours = counted.filter(({ isOurs }) => isOurs);
   const timers = allTimers.filter(({ isOurs }) => isOurs);
   const used = [
-    ...ours.flatMap(({ text }) => pathsIn(text.replace(/>\s*\S+/g, ''))).filter(isOwnScript),
+    ...ours.flatMap(({ place, text }) =>
+      pathsIn(text.replace(/>\s*\S+/g, '')).filter(
+        (path) => isOwnScript(path) && counts(place, path),
+      ),
+    ),
     ...timers.flatMap(({ files }) => files.filter(isOwnUnit)),
   ];
   const placesOf = (some: typeof jobs): string[] => [...new Set(some.map(({ place }) => place))];
@@ -129,7 +139,9 @@ export async function findJobs(subject: Subject) {
     cronFiles: placesOf(ours).filter((place) => place.startsWith('/')),
     /** The files that the other server needs to run the jobs. */
     used: [...new Set(used)].filter((path) => !isWithin(path, [...dirs, ...scope.ignored])),
-    commands: ours.map(({ text }) => text),
+    commands: ours.map(({ place, text }) =>
+      text.replace(fullPath, (path) => (counts(place, path) ? path : '')),
+    ),
     /** The jobs of others, usually root, that mention one of the directories. */
     foreign: placesOf(counted.filter(({ isOurs, text }) => !isOurs && touches(text))),
   };

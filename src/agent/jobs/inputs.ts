@@ -2,12 +2,13 @@
 import { statSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
 import { leadsTo, orNull, textOf } from '../inspection/places.ts';
+import { mayName } from '../observation/influence.ts';
 
 const folders = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin'];
 /** Any of the words after one of these may be the command. */
 const wrapper = /^(?:env|nice|ionice|flock|timeout|xargs|nohup|chronic|sudo|runuser|setsid)$/;
 const prefix = /^(?:[!{]|if|elif|then|else|while|until|do|exec|time|\w+=.*)$/;
-const fullPath = /(?<![\w/.}])\/(?:etc|(?:usr\/(?:local\/)?)?s?bin)\/[\w./@+-]+/g;
+export const fullPath = /(?<![\w/.}])\/(?:etc|(?:usr\/(?:local\/)?)?s?bin)\/[\w./@+-]+/g;
 const bytesMax = 1 << 18;
 
 const isFile = (path: string): boolean => orNull(() => statSync(path).isFile()) === true;
@@ -42,7 +43,8 @@ export function inputsOf(commands: readonly string[], scripts: readonly string[]
     if (!scripts.includes(path) && !path.startsWith('/usr/local/')) continue;
     const text = orNull(() => statSync(path).size <= bytesMax) ? textOf(path) : '';
     const isShell = path.endsWith('.sh') || /^#!.*\b(?:ba|da)?sh\b/.test(text);
-    if (!text.includes('\0')) for (const one of namedIn(text, isShell)) found.add(one);
+    if (text.includes('\0')) continue;
+    for (const one of namedIn(text, isShell)) if (mayName(path, one)) found.add(one);
   }
   return [...found]
     .filter((path) => !scripts.includes(path))

@@ -21,6 +21,19 @@ const system = anyOf(String.raw`
   /usr/lib/(?:lsb/init-functions\.d|[^/]+/(?:libnss_|security/pam_(?:systemd|cap))[^/]*)
   /etc/locale\.alias /usr/share/locale`);
 
+const access = anyOf(String.raw`
+  /etc/(?:ssh|dropbear|sudoers(?:\.d)?|sudo(?:-ldap|_logsrvd)?\.conf|doas\.conf|polkit-1|securetty)
+  /etc/(?:pam\.d|pam\.conf|security|login\.defs|nologin|nsswitch\.conf|netgroup|ld\.so\.preload)
+  /etc/(?:s?hosts\.equiv|(?:hosts|cron|at)\.(?:allow|deny)|selinux|apparmor(?:\.d)?|audit)
+  /etc/(?:sssd|ipa|krb5\.conf(?:\.d)?|(?:nslcd|nscd|realmd|libnss-ldap|pam_\w+)\.(?:conf|secret))
+  /etc/(?:nftables(?:\.conf|\.d)?|ip6?tables[^/]*|ipset[^/]*|ufw|firewalld|ferm|shorewall6?|fail2ban)
+  /etc/(?:wireguard|openvpn|ipsec\.\w+|swanctl|strongswan\.\w+|tinc|ppp|wpa_supplicant|frr|bird)
+  /etc/(?:sysctl\.(?:conf|d)|iproute2|dhcp/dhclient[^/]*|dhcpcd\.conf|networkd-dispatcher)
+  /etc/(?:default|sysconfig)/(?:sshd?|dropbear|sssd|ufw|ip6?tables|nftables\.conf|network[^/]*)
+  /etc/systemd/(?:logind|networkd|resolved)\.conf(?:\.d)?
+  /var/lib/(?:sss|sudo|polkit-1|extrausers|tailscale|zerotier-one)
+  /(?:root|home/[^/]+)/\.(?:[rs]hosts|k5login|google_authenticator)`);
+
 const generated = anyOf(String.raw`
   /etc/(?:ld\.so\.cache|alternatives|\.java) /usr/lib/(?:locale|udev/hwdb\.bin) /usr/share/mime
   /etc/ssl/certs/(?:ca-certificates\.crt|java|[0-9a-f]{8}\.\d) /etc/pki/ca-trust/extracted
@@ -37,6 +50,9 @@ export const isIdentity = (path: string): boolean => identity.test(path);
 
 /** Returns true for settings and records of the operating system, which most programs read. */
 export const isOfSystem = (path: string): boolean => system.test(path);
+
+/** Returns true for what decides who can enter or reach a server. It is copied only if it is named. */
+export const isAccessSetting = (path: string): boolean => access.test(path);
 
 /** Returns true for what each server derives from its other files. */
 export const isGenerated = (path: string): boolean => generated.test(path);

@@ -5,6 +5,7 @@ import type { FileRule, KeptEqual } from '../../contract/observation.ts';
 import { type AccessLog, parseAccessLog } from '../../native/observer.ts';
 import { isDisposable, isWithin, leadsTo, orNull, textOf } from '../inspection/places.ts';
 import { filesBelow, textsOf } from '../inspection/samples.ts';
+import { linksMax, mayLead, mayName } from './influence.ts';
 import { keptEqualBy, merged, outermostOf, type Settings, stepsTo } from './learned.ts';
 import { Packages, plainName } from './packages.ts';
 import { isCommonFolder, isGenerated, isIdentity, isOfSystem, treeOf } from './rules.ts';
@@ -44,7 +45,6 @@ const learnedMax = 1000;
 const manyFiles = 20;
 /** A larger directory is kept equal only once it has been read. */
 const namedFilesMax = 200;
-const linksMax = 40;
 
 const statOf = (path: string) => orNull(() => lstatSync(path));
 const withoutStar = (path: string): string => (path.endsWith('/*') ? dirname(path) : path);
@@ -111,6 +111,10 @@ function routeOf(given: string, order: UsageOrder): string[] {
   return links.length === 0 ? [] : [...own, at];
 }
 
+/** Returns true if each link of a route may lead to its end. */
+const isVouchedFor = (route: readonly string[]): boolean =>
+  route.slice(0, -1).every((link) => mayLead(link, route.at(-1) ?? link));
+
 /** In a chroot, the given path is the end of the real one, and means another file outside. */
 const isChrooted = (path: string, given: string): boolean =>
   path.endsWith(resolve(given)) && orNull(() => realpathSync.native(given)) !== path;
@@ -159,21 +163,29 @@ function ofReads(
     const found = entryOf(path);
     if (pathsWith(found, 'read', 'compared').length === 0) return found;
     const given = names.filter((name) => !isChrooted(path, name));
-    return [...found, ...given.flatMap((name) => routeOf(name, order)).flatMap(entryOf)];
+    const routes = given.map((name) => routeOf(name, order));
+    // A user may have pointed a link elsewhere since the file was read through it.
+    const valid = routes.filter((route) => route.at(-1) === path || isVouchedFor(route));
+    return [...found, ...valid.flat().flatMap(entryOf)];
   });
   return { entries, packages: [...packages] };
 }
 
+export const pathsNamedIn = (text: string): string[] =>
+  (text.match(/(?<![\w./])\/(?:etc|var\/www)\/[\w./@+-]+/g) ?? []).map((path) => resolve(path));
+
+export const isSmall = (path: string): boolean =>
+  [...filesBelow(leadsTo(path))].length < namedFilesMax;
+
 /** Returns the administrator's own files that settings name. They may be read only on demand. */
 function namedIn(files: readonly string[], isSettled: (path: string) => boolean, dpkg: Packages) {
   const named = [...textsOf(files)]
-    .flatMap(
-      ([, text]) =>
-        text.replace(/\s#.*/g, '').match(/(?<![\w./])\/(?:etc|var\/www)\/[\w./@+-]+/g) ?? [],
+    .flatMap(([file, text]) =>
+      pathsNamedIn(text.replace(/\s#.*/g, '')).filter(
+        (path) => !isSettled(path) && mayName(file, path),
+      ),
     )
-    .map((path) => resolve(path))
-    .filter((path) => !isSettled(path) && !isCommonFolder(path) && existsSync(path))
-    .filter((path) => [...filesBelow(leadsTo(path))].length < namedFilesMax);
+    .filter((path) => !isCommonFolder(path) && existsSync(path) && isSmall(path));
   return [...dpkg.ownersOf(named)].flatMap(([path, owners]) => (owners.length > 0 ? [] : path));
 }
 

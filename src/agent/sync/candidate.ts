@@ -7,6 +7,7 @@ import { basename, dirname, join } from 'node:path';
 import * as z from 'zod';
 import { HoldfastError } from '../../errors.ts';
 import { errnoOf, makePrivateFolder, syncFolder } from '../../system/durable.ts';
+import { inParent, isAbsent, withEntry, withOwn } from '../../system/safe-path.ts';
 import { isWithin } from '../inspection/places.ts';
 import { AccountDatabase, addAccounts, Additions } from './accounts.ts';
 import { Baseline, FileChange } from './compare.ts';
@@ -17,8 +18,6 @@ import {
   type Entry,
   entryAt,
   fingerprintOf,
-  inParent,
-  isAbsent,
   plainFile,
   withFile,
 } from './entry.ts';
@@ -47,6 +46,7 @@ const { O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_WRONLY } = fs.constants;
 function place(at: string, entry: Entry, [uid, gid]: readonly [number, number], from: string) {
   // Neither a pattern such as *.conf nor a comparison includes this name.
   const temporary = join(dirname(at), '.holdfast-sync~');
+  const exchanged = () => new HoldfastError('HF-SYNC-005', { path: fs.realpathSync(dirname(at)) });
   const finish = (fd: number): void => {
     fs.fchownSync(fd, uid, gid);
     fs.fchmodSync(fd, entry.mode);
@@ -58,10 +58,17 @@ function place(at: string, entry: Entry, [uid, gid]: readonly [number, number], 
   remove(temporary);
   if (entry.kind === 'link') {
     fs.symlinkSync(entry.content, temporary);
-    fs.lchownSync(temporary, uid, gid);
+    withEntry(temporary, (link, stat) => {
+      // The owner of the folder may have put something else in its place.
+      if (!stat.isSymbolicLink() || stat.nlink !== 1) throw exchanged();
+      fs.chownSync(link, uid, gid);
+    });
   } else if (entry.kind === 'directory') {
     fs.mkdirSync(temporary, 0o700);
-    withFile(temporary, O_DIRECTORY | O_NOFOLLOW, finish);
+    withOwn(temporary, (folder) => {
+      if (fs.readdirSync(folder).length > 0) throw exchanged();
+      withFile(folder, O_DIRECTORY, finish);
+    });
   } else {
     withFile(temporary, O_WRONLY | O_CREAT | O_EXCL, (to) => {
       withFile(from, plainFile, (fd) => {
@@ -153,12 +160,12 @@ export async function applyCandidate(folder: string): Promise<void> {
 
 /**
  * Brings the former files back, apart from the `spared` ones. The present files are kept in
- * `edited`, because the server that they came from may no longer exist.
+ * `edited`, because the server that they came from may no longer exist. Returns these changes.
  */
 export async function revertCandidate(
   folder: string,
   spared: readonly string[] = [],
-): Promise<void> {
+): Promise<FileChange[]> {
   const accounts = new AccountDatabase();
   const keptAt = (path: string): string => join(replacedIn(folder), path);
   const due: FileChange[] = [];
@@ -175,5 +182,7 @@ export async function revertCandidate(
   }
   const hasParent = ({ path }: FileChange): boolean =>
     fs.existsSync(dirname(path)) || due.some((one) => one.path === dirname(path) && hasParent(one));
-  await carryOut(due.filter(hasParent), accounts, keptAt);
+  const possible = due.filter(hasParent);
+  await carryOut(possible, accounts, keptAt);
+  return possible;
 }

@@ -1,6 +1,8 @@
 /** Decides for each path whether it is copied, from both servers' files and their baselines. */
+import { dirname, resolve } from 'node:path';
 import * as z from 'zod';
 import { isWithin } from '../inspection/places.ts';
+import { stepsTo } from '../observation/learned.ts';
 import { differInKind, Entry, fingerprintOf, Path } from './entry.ts';
 import type { Mentions } from './mentions.ts';
 
@@ -28,6 +30,9 @@ export interface Side {
   readonly inUse?: readonly string[] | undefined;
 }
 
+/** `roots` are the trees that both servers have read, and outside which nothing is known. */
+type Source = Side & { readonly roots: readonly string[] };
+
 export const FileChange = z.object({
   path: Path,
   before: Entry.nullable(),
@@ -51,8 +56,13 @@ export interface HeldFile {
     | 'madeForServer'
     | 'otherKind'
     | 'otherArchitecture'
-    | 'inUse';
-  /** The name or the address that it contains. */
+    | 'inUse'
+    | 'unapproved'
+    | 'hasSecrets'
+    | 'accessSetting'
+    | 'userLink'
+    | 'hardLink';
+  /** The name or the address that it contains, or where a link leads. */
   readonly name?: string | undefined;
 }
 
@@ -163,11 +173,39 @@ function joinRelated(outcomes: Map<string, Outcome>, source: Side, target: Side)
   }
 }
 
-/** `roots` are the trees that both servers have read, and outside which nothing is known. */
+/** Holds back each difference that nobody has approved, and the folders that only those need. */
+function withhold(
+  outcomes: Map<string, Outcome>,
+  source: Source,
+  isAllowed: (path: string) => boolean,
+): void {
+  const needless = new Set(source.roots.filter((path) => !isAllowed(path)).flatMap(stepsTo));
+  const used = new Set<string>();
+  for (const [path, outcome] of outcomes) {
+    if (['equal', 'equivalent', 'skipped'].includes(outcome)) continue;
+    const isHeld = !isAllowed(path);
+    if (isHeld) outcomes.set(path, 'unapproved');
+    const { role } = source.files[path] ?? {};
+    if (isHeld || (role === 'needed' && needless.has(path))) continue;
+    for (const folder of stepsTo(path)) used.add(folder);
+  }
+  // A link that works must not be switched to something that does not arrive.
+  for (const [path, outcome] of outcomes) {
+    const link = source.files[path];
+    if (link?.kind !== 'link' || !isChange(outcome)) continue;
+    if (outcomes.get(resolve(dirname(path), link.content)) === 'unapproved')
+      outcomes.set(path, 'skipped');
+  }
+  for (const folder of needless)
+    if (!used.has(folder) && source.files[folder]?.role === 'needed')
+      outcomes.set(folder, 'skipped');
+}
+
 export function compare(
-  source: Side & { readonly roots: readonly string[] },
+  source: Source,
   target: Side,
   choices: Choices,
+  isAllowed: (path: string) => boolean = () => true,
 ): Comparison {
   const gone = Object.keys(source.baseline).filter(
     (path) => !source.files[path] && isWithin(path, source.roots),
@@ -180,6 +218,7 @@ export function compare(
   joinRelated(outcomes, source, target);
   for (const [path, outcome] of outcomes)
     if (isChange(outcome) && isWithin(path, target.inUse ?? [])) outcomes.set(path, 'inUse');
+  withhold(outcomes, source, isAllowed);
   const result: Comparison = { changes: [], held: [], equivalent: [], agreed: [] };
   for (const [path, outcome] of outcomes) {
     const [after = null, before = null] = [source.files[path], target.files[path]];

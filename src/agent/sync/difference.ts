@@ -4,8 +4,10 @@ import { basename, dirname, join } from 'node:path';
 import type { SyncChange } from '../../contract/sync.ts';
 import { type ErrorRecord, HoldfastError } from '../../errors.ts';
 import { architecture } from '../../system/architecture.ts';
-import { leadsTo, orNull } from '../inspection/places.ts';
+import { isWithin, leadsTo, orNull } from '../inspection/places.ts';
+import { isAccessSetting } from '../observation/rules.ts';
 import { AccountDatabase, type AccountPlan, planAccounts, type Renumbering } from './accounts.ts';
+import { allowedBy, type Approval, joined } from './approval.ts';
 import { Candidate } from './candidate.ts';
 import {
   agreements,
@@ -18,7 +20,8 @@ import {
 } from './compare.ts';
 import { fingerprintOf, sha256 } from './entry.ts';
 import { checkRenumbering, type RenumberOrder } from './renumber.ts';
-import { pack, removePackaged, type Snapshot, unpack } from './snapshot.ts';
+import { removePackaged } from './selection.ts';
+import { pack, type Snapshot, unpack } from './snapshot.ts';
 import { type Lack, lacksOf } from './software.ts';
 import { SyncStore } from './store.ts';
 import { describe, Tree } from './tree.ts';
@@ -28,6 +31,8 @@ export interface DifferenceOrder extends Omit<RenumberOrder, 'renumberings'> {
   readonly snapshot: string;
   /** What this server leaves out, in addition to what the other one does. */
   readonly ignored: readonly string[];
+  /** What this server's configuration of the module allows to be copied. */
+  readonly configured?: Approval;
   readonly inUse?: Side['inUse'];
   readonly choices: Choices;
   readonly isFirst: boolean;
@@ -42,6 +47,10 @@ export interface Difference {
   readonly held: readonly HeldFile[];
   /** Files that differ only because each names its own server, and the links to them. */
   readonly equivalent: readonly string[];
+  /** The files that differ within the paths that await approval, and the links to them. */
+  readonly unapproved?: readonly string[];
+  /** All that this server knows to be approved. */
+  readonly approval?: Approval;
   readonly renumberings: readonly Renumbering[];
   readonly lacks: readonly Lack[];
   /** Nothing can be changed unless this is empty. */
@@ -108,16 +117,20 @@ async function settleAccounts(source: Snapshot, accounts: AccountDatabase, order
   return { ...plan, obstacles, changes: accountChanges(plan, units) };
 }
 
+const placeOf = (path: string): string => join(leadsTo(dirname(path)), basename(path));
+
 async function ownSide(source: Snapshot, accounts: AccountDatabase, order: DifferenceOrder) {
   const store = new SyncStore(order.folder);
-  const tree = new Tree([...source.ignored, ...order.ignored, ...order.replicas]);
+  const withheld = new Set(source.limits?.withheld.map(({ path }) => path));
+  const ignored = source.ignored.filter((path) => !withheld.has(path));
+  const tree = new Tree([...ignored, ...order.ignored, ...order.replicas]);
   for (const root of source.roots) tree.read(root);
   const folders = new Tree(order.replicas);
   // This server decides what it never accepts, also where one of its own links leads there.
   const refuses = (path: string): boolean => {
     const { role, kind } = source.files[path] ?? {};
     const rules = role === 'needed' && kind === 'directory' ? folders : tree;
-    return rules.excludes(path) || rules.excludes(join(leadsTo(dirname(path)), basename(path)));
+    return rules.excludes(path) || rules.excludes(placeOf(path));
   };
   for (const path of Object.keys(source.files))
     if (!tree.found.has(path) && !refuses(path)) tree.found.set(path, 'needed');
@@ -130,6 +143,34 @@ async function ownSide(source: Snapshot, accounts: AccountDatabase, order: Diffe
   return { files, excluded: [...packaged, ...refused], baseline: store.baseline() } satisfies Side;
 }
 
+/** Decides what this server accepts, also from an older one that sends whatever it has found. */
+function admission({ limits, roots, files }: Snapshot, stored: Approval, order: DifferenceOrder) {
+  // Only an administrator's command prepares a new server.
+  const approval = joined(stored, limits?.approval ?? { shown: order.isFirst ? roots : [] });
+  const allows = allowedBy(joined(approval, limits?.granted, order.configured));
+  const isAllowed = (path: string): boolean => {
+    const place = placeOf(path);
+    // What merely has to exist replaces nothing.
+    const { role, kind, user } = files[path] ?? {};
+    const isNeeded = role === 'needed';
+    if (isNeeded && kind === 'directory') return true;
+    if (isAccessSetting(place) && !allows(place)) return false;
+    return allows(path) || (isNeeded && (order.isFirst || (kind === 'link' && user === 'root')));
+  };
+  return { approval, isAllowed };
+}
+
+/** Returns one entry for each path that awaits a decision. An older server knows no such cause. */
+function awaited({ limits }: Snapshot, files: readonly string[]): HeldFile[] {
+  if (limits === undefined) return [];
+  const entryOf = (file: string): HeldFile =>
+    limits.withheld.find(({ path }) => isWithin(file, [path])) ?? {
+      path: placeOf(file),
+      cause: isAccessSetting(placeOf(file)) ? 'accessSetting' : 'unapproved',
+    };
+  return [...new Set(files.map(entryOf))];
+}
+
 const packUnlessEmpty = (agreed: Baseline): string | null =>
   Object.keys(agreed).length === 0 ? null : pack(agreed);
 
@@ -140,11 +181,15 @@ export async function findDifference(order: DifferenceOrder): Promise<Difference
   const accounts = new AccountDatabase();
   const target = await ownSide(source, accounts, order);
   const choices = { ...order.choices, ...(isFirst && { overwrite: true }) };
+  const { approval, isAllowed } = admission(source, store.approval(), order);
   const { changes, held, equivalent, agreed } = compare(
     source,
     { ...target, architecture, inUse: order.inUse },
     choices,
+    isAllowed,
   );
+  const unapproved = held.flatMap(({ path, cause }) => (cause === 'unapproved' ? path : []));
+  const others = held.filter(({ cause }) => cause !== 'unapproved');
   const { additions, renumberings, obstacles, ...settled } = await settleAccounts(
     source,
     accounts,
@@ -157,23 +202,25 @@ export async function findDifference(order: DifferenceOrder): Promise<Difference
   ];
   const isEmpty = [changes, ...Object.values(additions)].every(({ length }) => length === 0);
   const candidate = { version: 1, isFirst, additions, changes, baseline: after.target };
-  if (purpose !== 'look') store.remember(now.target);
+  if (purpose !== 'look') store.remember(now.target, approval);
   if (purpose === 'stage') store.stage(isEmpty ? null : Candidate.parse(candidate));
   const prints = changes.map((one) => [one.path, fingerprintOf(one.after)]);
-  const links = Object.keys(target.files).filter(
-    (path) =>
-      target.files[path]?.kind === 'link' &&
-      equivalent.includes(orNull(() => realpathSync(path)) ?? ''),
-  );
+  const links = Object.keys(target.files).filter((path) => target.files[path]?.kind === 'link');
+  const withLinks = (paths: readonly string[]): string[] =>
+    [
+      ...paths,
+      ...links.filter((link) => paths.includes(orNull(() => realpathSync(link)) ?? '')),
+    ].slice(0, listedMax);
   const uploads = (purpose === 'stage' ? changes : []).flatMap(({ path, isAdapted, ...one }) =>
     one.after?.kind === 'file' ? { path, checksum: one.after.content, isAdapted } : [],
   );
   return {
-    ...{ renumberings, lacks, obstacles },
+    ...{ renumberings, lacks, obstacles, approval },
     id: isEmpty ? null : sha256(JSON.stringify([prints, additions, lacks])),
     changes: [...settled.changes, ...fileChanges(changes, node)],
-    held: held.slice(0, listedMax),
-    equivalent: [...equivalent, ...links].slice(0, listedMax),
+    held: [...others, ...awaited(source, unapproved)].slice(0, listedMax),
+    equivalent: withLinks(equivalent),
+    unapproved: withLinks(unapproved),
     uploads: [...new Map(uploads.map((one) => [one.checksum, one])).values()],
     agreed: packUnlessEmpty(now.source),
     agreedAfter: packUnlessEmpty(after.source),

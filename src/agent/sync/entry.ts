@@ -1,10 +1,9 @@
-/** What `sync` knows about one path, and how it reaches that path safely. */
+/** What `sync` knows about one path. */
 import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
-import { basename, dirname, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import * as z from 'zod';
-import { HoldfastError } from '../../errors.ts';
-import { errnoOf } from '../../system/durable.ts';
+import { inParent, isAbsent, isUnsafe } from '../../system/safe-path.ts';
 import type { AccountDatabase } from './accounts.ts';
 
 export const Path = z.string().refine((path) => path === resolve('/', path) && path !== '/');
@@ -35,34 +34,9 @@ export function fingerprintOf(entry: Entry | null | undefined): string {
 export const differInKind = (one?: Entry | null, other?: Entry | null): boolean =>
   Boolean(one && other) && (one?.kind === 'directory') !== (other?.kind === 'directory');
 
-const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK } = fs.constants;
+const { O_NOFOLLOW, O_NONBLOCK } = fs.constants;
 /** Opens a file for reading, without following a link or waiting for a pipe. */
 export const plainFile = O_NOFOLLOW | O_NONBLOCK;
-export const throughFd = (fd: number): string => `/proc/self/fd/${fd}`;
-export const isAbsent = (error: unknown): boolean => ['ENOENT', 'ENOTDIR'].includes(errnoOf(error));
-
-function openDirectory(path: string): number {
-  if (path === '/') return fs.openSync(path, O_DIRECTORY);
-  return inParent(path, (at) => {
-    const stat = fs.lstatSync(at);
-    if (!stat.isSymbolicLink()) return fs.openSync(at, O_DIRECTORY | O_NOFOLLOW);
-    if (fs.statSync(dirname(at)).uid === 0 && stat.uid === 0) return fs.openSync(at, O_DIRECTORY);
-    throw new HoldfastError('HF-SYNC-006', { path, reason: 'it is a link that a user controls' });
-  });
-}
-
-/**
- * Gives `work` a name for a path that stays in its directory. A service's user often owns the
- * configuration, and must not be able to send root elsewhere by exchanging a directory for a link.
- */
-export function inParent<T>(path: string, work: (at: string) => T): T {
-  const fd = openDirectory(dirname(path));
-  try {
-    return work(`${throughFd(fd)}/${basename(path)}`);
-  } finally {
-    fs.closeSync(fd);
-  }
-}
 
 export function withFile<T>(path: string, flags: number, work: (fd: number) => T): T {
   const fd = fs.openSync(path, flags, 0o600);
@@ -94,14 +68,14 @@ function look(at: string): readonly [Entry['kind'], fs.Stats, string] | null {
   return withFile(at, plainFile, (fd) => ['file', fs.fstatSync(fd), checksumOfFile(fd)] as const);
 }
 
-/** Returns null for a path that does not exist, and for sockets, pipes and devices. */
+/** Returns null for a path that is missing or behind a user's link, and for sockets, pipes and devices. */
 export async function entryAt(path: string, accounts: AccountDatabase): Promise<Entry | null> {
   let found: ReturnType<typeof look> = null;
   try {
-    found = look(path);
+    found = inParent(path, look);
   } catch (error) {
     // A file that cannot be read must not count as deleted.
-    if (!isAbsent(error)) throw error;
+    if (!isAbsent(error) && !isUnsafe(error)) throw error;
   }
   if (found === null) return null;
   const [kind, { mode, uid, gid, mtimeMs }, content] = found;

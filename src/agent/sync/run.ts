@@ -29,12 +29,13 @@ export function runTask<Name extends keyof SyncTasks>(
   given: OrderOf<Name>,
 ) {
   const order = { ...given, folder: syncFolderOf(paths, module) };
-  const limitMs = task === 'snapshot' || task === 'difference' ? lookMs : changeMs;
+  const onlyReads = task === 'snapshot' || task === 'outline';
+  const limitMs = onlyReads || task === 'difference' ? lookMs : changeMs;
   const run = () => inSubprocess<typeof carryOutTask>('sync', { task, order }, limitMs);
-  return (task === 'snapshot' ? run() : turns.take('', run)) as ReturnType<SyncTasks[Name]>;
+  return (onlyReads ? run() : turns.take('', run)) as ReturnType<SyncTasks[Name]>;
 }
 
 /** Ends what `sync` knows of a module, and may give this server its former files back. */
 export async function closeSync(paths: Paths, module: string, order: OrderOf<'close'>) {
-  if (existsSync(syncFolderOf(paths, module))) await runTask(paths, module, 'close', order);
+  return existsSync(syncFolderOf(paths, module)) ? runTask(paths, module, 'close', order) : [];
 }

@@ -1,24 +1,24 @@
 /** Describes, on the server whose files count, all that another server needs of a module. */
 import { existsSync, statSync } from 'node:fs';
-import { dirname } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { KeptEqual } from '../../contract/observation.ts';
 import type { Stock } from '../../contract/protection.ts';
 import { architecture } from '../../system/architecture.ts';
 import { execute } from '../../system/spawn.ts';
 import { residentsOf } from '../observation/logins.ts';
-import { Packages } from '../observation/packages.ts';
 import { type Account, AccountDatabase, type AccountKind, type WantedAccount } from './accounts.ts';
-import type { Side } from './compare.ts';
+import { allowedBy, type Approval, joined } from './approval.ts';
+import type { FoundEntry, HeldFile, Side } from './compare.ts';
 import { programOptions } from './programs.ts';
+import { select, type SelectionOrder } from './selection.ts';
 import { type Software, softwareOf } from './software.ts';
 import { SyncStore } from './store.ts';
 import { describe, type Naming, Tree } from './tree.ts';
-import { needsOfUnits } from './units.ts';
+import type { needsOfUnits } from './units.ts';
 
 type Owners = Readonly<Record<AccountKind, readonly string[]>>;
 
-export interface Scope extends KeptEqual {
+export interface Scope extends KeptEqual, Pick<SelectionOrder, 'compared' | 'expected'> {
   readonly units: readonly string[];
   /** The users of the application's processes. */
   readonly users: readonly string[];
@@ -35,36 +35,20 @@ export interface Snapshot extends Side {
   readonly wanted: readonly WantedAccount[];
   readonly accounts: readonly Account[];
   readonly software: Software;
+  /** A server before 0.4.0 sends none. */
+  readonly limits?: {
+    /** What the servers store, and the same with all that the module's configuration adds. */
+    readonly approval: Approval;
+    readonly granted: Approval;
+    /** These are in `ignored` too, so that an older server leaves them alone. */
+    readonly withheld: readonly HeldFile[];
+  };
 }
 
 /** The agents only pass a long list on, and parsing it would hold up their other work. */
 export const pack = (value: unknown): string => gzipSync(JSON.stringify(value)).toString('base64');
 export const unpack = (text: string): unknown =>
   JSON.parse(gunzipSync(Buffer.from(text, 'base64')).toString());
-
-/** Takes out of a tree what is as its package has shipped it, apart from the configuration. */
-export function removePackaged(tree: Tree, candidates: readonly string[]) {
-  const packages = new Packages();
-  const outside = candidates.filter(
-    (path) => !path.startsWith('/etc/') && tree.found.get(path) !== 'needed',
-  );
-  const parents = new Set([...tree.found.keys()].map((path) => dirname(path)));
-  const packaged: string[] = [];
-  const names = new Set<string>();
-  for (const [path, [owner, second]] of packages.ownersOf(outside)) {
-    const isShipped = packages.exist
-      ? owner !== undefined && !packages.isChanged(path, owner)
-      : /^\/usr\/(?!local\/)/.test(path);
-    if (!isShipped) continue;
-    if (parents.has(path)) tree.found.set(path, 'needed');
-    else {
-      tree.found.delete(path);
-      packaged.push(path);
-      if (owner !== undefined && second === undefined) names.add(owner);
-    }
-  }
-  return { packaged, names: [...names] };
-}
 
 /** In a huge directory, the search ends at its limit with the owners that it has found. */
 async function ownersIn(dirs: readonly string[]): Promise<Owners> {
@@ -80,7 +64,7 @@ async function wantedAccounts(
   accounts: AccountDatabase,
   scope: Scope,
   units: Awaited<ReturnType<typeof needsOfUnits>>,
-  files: Side['files'],
+  entries: readonly FoundEntry[],
 ): Promise<WantedAccount[]> {
   const exactness = new Map<Account, boolean>();
   const want = async (kind: AccountKind, keys: readonly (string | number)[], isExact: boolean) => {
@@ -95,7 +79,6 @@ async function wantedAccounts(
   const membersOf = ({ members }: Account) => members.filter((name) => running.includes(name));
   const joined = accounts.known.filter((one) => membersOf(one).length > 0).map(({ name }) => name);
   const owners = scope.owners ?? (await ownersIn(scope.dirs));
-  const entries = Object.values(files);
   // Numbers matter only to replicated files.
   await want('user', [...running, ...owners.user], scope.dirs.length > 0);
   await want('group', [...units.groups, ...owners.group], scope.dirs.length > 0);
@@ -119,18 +102,23 @@ export interface SnapshotOrder {
   readonly scope: Scope;
   readonly naming: Naming;
   readonly isFirst: boolean;
+  readonly widens: boolean;
+  /** The paths that an administrator has just named. */
+  readonly named: readonly string[];
 }
 
 const watchedMax = 2000;
 
 /** Returns the packed snapshot, and the paths in /etc whose changes are worth watching. */
-export async function takeSnapshot({ folder, scope, naming, isFirst }: SnapshotOrder) {
+export async function takeSnapshot({ folder, scope, naming, named, ...order }: SnapshotOrder) {
   const store = new SyncStore(folder);
   const accounts = new AccountDatabase();
-  const units = await needsOfUnits(scope.units);
   const ignored = [...scope.ignored, ...scope.dirs];
-  const tree = new Tree(ignored);
-  for (const path of [...scope.paths, ...units.files]) tree.follow(path);
+  const stored = store.approval();
+  const known = joined(stored, { named });
+  const selection = await select({ ...scope, ...order, ignored, approval: known });
+  const { tree, units, packaged, packages, links, added, withheld, granted } = selection;
+  const approval = joined(known, { shown: added });
   // A unit needs its working directory even if each server keeps its own files there.
   const folders = new Tree(scope.dirs);
   const homes = residentsOf(scope.dirs).map(({ home }) => home);
@@ -139,21 +127,35 @@ export async function takeSnapshot({ folder, scope, naming, isFirst }: SnapshotO
     const isFolder = statSync(path, { throwIfNoEntry: false })?.isDirectory();
     if (isFolder && !tree.found.has(path)) tree.found.set(path, 'needed');
   }
-  if (isFirst) tree.followReferences();
-  const { packaged, names } = removePackaged(tree, [...tree.found.keys()]);
   const files = await describe(tree.found, accounts, naming, store.cache);
+  const isAllowed = allowedBy(granted);
+  const entries = Object.entries(files).flatMap(([path, one]) =>
+    one.role === 'needed' || isAllowed(path) ? one : [],
+  );
   const snapshot: Snapshot = {
-    ...{ files, ignored, naming, architecture },
-    excluded: packaged,
+    ...{ files, naming, architecture },
+    ignored: [...ignored, ...withheld.map(({ path }) => path)],
+    limits: { approval, granted, withheld },
+    excluded: [
+      ...packaged,
+      ...links.flatMap(({ path, cause }) => (cause === 'hardLink' ? path : [])),
+    ],
     roots: [...tree.roots],
     baseline: store.baseline(),
-    wanted: await wantedAccounts(accounts, scope, units, files),
+    wanted: await wantedAccounts(accounts, scope, units, entries),
     accounts: accounts.known,
-    software: await softwareOf([...scope.packages, ...names], units.locales, scope.stocks),
+    software: await softwareOf([...scope.packages, ...packages], units.locales, scope.stocks),
   };
   // A root may not exist yet, like a unit's first drop-in, and a directory may still be empty.
   const watched = [...new Set([...tree.roots, ...Object.keys(files)])]
     .filter((path) => path.startsWith('/etc/') && files[path]?.role !== 'needed')
     .flatMap((path) => (files[path]?.kind === 'directory' ? [path, `${path}/.`] : path));
-  return { packed: pack(snapshot), watched: watched.slice(0, watchedMax) };
+  return {
+    packed: pack(snapshot),
+    watched: watched.slice(0, watchedMax),
+    links,
+    added,
+    stored,
+    approval,
+  };
 }

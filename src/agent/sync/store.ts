@@ -1,11 +1,14 @@
 /**
- * What a server stores for `sync` about one module: its baseline, the staged change, and in `kept`
- * those that it has made. A change there whose new contents still exist is not complete.
+ * What a server stores for `sync` about one module: its baseline and approved paths, the staged
+ * change, and in `kept` those that it has made. A change there whose new contents still exist is
+ * not complete.
  */
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { makePrivateFolder, syncFolder, writeDurable } from '../../system/durable.ts';
 import { orNull, textOf } from '../inspection/places.ts';
+import { Approval, joined } from './approval.ts';
 import {
   applyCandidate,
   type Candidate,
@@ -26,7 +29,25 @@ export async function reloadUnits(): Promise<void> {
   if (hasSystemd()) await change('systemctl', ['daemon-reload']);
 }
 
+/** One change for the audit trail. For an account, `path` is its name. */
+export interface Made {
+  readonly action: string;
+  readonly path: string;
+}
+
+const madeBy = ({ additions, changes }: Candidate): Made[] => [
+  ...additions.groups.map(({ name }) => ({ action: 'add-group', path: name })),
+  ...additions.users.map(({ name }) => ({ action: 'add-user', path: name })),
+  ...additions.memberships.map(({ user, group }) => ({
+    action: 'add-member',
+    path: `${user}:${group}`,
+  })),
+  ...changes.map(({ path, after }) => ({ action: after === null ? 'remove' : 'write', path })),
+];
+
 export class SyncStore {
+  /** What this object has changed on the server. */
+  made: readonly Made[] = [];
   readonly staged: string;
   readonly cache: string;
   readonly #baseline: string;
@@ -43,17 +64,31 @@ export class SyncStore {
 
   /** A damaged baseline counts as none, with which no newer file is replaced. */
   baseline(): Baseline {
-    const read = () => JSON.parse(textOf(this.#baseline)) as { files?: unknown };
-    return Baseline.safeParse(orNull(read)?.files).data ?? {};
+    return Baseline.safeParse(this.#stored()?.files).data ?? {};
   }
 
-  remember(agreed: Baseline): void {
-    if (Object.keys(agreed).length === 0) return;
+  /** Before 0.4.0, nothing was approved, so a module keeps what its servers have had in common. */
+  approval(): Approval {
+    const stored = this.#stored()?.approval;
+    if (stored === undefined) return joined({ shown: Object.keys(this.baseline()) });
+    return joined(Approval.safeParse(stored).data);
+  }
+
+  #stored() {
+    return orNull(
+      () => JSON.parse(textOf(this.#baseline)) as { files?: unknown; approval?: unknown },
+    );
+  }
+
+  remember(agreed: Baseline, approved?: Partial<Approval>): void {
+    const former = this.approval();
+    const approval = joined(former, approved);
+    if (Object.keys(agreed).length === 0 && isDeepStrictEqual(approval, former)) return;
     const files = this.baseline();
     for (const [path, one] of Object.entries(agreed))
       if (one.serial >= (files[path]?.serial ?? 0)) files[path] = one;
     makePrivateFolder(dirname(this.#baseline));
-    writeDurable(this.#baseline, JSON.stringify({ version: 1, files }));
+    writeDurable(this.#baseline, JSON.stringify({ version: 1, files, approval }));
   }
 
   stage(candidate: Candidate | null): void {
@@ -96,7 +131,9 @@ export class SyncStore {
         throw error;
       }
       await this.#reload();
-      this.remember(readCandidate(folder).baseline);
+      const candidate = readCandidate(folder);
+      this.made = [...this.made, ...madeBy(candidate)];
+      this.remember(candidate.baseline);
       fs.rmSync(contentsIn(folder), { recursive: true });
       syncFolder(folder);
     }
@@ -112,7 +149,8 @@ export class SyncStore {
     const reverts = revert === 'always' || (revert === 'ifPrepared' && wasPrepared);
     for (const folder of folders.toReversed()) {
       fs.rmSync(contentsIn(folder), { recursive: true, force: true });
-      if (reverts) await revertCandidate(folder, spared);
+      const undone = reverts ? await revertCandidate(folder, spared) : [];
+      this.made = [...this.made, ...undone.map(({ path }) => ({ action: 'revert', path }))];
       if (reverts && folder === folders[0]) await this.#reload();
       fs.rmSync(listIn(folder));
     }

@@ -1,8 +1,10 @@
 /** The parts of `sync` that touch disks. Each runs in a subprocess, with its module's folder. */
 import { dirname, join } from 'node:path';
+import type { Approval } from './approval.ts';
 import { Baseline } from './compare.ts';
-import { type DifferenceOrder, findDifference } from './difference.ts';
+import { findDifference } from './difference.ts';
 import { finishRenumbering, renumber, type RenumberOrder } from './renumber.ts';
+import { outline, type SelectionOrder } from './selection.ts';
 import { takeSnapshot, unpack } from './snapshot.ts';
 import { install, type Lack } from './software.ts';
 import { reloadUnits, SyncStore } from './store.ts';
@@ -20,20 +22,26 @@ interface Closing extends Place {
 /** Accounts belong to the whole server. No module can have this name. */
 export const journalBeside = (folder: string): string => join(dirname(folder), '.renumbering');
 
-async function resume({ folder }: Place): Promise<void> {
+async function resume({ folder }: Place) {
   await finishRenumbering(journalBeside(folder));
-  await new SyncStore(folder).finish();
+  const store = new SyncStore(folder);
+  await store.finish();
+  return store.made;
 }
 
 export const syncTasks = {
   resume,
   snapshot: takeSnapshot,
-  async difference(order: DifferenceOrder) {
-    if (order.purpose === 'stage') await resume(order);
-    return findDifference(order);
+  difference: findDifference,
+  outline: ({ folder, ...order }: Place & Omit<SelectionOrder, 'approval' | 'widens'>) =>
+    outline({ ...order, approval: new SyncStore(folder).approval(), widens: false }),
+  async remember({
+    folder,
+    agreed,
+    approval,
+  }: Place & { agreed: string | null; approval?: Partial<Approval> }) {
+    new SyncStore(folder).remember(agreed === null ? {} : Baseline.parse(unpack(agreed)), approval);
   },
-  remember: async ({ folder, agreed }: Place & { agreed: string }) =>
-    new SyncStore(folder).remember(Baseline.parse(unpack(agreed))),
   async install({ lacks, replicas }: Place & { lacks: Lack[]; replicas: string[] }) {
     try {
       await install(lacks, replicas);
@@ -45,10 +53,15 @@ export const syncTasks = {
     await resume(order);
     return renumber(order, journalBeside(order.folder));
   },
-  commit: ({ folder }: Place) => new SyncStore(folder).commit(),
+  async commit({ folder }: Place) {
+    const store = new SyncStore(folder);
+    return { keptIn: await store.commit(), made: store.made };
+  },
   async close({ folder, revert, spared }: Closing) {
     await finishRenumbering(journalBeside(folder));
-    await new SyncStore(folder).close(revert, spared);
+    const store = new SyncStore(folder);
+    await store.close(revert, spared);
+    return store.made;
   },
 };
 export type SyncTasks = typeof syncTasks;

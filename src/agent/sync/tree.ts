@@ -1,19 +1,28 @@
 /** Finds and describes the files that a module keeps equal. This blocks, so it runs in a subprocess. */
 import * as fs from 'node:fs';
-import { basename, dirname, join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { HoldfastError } from '../../errors.ts';
+import { inFolder, isAbsent, inParent, isUnsafe } from '../../system/safe-path.ts';
 import { leftover } from '../inspection/checksums.ts';
-import { isWithin, needsNoCopy, orNull, readMounts, textOf, typeAt } from '../inspection/places.ts';
+import {
+  isWithin,
+  leadsTo,
+  needsNoCopy,
+  orNull,
+  readMounts,
+  textOf,
+  typeAt,
+} from '../inspection/places.ts';
+import { isForeignHardLink, linksMax, mayLead } from '../observation/influence.ts';
 import { belongsToServer, isGenerated, isIdentity } from '../observation/rules.ts';
 import type { AccountDatabase } from './accounts.ts';
-import type { FoundEntry } from './compare.ts';
-import { entryAt, isAbsent, plainFile, sha256, withFile } from './entry.ts';
+import type { FoundEntry, HeldFile } from './compare.ts';
+import { entryAt, plainFile, sha256, withFile } from './entry.ts';
 import { NameExchange, type ServerNames } from './mentions.ts';
 
 const entriesMax = 100_000;
 /** A larger file is not searched for names. */
-const searchedMax = 4 << 20;
-const linksMax = 40;
+export const searchedMax = 4 << 20;
 /** Raise this when entries get another field, so that all files are read again. */
 const cacheVersion = 2;
 /** A file may change again within one tick of its clock. */
@@ -32,11 +41,21 @@ function statOf(path: string): fs.Stats | null {
   }
 }
 
+function namesIn(folder: string): string[] {
+  try {
+    return inFolder(folder, (at) => fs.readdirSync(at));
+  } catch (error) {
+    if (isUnsafe(error)) return [];
+    throw error;
+  }
+}
+
 export class Tree {
   /** The paths that exist. */
   readonly found = new Map<string, FoundEntry['role']>();
   /** Within these, whatever has not been found does not exist. */
   readonly roots = new Set<string>();
+  readonly #barred = new Map<string, HeldFile>();
   readonly #ignored: readonly string[];
   readonly #mounts = readMounts();
 
@@ -49,9 +68,9 @@ export class Tree {
     return isWithin(path, this.#ignored) || needsNoCopy(typeAt(this.#mounts, path));
   }
 
-  /** Adds a path with all that is in it, the links on the way to it, and where links lead. */
+  /** Adds a path with all that is in it, the links on the way to it, and where they may lead. */
   follow(given: string, role?: 'needed', hops = 0): void {
-    if (hops > linksMax || isWithin(given, this.#ignored) || isIdentity(given)) return;
+    if (hops > linksMax || this.#isSettled(given)) return;
     const names = given.split('/').slice(1);
     for (let at = 1; at <= names.length; at++) {
       const path = `/${names.slice(0, at).join('/')}`;
@@ -62,14 +81,38 @@ export class Tree {
         // How a server arranges its disks, as with /opt -> /data/opt, is its own affair.
         if (role !== undefined || (at < names.length && at <= 2)) this.need(path);
         else this.read(path);
-        const target = resolve(dirname(path), fs.readlinkSync(path), ...names.slice(at));
+        const next = resolve(dirname(path), fs.readlinkSync(path));
+        const target = resolve(next, ...names.slice(at));
         const isScratch = role === undefined && /^\/var\/(?:log|cache|tmp)\b/.test(target);
         const isShared = belongsToServer(target) && statOf(target)?.isDirectory() === true;
-        return isScratch || isShared ? undefined : this.follow(target, role, hops + 1);
+        if (isScratch || isShared || this.#isSettled(target)) return;
+        if (mayLead(path, next)) this.follow(target, role, hops + 1);
+        else if (role === undefined)
+          this.#barred.set(`${path} ${target}`, { path, cause: 'userLink', name: target });
+        return;
       }
       if (at < names.length || role !== undefined) this.need(path);
     }
     if (role === undefined) for (const link of this.read(given)) this.follow(link, role, hops + 1);
+  }
+
+  #isSettled(path: string): boolean {
+    return isWithin(path, this.#ignored) || isIdentity(path);
+  }
+
+  /** Returns the links that were not followed, unless nothing is missing without them. */
+  barred(): HeldFile[] {
+    const isCovered = (path: string): boolean =>
+      this.#isRead(path) || this.excludes(path) || /^\/usr\/(?!local\/)/.test(path);
+    return [...this.#barred.values()].filter(
+      ({ name }) =>
+        name === undefined ||
+        (!isCovered(name) && fs.existsSync(name) && !isCovered(leadsTo(name))),
+    );
+  }
+
+  #isRead(path: string): boolean {
+    return this.found.has(path) && this.found.get(path) !== 'needed';
   }
 
   /** Adds a path that merely has to exist. */
@@ -82,35 +125,23 @@ export class Tree {
     const links: string[] = [];
     const paths = [root];
     for (const path of paths) {
-      const isRead = this.found.has(path) && this.found.get(path) !== 'needed';
-      if (isRead || this.excludes(path)) continue;
+      if (this.#isRead(path) || this.excludes(path)) continue;
       if (path === root) this.roots.add(root);
       const stat = statOf(path);
       if (stat === null) continue;
+      if (isForeignHardLink(path, stat)) {
+        this.#barred.set(path, { path, cause: 'hardLink' });
+        continue;
+      }
       const text = /^(.+)\.(?:db|lmdb|cdb)$/.exec(path)?.[1];
       this.found.set(path, text && statOf(text)?.isFile() ? 'compiled' : undefined);
       if (stat.isSymbolicLink()) links.push(path);
       if (!stat.isDirectory()) continue;
-      for (const name of fs.readdirSync(path))
-        if (!leftover.test(name)) paths.push(join(path, name));
+      for (const name of namesIn(path)) if (!leftover.test(name)) paths.push(join(path, name));
       if (paths.length > entriesMax)
         throw new HoldfastError('HF-SYNC-010', { path: root, max: entriesMax });
     }
     return links;
-  }
-
-  /** Adds the files in /etc that settings and scripts name, for a start that is not observed yet. */
-  followReferences(): void {
-    for (const path of this.found.keys()) {
-      const stat = path.startsWith('/etc/') || this.roots.has(path) ? statOf(path) : null;
-      if (!stat?.isFile() || stat.size > searchedMax) continue;
-      const settings = textOf(path).replace(/#.*|^\s*;.*/gm, '');
-      if (settings.includes('\0')) continue;
-      for (const named of settings.match(/(?<![\w.])\/etc\/[\w./@+-]+/g) ?? []) {
-        const isFile = orNull(() => fs.statSync(named).isFile());
-        if (isFile && !leftover.test(basename(named))) this.follow(resolve(named), 'needed');
-      }
-    }
   }
 }
 
@@ -142,9 +173,11 @@ export async function describe(
   const read = async (path: string, size: number): Promise<FoundEntry | null> => {
     const entry = await entryAt(path, accounts);
     if (entry?.kind !== 'file') return entry;
-    if (withFile(path, plainFile, isElf)) return { ...entry, isProgram: true };
+    const opened = <T>(work: (fd: number) => T): T =>
+      inParent(path, (at) => withFile(at, plainFile, work));
+    if (opened(isElf)) return { ...entry, isProgram: true };
     if (size > searchedMax) return entry;
-    const content = withFile(path, plainFile, (fd) => fs.readFileSync(fd));
+    const content = opened((fd) => fs.readFileSync(fd));
     if (sha256(content) !== entry.content) throw new HoldfastError('HF-SYNC-005', { path });
     return { ...entry, ...exchange.mentionsIn(content) };
   };

@@ -18,12 +18,16 @@ const properties = [
 const pathsIn = (words: readonly string[]): string[] =>
   words.flatMap((word) => /^[-+!]*(\/.+)/.exec(word)?.[1] ?? []).map((path) => resolve(path));
 
+/** Returns the places for an administrator's version of a unit, which may exist on one server alone. */
+export const overridesOf = (id: string): string[] =>
+  [id, id.replace(/@.*\./, '@.')]
+    .flatMap((name) => [name, `${name}.d`])
+    .map((name) => `/etc/systemd/system/${name}`);
+
 function filesOf({ id, field, words }: Unit): string[] {
-  // These may exist on the other server alone.
-  const overrides = [id, id.replace(/@.*\./, '@.')].flatMap((name) => [name, `${name}.d`]);
   const programs = field('RootDirectory') === '' ? words(...commands) : [];
   return [
-    ...overrides.map((name) => `/etc/systemd/system/${name}`),
+    ...overridesOf(id),
     // A drop-in for all services belongs to the server.
     ...pathsIn(words(...definitions)).filter((path) => !/\/system\/\w+\.d\//.test(path)),
     ...pathsIn(programs.flatMap((word) => /^path=(.*)/.exec(word)?.[1] ?? [])),
@@ -47,6 +51,7 @@ export async function needsOfUnits(names: readonly string[]) {
   const fixed = units.filter(({ field }) => field('DynamicUser') !== 'yes');
   return {
     files: units.flatMap(filesOf),
+    overrides: units.flatMap(({ id }) => overridesOf(id)),
     folders: units.flatMap((one) => [...pathsIn(one.words(...places)), ...logFoldersOf(one)]),
     users: fixed.flatMap(({ words }) => words('User')),
     groups: fixed.flatMap(({ words }) => words('Group')),

@@ -10,7 +10,7 @@ const DecisionBody = z.strictObject({
   reason: z.string().max(256).default(''),
 });
 
-export function protectionRoutes({ agent }: RouteContext): Route[] {
+export function protectionRoutes({ agent, sync }: RouteContext): Route[] {
   const commands = (): ProtectionCommands => {
     if (agent.protection === undefined) throw new HoldfastError('HF-RISK-045');
     return agent.protection;
@@ -34,7 +34,9 @@ export function protectionRoutes({ agent }: RouteContext): Route[] {
       answer: 'UsedFiles',
       async handle({ params }) {
         if (agent.observation === undefined) throw new HoldfastError('HF-RISK-045');
-        return json(await agent.observation.files(of(params)));
+        const used = await agent.observation.files(of(params));
+        // The list is needed most when a directory is too large for `sync`, which is a risk already.
+        return json((await sync?.explain(of(params), used).catch(() => null)) ?? used);
       },
     }),
     {

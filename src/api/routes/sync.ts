@@ -15,6 +15,7 @@ const Order = z.strictObject({
   to: texts.min(1).optional(),
   install: flag,
   overwrite: flag,
+  include: texts.optional(),
   copy: texts.optional(),
   adapt: texts.optional(),
   force: flag,
@@ -33,7 +34,7 @@ export function syncRoutes({ sync }: RouteContext): Route[] {
         'Brings configuration, units and accounts to the other servers, and the module to a new one',
       answer: 'Synced',
       body: Order,
-      shown: ['dryRun', 'from', 'to', 'install', 'overwrite', 'copy', 'adapt', 'force'],
+      shown: ['dryRun', 'from', 'to', 'install', 'overwrite', 'include', 'copy', 'adapt', 'force'],
       handle: async ({ params, body }) => json(await service().sync(of(params), body)),
     }),
     route({

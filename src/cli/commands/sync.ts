@@ -21,6 +21,11 @@ export function syncCommands(program: Command, run: Run): void {
     .option('--install', 'install the packages and locales that are missing')
     .option('--overwrite', 'also replace files that were edited on the standby')
     .option(
+      '--include <path>',
+      "keep this equal too, such as an access setting or the target of a user's link; can be repeated",
+      collectPath,
+    )
+    .option(
       '--copy <path>',
       "copy this although it contains a server's name or address; can be repeated",
       collectPath,
@@ -47,7 +52,10 @@ export function syncCommands(program: Command, run: Run): void {
 }
 
 const indented = (lines: readonly string[]): string => lines.map((line) => `  ${line}\n`).join('');
-const textsOf = ({ changes }: SyncedServer): string[] => changes.map(({ text }) => text);
+const textsOf = ({ approved = [], changes }: SyncedServer): string[] => [
+  ...approved.map((path) => `keep ${path} equal from now on`),
+  ...changes.map(({ text }) => text),
+];
 const remarksOf = ({ notes, remaining }: SyncedServer): string[] => [
   ...notes,
   ...remaining.flatMap(({ code, message, hint }) => [message, `  ${code}: ${hint}`]),
@@ -71,10 +79,12 @@ async function converse(io: Io, order: SyncOrder, send: (order: SyncOrder) => Pr
     from: source,
   });
   for (const one of result.servers) {
-    const shown = plan.servers.filter(({ node }) => node === one.node).flatMap(textsOf);
+    const planned = plan.servers.filter(({ node }) => node === one.node);
+    const shown = planned.flatMap(textsOf);
     const kept = one.keptIn === null ? '' : `, and keeps its former files in ${one.keptIn}`;
     io.out(indented(textsOf(one).filter((text) => !shown.includes(text))));
-    const hasFollowed = shown.length > 0 && one.remaining.length === 0;
+    const hasFollowed =
+      planned.some(({ changes }) => changes.length > 0) && one.remaining.length === 0;
     if (one.changes.length > 0) io.out(`${one.node} has been changed${kept}\n`);
     else
       io.out(

@@ -59,7 +59,7 @@ export function Files({ name }: { readonly name: string }) {
           {shown.servers.map((server) => (
             <Differences key={server.node} source={shown.source} {...server} />
           ))}
-          {shown.changed && (
+          {(shown.changed || shown.servers.some(({ approved = [] }) => approved.length > 0)) && (
             <button type="button" class="primary" onClick={() => sync(shown)}>
               Make these changes
             </button>
@@ -74,9 +74,9 @@ function Used({ node, observation, files }: UsedFiles) {
   return (
     <>
       <ul class="list" hidden={files.length === 0}>
-        {files.map(({ path, treatment, text }) => (
+        {files.map(({ path, treatment, text, needsApproval }) => (
           <li key={`${treatment} ${path}`}>
-            <Mark tone={tones[treatment]} />
+            <Mark tone={needsApproval ? 'idle' : tones[treatment]} />
             <div class="grow">
               <code>{path}</code>
               <p class="muted">{upper(`${treatments[treatment]}: ${text}`)}</p>
@@ -92,8 +92,12 @@ function Used({ node, observation, files }: UsedFiles) {
 }
 
 function Differences(server: SyncedServer & { readonly source: string }) {
-  const { node, source, changes, remaining, notes } = server;
-  const lines = [...changes.map(({ text }) => upper(text)), ...notes];
+  const { node, source, changes, remaining, notes, approved = [] } = server;
+  const lines = [
+    ...approved.map((path) => `Keep ${path} equal from now on`),
+    ...changes.map(({ text }) => upper(text)),
+    ...notes,
+  ];
   return (
     <div>
       <h3>

@@ -1,0 +1,31 @@
+/** The paths of a module that an administrator has allowed to be copied. Nothing here touches a disk. */
+import { dirname } from 'node:path';
+import * as z from 'zod';
+import { outermostOf, stepsTo } from '../observation/learned.ts';
+import { isAccessSetting, isCommonFolder } from '../observation/rules.ts';
+
+const paths = z.array(z.string().startsWith('/')).readonly();
+
+/** A plan or `sync` has `shown` some paths, and an administrator has `named` others. Both only grow. */
+export const Approval = z.object({ shown: paths, named: paths });
+export type Approval = z.infer<typeof Approval>;
+
+export const joined = (...all: readonly (Partial<Approval> | undefined)[]): Approval => ({
+  shown: outermostOf(all.flatMap((one) => one?.shown ?? [])).sort(),
+  named: [...new Set(all.flatMap((one) => one?.named ?? []))].sort(),
+});
+
+/** Each renewal writes a certificate and its key under the next number, as in archive/NAME/cert2.pem. */
+const seriesOf = (path: string): string =>
+  isCommonFolder(dirname(path)) ? path : path.replace(/\d+(?=\.(?:pem|crt|cer|key)$)/, '\0');
+
+/** Returns a test for whether a path may be copied. */
+export function allowedBy({ shown, named }: Approval): (path: string) => boolean {
+  const ordinary = new Set([...shown, ...named].map(seriesOf));
+  // Whoever names /etc has not thought of /etc/sudoers.
+  const access = new Set(named.filter(isAccessSetting));
+  return (path) =>
+    isAccessSetting(path)
+      ? stepsTo(path).some((one) => access.has(one))
+      : stepsTo(path).some((one) => ordinary.has(seriesOf(one)));
+}
