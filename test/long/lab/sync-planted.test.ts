@@ -7,6 +7,42 @@ const file = (name: string): string => `dist/src/agent/sync/${name}.js`;
 
 const bugs: readonly PlantedBug[] = [
   {
+    name: "a user's link is followed",
+    edit: [file('tree'), 'mayLead(path, next)', 'true'],
+    test: ['system/agent/approval', 'until they are named'],
+    seen: /mine userLink/,
+  },
+  {
+    name: 'a hard link to a secret is copied',
+    edit: [file('tree'), 'isForeignHardLink(path, stat)', 'false'],
+    test: ['system/agent/approval', 'a hard link'],
+    seen: /key hardLink/,
+  },
+  {
+    name: 'a read approves its path',
+    edit: [file('selection'), 'order.widens &&', ''],
+    test: ['system/agent/approval', 'waits for the command'],
+    seen: /file unapproved/,
+  },
+  {
+    name: 'a read takes secrets along',
+    edit: [file('selection'), 'isHidden(path)', 'false'],
+    test: ['system/agent/approval', 'key along'],
+    seen: /tool hasSecrets/,
+  },
+  {
+    name: 'an access setting follows without being named',
+    edit: [file('approval'), 'isAccessSetting(path)', 'false'],
+    test: ['system/agent/approval', 'its own name'],
+    seen: /sudoers/,
+  },
+  {
+    name: 'the receiver accepts every path',
+    edit: [file('compare'), 'withhold(outcomes, source, isAllowed);', ''],
+    test: ['system/agent/approval', 'beside an older one'],
+    seen: /later/,
+  },
+  {
     name: "unprotect removes another module's files",
     edit: [file('store'), 'revertCandidate(folder, spared)', 'revertCandidate(folder)'],
     test: ['unit/sync/files', 'spares the files'],

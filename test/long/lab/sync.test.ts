@@ -179,6 +179,47 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
     assert.equal(await sh(s2, 'ls /etc/shop /usr/local/bin | grep -xE "main|shop"', false), '');
   });
 
+  test('only an administrator widens what follows, and a swap keeps that', async () => {
+    const renew = (n: number) => `cd /etc/letsencrypt; echo ${n} >archive/club/privkey${n}.pem
+      ln -sf ../../archive/club/privkey${n}.pem live/club/privkey.pem`;
+    const key = '/etc/letsencrypt/live/club/privkey.pem';
+    const own = '/etc/hosts.allow /root/private/key /etc/later';
+    const onStandby = () => sh(s2, `cat ${own} | xargs`);
+    for (const host of [s2, s1])
+      await sh(host, `mkdir -p /root/private; echo "#${host.name}" | tee ${own}`);
+    await sh(
+      s1,
+      `useradd -u 4400 club; mkdir -p /etc/letsencrypt/live/club /etc/letsencrypt/archive/club
+      ${renew(1)}; ${service('club', 8005, 'User=club', 'ConfigurationDirectory=club')}
+      sed -i '1a cat ${key} /etc/hosts.allow' /usr/local/bin/club
+      chown -R club /etc/club; echo 'cat /etc/later' >/etc/club/main`,
+    );
+    assert.match(await protect('club --dir /srv/club', 6), /Keep \S+privkey1.pem equal/);
+    await sh(s1, `runuser -u club -- ln -s /root/private /etc/club/link; ${renew(2)}`);
+    await untilRisk('club', /hosts.allow differs[^]*later differs[^]*only the link/);
+    await world.until(async () => assert.equal(await sh(s2, `cat ${key}`), '2'));
+    assert.equal(await onStandby(), '#s2 #s2 #s2');
+    assert.match(
+      await said(s1, 'files club'),
+      /at risk +\/etc\/club\/link[^]*later.*only compared/,
+    );
+    assert.match(await said(s2, 'sync club'), /keep \/etc\/later equal from now on/);
+    assert.equal(await onStandby(), '#s2 #s2 #s1');
+    await sh(s1, 'holdfast protect club --ignore /etc/club/link');
+    await sh(s1, 'holdfast sync club --include /etc/hosts.allow');
+    assert.equal(await onStandby(), '#s1 #s2 #s1');
+    await sh(s2, 'cd /var/lib/holdfast/audit-sync; grep -r privkey2.pem; grep -r hosts.allow');
+    await world.untilProtected('club');
+
+    await sh(s1, 'holdfast swap club');
+    await world.untilProtected('club');
+    await sh(s2, `echo '#new' | tee ${own}; ${renew(3)}`);
+    await world.until(async () =>
+      assert.equal(await sh(s1, `cat ${own} ${key} | xargs`), '#new #s1 #new 3'),
+    );
+    await sh(s2, 'holdfast unprotect club');
+  });
+
   test('a new member of a farm needs one command', async () => {
     await sh(s1, service('site', 8004, 'WorkingDirectory=/srv/site'));
     assert.match(await protect('site --farm', 4), /site is protected/);

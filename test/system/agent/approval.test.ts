@@ -10,16 +10,20 @@ import { AccountDatabase } from '../../../src/agent/sync/accounts.ts';
 import { allowedBy, joined } from '../../../src/agent/sync/approval.ts';
 import { findDifference } from '../../../src/agent/sync/difference.ts';
 import { entryAt } from '../../../src/agent/sync/entry.ts';
-import { pack, type Snapshot, takeSnapshot, unpack } from '../../../src/agent/sync/snapshot.ts';
+import { takeSnapshot } from '../../../src/agent/sync/snapshot.ts';
 import { SyncStore } from '../../../src/agent/sync/store.ts';
 import { lacksForLab } from '../../support/privileges.ts';
+import { importReleased, lacksCommit } from '../../support/versions/released-source.ts';
+
+/** The last version without approvals. */
+const release = 'dda1a99c';
 
 interface Pass {
   readonly learned?: readonly string[];
   readonly named?: readonly string[];
   readonly widens?: boolean;
-  /** Changes the snapshot on its way. */
-  readonly sent?: (snapshot: Snapshot) => object;
+  readonly sender?: typeof takeSnapshot;
+  readonly receiver?: typeof findDifference;
 }
 
 /** The module compares `conf`, which www-data owns. The script runs on both, with $N as the name. */
@@ -50,23 +54,24 @@ function pair(t: TestContext, script: string) {
     learned = [],
     named = [],
     widens = false,
-    sent = (one) => one,
+    sender = takeSnapshot,
+    receiver = findDifference,
   }: Pass = {}) {
     const order = { scope: scopeWith(learned), named: named.map(at), widens, isFirst: false };
     const taken = await on('a', (folder) =>
-      takeSnapshot({ ...order, folder, naming: { own: {}, other: {} } }),
+      sender({ ...order, folder, naming: { own: {}, other: {} } }),
     );
     new SyncStore(`${home}/state-a`).remember({}, taken.approval);
     const { changes, held } = await on('b', (folder) =>
-      findDifference({
+      receiver({
         ...{ folder, node: 'b', ignored: [], others: [], replicas: [], isFirst: false },
-        snapshot: pack(sent(unpack(taken.packed) as Snapshot)),
+        snapshot: taken.packed,
         configured: joined({ named: compared }),
         choices: { overwrite: true },
         purpose: 'remember',
       }),
     );
-    const risks = [...held, ...taken.links].map(({ path, cause }) => `${path} ${cause}`);
+    const risks = [...held, ...(taken.links ?? [])].map(({ path, cause }) => `${path} ${cause}`);
     return [...changes.map(({ subject }) => subject), ...risks].map((text) =>
       text.replace(at(''), ''),
     );
@@ -175,9 +180,27 @@ describe('what is copied', { skip: lacksForLab() }, () => {
     ]);
   });
 
-  test('the receiver refuses what an older sender has added', async (t) => {
-    const { pass } = pair(t, 'echo $N >conf/main');
-    const sent = ({ limits: _, ...older }: Snapshot) => older;
-    assert.deepEqual(await pass({ named: ['private'], sent }), ['conf/main']);
+  test('either server keeps the rule beside an older one', {
+    skip: lacksCommit(release),
+  }, async (t) => {
+    const older = await importReleased(release, ['agent/sync/snapshot', 'agent/sync/difference']);
+    const { takeSnapshot: sender, findDifference: receiver } = older as {
+      takeSnapshot: typeof takeSnapshot;
+      findDifference: typeof findDifference;
+    };
+    const { sh, pass } = pair(t, 'touch old; echo $N | tee new conf/main; ln -s ../private conf');
+    const learned = ['old', 'new'];
+    assert.deepEqual(await pass({ learned, sender, receiver }), [
+      'conf/main',
+      'new',
+      'private/key',
+    ]);
+    sh(
+      'a',
+      'echo edit >old; cp -r ../state-b ../state-a; mkdir later; touch later/key; ln -sfn ../later conf/private',
+    );
+    const kept = ['conf/main', 'conf/private', 'old'];
+    assert.deepEqual(await pass({ learned, receiver }), [...kept, 'conf/private userLink']);
+    assert.deepEqual(await pass({ learned, sender }), ['conf/main', 'old']);
   });
 });
