@@ -287,9 +287,7 @@ async function main(): Promise<void> {
       auditChange: auditSync.bind(null, await open('audit-sync'), trail),
     });
     const api = await startApi(node, {
-      keys,
-      cluster: service,
-      ...{ servers, people, past, audit, trail, alerts, alertDesk },
+      ...{ keys, cluster: service, servers, people, past, audit, trail, alerts, alertDesk },
       ...planned,
       ...{ replacement, ...setUp, tracer: new Tracer(node, fabric, paths.bpf) },
       ...{ serverPaths: paths, socketPath: paths.agentSocket },

@@ -161,7 +161,8 @@ describe('the audit', { skip: lacksForSystemd(), timeout: 180_000 }, () => {
     assert.equal(stream.statusCode, 200);
     await logOut(ended);
     await eventually(() => stream.closed, 'the logout ends the stream');
-    await Promise.all([once(b.child, 'exit'), b.child.kill()]);
+    b.child.kill();
+    await once(b.child, 'exit');
     b = await withConsole(b);
     for (const server of [a, b])
       assert.deepEqual([await isIn(server, ended), await isIn(server, other)], [false, true]);

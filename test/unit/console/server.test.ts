@@ -233,7 +233,8 @@ describe('console', { timeout: 90_000 }, () => {
     await until(async () => (await status(login)) === 401);
     await console.agent.start();
     assert.equal((await logout).status, 200);
-    await until(() => /login,logout$/.test(console.agent.reports.map(({ event }) => event).join()));
+    await until(() => console.agent.reports.at(-1)?.event === 'logout');
+    assert.equal(console.agent.reports.at(-2)?.event, 'login');
     assert.equal(await status(), 200);
     await console.agent.change({ version: '9' });
     assert.match((await console.ask('GET', 'console/session', { cookie })).text, /"version":"9"/);

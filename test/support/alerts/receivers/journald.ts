@@ -40,5 +40,5 @@ export async function startJournald(t: Cleanup): Promise<Journald> {
       .map((line) => JSON.parse(line) as Record<string, string | string[]>);
   };
   const stream = join(socket, '../stdout');
-  return { enter: ['nsenter', ...enter], entries, stream, stop: running.stop };
+  return { enter: ['nsenter', ...enter], entries, stream, stop: () => running.stop() };
 }

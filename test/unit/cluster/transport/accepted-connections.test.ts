@@ -21,7 +21,8 @@ async function openPort(t: TestContext) {
     const [socket] = (await once(server, 'connection')) as [Socket];
     accepted.add(socket);
     sockets.push(socket);
-    if (says !== '') await Promise.all([client.write(says), once(socket, 'data')]);
+    client.write(says);
+    if (says !== '') await once(socket, 'data');
     return socket;
   };
   return { accepted, sockets, come };
