@@ -94,6 +94,7 @@ describe('holdfast-witness join', () => {
       [ok({ cert: keys.cert, clusterId: '../../elsewhere' }), /HF-CLUSTER-017.*no id/],
       [ok({ cert: keys.cert, clusterId: '0'.repeat(16) }), /HF-CLUSTER-017.*private key/],
       [ok({ cert: 7, clusterId: '0'.repeat(16) }), /HF-CLUSTER-017.*no certificate/],
+      [ok({ members: 'server a *' }), /HF-CLUSTER-017.*member list/],
     ] as const;
     const [state, token] = [cluster.root().witness, newToken()];
     for (const [answer, said] of answers) {
