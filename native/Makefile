@@ -100,7 +100,8 @@ link := $(patsubst %,link/%.cc,address announce engine frames monitor notify soc
 filter := $(patsubst %,filter/%.cc,pins sessions sockets)
 witness := $(patsubst %,witness/%.cc,clusters connection keys orders store)
 fuzzed := $(patsubst %,replica/%.cc,receive/feed receive/intake receive/takeover_time \
-  state/disk state/journal wire/record)
+  state/disk state/journal wire/record) $(wildcard beat/engine*.cc) beat/wire.cc common/sha256.cc \
+  link/address.cc link/frames.cc
 
 # ---- Objects: one folder for each set of flags
 
@@ -177,7 +178,7 @@ $(replicas): $(out)/%/holdfast-replica: $$(call objects,$$*,$(replica_main)) $(o
 	$($*.cxx) $^ $(libs) -o $@
 
 $(fuzzers): $(out)/fuzz/%: $(out)/fuzz/test/fuzz/%.o $(out)/fuzz/engines.a
-	$(fuzz.cxx) $^ -pthread -o $@
+	$(fuzz.cxx) $^ $(libs) -o $@
 
 # ---- Goals
 

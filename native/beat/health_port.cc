@@ -21,13 +21,6 @@ void set(const Fd& socket, int level, int option, int value) {
   setsockopt(socket.get(), level, option, &value, sizeof value);
 }
 
-bool ends_with(uint64_t recent, std::string_view text) {
-  for (auto it = text.rbegin(); it != text.rend(); ++it, recent >>= 8) {
-    if (static_cast<char>(recent) != *it) return false;
-  }
-  return true;
-}
-
 }  // namespace
 
 int HealthPort::reserve() {
@@ -98,7 +91,6 @@ void HealthPort::serve(int64_t now, size_t room) {
 }
 
 /**
- * Answers at the first empty line after the HTTP version, so a PROXY header needs no parsing.
  * Reading goes on until the client closes, because closing with unread data would send a reset.
  * Returns false once the connection has ended.
  */
@@ -106,11 +98,7 @@ bool HealthPort::advance(Client& client) {
   uint8_t data[2048];
   const ssize_t size = recv(client.socket.get(), data, sizeof data, 0);
   if (size <= 0) return size < 0 && errno == EAGAIN;
-  for (ssize_t at = 0; at < size && client.stage != Client::answered; at++) {
-    if (data[at] != '\r') client.recent = client.recent << 8 | data[at];
-    if (ends_with(client.recent, " HTTP/1.")) client.stage = Client::in_headers;
-    if (client.stage != Client::in_headers || !ends_with(client.recent, "\n\n")) continue;
-    client.stage = Client::answered;
+  if (client.request.take({data, static_cast<size_t>(size)})) {
     send(client.socket.get(), reply.data(), reply.size(), MSG_NOSIGNAL);
     shutdown(client.socket.get(), SHUT_WR);
   }

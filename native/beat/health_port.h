@@ -5,6 +5,7 @@
 #include <deque>
 #include <vector>
 
+#include "beat/health_request.h"
 #include "beat/model.h"
 #include "beat/socket_deadline.h"
 #include "common/fd.h"
@@ -40,8 +41,7 @@ class HealthPort {
   struct Client {
     Fd socket;
     int64_t until = 0;
-    uint64_t recent = 0;  // the last bytes received, without carriage returns
-    enum { before_version, in_headers, answered } stage = before_version;
+    HealthRequest request{};
   };
 
   static bool advance(Client& client);

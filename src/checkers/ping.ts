@@ -149,17 +149,24 @@ export class Pinger {
   }
 
   #receive(family: Family, packet: Buffer): void {
-    // IPv4 raw sockets deliver the IP header too; IPv6 ones do not.
-    const at = family === 4 ? ((packet[0] ?? 0) & 0x0f) * 4 : 0;
-    const end = at + headerBytes + nonceBytes;
-    if (packet.length < end || packet[at] !== wires[family].reply) return;
-    if (packet.readUInt16BE(at + 4) !== this.#id) return;
-    const waiting = this.#waiting[family].get(packet.readUInt16BE(at + 6));
+    const reply = readEchoReply(family, packet);
+    if (reply?.id !== this.#id) return;
+    const waiting = this.#waiting[family].get(reply.sequence);
     // Only a host that received the request knows the nonce, so the source address needs no check.
-    if (waiting?.nonce.equals(packet.subarray(at + headerBytes, end)) === true) {
-      waiting.resolve(null);
-    }
+    if (waiting?.nonce.equals(reply.nonce) === true) waiting.resolve(null);
   }
+}
+
+/** Returns null for any other packet. */
+export function readEchoReply(
+  family: Family,
+  packet: Buffer,
+): { id: number; sequence: number; nonce: Buffer } | null {
+  // IPv4 raw sockets deliver the IP header too; IPv6 ones do not.
+  const icmp = packet.subarray(family === 4 ? ((packet[0] ?? 0) & 0x0f) * 4 : 0);
+  const nonce = icmp.subarray(headerBytes, headerBytes + nonceBytes);
+  if (nonce.length < nonceBytes || icmp[0] !== wires[family].reply) return null;
+  return { id: icmp.readUInt16BE(4), sequence: icmp.readUInt16BE(6), nonce };
 }
 
 /** Calculates the checksum of RFC 1071. */

@@ -10,7 +10,15 @@ import { make } from './make.mjs';
 import { root, say, StepError } from './step.mjs';
 
 /** The fuzzers, and how many inputs each one tries in a repeatable run. */
-const fuzzers = { replica_journal: 2000, replica_record: 500_000, replica_stream: 1200 };
+const fuzzers = {
+  beat_engine: 3000,
+  beat_wire: 50_000,
+  health_request: 100_000,
+  link_frames: 200_000,
+  replica_journal: 2000,
+  replica_record: 500_000,
+  replica_stream: 1200,
+};
 
 const namedOrAll = (names) => (names.length > 0 ? names : Object.keys(fuzzers));
 

@@ -13,6 +13,7 @@
 
 #include "replica/state/journal.h"
 #include "replica/wire/record.h"
+#include "test/fuzz/input.h"
 
 /**
  * Shared code of the replication fuzzers. Nearly everything that is parsed is protected by a
@@ -22,35 +23,8 @@
  */
 namespace holdfast::replica::fuzz {
 
-/** Aborts the process if a condition that must hold does not. */
-inline void must(bool holds, const char* what) {
-  if (holds) return;
-  std::fprintf(stderr, "does not hold: %s\n", what);
-  std::abort();
-}
-
-/** Reads the input from the front. Returns zeros once it is used up. */
-class Input {
- public:
-  Input(const uint8_t* data, size_t size) : left_(data, size) {}
-  bool empty() const { return left_.empty(); }
-  template <typename T>
-  T take() {
-    T value{};
-    const size_t size = std::min(sizeof value, left_.size());
-    if (size > 0) std::memcpy(&value, left_.data(), size);
-    left_ = left_.subspan(size);
-    return value;
-  }
-  std::span<const uint8_t> bytes(size_t most) {
-    const auto taken = left_.first(std::min(most, left_.size()));
-    left_ = left_.subspan(taken.size());
-    return taken;
-  }
-
- private:
-  std::span<const uint8_t> left_;
-};
+using fuzzing::Input;
+using fuzzing::must;
 
 /** Returns a record with this payload and a valid CRC and chain value. Advances `tail`. */
 inline std::vector<uint8_t> record_of(uint16_t kind, uint16_t flags, FileId file,

@@ -8,7 +8,7 @@ export interface HealthJob {
   readonly port: number;
   /** The parts of each request are sent with pauses. Without parts, it only connects. */
   readonly requests: readonly (readonly string[])[];
-  /** This many connections are opened first, and never finish their request. */
+  /** This many connections are opened first. Half of them stay silent, and the others never finish their request. */
   readonly idle?: number;
 }
 
@@ -37,7 +37,8 @@ async function ask(parts: readonly string[]): Promise<string> {
   return reply;
 }
 
-for (let count = 0; count < idle; count++) (await open()).write('GET / HTTP/1.1\r\n');
+for (let count = 0; count < idle; count++)
+  (await open()).write(count % 2 === 0 ? '' : 'GET / HTTP/1.1\r\n');
 const outcomes = requests.map((parts) =>
   ask(parts).catch(({ code, message }: NodeJS.ErrnoException) => code ?? message),
 );
