@@ -11,12 +11,13 @@ const names = ['fs-ext', 'raw-socket'] as const;
 const copies = join(packageRoot, 'dist/addons');
 
 /**
- * Loads a package as npm has compiled it on this machine, or else its copy. The caller knows the type of its exports.
+ * Loads the copy of a package, which is hardened, or else the package as npm has compiled it on this machine. The caller
+ * knows the type of its exports.
  * Throws HF-SETUP-004 if Holdfast was built for another Node.js, and HF-NATIVE-001 for any other cause.
  */
 export function loadBound(name: (typeof names)[number] | 'cap'): unknown {
   let cause: unknown;
-  for (const place of [name, join(copies, name)]) {
+  for (const place of [join(copies, name), name]) {
     try {
       return createRequire(import.meta.url)(place) as unknown;
     } catch (error) {
