@@ -21,6 +21,7 @@ import { dirname, join, relative } from 'node:path';
 import { formerFolders, forwarders, writeForwarders } from './former-paths.mjs';
 import { lackPackages, needNode, needPackages, nodeFloor } from './machine.mjs';
 import { buildPage, pageSources } from './page.mjs';
+import { sbomName, sbomOfArchive } from './sbom.mjs';
 import { writeModuleScripts } from './shell.mjs';
 import { quietly, root, say, StepError } from './step.mjs';
 
@@ -312,6 +313,16 @@ function buildConsolePage() {
   writeFileSync(stamp, hash);
 }
 
+/** Writes the bill of materials that npm packs. */
+function writeSbom() {
+  const sources = ['build/.holdfast-sources', 'dist/.page-sources', 'tools/lib/sbom.mjs'];
+  const hash = hashOf(sources.map((path) => join(root, path)));
+  const stamp = join(root, 'dist/.sbom-sources');
+  if (stampIs(stamp, hash)) return;
+  writeFileSync(join(root, 'dist', sbomName), sbomOfArchive(addons.map(([name]) => name)));
+  writeFileSync(stamp, hash);
+}
+
 /**
  * Builds everything that `node dist/…` needs, and installs the packages of these groups. Packages
  * that the build itself does not need are installed at the same time as it runs.
@@ -329,6 +340,7 @@ export async function build(groups) {
   copyAddons();
   buildConsolePage();
   buildNative();
+  writeSbom();
   await others;
 }
 

@@ -10,9 +10,10 @@ import {
   statSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { enginesRoot, ownArch, sysroot } from './architecture.mjs';
-import { copy, copyLicenses, layOutRelease, write } from './release.mjs';
+import { compilerVariables, enginesRoot, ownArch, sysroot } from './architecture.mjs';
+import { copy, copyLicenses, layOutRelease, npmComponentsOf, write } from './release.mjs';
 import { runtimeOf } from './runtime.mjs';
+import { nodeComponents, sbomName, sbomOf, staticComponents } from './sbom.mjs';
 import { quietly, root, StepError } from './step.mjs';
 
 export const packageNames = ['holdfast', 'holdfast-witness'];
@@ -62,8 +63,9 @@ function unit(name) {
     .replaceAll('/opt/holdfast', current);
 }
 
-function layOutServer(folder, scratch, { version, node, built }) {
-  layOutRelease(join(folder, 'usr/lib/holdfast/installed'), { version, node, built });
+function layOutServer(folder, scratch, { version, node, built, linked }) {
+  const installed = join(folder, 'usr/lib/holdfast/installed');
+  layOutRelease(installed, { version, node, built });
   const doc = 'usr/share/doc/holdfast';
   const files = {
     'packaging/holdfast.sh': 'usr/bin/holdfast',
@@ -80,6 +82,11 @@ function layOutServer(folder, scratch, { version, node, built }) {
   write(join(folder, 'lib/systemd/system/holdfast.service'), unit('holdfast'));
   write(join(folder, doc, 'licenses/node.txt'), readFileSync(node.license));
   copyLicenses(join(folder, doc, 'licenses'));
+  // The first comment of this header is its license.
+  const [notice] = /^.*?\*\/\n/s.exec(readFileSync('/usr/include/xxhash.h', 'utf8'));
+  write(join(folder, doc, 'licenses/xxhash.txt'), notice);
+  const components = [...npmComponentsOf(installed), ...nodeComponents(node), ...linked.server];
+  write(join(folder, doc, sbomName), sbomOf('holdfast', version, components));
   const manuals = join(scratch, 'manuals');
   const date = `SOURCE_DATE_EPOCH=${sourceDate()}`;
   quietly('manuals', 'env', [date, process.execPath, 'tools/manuals.mjs', manuals]);
@@ -105,7 +112,9 @@ function layOutWitness(folder, release) {
   const manual = 'docs/operate/arbiter.md';
   write(join(folder, witnessProgram), witnessOf(release), 0o755);
   copy('packaging/holdfast-witness.8', join(folder, 'usr/share/man/man8/holdfast-witness.8'));
-  copy(manual, join(folder, 'usr/share/doc/holdfast-witness', manual));
+  const doc = join(folder, 'usr/share/doc/holdfast-witness');
+  copy(manual, join(doc, manual));
+  write(join(doc, sbomName), sbomOf('holdfast-witness', release.version, release.linked.witness));
   write(join(folder, 'lib/systemd/system/holdfast-witness.service'), unit('holdfast-witness'));
 }
 
@@ -126,7 +135,9 @@ export const debName = (name, version, arch = ownArch) => `${name}_${version}_${
 /** Builds both packages into the folder `out`, and returns their paths. Without `node`, Node.js is the usual one. */
 export function buildPackages({ version, node, out, arch = ownArch }) {
   const runtime = runtimeOf(node, arch);
-  const release = { version, node: runtime, built: join(enginesRoot(arch), 'build/Release') };
+  const built = join(enginesRoot(arch), 'build/Release');
+  const linked = staticComponents(compilerVariables(arch));
+  const release = { version, node: runtime, built, linked };
   const seconds = sourceDate();
   const scratch = mkdtempSync(join(root, 'build/package-'));
   const umask = process.umask(0o022);

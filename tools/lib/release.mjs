@@ -9,7 +9,8 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { addons, bundleOptions } from './build.mjs';
+import { addons, bundleOptions, filesBelow } from './build.mjs';
+import { npmComponents, sourcesOfBundle } from './sbom.mjs';
 import { quietly, root } from './step.mjs';
 
 const engines = [
@@ -135,4 +136,10 @@ export function layOutRelease(folder, { version, node, built }) {
     cpSync(join(node.addonsRoot, path), join(folder, path));
   }
   bundleBenchmarks(join(folder, 'dist/bench'));
+}
+
+/** Returns the packages of npm whose code is in the release in this folder, for its bill of materials. */
+export function npmComponentsOf(folder) {
+  const bundles = filesBelow(join(folder, 'dist')).filter((file) => file.endsWith('.js'));
+  return npmComponents([...withDependencies(unbundled), ...bundles.flatMap(sourcesOfBundle)]);
 }

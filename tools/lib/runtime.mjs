@@ -1,6 +1,6 @@
 /** Provides the Node.js of a package, and the addons that must be compiled for it. The engines fit every version. */
 import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { compilerVariables, emulator, ownArch, sysroot } from './architecture.mjs';
 import { addons, compileAddon, filesBelow, hardeningFile } from './build.mjs';
@@ -51,6 +51,7 @@ function pinnedNode() {
   return {
     ...identify(join(folder, 'bin/node'), 'amd64'),
     libraries,
+    pins: JSON.parse(readFileSync(pinsFile, 'utf8')),
     license: join(folder, 'LICENSE'),
   };
 }
@@ -126,7 +127,7 @@ function compileAddons({ version, prefix }, arch) {
  * @param {string} [path]
  * @param {string} [arch]
  * @returns {{ version: string, program: string, libraries: string[], license: string, addonsRoot: string,
- *   depends?: string }}
+ *   command: string[], pins?: Record<string, string>, depends?: string }}
  */
 export function runtimeOf(path, arch = ownArch) {
   const usualNode = arch === 'amd64' ? pinnedNode : debianNode;
