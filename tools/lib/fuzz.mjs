@@ -20,6 +20,9 @@ const fuzzers = {
   replica_stream: 1200,
 };
 
+/** libFuzzer lengthens its inputs so slowly that a short run would give the engine only single heartbeats. */
+const ownOptions = { beat_engine: ['-len_control=0'] };
+
 const namedOrAll = (names) => (names.length > 0 ? names : Object.keys(fuzzers));
 
 /**
@@ -52,6 +55,7 @@ async function runFuzzer(name, { folder, binary }, corpus, limits) {
   const kept = join(root, 'test/fixtures/fuzz', name);
   const inputs = existsSync(kept) ? [corpus, kept] : [corpus];
   const args = [...limits, '-max_len=2048', '-timeout=120', `-artifact_prefix=${folder}/`];
+  args.push(...(ownOptions[name] ?? []));
   const startedMs = performance.now();
   // A fuzzer learns from the values that the code compares, and addresses are among them. So it
   // repeats its inputs only without address space randomisation.
