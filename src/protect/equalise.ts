@@ -88,6 +88,11 @@ export class Equaliser {
     return [
       ...app.compared.map(keepEqual),
       ...this.changes,
+      ...(app.mode === 'mirror'
+        ? [
+            'Keep the certificates and keys equal that the application reads at its restart, if they are equal now.',
+          ]
+        : []),
       `Keep the units and their drop-ins equal. Whatever else the application reads waits for \`holdfast sync ${module}\`. Each server keeps the files that are replaced.`,
     ];
   }

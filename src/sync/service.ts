@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { orNull } from '../agent/inspection/places.ts';
 import { isCommonFolder, isIdentity } from '../agent/observation/rules.ts';
+import { isRenewable } from '../agent/sync/approval.ts';
 import { runTask } from '../agent/sync/run.ts';
 import type { Scope } from '../agent/sync/snapshot.ts';
 import type { UsedFiles } from '../contract/observation.ts';
@@ -106,7 +107,12 @@ export class SyncService implements Synchroniser {
     const transfer = new Transfer(this.#parts, module, scope, member, order.dryRun);
     const work = () => transfer.carryOut({ ...order, force: true });
     // A change that follows by itself would be staged in the same folder.
-    return order.dryRun ? work() : this.#follower.pausedFor(module, work);
+    const report = await (order.dryRun ? work() : this.#follower.pausedFor(module, work));
+    // The plan has announced these, although only the start could reveal where they lie.
+    const certificates = transfer.alike.filter(isRenewable);
+    if (given === null && certificates.length > 0 && isPrimary(statusOf(this.#parts, module)))
+      await this.approve(module, certificates);
+    return report;
   }
 
   approve(module: string, shown: readonly string[]): Promise<void> {

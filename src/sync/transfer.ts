@@ -50,6 +50,8 @@ export class Transfer {
   readonly subject: Subject;
   /** The paths in /etc that the last comparison has covered. */
   watched: readonly string[] = [];
+  /** The paths that are not approved yet, but in which it has found no difference. */
+  alike: readonly string[] = [];
   readonly #parts: SyncParts;
   readonly #scope: Scope;
   readonly #target: Member;
@@ -85,7 +87,14 @@ export class Transfer {
     this.watched = taken.watched;
     const order = { module, snapshot: taken.packed, choices, isFirst, purpose };
     const difference = await askStep(parts, target, { step: 'compare', ...order });
-    const { agreed, held } = difference;
+    const { agreed, held, unapproved } = difference;
+    this.alike = taken.withheld.flatMap(({ path, cause }) =>
+      cause === 'unapproved' &&
+      unapproved?.includes(path) === false &&
+      held.every((one) => one.path !== path)
+        ? path
+        : [],
+    );
     const approval = joined(taken.approval, difference.approval);
     const hasNews = agreed !== null || !isDeepStrictEqual(approval, taken.stored);
     if (purpose !== 'look' && hasNews)

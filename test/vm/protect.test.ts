@@ -23,7 +23,7 @@ describe('protect on Linux 6.1', () => {
   });
   after(() => cluster?.lab.down());
 
-  test('one command ends with the verdict "protected"', async (t) => {
+  test('protect and sync end with the verdict "protected"', async (t) => {
     const said = await cluster.guests[0].sh(
       `holdfast protect postgresql --vip ${cluster.lab.vip(1)} --timing vm -m ${module}`,
       '',
@@ -31,7 +31,8 @@ describe('protect on Linux 6.1', () => {
       2 * limitMs,
     );
     t.diagnostic(said);
-    assert.match(said, /^db is protected/m);
+    const synced = await cluster.guests[0].sh(`holdfast sync ${module}`, '', 2 * limitMs);
+    assert.match(synced, /keep \/opt\/tuning.conf equal[^]*^db is protected/m);
   });
 
   test('after a power cut, clients get their rows and the same settings', async () => {

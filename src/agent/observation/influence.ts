@@ -37,10 +37,14 @@ export function isGivenTo(uid: number | undefined, path: string): boolean {
   return gid === String(stat.gid) || (members?.split(',') ?? []).some((one) => one === name);
 }
 
+/** A key counts only if it is no secret anyway. */
 function isCertificate(path: string): boolean {
   const text = orNull(() => readRegular(leadsTo(path), certificateMax).toString()) ?? '';
   const isReadable = ((statOf(leadsTo(path))?.mode ?? 0) & 0o004) !== 0;
-  return isReadable && text.startsWith('-----BEGIN CERTIFICATE-----') && !text.includes(' KEY-');
+  return (
+    text.startsWith('-----BEGIN ') &&
+    (text.includes(' KEY-') ? isPublic(path) : isReadable && text.includes('CERTIFICATE-'))
+  );
 }
 
 /** Returns true if whoever controls `origin` has been given the file, or if it is a certificate. */

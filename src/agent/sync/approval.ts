@@ -15,9 +15,12 @@ export const joined = (...all: readonly (Partial<Approval> | undefined)[]): Appr
   named: [...new Set(all.flatMap((one) => one?.named ?? []))].sort(),
 });
 
+/** Returns true if a path has the name of a certificate or of its key. */
+export const isRenewable = (path: string): boolean => /\.(?:pem|crt|cer|key)$/.test(path);
+
 /** Each renewal writes a certificate and its key under the next number, as in archive/NAME/cert2.pem. */
 const seriesOf = (path: string): string =>
-  isCommonFolder(dirname(path)) ? path : path.replace(/\d+(?=\.(?:pem|crt|cer|key)$)/, '\0');
+  isRenewable(path) && !isCommonFolder(dirname(path)) ? path.replace(/\d+(?=\.\w+$)/, '\0') : path;
 
 /** Returns a test for whether a path may be copied. */
 export function allowedBy({ shown, named }: Approval): (path: string) => boolean {

@@ -1,6 +1,6 @@
 /** Selects the files of a module, and tells which of them still need an administrator's decision. */
 import { lstatSync, statSync } from 'node:fs';
-import { basename, dirname } from 'node:path';
+import { basename, dirname, resolve } from 'node:path';
 import { isRootOnly, readRegular } from '../../system/safe-path.ts';
 import { leftover } from '../inspection/checksums.ts';
 import { isDisposable, isWithin, leadsTo, orNull } from '../inspection/places.ts';
@@ -10,7 +10,7 @@ import { Packages } from '../observation/packages.ts';
 import { isAccessSetting, isCommonFolder, isOfSystem } from '../observation/rules.ts';
 import { isSmall, pathsNamedIn } from '../observation/usage.ts';
 import { AccountDatabase } from './accounts.ts';
-import { allowedBy, type Approval, joined } from './approval.ts';
+import { allowedBy, type Approval, isRenewable, joined } from './approval.ts';
 import type { HeldFile } from './compare.ts';
 import { searchedMax, Tree } from './tree.ts';
 import { needsOfUnits } from './units.ts';
@@ -58,7 +58,9 @@ export function removePackaged(tree: Tree, candidates: readonly string[]) {
 function referencesIn(file: string): string[] {
   if (!orNull(() => lstatSync(file).isFile())) return [];
   const text = orNull(() => readRegular(file, searchedMax).toString()) ?? '';
-  return (text.includes('\0') ? [] : pathsNamedIn(text.replace(/#.*|^\s*;.*/gm, '')))
+  const settings = text.includes('\0') ? '' : text.replace(/#.*|^\s*;.*/gm, '');
+  const certificates = (settings.match(/(?<![\w./])\/\w[\w./@+-]+/g) ?? []).filter(isRenewable);
+  return [...pathsNamedIn(settings), ...certificates.map((path) => resolve(path))]
     .filter((path) => !leftover.test(basename(path)) && !isCommonFolder(path))
     .filter((path) => !isAccessSetting(path) && !isOfSystem(path) && !isDisposable(path))
     .filter((path) => isRootOnly(file) || isMeantFor(file, path));
@@ -119,11 +121,7 @@ export async function select(order: SelectionOrder) {
   // One read stands for its whole installation, which may be that of another product.
   const isHidden = await hiddenFrom([...(order.users ?? []), ...units.users]);
   const secrets = open.filter(
-    (path) =>
-      !paths.includes(path) &&
-      !tree.roots.has(path) &&
-      !isWithin(path, [...declared]) &&
-      isHidden(path),
+    (path) => !paths.includes(path) && !isWithin(path, [...declared]) && isHidden(path),
   );
   const fresh = outermostOf(roots.filter((path) => !isAccessSetting(path))).map(
     (path): HeldFile => ({

@@ -155,6 +155,7 @@ export async function takeSnapshot({ folder, scope, naming, named, ...order }: S
     watched: watched.slice(0, watchedMax),
     links,
     added,
+    withheld,
     stored,
     approval,
   };

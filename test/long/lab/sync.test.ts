@@ -186,18 +186,24 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
     const own = '/etc/hosts.allow /root/private/key /etc/later';
     const onStandby = () => sh(s2, `cat ${own} | xargs`);
     for (const host of [s2, s1])
-      await sh(host, `mkdir -p /root/private; echo "#${host.name}" | tee ${own}`);
+      await sh(
+        host,
+        `mkdir -p /root/private; echo "#${host.name}" | tee ${own}; echo 1 >/etc/club.pem`,
+      );
     await sh(
       s1,
       `useradd -u 4400 club; mkdir -p /etc/letsencrypt/live/club /etc/letsencrypt/archive/club
       ${renew(1)}; ${service('club', 8005, 'User=club', 'ConfigurationDirectory=club')}
       sed -i '1a cat ${key} /etc/hosts.allow' /usr/local/bin/club
-      chown -R club /etc/club; echo 'cat /etc/later' >/etc/club/main`,
+      chown -R club /etc/club; echo 'cat /etc/later /etc/club.p*' >/etc/club/main`,
     );
     assert.match(await protect('club --dir /srv/club', 6), /Keep \S+privkey1.pem equal/);
-    await sh(s1, `runuser -u club -- ln -s /root/private /etc/club/link; ${renew(2)}`);
+    await sh(
+      s1,
+      `runuser -u club -- ln -s /root/private /etc/club/link; ${renew(2)}; echo 2 >/etc/club.pem`,
+    );
     await untilRisk('club', /hosts.allow differs[^]*later differs[^]*only the link/);
-    await world.until(async () => assert.equal(await sh(s2, `cat ${key}`), '2'));
+    await world.until(async () => assert.equal(await sh(s2, `cat ${key} /etc/club.pem`), '2\n2'));
     assert.equal(await onStandby(), '#s2 #s2 #s2');
     assert.match(
       await said(s1, 'files club'),

@@ -146,11 +146,12 @@ describe('what is copied', { skip: lacksForLab() }, () => {
       const renew = (name: string) => `install -D -m 600 /dev/null archive/${name}; mkdir -p live
         ln -sf ../archive/${name} live/privkey.pem; chown -hR ${owner} live archive`;
       const { sh, pass } = pair(t, `${renew('privkey9.pem')}; ln -s ../live/privkey.pem conf`);
-      const learned = ['live/privkey.pem'];
+      const learned = ['live/privkey.pem', 'archive/privkey9.pem'];
       assert.deepEqual(await pass({ learned, widens: true }), []);
       sh('a', renew('privkey10.pem'));
-      assert.deepEqual(await pass({ learned }), ['archive/privkey10.pem', ...learned]);
+      assert.deepEqual(await pass({ learned }), ['archive/privkey10.pem', 'live/privkey.pem']);
       sh('a', renew('other.pem'));
+      learned.push('archive/other.pem');
       assert.deepEqual(await pass({ learned }), ['archive/other.pem unapproved']);
     });
   }
