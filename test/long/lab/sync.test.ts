@@ -183,12 +183,12 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
     const renew = (n: number) => `cd /etc/letsencrypt; echo ${n} >archive/club/privkey${n}.pem
       ln -sf ../../archive/club/privkey${n}.pem live/club/privkey.pem`;
     const key = '/etc/letsencrypt/live/club/privkey.pem';
-    const own = '/etc/hosts.allow /root/private/key /etc/later';
+    const own = '/etc/hosts.allow /etc/private/key /etc/later';
     const onStandby = () => sh(s2, `cat ${own} | xargs`);
     for (const host of [s2, s1])
       await sh(
         host,
-        `mkdir -p /root/private; echo "#${host.name}" | tee ${own}; echo 1 >/etc/club.pem`,
+        `mkdir -p /etc/private; echo "#${host.name}" | tee ${own}; echo 1 >/etc/club.pem`,
       );
     await sh(
       s1,
@@ -200,7 +200,7 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
     assert.match(await protect('club --dir /srv/club', 6), /Keep \S+privkey1.pem equal/);
     await sh(
       s1,
-      `runuser -u club -- ln -s /root/private /etc/club/link; ${renew(2)}; echo 2 >/etc/club.pem`,
+      `runuser -u club -- ln -s /etc/private /etc/club/link; ${renew(2)}; echo 2 >/etc/club.pem`,
     );
     await untilRisk('club', /hosts.allow differs[^]*later differs[^]*only the link/);
     await world.until(async () => assert.equal(await sh(s2, `cat ${key} /etc/club.pem`), '2\n2'));
