@@ -4,6 +4,7 @@
  */
 import './system/heap.ts';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { alertId } from './messages/alert-ids.ts';
 import { checkEditedBucket, type Tester } from './arbiter/bucket-setup.ts';
 import type { AgentClient } from './client/client.ts';
@@ -15,15 +16,18 @@ import {
   otherNodes,
 } from './cluster/transport/dial.ts';
 import { followHostName } from './cluster/membership/host-name.ts';
-import { openPeers } from './cluster/transport/peer-links.ts';
+import { openPeers, type PeerLinks } from './cluster/transport/peer-links.ts';
 import { PeopleService } from './cluster/users/service.ts';
 import type { BackupParts } from './api/backup-ports.ts';
 import type { ConsoleSocket } from './api/server.ts';
 import { clusterKeys, keyFiles, loadKeys, type NodeKeys } from './cluster/certificates/pki.ts';
 import { Authority } from './cluster/certificates/authority.ts';
+import { completeKey } from './cluster/keys/files.ts';
+import { Keyring } from './cluster/keys/keyring.ts';
+import { KeyService } from './cluster/keys/service.ts';
 import { followRename } from './cluster/membership/rename-files.ts';
 import type { SyncParts } from './sync/parts.ts';
-import { ServerService } from './cluster/membership/server-commands.ts';
+import { type ServerOptions, ServerService } from './cluster/membership/server-commands.ts';
 import { TokenStore } from './cluster/membership/join-token.ts';
 import type { ClusterConfig } from './config/model.ts';
 import { consoleOf } from './config/console.ts';
@@ -99,17 +103,26 @@ async function openJournal(
 function openFabric(
   cluster: ClusterConfig,
   ports: Pick<FabricOptions, 'me' | 'beat' | 'peers' | 'pinDir'>,
-  keys: NodeKeys,
+  keyring: Keyring,
 ): Fabric {
-  const { beatKey, sipKey, clusterId } = clusterKeys(keys.secret);
-  return new Fabric(cluster, {
+  const { sipKey, clusterId } = clusterKeys(keyring.keys.secret);
+  let inUse = keyring.beatKeys;
+  const [beatKey, otherBeatKey] = inUse;
+  const fabric = new Fabric(cluster, {
     ...ports,
     link: openLink(),
     openFilter,
     clusterId,
     beatKey,
+    otherBeatKey,
     hashKey: sipKey,
   });
+  keyring.onChange(async () => {
+    if (isDeepStrictEqual(inUse, keyring.beatKeys)) return;
+    inUse = keyring.beatKeys;
+    await fabric.setBeatKeys(...inUse);
+  });
+  return fabric;
 }
 
 interface Reports {
@@ -187,18 +200,19 @@ function openReplacement(paths: Paths, node: HostNode, reports: Reports, isEndin
 
 /** Reads who this server is, its secrets and its cluster.xml. */
 async function loadServer(paths: Paths, beat: Beat, { alerts, logger }: Reports) {
+  await completeKey(paths);
   await followRename(paths);
   // Without a new name, the server keeps working under the former one.
   const formerName = await followHostName(paths).catch(() => null);
   const settings = await openSettings({ paths, alerts });
   const secretOf = (secret: string): string | null => settings.secret(secret);
   const { loaded, age } = await loadAged(paths, beat, secretOf);
-  const keys = loadKeys(paths);
-  const name = keys.node;
+  const keyring = new Keyring(paths, loaded.config);
+  const name = keyring.keys.node;
   linkSafekit(paths);
   const me = idOf(loaded.config, name);
   if (formerName !== null) logger.info(`this server is called ${name} instead of ${formerName}`);
-  return { settings, secretOf, loaded, age, keys, me };
+  return { settings, secretOf, loaded, age, keyring, me };
 }
 
 async function main(): Promise<void> {
@@ -211,15 +225,15 @@ async function main(): Promise<void> {
   failOnErrors(logger);
 
   takeLock(paths.state);
-  const { settings, secretOf, loaded, age, keys, me } = await loadServer(paths, beat, reports);
-  const [cluster, name] = [loaded.config, keys.node];
+  const { settings, secretOf, loaded, age, keyring, me } = await loadServer(paths, beat, reports);
+  const [cluster, keys, name] = [loaded.config, keyring.keys, keyring.keys.node];
   liveWith(beat);
 
   const open = (what: JournalName) => openJournal(what, { paths, name, beat, reports });
   const journal = await open('journal');
   reports.journal = journal;
   const peerTable = new PeerTable(cluster, me, alerts, new MacFile(paths.run));
-  const fabric = openFabric(cluster, { me, beat, peers: peerTable, pinDir: paths.bpf }, keys);
+  const fabric = openFabric(cluster, { me, beat, peers: peerTable, pinDir: paths.bpf }, keyring);
   const authority = new Authority(paths);
   const signature = (): string => node.cluster().config.signature;
   const channel = await openChannel(cluster, keys, authority, signature);
@@ -247,7 +261,10 @@ async function main(): Promise<void> {
     keyFiles: keyFiles(paths),
     engine: engineAccess,
     moreMetrics: (page, status) => observers.write(page, status),
-    onCluster: (config, takesPart) => channel.setPeers(otherNodes(config, name, takesPart)),
+    onCluster: (config, takesPart) => {
+      channel.setPeers(otherNodes(config, name, takesPart));
+      keyService.exchange.wake(takesPart);
+    },
     addressChange: {
       isTaken: (addr) => isClusterAt(addr, keys),
       apply: (moved) =>
@@ -257,13 +274,8 @@ async function main(): Promise<void> {
     onShutdown: (again) => void end('shutdown', again ? 1 : exitFinal),
     remote: (other) => remoteAgent(otherNodes(node.cluster().config, name), other, keys),
   });
-  const servers = new ServerService({
-    ...{ agent: node, paths, keys, authority },
-    ...serverEvents(journal, reports),
-    tokens: new TokenStore(keyFiles(paths).tokens, name),
-    age,
-    onConflict: (conflict) => tellConflict(alerts, conflict),
-  });
+  const forServers = { agent: node, paths, keyring, age, authority, beat, channel };
+  const { servers, keyService } = openServers(forServers, journal, reports);
   const service = servers.cluster;
   const clusterNow = (): ClusterConfig => node.cluster().config;
   const devices = () => fabric.devices();
@@ -287,7 +299,9 @@ async function main(): Promise<void> {
       auditChange: auditSync.bind(null, await open('audit-sync'), trail),
     });
     const api = await startApi(node, {
-      ...{ keys, cluster: service, servers, people, past, audit, trail, alerts, alertDesk },
+      keys,
+      cluster: service,
+      ...{ servers, keyService, people, past, audit, trail, alerts, alertDesk },
       ...planned,
       ...{ replacement, ...setUp, tracer: new Tracer(node, fabric, paths.bpf) },
       ...{ serverPaths: paths, socketPath: paths.agentSocket },
@@ -369,6 +383,32 @@ function openChannel(
   });
 }
 
+/** Opens what changes the members of the cluster and their keys. */
+function openServers(
+  parts: Pick<ServerOptions, 'agent' | 'paths' | 'age' | 'authority'> & {
+    readonly keyring: Keyring;
+    readonly beat: Beat;
+    readonly channel: PeerLinks;
+  },
+  journal: Journal,
+  reports: Reports,
+) {
+  const shared = { ...parts, keys: parts.keyring.keys, ...serverEvents(journal, reports) };
+  const keyService = new KeyService({
+    ...shared,
+    takesTwoKeys: parts.beat.takesTwoKeys === true,
+    isConnected: (id) => parts.channel.connected(id),
+    onTrouble: (trouble) => tellTrouble(reports.alerts, 'clusterKeys', trouble),
+  });
+  const servers = new ServerService({
+    ...shared,
+    keyService,
+    tokens: new TokenStore(keyFiles(parts.paths).tokens, parts.agent.node),
+    onConflict: (conflict) => tellTrouble(reports.alerts, 'clusterConflict', conflict),
+  });
+  return { servers, keyService };
+}
+
 /** Reports changes of the servers, and ends this agent for those that need a new one. The modules keep running. */
 function serverEvents(journal: Journal, reports: Reports) {
   const record = (text: string): void => {
@@ -421,13 +461,14 @@ function remoteAgent(nodes: readonly NodeAddress[], name: string, keys: NodeKeys
   return connectNode(found, keys);
 }
 
-/**
- * Raises an alert if the cluster.xml of another server should be applied here but cannot be. Null
- * ends the alert.
- */
-function tellConflict(alerts: Alerts, conflict: HoldfastError | null): void {
-  const text = conflict === null ? '' : `${conflict.line()}. ${conflict.hint}`;
-  alerts.set(alertId('clusterConflict'), conflict !== null, 'critical', text);
+/** Raises an alert if the servers cannot agree on cluster.xml or on their keys. Null ends the alert. */
+function tellTrouble(
+  alerts: Alerts,
+  kind: 'clusterConflict' | 'clusterKeys',
+  trouble: HoldfastError | null,
+): void {
+  const text = trouble === null ? '' : `${trouble.line()}. ${trouble.hint}`;
+  alerts.set(alertId(kind), trouble !== null, 'critical', text);
 }
 
 /**

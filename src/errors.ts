@@ -37,6 +37,7 @@ import { routeErrors } from './errors/route.ts';
 import { rollingErrors } from './errors/rolling.ts';
 import { packageErrors } from './errors/package.ts';
 import { setupErrors } from './errors/setup.ts';
+import { keyErrors } from './errors/keys.ts';
 import { serverErrors } from './errors/servers.ts';
 import { syncErrors } from './errors/sync.ts';
 import { traceErrors } from './errors/trace.ts';
@@ -97,6 +98,7 @@ export const errorRegistry = {
   ...setupErrors,
   ...packageErrors,
   ...serverErrors,
+  ...keyErrors,
   ...syncErrors,
   ...traceErrors,
   ...tunnelErrors,

@@ -26,6 +26,7 @@ const tasks: Readonly<Record<TaskName, Task>> = {
   backupPlace: async (order) => (await import('./agent/backup/place.ts')).examinePlace(order),
   directories: lookAtDirectories,
   inspection: inspectFiles,
+  keys: async (order) => (await pki()).signKeys(order),
   links: searchLinks,
   quarantine: viewQuarantine,
   reader: async (input) => (await pki()).signReader(input),

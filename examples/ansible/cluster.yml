@@ -25,7 +25,7 @@
         - name: Get a token for each of the other machines
           when: inventory_hostname != first
           delegate_to: "{{ first }}"
-          ansible.builtin.command: holdfast cluster token --ttl 5m --json
+          ansible.builtin.command: holdfast cluster token --ttl 5m --json {{ '--witness' if inventory_hostname in groups.witness else '' }}
           register: issued
           changed_when: false
 

@@ -65,6 +65,7 @@ import type {
 import type { Operation, Preview } from '../contract/answers/operation.ts';
 import type { Overview, ServerSummary, ServerView } from '../contract/answers/overview.ts';
 import type { ConsoleCertificate, Invitation, Person, Spread } from '../contract/answers/users.ts';
+import type { KeyReport, KeysStatus, PreparedKey } from '../contract/answers/keys.ts';
 import type { IssuedReader, Reader } from '../contract/answers/readers.ts';
 import type {
   AuthorityStatus,
@@ -169,6 +170,9 @@ export interface JsonAnswers {
   readonly ArbiterAnswer: ArbiterAnswer;
   readonly 'AuditRecord[]': readonly AuditRecord[];
   readonly AuthorityStatus: AuthorityStatus;
+  readonly KeyReport: KeyReport;
+  readonly KeysStatus: KeysStatus;
+  readonly PreparedKey: PreparedKey;
   readonly Backup: Backup;
   readonly 'Backup[]': readonly Backup[];
   readonly BackupProof: BackupProof;

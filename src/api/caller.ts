@@ -5,7 +5,8 @@ import type { TLSSocket } from 'node:tls';
 import { HoldfastError } from '../errors.ts';
 import type { Agent } from '../contract/agent.ts';
 import { fromHeader, personHeader, roleHeader } from '../contract/caller-headers.ts';
-import { nodeWith } from '../cluster/transport/dial.ts';
+import type { NodeKeys } from '../cluster/certificates/pki.ts';
+import { nodeWith, standingOf } from '../cluster/transport/dial.ts';
 import { readerPaths, type Readers } from '../cluster/certificates/readers.ts';
 import { type Caller, mayDo, type Role, type Route, roles } from './route.ts';
 
@@ -24,6 +25,7 @@ export interface Need extends Pick<Route, 'open' | 'console'> {
 
 export interface AdmissionOptions {
   readonly agent: Pick<Agent, 'cluster'>;
+  readonly keys?: NodeKeys;
   readonly place: Place;
   readonly readers: Pick<Readers, 'nameOf'>;
   /** Returns the most that anybody may do in the console. */
@@ -51,13 +53,13 @@ export class Admittance {
 
   /** Returns whether a connection to the HTTPS port is that of a server of the cluster. */
   isMember(socket: Socket): boolean {
-    return isNode(this.#options.agent, socket);
+    return isNode(this.#options, socket);
   }
 
   /** Returns who sent a request. */
   caller({ headers, raw: { socket } }: Shown): Caller {
-    const { place, agent, maxRole, readers } = this.#options;
-    if (place === 'https' && !isNode(agent, socket)) {
+    const { place, maxRole, readers } = this.#options;
+    if (place === 'https' && !this.isMember(socket)) {
       // Only nodes are believed when they name a person or a role.
       const from = socket.remoteAddress ?? '';
       const reader = readers.nameOf(socket);
@@ -91,7 +93,7 @@ export class Admittance {
     if (need.open === true && place !== 'console') return caller;
     const role = need.role ?? 'admin';
     const isAllowed = caller.role !== null && mayDo(caller.role, role);
-    if (place === 'https' && !isNode(this.#options.agent, request.raw.socket)) {
+    if (place === 'https' && !this.isMember(request.raw.socket)) {
       if (isAllowed && readerPaths.has(need.path ?? '')) return caller;
       throw new HoldfastError(caller.role === null ? 'HF-API-002' : 'HF-API-040');
     }
@@ -112,11 +114,12 @@ function nameIn(header: string | string[] | undefined): string {
 }
 
 /**
- * Returns true if the caller has shown the certificate of a node that is currently in cluster.xml.
+ * Returns true if the caller has shown the listed key of a node that is currently in cluster.xml.
  */
-function isNode(agent: Pick<Agent, 'cluster'>, socket: Socket): boolean {
+function isNode({ agent, keys }: AdmissionOptions, socket: Socket): boolean {
   const { authorized, getPeerCertificate } = socket as Partial<TLSSocket>;
   if (authorized !== true || getPeerCertificate === undefined) return false;
   const cert = (socket as TLSSocket).getPeerCertificate();
-  return nodeWith(cert, agent.cluster().config.nodes) !== undefined;
+  const node = nodeWith(cert, agent.cluster().config.nodes);
+  return node !== undefined && standingOf(cert, node.name, keys) === 'listed';
 }

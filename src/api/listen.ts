@@ -2,8 +2,11 @@
 import { chmodSync, chownSync, lstatSync, mkdirSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { dirname } from 'node:path';
+import type { Server } from 'node:tls';
 import type { FastifyInstance } from 'fastify';
 import { Accepted } from '../cluster/transport/accepted-connections.ts';
+import { followKeys } from '../cluster/transport/dial.ts';
+import type { NodeKeys } from '../cluster/certificates/pki.ts';
 import type { Agent } from '../contract/agent.ts';
 import { HoldfastError, messageOf } from '../errors.ts';
 import type { Account } from '../system/accounts.ts';
@@ -21,6 +24,21 @@ export function keepRoom({ server }: FastifyInstance, agent: Agent, admittance: 
   server.on('connection', (socket: Socket) => accepted.add(socket));
   server.on('secureConnection', (socket: Socket) => {
     if (admittance.isMember(socket)) accepted.know(socket);
+  });
+}
+
+/**
+ * Follows the keys on the HTTPS port. A stream ends when its caller's key is no longer listed. An order is still
+ * answered, because it may be the one that removes the caller or renews its key.
+ */
+export function followMembers(app: FastifyInstance, keys: NodeKeys, admittance: Admittance): void {
+  followKeys(app.server as unknown as Server, keys);
+  app.server.on('request', ({ method, socket }, response) => {
+    if (method !== 'GET' || !admittance.isMember(socket)) return;
+    const forget = keys.live?.onChange(() => {
+      if (!admittance.isMember(socket)) socket.destroy();
+    });
+    response.once('close', () => forget?.());
   });
 }
 

@@ -20,6 +20,7 @@ import type { SyncService } from '../sync/service.ts';
 import type { Tracer } from '../trace/tracer.ts';
 import type { Views } from './views.ts';
 import type { PeopleService } from '../cluster/users/service.ts';
+import type { KeyService } from '../cluster/keys/service.ts';
 import type { Role } from '../contract/role.ts';
 import type { ServerService } from '../cluster/membership/server-commands.ts';
 import type { Orderer } from '../contract/caller-headers.ts';
@@ -119,6 +120,7 @@ export interface RouteContext {
   readonly serverPaths?: Paths;
   readonly cluster: ClusterService;
   readonly servers: ServerService;
+  readonly keyService?: KeyService;
   readonly views: Views;
   readonly people: PeopleService;
   readonly past: NodeHistory;

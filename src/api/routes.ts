@@ -22,6 +22,7 @@ import { syncRoutes } from './routes/sync.ts';
 import { protectionRoutes } from './routes/protection.ts';
 import { readerRoutes } from './routes/readers.ts';
 import { successionRoutes } from './routes/agent-replacement.ts';
+import { keyRoutes } from './routes/keys.ts';
 import { serverRoutes } from './routes/servers.ts';
 import { togetherRoutes } from './routes/cluster-modules.ts';
 import { upgradeRoutes } from './routes/upgrade.ts';
@@ -39,6 +40,7 @@ export function routes(context: RouteContext): Route[] {
     ...watchRoutes(context),
     ...clusterRoutes(context),
     ...serverRoutes(context),
+    ...keyRoutes(context),
     ...readerRoutes(context),
     ...overviewRoutes(context),
     ...templateRoutes(context.agent),

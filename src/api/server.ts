@@ -17,7 +17,7 @@ import { checked, errorAnswer } from './validation.ts';
 import { apiPort, handshakeMs, tlsIdentity } from '../cluster/transport/dial.ts';
 import { innerBody, type InnerRoute, innerRoute } from './forwarded-route.ts';
 import { JoinLimit } from '../system/rate-limit.ts';
-import { keepRoom, listenConsole, listenLocal, listenRemote } from './listen.ts';
+import { followMembers, keepRoom, listenConsole, listenLocal, listenRemote } from './listen.ts';
 import {
   eventStreamRoute,
   openApi,
@@ -173,8 +173,17 @@ export function buildApi(options: BuildOptions): FastifyInstance {
     return reply.status(status).send(body);
   });
   const maxRole = options.console?.maxRole ?? (() => 'admin' as const);
-  const admittance = new Admittance({ agent, place, maxRole, readers: options.people.readers });
-  if (place === 'https') keepRoom(app, agent, admittance);
+  const admittance = new Admittance({
+    agent,
+    keys,
+    place,
+    maxRole,
+    readers: options.people.readers,
+  });
+  if (place === 'https') {
+    keepRoom(app, agent, admittance);
+    followMembers(app, keys, admittance);
+  }
   const admit = auditedAdmit(admittance, options);
   const limitJoin = (from: string): void => limit.take(from);
   const table = routes({ ...options, limitJoin });

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
 import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls';
-import { admits, certifiedKey, readMemberList } from '../system/member-list.ts';
+import { admits, certifiedKey, readMemberList, UnlistedKey } from '../system/member-list.ts';
 import type { RegisterPorts } from './register.ts';
 
 /**
@@ -88,7 +88,7 @@ export function dialWitness(
       if (subject.CN !== witnessSubject(name)) return new Error(`${subject.CN} answered there`);
       key = certifiedKey(raw);
       const why = whyNotAdmitted(options, key);
-      return why === null ? undefined : new Error(why);
+      return why === null ? undefined : new UnlistedKey(key, why);
     },
   });
   socket.setNoDelay(true);

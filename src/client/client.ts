@@ -168,6 +168,8 @@ export interface AgentClient {
   issueToken(options?: {
     readonly ttlMs?: number;
     readonly replaces?: string | null;
+    /** Limits the token to a witness. Servers before 0.4.0 refuse this. */
+    readonly witness?: boolean;
   }): Promise<IssuedToken>;
   /** Returns the cluster.xml in force. */
   clusterXml(): Promise<string>;

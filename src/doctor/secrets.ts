@@ -81,6 +81,7 @@ export async function findSecrets(
     ],
     withParts,
   );
+  await search([keyFiles(paths).secret], (text) => captured(text, /"([0-9a-f]{64})"/g));
   await search(copies(paths.state, 'alert-settings.json'), (text) =>
     stringsAfter(/"kind":"secret"[^{]*?"value"/, text).flatMap((value) => [
       ...withParts(value),

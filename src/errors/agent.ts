@@ -80,7 +80,7 @@ export const agentErrors = {
   },
   'HF-AGENT-016': {
     sentence: 'this server was removed from the cluster: the cluster.xml of {by} does not list it',
-    hint: 'Its modules were stopped, because the other servers now serve all clients. Run `holdfast cluster remove NAME` here with the name of this server, which drops its keys and ends its agent. It can then join a cluster again.',
+    hint: 'This also applies if another machine has replaced it. Its modules were stopped, because the other servers now serve all clients. Run `holdfast cluster remove NAME` here with the name of this server, which drops its keys and ends its agent. It can then join a cluster again.',
     http: 409,
   },
   'HF-AGENT-017': {

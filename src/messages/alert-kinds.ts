@@ -161,6 +161,13 @@ const serverKinds = {
     meaning: 'The cluster.xml of another server cannot be applied here.',
     hint: '`holdfast cluster status` shows which servers differ.',
   },
+  clusterKeys: {
+    number: 139,
+    id: 'cluster.keys',
+    endangers: 'no',
+    meaning: 'A member answers with a key that is not listed, or the list cannot be stored.',
+    hint: '`holdfast cluster keys` shows whom this server admits.',
+  },
   fence: {
     number: 116,
     id: 'arbiter.fence',

@@ -42,10 +42,13 @@ export function renderMemberList(serial: number, lines: readonly MemberLine[]): 
   return `holdfast-members 1 ${serial}\n${rows.join('')}`;
 }
 
+/** Throws if the file is damaged. */
 export function readMemberList(caCertFile: string): MemberList {
   const file = memberListFile(caCertFile);
   if (!existsSync(file)) return null;
-  const rows = readFileSync(file, 'utf8').matchAll(/^(server|former|witness) (\S+) (\S+)$/gm);
+  const text = readFileSync(file, 'utf8');
+  if (!/^holdfast-members 1 \d+\n(.*\n)*$/.test(text)) throw new Error(`${file} is damaged`);
+  const rows = text.matchAll(/^(server|former|witness) (\S+) (\S+)$/gm);
   return [...rows].map(([, kind, name, key]) => ({ kind, name, key }) as MemberLine);
 }
 
@@ -56,4 +59,20 @@ export function admits(list: MemberList, { kind, name, key }: MemberLine): boole
   // A witness that joined under an earlier version is listed only when it has first been seen.
   if (kind === 'witness' && own.length === 0) return true;
   return own.some((line) => line.key === key || line.key === anyKey);
+}
+
+/** A machine has answered with the certificate of a member, but for another key. */
+export class UnlistedKey extends Error {
+  readonly key: string;
+
+  constructor(key: string, message = 'its key is not the one that the cluster lists for it') {
+    super(message);
+    this.key = key;
+  }
+}
+
+/** Returns the unlisted key that has caused an error, or null if it has another cause. */
+export function unlistedKeyIn(error: unknown): string | null {
+  if (error instanceof UnlistedKey) return error.key;
+  return error instanceof Error ? unlistedKeyIn(error.cause) : null;
 }

@@ -21,6 +21,7 @@ export type TaskName =
   | 'discovery'
   | 'survey'
   | 'inspection'
+  | 'keys'
   | 'links'
   | 'quarantine'
   | 'reader'

@@ -19,6 +19,7 @@ const TokenBody = z.strictObject({
     .max(7 * 24 * 3600_000)
     .optional(),
   replaces: name.nullable().optional(),
+  witness: z.boolean().optional().describe('Admit only a witness'),
 });
 
 export function clusterRoutes({ agent, cluster, limitJoin }: RouteContext): Route[] {
@@ -78,8 +79,9 @@ export function clusterRoutes({ agent, cluster, limitJoin }: RouteContext): Rout
       summary: 'Issues a join token; only on the server with the key of the cluster CA',
       answer: 'IssuedToken',
       body: TokenBody,
-      shown: ['ttlMs', 'replaces'],
-      handle: ({ body: { ttlMs, replaces } }) => json(cluster.issueToken(ttlMs, replaces ?? null)),
+      shown: ['ttlMs', 'replaces', 'witness'],
+      handle: ({ body: { ttlMs, replaces, witness } }) =>
+        json(cluster.issueToken(ttlMs, replaces ?? null, witness)),
     }),
     route({
       method: 'POST',

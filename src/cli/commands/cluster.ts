@@ -25,6 +25,7 @@ import {
 import { spelled } from '../servers.ts';
 import { arbiterCommand } from './cluster-arbiter.ts';
 import { backupCommand, restoreCommand } from './cluster-backup.ts';
+import { keyCommands } from './cluster-keys.ts';
 import { readdressCommand } from './cluster-readdress.ts';
 import { removeCommand } from './cluster-remove.ts';
 import { renameCommand } from './cluster-rename.ts';
@@ -54,6 +55,7 @@ interface ConfigOptions extends CommonOptions {
 interface TokenOptions extends CommonOptions {
   readonly ttl?: string;
   readonly replace?: string;
+  readonly witness?: boolean;
 }
 
 /** Parses one `NAME=ADDR` of --lan and appends it to the previous ones. */
@@ -93,6 +95,7 @@ export function clusterCommands(program: Command, run: Run): void {
     );
   });
   tokenCommand(cluster, run);
+  keyCommands(cluster, run);
   configCommand(cluster, run);
   arbiterCommand(cluster, run);
   removeCommand(cluster, run);
@@ -223,23 +226,30 @@ function tokenCommand(cluster: Command, run: Run): void {
       .description('print a join command for another server, or for a witness'),
   )
     .option('--ttl <duration>', 'how long the token is valid, such as 10m or 2h')
-    .option('--replace <node>', 'let the joining server replace this node');
+    .option('--replace <node>', 'let the joining server replace this node')
+    .addOption(new Option('--witness', 'admit only a witness, and no server').conflicts('replace'));
   act(run, command, async (options: TokenOptions) => {
     const ttlMs = options.ttl === undefined ? {} : { ttlMs: durationOption(options.ttl) };
     const client = oneAgent(run, options, 'cluster token');
     const { replace } = options;
     const replaces =
       replace === undefined ? null : (spelled(await client.clusterStatus(), replace) ?? replace);
-    const issued = await client.issueToken({ ...ttlMs, replaces });
+    const purpose = options.witness === true ? { witness: true } : { replaces };
+    const issued = await client.issueToken({ ...ttlMs, ...purpose });
     const witnessLine = issued.joinLine.replace('holdfast cluster join', 'holdfast-witness join');
     const isForWitness = options.replace === undefined;
     if (options.json === true) {
       printJson(run.io, isForWitness ? { ...issued, witnessLine } : issued);
       return;
     }
-    run.io.out(`${issued.joinLine}\n(valid for one server and ${duration(issued.expiresInMs)})\n`);
-    // Scripts take the token from standard output, where it must therefore appear only once.
-    if (isForWitness) run.io.err(`\nor, on a machine that is to be the witness:\n${witnessLine}\n`);
+    const whom = options.witness === true ? 'witness' : 'server';
+    run.io.out(`${issued.joinLine}\n(valid for one ${whom} and ${duration(issued.expiresInMs)})\n`);
+    if (isForWitness && whom === 'server') {
+      // Scripts take the token from standard output, where it must therefore appear only once.
+      const advice =
+        'for a witness, prefer `holdfast cluster token --witness`; this one also works:';
+      run.io.err(`\n${advice}\n${witnessLine}\n`);
+    }
   });
 }
 

@@ -27,7 +27,8 @@ export interface BackupResult {
 }
 
 /** Below /etc/holdfast: what is stored in another form, and what must not come back. */
-const leftOut = /^(modules|cluster\.xml|pki\/(tokens|rename\.json|node\.crt\.next|ca\.key\..*))$/;
+const leftOut =
+  /^(modules|cluster\.xml|pki\/(tokens|members|.*\.(new|tmp)|rename\.json|node\.crt\.next|ca\.key\..*))$/;
 const maxFileBytes = 16 * 1024 * 1024;
 
 /** Rejects with HF-CLUSTER-002, -014, -015 or -070. */

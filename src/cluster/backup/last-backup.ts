@@ -21,6 +21,12 @@ export async function noteBackup(paths: Paths): Promise<void> {
   await file.write({ wallMs: Date.now(), ca: caOf(paths) });
 }
 
+/** Call this when the server has a new key, so that the doctor asks for a backup that contains it. */
+export async function forgetBackup(paths: Paths): Promise<void> {
+  const { file } = await DurableFile.open(fileOf(paths), kind);
+  await file.write({ wallMs: 0, ca: '' });
+}
+
 /** Returns null if there was none, or if it was that of a former cluster. */
 export async function lastBackupWallMs(paths: Paths): Promise<number | null> {
   try {

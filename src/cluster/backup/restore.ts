@@ -17,6 +17,9 @@ import { apiPort, connectNode, type NodeAddress, otherNodes, peerPort } from '..
 import { makePrivateFolder, writeDurable } from '../../system/durable.ts';
 import { missingAddresses } from '../membership/join.ts';
 import { keyFiles } from '../certificates/pki.ts';
+import { swapReports } from '../keys/exchange.ts';
+import { readKeyState, writeKeyState } from '../keys/files.ts';
+import { merged } from '../keys/state.ts';
 import { type Backup, stateFiles } from './format.ts';
 import { replicatedBy } from './backup.ts';
 import { firstCaller } from './later-members.ts';
@@ -96,6 +99,7 @@ export async function restoreServer(
   const withoutData = await mirrorsWithoutData(backup, survivors);
   const { paths } = options;
   writeFiles(backup, paths, holder === undefined);
+  await learnKeys(paths, config, survivors);
   const kept = await writeModules(backup, paths);
   writeDurable(paths.formerClusterXml, xml, 0o644);
   // With its true age, this file never replaces a newer one on a server that returns.
@@ -127,7 +131,10 @@ function refuseOtherKeys({ entries }: Backup, { pki }: Paths): void {
     const path = join(pki, name);
     if (!existsSync(path)) return false;
     const saved = entries.get(`etc/pki/${name.replace(/\.(leaving|former)$/, '')}`)?.data;
-    return saved === undefined || !readFileSync(path).equals(saved);
+    if (saved === undefined) return true;
+    // What follows the first secret may have come from the other servers.
+    const end = name === 'cluster.secret' ? 64 : undefined;
+    return !readFileSync(path).subarray(0, end).equals(saved.subarray(0, end));
   });
   if (others.length > 0)
     throw new HoldfastError('HF-CLUSTER-077', { folder: pki, files: others.join(', ') });
@@ -148,7 +155,7 @@ async function ask(
       if (!(error instanceof HoldfastError && error.code === 'HF-API-002')) throw error;
       throw refusal(
         backup,
-        `${node.name} says that it has been removed or renamed since the backup`,
+        `${node.name} says that it has been removed or renamed since the backup, or has another key by now`,
       );
     }
   });
@@ -230,6 +237,25 @@ function writeFiles({ entries }: Backup, paths: Paths, withCaKey: boolean): void
     const data = entries.get(`state/${name}`)?.data;
     if (data !== undefined) writeDurable(join(paths.state, name), data);
   }
+}
+
+/** Members may have been replaced since the backup, and this server would refuse their keys. */
+async function learnKeys(
+  paths: Paths,
+  { nodes }: ClusterConfig,
+  survivors: readonly Survivor[],
+): Promise<void> {
+  let { state } = readKeyState(paths);
+  for (const { client } of survivors) {
+    try {
+      const report = await swapReports(client, { state, signature: '', takesTwoKeys: true });
+      state = merged(state, report.state, false);
+    } catch (error) {
+      const isOlder = error instanceof HoldfastError && error.code === 'HF-API-003';
+      if (!isOlder) throw error;
+    }
+  }
+  await writeKeyState(paths, { state, ids: nodes.map(({ id }) => id) });
 }
 
 /** Installs the modules, and returns those that were there already. None starts before an operator orders it. */

@@ -3,7 +3,7 @@
  * serves as both server and client certificate. The common name of the subject is the name of the node. The
  * addresses are in the alternative names for other tools; Holdfast does not use them.
  *
- * Certificates do not expire. A node is admitted because cluster.xml lists it, which is checked at each
+ * Certificates do not expire. A node is admitted because the member list has its key, which is checked at each
  * connection, and a wrong clock must never lock a server out (RFC 5280, section 4.1.2.5, gives 99991231235959Z
  * this meaning).
  */
@@ -17,12 +17,13 @@ import {
   webcrypto,
   X509Certificate,
 } from 'node:crypto';
-import { readFileSync, statSync } from 'node:fs';
+import { readFileSync, rmSync, statSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import type { Pkcs10CertificateRequest, PublicKey } from '@peculiar/x509';
 import { witnessSubject } from '../../arbiter/witness.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
+import { memberListFile } from '../../system/member-list.ts';
 import type { Paths } from '../../system/paths.ts';
 import { makePrivateFolder, writeDurable } from '../../system/durable.ts';
 
@@ -37,13 +38,26 @@ export interface NodeKeys extends KeyPair {
   readonly node: string;
   /** Certificate of the cluster CA in PEM format. */
   readonly caCert: string;
-  /** 32 random bytes that all nodes share. They are only used to derive keys; see clusterKeys. */
+  /** The first secret of the cluster: 32 random bytes that all nodes share; see clusterKeys. */
   readonly secret: Uint8Array;
+  /** Present in an agent, where `cert` and `key` may change. Without it, a peer's certified name is enough. */
+  readonly live?: LiveKeys;
+}
+
+/** What a key is to the server that its certificate names. Only a `listed` one opens a connection. */
+export type Standing = 'listed' | 'former' | 'replaced' | 'unknown';
+
+/** The part of the keys that changes while an agent runs; see ../keys/keyring.ts. */
+export interface LiveKeys {
+  readonly sessionKey: Uint8Array;
+  standing(node: string, key: string): Standing;
+  /** Returns a function that removes the listener. */
+  onChange(listener: () => void): () => void;
 }
 
 /**
- * Values derived from the cluster secret. They are the same on all nodes, for the whole life of the
- * cluster.
+ * Values derived from a secret of the cluster. `sipKey` and `clusterId` always come from its first one, because a
+ * change would move clients and orphan records. The others follow each renewal.
  */
 export interface ClusterKeys {
   /** HMAC-SHA256 key for heartbeats, 32 bytes. */
@@ -130,8 +144,8 @@ const clientAuth = '1.3.6.1.5.5.7.3.2';
 const documentSigning = '1.3.6.1.5.5.7.3.36';
 
 /**
- * Returns the extended key usages. A reader must have neither of those for TLS, because they alone open the
- * replication stream and the witness. A certificate without any would be valid for everything, so it gets one for which
+ * Returns the extended key usages. A reader must have neither of those for TLS, because before 0.4.0 they alone
+ * opened the replication stream and the witness. A certificate without any would be valid for everything, so it gets one for which
  * nothing in a cluster has a use.
  */
 function purposesOf(role: Role): string[] {
@@ -296,6 +310,24 @@ export function signReader(order: {
   return signRequest(order.ca, order.request, order.name, [], 'reader');
 }
 
+/** Issues certificates for public keys in PEM format. The agent does this in a process of its own. */
+export async function signKeys(order: {
+  readonly ca: KeyPair;
+  readonly keys: readonly {
+    readonly kind: 'server' | 'witness';
+    readonly name: string;
+    readonly addrs: readonly string[];
+    readonly key: string;
+  }[];
+}): Promise<string[]> {
+  const x509 = await loadX509();
+  const certs = order.keys.map(({ kind, name, addrs, key }) => {
+    const role = kind === 'server' ? 'node' : kind;
+    return issue(order.ca, new x509.PublicKey(key), { node: name, addrs, role, formerNames: [] });
+  });
+  return Promise.all(certs);
+}
+
 /** Returns a random positive serial number of 127 bits as hex. */
 export function serial(): string {
   const bytes = randomBytes(16);
@@ -330,6 +362,9 @@ export function keyFiles(paths: Paths) {
     key: join(paths.pki, 'node.key'),
     secret: join(paths.pki, 'cluster.secret'),
     tokens: join(paths.pki, 'tokens'),
+    members: join(paths.pki, 'members.json'),
+    newCert: join(paths.pki, 'node.crt.new'),
+    newKey: join(paths.pki, 'node.key.new'),
   };
 }
 
@@ -337,6 +372,10 @@ export function keyFiles(paths: Paths) {
 export function writeKeys(paths: Paths, keys: NodeKeys, caKey: string | null): void {
   const files = keyFiles(paths);
   makePrivateFolder(paths.pki);
+  // These would be left from an earlier membership.
+  for (const file of [files.members, memberListFile(files.caCert), files.newCert, files.newKey]) {
+    rmSync(file, { force: true });
+  }
   writeDurable(files.caCert, keys.caCert);
   writeDurable(files.key, keys.key);
   writeDurable(files.cert, keys.cert);
@@ -364,6 +403,7 @@ export function loadKeys(paths: Paths): NodeKeys {
     readPrivate(files.cert),
     readPrivate(files.key),
   ];
+  // Decoding ends with the first line. ../keys/files.ts reads the second one.
   const secret = Buffer.from(readPrivate(files.secret).trim(), 'hex');
   const bad = (file: string, reason: string, cause?: unknown): HoldfastError =>
     new HoldfastError('HF-CLUSTER-014', { file, reason }, null, cause);

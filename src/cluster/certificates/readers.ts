@@ -1,7 +1,7 @@
 /**
  * Readers: programs such as Prometheus, whose certificate may only read.
  *
- * The replication engine and the witness trust every certificate that the cluster CA has issued for TLS, whatever its
+ * Engines and witnesses before 0.4.0 trust every certificate that the cluster CA has issued for TLS, whatever its
  * name. A reader's certificate is therefore not issued for TLS (see `purposesOf` in pki.ts), and fails verification
  * on every port of every version. Only the API looks further, and finds its fingerprint in the list that the servers
  * keep together with the people of the console. The handshake has proven that the caller has the private key.

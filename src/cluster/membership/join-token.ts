@@ -23,6 +23,8 @@ export interface TokenRecord {
   readonly expiresBootMs: number;
   /** The node whose place the joining server takes, or null. */
   readonly replaces: string | null;
+  /** True if the token admits no server. */
+  readonly isForWitness?: boolean;
 }
 
 export interface ParsedToken {
@@ -63,7 +65,12 @@ export class TokenStore {
   }
 
   /** Creates a token, which is durable when this returns. */
-  issue(caFingerprint: Uint8Array, ttlMs: number, replaces: string | null): string {
+  issue(
+    caFingerprint: Uint8Array,
+    ttlMs: number,
+    replaces: string | null,
+    isForWitness = false,
+  ): string {
     makePrivateFolder(this.#folder);
     if (this.#purge() >= maxOpenTokens) {
       throw new HoldfastError('HF-CLUSTER-019', { count: maxOpenTokens });
@@ -74,6 +81,7 @@ export class TokenStore {
       bootId,
       expiresBootMs: bootMs + Math.min(ttlMs, maxTtlMs),
       replaces,
+      ...(isForWitness ? { isForWitness } : {}),
     };
     writeDurable(this.#file(secret), JSON.stringify(record));
     return prefix + Buffer.concat([secret, caFingerprint]).toString('base64url');

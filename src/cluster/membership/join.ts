@@ -29,6 +29,7 @@ import {
   signRequest,
   writeKeys,
 } from '../certificates/pki.ts';
+import { writeKeyState } from '../keys/files.ts';
 import { parseToken, TokenStore, tokenTtlMs } from './join-token.ts';
 import { ownInterfaces } from '../../system/own-interfaces.ts';
 
@@ -161,6 +162,9 @@ export async function clusterJoin(options: JoinOptions): Promise<JoinResult> {
   const id = config.nodes.find((at) => at.name === node)?.id;
   if (id === undefined) throw bad('cluster.xml lacks this server');
   writeKeys(paths, keys, null);
+  if (answer.keys !== undefined) {
+    await writeKeyState(paths, { state: answer.keys, ids: config.nodes.map((at) => at.id) });
+  }
   rmSync(paths.formerClusterXml, { force: true });
   writeDurable(paths.clusterXml, answer.clusterXml, 0o644);
   const lans = config.lans.filter(({ nodes }) => nodes.some((at) => at.node === id));

@@ -5,7 +5,9 @@ import { nodesMax } from '../../config/cluster.ts';
 import { newId } from '../../config/ids.ts';
 import type { ClusterConfig, Lan } from '../../config/model.ts';
 import { isNear } from '../../config/reach.ts';
+import type { KeyState } from '../../contract/answers/keys.ts';
 import { HoldfastError } from '../../errors.ts';
+import { StateForm } from '../keys/state.ts';
 
 const addrText = z.string().min(1).max(255);
 
@@ -37,17 +39,20 @@ export type JoinRequest = z.infer<typeof JoinRequest>;
 export interface JoinAnswer {
   /** Its certificate in PEM format. */
   readonly cert: string;
-  /** The secret that the nodes of the cluster share, as hex. */
+  /** The first secret of the cluster, as hex. */
   readonly secret: string;
   readonly clusterXml: string;
   /** Nodes that could not be informed yet. They learn of the new server when they return. */
   readonly pending: readonly string[];
+  /** The members' keys and the present secret. A server before 0.4.0 omits them. */
+  readonly keys?: KeyState | undefined;
 }
 export const JoinAnswer: z.ZodType<JoinAnswer> = z.object({
   cert: z.string().max(8192),
   secret: z.string().regex(/^[0-9a-f]{64}$/),
   clusterXml: z.string().max(512 * 1024),
   pending: z.array(z.string()),
+  keys: StateForm.optional(),
 });
 
 /**

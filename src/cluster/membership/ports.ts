@@ -5,9 +5,11 @@ import type { Paths } from '../../system/paths.ts';
 import type { ClusterAge } from './config-age.ts';
 import type { ClusterService } from './service.ts';
 import type { NodeKeys } from '../certificates/pki.ts';
+import type { KeyService } from '../keys/service.ts';
 import type { Authority } from '../certificates/authority.ts';
 
 export interface ServerPorts {
+  readonly keyService?: KeyService;
   readonly agent: Agent;
   readonly paths: Paths;
   readonly keys: NodeKeys;

@@ -45,6 +45,8 @@ export async function removeServer(ports: ServerPorts, order: RemoveOrder): Prom
     'cluster',
     !found.answers,
   );
+  // The witness must know it, too, when the command returns.
+  await ports.keyService?.exchange.round();
   ports.record(`${node} was removed from the cluster`);
   const leave = { method: 'POST', path: '/cluster/leave', json: {}, timeoutMs: 60_000 } as const;
   const hasLeft =

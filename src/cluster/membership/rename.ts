@@ -132,6 +132,7 @@ export class Renamer {
       if (certs.some((cert = '') => checkPair({ cert, key: keys.key }, keys.caCert) !== plan.to)) {
         throw new HoldfastError('HF-CLUSTER-007', { reason: 'it is for another name' });
       }
+      await this.#ports.keyService?.rename(plan.from, plan.to);
       prepareRename(paths, config, certs.length > 0 ? plan : { ...plan, certs: null });
     }
     if (step === 'finish' && isApplied) finishRename(paths, config);

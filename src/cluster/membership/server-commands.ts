@@ -93,6 +93,7 @@ export class ServerService {
 
   /** Call this when a peer reports the signature of its cluster.xml, which it does whenever it connects. Never rejects. */
   async onSignature(peer: NodeAddress, signature: string): Promise<void> {
+    this.#ports.keyService?.exchange.wake();
     await Promise.all([this.cluster.onSignature(peer, signature), this.#meet(peer.name)]);
   }
 

@@ -27,6 +27,9 @@ import {
   sameBytes,
   signRequest,
 } from '../certificates/pki.ts';
+import { certifiedKey } from '../../system/member-list.ts';
+import type { KeyService } from '../keys/service.ts';
+import { server, witness } from '../keys/state.ts';
 import { type JoinAnswer, type JoinRequest, withNode } from './node-allocation.ts';
 import { findLeaving, type Leaving, removedNodes, stopLeaving } from './removal.ts';
 import { parseToken, type TokenStore, tokenTtlMs } from './join-token.ts';
@@ -38,6 +41,8 @@ export interface ClusterOptions {
     'node' | 'status' | 'cluster' | 'checkCluster' | 'checkArbiter' | 'applyCluster'
   >;
   readonly keys: NodeKeys;
+  /** Lists the keys of new members. */
+  readonly keyService?: KeyService;
   /** The CA's keys, or null if this node does not have them. */
   readonly ca: KeyPair | null;
   readonly tokens: TokenStore;
@@ -133,7 +138,11 @@ export class ClusterService {
   /**
    * Issues a join token. Throws HF-CLUSTER-010 or -019, or HF-API-007 if `replaces` is not a node.
    */
-  issueToken(ttlMs: number = tokenTtlMs, replaces: string | null = null): IssuedToken {
+  issueToken(
+    ttlMs: number = tokenTtlMs,
+    replaces: string | null = null,
+    isForWitness = false,
+  ): IssuedToken {
     const { agent, keys, tokens } = this.#options;
     this.authority();
     const { config } = agent.cluster();
@@ -143,8 +152,9 @@ export class ClusterService {
     if (replaces !== null && !config.nodes.some((node) => node.name === replaces)) {
       throw new HoldfastError('HF-API-007', { node: replaces });
     }
-    const token = tokens.issue(fingerprint(keys.caCert), ttlMs, replaces);
-    return { token, expiresInMs: ttlMs, joinLine: joinLine(config, agent.node, this.#port, token) };
+    const token = tokens.issue(fingerprint(keys.caCert), ttlMs, replaces, isForWitness);
+    const line = joinLine(config, agent.node, this.#port, token);
+    return { token, expiresInMs: ttlMs, joinLine: isForWitness ? witnessLine(line) : line };
   }
 
   /**
@@ -152,13 +162,14 @@ export class ClusterService {
    * that, only a full disk or an agent that refuses the configuration can make it fail.
    */
   async join(request: JoinRequest): Promise<JoinAnswer> {
-    const { agent, tokens, keys } = this.#options;
+    const { agent, tokens, keys, keyService } = this.#options;
     const { secret, caFingerprint } = parseToken(request.token);
     const record = tokens.look(secret);
     const ca = this.authority();
     if (!sameBytes(caFingerprint, fingerprint(keys.caCert))) {
       throw new HoldfastError('HF-CLUSTER-004', { node: agent.node });
     }
+    if (record.isForWitness) throw new HoldfastError('HF-KEYS-008', { purpose: 'a witness' });
     await checkRequest(request.request, request.node);
     return await this.#exclusive(async () => {
       const { config } = agent.cluster();
@@ -167,9 +178,12 @@ export class ClusterService {
       await this.#checkJoin(xml, next.config, request.node);
       tokens.use(secret);
       const cert = await signRequest(ca, request.request, request.node, next.addrs);
+      await keyService?.enter(server(request.node), certifiedKey(cert), record.replaces !== null);
       await this.#set(xml, this.#age.next());
       const pending = await this.#sendToAll(request.node, config);
-      return { cert, secret: Buffer.from(keys.secret).toString('hex'), clusterXml: xml, pending };
+      await keyService?.exchange.round();
+      const first = Buffer.from(keys.secret).toString('hex');
+      return { cert, secret: first, clusterXml: xml, pending, keys: keyService?.keyring.state };
     });
   }
 
@@ -178,13 +192,16 @@ export class ClusterService {
    * witness there as the arbiter. Rejects with HF-CLUSTER-004, -005, or -007 to -010.
    */
   async admitWitness(request: WitnessRequest): Promise<WitnessAnswer> {
-    const { agent, tokens, keys } = this.#options;
+    const { agent, tokens, keys, keyService } = this.#options;
     const { name } = request;
     const { secret, caFingerprint } = parseToken(request.token);
-    tokens.look(secret);
+    const { replaces } = tokens.look(secret);
     const ca = this.authority();
     if (!sameBytes(caFingerprint, fingerprint(keys.caCert))) {
       throw new HoldfastError('HF-CLUSTER-004', { node: agent.node });
+    }
+    if (replaces !== null) {
+      throw new HoldfastError('HF-KEYS-008', { purpose: `the replacement of ${replaces}` });
     }
     await checkRequest(request.request, name, 'witness');
     const { nodes } = agent.cluster().config;
@@ -193,7 +210,9 @@ export class ClusterService {
     }
     tokens.use(secret);
     const cert = await signRequest(ca, request.request, name, request.addrs, 'witness');
-    return { cert, clusterId: this.clusterId };
+    await keyService?.enter(witness(name), certifiedKey(cert), false);
+    keyService?.exchange.wake();
+    return { cert, clusterId: this.clusterId, members: keyService?.keyring.list };
   }
 
   /**
@@ -305,6 +324,7 @@ export class ClusterService {
     const { agent, onConflict } = this.#options;
     await agent.applyCluster(xml);
     await this.#age.set(agent.cluster().config, setMs);
+    this.#options.keyService?.exchange.wake();
     onConflict?.(null);
   }
 
@@ -489,6 +509,9 @@ export function joinLine(config: ClusterConfig, node: string, port: number, toke
   const addr = lan?.nodes.find((at) => at.node === id)?.addr ?? 'ADDR';
   return `holdfast cluster join ${hostPort(addr, port)} --token ${token}`;
 }
+
+const witnessLine = (line: string): string =>
+  line.replace('holdfast cluster join', 'holdfast-witness join');
 
 /** Errors which mean that a node has not answered, or does not support the question. */
 const unanswered: ReadonlySet<string> = new Set([

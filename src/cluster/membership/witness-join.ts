@@ -20,6 +20,8 @@ export interface WitnessAnswer {
   /** Its certificate in PEM format. */
   readonly cert: string;
   readonly clusterId: string;
+  /** Its first member list. A server before 0.4.0 omits it. */
+  readonly members?: string | undefined;
 }
 export const WitnessAnswer: z.ZodType<WitnessAnswer> = z.object({
   cert: z.string().max(8192),

@@ -1,6 +1,6 @@
 /**
- * TLS connections between nodes. Both sides present a certificate of the cluster CA, and the name in it
- * identifies the node.
+ * TLS connections between nodes. Both sides present a certificate of the cluster CA. The name in it identifies
+ * the node, and the member list must have its key.
  */
 import { isIPv6 } from 'node:net';
 import {
@@ -8,13 +8,15 @@ import {
   createSecureContext,
   type PeerCertificate,
   type SecureContext,
+  type Server,
   type TLSSocket,
 } from 'node:tls';
 import type { ClusterConfig } from '../../config/model.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { orderer } from '../../agent/history/order-context.ts';
 import { type AgentClient, connectAgent } from '../../client/client.ts';
-import type { NodeKeys } from '../certificates/pki.ts';
+import { certifiedKey, UnlistedKey } from '../../system/member-list.ts';
+import type { NodeKeys, Standing } from '../certificates/pki.ts';
 
 export const apiPort = 9453;
 export const peerPort = 9454;
@@ -62,13 +64,35 @@ export function tlsIdentity(keys: NodeKeys) {
   } as const;
 }
 
-const contexts = new WeakMap<NodeKeys, SecureContext>();
+const contexts = new WeakMap<NodeKeys, { cert: string; context: SecureContext }>();
 
 /** Parsing the keys again would take a good part of the time of each connection. */
-function contextOf(keys: NodeKeys): SecureContext {
-  const context = contexts.get(keys) ?? createSecureContext(tlsIdentity(keys));
-  contexts.set(keys, context);
+export function contextOf(keys: NodeKeys): SecureContext {
+  const known = contexts.get(keys);
+  if (known?.cert === keys.cert) return known.context;
+  const context = createSecureContext(tlsIdentity(keys));
+  contexts.set(keys, { cert: keys.cert, context });
   return context;
+}
+
+/** Makes a server present the new certificate after each renewal. */
+export function followKeys(server: Server, keys: NodeKeys): void {
+  let shown = keys.cert;
+  const forget = keys.live?.onChange(() => {
+    if (shown !== keys.cert) server.setSecureContext(tlsIdentity(keys));
+    shown = keys.cert;
+  });
+  server.once('close', () => forget?.());
+}
+
+/** Returns what the key in a node's verified certificate is to that node. */
+export function standingOf(
+  cert: Partial<PeerCertificate> | null,
+  node: string,
+  keys: NodeKeys | undefined,
+): Standing {
+  if (keys?.live === undefined) return 'listed';
+  return cert?.raw === undefined ? 'unknown' : keys.live.standing(node, certifiedKey(cert.raw));
 }
 
 /** Returns the node that a verified certificate names, or null if it names none. */
@@ -98,10 +122,14 @@ export function nodeWith<Node extends { readonly name: string }>(
  */
 export function identityOf(
   node: string,
+  keys?: NodeKeys,
 ): (host: string, cert: PeerCertificate) => Error | undefined {
   return (_host, cert) => {
-    if (isCertificateOf(cert, node)) return undefined;
-    return new Error(`${certificateNode(cert) ?? 'a nameless node'} answered there`);
+    if (!isCertificateOf(cert, node)) {
+      return new Error(`${certificateNode(cert) ?? 'a nameless node'} answered there`);
+    }
+    if (standingOf(cert, node, keys) === 'listed') return undefined;
+    return new UnlistedKey(certifiedKey(cert.raw));
   };
 }
 
@@ -129,15 +157,20 @@ export async function dialNode(
   port: number,
   keys: NodeKeys,
 ): Promise<TLSSocket> {
-  let reason = 'it has no address';
+  let cause: unknown = new Error('it has no address');
   for (const host of node.addrs) {
     try {
       return await dialOnce(host, port, node.name, keys);
-    } catch (cause) {
-      reason = messageOf(cause);
+    } catch (error) {
+      if (!(cause instanceof UnlistedKey)) cause = error;
     }
   }
-  throw new HoldfastError('HF-PEER-001', { node: node.name, reason, port });
+  throw new HoldfastError(
+    'HF-PEER-001',
+    { node: node.name, reason: messageOf(cause), port },
+    null,
+    cause,
+  );
 }
 
 /**
@@ -175,7 +208,7 @@ function dialOnce(
       host,
       port,
       secureContext: contextOf(keys),
-      checkServerIdentity: node === null ? () => undefined : identityOf(node),
+      checkServerIdentity: node === null ? () => undefined : identityOf(node, keys),
     });
     const timer = setTimeout(
       () => socket.destroy(new Error(`no answer from ${hostPort(host, port)}`)),

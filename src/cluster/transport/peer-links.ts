@@ -6,15 +6,16 @@
  * Messages are delivered in order and at most once. Messages that were queued when a connection broke are lost;
  * the protocols of the senders repeat whatever matters.
  */
-import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls';
+import { connect, type PeerCertificate, type TLSSocket } from 'node:tls';
 import type { PeerChannel } from '../../contract/agent.ts';
 import {
   certificateNode,
+  contextOf,
   identityOf,
   nodeWith,
   type NodeAddress,
   peerPort,
-  tlsIdentity,
+  standingOf,
 } from './dial.ts';
 import {
   type Codec,
@@ -71,7 +72,8 @@ export class PeerLinks implements PeerChannel {
   readonly #options: PeerOptions;
   readonly #codec: Codec;
   readonly #port: number;
-  readonly #context: SecureContext;
+  /** The certificates that the peers have shown on the connections in both directions. */
+  readonly #shown = new WeakMap<TLSSocket, PeerCertificate>();
   readonly #links = new Map<number, Link>();
   readonly #incoming = new Map<number, TLSSocket>();
   readonly #listener: PeerPort;
@@ -91,7 +93,7 @@ export class PeerLinks implements PeerChannel {
     this.#options = options;
     this.#codec = options.codec ?? hostCodec;
     this.#port = options.port ?? peerPort;
-    this.#context = createSecureContext(tlsIdentity(options.keys));
+    options.keys.live?.onChange(() => this.#dropReplaced());
     this.#listener = new PeerPort(options.keys, {
       onCall: (socket) => this.#accept(socket),
       onFailedHandshake: () => this.#count('refused_handshake'),
@@ -231,6 +233,18 @@ export class PeerLinks implements PeerChannel {
     await this.#listener.close();
   }
 
+  /** Ends the connections with machines that are no longer members. Those with a renewed key continue. */
+  #dropReplaced(): void {
+    for (const { peer, socket: outgoing } of this.#links.values()) {
+      for (const socket of [outgoing, this.#incoming.get(peer.id)]) {
+        const cert = socket && this.#shown.get(socket);
+        if (!cert) continue;
+        const standing = standingOf(cert, peer.name, this.#options.keys);
+        if (standing !== 'listed' && standing !== 'former') socket.destroy();
+      }
+    }
+  }
+
   // ---- outgoing
 
   #dial(link: Link): void {
@@ -248,9 +262,9 @@ export class PeerLinks implements PeerChannel {
     const socket = connect({
       host,
       port: this.#port,
-      secureContext: this.#context,
+      secureContext: contextOf(this.#options.keys),
       ALPNProtocols: [peerProtocol],
-      checkServerIdentity: identityOf(peer.name),
+      checkServerIdentity: identityOf(peer.name, this.#options.keys),
     });
     link.socket = socket;
     socket.setNoDelay(true);
@@ -261,6 +275,7 @@ export class PeerLinks implements PeerChannel {
       else timer = setTimeout(() => this.#giveUp(link, socket), limitMs - attemptMs);
     }, attemptMs);
     socket.once('secureConnect', () => {
+      this.#shown.set(socket, socket.getPeerCertificate());
       if (socket.alpnProtocol !== peerProtocol) socket.destroy();
       else this.#ping(link);
     });
@@ -399,10 +414,14 @@ export class PeerLinks implements PeerChannel {
     const name = certificateNode(cert);
     const peers = [...this.#links.values()].map((link) => link.peer);
     const peer = nodeWith(cert, peers);
-    if (peer === undefined || socket.alpnProtocol !== peerProtocol || this.#closed) {
+    const standing = peer && standingOf(cert, peer.name, this.#options.keys);
+    const isMember = cert !== null && peer !== undefined && standing === 'listed';
+    if (!isMember || socket.alpnProtocol !== peerProtocol || this.#closed) {
       this.#count('refused_unknown');
-      // It may not know that it was removed from cluster.xml, and would keep serving alongside the others.
-      const isOut = name !== null && peer === undefined && !this.#closed;
+      // It may not know that it was removed or replaced, and would keep serving alongside the others. An unknown
+      // key proves neither, because this server's list may be the outdated one.
+      const isOut =
+        name !== null && (peer === undefined || standing === 'replaced') && !this.#closed;
       const word = isOut
         ? encodeFrame({ kind: 'x', admits: this.#options.admits === true }, this.#codec)
         : null;
@@ -414,6 +433,7 @@ export class PeerLinks implements PeerChannel {
       return;
     }
     this.#listener.know(socket);
+    this.#shown.set(socket, cert);
     const former = this.#incoming.get(peer.id);
     if (former !== undefined) {
       this.#count('replaced');

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { Accepted } from './accepted-connections.ts';
-import { handshakeMs, tlsIdentity } from './dial.ts';
+import { followKeys, handshakeMs, tlsIdentity } from './dial.ts';
 import type { NodeKeys } from '../certificates/pki.ts';
 
 export const peerProtocol = 'holdfast-peer/1';
@@ -43,6 +43,7 @@ export class PeerPort {
       // connections.
       socket.destroy();
     });
+    followKeys(this.#server, keys);
     this.#server.on('secureConnection', listeners.onCall);
   }
 

@@ -61,7 +61,12 @@ export class PeopleService {
     });
     this.readers = new Readers({ store, spread: () => this.#spread.all() });
     const { sessionKey } = clusterKeys(keys.secret);
-    this.access = new Access({ node, version, sessionKey, cluster, people: this.people, store });
+    this.access = new Access({
+      ...{ node, version, cluster, people: this.people, store },
+      get sessionKey() {
+        return keys.live?.sessionKey ?? sessionKey;
+      },
+    });
     // A renewal that fails is tried again an hour later.
     const upkeep = (): void => void this.people.upkeep().catch(() => null);
     this.#upkeep = setInterval(upkeep, upkeepMs).unref();

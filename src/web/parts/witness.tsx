@@ -11,7 +11,7 @@ import { ErrorNotice, Notice } from './notice.tsx';
 import { Time } from './time.tsx';
 import '../styles/lists.css';
 
-/** The command is issued only on request, because its token would also admit a server. */
+/** The command is issued only on request, because its token could replace the present witness. */
 export function WitnessJoin({ name }: { readonly name: string }) {
   // The token is a secret, so this draft is never stored in the browser.
   const [issued, setIssued] = useDraft<{ readonly line: string; readonly untilMs: number }>(
@@ -20,7 +20,7 @@ export function WitnessJoin({ name }: { readonly name: string }) {
   const { isBusy, error, run } = useAction();
   const issue = (): void =>
     run(async () => {
-      const { joinLine, expiresInMs } = await issueToken();
+      const { joinLine, expiresInMs } = await issueToken({ witness: true });
       const line = joinLine.replace('holdfast cluster join', 'holdfast-witness join');
       setIssued({ line, untilMs: Date.now() + expiresInMs });
     });

@@ -44,6 +44,56 @@ const bugs: readonly PlantedBug[] = [
     seen: /IPv4 options are misjudged/,
   },
   {
+    name: 'the name in a certificate is enough for the API',
+    edit: ['dist/src/system/member-list.js', 'line.key === key ||', 'true ||'],
+    test: ['unit/cluster/keys/service', 'with the name of a member'],
+    seen: /an unlisted key is admitted/,
+  },
+  {
+    name: 'an unknown key is told to stop serving',
+    edit: [
+      'dist/src/cluster/transport/peer-links.js',
+      "standing === 'replaced'",
+      "standing !== 'listed'",
+    ],
+    test: ['unit/cluster/keys/service', 'only a replaced key is told'],
+    seen: /an outdated list would stop a member/,
+  },
+  {
+    name: 'a removed server knows the present secret',
+    edit: ['dist/src/cluster/keys/keyring.js', '!ids.includes(id)', 'false'],
+    test: ['unit/cluster/keys/service', 'does not learn the next secret'],
+    seen: /it can forge sessions/,
+  },
+  {
+    name: 'heartbeats change their key while a server is away',
+    edit: ['dist/src/cluster/keys/exchange.js', "kind === 'older'", "kind !== 'late'"],
+    test: ['unit/cluster/keys/service', 'while a server is away'],
+    seen: /b would not hear a/,
+  },
+  {
+    name: 'a renewal does not wait until all members have the next keys',
+    edit: ['dist/src/cluster/keys/service.js', 'lags.length === 0 && wasDone', 'wasDone'],
+    test: ['unit/cluster/keys/service', 'a renewal that loses a server'],
+    seen: /a member is locked out/,
+  },
+  {
+    name: 'a renewal leaves the former keys valid',
+    edit: [
+      'dist/src/cluster/keys/service.js',
+      'keys: [one.nextKey]',
+      'keys: [one.nextKey, one.key]',
+    ],
+    test: ['unit/cluster/keys/service', 'a renewal retires every key'],
+    seen: /a renewal has not finished/,
+  },
+  {
+    name: 'a token for a witness admits a server',
+    edit: ['dist/src/cluster/membership/service.js', 'record.isForWitness', 'false'],
+    test: ['unit/cluster/keys/service', 'a token for a witness'],
+    seen: /Missing expected rejection/,
+  },
+  {
     name: 'a check counts a busy application as dead',
     edit: ['dist/src/checkers/poll.js', 'instanceof Unsure', 'instanceof Unsure && !error.kind'],
     test: ['unit/checkers/poll', 'an application that is alive is never down'],

@@ -11,6 +11,9 @@ import { ClusterAge } from '../../../src/cluster/membership/config-age.ts';
 import type { ClusterService } from '../../../src/cluster/membership/service.ts';
 import { clusterInit, clusterJoin } from '../../../src/cluster/membership/join.ts';
 import { keyFiles, loadKeys, type NodeKeys } from '../../../src/cluster/certificates/pki.ts';
+import { completeKey } from '../../../src/cluster/keys/files.ts';
+import { Keyring } from '../../../src/cluster/keys/keyring.ts';
+import { KeyService } from '../../../src/cluster/keys/service.ts';
 import { PeopleService } from '../../../src/cluster/users/service.ts';
 import type { Role, Route, RouteContext } from '../../../src/api/route.ts';
 import { routes } from '../../../src/api/routes.ts';
@@ -85,6 +88,7 @@ export class FakeAgent implements Agent {
   gate: Promise<void> = Promise.resolve();
   /** The journal has already dropped the events before this sequence number. */
   oldestSeq = 1;
+  #parsed: { xml: string; config: ClusterConfig } | null = null;
   readonly #listeners = new Set<(event: EventRecord) => void>();
 
   constructor(node: string, xml: string) {
@@ -263,9 +267,11 @@ export class FakeAgent implements Agent {
   }
 
   cluster(): { xml: string; config: ClusterConfig } {
+    if (this.#parsed?.xml === this.xml) return this.#parsed;
     const { config, errors } = parseClusterConfig(this.xml);
     if (config === null) throw errors[0] ?? new Error('no configuration');
-    return { xml: this.xml, config };
+    this.#parsed = { xml: this.xml, config };
+    return this.#parsed;
   }
 
   /** Returns the modules that a cluster.xml would leave without a valid configuration. */
@@ -323,6 +329,8 @@ export interface TestNode {
   readonly keys: NodeKeys;
   readonly cluster: ClusterService;
   readonly servers: ServerService;
+  readonly keyService: KeyService;
+  readonly keyTroubles: readonly HoldfastError[];
   readonly tokens: TokenStore;
   readonly people: PeopleService;
   /** The alerts about the console that are open, by their ids. */
@@ -424,17 +432,28 @@ export class TestCluster {
   }
 
   async serve(paths: Paths, addr: string, clock: BootClock = bootClock): Promise<TestNode> {
-    const keys = loadKeys(paths);
-    const agent = new FakeAgent(keys.node, readFileSync(paths.clusterXml, 'utf8'));
+    await completeKey(paths);
+    const agent = new FakeAgent(loadKeys(paths).node, readFileSync(paths.clusterXml, 'utf8'));
+    const keyring = new Keyring(paths, agent.cluster().config);
+    const { keys } = keyring;
+    const age = await this.#age(paths, agent);
+    const keyTroubles: HoldfastError[] = [];
+    // It makes rounds only when a test or an order asks for them.
+    const keyService = new KeyService({
+      ...{ agent, paths, keyring, age, port: this.port, takesTwoKeys: true },
+      record: (text) => agent.emit(text),
+      isConnected: () => false,
+      onTrouble: (trouble) => keyTroubles.splice(0, 1, ...(trouble === null ? [] : [trouble])),
+    });
     const tokens = new TokenStore(keyFiles(paths).tokens, keys.node, clock);
     const conflicts: HoldfastError[] = [];
     const servers = new ServerService({
-      ...{ agent, paths, keys, authority: new Authority(paths) },
+      ...{ agent, paths, keys, keyService, authority: new Authority(paths) },
       record: (text) => agent.emit(text),
       restart: () => Promise.reject(new Error('the agent ends')),
       tokens,
       port: this.port,
-      age: await this.#age(paths, agent),
+      age,
       onConflict: (conflict) => conflicts.splice(0, 1, ...(conflict === null ? [] : [conflict])),
     });
     const { cluster } = servers;
@@ -463,6 +482,7 @@ export class TestCluster {
       keys,
       cluster,
       servers,
+      keyService,
       audit,
       trail: this.#trail,
       alerts: new Alerts(
@@ -494,6 +514,8 @@ export class TestCluster {
       keys,
       cluster,
       servers,
+      keyService,
+      keyTroubles,
       tokens,
       people,
       alerts,
