@@ -6,7 +6,7 @@ import type { ConsoleAccess } from '../contract/answers/access.ts';
 import { HoldfastError } from '../errors.ts';
 import { AgentRefusal, type AgentLink } from './agent-link.ts';
 import { Door } from './door.ts';
-import { Forwarder } from './forward.ts';
+import { Forwarder, maxJsonBytes } from './forward.ts';
 import { Later } from './later.ts';
 import { Logins } from './logins.ts';
 import { Oidc } from './oidc.ts';
@@ -81,7 +81,9 @@ function build(
     reply.headers(securityHeaders);
     checkOrigin(request.raw, link.access);
   });
-  app.setErrorHandler((error, _request, reply) => {
+  app.setErrorHandler((error, request, reply) => {
+    // Fastify closes the connection after a refused body, so a client that is still sending would miss the answer.
+    if (Number(request.headers['content-length']) <= maxJsonBytes) reply.removeHeader('connection');
     if (error instanceof AgentRefusal) return reply.status(error.status).send(error.answer);
     const known = errorOf(error);
     if (known instanceof Later) reply.header('retry-after', known.seconds);

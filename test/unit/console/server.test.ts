@@ -252,8 +252,10 @@ describe('console', { timeout: 90_000 }, () => {
     ] as const;
     for (const [headers, expected] of lengths) assert.equal((await post(headers)).status, expected);
     assert.equal(codeOf(await post({ 'transfer-encoding': 'chunked' })), 'HF-API-012');
-    const login = await console.logIn('x'.repeat(20_000));
+    const long = { body: { name: 'x'.repeat(20_000) }, headers: { connection: 'keep-alive' } };
+    const login = await console.ask('POST', 'console/session', long);
     assert.equal(login.status, 413);
+    assert.notEqual(login.headers.connection, 'close');
     for (const body of [null, 7, {}, { name: [], password }, { name: 'a' }]) {
       const answer = await console.ask('POST', 'console/session', { body });
       assert.equal(answer.status, 400, answer.text);
