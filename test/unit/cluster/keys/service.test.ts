@@ -14,6 +14,7 @@ import {
 import { clusterJoin } from '../../../../src/cluster/membership/join.ts';
 import { connectNode, dialNode } from '../../../../src/cluster/transport/dial.ts';
 import { openPeers } from '../../../../src/cluster/transport/peer-links.ts';
+import { HoldfastError } from '../../../../src/errors.ts';
 import { coded, freePort, TestCluster, type TestNode } from '../../../support/api/fixture.ts';
 import { eventually } from '../../../support/lab/support.ts';
 
@@ -240,4 +241,18 @@ test('a token for a witness admits no server, and stays valid', async (t) => {
   const { request } = await makeRequest('w', 'witness');
   const { members = '' } = await a.cluster.admitWitness({ token, name: 'w', request, addrs: [] });
   assert.ok(members.includes(`server a ${ringOf(a).ownKey}\n`));
+});
+
+test('heartbeats return to the first secret as long as an older server is a member', async (t) => {
+  const { a, b, c } = await three(t);
+  await renew(a);
+  const present = ringOf(a).beatKeys;
+  const unknown = new HoldfastError('HF-API-003', { method: 'PUT', path: '/cluster/keys/state' });
+  const older = t.mock.method(c.keyService.exchange, 'answer', () => Promise.reject(unknown));
+  await rounds(b);
+  assert.deepEqual(ringOf(a).beatKeys, [clusterKeys(c.keys.secret).beatKey, null]);
+  await assert.rejects(renew(a), /c: it runs a version before 0\.4\.0/);
+  older.mock.restore();
+  await rounds(c);
+  assert.deepEqual(ringOf(a).beatKeys, present);
 });
