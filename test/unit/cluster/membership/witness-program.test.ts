@@ -57,6 +57,13 @@ describe('holdfast-witness join', () => {
     assert.ok(stdout.includes(`<arbiter type="witness" name="${name}" addr="127.0.0.1"/>`));
   });
 
+  test('knows the members before any server has called', async () => {
+    const state = cluster.root().witness;
+    await joinAt(addr(), newToken(), state);
+    const { stdout } = await witness('list', '--state', state);
+    assert.match(stdout, /admits these servers\n +a /);
+  });
+
   test('changes nothing the second time, but replaces damaged keys', async () => {
     const [state, used, fresh] = [cluster.root().witness, newToken(), newToken()];
     const joined = async (token: string) => {
