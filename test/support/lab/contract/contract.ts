@@ -11,7 +11,7 @@ import { clientAddresses, preparation, type Row, vip } from './row.ts';
 /** Drops the replication, but not the heartbeats, so that the primary does not continue alone. */
 const stall = `nft 'table inet stall { chain in { type filter hook input priority 0; tcp dport 5600-5699 drop; tcp sport 5600-5699 drop; }; }'`;
 
-class Contract {
+export class Contract {
   readonly #world: World;
   readonly #name: string;
   readonly #row: Row;
@@ -24,17 +24,17 @@ class Contract {
     this.client = new Client(world, row, world.primary.address());
   }
 
-  get #servers(): SystemdHost[] {
+  get servers(): SystemdHost[] {
     const { primary, standby } = this.#world;
     return this.#row.mode === 'light' ? [primary] : [primary, standby];
   }
 
   /** Waits until the module is ready on all its servers, and notes which is the primary or the holder. */
-  async #settled(): Promise<void> {
+  async settled(): Promise<void> {
     const world = this.#world;
     await world.until(async () => {
       const all = await Promise.all(
-        this.#servers.map((host) => world.cluster.client(host).module(this.#name)),
+        this.servers.map((host) => world.cluster.client(host).module(this.#name)),
       );
       assert.match(
         all
@@ -68,7 +68,7 @@ class Contract {
     }
     if (mode !== 'light') this.client.address = vip;
     await sh(world.primary, `holdfast ${command} -m ${this.#name} >&2`);
-    await this.#settled();
+    await this.settled();
     if (running === undefined) await sh(world.primary, fill);
     await this.client.isServed();
     if (this.#row.isUnconfinable === true) {
@@ -79,7 +79,7 @@ class Contract {
   }
 
   async powerCut(): Promise<void> {
-    await this.#settled();
+    await this.settled();
     const { primary, standby } = this.#world;
     await sh(standby, stall);
     await sleep(2000);
@@ -91,7 +91,7 @@ class Contract {
   async comeBack(): Promise<void> {
     await this.#world.primary.boot();
     await this.#world.primary.startAgent();
-    await this.#settled();
+    await this.settled();
     await this.client.isServed();
   }
 
@@ -101,7 +101,7 @@ class Contract {
     const { primary, standby } = world;
     if (this.#row.mode === 'mirror' || this.#row.mode === 'float') {
       await sh(primary, `holdfast swap ${this.#name}`);
-      await this.#settled();
+      await this.settled();
       assert.equal(world.primary.name, standby.name);
       await world.until(async () =>
         assert.doesNotMatch(await world.inspected(this.#name), /proven|the data that|drill/),
@@ -110,7 +110,7 @@ class Contract {
       await sh(standby, `holdfast stop ${this.#name}`);
       await this.client.isServed();
       await sh(standby, `holdfast start ${this.#name}`);
-      await this.#settled();
+      await this.settled();
     }
     await this.client.isServed();
     await world.until(() => sh(world.witness, this.#row.transfer?.verify ?? ''));
@@ -127,7 +127,7 @@ class Contract {
     const former = ids();
     assert.ok(world.primary.kill(processes) > 0, 'nothing was killed');
     await world.until(async () => {
-      await this.#settled();
+      await this.settled();
       assert.ok(
         ids().some((id) => !former.includes(id)),
         'it was not started again',
@@ -140,7 +140,7 @@ class Contract {
   async freeze(): Promise<void> {
     const { processes, frozen = processes, frozenRisk } = this.#row;
     if (frozen === null) return;
-    await this.#settled();
+    await this.settled();
     const { primary } = this.#world;
     // Unlike the lab's list, that of ps includes the processes in containers.
     const ids = async () =>
@@ -166,16 +166,16 @@ class Contract {
       if (alerts.every(({ id }) => id !== 'server.overloaded')) throw error;
       throw new Inconclusive('an overloaded server restarts nothing', 'it is still frozen');
     });
-    await this.#settled();
+    await this.settled();
     await this.client.isServed();
   }
 
   async remove(): Promise<void> {
-    await this.#settled();
+    await this.settled();
     const world = this.#world;
     const { running, transfer } = this.#row;
     if (running === undefined) {
-      for (const host of this.#servers.toReversed()) {
+      for (const host of this.servers.toReversed()) {
         await sh(host, `holdfast stop ${this.#name}; holdfast module remove ${this.#name}`);
       }
     } else {
@@ -191,11 +191,11 @@ class Contract {
     }
     const leftovers = `ip -o addr show to ${vip}; grep fuse.holdfast /proc/mounts || true; ls /etc/holdfast/modules
       find /etc -path /etc/holdfast -prune -o -name '*holdfast*' ! -name holdfast.service -newer /etc/machine-id -print`;
-    for (const host of this.#servers) assert.equal(await sh(host, leftovers), '');
+    for (const host of this.servers) assert.equal(await sh(host, leftovers), '');
   }
 }
 
-async function build(world: World, system: System): Promise<void> {
+export async function build(world: World, system: System): Promise<void> {
   await world.up({ hosts: 4, front: true, system });
   await world.onBoth('echo "127.0.1.1 $(hostname)" >>/etc/hosts');
   await sh(world.witness, `for one in ${clientAddresses}; do ip addr add $one/16 dev eth0; done`);
