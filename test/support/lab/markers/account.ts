@@ -4,7 +4,6 @@
  */
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
-import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
 import { orNull } from '../../../../src/agent/inspection/places.ts';
 import { markers, type Order, type Owned, secret, type Substitute } from './order.ts';
@@ -75,7 +74,7 @@ function markerFor({ path, isFolder }: Owned): string {
   if (marker in known) return marker;
   const file = isFolder ? join(marker, 'marker.conf') : marker;
   if (isFolder) fs.mkdirSync(marker, 0o700);
-  fs.writeFileSync(file, `${secret}:${randomInt(1e9)}:${path}\n`, { mode: 0o600 });
+  fs.writeFileSync(file, `${secret}:${process.hrtime.bigint()}:${path}\n`, { mode: 0o600 });
   for (const one of [file, marker]) {
     fs.utimesSync(one, 1e9, 1e9);
     known[one] = stateOf(one);
