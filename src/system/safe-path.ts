@@ -112,7 +112,7 @@ function reach(path: Path, followsLast: boolean, visit?: Walk['visit']): number 
   } catch (error) {
     // People need the path, and not the number of a descriptor.
     if (error instanceof Error)
-      error.message = error.message.replace(/'\/proc\/\d+\/fd\/.*'$/s, () => `'${path}'`);
+      error.message = error.message.replace(/'\/proc\/\d+\/fd\/.*'$/s, () => `'${String(path)}'`);
     throw error;
   }
 }
@@ -218,11 +218,15 @@ export const withPrivateFolder = async <T>(
 ): Promise<T> =>
   inFolder(dir, async (parent) => {
     const folder = await fs.promises.mkdtemp(`${parent}/${prefix}`);
-    return withOwn(folder, (at) => {
+    return withOwn(folder, async (at) => {
       // The owner of `dir` may have given this name to another of root's folders.
       if (fs.readdirSync(at).length > 0) throw unsafe(dir, 'a new folder in it was exchanged');
       fs.chmodSync(at, 0o700);
-      return work(at).finally(() => removeTree(folder));
+      try {
+        return await work(at);
+      } finally {
+        await removeTree(folder);
+      }
     });
   });
 

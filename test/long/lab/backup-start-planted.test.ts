@@ -16,7 +16,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'an incomplete extraction stays',
-    edit: ['dist/src/system/safe-path.js', '.finally(() => removeTree(folder))', ''],
+    edit: ['dist/src/system/safe-path.js', 'await removeTree(folder);', ''],
     test: [extract, 'leaves no file'],
     seen: /holdfast-partial-/,
   },

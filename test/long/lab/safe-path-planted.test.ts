@@ -26,7 +26,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'a temporary folder is used by its name',
-    edit: [file, 'work(at).finally', 'work(folder).finally'],
+    edit: [file, 'await work(at)', 'await work(folder)'],
     test: [tests, 'when that is exchanged'],
     seen: /files have changed/,
   },

@@ -60,7 +60,11 @@ class Trial {
     const { client } = this.#contract;
     await this.#contract.settled();
     client.start();
-    await client.isServed().finally(() => client.stop());
+    try {
+      await client.isServed();
+    } finally {
+      await client.stop();
+    }
   }
 
   /** Asserts that `work` gets as far as a script on the primary, if the module has one. */
