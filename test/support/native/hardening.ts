@@ -24,7 +24,7 @@ export function missingProtections(file: string): string[] {
     'a stack that is not executable': /GNU_STACK.* RW /.test(text),
     'the stack protector': text.includes('__stack_chk_fail'),
     'fortified calls': /__\w+_chk@/.test(text) || !unchecked.test(text),
-    // The compiler's start files bring a few of their own.
+    // The compiler's start files bring a few. A static C++ library brings many, so only files without it can fail.
     'control-flow protection': pads.length > 4,
   };
   return Object.entries(protections).flatMap(([name, isThere]) => (isThere ? [] : [name]));

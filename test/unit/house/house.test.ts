@@ -101,7 +101,14 @@ describe('files', () => {
       'bin',
       '.ci',
     ];
-    const top = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'package.json', 'binding.gyp'];
+    const top = [
+      'README.md',
+      'CHANGELOG.md',
+      'CONTRIBUTING.md',
+      'SECURITY.md',
+      'package.json',
+      'binding.gyp',
+    ];
     const all = sources([...folders, ...top], ['']);
     // Pictures are no text.
     const texts = all.filter(({ text }) => !text.includes('\0'));
@@ -182,7 +189,10 @@ describe('dependencies', () => {
 
 describe('documents', () => {
   test('links lead somewhere', () => {
-    const documents = sources(['docs', 'README.md', 'CHANGELOG.md', 'CONTRIBUTING.md'], ['.md']);
+    const documents = sources(
+      ['docs', 'README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md'],
+      ['.md'],
+    );
     none(deadLinks(documents, (path) => existsSync(join(root, path))));
   });
 });
