@@ -14,10 +14,9 @@ import {
   compiled,
   matches,
   mentions,
-  needsFirstVersion,
-  needsSecondVersion,
-  needsThirdVersion,
+  needsRelease,
   needsTrixieApplications,
+  releases,
   testFiles,
 } from './lib/tiers.mjs';
 
@@ -33,6 +32,11 @@ async function job(nice, file, name) {
   ]);
   process.stdout.write(said);
   return code === 0;
+}
+
+async function buildReleases(names) {
+  for (const name of names) if (!(await job(10, 'released-versions.mjs', name))) return false;
+  return true;
 }
 
 async function runTests(files) {
@@ -55,21 +59,13 @@ await runMain(async () => {
   say(`${files.length} test files`);
 
   // The tests that do without the released versions and Debian 13 begin while those are still being made.
-  const withFirst = files.filter(needsFirstVersion);
-  const withSecond = files.filter(needsSecondVersion);
-  const withThird = files.filter(needsThirdVersion);
+  const withRelease = releases.flatMap((name) => files.filter(needsRelease(name)));
   const withTrixie = files.filter((file) => mentions(file, /trixie: true/));
   const withPresets = files.filter(needsTrixieApplications);
-  const late = [
-    ...new Set([...withFirst, ...withSecond, ...withThird, ...withTrixie, ...withPresets]),
-  ];
+  const late = [...new Set([...withRelease, ...withTrixie, ...withPresets])];
   const early = files.filter((file) => !late.includes(file));
   const needsServers = files.some((file) => mentions(file, /\/servers\.ts'/));
-  const release = async (name, tests) =>
-    tests.length === 0 || job(10, 'released-versions.mjs', name);
-  const released = release('firstVersion', withFirst)
-    .then((isBuilt) => isBuilt && release('secondVersion', withSecond))
-    .then((isBuilt) => isBuilt && release('thirdVersion', withThird));
+  const released = buildReleases(releases.filter((name) => files.some(needsRelease(name))));
   const roots = !needsServers || job(0, 'debian-roots.mjs', 'debianRoots');
   const packages =
     (!needsServers && checks.length === 0) || job(0, 'test-packages.mjs', 'testPackages');

@@ -140,6 +140,7 @@ async function startModules(world: DebianLab): Promise<void> {
 export class UpdateWorld {
   readonly s1: DebianServer;
   readonly s2: DebianServer;
+  readonly witness: DebianServer;
   readonly #world: DebianLab;
   #farm: LoadGenerator | null = null;
   #database: Committer | null = null;
@@ -148,6 +149,7 @@ export class UpdateWorld {
     this.#world = world;
     this.s1 = world.server(0);
     this.s2 = world.server(1);
+    this.witness = world.server(2);
   }
 
   static async boot(checkout: string): Promise<UpdateWorld> {

@@ -22,6 +22,9 @@ const secondCommit = '7e58bb78';
 /** The third release, and the last without the path probe. */
 const thirdCommit = '8f956a3e';
 
+/** The fourth release, and the last without the member list. */
+const fourthCommit = 'dda1a99c';
+
 /** The environment variable that names the folder of the build. The tests find it there, too. */
 export const firstVersionVariable = 'HOLDFAST_FIRST_VERSION';
 
@@ -65,6 +68,7 @@ export function firstVersion() {
 /** Like `firstVersion`, for the later ones. Their packages are in `build/packages` of the folder. */
 export const secondVersion = () => packagedOnce('build/second-version', secondCommit);
 export const thirdVersion = () => packagedOnce('build/third-version', thirdCommit);
+export const fourthVersion = () => packagedOnce('build/fourth-version', fourthCommit);
 
 function packagedOnce(folder, commit) {
   const forTests = /^.*test\/tools\/tools\.gypi.*\n/gm;

@@ -52,9 +52,10 @@ export function mentions(file, pattern, seen = new Set()) {
   return pattern.test(text) || imports.some((next) => mentions(next, pattern, seen));
 }
 
-export const needsFirstVersion = (file) => mentions(file, /\.firstVersion\(/);
-export const needsSecondVersion = (file) => mentions(file, /\.secondVersion\(/);
-export const needsThirdVersion = (file) => mentions(file, /\.thirdVersion\(/);
+/** The functions of released-versions.mjs, each of which builds one release. */
+export const releases = ['firstVersion', 'secondVersion', 'thirdVersion', 'fourthVersion'];
+export const needsRelease = (name) => (file) => mentions(file, new RegExp(`\\.${name}\\(`));
+export const needsFirstVersion = needsRelease('firstVersion');
 export const needsTrixieApplications = (file) => mentions(file, /\bTrixieHost\b/);
 /** Returns the variant of the native build that a test file needs, if it needs one with a sanitizer. */
 export const sanitizerOf = (file) => /\/sanitized-(\w+)\.test\.ts$/.exec(file)?.[1];
@@ -67,10 +68,11 @@ export function shares() {
   const long = testFiles(['long']);
   // Its installation from git compiles the engines once more.
   const library = testFiles(['package'], ['library']);
-  const second = testFiles(['package']).filter(needsSecondVersion);
-  const third = testFiles(['package']).filter(needsThirdVersion);
+  const updates = releases
+    .slice(1)
+    .map((name) => testFiles(['package']).filter(needsRelease(name)));
   const presets = testFiles(['package']).filter(needsTrixieApplications);
-  const apart = [...library, ...second, ...third, ...presets];
+  const apart = [...library, ...updates.flat(), ...presets];
   const packaged = testFiles(['package']).filter((file) => !apart.includes(file));
   const plain = long.filter((file) => !sanitizerOf(file));
   const tenths = Array.from({ length: 10 }, (_, part) => plain.filter((_, at) => at % 10 === part));
@@ -81,8 +83,7 @@ export function shares() {
     ['test-package.mjs', ...packaged.filter((file) => !needsFirstVersion(file))],
     ['test-package.mjs', 'lintian', 'reproducible'],
     ['test-package.mjs', ...library],
-    ['test-package.mjs', ...second],
     ['test-package.mjs', ...presets],
-    ['test-package.mjs', ...third],
+    ...updates.map((files) => ['test-package.mjs', ...files]),
   ];
 }
