@@ -23,11 +23,11 @@ test('an agent speaks the lower version with holdfastd, or says that there is no
     const words = ['--', process.execPath, agent, join(run, 'memory'), ...numbers.map(String)];
     return spawnSync(builtFile('holdfastd'), words, { encoding: 'utf8', timeout: 60_000 }).stdout;
   };
-  assert.equal(under(), 'version 3');
+  assert.equal(under(), 'version 4');
   assert.equal(under(0, 0), 'version 1');
   assert.equal(under(1, 2), 'version 2');
-  assert.equal(under(1, 9, 4096), 'version 3');
-  assert.match(under(8, 9), /holdfastd is too new .* versions 8 to 9 .* versions 1 to 3/);
+  assert.equal(under(1, 9, 4096), 'version 4');
+  assert.match(under(8, 9), /holdfastd is too new .* versions 8 to 9 .* versions 1 to 4/);
 });
 
 test('an engine without a common version gets no order, but can be watched and ended', async (t) => {
