@@ -49,11 +49,14 @@ void FileServer::finish_make(Room& r, Intent& intent) {
   what.uid = p.plan.uid;
   what.gid = p.plan.gid;
   const bool fresh = intent.lsn == 0;
-  if (fresh && S_ISREG(made.st_mode) && (p.plan.mode & (S_ISUID | S_ISGID)) != 0) {
-    (void)!fchmodat(dirfd, p.name.c_str(), (made.st_mode | (p.plan.mode & 06000)) & 07777, 0);
-  }
   fstat(dirfd, &parent);
   if (fresh) own(what, dirfd, p.name.c_str(), parent, made);
+  if (const mode_t set_ids = p.plan.mode & (S_ISUID | S_ISGID); fresh && set_ids != 0) {
+    const Fd file(openat(dirfd, p.name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
+    if (fstat(file.get(), &made) == 0 && S_ISREG(made.st_mode) && made.st_uid == what.uid) {
+      (void)!chmod(ProcPath(file.get()).text, (made.st_mode | set_ids) & 07777);
+    }
+  }
   if (tree.identify(dirfd, p.name.c_str(), entry.handle, made) != 0) return intents.end(&intent);
   const bool local = (intent.before[before_flags] & intent_local) != 0;
   entry.id = intent.made;

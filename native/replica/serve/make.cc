@@ -2,7 +2,8 @@
 //
 // The thread creates a file as the caller (caller.h), so the owner is right from the start. `own`
 // corrects the owner where it differs: for a file of an earlier process, or on a file system with
-// its own rules. Nobody can see the file in between, because the real directory is below the mount.
+// its own rules. The real directory is below the mount, but a process that had opened it before can
+// still exchange the name, so owners and modes are changed through a descriptor.
 
 #include "replica/serve/make.h"
 
@@ -67,11 +68,15 @@ int FileServer::own(const Make& what, int dirfd, const char* name, const struct 
   const bool inherits = (parent.st_mode & S_ISGID) != 0 || made.st_gid != 0;
   const gid_t gid = inherits ? made.st_gid : what.gid;
   if (made.st_uid == what.uid && made.st_gid == gid) return 0;
-  if (fchownat(dirfd, name, what.uid, gid, AT_SYMLINK_NOFOLLOW) != 0) return errno;
+  const Fd file(openat(dirfd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC));
+  if (!file.valid() || fstat(file.get(), &made) != 0) return errno;
+  // A file with a second name is not the one that was just created.
+  if (!S_ISDIR(made.st_mode) && made.st_nlink != 1) return EPERM;
+  if (fchownat(file.get(), "", what.uid, gid, AT_EMPTY_PATH) != 0) return errno;
   const mode_t before = made.st_mode & 07777;
   // A change of owner clears these bits, but the caller asked for them.
   if (S_ISREG(made.st_mode) && (before & (S_ISUID | S_ISGID)) != 0 &&
-      fchmodat(dirfd, name, before, 0) != 0) {
+      chmod(ProcPath(file.get()).text, before) != 0) {
     return errno;
   }
   return 0;
