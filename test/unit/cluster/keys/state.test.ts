@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
 import {
   entryOf,
   firstState,
@@ -15,8 +14,8 @@ import {
   withOrder,
   withSecret,
 } from '../../../../src/cluster/keys/state.ts';
+import { fc } from '../../../support/random.ts';
 
-const seed = Number(process.env['HOLDFAST_SEED'] ?? 1);
 const b = server('b');
 
 test('a key that a machine lists for itself never undoes its replacement', () => {
@@ -63,6 +62,6 @@ test('all servers hear each other, however renewals, answers and steps interleav
       }
     }
   });
-  fc.assert(holds, { seed, numRuns: 100, endOnFailure: true });
+  fc.assert(holds, { numRuns: 100, endOnFailure: true });
   assert.ok(steps > 500, `only ${steps} steps were taken`);
 });
