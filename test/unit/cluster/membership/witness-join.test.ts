@@ -38,7 +38,7 @@ describe('witness join', () => {
       const text = readFileSync(file, 'latin1');
       assert.ok(!text.includes(Buffer.from(keys.secret).toString('hex')), 'it has no secret');
     }
-    assert.equal(files.length, 3);
+    assert.deepEqual(readdirSync(folder), ['ca.crt', 'members', 'witness.crt', 'witness.key']);
     const { child, port } = await startWitness(state);
     const { caCert, cert, key } = keyFiles(paths);
     const options = { addr: '127.0.0.1', port, clusterId, timeLimitMs: 20_000 };
