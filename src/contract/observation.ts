@@ -57,6 +57,10 @@ export const treatments: Readonly<Record<UsedFile['treatment'], string>> = {
   ignored: 'ignored',
 };
 
+/** Returns what happens to a file now. One that waits for approval is not copied yet. */
+export const treatmentOf = ({ treatment, needsApproval }: UsedFile): string =>
+  needsApproval ? 'compared' : treatments[treatment];
+
 /** Each of these follows the name of a server. */
 export const extents: Readonly<Record<UsedFiles['observation'], string>> = {
   complete: 'has observed the application since its start',

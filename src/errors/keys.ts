@@ -7,7 +7,7 @@ export const keyErrors = {
   },
   'HF-KEYS-002': {
     sentence: 'the keys cannot be renewed now: {reason}',
-    hint: 'Nothing was changed. All servers and the witness must answer, and run 0.4.0 or later. Remove or replace a member that is lost.',
+    hint: 'Nothing was changed. A renewal needs an answer from every server and the witness, and all of them must have finished the update to 0.4.0 or later.',
     http: 409,
   },
   'HF-KEYS-003': {

@@ -1,6 +1,6 @@
 /** files: shows what the application of a module uses, and what becomes of it at a takeover. */
 import type { Command } from 'commander';
-import { extents, treatments, type UsedFiles } from '../../contract/observation.ts';
+import { extents, treatmentOf, type UsedFiles } from '../../contract/observation.ts';
 import { table } from '../format.ts';
 import {
   act,
@@ -23,7 +23,7 @@ export function filesCommand(program: Command, run: Run): void {
     const path = `/modules/${encodeURIComponent(module)}/files`;
     const used: UsedFiles = await client.ask({ method: 'GET', path, timeoutMs: 120_000 });
     if (options.json === true) return printJson(io, used);
-    const rows = used.files.map((one) => [treatments[one.treatment], one.path, one.text]);
+    const rows = used.files.map((one) => [treatmentOf(one), one.path, one.text]);
     io.out(table(['TREATMENT', 'PATH', 'WHY'], rows, io.color));
     io.out(`${used.node} ${extents[used.observation]}.\n`);
   });

@@ -1,6 +1,6 @@
 /** The files of a module's application: what becomes of each at a takeover, and how the servers differ. */
 import { useState } from 'preact/hooks';
-import { extents, treatments, type UsedFiles } from '../../contract/observation.ts';
+import { extents, treatmentOf, type UsedFiles } from '../../contract/observation.ts';
 import type { Synced, SyncedServer } from '../../contract/sync.ts';
 import { useAction } from '../lib/action.ts';
 import { call, on } from '../lib/api.ts';
@@ -74,12 +74,12 @@ function Used({ node, observation, files }: UsedFiles) {
   return (
     <>
       <ul class="list" hidden={files.length === 0}>
-        {files.map(({ path, treatment, text, needsApproval }) => (
-          <li key={`${treatment} ${path}`}>
-            <Mark tone={needsApproval ? 'idle' : tones[treatment]} />
+        {files.map((file) => (
+          <li key={`${file.treatment} ${file.path}`}>
+            <Mark tone={file.needsApproval ? 'idle' : tones[file.treatment]} />
             <div class="grow">
-              <code>{path}</code>
-              <p class="muted">{upper(`${treatments[treatment]}: ${text}`)}</p>
+              <code>{file.path}</code>
+              <p class="muted">{upper(`${treatmentOf(file)}: ${file.text}`)}</p>
             </div>
           </li>
         ))}
