@@ -101,7 +101,7 @@ export const serverErrors = {
   'HF-CLUSTER-074': {
     sentence:
       'no answer from {nodes}, which may still be running, or have the key of the cluster CA',
-    hint: 'Nothing was changed. Start these servers or repair the network. If they are lost or switched off, repeat the command with --force.',
+    hint: 'Nothing was changed. Start these servers or repair the network. If they run under other names by now, the backup is too old to bring back a server. If they are lost or switched off, repeat the command with --force.',
     http: 409,
   },
   'HF-CLUSTER-075': {
@@ -110,7 +110,7 @@ export const serverErrors = {
   },
   'HF-CLUSTER-076': {
     sentence: 'this machine cannot become {node}: {reason}',
-    hint: 'Nothing was changed. A backup brings back a server that is off, at its former addresses. For a machine with other addresses, use `holdfast cluster token --replace {node}`; if the key of the cluster CA is lost, first restore this backup on a server that is left.',
+    hint: 'Nothing was changed. A backup brings back a server that is off, at its former addresses. For a machine with other addresses, or if names or keys have changed since the backup, use `holdfast cluster token --replace {node}`; if the key of the cluster CA is lost, first restore this backup on a server that is left.',
   },
   'HF-CLUSTER-077': {
     sentence: '{folder} contains keys that are not in the backup ({files})',

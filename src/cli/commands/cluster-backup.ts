@@ -162,7 +162,7 @@ function nextSteps({ modules, withoutData }: RestoreResult): string[] {
   return [
     ready.length === 0
       ? 'next: install the applications, and create the directories of mirrors'
-      : `next: install the applications, create the directories of mirrors, and run \`holdfast start\` for ${ready.join(', ')}`,
+      : `next: install the applications, create the directories of mirrors, and run \`holdfast start\` for ${ready.join(', ')}; a module of \`protect\` needs \`holdfast sync\` instead`,
     ...withoutData.map(
       (name) =>
         `no server that answers has the data of ${name}; if one that is off has it, start that server and then ${name}`,

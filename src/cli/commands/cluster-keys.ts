@@ -23,8 +23,15 @@ export function keyCommands(cluster: Command, run: Run): void {
 
   const list = keys
     .command('list', { isDefault: true })
-    .description('show the keys that this server admits');
+    .description('show the keys that this server admits')
+    .allowExcessArguments();
   act(run, withNodes(list), async (options: CommonOptions) => {
+    // A mistyped command arrives here, because this is the default one.
+    const [value] = list.args;
+    if (value !== undefined) {
+      const expected = 'one of list, renew and admit';
+      throw new HoldfastError('HF-CLI-005', { value, expected, command: 'cluster keys' });
+    }
     const call = { method: 'GET', path: '/cluster/keys', timeoutMs: 60_000 } as const;
     await onNodes(run, options, (client) => client.ask<KeysStatus>(call), keysText);
   });

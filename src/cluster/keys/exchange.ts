@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { unordered } from '../../agent/history/order-context.ts';
+import { removedAlert } from '../../agent/peers/admission.ts';
 import { tellMembers } from '../../arbiter/witness-keys.ts';
 import type { WitnessOptions } from '../../arbiter/witness.ts';
 import type { AgentClient } from '../../client/client.ts';
@@ -131,7 +132,9 @@ export class KeyExchange {
     clearTimeout(this.#timer);
     if (!this.#isActive) return;
     if (afterMs === 0) void this.round();
-    else this.#timer = setTimeout(() => void this.round(), afterMs).unref();
+    // The others would record each call of a removed server as a refused order.
+    else if (!this.#options.agent.status().alerts.some(({ id }) => id === removedAlert))
+      this.#timer = setTimeout(() => void this.round(), afterMs).unref();
   }
 
   async #round(): Promise<Lag[]> {
