@@ -77,7 +77,7 @@ unthreaded := beat_ask beat_attack beat_detector beat_engine beat_lease* beat_of
   beat_keys beat_pause beat_sha256 \
   beat_standby beat_tally beat_trial beat_versions beat_wire replica_folders replica_marks_copies \
   replica_marks_file replica_modes replica_pace replica_power replica_record replica_reports \
-  replica_statements replica_super replica_view
+  replica_server_links replica_statements replica_super replica_view
 
 suites := $(sort $(basename $(filter %.tests,$(.VARIABLES))))
 threaded_suites := $(sort $(basename $(filter %.threaded,$(.VARIABLES))))

@@ -243,6 +243,21 @@ ProcPath::ProcPath(int fd) {
   std::snprintf(text, sizeof text, "/proc/self/fd/%d", fd);
 }
 
+bool lies_at(int fd, const std::string& path) {
+  std::string found(path.size() + 1, '\0');
+  const ssize_t size = readlink(ProcPath(fd).text, found.data(), found.size());
+  return size == std::ssize(path) && found.starts_with(path);
+}
+
+Fd open_mount_point(const std::string& path) {
+  Fd point(open(path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  if (point.valid() && !lies_at(point.get(), path)) {
+    point.reset(-1);
+    errno = ELOOP;
+  }
+  return point;
+}
+
 Fd quiet_reader(const OpenFile& file) {
   const int type = file.type == S_IFDIR ? O_DIRECTORY : 0;
   return Fd(open(ProcPath(file.fd.get()).text, O_RDONLY | O_NOATIME | O_CLOEXEC | type));

@@ -83,6 +83,15 @@ struct ProcPath {
   explicit ProcPath(int fd);
 };
 
+/** Returns whether a descriptor's file has exactly this path, so that no link has led elsewhere. */
+bool lies_at(int fd, const std::string& path);
+
+/**
+ * Opens a directory as the target of a mount. The owner of a parent may exchange it for a link at
+ * any time, so a mount by name could cover any directory. Sets errno if the result is not valid.
+ */
+Fd open_mount_point(const std::string& path);
+
 /**
  * Opens another descriptor of a regular file or a directory, whose reads do not change the access
  * time. It is not valid if that is impossible.

@@ -11,6 +11,8 @@
 #include <cstring>
 #include <memory>
 
+#include "replica/files/tree.h"
+
 namespace holdfast::replica {
 namespace {
 
@@ -46,7 +48,10 @@ Result<Fd> Session::mount(const char* path, int root, const char* name,
   options += ",fd=" + std::to_string(fuse.get()) + ",max_read=" + std::to_string(fuse_max_write);
   // The quotes keep the commas between categories from ending the option.
   if (!context.empty()) options += ",context=\"" + context + '"';
-  if (::mount(name, path, "fuse.holdfast", mount_flags(root), options.c_str()) != 0) {
+  const Fd point = open_mount_point(path);
+  if (!point.valid()) return Result<Fd>::failure(errno, "open");
+  if (::mount(name, ProcPath(point.get()).text, "fuse.holdfast", mount_flags(root),
+              options.c_str()) != 0) {
     return Result<Fd>::failure(errno, "mount");
   }
   return Result<Fd>::success(std::move(fuse));

@@ -16,6 +16,7 @@
 #include <thread>
 
 #include "common/clock.h"
+#include "replica/files/tree.h"
 
 namespace holdfast::replica {
 
@@ -145,7 +146,10 @@ Result<Fd> open_covered(const std::string& path) {
 }
 
 int mount_read_only(const std::string& path, const std::function<int(int id)>& note) {
-  Fd tree(call(SYS_open_tree, AT_FDCWD, path.c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC));
+  const Fd point = open_mount_point(path);
+  if (!point.valid()) return errno;
+  Fd tree(
+      call(SYS_open_tree, point.get(), "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH));
   if (!tree.valid()) return errno;
   mount_attr attributes{};
   // Not executable, because the engine could not write to a program that is running.
@@ -155,8 +159,8 @@ int mount_read_only(const std::string& path, const std::function<int(int id)>& n
     return errno;
   const int id = mount_id(tree.get());
   if (const int error = id < 0 ? errno : note(id); error != 0) return error;
-  if (call(SYS_move_mount, tree.get(), "", AT_FDCWD, path.c_str(), MOVE_MOUNT_F_EMPTY_PATH) != 0)
-    return errno;
+  constexpr unsigned by_descriptors = MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH;
+  if (call(SYS_move_mount, tree.get(), "", point.get(), "", by_descriptors) != 0) return errno;
   return 0;
 }
 

@@ -13,6 +13,7 @@
 #include <csignal>
 #include <cstring>
 
+#include "replica/files/tree.h"
 #include "replica/view/descendants.h"
 #include "replica/worker/viewing.h"
 
@@ -142,7 +143,9 @@ void ViewCommand::mount_view(size_t volume) {
                         std::to_string(fuse.get());
   if (!context.empty()) options += ",context=\"" + context + '"';
   const unsigned long flags = MS_RDONLY | MS_NODEV | strtoul(value("flags").c_str(), nullptr, 10);
-  if (mount("view", dir.c_str(), "fuse.holdfast-view", flags, options.c_str()) != 0)
+  const Fd point = open_mount_point(dir);
+  if (!point.valid() ||
+      mount("view", ProcPath(point.get()).text, "fuse.holdfast-view", flags, options.c_str()) != 0)
     refuse("mount", with_errno("mounting " + dir));
   errno = store_send(engine_.get(), StoreVerb::keep, StoreKind::fuse, volume, fuse.get());
   // If the view has ended already, the engine's last line says why.

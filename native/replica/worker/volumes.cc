@@ -125,6 +125,8 @@ Failure Volumes::open_one(size_t volume, Fd& out) {
   if (realpath(path.c_str(), real) == nullptr) return Failure::of(errno, "dir=" + path);
   if (path != real)
     return Failure::of(EINVAL, "dir=" + path + " is not a real path: it is " + real);
+  // A parent may have been a link just while the directory was opened. A guarded one has its mark.
+  if (!guarded && !lies_at(out.get(), path)) return Failure::of(ELOOP, "dir=" + path);
   const int error = context_.store.keep(StoreKind::directory, volume, out.get());
   return error == 0 ? Failure{} : Failure::of(error, "keeping " + path);
 }
