@@ -106,7 +106,8 @@ function openFabric(
   keyring: Keyring,
 ): Fabric {
   const { sipKey, clusterId } = clusterKeys(keyring.keys.secret);
-  let inUse = keyring.beatKeys;
+  const wanted = () => keyring.beatKeysFor(ports.beat.takesTwoKeys === true);
+  let inUse = wanted();
   const [beatKey, otherBeatKey] = inUse;
   const fabric = new Fabric(cluster, {
     ...ports,
@@ -118,8 +119,8 @@ function openFabric(
     hashKey: sipKey,
   });
   keyring.onChange(async () => {
-    if (isDeepStrictEqual(inUse, keyring.beatKeys)) return;
-    inUse = keyring.beatKeys;
+    if (isDeepStrictEqual(inUse, wanted())) return;
+    inUse = wanted();
     await fabric.setBeatKeys(...inUse);
   });
   return fabric;

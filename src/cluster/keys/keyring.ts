@@ -69,6 +69,14 @@ export class Keyring implements LiveKeys {
     return [derived(signing).beatKey, accepted === null ? null : derived(accepted).beatKey];
   }
 
+  /**
+   * Returns the keys for the running holdfastd. An older one has only ever used the first secret, whatever this server
+   * had stored before it went back to that version, and would forget its peers if the key changed.
+   */
+  beatKeysFor(takesTwoKeys: boolean): [Uint8Array, Uint8Array | null] {
+    return takesTwoKeys ? this.beatKeys : [clusterKeys(this.keys.secret).beatKey, null];
+  }
+
   /** The member list for the engines and the witness. */
   get list(): string {
     const { state } = this;

@@ -252,6 +252,8 @@ test('heartbeats return to the first secret as long as an older server is a memb
   await rounds(b);
   assert.deepEqual(ringOf(a).beatKeys, [clusterKeys(c.keys.secret).beatKey, null]);
   await assert.rejects(renew(a), /c: it runs a version before 0\.4\.0/);
+  // When its agent is updated again, it still has the renewed secret and the older holdfastd.
+  assert.deepEqual(ringOf(c).beatKeysFor(false), ringOf(a).beatKeys);
   older.mock.restore();
   await rounds(c);
   assert.deepEqual(ringOf(a).beatKeys, present);
