@@ -1,5 +1,6 @@
 #include <dirent.h>
 #include <fcntl.h>
+#include <openssl/pem.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -9,6 +10,7 @@
 
 #include "common/member_list.h"
 #include "witness/commands.h"
+#include "witness/https.h"
 #include "witness/json.h"
 #include "witness/store.h"
 
@@ -117,6 +119,11 @@ void print_admitted(const std::string& state, const std::string& id) {
   for (const auto& [kind, name, key] : list.lines) {
     if (kind == "server") printf("  %s  %s\n", name.c_str(), key == "*" ? "any key" : key.c_str());
   }
+  const std::string own = state + "/" + id + "/witness.crt";
+  const Owned<BIO, BIO_free> file(BIO_new_file(own.c_str(), "r"));
+  const Certificate shown(file ? PEM_read_bio_X509(file.get(), nullptr, nullptr, nullptr)
+                               : nullptr);
+  if (shown) printf("this witness uses the key %s\n", Certified::by(shown.get()).key.c_str());
 }
 
 }  // namespace

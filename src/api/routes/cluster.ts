@@ -104,6 +104,7 @@ export function clusterRoutes({ agent, cluster, limitJoin }: RouteContext): Rout
       answer: 'WitnessAnswer',
       open: true,
       body: WitnessRequest,
+      shown: ['name'],
       limit: 16 * 1024,
       handle: async ({ body, from }) => {
         limitJoin(from);

@@ -23,15 +23,13 @@ export function keyCommands(cluster: Command, run: Run): void {
 
   const list = keys
     .command('list', { isDefault: true })
-    .description('show the keys that this server admits')
-    .allowExcessArguments();
+    .description('show the keys that this server admits');
+  // A mistyped command would otherwise count as an argument of the default one.
+  keys.hook('preSubcommand', ({ args: [word = 'list'] }, chosen) => {
+    if (chosen !== list || word === 'list' || word.startsWith('-')) return;
+    keys.error(`error: unknown command '${word}'; use list, renew or admit`);
+  });
   act(run, withNodes(list), async (options: CommonOptions) => {
-    // A mistyped command arrives here, because this is the default one.
-    const [value] = list.args;
-    if (value !== undefined) {
-      const expected = 'one of list, renew and admit';
-      throw new HoldfastError('HF-CLI-005', { value, expected, command: 'cluster keys' });
-    }
     const call = { method: 'GET', path: '/cluster/keys', timeoutMs: 60_000 } as const;
     await onNodes(run, options, (client) => client.ask<KeysStatus>(call), keysText);
   });

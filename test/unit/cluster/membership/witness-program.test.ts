@@ -62,6 +62,8 @@ describe('holdfast-witness join', () => {
     await joinAt(addr(), newToken(), state);
     const { stdout } = await witness('list', '--state', state);
     assert.match(stdout, /admits these servers\n +a /);
+    const [, key = ''] = /this witness uses the key (\w+)/.exec(stdout) ?? [];
+    assert.ok(cluster.node(0).keyService.keyring.list.includes(` ${key}\n`));
   });
 
   test('changes nothing the second time, but replaces damaged keys', async () => {
