@@ -102,7 +102,10 @@ test('a witness admits only listed keys, and names whose key is not known yet', 
   const shown = String(
     execFileSync(builtFile('holdfast-witness'), ['list', '--state', world.state]),
   );
-  assert.match(shown, new RegExp(`^no records\n[^]*\n  a  ${keyOf(a)}\n  c  any key\n$`));
+  assert.match(
+    shown,
+    new RegExp(`^no records\n[^]*\n  a  ${keyOf(a)}\n  c  any key\nthis witness `),
+  );
 });
 
 test('a witness ends the connections of a removed server', { timeout: 60_000 }, async (t) => {

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { main } from '../../../src/cli/program.ts';
+import { certifiedKey } from '../../../src/system/member-list.ts';
 import { builtFile } from '../../../src/native/load.ts';
 import { first } from '../../support/arbiter/contract.ts';
 import { clusterId, WitnessWorld } from '../../support/arbiter/witness-world.ts';
@@ -76,7 +77,8 @@ describe('holdfast witness list', () => {
   test('tells what the witness keeps, beside it', async (t) => {
     const world = await WitnessWorld.make(t);
     const { state } = world;
-    const admitted = `\ncluster ${clusterId}: there is no member list yet, so any certificate of a server is admitted\n`;
+    const key = certifiedKey(readFileSync(`${state}/${clusterId}/witness.crt`));
+    const admitted = `\ncluster ${clusterId}: there is no member list yet, so any certificate of a server is admitted\nthis witness uses the key ${key}\n`;
     assert.deepEqual(await list('--state', state), {
       code: 0,
       out: `no records\n${admitted}`,
