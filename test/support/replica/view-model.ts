@@ -8,12 +8,18 @@ import { type Ground, run, tool, until } from './pair.ts';
 import { randomOf } from './prefix.ts';
 import { type HeldView, holdView } from './view.ts';
 
+/** Begins every finding about a view, because timing decides which check meets a bug first. */
+export const wrongView = 'the view is wrong';
+
+const aboutView = <T>(check: Promise<T>): Promise<T> =>
+  check.catch((cause: unknown) => assert.fail(`${wrongView}: ${String(cause)}`));
+
 /** Asserts that a view is the end of a round, or with `none` a state that it has passed through. */
 async function assertState(view: HeldView, round: Round, least: 'all' | 'none'): Promise<void> {
   const base = round.base === null ? [] : ['--base', round.base];
   const args = ['check-prefix', round.log, view.seen, '--least', least, ...base];
   const { code, out } = await run(tool, args);
-  assert.equal(code, 0, `the view differs from the model: ${out}`);
+  assert.equal(code, 0, `${wrongView}: it differs from the model: ${out}`);
 }
 
 async function moreChanges({ second, round }: Duo, count: number): Promise<void> {
@@ -54,13 +60,13 @@ async function compare(duo: Duo, seed: number): Promise<void> {
   await begin(duo, 2 * seed + 1);
   const assertEnd = async (view: HeldView): Promise<void> => {
     await assertState(view, first, 'all');
-    await duo.assertEqual(duo.prim.space.seen(copy), view.seen);
-    await view.release();
+    await aboutView(duo.assertEqual(duo.prim.space.seen(copy), view.seen));
+    await aboutView(view.release());
   };
   await assertEnd(early);
   await someChanges();
   await Promise.all([assertState(midway, first, 'none'), assertEnd(late)]);
-  await midway.release();
+  await aboutView(midway.release());
   await duo.finish();
 
   // New files get the inode numbers that have become free.

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { firstSeed } from '../../support/random.ts';
 import { cannotRun, Ground } from '../../support/replica/pair.ts';
-import { compareViews } from '../../support/replica/view-model.ts';
+import { compareViews, wrongView } from '../../support/replica/view-model.ts';
 
 describe('the model of views', { skip: cannotRun }, () => {
   let ground: Ground;
@@ -18,6 +18,6 @@ describe('the model of views', { skip: cannotRun }, () => {
     test(`finds ${fault}`, () =>
       assert.rejects(async () => {
         for (let run = 0; run < 20; run++) await compareViews(ground, firstSeed + run, { fault });
-      }, /the view differs from the model/));
+      }, new RegExp(wrongView)));
   }
 });
