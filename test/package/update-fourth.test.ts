@@ -7,6 +7,9 @@ import { thisVersion } from './servers.ts';
 import { builder, healthyCluster, mixedMs, skip } from './update-healthy.ts';
 import { becomes, installOverReleased, moduleOf } from './update-world.ts';
 
+/** The package restarts the witness, and a server may ask it at that moment. */
+const witnessAway = /the arbiter cannot be used/;
+
 test('a healthy cluster of dda1a99c is updated', { skip, timeout: 1_200_000 }, async (t) => {
   const cluster = await healthyCluster(t, builder.fourthVersion());
   const { staysProtected, assertUnnoticed, upgrade } = cluster;
@@ -43,7 +46,7 @@ test('a healthy cluster of dda1a99c is updated', { skip, timeout: 1_200_000 }, a
       await assertRenewalIsRefused();
       await witness.install(thisVersion, 'holdfast-witness');
       await staysProtected();
-    }),
+    }, witnessAway),
   );
 
   await t.test('neither does a renewal of all keys', () =>

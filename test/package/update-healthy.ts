@@ -83,7 +83,8 @@ export async function healthyCluster(t: TestContext, checkout: string) {
     return records.filter(({ data }) => data['raised'] === true).map(({ text }) => text);
   };
 
-  async function assertUnnoticed(work: () => Promise<void>): Promise<void> {
+  /** No alert may have been raised, except for those that match `rightly`. */
+  async function assertUnnoticed(work: () => Promise<void>, rightly?: RegExp): Promise<void> {
     const clients = { kind: 'keep', server: lab.vip(3), port: float.port, count: 20 } as const;
     const kept = [await world.keepConnections(), await lab.load(clients)];
     await onAll(kept, everybody);
@@ -91,7 +92,10 @@ export async function healthyCluster(t: TestContext, checkout: string) {
     t.diagnostic(figures);
     await onAll(kept, everybody);
     const seen = await stopAll(kept);
-    const alerts = (await raised()).filter((text) => !versionWarning.test(text));
+    const alerts = (await raised()).filter(
+      (text) => !versionWarning.test(text) && !rightly?.test(text),
+    );
+    if (rightly !== undefined) journals = await journalsFromNow();
     const moves = seen.map((stats) => stats.moves);
     assert.deepEqual({ starts, moves, alerts }, { starts: 0, moves: [0, 0], alerts: [] });
     for (const stats of seen) assertUnharmed(stats);
