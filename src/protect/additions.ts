@@ -4,7 +4,7 @@ import { HoldfastError } from '../errors.ts';
 import type { Preset } from '../presets/preset.ts';
 import { guestsOf, withAttachments } from './attachments.ts';
 import { unique } from './commands.ts';
-import { realOf } from './directories.ts';
+import { meantBy } from './directories.ts';
 import { type Application, discover, type DiscoveryOrder } from './discover.ts';
 
 /** A module as it is. */
@@ -35,7 +35,7 @@ export async function findAdditions({
     const farm = mode === 'farm';
     const app = await discover({ order: { units, dirs, ignore, vips, farm }, services });
     // A risk may name a link, so the paths also count as they were given.
-    const resolved = present.ignored.map(realOf);
+    const resolved = present.ignored.map(meantBy);
     const more = app.ignored.filter((path) => !resolved.includes(path));
     return { ...app, ignored: unique([...ignore, ...more]) };
   };

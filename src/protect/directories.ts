@@ -7,6 +7,7 @@ import { Packages } from '../agent/observation/packages.ts';
 import { belongsToServer } from '../agent/observation/rules.ts';
 import type { PlannedDirectory } from '../contract/protect.ts';
 import { mountAt, unescapePath } from '../core/checks/filesystem.ts';
+import { safeRealPath } from '../system/safe-path.ts';
 import { readUnits as readEach } from '../system/units.ts';
 import { dataPlaces, definitionOf, sitePlaces, writableBy } from './belongings.ts';
 import { linesOf, readUnits, type Unit } from './commands.ts';
@@ -22,6 +23,10 @@ const homeSource = 'the home of its user';
 export { belongsToServer };
 
 export const realOf = (path: string): string | null => orNull(() => realpathSync.native(path));
+
+/** Returns what an administrator means by a path. A user's link stands for itself, and not for its target. */
+export const meantBy = (path: string): string =>
+  orNull(() => safeRealPath(path)) ?? resolve('/', path);
 
 /** Returns nothing unless the path leads to a directory. */
 export function directoryAt(given: string, source: string): FoundDirectory[] {

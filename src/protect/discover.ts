@@ -1,6 +1,5 @@
 /** Finds out what an application consists of. This touches its disks, and so runs in a process of its own. */
 import { existsSync, statSync } from 'node:fs';
-import { resolve } from 'node:path';
 import { isWithin, orNull, textOf } from '../agent/inspection/places.ts';
 import { outermostOf } from '../agent/observation/learned.ts';
 import { isAccessSetting, isCommonFolder, treeOf } from '../agent/observation/rules.ts';
@@ -19,9 +18,9 @@ import {
   belongsToServer,
   directoryAt,
   type FoundDirectory,
+  meantBy,
   outermost,
   ownedBy,
-  realOf,
   stateOf,
   tenantsOf,
 } from './directories.ts';
@@ -182,7 +181,7 @@ export async function discover({ order, services }: DiscoveryOrder) {
     ...owned.filter(({ path }) => !isWithin(path, needless)),
   ];
   const unshared = isFarm ? outermost(found).map(({ path }) => path) : [];
-  const left = (order.ignore ?? []).map((path) => realOf(path) ?? resolve('/', path));
+  const left = (order.ignore ?? []).map(meantBy);
   const { all: directories, given } = chosenDirectories(isFarm ? [] : found, order, left);
   const isLocal = (path: string): boolean =>
     existsSync(path) &&

@@ -1,6 +1,5 @@
 /** Works out what a further order of `protect` would add to a module. It changes nothing. */
 import { randomUUID } from 'node:crypto';
-import { realpath } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { isWithin, textOf } from '../agent/inspection/places.ts';
 import { userconfig } from '../agent/templates/history.ts';
@@ -16,6 +15,7 @@ import { describeAttachments, filesFor } from './attachments.ts';
 import { monitorsXml, unitMonitorXml } from './checks-xml.ts';
 import { chooseChecks } from './checks.ts';
 import { unique } from './commands.ts';
+import { meantBy } from './directories.ts';
 import { type Application, wrongValue } from './discover.ts';
 import { isPrimary } from './ending.ts';
 import { Equaliser, keepEqual } from './equalise.ts';
@@ -56,10 +56,8 @@ const unequalJobs = ['HF-RISK-130', 'HF-RISK-136'];
 const notNow = (module: string, reason: string) =>
   new HoldfastError('HF-PROTECT-065', { module, reason });
 
-async function areWithin(paths: readonly string[] | undefined, folders: readonly string[]) {
-  const real = await Promise.all((paths ?? []).map((path) => realpath(path).catch(() => path)));
-  return real.every((path) => isWithin(path, folders));
-}
+const areWithin = (paths: readonly string[] | undefined, folders: readonly string[]): boolean =>
+  (paths ?? []).every((path) => isWithin(meantBy(path), folders));
 
 /** Returns null if the order is for a new module. Throws HF-PROTECT-011, -024, -061, -065. */
 export async function repetitionOf(team: Team, order: ProtectOrder): Promise<Repetition | null> {
@@ -87,8 +85,8 @@ export async function repetitionOf(team: Team, order: ProtectOrder): Promise<Rep
   const found = { record, installed, xml, unchanged, order: { ...order, vips, units } };
   const isKnown =
     units.length === 0 &&
-    (await areWithin(order.dirs, installed.dirs)) &&
-    (await areWithin(order.ignore, installed.ignored));
+    areWithin(order.dirs, installed.dirs) &&
+    areWithin(order.ignore, installed.ignored);
   if (hasVips && isKnown) return { ...found, source: null, states: [] };
   const states = await Promise.all(
     servers.map((node) => ask(team, node, { step: 'state', module })),

@@ -1,6 +1,5 @@
 /** Works out how an application would be protected, and what stands in the way. It changes nothing. */
 import { randomUUID } from 'node:crypto';
-import { realpath } from 'node:fs/promises';
 import { isWithin } from '../agent/inspection/places.ts';
 import { checkText, moduleName } from '../agent/watch/service-module.ts';
 import { onEach, serverOf } from '../cluster/modules/cluster-modules.ts';
@@ -21,6 +20,7 @@ import { besideOlder, describeAttachments } from './attachments.ts';
 import { commandFile, commandScript } from './checks-xml.ts';
 import { chooseChecks, parseHealth } from './checks.ts';
 import { unique } from './commands.ts';
+import { meantBy } from './directories.ts';
 import { type Application, type discover, wrongValue } from './discover.ts';
 import { rehearsalSteps } from './first-rehearsal.ts';
 import { chooseDelivery } from './flood-trial.ts';
@@ -128,9 +128,7 @@ export async function existingPlan(
   if (!record.isDone || record.ending !== null || installed === undefined)
     throw new HoldfastError('HF-PROTECT-024', { module });
   const dirs = (order.dirs ?? []).map(safeTarget);
-  const ignored = await Promise.all(
-    (order.ignore ?? []).map((path) => realpath(path).catch(() => path)),
-  );
+  const ignored = (order.ignore ?? []).map(meantBy);
   const { timing, readyPort, readyPath } = installed;
   const script = readyPath === commandFile ? await local.script(module, commandFile) : null;
   const xml = (await agent.storedConfig(module)).inForce ?? '';

@@ -13,6 +13,12 @@ const bugs: readonly PlantedBug[] = [
     seen: /Missing expected rejection/,
   },
   {
+    name: "a user's link chooses what is ignored",
+    edit: ['dist/src/protect/directories.js', 'safeRealPath(path)', 'realOf(path)'],
+    test: [tests, 'what is ignored'],
+    seen: /private\/files/,
+  },
+  {
     name: 'a hard link is read',
     edit: [file, 'file.nlink !== 1', 'false'],
     test: [tests, 'only harmless links'],

@@ -12,6 +12,7 @@ import { carryOutStep } from '../../../src/backup/restore-files.ts';
 import { readNote, writeNote } from '../../../src/backup/restore-note.ts';
 import { withScratch } from '../../../src/backup/scratch.ts';
 import { checkFileSystem } from '../../../src/doctor/platform.ts';
+import { meantBy } from '../../../src/protect/directories.ts';
 import { formerTexts, writeFiles } from '../../../src/protect/preset-files.ts';
 import * as aside from '../../../src/protect/set-aside.ts';
 import { isRootOnly, readRegular } from '../../../src/system/safe-path.ts';
@@ -40,6 +41,15 @@ function inTree(name: string, work: (dir: string, asUser: Shell, asRoot: Shell) 
 }
 
 describe("root in an account's tree", { skip, timeout: 60_000 }, () => {
+  inTree("a user's link cannot choose what is ignored", (dir, asUser, asRoot) => {
+    asUser('ln -s own current');
+    asRoot('ln -s private good');
+    assert.deepEqual(
+      ['out', 'out/files', 'current', '../good'].map((name) => meantBy(join(dir, name))),
+      ['out', 'out/files', 'own', '../private'].map((name) => join(dir, name)),
+    );
+  });
+
   inTree('only harmless links are followed', (dir, asUser, asRoot) => {
     asUser('ln -s own current; ln -s current/../out/marker far; ln -s loop loop; mkfifo pipe');
     asRoot('ln -s private good; ln -s ../private data/moved; ln private/marker data/hard');
