@@ -18,7 +18,7 @@ const rules: Readonly<Record<FileRule, readonly [UsedFile['treatment'], string]>
   otherMirror: ['replicated', 'another mirror replicates it'],
   compared: ['keptEqual', 'the module lists it in <compare>'],
   read: ['keptEqual', 'the application reads it'],
-  reached: ['keptEqual', 'a unit, a link or `sync --include` leads to it'],
+  reached: ['keptEqual', 'it was approved, or a unit or a link leads to it'],
   ignored: ['ignored', 'the module lists it in <ignore>'],
   identity: ['ignored', "it is part of the server's identity"],
   system: ['ignored', 'it belongs to the operating system or to Holdfast'],

@@ -6,13 +6,18 @@ import { isAccessSetting, isCommonFolder } from '../observation/rules.ts';
 
 const paths = z.array(z.string().startsWith('/')).readonly();
 
-/** A plan or `sync` has `shown` some paths, and an administrator has `named` others. Both only grow. */
-export const Approval = z.object({ shown: paths, named: paths });
+/**
+ * A plan or `sync` has `shown` some paths, and an administrator has `named` others. A user may have
+ * chosen those that are `inherited` from a version before 0.4.0, so they count only for as long as
+ * the module has another reason to compare them. All three lists only grow.
+ */
+export const Approval = z.object({ shown: paths, named: paths, inherited: paths.optional() });
 export type Approval = z.infer<typeof Approval>;
 
 export const joined = (...all: readonly (Partial<Approval> | undefined)[]): Approval => ({
   shown: outermostOf(all.flatMap((one) => one?.shown ?? [])).sort(),
   named: [...new Set(all.flatMap((one) => one?.named ?? []))].sort(),
+  inherited: outermostOf(all.flatMap((one) => one?.inherited ?? [])).sort(),
 });
 
 /** Returns true if a path has the name of a certificate or of its key. */
@@ -23,8 +28,8 @@ const seriesOf = (path: string): string =>
   isRenewable(path) && !isCommonFolder(dirname(path)) ? path.replace(/\d+(?=\.\w+$)/, '\0') : path;
 
 /** Returns a test for whether a path may be copied. */
-export function allowedBy({ shown, named }: Approval): (path: string) => boolean {
-  const ordinary = new Set([...shown, ...named].map(seriesOf));
+export function allowedBy({ shown, named, inherited = [] }: Approval): (path: string) => boolean {
+  const ordinary = new Set([...shown, ...named, ...inherited].map(seriesOf));
   // Whoever names /etc has not thought of /etc/sudoers.
   const access = new Set(named.filter(isAccessSetting));
   return (path) =>

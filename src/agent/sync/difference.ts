@@ -146,7 +146,7 @@ async function ownSide(source: Snapshot, accounts: AccountDatabase, order: Diffe
 /** Decides what this server accepts, also from an older one that sends whatever it has found. */
 function admission({ limits, roots, files }: Snapshot, stored: Approval, order: DifferenceOrder) {
   // Only an administrator's command prepares a new server.
-  const approval = joined(stored, limits?.approval ?? { shown: order.isFirst ? roots : [] });
+  const approval = joined(stored, limits?.approval ?? { inherited: order.isFirst ? roots : [] });
   const allows = allowedBy(joined(approval, limits?.granted, order.configured));
   const isAllowed = (path: string): boolean => {
     const place = placeOf(path);

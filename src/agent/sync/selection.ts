@@ -109,7 +109,9 @@ export async function select(order: SelectionOrder) {
   for (const path of given) tree.follow(path);
   if (order.isFirst) followReferences(tree);
   const declared = new Set(tree.roots);
-  for (const path of paths) tree.follow(path);
+  // What has been shown stays equal, even if nothing reads it. A link may merely have been on the way.
+  const shown = approval.shown.filter((path) => !orNull(() => lstatSync(path).isSymbolicLink()));
+  for (const path of [...paths, ...shown]) tree.follow(path);
   const links = tree.barred();
   const { packaged, names: packages } = removePackaged(tree, [...tree.found.keys()]);
   const before = joined(approval, { named: compared, shown: units.overrides });

@@ -70,7 +70,7 @@ export class SyncStore {
   /** Before 0.4.0, nothing was approved, so a module keeps what its servers have had in common. */
   approval(): Approval {
     const stored = this.#stored()?.approval;
-    if (stored === undefined) return joined({ shown: Object.keys(this.baseline()) });
+    if (stored === undefined) return joined({ inherited: Object.keys(this.baseline()) });
     return joined(Approval.safeParse(stored).data);
   }
 

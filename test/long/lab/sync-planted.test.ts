@@ -25,6 +25,12 @@ const bugs: readonly PlantedBug[] = [
     seen: /file unapproved/,
   },
   {
+    name: 'what an earlier version has copied counts as shown',
+    edit: [file('store'), 'inherited: Object', 'shown: Object'],
+    test: ['system/agent/approval', 'an existing module'],
+    seen: /private\/key/,
+  },
+  {
     name: 'a read takes secrets along',
     edit: [file('selection'), 'isHidden(path)', 'false'],
     test: ['system/agent/approval', 'key along'],

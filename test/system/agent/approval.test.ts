@@ -132,6 +132,16 @@ describe('what is copied', { skip: lacksForLab() }, () => {
       assert.deepEqual(await pass({ learned, widens }), ['new', 'new/file', 'own', 'same']);
   });
 
+  test('a path that was shown stays equal, even if nothing reads it', async (t) => {
+    const { sh, pass } = pair(
+      t,
+      'mkdir parts release; echo $N >release/other; touch release/code; ln -s release current',
+    );
+    assert.deepEqual(await pass({ learned: ['parts', 'current/code'], widens: true }), []);
+    sh('a', 'touch parts/new; echo edit >release/code');
+    assert.deepEqual(await pass(), ['parts/new', 'release/code']);
+  });
+
   test("a folder that is read does not take another product's key along", async (t) => {
     const { at, pass, backup } = pair(
       t,
