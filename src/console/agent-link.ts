@@ -7,6 +7,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { logoutOf } from '../cluster/users/logouts.ts';
 import type { ConsoleAccess, Logouts, SessionId } from '../contract/answers/access.ts';
 import { type AgentRequest, keptOpen, readBody, send } from '../client/transport.ts';
+import { fromHeader } from '../contract/caller-headers.ts';
 import { HoldfastError, messageOf } from '../errors.ts';
 
 /** The agent answers after 20 s even if nothing has changed. */
@@ -52,11 +53,20 @@ export class AgentLink {
 
   /**
    * Stores the hash of a password. `invitation` is the secret of the invitation that allows it, or null if the
-   * person has shown their former password. Returns when the change is in force here.
+   * person has shown their former password. `from` is their address, for the audit. Returns when the change
+   * is in force here.
    */
-  async setPassword(name: string, password: string, invitation: string | null): Promise<void> {
+  async setPassword(
+    name: string,
+    password: string,
+    invitation: string | null,
+    from = '',
+  ): Promise<void> {
     const json = { name, password, invitation };
-    await this.#ask({ method: 'PUT', path: '/api/v1/console/password', json });
+    await this.#ask(
+      { method: 'PUT', path: '/api/v1/console/password', json },
+      { [fromHeader]: from },
+    );
     this.#take(await this.#ask({ path: '/api/v1/console/access' }));
   }
 
@@ -92,12 +102,12 @@ export class AgentLink {
     return true;
   }
 
-  async #ask({ signal, ...call }: Omit<AgentRequest, 'headers'>): Promise<unknown> {
+  async #ask({ signal, ...call }: Omit<AgentRequest, 'headers'>, headers = {}): Promise<unknown> {
     const ends = AbortSignal.any([
       AbortSignal.timeout(answerMs),
       ...(signal === undefined ? [] : [signal]),
     ]);
-    const answer = await this.send({ ...call, headers: {}, signal: ends });
+    const answer = await this.send({ ...call, headers, signal: ends });
     const body = await readBody(answer, maxAnswerBytes);
     if (body === null)
       throw new HoldfastError('HF-LOGIN-007', { reason: 'its answer is too long' });

@@ -173,8 +173,8 @@ export class Logins {
     if ((request.body as { password?: unknown }).password === undefined) {
       return { name, role, expiresWallMs };
     }
-    const person = await this.#setPassword(name, textOf(request.body, 'password'), secret).catch(
-      (cause: unknown) => this.refuse(request, 'invitation', name, cause),
+    const person = await this.#setPassword(request, name, secret).catch((cause: unknown) =>
+      this.refuse(request, 'invitation', name, cause),
     );
     this.#delays.welcome(keyOf(name), this.#from(request));
     return this.welcome(reply, person, false, 'invitation');
@@ -185,19 +185,20 @@ export class Logins {
     const session = this.session(request);
     if (!session.hasPassword) throw new HoldfastError('HF-LOGIN-001');
     const former = textOf(request.body, 'former');
-    const password = textOf(request.body, 'password');
-    checkLength(password);
+    checkLength(textOf(request.body, 'password'));
     await this.#identify(session.person, former, request);
-    return this.welcome(reply, await this.#setPassword(session.person, password, null));
+    return this.welcome(reply, await this.#setPassword(request, session.person, null));
   }
 
   async #setPassword(
+    request: FastifyRequest,
     name: string,
-    password: string,
     invitation: string | null,
   ): Promise<PersonAccess> {
+    const password = textOf(request.body, 'password');
     checkLength(password);
-    await this.#link.setPassword(name, await this.#passwords.hash(password), invitation);
+    const hash = await this.#passwords.hash(password);
+    await this.#link.setPassword(name, hash, invitation, this.#from(request));
     const person = this.#link.access.people.find((one) => one.name === name);
     if (person === undefined) throw new HoldfastError('HF-LOGIN-001');
     return person;

@@ -123,6 +123,7 @@ describe('the audit', { skip: lacksForSystemd(), timeout: 180_000 }, () => {
         'event=logout result=ok from=127.0.0.1 by=anna',
       ],
     );
+    await logged('event=order result=ok from=127.0.0.1 via=console order="PUT /console/password"');
     assert.deepEqual(lines(journald, 'SYSLOG_FACILITY=10'), lines());
     const all = JSON.stringify([lines(), readAudit(a.audit, 0, 100)]);
     assert.doesNotMatch(all, new RegExp(`horse|scrypt|${secret}`));
