@@ -138,7 +138,7 @@ export const doctorErrors = {
   },
   'HF-DOCTOR-042': {
     sentence: "no backup of the cluster's key is known",
-    hint: 'Run `holdfast cluster backup FILE` on {node}, and keep the file on another machine.',
+    hint: 'Run `holdfast cluster backup FILE` on {node}, and keep the file on another machine. Each renewal of the keys needs a new backup.',
   },
   'HF-DOCTOR-043': {
     sentence: 'no server has the key of the cluster CA, so the cluster cannot be changed',

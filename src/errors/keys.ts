@@ -2,7 +2,7 @@
 export const keyErrors = {
   'HF-KEYS-001': {
     sentence: 'the machine at the address of {name} uses a key that {node} does not admit',
-    hint: 'If it is a machine that was replaced, switch it off. If it really is {name}, for example after a snapshot was restored, check the key there with `holdfast cluster keys`, or with `holdfast-witness list` on a witness. Then run `holdfast cluster keys admit {name} {key}` on {node}.',
+    hint: 'If it is a machine that was replaced, switch it off. If it really is {name}, for example after a snapshot was restored, check the key there with `holdfast cluster keys`, or with `holdfast-witness list` on a witness. Then run `holdfast cluster keys admit {name} {key}` on {node}. A restored witness also has an outdated list, so delete /var/lib/holdfast-witness/CLUSTER/members there.',
     http: 409,
   },
   'HF-KEYS-002': {

@@ -55,7 +55,7 @@ export const riskErrors = {
   },
   'HF-RISK-014': {
     sentence: '{node} cannot use the arbiter: {reason}',
-    hint: 'Repair the arbiter, or the network and the firewalls between it and {node}.',
+    hint: 'Repair the arbiter, or the network and the firewalls between it and {node}. If a witness lists the key of no server, delete /var/lib/holdfast-witness/CLUSTER/members there.',
   },
   'HF-RISK-015': {
     sentence: 'the last drill on {node} has failed: {reason}',

@@ -46,7 +46,7 @@ export const serverErrors = {
   'HF-CLUSTER-059': {
     sentence:
       '{node} has what may be the only key of the cluster CA, and would delete it by leaving',
-    hint: 'Nothing was changed. `holdfast cluster remove {node}` hands the key to another server first. If {node} has already been removed, make sure that another server or a backup has the key, and add --force.',
+    hint: 'Nothing was changed. If {node} has already been removed or replaced, make sure that another server or a backup has the key, and add --force. Otherwise, `holdfast cluster remove {node}` hands the key to another server first.',
     http: 409,
   },
   'HF-CLUSTER-060': {

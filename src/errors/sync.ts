@@ -64,13 +64,18 @@ export const syncErrors = {
     hint: 'Repeat the command later, or copy them without a rehearsal with --force.',
     http: 409,
   },
+  'HF-SYNC-013': {
+    sentence: '{path} cannot be kept equal, because {module} ignores {ignored}',
+    hint: "Nothing was changed. Remove that <ignore> from the module's userconfig.xml, apply the file with `holdfast config {module} -f FILE -H '*'`, and repeat the command.",
+    http: 409,
+  },
   'HF-RISK-110': {
     sentence: 'changes are waiting for a rehearsal on {target}: {reason}',
     hint: 'They follow by themselves when it has passed. `holdfast sync {module}` waits for that.',
   },
   'HF-RISK-111': {
     sentence: 'changes have not reached {target}, because the rehearsal with them fails: {reason}',
-    hint: 'Correct the edit on {source}, where the next start may fail too. If it is right, `holdfast sync {module} --force` copies it without a rehearsal.',
+    hint: 'If the edit needs a path that waits for approval, settle that risk first. Otherwise, correct the edit on {source}, where the next start may fail too. If it is right, `holdfast sync {module} --force` copies it without a rehearsal.',
     http: 409,
   },
   'HF-RISK-112': {

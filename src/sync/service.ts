@@ -1,8 +1,8 @@
 /** Accepts the order `sync`, takes it to the server whose files count, and serves `protect`. */
-import { statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { orNull } from '../agent/inspection/places.ts';
+import { isWithin, orNull } from '../agent/inspection/places.ts';
 import { isCommonFolder, isIdentity } from '../agent/observation/rules.ts';
 import { isRenewable } from '../agent/sync/approval.ts';
 import { runTask } from '../agent/sync/run.ts';
@@ -17,7 +17,7 @@ import type { Synchroniser } from '../protect/servers.ts';
 import { enlist, enlistment } from './enlist.ts';
 import { Follower } from './follower.ts';
 import { withApproval } from './listing.ts';
-import { isPrimary, leftOut, recordOf, statusOf, type SyncParts } from './parts.ts';
+import { configOf, isPrimary, leftOut, recordOf, statusOf, type SyncParts } from './parts.ts';
 import { askStep, type Member, post, type SyncStep } from './steps.ts';
 import { Target } from './target.ts';
 import { scopeOf, Transfer } from './transfer.ts';
@@ -149,6 +149,11 @@ export class SyncService implements Synchroniser {
       return post(this.#parts, source, `/modules/${module}/sync`, passed, orderMs);
     }
     const nodes = await this.#targetsOf(module, members, order);
+    for (const path of order.include ?? []) {
+      const all = configOf(this.#parts, module)?.inspect?.ignored ?? [];
+      const ignored = all.find((one) => isWithin(path, [one]));
+      if (ignored !== undefined) throw new HoldfastError('HF-SYNC-013', { path, module, ignored });
+    }
     const work = () => this.#syncAll(module, nodes, order);
     const servers = order.dryRun
       ? await work()
@@ -184,6 +189,10 @@ export class SyncService implements Synchroniser {
   async #syncAll(module: string, nodes: readonly string[], order: SyncOrder) {
     const { stocks = [] } = await this.#parts.agent.inspect(module);
     const scope = { ...(await scopeOf(this.#parts, module)), owners: null, stocks };
+    // The name may be mistyped. It is no error, because the file may have to be removed elsewhere.
+    const absent = (order.include ?? [])
+      .filter((path) => !existsSync(path))
+      .map((path) => `${path} does not exist on ${this.#parts.agent.node}.`);
     const servers: SyncedServer[] = [];
     for (const node of nodes) {
       const report = await this.#syncOne(module, node, scope, order).catch((error: unknown) => {
@@ -192,7 +201,7 @@ export class SyncService implements Synchroniser {
         const remaining = [{ ...error.toRecord(), subject: node }];
         return { node, changes: [], remaining, notes: [], keptIn: null };
       });
-      servers.push(report);
+      servers.push({ ...report, notes: [...absent, ...report.notes] });
     }
     return servers;
   }

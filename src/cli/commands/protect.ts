@@ -1,4 +1,5 @@
 /** protect and unprotect: from running services to a mirror or a farm, and back. The agent does the work. */
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { AgentClient } from '../../client/client.ts';
@@ -42,7 +43,8 @@ export const collect = (text: string, former: readonly string[] = []): string[] 
 ];
 export const collectPath = (text: string, former?: readonly string[]): string[] => {
   if (text.trim() === '') throw new InvalidArgumentError('The path is empty.');
-  return collect(resolve(text), former);
+  // Blanks around a pasted path count only if a file has them in its name.
+  return collect(resolve(existsSync(text) ? text : text.trim()), former);
 };
 
 function portOption(text: string): number {

@@ -211,7 +211,10 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
     );
     assert.match(await said(s2, 'sync club'), /keep \/etc\/later equal from now on/);
     assert.equal(await onStandby(), '#s2 #s2 #s1');
-    await sh(s1, 'holdfast protect club --ignore /etc/club/link');
+    const ignoring = await sh(s1, "holdfast protect club --ignore '/etc/club/link '");
+    assert.deepEqual(ignoring.match(/Ignore .*/g), ['Ignore /etc/club/link.']);
+    assert.match(await said(s2, 'sync club --include /etc/club/link'), /HF-SYNC-013/);
+    assert.match(await said(s2, 'sync club --include /etc/Club --dry-run'), /does not exist on s1/);
     await sh(s1, 'holdfast sync club --include /etc/hosts.allow');
     assert.equal(await onStandby(), '#s1 #s2 #s1');
     await sh(s2, 'cd /var/lib/holdfast/audit-sync; grep -r privkey2.pem; grep -r hosts.allow');
