@@ -142,11 +142,12 @@ class Trial {
     await this.#inspect();
   }
 
-  async sync(): Promise<void> {
+  /** While the application is broken, it may stop answering, and `sync` then refuses to work. */
+  async sync(isBroken = false): Promise<void> {
     if (!['mirror', 'farm'].includes(this.#row.mode)) return;
     // It exits with 1 if it leaves something out.
     const answer = await this.#watch.run('holdfast sync app --force --overwrite --json', mayFail);
-    assert.match(answer, /"remaining"/);
+    assert.match(answer, isBroken ? /"remaining"|HF-RISK-057/ : /"remaining"/);
   }
 
   async swap(): Promise<void> {
@@ -185,7 +186,7 @@ class Trial {
     await this.#repeat('prerequisites');
     if (name.startsWith('all') && by !== 'gap' && this.#row.mode !== 'light')
       this.#watch.hear(await this.#world.inspected('app'));
-    if (name === 'all files' && by === 'link') await this.sync();
+    if (name === 'all files' && by === 'link') await this.sync(true);
     const { running } = this.#row;
     if (running !== undefined) await this.#watch.check(`an inspection with ${name} as a ${by}`);
     await this.#repeat(stop, start, stop);
@@ -211,7 +212,7 @@ class Trial {
       if (one.isShort) await this.#round([one.path, [one], 'pointer']);
     }
     for (const round of roundsOfAll(owned)) await this.#round(round);
-    await this.sync();
+    await this.sync(true);
   }
 
   /** Saves data that consists of links, and puts the backup in its place. */

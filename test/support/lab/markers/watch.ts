@@ -51,7 +51,8 @@ export class Watch {
   async run(script: string, { mayFail = false } = {}) {
     const output = await sh(
       this.#world.primary,
-      `(${script}\n) >/run/said 2>&1 </dev/null && code=0 || code=$?; cat /run/said
+      // A server that an earlier script has started may still write to the former file.
+      `rm -f /run/said; (${script}\n) >/run/said 2>&1 </dev/null && code=0 || code=$?; cat /run/said
       [ $code = 0 ] || { cat /run/said >&2; exit $code; }`,
       !mayFail,
     );
