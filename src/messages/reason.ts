@@ -21,6 +21,7 @@ const codes = {
   noTakeoverIncomplete: 'HF-MIRROR-103',
   noTakeover: 'HF-MIRROR-104',
   noTakeoverWithoutOperator: 'HF-MIRROR-105',
+  awaitsOrder: 'HF-MIRROR-106',
   noPrimaryYet: 'HF-MIRROR-110',
   peerKnowsEpoch: 'HF-MIRROR-111',
   awaitsArbiter: 'HF-MIRROR-116',

@@ -33,6 +33,7 @@ const aloneMs = 10_000;
 const moves = ['takeover', 'rebalanced', 'handover', 'restarted'] as const;
 const refusals = [
   'noFailover',
+  'awaitsOrder',
   'noTakeover',
   'noTakeoverBehind',
   'noTakeoverIncomplete',

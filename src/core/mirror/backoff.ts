@@ -52,9 +52,14 @@ export function restStep(state: MirrorState): 'rest' | 'close' | 'retry' {
   return isCopying ? 'retry' : 'close';
 }
 
-function canTakeOver({ peer, durable, config, isOnTrial }: MirrorState): boolean {
+/** Returns true if the other server would become primary. One that lacks data does so only in a swap. */
+export const isPeerWilling = ({ peer: { status }, handOver }: MirrorState): boolean =>
+  status?.refuses === null || (handOver && status?.awaitsOrder === true);
+
+function canTakeOver(state: MirrorState): boolean {
+  const { peer, durable, config, isOnTrial } = state;
   const { reach, status } = peer;
-  if (reach !== 'both' || status?.role !== 'secondary' || status.refuses !== null) return false;
+  if (reach !== 'both' || status?.role !== 'secondary' || !isPeerWilling(state)) return false;
   return has(durable.record, config.peer) && (status.failover || isOnTrial);
 }
 

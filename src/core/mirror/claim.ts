@@ -96,6 +96,7 @@ export function granted(work: Work, record: ArbiterRecord): void {
   if (isSecondary(work)) noteLinkless(work);
   const ordered = work.order === 'prim' || work.order === 'primforce';
   promise(work, record, ordered ? me : (work.durable.home ?? me));
+  if (work.durable.lacksData !== undefined) persist(work, { lacksData: undefined });
   const { epoch } = record;
   const why =
     before === null
@@ -153,7 +154,11 @@ export function outlastLease(work: Work, leaseMs: number): void {
 }
 
 /** Returns why this server would refuse to become primary, or null if it would not. */
-export function refusesClaim(work: MirrorState): Why | null {
+export const refusesClaim = (work: MirrorState): Why | null =>
+  refusesOrder(work) ?? work.durable.lacksData ?? null;
+
+/** The same, even if an operator ordered it. */
+export function refusesOrder(work: MirrorState): Why | null {
   if (work.hold !== null) return work.hold;
   if (work.data !== null) return work.data;
   if (work.veto !== null) return work.veto;

@@ -163,6 +163,8 @@ function perform(work: Work, event: MirrorEvent): void {
     case 'veto':
       work.veto = event.why;
       return;
+    case 'lacksData':
+      return persist(work, { lacksData: event.why });
     case 'links':
       return onLinks(work, event.links);
     case 'stall':

@@ -61,6 +61,8 @@ export interface StatusMessage {
   readonly refuses: Why | null;
   /** Present if it refuses only because the mirror with which it runs does not serve there. */
   readonly awaitsLeader?: boolean | undefined;
+  /** Present if it refuses only because it lacks data, which an operator's swap overrides. */
+  readonly awaitsOrder?: boolean | undefined;
   /** Why a primary cannot write, if its disk does not respond. The other server may then take over, if it can. */
   readonly stalled: Why | null;
   readonly links: Links;

@@ -154,11 +154,11 @@ export function onSwap(work: Work, sync: boolean): void {
     work.out.effects.push({ kind: 'send', message: { kind: 'swap', sync } });
     return;
   }
-  const obstacle = plannedSwapObstacle(work);
+  const obstacle = plannedSwapObstacle(work, true);
   if (obstacle !== null) return refuseOrder(work, verb, obstacle);
   persist(work, { home: work.config.peer });
   if (!sync) work.parked = { why: reason('parkedAfterSwap'), follow: false };
-  handOver(work, verb);
+  handOver(work, verb, true);
 }
 
 function onAutomatic(

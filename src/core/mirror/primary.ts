@@ -200,7 +200,7 @@ export function stepDown(work: Work, record: ArbiterRecord): void {
 }
 
 /** Returns why the service cannot move to the other server at present, or null if it can. */
-export function swapObstacle(work: MirrorState): Why | null {
+export function swapObstacle(work: MirrorState, isOrdered = false): Why | null {
   const { record } = work.durable;
   const node = peerName(work);
   if (work.phase !== 'prim' && work.phase !== 'primGate' && work.phase !== 'primResting')
@@ -209,14 +209,15 @@ export function swapObstacle(work: MirrorState): Why | null {
   if (reach !== 'both' || status === null) return reason('peerUnreachable', { node });
   if (status.state !== 'SECOND') return reason('peerState', { node, state: status.state });
   if (!has(record, work.config.peer)) return reason('peerOutdated', { node });
-  return status.refuses === null ? null : reason('peerRefuses', { node, reason: status.refuses });
+  if (status.refuses === null || (isOrdered && status.awaitsOrder === true)) return null;
+  return reason('peerRefuses', { node, reason: status.refuses });
 }
 
 /**
  * Returns why a swap that can wait should not begin, or null if it may. Without the arbiter, neither server could
  * serve afterwards. A swap by a rule is still tried, because the fault may be this server's own network.
  */
-export function plannedSwapObstacle(work: MirrorState): Why | null {
+export function plannedSwapObstacle(work: MirrorState, isOrdered = false): Why | null {
   const links = work.peer.status?.links ?? work.links;
   if (links.down.length > work.links.down.length) {
     return reason('peerRefuses', {
@@ -225,11 +226,14 @@ export function plannedSwapObstacle(work: MirrorState): Why | null {
     });
   }
   const why = work.arbiterBad ?? work.arbiterWhy;
-  return swapObstacle(work) ?? (why === null ? null : reason('arbiterUnusable', { reason: why }));
+  return (
+    swapObstacle(work, isOrdered) ??
+    (why === null ? null : reason('arbiterUnusable', { reason: why }))
+  );
 }
 
-export function handOver(work: Work, why: Why): void {
-  work.handOver = true;
+export function handOver(work: Work, why: Why, isOrdered = false): void {
+  work.handOver = isOrdered || work.peer.status?.awaitsOrder !== true;
   goDown(work, { after: 'wait', action: 'swap', forced: false }, why);
 }
 

@@ -1,6 +1,6 @@
 /** What this server reports about itself: in its heartbeats, to the agent of the other server, and to scripts. */
 import { mayNamePeer } from './arbiter.ts';
-import { awaitsLeader, refusesClaim } from './claim.ts';
+import { awaitsLeader, refusesClaim, refusesOrder } from './claim.ts';
 import { offers, reportedLinks } from './links.ts';
 import { momentOf, shownOf } from './status.ts';
 import { isPrimaryYet, isSecondary, isSet, setTimer, type Work } from './state.ts';
@@ -27,6 +27,7 @@ function statusOf(work: Work): Omit<StatusMessage, 'hello'> {
     handOver: work.handOver,
     refuses: refusesClaim(work),
     ...(awaitsLeader(work) && { awaitsLeader: true }),
+    ...(durable.lacksData !== undefined && refusesOrder(work) === null && { awaitsOrder: true }),
     stalled: isLeader ? work.stalled : null,
     links: reportedLinks(work),
     offers: offers(work),

@@ -6,7 +6,7 @@ import { askRead } from './arbiter.ts';
 import { mayClaim } from './clone-detection.ts';
 import { claim, create, preferred, waitsFor } from './claim.ts';
 import { waitingToSecondOpening } from './phase.ts';
-import { claimWait, owesCopy, roleWait } from './backoff.ts';
+import { claimWait, isPeerWilling, owesCopy, roleWait } from './backoff.ts';
 import {
   clearTimer,
   has,
@@ -132,6 +132,8 @@ function hasOnlyFiles(work: Work): boolean {
 function obstacle(work: Work, record: ArbiterRecord): Why | null {
   if (work.veto !== null) return reason('vetoed', { reason: work.veto });
   if (work.order === 'primforce') return null;
+  const { lacksData } = work.durable;
+  if (lacksData !== undefined) return reason('awaitsOrder', { reason: lacksData });
   const isOrdered = work.order === 'prim';
   const { claimNeedsInSync } = work.out.rules;
   if (claimNeedsInSync && !has(record, work.config.me)) {
@@ -188,7 +190,7 @@ function awaitsPeer(work: Work, record: ArbiterRecord): boolean {
   const isAbout = status?.state === 'WAIT' && status.readiness === 'Transient' && reach === 'both';
   if (!isSet(work, 'ask')) return isPreferred && isAbout && !work.isKnown;
   if (status === null) return reach !== 'silent';
-  if (status.state === 'STOP' || status.refuses !== null || status.copy !== 'inSync') {
+  if (status.state === 'STOP' || !isPeerWilling(work) || status.copy !== 'inSync') {
     return work.config.hasData ? false : status.state !== 'STOP' && status.refuses === null;
   }
   if (status.role === 'secondary') return status.failover || work.handOver;

@@ -64,6 +64,8 @@ export interface Durable {
   readonly failover: boolean;
   /** Where the service belongs with defaultprim `lastprim`; null if it belongs nowhere yet. */
   readonly home: number | null;
+  /** Why clients would not get the application's data here, so that only an order makes this server primary. */
+  readonly lacksData?: string | undefined;
 }
 
 /**
@@ -181,6 +183,7 @@ export type MirrorEvent =
   | (At & { readonly kind: 'data'; readonly why: Why | null })
   /** This server must not claim, for example because a ping target is unreachable. null lifts the veto. */
   | (At & { readonly kind: 'veto'; readonly why: Why | null })
+  | (At & { readonly kind: 'lacksData'; readonly why: string | undefined })
   | (At & { readonly kind: 'links'; readonly links: Links })
   | (At & { readonly kind: 'arbiter'; readonly id: number; readonly answer: ArbiterAnswer })
   /** From native/beat. heardMs: when the newest heartbeat of the peer arrived, or -1 if none ever did. */

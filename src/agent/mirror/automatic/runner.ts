@@ -289,6 +289,12 @@ export class AutomaticMirror implements Hosted {
     this.#links.setUnoffered(on);
   }
 
+  /** @see Durable.lacksData */
+  setLacksData(why: string | undefined): void {
+    if (this.#former === null && why !== this.#loop.state.durable.lacksData)
+      this.#loop.take({ kind: 'lacksData', why });
+  }
+
   async command(verb: ModuleVerb): Promise<void> {
     if (verb === 'stop' || verb === 'forcestop') {
       this.#stops += 1;

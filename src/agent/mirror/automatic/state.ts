@@ -26,6 +26,7 @@ const durableSchema: z.ZodType<Durable> = z.object({
   incarnation: count,
   failover: z.boolean(),
   home: node.nullable(),
+  lacksData: text.optional(),
 });
 
 export const pairKind: StoreKind<Durable> = {

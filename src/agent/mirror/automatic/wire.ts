@@ -55,6 +55,7 @@ export const statusSchema: z.ZodType<StatusMessage> = z.object({
   handOver: z.boolean(),
   refuses: z.string().max(textMax).nullable(),
   awaitsLeader: z.boolean().optional(),
+  awaitsOrder: z.boolean().optional(),
   stalled: z.string().max(textMax).nullable().default(null),
   links: linksSchema,
   offers: z.boolean().default(false),
