@@ -135,8 +135,10 @@ export class HostNode implements Agent {
       ...judging,
       probes: this.#probes,
       proofs: this.proofs,
-      inspect: async (module) =>
-        this.#review(module, await this.proofs.complete(module, await this.inspect(module))),
+      inspect: async (module) => {
+        const found = await this.inspect(module, () => this.protection.outdate(module));
+        return this.#review(module, await this.proofs.complete(module, found));
+      },
     });
   }
 
@@ -288,9 +290,9 @@ export class HostNode implements Agent {
   readonly why: Agent['why'] = (module) => this.#lifecycle.why(module);
 
   /** Finds out what on this server would endanger a module after a failure. */
-  readonly inspect = (module: string) =>
+  readonly inspect = (module: string, onChanged?: () => void) =>
     inspectModule(
-      { ...this.#context, providers: this.#providers, observation: this.observation },
+      { ...this.#context, providers: this.#providers, observation: this.observation, onChanged },
       module,
     );
 

@@ -15,6 +15,8 @@ function headline(module: string, { verdict }: Protection, color: boolean): stri
 const riskLine = ({ text, accepted }: Risk): string =>
   `  ${text}${accepted ? ' (accepted)' : ''}\n`;
 
+const coverageLine = ({ coverage }: Protection): string => (coverage ? `  ${coverage}\n` : '');
+
 /** A light module is at risk by its nature. */
 const needsRemedy = ({ accepted, reason }: Risk): boolean =>
   !accepted && reason.code !== 'HF-RISK-005';
@@ -31,7 +33,7 @@ export function verdictText(
   if (more > 0) lines.push(`  \`holdfast risk list ${module}\` shows ${more} more\n`);
   else if (protection.verdict === 'atRisk' && protection.risks.some(needsRemedy))
     lines.push(`  \`holdfast risk list ${module}\` checks again, and shows what to do\n`);
-  return headline(module, protection, color) + lines.join('');
+  return headline(module, protection, color) + (lines.join('') || coverageLine(protection));
 }
 
 /** Returns the verdict with all risks, their ids and their remedies, and the evidence. */
@@ -54,7 +56,8 @@ export function risksText(
     const age = duration(Math.max(1000, nowMs - wallMs));
     return `  proof: ${node} ${what} ${age} ago${isCurrent ? '' : ', but has changed since'}\n`;
   });
-  return headline(module, protection, color) + [...lines, ...proofs, ...probes].join('');
+  const evidence = [...proofs, coverageLine(protection), ...probes];
+  return headline(module, protection, color) + [...lines, ...evidence].join('');
 }
 
 export function acceptancesText({ acceptances }: RiskList, nowMs: number): string {

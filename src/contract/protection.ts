@@ -41,6 +41,8 @@ export interface Protection {
   readonly probes?: readonly ProbeResult[];
   /** For a mirror of units: the servers on which its application is known to have run. */
   readonly proofs?: readonly ServerProof[];
+  /** For an observed application: a sentence that says what the verdict covers, and what it leaves out. */
+  readonly coverage?: string;
 }
 
 /** A risk that an administrator has accepted. It need not exist at present. */
@@ -82,8 +84,14 @@ export interface Inspection {
   readonly architecture?: string | undefined;
   /** On the primary of a mirror: the data that its units use. */
   readonly use?: DataUse | undefined;
+  /** @see Protection.coverage */
+  readonly coverage?: string | undefined;
+  /** The paths that it keeps equal. The other servers are not told. */
+  readonly kept?: readonly string[] | undefined;
   /** What the server needs of the others, and what it has. */
   readonly stocks?: readonly Stock[] | undefined;
+  /** The same for keys, images, routing and AppArmor profiles. */
+  readonly inForce?: readonly Stock[] | undefined;
   /** A checksum of the list of observed files that it has compared. */
   readonly scope?: string | undefined;
   /** Which of the packages that the application has used are installed. */

@@ -36,7 +36,11 @@ export const attachmentErrors = {
     hint: "On that module's primary, remove the job. On the primary of {module}, add it with the name {module} in its guard.",
   },
   'HF-RISK-138': {
-    sentence: '{file} points at {unit}, which would not move with the application',
-    hint: 'Run `holdfast protect {module} {unit}`. If each server may have its own, or the application does not use it, accept this risk.',
+    sentence: 'the application uses {unit}, which would not move with it',
+    hint: 'Run `holdfast protect {module} {unit}`. If each server may have its own, or the application can do without it, accept this risk.',
+  },
+  'HF-RISK-139': {
+    sentence: 'the application uses a container of {unit}, which would not move with it',
+    hint: 'Give the container a unit of its own, as docs/operate/protect.md describes, and add that. If each server may have its own, accept this risk.',
   },
 } as const;

@@ -94,4 +94,9 @@ export const backupErrors = {
     sentence: 'this server knows no password for that repository',
     hint: 'Write its location as `holdfast backup set` printed it, or name the module.',
   },
+  'HF-BACKUP-220': {
+    sentence: 'a backup of {module} would not bring its data back: {reason}',
+    hint: '`holdfast risk list {module}` shows what to do. The earlier backups are kept meanwhile.',
+    http: 409,
+  },
 } as const;

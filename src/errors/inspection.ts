@@ -94,7 +94,7 @@ export const inspectionErrors = {
   },
   'HF-RISK-073': {
     sentence: 'the application keeps data in {path}, which is not replicated',
-    hint: `Move it into a replicated directory, or add it to the module as docs/operate/protect.md describes. ${orIgnore}`,
+    hint: `Run \`holdfast protect {module} --dir {path}\`, or move the data into a replicated directory. Until then, backups fail, and the secondary takes over only on an order. ${orIgnore}`,
   },
   'HF-RISK-074': {
     sentence: 'the journal in {dir} is in memory, so a power failure may lose confirmed data',

@@ -138,6 +138,10 @@ export const protectErrors = {
       'the application keeps data in {dir}, and home directories are not replicated unasked',
     hint: "Move the data elsewhere, or confirm with `--dir {dir}`, which also replaces the other server's files and SSH keys there. `--ignore {dir}` leaves it out.",
   },
+  'HF-PROTECT-044': {
+    sentence: '{unit} cannot be protected as a whole, because its images cannot be replicated',
+    hint: 'Write a unit that starts the containers, as with `docker compose up -d`, and load their images on both servers. Then protect that unit, with --dir for each volume and with --port.',
+  },
   'HF-PROTECT-049': {
     sentence: 'the command of --check does not succeed on this server: {reason}',
     hint: 'It must exit with 0 within 5 s while the application works. It runs as root in /bin/sh, without your directory and variables, so write full paths. The virtual IP does not exist yet, so ask 127.0.0.1.',
@@ -163,8 +167,9 @@ export const protectErrors = {
     http: 409,
   },
   'HF-PROTECT-064': {
-    sentence: '{dir} contains {inner}, which {module} already replicates',
-    hint: 'Name the other directories in it instead. Or run `holdfast unprotect {module}`, and protect the application again with `--dir {dir}`.',
+    sentence:
+      '{dir} cannot take the place of {inner}, because <notreplicated> would then mean other files',
+    hint: 'Name the other directories in it instead, or remove these elements from {module} first.',
   },
   'HF-PROTECT-065': {
     sentence: 'nothing can be added to {module}, because {reason}',

@@ -86,7 +86,7 @@ export const rehearsalErrors = {
   },
   'HF-DRILL-020': {
     sentence: 'the application starts, but reports an error in {path}: {reason}',
-    hint: 'It probably runs without what that file provides. Correct the file on the primary.',
+    hint: 'It probably runs without what that file provides. Correct the file on the primary. If it was denied, compare the rights, the ACLs and the AppArmor profiles of the servers.',
   },
   'HF-DRILL-021': {
     sentence: 'the rehearsal could not begin yet: {reason}',

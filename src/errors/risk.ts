@@ -78,8 +78,8 @@ export const riskErrors = {
     hint: 'This happens a few seconds after the module has settled. `holdfast risk list {module}` inspects it now.',
   },
   'HF-RISK-020': {
-    sentence: 'the last inspection of {node} is too old',
-    hint: 'Look at the load of {node}. `holdfast risk list {module}` inspects it now.',
+    sentence: 'the last inspection of {node} is too old, or the application has changed since',
+    hint: '`holdfast risk list {module}` inspects it now. If this lasts, look at the load of {node}.',
   },
   'HF-RISK-021': {
     sentence: 'the inspection of {node} has failed: {reason}',

@@ -1,6 +1,5 @@
 /** Finds what a further order adds to a module. This touches disks, and so runs in a process of its own. */
 import { isWithin } from '../agent/inspection/places.ts';
-import { HoldfastError } from '../errors.ts';
 import type { Preset } from '../presets/preset.ts';
 import { guestsOf, withAttachments } from './attachments.ts';
 import { unique } from './commands.ts';
@@ -47,11 +46,6 @@ export async function findAdditions({
   const guests = await guestsOf([...present.units, ...named.units], places, named.ignored);
   const found = guests.length === 0 ? named : await look([...order.units, ...guests]);
   const directories = found.directories.filter(({ path }) => !isWithin(path, present.dirs));
-  for (const { path } of directories) {
-    const inner = present.dirs.find((dir) => isWithin(dir, [path]));
-    if (inner !== undefined)
-      throw new HoldfastError('HF-PROTECT-064', { dir: path, inner, module });
-  }
   const presets = found.presets.filter((one) =>
     present.presets.every(({ name }) => name !== one.name),
   );
@@ -70,16 +64,9 @@ export async function findAdditions({
     present.seeksName || named.hasUnknown,
     module,
   );
-  // A mere mention of the host name is not worth a restart.
-  const { attachments: all } = whole;
-  const isWeak = all?.naming?.isCertain === false && directories.length === 0;
   const isNew = (unit: string): boolean => !present.units.includes(unit);
   const app: Application = {
     ...{ ...whole, presets, directories },
-    ...(isWeak &&
-      all.scope && {
-        attachments: { ...all, naming: null, scope: { ...all.scope, hostName: null } },
-      }),
     units: whole.units.filter(isNew),
     onDemand: whole.onDemand.filter(isNew),
     tenants: whole.tenants.filter(({ unit }) => isNew(unit)),

@@ -159,8 +159,6 @@ export function describeAttachments(module: string, { attachments = none }: Appl
     notes.push(
       `Its own tools need that name too: run them as \`${environmentOf(module)} COMMAND\`.`,
     );
-  } else if (naming.isCertain)
-    obstacles.push(new HoldfastError('HF-PROTECT-060', { path: quoted(path), name, reason }));
-  else notes.push(`${path} mentions the host name ${name}, which cannot move, because ${reason}.`);
+  } else obstacles.push(new HoldfastError('HF-PROTECT-060', { path: quoted(path), name, reason }));
   return { steps, notes, obstacles };
 }

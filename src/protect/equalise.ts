@@ -104,10 +104,12 @@ export class Equaliser {
   get #changes(): string[] {
     return this.#previews.flatMap(({ node, changes }) => {
       const files = changes.filter(({ kind }) => kind === 'file');
+      // The entry without a subject counts the files that the list has no room for.
       const rest = new Set(files.slice(listedMax));
+      const more = files.some(({ subject }) => subject === '') ? 'over 1,000' : rest.size;
       return [
         ...changes.filter((one) => !rest.has(one)).map(({ text }) => `On ${node}, ${text}.`),
-        ...(rest.size > 0 ? [`On ${node}, change ${rest.size} more files.`] : []),
+        ...(rest.size > 0 ? [`On ${node}, change ${more} more files.`] : []),
       ];
     });
   }

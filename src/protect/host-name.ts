@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { open, readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { mentioning, namedAfter, nameLibrary } from '../agent/inspection/host-name.ts';
+import { namedAfter, nameLibrary } from '../agent/inspection/host-name.ts';
 import { orNull, textOf } from '../agent/inspection/places.ts';
 import { environmentOf } from '../agent/jobs/guard.ts';
 import type { HostName } from '../agent/jobs/scope.ts';
@@ -17,8 +17,6 @@ import { quoted, type Unit, unique } from './commands.ts';
 export interface Naming extends HostName {
   /** The file that shows the dependence. */
   readonly path: string;
-  /** False if that file only mentions the name. */
-  readonly isCertain: boolean;
   /** Why the application cannot be given a name, or null if it can. */
   readonly obstacle: string | null;
   /** Each service with the libraries that it is to load first. */
@@ -86,8 +84,7 @@ export async function namingOf(
     if (name === undefined) return [];
     return { name, full: variableOf(unit, 'HOLDFAST_HOST_FQDN') ?? name, path: dropInOf(unit.id) };
   });
-  const named = kept?.path ?? namedAfter(hostname(), dirs, ignored);
-  const path = named ?? mentioning(hostname(), dirs, ignored);
+  const path = kept?.path ?? namedAfter(hostname(), dirs, ignored);
   if (path === null) return null;
   const obstacles = await Promise.all(units.map((unit) => obstacleOf(unit, services)));
   const preloadOf = (unit: Unit): string =>
@@ -95,7 +92,6 @@ export async function namingOf(
   return {
     ...(kept ?? (await ownName())),
     path,
-    isCertain: named !== null,
     obstacle: obstacles.find((one) => one !== null) ?? null,
     units: units.map((unit) => ({ id: unit.id, preload: preloadOf(unit) })),
   };

@@ -100,7 +100,9 @@ export class Follower {
       this.#forget(module);
       return inspection;
     }
-    const follows = state === 'PRIM' && inspect?.follows === true;
+    // Half of an upgrade may well pass a rehearsal.
+    const inMaintenance = protection?.risks.some(({ reason }) => reason.code === 'HF-RISK-017');
+    const follows = state === 'PRIM' && inspect?.follows === true && !inMaintenance;
     const isJudged = follows || inspect?.observes === true;
     const followed = this.#followed(module);
     const traits = JSON.stringify(inspection.traits);

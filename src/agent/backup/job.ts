@@ -8,6 +8,7 @@ import * as snapshots from '../../backup/snapshots.ts';
 import { replicatedDirsOf } from '../../config/conflicts.ts';
 import { bytesText } from '../../config/values.ts';
 import { type Backup, type BackupFailure, shortId } from '../../contract/backup.ts';
+import { lackOfData } from '../../core/protection/risks.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { controlSocket } from '../mirror/engine/process.ts';
 import type { BackupPorts } from './ports.ts';
@@ -77,7 +78,10 @@ export class BackupJob {
   async save(kind: Backup['kind'], report: ReportProgress, signal?: AbortSignal): Promise<Backup> {
     const state = this.#state;
     const { module } = state;
-    const { contentsOf, clusterId: cluster, record } = this.#ports;
+    const { agent, contentsOf, clusterId: cluster, record } = this.#ports;
+    const risks = kind === 'regular' ? (agent.protection?.risks(module).risks ?? []) : [];
+    const lack = lackOfData(risks, agent.node);
+    if (lack) throw new HoldfastError('HF-BACKUP-220', { module, reason: lack.text });
     const [contents, earlier] = await Promise.all([contentsOf(module), this.list()]);
     const attempt = `${Date.now().toString(36)}${randomBytes(3).toString('hex')}`;
     await state.change((one) => ({ ...one, open: [...one.open, attempt] }));

@@ -53,7 +53,7 @@ export interface StepAnswers {
 
 export interface BackupPorts {
   readonly paths: Paths;
-  readonly agent: Pick<Agent, 'node' | 'cluster' | 'storedConfig'>;
+  readonly agent: Pick<Agent, 'node' | 'cluster' | 'storedConfig' | 'protection'>;
   readonly table: ModuleTable;
   readonly clusterId: string;
   readonly alerts: Pick<Alerts, 'set' | 'clear'>;

@@ -7,6 +7,7 @@ import {
   type Copy,
   type DataUse,
   findSubstitute,
+  isLog,
   type PathSetting,
   type UsedFile,
 } from '../../core/protection/data-use.ts';
@@ -29,6 +30,8 @@ export interface UseOrder {
   readonly ignored: readonly string[];
   /** The files and folders of the application's configuration. */
   readonly configuration: readonly string[];
+  /** The paths that are kept equal, even if this server lacks them. */
+  readonly kept?: readonly string[];
   /** What the application used on the other server, if it is to be compared with that. */
   readonly reference: DataUse | null;
   /** When clients were let in, or null if there are none. */
@@ -87,7 +90,8 @@ function usedFiles(order: UseOrder, pids: readonly string[], startedWallMs: numb
   const found = new Map<string, UsedFile>();
   const add = (path: string, isOpen: boolean): void => {
     const dir = dirs.find((one) => isWithin(path, [one]));
-    if (dir === undefined ? isDisposable(path) : isTransient(path.slice(dir.length))) return;
+    if (dir === undefined ? isDisposable(path) || isLog(path) : isTransient(path.slice(dir.length)))
+      return;
     const stat = found.has(path) || isWithin(path, ignored) ? null : orNull(() => statSync(path));
     if (!stat?.isFile()) return;
     const isEarly =
@@ -105,7 +109,7 @@ function usedFiles(order: UseOrder, pids: readonly string[], startedWallMs: numb
 
 /** Returns the paths that configuration files name, and those that processes were started with. */
 export function pathSettings(
-  configuration: readonly string[],
+  { configuration, dirs }: Pick<UseOrder, 'configuration' | 'dirs'>,
   pids: readonly string[] = [],
 ): PathSetting[] {
   const files = [...textsOf(configuration)];
@@ -122,11 +126,9 @@ export function pathSettings(
     )) {
       if (found.size >= limits.settings) break;
       const key = createHash('sha256').update(`${source} ${word}`).digest('hex').slice(0, 6);
-      // A file system of another server may hang.
-      found.set(key + named, {
-        key,
-        path: needsNoCopy(typeAt(mounts, named)) ? named : real(named),
-      });
+      // A file system of another server may hang, and each release moves a link in the mirror.
+      const isKept = needsNoCopy(typeAt(mounts, named)) || isWithin(named, dirs);
+      found.set(key + named, { key, path: isKept ? named : real(named) });
     }
   }
   return [...found.values()];
@@ -168,7 +170,7 @@ export async function examineUse(order: UseOrder) {
     identity: [hostname().replace(/\..*/, ''), textOf('/etc/machine-id').trim()],
     files: usedFiles({ ...order, dirs: copy.dirs }, pids, startedWallMs - tickMs),
     settings: pathSettings(
-      order.configuration,
+      order,
       units.map(({ field }) => field('MainPID')),
     ),
   };

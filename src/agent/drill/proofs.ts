@@ -66,6 +66,7 @@ export class ModuleProof {
   #setup: Setup;
   #isCarried = false;
   #configuration: readonly string[] = [];
+  #kept: readonly string[] = [];
   /** The rehearsals of the present setup that have not passed. */
   #attempts: { readonly count: number; readonly nextMs: number; readonly why: Reason } | null =
     null;
@@ -144,6 +145,7 @@ export class ModuleProof {
       dirs: replicatedDirsOf(config),
       ignored: config.inspect?.ignored ?? [],
       configuration: this.#configuration,
+      kept: this.#kept,
       reference: this.#stored.reference,
       openedWallMs: null,
     };
@@ -179,7 +181,8 @@ export class ModuleProof {
   }
 
   /** Notes the setup. On a primary, it also judges the data that is in use, and adds that. */
-  async complete(found: Inspection): Promise<Inspection> {
+  async complete({ kept, ...found }: Inspection): Promise<Inspection> {
+    this.#kept = kept ?? this.#kept;
     if (found.isPartial !== true) {
       const setup = await setupOf(this.#config, found.traits);
       if (!isSameSetup(setup, this.#setup)) this.#attempts = null;

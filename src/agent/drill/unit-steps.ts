@@ -6,7 +6,7 @@ import { redirectedSetting } from '../../core/protection/data-use.ts';
 import { type Reason, reason } from '../../messages/reason.ts';
 import { execute } from '../../system/spawn.ts';
 import { isWithin } from '../inspection/places.ts';
-import { isIdentity, isOfSystem } from '../observation/rules.ts';
+import { isIdentity, isNameService, isOfSystem } from '../observation/rules.ts';
 import { bootSystemd } from './boot.ts';
 import { copyAt, examineUse, pathSettings, type UseOrder, withWorkers } from './data-use.ts';
 import { startOnDemand } from './helpers.ts';
@@ -35,6 +35,7 @@ const idleShare = 0.005;
 /** A unit may need another start, for example after it has removed a stale lock. */
 const restartsMax = 1;
 const errorWord = /(?<![\w/.-])(?:error|fatal|invalid)(?![\w/-]|\.\w)/i;
+const denial = /permission denied/i;
 const refusal =
   /^.*(?:\/sys\/.*Read-only file system|\/dev\/\w.*No such file|status=\d+\/(?:NAMESPACE|LIMITS|BPF)).*$/m;
 
@@ -148,19 +149,23 @@ export class UnitSteps {
     return (await execute('journalctl', args, { timeout: 20_000 })).stdout;
   }
 
-  /** An application may skip a broken file and run without it, as a name server does with a zone. */
+  /** An application may skip a file that is broken or denied to it, as a name server does with a zone. */
   async #complaint(): Promise<Reason | null> {
-    if (this.#changed.length === 0) return null;
+    const { kept = [], dirs } = this.#order.use;
+    const lines = (await this.#journal('--lines=1000')).split('\n');
     const errors = [
       ...(await this.#journal('--lines=1000', '--priority=err')).split('\n'),
       // What a program merely prints has no priority.
-      ...(await this.#journal('--lines=1000')).split('\n').filter((line) => errorWord.test(line)),
+      ...lines.filter((line) => errorWord.test(line) || denial.test(line)),
     ];
     for (const line of errors) {
       const words = line.match(/[\w./@+-]*\w/g) ?? [];
       const isNamed = (path: string): boolean =>
         words.some((word) => /[./]/.test(word) && (word === path || path.endsWith(`/${word}`)));
-      const path = this.#changed.find(isNamed);
+      const denied = denial.test(line) ? words : [];
+      const path =
+        this.#changed.find(isNamed) ??
+        denied.find((word) => isWithin(word, kept) && !isWithin(word, dirs));
       if (path !== undefined) return reason('HF-DRILL-020', { path, reason: line.slice(0, 300) });
     }
     return null;
@@ -168,14 +173,14 @@ export class UnitSteps {
 
   /** The primary's files have the same change, so only the former settings show what it moves. */
   async #apply(candidate: string): Promise<void> {
-    const { configuration, reference, dirs } = this.#order.use;
-    const before = { files: reference?.files ?? [], settings: pathSettings(configuration) };
+    const { reference, dirs } = this.#order.use;
+    const before = { files: reference?.files ?? [], settings: pathSettings(this.#order.use) };
     await applyCandidate(candidate);
     this.#changed = readCandidate(candidate).changes.map(({ path }) => path);
     const copy = copyAt(dirs);
     const moved = redirectedSetting(
       before,
-      { files: [], settings: pathSettings(configuration) },
+      { files: [], settings: pathSettings(this.#order.use) },
       copy,
     );
     if (moved !== null && reference !== null && !isWithin(moved.path, copy.dirs))
@@ -185,7 +190,7 @@ export class UnitSteps {
   /** The secondary's own database would answer the application, but with other data. */
   async #dataOfHelpers(): Promise<Reason | null> {
     const { use: order } = this.#order;
-    for (const unit of this.#helpers) {
+    for (const unit of [...this.#helpers].filter((one) => !isNameService(one))) {
       const { use } = await examineUse({ ...order, units: [unit], dirs: [], reference: null });
       const own = use.files.find(
         ({ path }) => !isWithin(path, order.dirs) && !isOfSystem(path) && !isIdentity(path),

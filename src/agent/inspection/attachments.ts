@@ -8,6 +8,7 @@ import { spool } from '../jobs/cron-files.ts';
 import { CronJobs } from '../jobs/cron-jobs.ts';
 import { findJobs, packagedJobs, runsCron } from '../jobs/find.ts';
 import { inputsOf } from '../jobs/inputs.ts';
+import { isEngine } from '../observation/rules.ts';
 import type { Scope } from '../jobs/scope.ts';
 import { type BackendSearch, backendsOf } from './backends.ts';
 import type { FilesOrder } from './files.ts';
@@ -20,7 +21,7 @@ type Order = Pick<
   FilesOrder,
   'module' | 'role' | 'state' | 'units' | 'dirs' | 'ignored' | 'compared' | 'foreign'
 > &
-  Pick<BackendSearch, 'configuration'>;
+  Pick<BackendSearch, 'configuration' | 'pids'>;
 
 /** Also returns the files that the jobs will read. */
 export async function inspectAttachments(
@@ -60,7 +61,9 @@ async function newcomers(order: Order, scope: Scope) {
   const settled = [...dirs, ...scope.ignored, ...order.foreign];
   const backends = await backendsOf({ ...order, users: scope.users, settled });
   const reasons = [
-    ...backends.map((one) => reason('HF-RISK-138', { module, ...one })),
+    ...backends.map((unit) =>
+      reason(isEngine(unit) ? 'HF-RISK-139' : 'HF-RISK-138', { module, unit }),
+    ),
     ...others
       .filter(({ unit }) => !units.includes(unit))
       .map((one) => reason('HF-RISK-131', { module, ...one })),

@@ -1,5 +1,5 @@
 /** The part of an inspection that touches disks, and therefore runs in a process of its own (system/subprocess.ts). */
-import { accessSync, constants, realpathSync, statfsSync } from 'node:fs';
+import { accessSync, constants, existsSync, realpathSync, statfsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { RiskFinding, Stock, Trait } from '../../contract/protection.ts';
 import { isSameReason, type Reason, reason } from '../../messages/reason.ts';
@@ -9,10 +9,21 @@ import { hostStocks } from '../observation/hosts.ts';
 import { keptEqualBy } from '../observation/learned.ts';
 import { loginStocks } from '../observation/logins.ts';
 import { type Usage, type UsageOrder, usageOf } from '../observation/usage.ts';
+import { overridesOf } from '../sync/units.ts';
 import { traitsOfPath } from './checksums.ts';
 import { findLinks, isLeftOut, reportedMax, type Scope } from './links.ts';
-import { isWithin, type Mount, needsNoCopy, orNull, readMounts, replicatedType } from './places.ts';
-import { inspectUnits } from './units.ts';
+import {
+  isWithin,
+  type Mount,
+  needsNoCopy,
+  orNull,
+  readMounts,
+  replicatedType,
+  textOf,
+} from './places.ts';
+import { engineOf, stocksInForce } from './in-force.ts';
+import type { Watched } from './restart-watch.ts';
+import { groupsOf, inspectUnits } from './units.ts';
 import { type Application, findWrites } from './writes.ts';
 
 /** `serving`: the application runs here. `standby`: this is the secondary of a mirror. */
@@ -49,6 +60,10 @@ export interface FilesAnswer {
   readonly unsearched: Scope | null;
   readonly usage?: Usage | undefined;
   readonly stocks?: readonly Stock[] | undefined;
+  readonly inForce?: readonly Stock[] | undefined;
+  readonly watched?: Watched | undefined;
+  /** True if the application works where the observer cannot see it. */
+  readonly isUnseen?: boolean | undefined;
 }
 
 /** So many directory entries are read at each inspection. */
@@ -67,8 +82,11 @@ export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
   const app = { ...order, units: units.names };
   const writes = role === 'serving' && dirs.length > 0 ? findWrites(scope, app, known.writes) : [];
   const { observed } = order;
+  const isServing = role === 'serving';
+  const groups = isServing ? await groupsOf(units.names) : [];
+  const pids = groups.flatMap((file) => textOf(file).match(/\d+/g) ?? []);
   const configuration = observed ? keptEqualBy(order, observed.learned).paths : order.compared;
-  const attached = await inspectAttachments({ ...app, dirs, configuration });
+  const attached = await inspectAttachments({ ...app, dirs, configuration, pids });
   const usage = observed && usageOf({ ...observed, expected: attached.inputs }, writes);
   const equal = usage && keptEqualBy(order, usage.learned);
   const shortages = [...dirs, order.state].flatMap((dir) => shortagesAt(dir, mounts, order));
@@ -101,14 +119,22 @@ export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
       findings.push({ reason: why, blocksSwap: false });
     }
   }
+  const { names, commands, isDetached } = units;
+  const used = usage?.entries ?? [];
+  const isGateway = existsSync(join(root, 'bin/presets/gateway'));
+  const workload = { pids, isServing, isGateway, commands, dirs, used, key };
+  const paths = [...(equal ?? { paths: order.compared }).paths, ...names.flatMap(overridesOf)];
   return {
     findings,
     traits,
     usage,
     stocks: usage && [
-      ...loginStocks(usage.entries, order.dirs),
-      ...hostStocks(usage.entries, observed?.servers ?? []),
+      ...loginStocks(used, order.dirs),
+      ...hostStocks(used, observed?.servers ?? []),
     ],
+    inForce: usage || isGateway ? await stocksInForce(workload) : undefined,
+    watched: { units: names, groups, paths, ignored },
+    isUnseen: engineOf(commands) !== null || (isDetached && pids.length === 0),
     known: {
       links: escapes.map(({ link }) => link),
       writes,

@@ -1,17 +1,14 @@
-/** Searches the data of an application for the name of its server. */
-import { lstatSync, opendirSync } from 'node:fs';
+/** Finds the files of an application that are named after its server. */
+import { opendirSync } from 'node:fs';
 import { join } from 'node:path';
-import { isDisposable, isWithin, orNull, textOf } from './places.ts';
+import { isDisposable, isWithin, orNull } from './places.ts';
 
 /** This copy outlasts Holdfast, and AppArmor's base profile lets programs load it. */
 export const nameLibrary = '/usr/lib/holdfast-host-name.so';
 
 const entriesMax = { all: 5000, folder: 500 };
-const bytesMax = { all: 16 << 20, file: 256 << 10 };
-/** A shorter name occurs in any binary file by chance. */
-const contentFrom = 5;
-/** A maildir uses the name only to make those of its files unique. */
-const irrelevant = /^(?:\.holdfast|\d{9,}\.)/;
+/** A maildir uses the name only to make those of its files unique, and a log may have any name. */
+const irrelevant = /^(?:\.holdfast|\d{9,}\.)|[._-](?:log|out|err)[\d.-]*$/i;
 
 /** Yields the upper levels first, where an application keeps its identity. */
 function* entriesIn(dirs: readonly string[], ignored: readonly string[]) {
@@ -35,10 +32,8 @@ function* entriesIn(dirs: readonly string[], ignored: readonly string[]) {
   }
 }
 
-const labelOf = (host: string): string => /^[\w-]*/.exec(host)?.[0] ?? '';
-
 function patternOf(host: string): RegExp {
-  const label = labelOf(host);
+  const label = /^[\w-]*/.exec(host)?.[0] ?? '';
   if (['', 'localhost'].includes(label)) return /(?!)/;
   // On a server called "db", this is no reason to suspect "main.db".
   const before = /^[a-z]{1,4}$/i.test(label) ? '[a-z0-9.]' : '[a-z0-9]';
@@ -49,19 +44,5 @@ function patternOf(host: string): RegExp {
 export function namedAfter(host: string, dirs: readonly string[], ignored: readonly string[]) {
   const pattern = patternOf(host);
   for (const { name, path } of entriesIn(dirs, ignored)) if (pattern.test(name)) return path;
-  return null;
-}
-
-/** Returns a small file that contains the name of the host, or null. */
-export function mentioning(host: string, dirs: readonly string[], ignored: readonly string[]) {
-  if (labelOf(host).length < contentFrom) return null;
-  const pattern = patternOf(host);
-  let left = bytesMax.all;
-  for (const { path } of entriesIn(dirs, ignored)) {
-    const stat = orNull(() => lstatSync(path));
-    if (!stat?.isFile() || stat.size > Math.min(left, bytesMax.file)) continue;
-    left -= stat.size;
-    if (pattern.test(textOf(path))) return path;
-  }
   return null;
 }

@@ -22,7 +22,7 @@ import { listedUnits } from '../app/listed-units.ts';
 import { ineffectiveTracks } from '../float/trial.ts';
 import type { Hosted } from '../hosted-module.ts';
 import type { NodeContext } from '../node-parts.ts';
-import { doubtAbout, findingsOf } from '../observation/findings.ts';
+import { coverageOf, doubtAbout, findingsOf } from '../observation/findings.ts';
 import { isObserved } from '../observation/recorder.ts';
 import type { Observation } from '../observation/service.ts';
 import type { Providers } from '../provider/service.ts';
@@ -39,6 +39,7 @@ import {
   inspectTunnel,
 } from './network.ts';
 import { isWithin, needsNoCopy, readMounts, typeAt } from './places.ts';
+import { watchRestarts } from './restart-watch.ts';
 import { inspectRoutes } from './routes.ts';
 import { judgePrerequisites } from './script.ts';
 
@@ -48,9 +49,11 @@ export type InspectionPorts = Pick<
 > & {
   readonly observation?: Pick<Observation, 'prepare' | 'learn'>;
   readonly providers?: Pick<Providers, 'inspect'>;
+  /** Called when the application is restarted or reloaded with changed files. */
+  readonly onChanged?: (() => void) | undefined;
 };
 
-type Part = Omit<Inspection, 'wallMs'>;
+type Part = Omit<Inspection, 'wallMs'> & { readonly isUnseen?: boolean | undefined };
 
 /** What the inspections of a module pass on to the next one. */
 interface Memory {
@@ -59,6 +62,9 @@ interface Memory {
   fileTraits: Part['traits'];
   scriptTraits: Part['traits'];
   logins: readonly Stock[];
+  /** Where the application has last said that it keeps data. One that is stopped may not say it. */
+  data: readonly string[];
+  watch?: AbortController;
   /** What the last search of the whole directories has found, and when the next one may begin. */
   deepLinks: readonly string[];
   searchAtMs: number;
@@ -103,6 +109,7 @@ async function inspectIfSteady(ports: InspectionPorts, module: string): Promise<
     fileTraits: [],
     scriptTraits: [],
     logins: [],
+    data: [],
     deepLinks: [],
     searchAtMs: 0,
   };
@@ -123,13 +130,15 @@ async function inspectIfSteady(ports: InspectionPorts, module: string): Promise<
       askProvider(look),
     ]);
     if (signal.aborted) return null;
+    const { scope, packages, coverage, kept, inForce } = parts[1];
     const traits = new Map(parts.flatMap((part) => part.traits).map((one) => [one.name, one]));
     return {
       wallMs,
-      findings: parts.flatMap((one) => one.findings),
+      findings: [...parts.flatMap((one) => one.findings), ...blindSpots(look, parts[1])],
       traits: [...traits.values()],
       ...(parts[0].stocks && { stocks: [...parts[0].stocks, ...memory.logins] }),
-      ...(parts[1].scope && { scope: parts[1].scope, packages: parts[1].packages }),
+      ...(inForce && { inForce }),
+      ...(scope && { scope, packages, coverage, kept }),
       ...(dirsOf(hosted).length > 0 && { architecture }),
       isPartial: parts.some((one) => one.isPartial),
     };
@@ -165,6 +174,7 @@ async function askScript({ ports, hosted, memory, role, key, signal }: Look): Pr
   const said = await runPrerequisites(bin, { ...env, HOLDFAST_ACTION: 'inspect' }, signal);
   const { findings, traits } = judgePrerequisites(said, role, vars, key);
   if (said.hasFailed !== true) memory.scriptTraits = traits;
+  if (said.data !== undefined || role !== 'serving') memory.data = said.data ?? [];
   const unsynced = (hosted.config.rfs?.ack === 'strict' ? [] : (said.unsynced ?? [])).map(
     (text) => ({
       reason: reason('HF-RISK-069', { text: text.replace(/\.$/, '') }),
@@ -172,7 +182,7 @@ async function askScript({ ports, hosted, memory, role, key, signal }: Look): Pr
     }),
   );
   return {
-    findings: [...findings, ...unsynced, ...strayData(ports, hosted, said.data ?? [])],
+    findings: [...findings, ...unsynced, ...strayData(ports, hosted, memory.data)],
     ...(said.hasFailed !== true && { stocks: said.stocks ?? [] }),
     traits: [...memory.scriptTraits, ...traits],
     isPartial: said.hasFailed,
@@ -180,6 +190,15 @@ async function askScript({ ports, hosted, memory, role, key, signal }: Look): Pr
 }
 
 const dirsOf = (one: Hosted): string[] => replicatedDirsOf(one.config);
+
+/** Having seen nothing proves nothing, unless the application has named its data itself. */
+function blindSpots({ hosted, memory, role }: Look, { isUnseen }: Part) {
+  const { config } = hosted;
+  if (role !== 'serving' || config.service.mode !== 'mirror' || !isObserved(config)) return [];
+  if (config.rfs === null) return [{ reason: reason('HF-RISK-146'), blocksSwap: false }];
+  const isBlind = isUnseen === true && memory.data.length === 0;
+  return isBlind ? [{ reason: reason('HF-RISK-145'), blocksSwap: false }] : [];
+}
 
 /** Returns a finding for each of a mirror's data directories that the other server would not have. */
 function strayData(ports: InspectionPorts, hosted: Hosted, paths: readonly string[]) {
@@ -213,11 +232,19 @@ async function lookAtFiles(look: Look): Promise<Part> {
     units: listedUnits(config),
     known: { ...memory.known, links: [...memory.known.links, ...memory.deepLinks] },
   };
+  const beganWallMs = Date.now();
   try {
     const answer = await inSubprocess<typeof inspectFiles>('inspection', order, filesMs, signal);
     memory.known = answer.known;
     memory.fileTraits = answer.traits;
     memory.logins = answer.stocks ?? [];
+    const { onChanged } = ports;
+    if (onChanged !== undefined) memory.watch?.abort();
+    if (onChanged !== undefined && role === 'serving' && answer.watched?.units.length) {
+      const watch = (memory.watch = new AbortController());
+      const tell = (): void => (hosted.stopped ? watch.abort() : onChanged());
+      watchRestarts(answer.watched, beganWallMs, watch.signal, tell);
+    }
     if (answer.unsearched !== null) void searchAll(look, answer.unsearched);
     const { usage } = answer;
     if (prepared === undefined || usage === undefined) return answer;
@@ -226,8 +253,10 @@ async function lookAtFiles(look: Look): Promise<Part> {
     const doubts = doubt === null ? [] : [{ reason: doubt, blocksSwap: false }];
     return {
       ...answer,
-      findings: [...answer.findings, ...findingsOf(config, usage), ...doubts],
+      findings: [...answer.findings, ...findingsOf(config, usage, others), ...doubts],
       packages: usage.installed,
+      kept: answer.watched?.paths,
+      ...(role === 'serving' && { coverage: coverageOf(config, usage) }),
       scope: checksumOf(key, JSON.stringify(usage.learned)),
     };
   } catch (error) {

@@ -4,8 +4,9 @@ import { basename, dirname, join } from 'node:path';
 import { type Mount, mountAt } from '../../core/checks/filesystem.ts';
 import { readMounts as readTable } from '../../system/mounts.ts';
 import { readRegular } from '../../system/safe-path.ts';
+import { isWithin } from '../../system/within.ts';
 
-export type { Mount };
+export { isWithin, type Mount };
 
 export const replicatedType = 'fuse.holdfast';
 
@@ -19,7 +20,7 @@ export function orNull<T>(read: () => T): T | null {
 }
 
 /** Inspections read thousands of these, and no user can replace them. */
-const ofProcess = /^\/proc\/\w+\/(?:fdinfo\/)?\w+$/;
+const ofProcess = /^\/proc\/\w+\/(?:fdinfo\/|attr\/apparmor\/)?\w+$/;
 
 /** A file that cannot be read safely is empty. */
 export const textOf = (file: string): string =>
@@ -28,9 +29,6 @@ export const textOf = (file: string): string =>
 /** Resolves the links in a path whose end may not exist yet. */
 export const leadsTo = (path: string): string =>
   orNull(() => realpathSync.native(path)) ?? join(leadsTo(dirname(path)), basename(path));
-
-export const isWithin = (path: string, folders: readonly string[]): boolean =>
-  folders.some((folder) => folder === '/' || path === folder || path.startsWith(`${folder}/`));
 
 /** Like the reader in system/mounts.ts, but another process may have ended, and then has none. */
 export const readMounts = (pid = 'self'): readonly Mount[] =>
@@ -47,11 +45,9 @@ export const needsNoCopy = (type: string): boolean =>
     type,
   );
 
-const volatile = ['/dev', '/proc', '/sys', '/run', '/var/run', '/var/lock'];
+export const volatile = ['/dev', '/proc', '/sys', '/run', '/var/run', '/var/lock'];
 
-/** Returns true for logs, caches and temporary files. */
+/** Returns true for locks, and for the places of logs, caches and temporary files. A database may call its data `*.log`. */
 export const isDisposable = (path: string): boolean =>
   isWithin(path, volatile) ||
-  /\/(?:logs?|te?mp|\.?cache)(?:\/|$)|[._-](?:log|out|err|pid|lock|lck|sock|tmp)(?:[.-][\d.-]+)?$/i.test(
-    path,
-  );
+  /\/(?:logs?|te?mp|\.?cache)(?:\/|$)|[._-](?:pid|lock|lck|sock|tmp)(?:[.-][\d.-]+)?$/i.test(path);

@@ -26,7 +26,7 @@ export function* filesBelow(root: string) {
   }
 }
 
-/** Reads files without their comments. Whole applications are compared too, so /etc comes first. */
+/** Reads text files without their comments. Whole applications are compared too, so /etc comes first. */
 export function* textsOf(roots: readonly string[]) {
   const rank = (path: string): number => Number(!path.startsWith('/etc/'));
   let bytesLeft = 8 * limits.bytes;
@@ -34,7 +34,9 @@ export function* textsOf(roots: readonly string[]) {
     for (const { path, stat } of filesBelow(orNull(() => safeRealPath(root)) ?? root)) {
       if (stat.size > limits.bytes) continue;
       if ((bytesLeft -= stat.size) < 0) return;
-      yield [path, textOf(path).replace(/^[ \t]*(?:[#;%]|--|\/\/).*/gm, '')] as const;
+      const text = textOf(path);
+      if (!text.includes('\0'))
+        yield [path, text.replace(/^[ \t]*(?:[#;%]|--|\/\/).*/gm, '')] as const;
     }
   }
 }

@@ -1,11 +1,11 @@
 /** Inspects the systemd units that a module starts. */
 import { existsSync } from 'node:fs';
 import { trait } from '../../core/protection/traits.ts';
-import { hostSystemd, showUnit, whyNoSystemd } from '../../checkers/systemctl.ts';
+import { groupFile, hostSystemd, showUnit, whyNoSystemd } from '../../checkers/systemctl.ts';
 import type { Trait } from '../../contract/protection.ts';
 import { type Reason, reason } from '../../messages/reason.ts';
 import { answerOf } from '../../system/answer.ts';
-import { readUnit } from '../../system/units.ts';
+import { readUnit, readUnits } from '../../system/units.ts';
 import { checksumOf } from './checksums.ts';
 import { isWithin } from './places.ts';
 
@@ -17,6 +17,7 @@ const properties = [
   'RootImage',
   'Wants',
   'FragmentPath',
+  'WorkingDirectory',
 ];
 
 /** A unit such as postgresql.service starts even if its instance is masked, which then does not count as its worker. */
@@ -40,11 +41,15 @@ export async function inspectUnits(
   const names: string[] = [];
   const lacks: Reason[] = [];
   const traits: Trait[] = [];
+  let commands = '';
+  /** A service has run a command and ended, so any work goes on outside it. */
+  let isDetached = false;
   for (const name of whyNoSystemd(hostSystemd) === null ? listed : []) {
     const {
       id: unit,
       load,
       workers,
+      isOneshot,
     } = await showUnit(name, hostSystemd, new AbortController().signal);
     names.push(unit, ...workers);
     if (load !== 'loaded') {
@@ -52,6 +57,8 @@ export async function inspectUnits(
       continue;
     }
     const { field, words } = await readUnit(unit, { properties });
+    commands += ` ${unit} ${field('ExecStart')} ${field('WorkingDirectory')}`;
+    isDetached ||= isOneshot && workers.length === 0;
     const files =
       field('FragmentPath') === '' ? '' : await answerOf('systemctl', ['cat', '--', unit]);
     const settings = files.split('\n').filter((line) => !/^\s*(?:[#;]|$)/.test(line));
@@ -72,5 +79,12 @@ export async function inspectUnits(
     const numbers = entry.split(':').slice(2, 4).join(':');
     traits.push(trait('accountTrait', { user }, numbers));
   }
-  return { names, lacks, traits };
+  return { names, lacks, traits, commands, isDetached };
+}
+
+/** Returns the files that list the processes of these units. */
+export async function groupsOf(names: readonly string[]): Promise<string[]> {
+  const units = await readUnits(names, { properties: ['ControlGroup'] });
+  const groups = units.flatMap(({ words }) => words('ControlGroup'));
+  return groups.flatMap((group) => groupFile(hostSystemd, group, 'cgroup.procs') ?? []);
 }

@@ -6,6 +6,8 @@ import { type Reason, reason } from '../../messages/reason.ts';
 import { quoted } from '../../system/shell-word.ts';
 import { listedUnits } from '../app/listed-units.ts';
 import { reportedMax } from '../inspection/links.ts';
+import { isWithin } from '../inspection/places.ts';
+import { belongsToServer } from './rules.ts';
 import type { Entry, Usage } from './usage.ts';
 
 /** The list has this order. */
@@ -24,7 +26,7 @@ const rules: Readonly<Record<FileRule, readonly [UsedFile['treatment'], string]>
   system: ['ignored', 'it belongs to the operating system or to Holdfast'],
   package: ['ignored', 'what the application reads there is as its packages ship it'],
   generated: ['ignored', 'each server generates it'],
-  disposable: ['ignored', 'it is a log, a cache or temporary'],
+  disposable: ['ignored', 'it is in a place for logs, caches or temporary files'],
 };
 
 export function listOf(entries: readonly Entry[]): UsedFile[] {
@@ -50,13 +52,37 @@ export function doubtAbout(
   return !usage.isComplete || (usage.isEmpty && hasService) ? reason('HF-RISK-101') : null;
 }
 
-export function findingsOf(config: ModuleConfig, { entries }: Usage): RiskFinding[] {
+/** `foreign` are the directories of other mirrors. */
+export function findingsOf(
+  config: ModuleConfig,
+  { entries }: Usage,
+  foreign: readonly string[] = [],
+): RiskFinding[] {
   const written = config.service.mode === 'mirror' ? 'HF-RISK-102' : 'HF-RISK-103';
   const codes = { written, stray: 'HF-RISK-104', tooMany: 'HF-RISK-105' } as const;
+  // A plan would refuse to replicate these, so no remedy may ask for that.
+  const isShared = (path: string): boolean =>
+    belongsToServer(path) || foreign.some((dir) => isWithin(dir, [path]));
   return Object.entries(codes).flatMap(([rule, code]) =>
     entries
       .filter((one) => one.rule === rule)
       .slice(0, reportedMax)
-      .map(({ path }) => ({ reason: reason(code, { path: quoted(path) }), blocksSwap: false })),
+      .map(({ path }) => reason(isShared(path) ? codes.stray : code, { path: quoted(path) }))
+      .map((why) => ({ reason: why, blocksSwap: false })),
   );
+}
+
+/** Says what the proof of a module has tried, and names the ignored places in which it writes. */
+export function coverageOf({ ready }: ModuleConfig, { unsaved }: Usage): string {
+  const tried = {
+    none: 'only that its units run',
+    tcp: `only that port ${ready?.port} opens`,
+    greeting: `that port ${ready?.port} answers as ${ready?.protocol}`,
+    http: `that port ${ready?.port} answers a request for ${ready?.path}`,
+    script:
+      ready?.path === 'ready' ? 'only that bin/ready succeeds' : `that bin/${ready?.path} succeeds`,
+  }[ready?.kind ?? 'none'];
+  const more = unsaved.length > reportedMax ? ' and elsewhere' : '';
+  const places = `${unsaved.slice(0, reportedMax).join(', ')}${more}`;
+  return `the proof covers ${tried}${places && `; what the application writes in ${places} is not replicated`}`;
 }

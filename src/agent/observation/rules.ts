@@ -41,7 +41,7 @@ const generated = anyOf(String.raw`
 
 /** These directories are shared by many programs, but one below them may belong to an application. */
 const shared =
-  /^\/(?:etc|opt|mnt|media|root|tmp|usr(?:\/(?:local|lib|share))?|var(?:\/(?:cache|lib|lib\/private|local|log|opt|spool|tmp))?)?$/;
+  /^\/(?:etc|opt|mnt|media|root|tmp|usr(?:\/(?:local|lib|share))?|var(?:\/(?:cache|lib(?:\/(?:private|docker|container[ds]))?|local|log|opt|spool|tmp))?)?$/;
 const ofSystem =
   /^\/(?:boot|dev|proc|run|sys|(?:usr\/)?(?:s?bin|lib\/(?:modules|systemd))|etc\/(?:network|ssh|systemd)|var\/lib\/(?:apt|dpkg|systemd))(?:\/|$)/;
 
@@ -70,3 +70,11 @@ const tree = /^\/(?:opt|srv|var\/www|usr\/local\/(?:lib|share))\/[^/]+/;
 
 /** Code and pages are read on demand, so one of their files stands for the whole installation. */
 export const treeOf = (path: string): string => tree.exec(path)?.[0] ?? path;
+
+/** Returns true for a unit behind nsswitch.conf, which any program may ask for users and groups. */
+export const isNameService = (unit: string): boolean =>
+  /^(?:winbind|sssd.*|nslcd|u?nscd)\.service$/.test(unit);
+
+/** Returns true for a unit that runs all the containers of a server. */
+export const isEngine = (unit: string): boolean =>
+  /^(?:docker|containerd|podman|snap\.docker\.dockerd)\.(?:service|socket)$/.test(unit);

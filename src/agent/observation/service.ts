@@ -25,14 +25,14 @@ export interface ObservationPorts
 const paths = z.array(z.string().startsWith('/'));
 const Learned = z.object({ paths, ignored: paths, packages: z.array(z.string()) });
 const Message = z.object({ module: z.string(), learned: Learned });
-const learnedKind: StoreKind<KeptEqual> = {
+export const learnedKind: StoreKind<KeptEqual> = {
   kind: 'learned',
   version: 1,
   parse: (content) => Learned.parse(content),
 };
 const usageMs = 20_000;
 
-const settingsOf = (config: ModuleConfig): Settings => ({
+export const settingsOf = (config: ModuleConfig): Settings => ({
   dirs: replicatedDirsOf(config),
   compared: config.inspect?.compared ?? [],
   ignored: config.inspect?.ignored ?? [],

@@ -3,7 +3,7 @@ import { existsSync, lstatSync, readlinkSync, realpathSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import type { FileRule, KeptEqual } from '../../contract/observation.ts';
 import { type AccessLog, parseAccessLog } from '../../native/observer.ts';
-import { isDisposable, isWithin, leadsTo, orNull, textOf } from '../inspection/places.ts';
+import { isDisposable, isWithin, leadsTo, orNull, textOf, volatile } from '../inspection/places.ts';
 import { filesBelow, textsOf } from '../inspection/samples.ts';
 import { linksMax, mayLead, mayName } from './influence.ts';
 import { keptEqualBy, merged, outermostOf, type Settings, stepsTo } from './learned.ts';
@@ -35,6 +35,8 @@ export interface Usage {
   readonly learned: KeptEqual;
   /** Those of its packages that this server has. */
   readonly installed: readonly string[];
+  /** The ignored places on a disk in which it has written. */
+  readonly unsaved: readonly string[];
   readonly isComplete: boolean;
   readonly isEmpty: boolean;
 }
@@ -249,6 +251,9 @@ export function usageOf(order: UsageOrder, open: readonly string[], dpkg = new P
     entries: [...new Map(entries.map((one) => [one.rule + one.path, one])).values()],
     learned,
     installed: dpkg.installedOf(learned.packages),
+    unsaved: outermostOf(pathsWith(writes, 'ignored', 'disposable', 'identity'))
+      .filter((path) => !isWithin(path, volatile))
+      .sort(),
     isComplete: log.isComplete,
     isEmpty: log.reads.size === 0,
   };

@@ -31,7 +31,10 @@ export class Inspector {
     readonly result: InspectionResult;
     readonly basis: string;
     readonly atMs: number;
+    /** The number of changes before it began. */
+    readonly changes: number;
   } | null = null;
+  #changes = 0;
   #dueMs: number;
   #running: Promise<void> | null = null;
   #next: Promise<void> | null = null;
@@ -59,6 +62,11 @@ export class Inspector {
     this.#dueMs = Math.min(this.#dueMs, this.#ports.nowMs());
   }
 
+  outdate(): void {
+    this.#changes += 1;
+    this.makeDue();
+  }
+
   /** Returns the last inspection, and forgets it if the module has got another role or configuration since. */
   last(status: ModuleStatus): { inspection: InspectionResult | null; isOutdated: boolean } {
     if (this.#last !== null && this.#last.basis !== basisOf(status)) {
@@ -66,8 +74,9 @@ export class Inspector {
       if (!this.isRunning) this.makeDue();
     }
     if (this.#last === null) return { inspection: null, isOutdated: false };
-    const { result, atMs } = this.#last;
-    return { inspection: result, isOutdated: this.#ports.nowMs() - atMs > outdatedMs };
+    const { result, atMs, changes } = this.#last;
+    const isOld = this.#ports.nowMs() - atMs > outdatedMs;
+    return { inspection: result, isOutdated: isOld || changes !== this.#changes };
   }
 
   /** Resolves after an inspection that has begun no earlier than this call. Never rejects. */
@@ -88,6 +97,7 @@ export class Inspector {
   async #run(): Promise<void> {
     const { nowMs, status, inspect } = this.#ports;
     this.#dueMs = Infinity;
+    const changes = this.#changes;
     let basis = '';
     let result: InspectionResult;
     try {
@@ -102,7 +112,7 @@ export class Inspector {
       const { findings = [], traits = [] } = this.#last?.basis === basis ? this.#last.result : {};
       result = { wallMs: Date.now(), findings, traits, failure: messageOf(error) };
     }
-    this.#last = { result, basis, atMs: nowMs() };
+    this.#last = { result, basis, changes, atMs: nowMs() };
     // Counted from its beginning, a slow inspection would be followed by the next one at once.
     this.#dueMs = Math.min(this.#dueMs, nowMs() + inspectEveryMs);
   }

@@ -22,7 +22,9 @@ export function protectionPorts(context: NodeContext): Omit<ProtectionPorts, 'st
   const refusalOf = (module: string): Why | null => {
     const own = mirror(module);
     if (own === null) return null;
-    const { state, config } = own;
+    const { config } = own;
+    // The risk from which that follows says it better.
+    const state = { ...own.state, durable: { ...own.state.durable, lacksData: undefined } };
     const leader = isLeaderHold(state.hold) ? mirror(leaderOf(config) ?? '') : null;
     const isComing =
       leader?.state.phase === 'second' && isInSync(leader.state) && refusalOf(leader.name) === null;
@@ -42,6 +44,7 @@ export function protectionPorts(context: NodeContext): Omit<ProtectionPorts, 'st
         ({ kind }) => kind === 'live' || isRehearsable(module),
       ),
     refusalOf,
+    setLacksData: (module, why) => mirror(module)?.setLacksData(why),
     // With fencing, the register is the other server, and a mere probe must never lead to switching it off.
     probeArbiter: async (module) => {
       const own = cluster().arbiter?.type === 'fence' ? null : mirror(module);

@@ -42,6 +42,9 @@ const condition = z.object({
   failedChecks: z.array(text).optional(),
   alerts: z.array(z.object({ topic: text, message: text, endangers: flag.optional() })),
 });
+const stocks = z.array(
+  z.object({ word: z.enum(['needs', 'has']), kind: text, names: z.array(text) }),
+);
 const inspection = z.object({
   wallMs: number,
   findings: z.array(z.object({ reason, blocksSwap: flag })),
@@ -55,14 +58,14 @@ const inspection = z.object({
     }),
   ),
   equivalent: z.array(text).optional(),
-  stocks: z
-    .array(z.object({ word: z.enum(['needs', 'has']), kind: text, names: z.array(text) }))
-    .optional(),
+  stocks: stocks.optional(),
+  inForce: stocks.optional(),
   scope: text.optional(),
   architecture: text.optional(),
   packages: z.array(text).optional(),
   isPartial: flag.optional(),
   use: dataUse.optional(),
+  coverage: text.optional(),
   failure: text.nullable(),
 });
 const drill = z.looseObject({

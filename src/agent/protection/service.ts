@@ -14,7 +14,7 @@ import type {
   RiskDecision,
   RiskList,
 } from '../../contract/protection.ts';
-import { downCode } from '../../core/protection/risks.ts';
+import { downCode, lackOfData } from '../../core/protection/risks.ts';
 import type { Judgement, ReportingServer, UnknownServer } from '../../core/protection/types.ts';
 import { judge } from '../../core/protection/verdict.ts';
 import { HoldfastError, stackOf } from '../../errors.ts';
@@ -57,6 +57,8 @@ export interface ProtectionPorts extends InspectorPorts, RiskAlertPorts {
   readonly pairOf: (module: string) => readonly number[] | null;
   /** Returns why this server would refuse the primary role of a mirror, or null. */
   readonly refusalOf: (module: string) => Why | null;
+  /** Tells a secondary why it must not take over without an order, or that it may again. */
+  readonly setLacksData?: (module: string, why: string | undefined) => void;
   /** Returns what the heartbeats say about another server, and about a module on it. */
   readonly peer: (
     node: number,
@@ -130,7 +132,10 @@ export class ProtectionService implements ProtectionCommands {
         const concerns = kind === 'config' ? (module ?? name) : kind === 'transition' && module;
         // The end of an alert may be the end of a finding too.
         const hasEnded = data['raised'] === false && isUnderModule(String(data['id']), name);
-        if (concerns === name || (hasEnded && inspector.hasFindings)) inspector.makeDue();
+        // What was changed during maintenance follows now.
+        const isAfterWork = data['id'] === alertId('maintenance', { module: name });
+        if (concerns === name || (hasEnded && (inspector.hasFindings || isAfterWork)))
+          inspector.makeDue();
       }
       for (const timer of this.#timers) timer.refresh();
     });
@@ -156,6 +161,12 @@ export class ProtectionService implements ProtectionCommands {
     this.#changed();
   }
 
+  /** The last inspection of a module no longer counts, because the application has changed. */
+  outdate(module: string): void {
+    this.#watched.get(module)?.inspector.outdate();
+    this.#changed();
+  }
+
   /** Probes the virtual IPs of a module on all of its servers now. */
   probe(module: string, limitMs: number): Promise<Protection> {
     return this.#renew(module, limitMs, true);
@@ -168,15 +179,23 @@ export class ProtectionService implements ProtectionCommands {
       .filter(({ id }) => id !== me && !peer(id, module).isLost)
       .map(({ id }) => this.#reports.ask(id, module, limitMs, onlyProbe));
     await Promise.all([within(limitMs, this.#renewHere(module, onlyProbe), () => null), ...asked]);
-    this.#learnUse(status(module));
+    this.#learn(status(module));
     return this.#judge(status(module)).shown;
   }
 
   /** A secondary notes which data the primary uses, because it cannot ask after a takeover. */
-  #learnUse({ name, state }: ModuleStatus): void {
+  #learn(status: ModuleStatus): void {
+    const { name, state } = status;
     for (const id of state === 'SECOND' ? (this.#ports.pairOf(name) ?? []) : []) {
-      const use = this.#reports.heard(id, name)?.report.inspection?.use;
-      if (use !== undefined) this.#ports.proofs?.of(name)?.learn(use);
+      const { inspection, condition } = this.#reports.heard(id, name)?.report ?? {};
+      if (!inspection) continue;
+      if (inspection.use !== undefined) this.#ports.proofs?.of(name)?.learn(inspection.use);
+      const { judgement, shown } = this.#judge(status);
+      const own = this.#ports.cluster().nodes.find((one) => one.id === this.#ports.me);
+      const lack = lackOfData(shown.risks, own?.name);
+      // A primary that stops, or cannot be inspected, has not said that its data has moved back.
+      const isWhole = judgement.uninspected.length === 0 && inspection.isPartial !== true;
+      if (lack || (isWhole && condition?.serves)) this.#ports.setLacksData?.(name, lack?.text);
     }
   }
 
@@ -248,7 +267,7 @@ export class ProtectionService implements ProtectionCommands {
     const own = new Map(shared.map((status) => [status.name, this.#report(status)]));
     this.#reports.publish(own, this.#acceptances.all());
     for (const status of all) {
-      this.#learnUse(status);
+      this.#learn(status);
       const { alert } = this.#watch(status.name);
       alert.update(this.#judge(status).judgement, this.#accepted(status.name));
     }
@@ -392,6 +411,7 @@ export class ProtectionService implements ProtectionCommands {
     const proofs = reports.flatMap(({ node, standing }) =>
       standing?.proof ? { node, ...standing.proof } : [],
     );
+    const [coverage] = reports.flatMap(({ inspection }) => inspection?.coverage ?? []);
     const shown = {
       verdict,
       risks,
@@ -399,6 +419,7 @@ export class ProtectionService implements ProtectionCommands {
       lastDrill,
       probes,
       ...(proofs.length > 0 && { proofs }),
+      ...(coverage !== undefined && { coverage }),
     };
     watched.cached = { key, judgement, shown };
     return watched.cached;

@@ -24,8 +24,6 @@ export interface Mentions {
 
 /** A name such as `a` or `mail` is a word too, so it counts only where a host is expected. */
 const hostContext = String.raw`(?<=(?:host(?:[_-]?name)?s?|(?:server|node|bios)[ _.-]?(?:name|id)?|addr(?:ess(?:es)?)?|listen|bind|origin|\bCN|\bDNS)["']?[ \t=:>]{1,40}["']?|@|://)`;
-/** A shorter name would occur by chance in binary files. */
-const binaryMin = 8;
 
 function patternOf(name: string): string {
   const literal = name.replace(/[^\w:-]/g, '\\$&');
@@ -63,9 +61,7 @@ export class NameExchange {
 
   mentionsIn(content: Buffer): Mentions {
     const text = content.toString('latin1');
-    if (text.startsWith('\x7fELF')) return {};
-    if (text.includes('\0'))
-      return this.#inLines(this.#namesIn(text).filter(({ length }) => length >= binaryMin));
+    if (text.includes('\0')) return {};
     const key = text.includes('-----BEGIN ') ? orNull(() => createPublicKey(content)) : null;
     if (key !== null && text.trimStart().startsWith('-----BEGIN ')) {
       const publicKey = sha256(key.export({ type: 'spki', format: 'der' }));

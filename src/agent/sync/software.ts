@@ -120,6 +120,7 @@ const confinedApt = String.raw`
   exec </dev/null >/dev/null
   dpkg --force-confold --configure -a || true
   install --download-only "$@" 2>&1 || apt-get update -q || true
+  install --simulate "$@" 2>&1 || set -- $(printf '%s\n' "$@" | cut -d = -f 1)
   install "$@"`;
 
 async function installPackages(words: readonly string[], replicas: readonly string[]) {
@@ -152,7 +153,7 @@ async function generateLocales(names: readonly string[]): Promise<void> {
   await change('locale-gen', ['--keep-existing']);
 }
 
-/** Installs exactly the versions that the other server has. */
+/** Installs the versions that the other server has, or the present ones if those have left the archive. */
 export async function install(lacks: readonly Lack[], replicas: readonly string[]): Promise<void> {
   const locales = lacks.filter(({ kind }) => kind === 'locale').map(({ name }) => name);
   const words = lacks

@@ -24,7 +24,7 @@ const entriesMax = 100_000;
 /** A larger file is not searched for names. */
 export const searchedMax = 4 << 20;
 /** Raise this when entries get another field, so that all files are read again. */
-const cacheVersion = 2;
+const cacheVersion = 3;
 /** A file may change again within one tick of its clock. */
 const settledMs = 2000;
 const volatile = ['/dev', '/proc', '/sys', '/run'];

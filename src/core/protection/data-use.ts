@@ -41,7 +41,8 @@ const isBelow = (path: string, folder: string): boolean => `${path}/`.startsWith
 const nameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1);
 const folderOf = (path: string): string => path.slice(0, path.lastIndexOf('/'));
 const typeOf = (path: string): string => /\.[a-z]\w*$/i.exec(path)?.[0] ?? '';
-const isLog = (path: string): boolean => /\/logs?\/|[/._-](?:log|out|err)[\d.-]*$/i.test(path);
+export const isLog = (path: string): boolean =>
+  /\/logs?\/|[/._-](?:log|out|err)[\d.-]*$/i.test(path);
 
 /** Returns a path without the counters, dates and ids in which the generations of a file differ. */
 const shapeOf = (path: string): string =>

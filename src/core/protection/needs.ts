@@ -14,6 +14,13 @@ export const loginSourceKind = 'the source of logins';
 /** The kind whose names are addresses with their host names, from /etc/hosts. */
 export const hostKind = 'the hosts entry';
 export const shellKind = 'the login shell';
+/** The kinds of what is in force on a server. Their names have the form NAME=VALUE. */
+export const inForce = {
+  key: 'the private key',
+  image: 'the container image',
+  routing: 'the routing setting',
+  profile: 'the loaded AppArmor profile',
+} as const;
 
 export const stocksOf = (
   kind: string,

@@ -6,6 +6,20 @@ import type { JudgedRisk } from './types.ts';
 
 export const downCode = 'HF-RISK-001';
 export const otherDataCode = 'HF-RISK-122';
+/** These say that nothing was seen. Whoever accepts one declares that to be right, which ends it. */
+export const declarable = ['HF-RISK-145', 'HF-RISK-146'];
+
+/** Returns the risk by which the application itself says that the `secondary` would not serve its data. */
+export const lackOfData = <Risk extends Omit<JudgedRisk, 'alerts' | 'isInspected'>>(
+  risks: readonly Risk[],
+  secondary: string | undefined,
+): Risk | undefined =>
+  risks
+    .filter(({ node, accepted, blocksSwap }) => blocksSwap && !accepted && node !== secondary)
+    .find(
+      ({ reason: { code, values } }) =>
+        code === 'HF-RISK-073' || String(values['name']).startsWith('the data directory'),
+    );
 
 /** The topics of the alerts under which a failure might not be survived, whatever the states say. */
 export const endangering: readonly string[] = kinds

@@ -71,11 +71,15 @@ export interface InspectionResult {
   readonly architecture?: string | undefined;
   /** A server before 0.3.0 reports none. */
   readonly stocks?: readonly Stock[] | undefined;
+  /** The same for what is in force. An older server reports none, and is not judged by it. */
+  readonly inForce?: readonly Stock[] | undefined;
   /** Files that differ between the servers only because each was made for its own server. */
   readonly equivalent?: readonly string[] | undefined;
   /** A part of it has failed, so a trait that is not listed may still be there. */
   readonly isPartial?: boolean | undefined;
   readonly use?: DataUse | undefined;
+  /** On a server that serves: what its checks show, and where it writes without a copy. */
+  readonly coverage?: string | undefined;
   /** Why the inspection has failed. The findings and traits are then those of the previous one. */
   readonly failure: string | null;
 }

@@ -1,9 +1,9 @@
 /** Decides whether a module would survive the failure of a server. */
 import { covers, traitText, valueText } from './traits.ts';
 import { reason } from '../../messages/reason.ts';
-import { hostKind, loginKind, loginSourceKind, shellKind, unmetNeeds } from './needs.ts';
+import { hostKind, inForce, loginKind, loginSourceKind, shellKind, unmetNeeds } from './needs.ts';
 import { lacksEvidence, moveRisks, pathRisks } from './path.ts';
-import { downCode, endangering, otherDataCode, reportedBy, risk } from './risks.ts';
+import { declarable, downCode, endangering, otherDataCode, reportedBy, risk } from './risks.ts';
 import type { Evidence, JudgedRisk, Judgement, ReportingServer, UnknownServer } from './types.ts';
 
 export function judge(evidence: Evidence): Judgement {
@@ -27,7 +27,8 @@ export function judge(evidence: Evidence): Judgement {
     ...weaknesses,
     ...servers.flatMap(findingRisks),
     ...servers.flatMap(moveRisks),
-    ...needRisks(servers),
+    ...needRisks(servers, 'stocks'),
+    ...needRisks(servers, 'inForce'),
     ...traitRisks(servers),
     ...architectureRisks(servers),
     ...servers.flatMap((server) => conditionRisks(server, servers)),
@@ -43,7 +44,8 @@ export function judge(evidence: Evidence): Judgement {
   ];
   const topics = reporting.flatMap(({ condition }) => condition.alerts.map(({ topic }) => topic));
   const isIntended = mode === 'light' || (!isServed && servers.every(isStopped));
-  const risks = found.map((one): JudgedRisk => {
+  const open = found.filter(({ id }) => !(declarable.includes(id) && accepted.has(id)));
+  const risks = open.map((one): JudgedRisk => {
     const isReported = reportedBy[one.reason.code]?.some((topic) => topics.includes(topic));
     return {
       ...one,
@@ -193,12 +195,16 @@ const possibleNeeds = {
   [loginSourceKind]: 'HF-RISK-109',
   [shellKind]: 'HF-RISK-109',
   [hostKind]: 'HF-RISK-119',
+  [inForce.key]: 'HF-RISK-152',
+  [inForce.image]: 'HF-RISK-153',
+  [inForce.routing]: 'HF-RISK-154',
+  [inForce.profile]: 'HF-RISK-155',
 };
 
 /** Returns a risk for each thing that one server needs and another lacks. */
-function needRisks(servers: readonly ReportingServer[]): JudgedRisk[] {
+function needRisks(servers: readonly ReportingServer[], list: 'stocks' | 'inForce'): JudgedRisk[] {
   const known = servers.flatMap(({ node, inspection, isOutdated }) =>
-    inspection?.stocks === undefined || isOutdated ? [] : { node, stocks: inspection.stocks },
+    inspection?.[list] === undefined || isOutdated ? [] : { node, stocks: inspection[list] },
   );
   return unmetNeeds(known).map(({ node, what }) => {
     const code = Object.entries(possibleNeeds).find(([kind]) => what.startsWith(kind))?.[1];

@@ -70,6 +70,7 @@ export function Risks({ name }: { readonly name: string }) {
           {isCurrent ? '.' : ', but has changed since.'}
         </p>
       ))}
+      {protection.coverage && <p class="muted">{upper(protection.coverage)}</p>}
       {protection.probes
         ?.filter(({ state }) => state === 'answered')
         .map(({ node, addr, text }) => (

@@ -145,7 +145,7 @@ describe('what moves with a service', { skip: lacksForSystemd('cron') }, () => {
 
   test('a backend that the configuration names is a risk until it moves too', async () => {
     await world.onBoth(`useradd -N -u 4105 site; mkdir /etc/site
-      echo 'proxy 127.0.0.1:8106; metrics localhost:8107' >/etc/site/main`);
+      printf 'proxy_pass http://%s;\\n' 127.0.0.1:8106 localhost:8107 >/etc/site/main`);
     await world.webServer('site', 64_105, 'User=site', 'ConfigurationDirectory=site');
     await world.webServer('pages', 8106, 'User=site');
     await world.webServer('gauge', 8107);
@@ -174,7 +174,9 @@ describe('what moves with a service', { skip: lacksForSystemd('cron') }, () => {
       )} systemctl daemon-reload`;
     await world.onBoth(`${echo('')}; systemctl start echo`);
     await world.until(() => sh(s1, 'ss -uln | grep :3478'));
-    assert.match(await world.protect('echo', 4), /echo is protected[^]*from UDP port 3478/);
+    assert.match(await world.protect('echo', 4), /echo is at risk\n +nothing is replicated/);
+    await sh(s1, 'holdfast risk accept HF-RISK-146 echo');
+    assert.match(await said(s1, 'risk list echo'), /echo is protected[^]*from UDP port 3478/);
     await sh(s1, 'mv /usr/sbin/nft /usr/sbin/nft.away; nft.away flush ruleset');
     await world.until(async () => assert.match(await said(s1, 'risk list echo'), /HF-PATH-020/));
     await sh(s1, 'mv /usr/sbin/nft.away /usr/sbin/nft');

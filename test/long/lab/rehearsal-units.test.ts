@@ -84,8 +84,9 @@ describe('a rehearsal of units', { skip: lacksForSystemd('busybox-static') }, ()
     await sh(world.primary, 'systemctl start hard.socket hard');
     assert.match(
       await holdfast('protect hard --vip 10.50.1.1 --timing vm'),
-      /hard is protected[^]*proof: s2 passed a rehearsal \d+ s ago/,
+      /hard is at risk\n +nothing is replicated.*\n.*\n +proof: [^]*s2 passed a rehearsal \d+ s ago/,
     );
+    assert.match(await holdfast('risk accept HF-RISK-146 hard'), /hard is protected/);
     assert.match(await holdfast('drill --reports hard'), /helper.service was started on demand/);
     const database =
       'exec 7>>/srv/rows/db; exec busybox httpd -f -p 127.0.0.1:7100 -h /usr/share/site';

@@ -42,6 +42,7 @@ export class Server {
   inspections = 0;
   arbiterFault: string | null = null;
   refusal: string | null = null;
+  lacksData: string | undefined;
   drills: readonly DrillReport[] = [];
   isLost = false;
   isOlder = false;
@@ -118,6 +119,7 @@ export class World {
       status: () => server.status,
       pairOf: () => (server.status.mode === 'mirror' ? [0, 1] : []),
       refusalOf: () => server.refusal,
+      setLacksData: (_, why) => void (server.lacksData = why),
       lastDrills: () => server.drills,
       probeArbiter: async () => server.arbiterFault,
       inspect: async () => {

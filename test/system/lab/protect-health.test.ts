@@ -84,7 +84,8 @@ describe('protect', { skip: lacksForSystemd('nginx', 'busybox-static') }, () => 
       echo old >/etc/till.conf; chown 7:8 /etc/till.conf; chmod 640 /etc/till.conf
       ${unit('till', 'ExecStart=/bin/busybox httpd -f -p 7001')}; systemctl enable --now till`);
     assert.match(await holdfast('watch till'), /watched: .*the script presets\/till\/ready/);
-    assert.match(await holdfast('protect till --vip 10.50.1.3 --timing vm'), /till is protected/);
+    assert.match(await holdfast('protect till --vip 10.50.1.3 --timing vm'), /HF-RISK-146/);
+    assert.match(await holdfast('risk accept HF-RISK-146 till'), /till is protected/);
     await world.onBoth('echo mistyped >>/opt/ready');
     assert.match(await holdfast("module update till -H '*'"), /HF-MODULE-053/);
     await world.onBoth('/etc/holdfast/modules/till/bin/presets/till/ready');

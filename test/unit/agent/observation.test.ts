@@ -19,6 +19,7 @@ const config = {
 const usage = {
   entries: [],
   installed: [],
+  unsaved: [],
   learned: nothingLearned,
   isComplete: true,
   isEmpty: false,

@@ -5,17 +5,17 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { mentioning, namedAfter } from '../../../src/agent/inspection/host-name.ts';
+import { namedAfter } from '../../../src/agent/inspection/host-name.ts';
 import { builtFile } from '../../../src/native/load.ts';
 import { nameVariables } from '../../../src/protect/host-name.ts';
 
 const rows = [
   ['host-a', 'mnesia/rabbit@host-a/schema', '', 'name'],
   ['host-a.example.test', 'rrd/HOST-A.example.test/load', '', 'name'],
-  ['host-a', 'meta', '\0\x06host-a\0', 'content'],
+  ['host-a', 'meta', '\0\x06host-a\0', 'none'],
   ['host-a', 'ghost-a/host-a2', 'host-ab', 'none'],
   ['host-a', 'host-a.pid', '', 'none'],
-  ['host-a', 'server.log', 'started on host-a', 'none'],
+  ['host-a', 'host-a.err', '', 'none'],
   ['host-a', 'new/1700000000.M1P2.host-a', 'by host-a', 'none'],
   ['db', 'main.db', ' db ', 'none'],
 ] as const;
@@ -26,8 +26,7 @@ for (const [host, file, text, expected] of rows) {
     t.after(() => rmSync(dir, { recursive: true }));
     mkdirSync(dirname(join(dir, file)), { recursive: true });
     writeFileSync(join(dir, file), text);
-    const inContent = mentioning(host, [dir], []) === null ? 'none' : 'content';
-    assert.equal(namedAfter(host, [dir], []) === null ? inContent : 'name', expected);
+    assert.equal(namedAfter(host, [dir], []) === null ? 'none' : 'name', expected);
     assert.equal(namedAfter(host, [dir], [dir]), null);
   });
 }

@@ -251,3 +251,65 @@ for (const [name, spoil, code] of swaps) {
     await (code === null ? check : assert.rejects(check, { code }));
   });
 }
+
+const finding = (code: string, blocksSwap = false) => ({
+  findings: [
+    { reason: { code, values: code === 'HF-RISK-145' ? {} : { path: '/srv/x' } }, blocksSwap },
+  ],
+});
+
+test('only what the application has said about its data holds the standby back', async (t) => {
+  const world = await World.open(t);
+  const { a, b } = world;
+  const after = async (found: Server['found'], theirs: Server['found'] = {}) => {
+    [a.found, b.found] = [found, theirs];
+    await a.service.inspect('db');
+    await world.pass(5);
+    return b.lacksData;
+  };
+  assert.equal(await after(finding('HF-RISK-102')), undefined, 'a suspicion must not block');
+  assert.equal(await after(version('15'), version('16')), undefined, 'a suspicion must not block');
+  assert.equal(
+    await after({}, finding('HF-RISK-073', true)),
+    undefined,
+    'the standby serves nobody',
+  );
+  assert.match((await after(finding('HF-RISK-073', true))) ?? '', /keeps data in \/srv\/x/);
+  assert.ok(await after({ isPartial: true }), 'a failed script says nothing');
+  a.set({ readiness: 'NotReady' });
+  assert.ok(await after({}), 'a primary that stops says nothing');
+  a.set({ readiness: 'Ready' });
+  assert.equal(await after({}), undefined);
+
+  const dir = (value: string) => ({
+    traits: [{ name: 'the data directory', value, blocksSwap: true }],
+  });
+  assert.match((await after(dir('/16'), dir('/15'))) ?? '', /differ in the data directory/);
+  assert.equal(await after(dir('/16')), undefined, 'an older script names none');
+  await after(finding('HF-RISK-073', true));
+  await decide(a, 'HF-RISK-073', true);
+  await until(world, () => b.service.risks('db').acceptances.length > 0);
+  await world.pass(5);
+  assert.equal(b.lacksData, undefined, 'an acceptance is an order');
+});
+
+test('having seen nothing is a risk until an administrator declares it right', async (t) => {
+  const { a } = await World.open(t);
+  a.found = finding('HF-RISK-145');
+  await a.service.inspect('db');
+  assert.equal(a.shown, 'atRisk 145');
+  await decide(a, 'HF-RISK-145', true);
+  assert.equal(a.shown, 'protected');
+  await decide(a, 'HF-RISK-145', false);
+  assert.equal(a.shown, 'atRisk 145');
+});
+
+test('what is in force is not compared with a server that does not report it', async (t) => {
+  const { a, b } = await World.open(t);
+  a.found = { inForce: [{ word: 'needs', kind: 'the container image', names: ['wiki=2'] }] };
+  await a.service.inspect('db');
+  assert.equal(a.shown, 'protected');
+  b.found = { inForce: [{ word: 'has', kind: 'the container image', names: ['wiki=1'] }] };
+  await a.service.inspect('db');
+  assert.equal(a.shown, 'atRisk 153');
+});

@@ -1,0 +1,46 @@
+/** Notices when an application is restarted or reloaded with files that no inspection has compared. */
+import { watch } from 'node:fs';
+import { execute } from '../../system/spawn.ts';
+import { orNull } from './places.ts';
+
+export interface Watched {
+  readonly units: readonly string[];
+  /** Their lists of processes. systemd writes to one for each command, such as that of a reload. */
+  readonly groups: readonly string[];
+  readonly paths: readonly string[];
+  readonly ignored: readonly string[];
+}
+
+/** systemd links each run of a unit here. */
+const runs = '/run/systemd/units';
+
+export function watchRestarts(
+  { units, groups, paths, ignored }: Watched,
+  sinceWallMs: number,
+  signal: AbortSignal,
+  onChanged: () => void,
+): void {
+  const pruned = ignored.flatMap((path) => [
+    '-path',
+    path.replace(/[\\*?[]/g, '\\$&'),
+    '-prune',
+    '-o',
+  ]);
+  const newer = ['-newerct', `@${sinceWallMs / 1000}`, '-print', '-quit'];
+  let searches = Promise.resolve();
+  let isQueued = false;
+  const search = async (): Promise<void> => {
+    isQueued = false;
+    const args = ['-H', ...paths, '-xdev', ...pruned, ...newer];
+    const { stdout } = await execute('find', args, { cwd: '/', timeout: 60_000, signal });
+    if (stdout !== '' && !signal.aborted) onChanged();
+  };
+  for (const path of [runs, ...groups]) {
+    const onEvent = (_: string, name: string | null): void => {
+      if (isQueued || (path === runs && units.every((one) => name !== `invocation:${one}`))) return;
+      isQueued = true;
+      searches = searches.then(search);
+    };
+    orNull(() => watch(path, { persistent: false, signal }, onEvent).on('error', () => null));
+  }
+}
