@@ -5,7 +5,7 @@ import type { SkipPattern } from '../config/model.ts';
 import { posixRegex } from '../config/posix.ts';
 import { HoldfastError } from '../errors.ts';
 import { syncDirectory } from '../system/durable.ts';
-import { inFolder, withEntry } from '../system/safe-path.ts';
+import { inFolder, makeFolders, withEntry } from '../system/safe-path.ts';
 import { removeNote, type RestoreNote, restoreNoteName, writeNote } from './restore-note.ts';
 
 /** Takes a path below a replicated directory. */
@@ -123,6 +123,8 @@ export async function carryOutStep(order: FileStep): Promise<void> {
     case 'clear':
     case 'flush':
       for (const dir of order.dirs) {
+        // One that lies within a widened directory may have been removed since the backup.
+        makeFolders(dir);
         await walk(dir, order.skip, order.step === 'clear' ? remove : flush);
         await inFolder(dir, syncDirectory);
       }

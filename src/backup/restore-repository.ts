@@ -6,6 +6,7 @@ import type { Backup, BackupDirectory, BackupProgress } from '../contract/backup
 import { HoldfastError } from '../errors.ts';
 import { execute } from '../system/spawn.ts';
 import { unlessAborted } from '../system/time-limit.ts';
+import { isWithin } from '../system/within.ts';
 import type { Repository } from './repository.ts';
 import { askRestic, messageIn, type ResticOptions, runRestic } from './restic.ts';
 import { foreignNames, skippedBy } from './restore-files.ts';
@@ -70,7 +71,7 @@ async function find({ repository, signal }: ResticRestore, id: string): Promise<
 async function open(task: ResticRestore, id: string): Promise<RestoreSource> {
   const { repository, signal, mountPoint } = task;
   const backup = await find(task, id);
-  const places = backup.dirs.filter(({ dir }) => task.dirs.includes(dir));
+  const places = backup.dirs.filter(({ dir }) => isWithin(dir, task.dirs));
   const { bytes, exclusions } = await survey(task, backup, places);
   const makesHoles = (await askRestic(repository, ['restore', '-h'], signal)).includes('--sparse');
   // With holes, the size of the files says nothing about the space that they need.

@@ -5,12 +5,13 @@
 import type { SkipPattern } from '../config/model.ts';
 import type { RestoreOrder, RestoreStatus } from '../contract/backup-restore.ts';
 import { HoldfastError, messageOf } from '../errors.ts';
+import { isWithin } from '../system/within.ts';
 import type { FileStep } from './restore-files.ts';
 import type { RestoreNote } from './restore-note.ts';
 
 /** A backup that has been found in the repository. */
 export interface RestoreSource {
-  /** Those of the mirror's directories that it contains. */
+  /** Those of the mirror's directories that it contains, or the parts of them that were replicated then. */
   readonly dirs: readonly string[];
   /** Rejects if it has expired since, as it may when the standby completes a backup. */
   checkExists(): Promise<unknown>;
@@ -42,9 +43,9 @@ export async function restore(
   const { module, dirs, skip, repository, files, report } = ports;
   const { id, backup } = order;
   const source = await repository.open(backup);
-  const touched = dirs.filter((dir) => unfinished?.dirs.includes(dir));
+  const touched = (unfinished?.dirs ?? []).filter((dir) => isWithin(dir, dirs));
   const needed = source.dirs.length === 0 ? dirs : touched;
-  const lacking = needed.filter((dir) => !source.dirs.includes(dir)).join(', ');
+  const lacking = needed.filter((dir) => !isWithin(dir, source.dirs)).join(', ');
   if (lacking !== '') throw new HoldfastError('HF-BACKUP-405', { module, backup, dirs: lacking });
   await files({ step: 'checkNoWriter', dirs });
 

@@ -1,6 +1,7 @@
 /** Finds out what an application consists of. This touches its disks, and so runs in a process of its own. */
-import { existsSync, statSync } from 'node:fs';
-import { isWithin, orNull, textOf } from '../agent/inspection/places.ts';
+import { existsSync } from 'node:fs';
+import { backendsOf } from '../agent/inspection/backends.ts';
+import { isWithin, textOf } from '../agent/inspection/places.ts';
 import { outermostOf } from '../agent/observation/learned.ts';
 import { isAccessSetting, isCommonFolder, treeOf } from '../agent/observation/rules.ts';
 import type { RunningService } from '../contract/agent.ts';
@@ -13,6 +14,7 @@ import type { Preset } from '../presets/preset.ts';
 import { safeRealPath } from '../system/safe-path.ts';
 import type { Attachments } from './attachments.ts';
 import { definitionOf, isOfServer, packagedConfiguration, packagesOf } from './belongings.ts';
+import { codeOf, sitesIn, widerThan } from './boundary.ts';
 import { linesOf, readUnits, type Unit, unique } from './commands.ts';
 import {
   belongsToServer,
@@ -38,6 +40,7 @@ export type Application = Awaited<ReturnType<typeof discover>> & {
 };
 
 const idsOf = (units: readonly Unit[]): string[] => units.map(({ id }) => id);
+const pathsOf = (dirs: readonly FoundDirectory[]): string[] => dirs.map(({ path }) => path);
 const programOf = ({ field }: Unit): string => /path=(\S+)/.exec(field('ExecStart'))?.[1] ?? '';
 
 export const wrongValue = (value: string | number, expected: string): HoldfastError =>
@@ -112,11 +115,10 @@ function chosenDirectories(
 }
 
 /** Returns the files that the command line of a unit names, such as its script and its configuration. */
-function filesOf({ words }: Unit): string[] {
-  return words('ExecStart')
-    .map((word) => word.replace(/^[^/]*=/, ''))
-    .filter((path) => /^\/(?:etc|opt|usr)\//.test(path) && orNull(() => statSync(path).isFile()));
-}
+const filesOf = (unit: Unit): string[] =>
+  codeOf(unit).filter(
+    (path) => /^\/(?:etc|opt|usr)\//.test(path) && !unit.field('WorkingDirectory').endsWith(path),
+  );
 
 /** Returns the configuration and the code that units and their packages name. */
 function configurationOf(units: readonly Unit[]): string[] {
@@ -180,15 +182,16 @@ export async function discover({ order, services }: DiscoveryOrder) {
     ...searched.flat(),
     ...owned.filter(({ path }) => !isWithin(path, needless)),
   ];
-  const unshared = isFarm ? outermost(found).map(({ path }) => path) : [];
+  const unshared = isFarm ? pathsOf(outermost(found)) : [];
   const left = (order.ignore ?? []).map(meantBy);
-  const { all: directories, given } = chosenDirectories(isFarm ? [] : found, order, left);
+  const { all: narrow, given } = chosenDirectories(isFarm ? [] : found, order, left);
+  const servers = presets.flatMap(({ mode, compare = [] }) => (mode === 'farm' ? compare : []));
+  const code = isFarm ? [] : [...unknown.flatMap(codeOf), ...sitesIn(servers)];
+  const data = pathsOf(narrow);
+  const { wider, notes } = await widerThan(data, code, pathsOf(given), left, others);
+  const directories = outermost([...narrow, ...wider]);
   const isLocal = (path: string): boolean =>
-    existsSync(path) &&
-    !isWithin(
-      path,
-      directories.map((one) => one.path),
-    );
+    existsSync(path) && !isWithin(path, pathsOf(directories));
   const pids = answers.flatMap(([, finding]) => finding.processes ?? []);
   const users = await usersIn(working);
   const processes = services
@@ -201,8 +204,18 @@ export async function discover({ order, services }: DiscoveryOrder) {
       .filter((path) => !isAccessSetting(path)),
     ...configurationOf(unknown),
   ].filter((path) => !isOfServer(path) && !isCommonFolder(path));
-  const certain = [...given, ...known].map(({ path }) => path);
-  const guessed = directories.filter(({ path }) => !certain.includes(path));
+  const search = {
+    units: idsOf(working),
+    users,
+    pids: processes.map(String),
+    configuration: compared,
+  };
+  const backends = isFarm ? [] : await backendsOf({ ...search, settled: [...data, ...left] });
+  notes.push(
+    ...backends.map((unit) => `The application uses ${unit}, which would not move with it.`),
+  );
+  const certain = pathsOf([...given, ...known]);
+  const guessed = narrow.filter(({ path }) => !certain.includes(path));
   const syncs =
     !hasUnknown &&
     given.length === 0 &&
@@ -218,6 +231,7 @@ export async function discover({ order, services }: DiscoveryOrder) {
     ack: syncs ? ('fsync' as const) : ('strict' as const),
     hasUnknown,
     ...(doubts.length > 0 && { doubts }),
+    ...(notes.length > 0 && { notes }),
     ...(pids.length > 0 && { hasOutsiders: true }),
     /** Other services that would lose a directory on the secondary, where it is read-only. */
     tenants: await tenantsOf(guessed, users, others),

@@ -59,6 +59,10 @@ const notNow = (module: string, reason: string) =>
 const areWithin = (paths: readonly string[] | undefined, folders: readonly string[]): boolean =>
   (paths ?? []).every((path) => isWithin(meantBy(path), folders));
 
+/** Returns the directories of a module that lie within the new ones. */
+const innerOf = ({ installed }: Repetition, { directories }: Application): string[] =>
+  installed.dirs.filter((dir) => directories.some(({ path }) => isWithin(dir, [path])));
+
 /** Returns null if the order is for a new module. Throws HF-PROTECT-011, -024, -061, -065. */
 export async function repetitionOf(team: Team, order: ProtectOrder): Promise<Repetition | null> {
   const hasVips = order.vips.length > 0;
@@ -125,7 +129,8 @@ async function scriptsFor({ local }: Team, present: Present, { presets }: Applic
 }
 
 /** Asks the servers what they lack for the additions, and what `sync` would do about it. */
-async function examine(team: Team, { record, order }: Repetition, app: Application) {
+async function examine(team: Team, again: Repetition, app: Application) {
+  const { record, order } = again;
   const { module, servers, vips } = record.plan;
   if (app.units.length + app.directories.length + app.compared.length === 0)
     return { equaliser: null, folders: [], notes: [], errors: [] };
@@ -145,6 +150,9 @@ async function examine(team: Team, { record, order }: Repetition, app: Applicati
     errors: [
       ...expected.flatMap((one) => obstaclesOn(app, here, one)),
       ...compareFindings(expected).obstacles,
+      ...(innerOf(again, app).length > 0 ? surveys : [])
+        .filter(({ widens }) => widens !== true)
+        .map(({ node }) => notNow(module, `${node} needs an update of Holdfast`)),
       ...surveys.flatMap((one) =>
         watchesOn(one).map((name) =>
           notNow(module, `${one.node} needs \`holdfast unwatch ${name}\` first`),
@@ -158,7 +166,7 @@ async function obstaclesOf(
   { agent }: Team,
   { states }: Repetition,
   app: Application,
-  { restarts, assignment: { plan } }: Extension,
+  { restarts, dirs, inner: [inner] = [], assignment: { plan } }: Extension,
 ) {
   const { module, mode, xml } = plan;
   const stored = await agent.storedConfig(module);
@@ -174,6 +182,9 @@ async function obstaclesOf(
   const errors = [
     ...reasons.flatMap((reason) => (reason === false ? [] : notNow(module, reason))),
     ...app.tenants.map((one) => new HoldfastError('HF-PROTECT-018', one)),
+    ...(inner !== undefined && elementsIn(spell(xml), 'notreplicated').length > 0
+      ? [new HoldfastError('HF-PROTECT-064', { dir: dirs.join(', '), inner, module })]
+      : []),
     ...(app.doubts ?? []).map(
       (one) => new HoldfastError('HF-PROTECT-010', { ...one, node: agent.node }),
     ),
@@ -197,11 +208,12 @@ function stepsOf({ assignment, units, dirs, restarts }: Extension, node: string)
 }
 
 async function assignmentOf(
-  { record, installed, order }: Repetition,
+  again: Repetition,
   app: Application,
   plan: Pick<ProtectPlan, 'xml' | 'ack' | 'checks'>,
   folders: Assignment['folders'],
 ): Promise<Assignment> {
+  const { record, installed, order } = again;
   const { directories, preset, users, ports } = record.plan;
   const serving = joinedStates(record.serving, await statesOf(app.units));
   const units = [...installed.units, ...app.units];
@@ -223,7 +235,7 @@ async function assignmentOf(
       ports: [...ports, ...app.ports],
       preset: [preset ?? [], app.presets.map(({ name }) => name)].flat().join(', ') || null,
       directories: [
-        ...directories,
+        ...directories.filter(({ path }) => !innerOf(again, app).includes(path)),
         ...app.directories.map(({ path, source }) => ({ path, source })),
       ],
     },
@@ -242,9 +254,10 @@ async function configure(
   const checks = [...(gate === null ? [] : [gate]), ...monitors];
   const dirs = app.directories.map(({ path }) => path);
   const ignored = app.ignored.filter((path) => !isWithin(path, installed.ignored));
-  // An `ack` that the user has chosen stays.
+  // An `ack` that the user has chosen stays, and so does that of a directory which is only widened.
   const isOurs = installed.ack === record.plan.ack;
-  const isStrict = dirs.length > 0 && isOurs && (app.ack === 'strict' || installed.ack === null);
+  const hasNew = dirs.some((dir) => !installed.dirs.some((one) => isWithin(one, [dir])));
+  const isStrict = hasNew && isOurs && (app.ack === 'strict' || installed.ack === null);
   const xml = extendedXml(again.xml, {
     ...{ dirs, ignored, isStrict, compared: app.compared },
     notReplicated: app.presets.flatMap((one) => one.notReplicated ?? []),
@@ -301,6 +314,7 @@ export async function planExtension(team: Team, again: Repetition): Promise<Plan
     ...{ id: randomUUID(), assignment, files, dirs, replacesJobs },
     ...{
       units: app.units,
+      inner: innerOf(again, app),
       position: installed.dirs.length,
       lan: heartbeat ? nameIn(heartbeat) : '',
     },
@@ -323,6 +337,7 @@ export async function planExtension(team: Team, again: Repetition): Promise<Plan
     ],
     notes: [
       ...app.presets.flatMap(({ notes = [] }) => notes),
+      ...(app.notes ?? []),
       ...attachments.notes,
       ...examined.notes,
     ],

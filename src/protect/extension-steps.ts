@@ -1,6 +1,8 @@
 /** What one server does for an extension of its module. extension.ts has the sequence. */
+import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isWithin } from '../agent/inspection/places.ts';
 import { engineFolder } from '../agent/mirror/ports.ts';
 import { refuseHolders } from '../agent/mirror/engine/directory-holders.ts';
 import { stopOn } from '../cluster/modules/undo.ts';
@@ -13,7 +15,15 @@ import { run, systemctl, unique } from './commands.ts';
 import { installNameLibrary } from './host-name.ts';
 import { filledIn, formerTexts, restoreFiles, writeFiles } from './preset-files.ts';
 import type { Extension, ProtectRecord } from './record.ts';
-import { createMissing, quarantineName, setAside, unmark } from './set-aside.ts';
+import {
+  bringBack,
+  createMissing,
+  dissolve,
+  filesIn,
+  quarantineName,
+  setAside,
+  unmark,
+} from './set-aside.ts';
 import { linkedFiles, missingLinks } from './unit-links.ts';
 import { joinedStates, statesOf, withHelpers } from './unit-states.ts';
 
@@ -52,13 +62,16 @@ export class ExtensionSteps {
   /** Puts the extension in force on the server that serves. */
   async attempt(extension: Extension): Promise<void> {
     const { agent } = this.#ports;
-    const { restarts, units, dirs, position } = extension;
+    const { restarts, units, dirs, position, inner = [] } = extension;
     const archive = await this.#prepare(extension);
     if (restarts) await this.#vacate(units, dirs);
     else await systemctl('start', units);
+    if (inner.length > 0) await this.#forgetCopy();
+    for (const dir of inner) await dissolve(dir, dirs.find((one) => isWithin(dir, [one])) ?? dir);
     await agent.installModule(this.#module, archive, true);
-    // The first directory of a mirror has no history by which the arbiter could know it.
-    if (dirs.length > 0 && position === 0) await agent.prim(this.#module, false, true);
+    // Neither the first directory of a mirror nor a wider one has a history by which it could be known.
+    if (inner.length > 0 || (dirs.length > 0 && position === 0))
+      await agent.prim(this.#module, false, true);
     else if (restarts) await agent.command(this.#module, 'start');
   }
 
@@ -87,7 +100,9 @@ export class ExtensionSteps {
       await rm(note, { force: true });
       await unmark(dir);
     }
-    if (extension.restarts) await agent.command(this.#module, 'start');
+    // Only the other server can tell whether this one still has the newest data; see `settleExtension`.
+    if (extension.inner?.length) await this.#forgetCopy();
+    else if (extension.restarts) await agent.command(this.#module, 'start');
     const stopped = serving.active.filter((unit) => !former.serving.active.includes(unit));
     // A broken unit, which may be the very failure, must not have the module restarted again and again.
     for (const verb of ['reset-failed', 'start']) await systemctl(verb, stopped).catch(() => null);
@@ -116,7 +131,7 @@ export class ExtensionSteps {
       if (restarts) await this.#vacate(units, dirs);
       else if (serves) await systemctl('start', units);
       else await systemctl('stop', await withHelpers(units));
-      if (restarts) await this.#setAside(dirs);
+      if (restarts) await this.#setAside(extension);
       await agent.installModule(this.#module, archive, true);
       if (restarts) await agent.second(this.#module, dirs.length > 0 ? 'fullsync' : 'plain');
     }
@@ -124,8 +139,8 @@ export class ExtensionSteps {
   }
 
   async #widen(extension: Extension, isSource: boolean): Promise<void> {
-    const { id, assignment, units, dirs } = extension;
-    const { before, links, keptLinks = [], unmoved = [] } = this.#record;
+    const { id, assignment, units, dirs, inner = [] } = extension;
+    const { before, links, aside, keptLinks = [], unmoved = [] } = this.#record;
     const states = await statesOf(units);
     // After `unprotect`, these units belong where the data ends up, and not here as well.
     const own =
@@ -137,11 +152,30 @@ export class ExtensionSteps {
       keptLinks: [...keptLinks, ...missingLinks(assignment.keptLinks)],
       files: this.#withFiles(await formerTexts(await this.#filesOf(extension))),
       unmoved: [...unmoved, ...dirs],
+      // A primary's own files from these cannot return, just as if they had been purged.
+      aside: aside && isSource ? { ...aside, filled: unique([...aside.filled, ...inner]) } : aside,
       extended: { id, isDone: false },
     });
   }
 
-  async #setAside(dirs: readonly string[]): Promise<void> {
+  /** The engine then takes whatever is in the directories for a new copy. */
+  #forgetCopy(): Promise<void> {
+    return rm(engineFolder(this.#ports.paths, this.#module), { recursive: true, force: true });
+  }
+
+  async #setAside({ dirs, inner = [] }: Extension): Promise<void> {
+    // This server's own files return first, so that they are set aside as one tree.
+    for (const dir of inner) {
+      const { aside } = this.#record;
+      const isCopy = aside !== null && existsSync(join(dir, '.holdfast-copy'));
+      if (isCopy) await setAside(dir, quarantineName(Date.now()), []);
+      await unmark(dir);
+      if (aside === null || !existsSync(filesIn(dir, aside.folder))) continue;
+      await bringBack(dir, aside.folder);
+      await this.#change({
+        aside: { ...aside, filled: aside.filled.filter((one) => one !== dir) },
+      });
+    }
     for (const dir of dirs) {
       const { aside, unmoved = [], notReplicated } = this.#record;
       if (!unmoved.includes(dir)) continue;

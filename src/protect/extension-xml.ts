@@ -1,4 +1,5 @@
 /** Adds to the userconfig.xml of a module. Everything that is there keeps its spelling. */
+import { isWithin } from '../agent/inspection/places.ts';
 import {
   adopt,
   append,
@@ -7,6 +8,7 @@ import {
   elementsIn,
   ensureChild,
   nameIn,
+  removeElements,
   type Spelled,
   valueIn,
 } from '../config/spelling.ts';
@@ -33,6 +35,7 @@ function addDirectories(rfs: Spelled, { dirs, notReplicated, isStrict }: XmlAddi
   // The engine knows the directories by their positions, so new ones come last.
   for (const dir of dirs) {
     for (const added of append(rfs, element('replicated', { dir }))) adopt(added, skipped);
+    removeElements(rfs, (one) => valueIn(one, 'dir')?.startsWith(`${dir}/`) === true);
   }
   const more = notReplicated.filter((path) =>
     skipped.every((one) => valueIn(one, 'path') !== path),
@@ -48,6 +51,13 @@ export function extendedXml(xml: string, additions: XmlAdditions): string {
     if (monitors.length > 0) append(ensureChild(service, 'check'), monitors);
     const inspected = [...paths('compare', compared), ...paths('ignore', ignored)];
     if (inspected.length > 0) append(ensureChild(service, 'inspect'), inspected);
+    for (const inspect of elementsIn(service, 'inspect')) {
+      const compares = elementsIn(inspect, 'compare');
+      removeElements(
+        inspect,
+        (one) => compares.includes(one) && isWithin(valueIn(one, 'path') ?? '', dirs),
+      );
+    }
     for (const one of elementsIn(service, 'var')) {
       if (nameIn(one) === 'SERVICES')
         changeValue(one, 'value', (value) => [...units.first, value, ...units.last].join(' '));

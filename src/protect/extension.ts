@@ -20,6 +20,23 @@ export function courseOf(own: ServerState, other: ServerState): 'deliver' | 'tak
   return own.status?.signature === other.status?.signature ? 'deliver' : 'takeBack';
 }
 
+/** Starts a mirror whose primary has forgotten its copy for a wider directory, and has undone that. */
+async function startAnew(team: Team, module: string, node: string): Promise<void> {
+  const { agent, cluster } = team;
+  const stateOf = async (name: string) => (await ask(team, name, { step: 'state', module })).status;
+  const [own, other] = [await stateOf(agent.node), await stateOf(node)];
+  const [isIdle, isOtherIdle] = [own, other].map((one) =>
+    ['STOP', 'WAIT'].includes(one?.state ?? ''),
+  );
+  if ((other?.pair?.promised ?? 0) > (own?.pair?.promised ?? 0)) {
+    await cluster.client(node).command(module, 'start');
+    if (isIdle) await agent.second(module, 'fullsync');
+  } else {
+    if (isIdle) await agent.prim(module, false, true);
+    if (isOtherIdle) await cluster.client(node).second(module, 'fullsync');
+  }
+}
+
 /** Continues or undoes what the record of this server has open. Rejects while a server is silent. */
 export async function settleExtension(team: Team, module: string): Promise<void> {
   const { local, agent } = team;
@@ -40,6 +57,8 @@ export async function settleExtension(team: Team, module: string): Promise<void>
     }
     for (const node of [...others, agent.node])
       await ask(team, node, { step: 'extend', module, extension });
+  } else if (extension.inner?.length) {
+    for (const node of others) await startAnew(team, module, node);
   } else if (extension.restarts) {
     for (const node of others) await team.cluster.client(node).command(module, 'start');
   }

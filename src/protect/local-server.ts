@@ -77,6 +77,17 @@ async function reloadFor({ files, links, keptLinks = [] }: ProtectRecord): Promi
   if (files.length + links.length + keptLinks.length > 0) await run('systemctl', 'daemon-reload');
 }
 
+/** Guards the jobs of a record, and takes its units out of the boot. Can be repeated. */
+export async function claim({ state }: Paths, record: ProtectRecord, isSource: boolean) {
+  const { plan, jobs } = record;
+  if (jobs?.hostName) await installNameLibrary();
+  if (jobs !== undefined) await CronJobs.take(state, plan.module, jobs, isSource);
+  const keptLinks = missingLinks(record.keptLinks);
+  await addLinks(keptLinks);
+  await systemctl('disable', (await statesOf(plan.units)).enabled);
+  await relink(record);
+}
+
 export class LocalServer {
   readonly #agent: Agent;
   readonly #paths: Paths;
@@ -132,9 +143,10 @@ export class LocalServer {
     const modules = await this.modules();
     const replicated = modules.flatMap(({ dirs }) => dirs);
     const found = await inSubprocess<typeof survey>('survey', { ...order, replicated }, surveyMs);
-    // An earlier version omits these. It knows neither the step `jobs` nor UDP_REPLY_PORTS.
-    const abilities: { movesJobs?: boolean; rewritesReplies?: boolean } = {
+    // An earlier version omits those that it lacks: the step `jobs`, UDP_REPLY_PORTS, or `Extension.inner`.
+    const abilities: { movesJobs?: boolean; rewritesReplies?: boolean; widens?: boolean } = {
       movesJobs: true,
+      widens: true,
       rewritesReplies: await hasNftables(),
     };
     return {
@@ -223,7 +235,10 @@ export class LocalServer {
     if (former !== null && (former.id !== assignment.id || former.ending !== null))
       throw new HoldfastError('HF-PROTECT-024', { module });
     const isInstalled = this.#status(module)?.mode === assignment.plan.mode;
-    if (former === null && isInstalled) await this.#agent.uninstallModule(module);
+    if (former === null && isInstalled) {
+      await stopOn(this.#agent, module);
+      await this.#agent.uninstallModule(module);
+    }
     // Half of `take` is undone first, so that the next record describes the server as it was.
     const isHalfTaken = former?.stage === 'joining' && former.aside === null && !isInstalled;
     if (isHalfTaken)
@@ -285,7 +300,7 @@ export class LocalServer {
     }
     await this.#write(record);
     for (const { name } of watching) await removeOnly(agent, this.#paths, name);
-    await this.#claim(record, plan.servers[0] === agent.node);
+    await claim(this.#paths, record, plan.servers[0] === agent.node);
     await writeFiles(files);
     await reloadFor(record);
     await systemctl('enable', everywhere);
@@ -293,23 +308,12 @@ export class LocalServer {
     await agent.installModule(module, Buffer.from(archive, 'base64'), false);
   }
 
-  /** Guards the jobs of a record, and takes its units out of the boot. Can be repeated. */
-  async #claim(record: ProtectRecord, isSource: boolean): Promise<void> {
-    const { plan, jobs } = record;
-    if (jobs?.hostName) await installNameLibrary();
-    if (jobs !== undefined) await CronJobs.take(this.#paths.state, plan.module, jobs, isSource);
-    const keptLinks = missingLinks(record.keptLinks);
-    await addLinks(keptLinks);
-    await systemctl('disable', (await statesOf(plan.units)).enabled);
-    await relink(record);
-  }
-
   #extensionSteps(record: ProtectRecord): ExtensionSteps {
     return new ExtensionSteps(record, {
       agent: this.#agent,
       paths: this.#paths,
       write: (next) => this.#write(next),
-      claim: (wider, isSource) => this.#claim(wider, isSource).then(() => reloadFor(wider)),
+      claim: (wider, isSource) => claim(this.#paths, wider, isSource).then(() => reloadFor(wider)),
     });
   }
 

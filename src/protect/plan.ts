@@ -282,6 +282,7 @@ function notesOf({ app, served, vips, arrival, ready, checks, command }: Design)
   const isBare = app.mode === 'mirror' && app.directories.length + app.everywhere.length === 0;
   return [
     ...app.presets.flatMap(({ mode = app.mode, notes = [] }) => (mode === app.mode ? notes : [])),
+    ...(app.notes ?? []),
     ...app.stopped.map(
       (unit) =>
         `${unit} does not run now, so its open files are unknown. The module will start it.`,
@@ -289,7 +290,7 @@ function notesOf({ app, served, vips, arrival, ready, checks, command }: Design)
     ...app.unshared.map((dir) => `Each server of the farm keeps its own ${dir}.`),
     ...(isBare
       ? [
-          'No state directory was found, so nothing is replicated. If the application stores data, name its directory with --dir.',
+          'No state directory was found, so nothing is replicated. If the application stores data, name its directories and volumes with --dir. Otherwise, the module is at risk until you confirm that.',
         ]
       : []),
     ...(app.hasUnknown && app.directories.length > 0

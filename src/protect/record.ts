@@ -55,6 +55,8 @@ export const Extension = z.object({
   assignment: Assignment,
   units: texts,
   dirs: texts,
+  /** The module's directories that lie within the new ones, which take their place. */
+  inner: texts.optional(),
   /** The number of directories that the module had before. */
   position: z.int(),
   files: z.array(WantedFile),

@@ -116,10 +116,34 @@ export async function bringBack(dir: string, folder: string): Promise<void> {
 export const deleteCopy = async (dir: string, kept: readonly string[]): Promise<void> =>
   inFolder(dir, (at) => onEntries(at, kept, 'rm', '-rf', '--one-file-system'));
 
+/** Removes the empty folders in a directory, or those at and below the one with this name. */
+export async function pruneEmpty(dir: string, name?: string): Promise<void> {
+  const prune = (at: string) =>
+    run(
+      'find',
+      ...(name ? [join(at, name)] : [at, '-mindepth', '1']),
+      '-type',
+      'd',
+      '-empty',
+      '-delete',
+    ).catch(() => undefined);
+  await unlessAbsent(() => inFolder(dir, prune), null);
+}
+
 /** Makes a directory an ordinary one again. Files that an interrupted resynchronisation has put away stay. */
 export async function unmark(dir: string): Promise<void> {
   removeFile(join(dir, '.holdfast-copy'));
-  const prune = (at: string) =>
-    run('find', join(at, '.holdfast'), '-type', 'd', '-empty', '-delete').catch(() => undefined);
-  await unlessAbsent(() => inFolder(dir, prune), null);
+  await pruneEmpty(dir, '.holdfast');
+}
+
+/** Unmarks a directory, and moves its quarantine to the one `above`, where it would be taken for data. */
+export async function dissolve(dir: string, above: string): Promise<void> {
+  await unmark(dir);
+  const lift = (from: string): Promise<void> =>
+    inFolder(above, (at) => {
+      makeFolders(join(at, home), 0o700);
+      return withOwn(join(at, home), (to) => onEntries(`${from}/`, [], 'mv', '-n', '-t', `${to}/`));
+    });
+  const empty = (at: string) => withOwn(join(at, home), lift).then(() => rmdir(join(at, home)));
+  await unlessAbsent(() => inFolder(dir, empty), null);
 }

@@ -3,7 +3,13 @@ import { existsSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
 import { traitsOfPath } from '../agent/inspection/checksums.ts';
-import { leadsTo } from '../agent/inspection/places.ts';
+import {
+  isWithin,
+  leadsTo,
+  readMounts,
+  replicatedType,
+  textOf,
+} from '../agent/inspection/places.ts';
 import { inspectUnits } from '../agent/inspection/units.ts';
 import { isDynamic } from '../agent/sync/accounts.ts';
 import { checkFileSystem, checkFuse } from '../doctor/platform.ts';
@@ -67,9 +73,24 @@ async function problemsOf({ directories }: SurveyOrder, replicated: readonly str
     ...(directories.length === 0 ? [] : [checkFuse('critical', false)]),
     ...directories.map(({ path }) => checkFileSystem(path, 'critical', replicated)),
   ]);
-  return findings
+  const problems = findings
     .filter(({ level }) => level === 'critical')
     .map(({ text, remedy }) => ({ problem: text, remedy }));
+  for (const { point, type, isWritable } of readMounts()) {
+    const above = directories.find(({ path }) => point.startsWith(`${path}/`))?.path;
+    const hasData =
+      isWritable && type !== replicatedType && replicated.some((dir) => isWithin(dir, [point]));
+    if (above !== undefined && hasData) {
+      const problem = `A mirror of ${above} would hide the disk that is mounted at ${point}.`;
+      problems.push({ problem, remedy: `Name the other directories in ${above} instead.` });
+    }
+  }
+  if (textOf('/sys/fs/selinux/enforce').trim() !== '1') return problems;
+  const problem =
+    'SELinux is enforcing, and would deny the application its replicated and copied files.';
+  const remedy =
+    'Make it permissive, or write the module by hand, with a context for each directory.';
+  return [...problems, { problem, remedy }];
 }
 
 /** Runs the inspection of each preset. */
@@ -93,8 +114,12 @@ function askPresets({ presets, units, port, owners }: SurveyOrder): Promise<Find
 export async function survey(order: SurveyOrder & { readonly replicated: readonly string[] }) {
   const { directories, key } = order;
   const dirs = directories.map(({ path }) => path);
-  const contents =
-    order.owners === null ? await Promise.all(dirs.map((dir) => contentsOf(dir))) : [];
+  // A measurement ends at the mount of a directory that is already replicated.
+  const inner = order.replicated.filter((dir) => dirs.some((one) => dir.startsWith(`${one}/`)));
+  const measured = order.owners === null ? [...dirs, ...inner] : [];
+  const contents = await Promise.all(measured.map((dir) => contentsOf(dir)));
+  const bytesIn = (dir: string): number =>
+    contents.reduce((sum, { path, bytes }) => sum + (isWithin(path, [dir]) ? bytes : 0), 0);
   const owners = order.owners ?? {
     user: unique(contents.flatMap(({ users }) => users)),
     group: unique(contents.flatMap(({ groups }) => groups)),
@@ -123,7 +148,7 @@ export async function survey(order: SurveyOrder & { readonly replicated: readonl
       user: await accountsIn('passwd', owners.user),
       group: await accountsIn('group', owners.group),
     },
-    places: directories.map((one, at) => placeOf(one, contents[at]?.bytes)),
+    places: directories.map((one) => placeOf(one, bytesIn(one.path))),
     ...(contents.length > 0 && { contents }),
     problems: [...(await problemsOf(order, order.replicated)), ...findings.flatMap(problemsIn)],
   };

@@ -71,7 +71,7 @@ async function rehearsalOf(start: StartOrder): Promise<RehearsalOrder> {
   if (settings === undefined) throw unconfined(module, 'it names no systemd units to start');
   const dirs = replicatedDirsOf(start.config);
   // The application would find today's files there.
-  const dir = dirs.find((one) => backup.dirs.every((saved) => saved.dir !== one));
+  const dir = dirs.find((one) => backup.dirs.every((saved) => !isWithin(saved.dir, [one])));
   if (dir !== undefined)
     throw new HoldfastError('HF-BACKUP-312', { module, dir, id: backup.id.slice(0, 8) });
   // A backup must start even if no primary is left to say which data it uses.
@@ -126,10 +126,17 @@ export async function withStartedBackup<T>(
     const folder = safeRealPath(extracted.folder);
     if (!isRootOnly(folder)) throw unusable(scratch, 'a user other than root can change it');
     start.onProgress({ step: 'starting', doneBytes: 0, totalBytes: null });
+    // A directory that has been widened since shows only what the backup has in it.
+    const places = new Map(
+      backup.dirs.map((one) => {
+        const wider = replicatedDirsOf(config).find((above) => one.dir.startsWith(`${above}/`));
+        return [wider ?? one.dir, wider ?? one.path];
+      }),
+    );
     const sandbox = sandboxFor(config, order, {
       dirs: [],
       scratch: null,
-      substitutes: backup.dirs.map((one) => ({ dir: one.dir, folder: join(folder, one.path) })),
+      substitutes: [...places].map(([place, path]) => ({ dir: place, folder: join(folder, path) })),
       ...(order.units && { systemd: { limitMs: Infinity } }),
     });
     signal.addEventListener('abort', () => sandbox.end());

@@ -1,6 +1,7 @@
 /** backup restore: replaces all data of a mirror with a backup. The agents do the work. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
+import { isWithin } from '../../system/within.ts';
 import { modulePath } from '../../agent/upgrade/moves.ts';
 import { zonedTime } from '../../backup/human-time.ts';
 import { atOption, chooseBackup } from '../../backup/moment.ts';
@@ -116,7 +117,7 @@ async function begin(session: Session, options: RestoreOptions): Promise<Restore
 /** Throws HF-BACKUP-405 if there would be none. */
 function consequences(module: string, plan: RestorePlan, backup: Backup): readonly string[] {
   const contained = backup.dirs.map(({ dir }) => dir);
-  const replaced = plan.directories.filter((dir) => contained.includes(dir));
+  const replaced = contained.filter((dir) => isWithin(dir, plan.directories));
   const kept = plan.directories.filter((dir) => !contained.includes(dir));
   if (replaced.length === 0) {
     const values = { module, backup: backup.id.slice(0, 8), dirs: kept.join(', ') };
@@ -125,7 +126,11 @@ function consequences(module: string, plan: RestorePlan, backup: Backup): readon
   const stopped = [module, ...plan.followers].join(', ');
   return [
     `This replaces the content of ${replaced.join(', ')} on all servers.`,
-    ...kept.map((dir) => `${dir} is not in this backup, and stays as it is.`),
+    ...kept.map((dir) =>
+      replaced.some((one) => isWithin(one, [dir]))
+        ? `The rest of ${dir} stays as it is.`
+        : `${dir} is not in this backup, and stays as it is.`,
+    ),
     ...contained
       .filter((dir) => !replaced.includes(dir))
       .map((dir) => `${dir} is no longer replicated, and is not restored.`),

@@ -53,13 +53,30 @@ describe('protect, run again', { skip: lacksForSystemd() }, () => {
     const files = await sh(s1, `cd '/srv/50% more'; cat v .holdfast-quarantine/*/files/v`, false);
     assert.equal(files, 's2\ns1', "the secondary's own files must be set aside");
     assert.match(await sh(s1, `cat ${xmlOf('shop')}`), /<!-- mine -->[^]*shop.key/);
-    assert.match(await said(s1, 'protect shop --dir /srv'), /HF-PROTECT-064/);
 
     await sh(s1, 'holdfast swap shop');
     assert.match(await said(s2, 'unprotect cart'), /runs on s1/);
     await world.assertAsBefore('shop');
     await world.assertAsBefore('cart');
     assert.equal(await sh(s2, `ls -A '/srv/50% more'`), 'v');
+  });
+
+  test('a widened directory moves as a whole, and unprotect gives the other server its own files back', async () => {
+    for (const dir of ['/srv/wiki', '/srv/wiki/data']) await fill(dir);
+    await world.webServer(
+      'wiki',
+      8004,
+      'ExecStart=',
+      `ExecStart=/bin/sh -c 'cd /srv/wiki; exec busybox httpd -f -p 8004'`,
+    );
+    await world.protect('wiki --dir /srv/wiki/data', 4);
+    assert.match(await said(s1, 'protect wiki --dir /srv/wiki'), /wiki is protected/);
+    await sh(s1, 'holdfast swap wiki');
+    for (const path of ['v', 'data/v']) await world.untilServed(`10.50.1.4:8004/${path}`, 's1');
+    await world.untilProtected('wiki');
+    await sh(s1, 'holdfast swap wiki; holdfast unprotect wiki');
+    await world.assertAsBefore('wiki');
+    assert.equal(await sh(s2, 'cat /srv/wiki/v /srv/wiki/data/v'), 's2\ns2');
   });
 
   test('a mirror gets its first directory, and a failure or a crash leaves it as it was', async () => {
