@@ -215,7 +215,8 @@ export class SyncService implements Synchroniser {
     const parts = this.#parts;
     const found = await this.#describe(module, node);
     const isRestored = !found.hasRecord && (await recordOf(parts, module)) !== undefined;
-    const member = isRestored && found.status?.state === 'STOP' ? { ...found, isNew: true } : found;
+    // A member of a farm that serves must not be stopped for that.
+    const member = isRestored && found.status?.state !== 'UP' ? { ...found, isNew: true } : found;
     const transfer = new Transfer(parts, module, scope, member, true);
     if (!member.isNew) {
       const report = await transfer.carryOut(order);

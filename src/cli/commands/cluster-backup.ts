@@ -33,7 +33,8 @@ export function backupCommand(cluster: Command, run: Run): void {
     .option('--force', 'replace the file if it exists');
   act(run, command, async (options: BackupOptions, file = '') => {
     const { writeBackup } = await import('../../cluster/backup/backup.ts');
-    const result = await writeBackup(run.io.paths, file, options.force === true);
+    const { saveProtected } = await import('../../protect/saved.ts');
+    const result = await writeBackup(run.io.paths, file, options.force === true, saveProtected);
     const { node, hasCaKey } = result;
     const warnings = hasCaKey ? [] : [new HoldfastError('HF-CLUSTER-075', { node }).toRecord()];
     if (options.json === true) return printJson(run.io, { ...result, warnings });
@@ -120,7 +121,9 @@ async function restoreKey(run: Run, options: RestoreOptions, backup: Backup): Pr
 
 async function restoreMachine(run: Run, options: RestoreOptions, backup: Backup): Promise<void> {
   const { restoreServer } = await import('../../cluster/backup/restore.ts');
+  const { restoreProtected } = await import('../../protect/saved.ts');
   const result = await restoreServer(backup, {
+    restoreProtected,
     paths: run.io.paths,
     force: options.force === true,
   });
@@ -162,7 +165,7 @@ function nextSteps({ modules, withoutData }: RestoreResult): string[] {
   return [
     ready.length === 0
       ? 'next: install the applications, and create the directories of mirrors'
-      : `next: install the applications, create the directories of mirrors, and run \`holdfast start\` for ${ready.join(', ')}; a module of \`protect\` needs \`holdfast sync\` instead`,
+      : `next: install the applications, create the directories of mirrors, and run \`holdfast start\` for ${ready.join(', ')}; a module of \`protect\` that another server runs needs \`holdfast sync\` instead`,
     ...withoutData.map(
       (name) =>
         `no server that answers has the data of ${name}; if one that is off has it, start that server and then ${name}`,

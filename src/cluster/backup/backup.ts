@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { parseClusterConfig, readConfigText } from '../../config/cluster.ts';
+import type { ModuleConfig } from '../../config/model.ts';
 import { parseModuleConfig } from '../../config/module.ts';
 import { HoldfastError } from '../../errors.ts';
 import { listModules, packageModule } from '../../module/package.ts';
@@ -36,6 +37,7 @@ export async function writeBackup(
   paths: Paths,
   file: string,
   replace: boolean,
+  saveProtected?: (paths: Paths, config: ModuleConfig) => Promise<string | null>,
 ): Promise<BackupResult> {
   if (!existsSync(paths.clusterXml))
     throw new HoldfastError('HF-CLUSTER-002', { file: paths.clusterXml });
@@ -69,6 +71,10 @@ export async function writeBackup(
       mode: 0o600,
       data: await packageModule(paths, name),
     });
+    const config = configOf({ name, xml: inForce }, xml, node);
+    const saved = config && (await saveProtected?.(paths, config));
+    if (saved)
+      entries.push({ name: `protect/${name}.json`, mode: 0o600, data: Buffer.from(saved) });
   }
   const { setMs } = await ClusterAge.open(paths);
   const archive = await packBackup(
@@ -101,18 +107,15 @@ function collect(etc: string, folder: string, own: string, entries: BackupEntry[
   });
 }
 
-/** Returns the directories that a module replicates. */
-export function replicatedBy(
-  { name, xml }: { readonly name: string; readonly xml: string | null },
-  clusterXml: string,
-  node: string,
-): string[] {
+type SavedModule = { readonly name: string; readonly xml: string | null };
+
+function configOf({ name, xml }: SavedModule, clusterXml: string, node: string) {
   const { config: cluster } = parseClusterConfig(clusterXml);
-  if (xml === null || cluster === null) return [];
-  const { config } = parseModuleConfig(xml, {
-    name,
-    cluster,
-    env: { ...process.env, HOLDFAST_NODE: node },
-  });
-  return config?.rfs?.directories.map(({ dir }) => dir) ?? [];
+  if (xml === null || cluster === null) return null;
+  const env = { ...process.env, HOLDFAST_NODE: node };
+  return parseModuleConfig(xml, { name, cluster, env }).config;
 }
+
+/** Returns the directories that a module replicates. */
+export const replicatedBy = (module: SavedModule, clusterXml: string, node: string): string[] =>
+  configOf(module, clusterXml, node)?.rfs?.directories.map(({ dir }) => dir) ?? [];

@@ -1,6 +1,7 @@
 /**
  * The format of a backup: a zip archive with `backup.json`, the files of /etc/holdfast below `etc/`, those of the state
- * folder below `state/`, and each module as `modules/NAME.safe`. The manifest has the checksum of every other entry.
+ * folder below `state/`, each module as `modules/NAME.safe`, and `protect/NAME.json` (protect/saved.ts).
+ * The manifest has the checksum of every other entry.
  */
 import { createHash } from 'node:crypto';
 import * as z from 'zod';

@@ -34,6 +34,7 @@ export interface RestoreOptions {
   readonly port?: number;
   /** Where and how long to wait for calls of servers that the backup does not know. */
   readonly calls?: { readonly port: number; readonly limitMs: number };
+  readonly restoreProtected?: (paths: Paths, node: string, saved: string) => Promise<void>;
 }
 
 /** An agent calls a lost server several times within this. */
@@ -101,6 +102,13 @@ export async function restoreServer(
   writeFiles(backup, paths, holder === undefined);
   await learnKeys(paths, config, survivors);
   const kept = await writeModules(backup, paths);
+  // A server that still runs a module knows it better than the backup, and `sync` brings it from there.
+  const theirs = (await Promise.all(survivors.map(({ client }) => client.modules()))).flat();
+  for (const { name } of backup.modules) {
+    const saved = backup.entries.get(`protect/${name}.json`)?.data;
+    if (saved && theirs.every((one) => one.name !== name || one.state === 'STOP'))
+      await options.restoreProtected?.(paths, node, Buffer.from(saved).toString());
+  }
   writeDurable(paths.formerClusterXml, xml, 0o644);
   // With its true age, this file never replaces a newer one on a server that returns.
   await (await ClusterAge.open(paths)).set(config, setMs);

@@ -42,7 +42,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   lab: ['api', ...belowApi],
   library: ['lab', 'client', ...engines],
   float: belowApi,
-  cli: ['float', 'doctor', 'trace', 'lab', 'api', ...belowApi],
+  cli: ['float', 'protect', 'doctor', 'trace', 'lab', 'api', ...belowApi],
   demo: ['sim', 'lab', 'api', ...belowApi],
   web: ['api', 'agent', 'client', 'config', 'contract', 'core', 'errors', 'messages'],
   compat: ['cli', 'float', 'protect', 'doctor', 'sim', 'lab', 'api', ...belowApi],
