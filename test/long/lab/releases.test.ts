@@ -24,7 +24,7 @@ const pack = (n: number): string => `cd $(mktemp -d); chmod 755 .; mkdir cgi-bin
   printf '#!/bin/sh\\n%s "pragma user_version = ${n}"\\n' "$sql" >migrate
   printf '#!/bin/sh\\nprintf "Content-Type: text/plain\\\\r\\\\n\\\\r\\\\n"; echo ${n} $(cat ../lib/* | grep -cx ${n}) $(%s "pragma user_version")\\n' "$sql" >cgi-bin/state
   chmod +x start migrate cgi-bin/state; tar -cf /var/tmp/shop-${n}.tar .`;
-const scriptFor = (n: number): string[] => steps.map((line) => line.replace(/\b2\b/, String(n)));
+const scriptFor = (n: number): string[] => steps.map((line) => line.replace(/\b2\b/g, String(n)));
 
 /** Pulls the power some time after the deployment has completed a step. Returns how many it has completed in all. */
 async function pullDuring(n: number, step: number, afterMs: number): Promise<number> {
