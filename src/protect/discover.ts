@@ -1,6 +1,6 @@
 /** Finds out what an application consists of. This touches its disks, and so runs in a process of its own. */
 import { existsSync } from 'node:fs';
-import { backendsOf } from '../agent/inspection/backends.ts';
+import { type BackendSearch, backendsOf } from '../agent/inspection/backends.ts';
 import { isWithin, textOf } from '../agent/inspection/places.ts';
 import { outermostOf } from '../agent/observation/learned.ts';
 import { isAccessSetting, isCommonFolder, treeOf } from '../agent/observation/rules.ts';
@@ -133,6 +133,18 @@ function configurationOf(units: readonly Unit[]): string[] {
   ];
 }
 
+const hasSocket = ({ words }: Unit, units: readonly string[]): boolean =>
+  words('TriggeredBy').some((one) => one.endsWith('.socket') && units.includes(one));
+
+async function backendNotes(
+  search: Pick<BackendSearch, 'units' | 'users' | 'configuration'>,
+  pids: readonly number[],
+  settled: readonly string[],
+): Promise<string[]> {
+  const units = await backendsOf({ ...search, settled, pids: pids.map(String) });
+  return units.map((unit) => `The application uses ${unit}, which would not move with it.`);
+}
+
 export async function discover({ order, services }: DiscoveryOrder) {
   const named = await Promise.all(order.units.map((name) => findUnit(name, services)));
   const presetFor = await presetChooser(order.preset);
@@ -204,16 +216,8 @@ export async function discover({ order, services }: DiscoveryOrder) {
       .filter((path) => !isAccessSetting(path)),
     ...configurationOf(unknown),
   ].filter((path) => !isOfServer(path) && !isCommonFolder(path));
-  const search = {
-    units: idsOf(working),
-    users,
-    pids: processes.map(String),
-    configuration: compared,
-  };
-  const backends = isFarm ? [] : await backendsOf({ ...search, settled: [...data, ...left] });
-  notes.push(
-    ...backends.map((unit) => `The application uses ${unit}, which would not move with it.`),
-  );
+  const search = { units: idsOf(working), users, configuration: compared };
+  if (!isFarm) notes.push(...(await backendNotes(search, processes, [...data, ...left])));
   const certain = pathsOf([...given, ...known]);
   const guessed = narrow.filter(({ path }) => !certain.includes(path));
   const syncs =
@@ -239,13 +243,7 @@ export async function discover({ order, services }: DiscoveryOrder) {
     unshared,
     stopped: idsOf(named.filter(({ isActive }) => !isActive)),
     /** These may end when they are idle, because a socket starts them again. */
-    onDemand: idsOf(
-      moving.filter(
-        ({ words }) =>
-          words('TriggeredBy').some((one) => one.endsWith('.socket') && units.includes(one)) &&
-          presets.length === 0,
-      ),
-    ),
+    onDemand: presets.length === 0 ? idsOf(moving.filter((unit) => hasSocket(unit, units))) : [],
     users,
     ports: await portsOf(working, services, pids),
     needed: unique(working.flatMap(filesOf)).filter(isLocal),

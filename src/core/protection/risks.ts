@@ -9,6 +9,9 @@ export const otherDataCode = 'HF-RISK-122';
 /** These say that nothing was seen. Whoever accepts one declares that to be right, which ends it. */
 export const declarable = ['HF-RISK-145', 'HF-RISK-146'];
 
+const isDataDirectory = (trait: unknown): boolean =>
+  typeof trait === 'string' && trait.startsWith('the data directory');
+
 /** Returns the risk by which the application itself says that the `secondary` would not serve its data. */
 export const lackOfData = <Risk extends Omit<JudgedRisk, 'alerts' | 'isInspected'>>(
   risks: readonly Risk[],
@@ -16,10 +19,7 @@ export const lackOfData = <Risk extends Omit<JudgedRisk, 'alerts' | 'isInspected
 ): Risk | undefined =>
   risks
     .filter(({ node, accepted, blocksSwap }) => blocksSwap && !accepted && node !== secondary)
-    .find(
-      ({ reason: { code, values } }) =>
-        code === 'HF-RISK-073' || String(values['name']).startsWith('the data directory'),
-    );
+    .find(({ reason }) => reason.code === 'HF-RISK-073' || isDataDirectory(reason.values['name']));
 
 /** The topics of the alerts under which a failure might not be survived, whatever the states say. */
 export const endangering: readonly string[] = kinds

@@ -37,7 +37,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'any difference blocks a takeover',
-    edit: ['dist/src/core/protection/risks.js', ".startsWith('the data directory')", ''],
+    edit: ['dist/src/core/protection/risks.js', " && trait.startsWith('the data directory')", ''],
     test: ['unit/agent/protection/verdict', 'holds the standby back'],
     seen: /a suspicion must not block/,
   },
