@@ -36,6 +36,8 @@ export interface GateDeps {
   /** Returns the current state of the module, for the environment of check scripts. */
   readonly state: () => ScriptState;
   readonly timers: Timers;
+  /** The interval of the checks while the gate is closed, if it is not the usual one. */
+  readonly eagerMs?: number;
   /**
    * Virtual IPs that other servers also answer for. The gate counts only answers from this server.
    */
@@ -243,7 +245,7 @@ export function startReadyGate(
     intervalMs: config.intervalMs,
     timeoutMs: failOpen?.limitMs ?? timeoutMs,
     failures,
-    eagerMs,
+    eagerMs: deps.eagerMs ?? eagerMs,
     promptly: true,
     load: load?.monitor(deps.module.name, 'ready', kind !== 'tcp') ?? null,
     timers: deps.timers,

@@ -1,6 +1,6 @@
 /** What a rehearsal does inside its sandbox: it starts the application as a takeover would, waits for it, and probes it. */
 import { statfsSync } from 'node:fs';
-import { startReadyGate } from '../../checkers/checker.ts';
+import { type Checker, startReadyGate } from '../../checkers/checker.ts';
 import { systemTimers } from '../../checkers/poll.ts';
 import { probeScript } from '../../checkers/probes.ts';
 import type { DrillConfig, ReadyConfig } from '../../config/model.ts';
@@ -32,35 +32,47 @@ export type RehearsalResult = Pick<DrillReport, 'outcome' | 'recoveryMs' | 'reas
 /** These are found in an application that answers, so the sandbox is not their cause. */
 const ownFaults = ['HF-DRILL-015', 'HF-DRILL-019', 'HF-DRILL-020'];
 const idleMs = 60_000;
+/** Answering frequent checks with an error would look like the work of a recovery. */
+const asking = { eagerMs: 250, forMs: 30_000, thenMs: 5000 };
 const outputBytes = 4096;
 const spaceEveryMs = 20;
 const ofSystemd =
   /^(?:\S+\.service: (?!Failed (?:at|to))|(?:St\w+|Finished|Failed to start|Listening on) \S+\.s\w+)/;
 
 /** Resolves with null when the health gate opens, or with its last reason after the limit or `idle`. */
-function whyNotReady(
+async function whyNotReady(
   order: RehearsalOrder,
   ready: ReadyConfig,
   limitMs: number,
   idle: Promise<void> | undefined,
 ): Promise<string | null> {
   let last = 'it gives no answer';
-  const opened = new Promise<string | null>((resolve) => {
-    void idle?.then(() => resolve(last));
-    const gate = startReadyGate(ready, {
-      ...order,
-      state: () => 'PRIM',
-      timers: systemTimers,
-      load: null,
-      report({ state, reason }) {
-        last = reason;
-        if (state !== 'up') return;
-        void gate.stop();
-        resolve(null);
-      },
+  const ask = async (everyMs: number, forMs: number): Promise<string | null> => {
+    let gate: Checker | undefined;
+    const opened = new Promise<string | null>((resolve) => {
+      void idle?.then(() => resolve(last));
+      gate = startReadyGate(
+        { ...ready, intervalMs: everyMs },
+        {
+          ...order,
+          state: () => 'PRIM',
+          timers: systemTimers,
+          eagerMs: everyMs,
+          load: null,
+          report({ state, reason }) {
+            last = reason;
+            if (state === 'up') resolve(null);
+          },
+        },
+      );
     });
-  });
-  return within(limitMs, opened, () => last);
+    return within(forMs, opened, () => last).finally(() => void gate?.stop());
+  };
+  const why = await ask(
+    Math.min(asking.eagerMs, ready.intervalMs),
+    Math.min(limitMs, asking.forMs),
+  );
+  return why === null || limitMs <= asking.forMs ? why : ask(asking.thenMs, limitMs - asking.forMs);
 }
 
 function whyProbeFails(

@@ -165,6 +165,20 @@ describe('a rehearsal of units', { skip: lacksForSystemd('busybox-static') }, ()
     await holdfast('unprotect mute');
   });
 
+  test('fails long before its time limit if the only work is to answer with errors', async () => {
+    await protect('broken', 9);
+    const page = '/tmp/broken/cgi-bin/index.cgi';
+    const work = 'i=0; while [ $i -lt 2000 ]; do i=$((i + 1)); done';
+    await onStandby(
+      'broken',
+      `mkdir -p /tmp/broken/cgi-bin
+      printf '%s\\n' '#!/bin/sh' '${work}' 'echo Status: 500 Broken' echo >${page}
+      chmod +x ${page}; exec busybox httpd -f -p 7009 -h /tmp/broken`,
+    );
+    assertOutcome(await drill('broken'), 'failed', 'HF-DRILL-007');
+    await holdfast('unprotect broken');
+  });
+
   test('that cannot be confined leaves the proof to a live drill', async () => {
     await world.onBoth(
       `${unit('far', 'ExecStart=/bin/busybox httpd -f -p 7200 -h /usr/share/site')}; systemctl start far`,
