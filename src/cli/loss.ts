@@ -21,6 +21,7 @@ export function lossText(node: string, own: ModuleStatus, other: Other | null): 
     `  there, ${peer}: ${there === null ? 'does not answer' : copyText(there)}`,
     `  register: ${record === null ? 'no record is known' : recordText(record)}`,
     ...given(node, peer, own, there, record),
+    ...(own.pair?.lacksData === undefined ? [] : [`NOT SERVED HERE: ${own.pair.lacksData}.`]),
     ...(own.pair?.needsJournal === true ? onlyInJournal(node, peer) : []),
     ...ownCopy(own.pair?.copy ?? 'inSync'),
   ];
@@ -148,7 +149,8 @@ function given(
       ];
     }
     if (own.pair?.needsJournal === true) return [];
-    const same = own.pair?.arbiter.state === 'ok' ? ' `holdfast prim` does the same.' : '';
+    const isUsual = own.pair?.arbiter.state === 'ok' && own.pair.lacksData === undefined;
+    const same = isUsual ? ' `holdfast prim` does the same.' : '';
     return [
       `No acknowledged change is discarded: ${node} is up to date in epoch ${record.epoch}.${same}`,
     ];

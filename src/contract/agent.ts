@@ -186,6 +186,8 @@ export interface AutomaticStatus {
   readonly copy: 'none' | 'inSync' | 'stale' | 'inconsistent' | 'failed';
   /** Present if the copy is closed, and its journal in `journaldir` may have changes that its files lack. */
   readonly needsJournal?: boolean;
+  /** Present if the application has data that this server would not serve, and says which. */
+  readonly lacksData?: string;
   readonly arbiter: {
     /** A description such as "witness w1 (10.0.0.9:9530)". */
     readonly text: string;

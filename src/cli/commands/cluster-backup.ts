@@ -164,8 +164,8 @@ function nextSteps({ modules, withoutData }: RestoreResult): string[] {
   const ready = modules.filter((name) => !withoutData.includes(name));
   return [
     ready.length === 0
-      ? 'next: install the applications, and create the directories of mirrors'
-      : `next: install the applications, create the directories of mirrors, and run \`holdfast start\` for ${ready.join(', ')}; a module of \`protect\` that another server runs needs \`holdfast sync\` instead`,
+      ? 'next: install any missing application, and create the directories of mirrors'
+      : `next: install any missing application, create the directories of mirrors, and run \`holdfast start\` for ${ready.join(', ')}; a module of \`protect\` that another server runs needs \`holdfast sync\` instead`,
     ...withoutData.map(
       (name) =>
         `no server that answers has the data of ${name}; if one that is off has it, start that server and then ${name}`,

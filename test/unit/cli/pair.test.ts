@@ -221,6 +221,14 @@ describe('primforce', () => {
     assert.doesNotMatch(err, /No acknowledged change/);
   });
 
+  test('a copy that lacks some data of the application says which', async () => {
+    const lacksData = 'on n2, the application keeps data in /srv/share';
+    const { n1 } = servers(mirror({ role: 'none', lacksData }), mirror({ role: 'none' }));
+    const { err } = await cli(n1, ['primforce']);
+    assert.match(err, /NOT SERVED HERE: on n2, the application keeps data in \/srv\/share/);
+    assert.doesNotMatch(err, /does the same/);
+  });
+
   test('a remembered record promises nothing unless the other server confirms it', async () => {
     for (const isAway of [true, false]) {
       const { n1, n2 } = servers(mirror({ role: 'none' }), mirror({ role: 'none', record: null }));

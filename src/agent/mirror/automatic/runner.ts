@@ -429,6 +429,7 @@ export class AutomaticMirror implements Hosted {
     const { mirror } = this.#engine;
     const hasEngine = this.#hasData && state.engine.role !== 'none';
     const isIdle = this.#hasData && !hasEngine && ['stopped', 'waiting'].includes(state.phase);
+    const { lacksData } = state.durable;
     const needsJournal = isIdle && mirror.superblock().needsJournal;
     return {
       ...summaryOf(this.#config, state, this.why(), this.supervisor.resources(state.health)),
@@ -436,6 +437,7 @@ export class AutomaticMirror implements Hosted {
       pair: {
         ...statusOf(state, this.#ports.register().text, this.#vip),
         ...(needsJournal && { needsJournal }),
+        ...(lacksData !== undefined && { lacksData }),
       },
     };
   }
