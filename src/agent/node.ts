@@ -136,7 +136,9 @@ export class HostNode implements Agent {
       probes: this.#probes,
       proofs: this.proofs,
       inspect: async (module) => {
-        const found = await this.inspect(module, () => this.protection.outdate(module));
+        const found = await this.inspect(module, (hasChanged) =>
+          this.protection.noteRestart(module, hasChanged),
+        );
         return this.#review(module, await this.proofs.complete(module, found));
       },
     });
@@ -290,9 +292,9 @@ export class HostNode implements Agent {
   readonly why: Agent['why'] = (module) => this.#lifecycle.why(module);
 
   /** Finds out what on this server would endanger a module after a failure. */
-  readonly inspect = (module: string, onChanged?: () => void) =>
+  readonly inspect = (module: string, onRestart?: (hasChanged: boolean) => void) =>
     inspectModule(
-      { ...this.#context, providers: this.#providers, observation: this.observation, onChanged },
+      { ...this.#context, providers: this.#providers, observation: this.observation, onRestart },
       module,
     );
 

@@ -49,8 +49,8 @@ export type InspectionPorts = Pick<
 > & {
   readonly observation?: Pick<Observation, 'prepare' | 'learn'>;
   readonly providers?: Pick<Providers, 'inspect'>;
-  /** Called when the application is restarted or reloaded with changed files. */
-  readonly onChanged?: (() => void) | undefined;
+  /** Called when the application is restarted or reloaded. */
+  readonly onRestart?: ((hasChanged: boolean) => void) | undefined;
 };
 
 type Part = Omit<Inspection, 'wallMs'> & { readonly isUnseen?: boolean | undefined };
@@ -238,11 +238,12 @@ async function lookAtFiles(look: Look): Promise<Part> {
     memory.known = answer.known;
     memory.fileTraits = answer.traits;
     memory.logins = answer.stocks ?? [];
-    const { onChanged } = ports;
-    if (onChanged !== undefined) memory.watch?.abort();
-    if (onChanged !== undefined && role === 'serving' && answer.watched?.units.length) {
+    const { onRestart } = ports;
+    if (onRestart !== undefined) memory.watch?.abort();
+    if (onRestart !== undefined && role === 'serving' && answer.watched?.units.length) {
       const watch = (memory.watch = new AbortController());
-      const tell = (): void => (hosted.stopped ? watch.abort() : onChanged());
+      const tell = (hasChanged: boolean) =>
+        hosted.stopped ? watch.abort() : onRestart(hasChanged);
       watchRestarts(answer.watched, beganWallMs, watch.signal, tell);
     }
     if (answer.unsearched !== null) void searchAll(look, answer.unsearched);

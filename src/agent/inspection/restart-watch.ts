@@ -1,4 +1,4 @@
-/** Notices when an application is restarted or reloaded with files that no inspection has compared. */
+/** Notices when an application is restarted or reloaded, and whether a compared file has changed. */
 import { watch } from 'node:fs';
 import { execute } from '../../system/spawn.ts';
 import { orNull } from './places.ts';
@@ -18,7 +18,7 @@ export function watchRestarts(
   { units, groups, paths, ignored }: Watched,
   sinceWallMs: number,
   signal: AbortSignal,
-  onChanged: () => void,
+  onRestart: (hasChanged: boolean) => void,
 ): void {
   const pruned = ignored.flatMap((path) => [
     '-path',
@@ -33,7 +33,7 @@ export function watchRestarts(
     isQueued = false;
     const args = ['-H', ...paths, '-xdev', ...pruned, ...newer];
     const { stdout } = await execute('find', args, { cwd: '/', timeout: 60_000, signal });
-    if (stdout !== '' && !signal.aborted) onChanged();
+    onRestart(stdout !== '' && !signal.aborted);
   };
   for (const path of [runs, ...groups]) {
     const onEvent = (_: string, name: string | null): void => {

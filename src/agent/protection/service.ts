@@ -82,6 +82,8 @@ const settleMs = 250;
 const calmMs = 2000;
 /** A module that never rests must not keep the others from being inspected. */
 const patienceMs = 60_000;
+/** New code may read what it needs only at its first requests, so it is inspected after this time. */
+const firstUseMs = 5000;
 /** After this time, a swap is judged by the previous inspections. */
 const swapLimitMs = 15_000;
 const textChars = 200;
@@ -161,9 +163,10 @@ export class ProtectionService implements ProtectionCommands {
     this.#changed();
   }
 
-  /** The last inspection of a module no longer counts, because the application has changed. */
-  outdate(module: string): void {
-    this.#watched.get(module)?.inspector.outdate();
+  /** After a restart or reload with changed files, the last inspection no longer counts. */
+  noteRestart(module: string, hasChanged: boolean): void {
+    if (hasChanged) this.#watched.get(module)?.inspector.outdate();
+    setTimeout(() => this.makeDue(module), firstUseMs).unref();
     this.#changed();
   }
 

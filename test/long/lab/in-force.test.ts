@@ -39,6 +39,20 @@ describe('what the verdict rests on', { skip: lacksForSystemd('podman', 'busybox
     await holdfast('unprotect cms');
   });
 
+  test('what new code reads only after a reload is compared without a command', async () => {
+    await world.onBoth('mkdir /usr/local/share/late');
+    const read = "ExecReload=/bin/sh -c 'sleep 2; cat /usr/local/share/late/library'";
+    await world.webServer('late', 8009, read);
+    await world.protect('late', 9);
+    await world.untilProtected('late');
+    await sh(world.primary, 'echo 1 >/usr/local/share/late/library; systemctl reload late');
+    await world.until(async () => {
+      const { risks } = await world.shown('late');
+      assert.match(risks.map(({ text }) => text).join(), /share\/late/);
+    }, 30_000);
+    await holdfast('unprotect late');
+  });
+
   test('a file is data whatever its name, and the verdict names the ignored places', async () => {
     await world.onBoth('mkdir /srv/queue');
     const write = "ExecStartPre=/bin/sh -c 'date >/srv/queue/0001.log; date >/var/log/queue.log'";
