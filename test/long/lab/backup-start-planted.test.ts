@@ -34,7 +34,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'the sandbox has the real directories',
-    edit: inPrograms('folder: join(folder, one.path)', 'folder: one.path'),
+    edit: inPrograms('dir: place, folder: join(folder, path)', 'dir: place, folder: path'),
     test: [lab, 'gives a command the old data'],
     seen: /Read-only file system|\bnow\\n/,
   },

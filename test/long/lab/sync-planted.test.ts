@@ -128,7 +128,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'a file that the application skips as broken follows',
-    edit: inPrograms('this.#changed.length === 0', 'true'),
+    edit: inPrograms('this.#changed.find(isNamed)', 'undefined'),
     test: ['long/lab/sync', 'edits follow'],
     seen: /reports an error in/,
   },
