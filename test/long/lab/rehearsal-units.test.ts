@@ -175,7 +175,9 @@ describe('a rehearsal of units', { skip: lacksForSystemd('busybox-static') }, ()
       printf '%s\\n' '#!/bin/sh' '${work}' 'echo Status: 500 Broken' echo >${page}
       chmod +x ${page}; exec busybox httpd -f -p 7009 -h /tmp/broken`,
     );
-    assertOutcome(await drill('broken'), 'failed', 'HF-DRILL-007');
+    const argv = ['holdfast', 'drill', '--json', 'broken'];
+    const { stdout } = await world.primary.exec(argv, { check: false, timeoutMs: 300_000 });
+    assertOutcome(JSON.parse(stdout) as ExplainedDrill, 'failed', 'HF-DRILL-007');
     await holdfast('unprotect broken');
   });
 

@@ -35,10 +35,9 @@ test('a restored farm has its configuration, and `protect` knows it', {
   for (const host of [s1, s2]) {
     await sh(
       host,
-      'systemctl enable --now nginx; holdfast cluster restore /mnt/backups/$(hostname) --force --no-start',
+      'systemctl enable --now nginx; holdfast cluster restore /mnt/backups/$(hostname) --force',
     );
     assert.equal(await stateOf(host, 'nginx'), 'disabled inactive', 'only the module may start it');
-    await host.startAgent();
   }
   await world.cluster.connected();
   await sh(s1, "holdfast start web -H '*'");
