@@ -111,7 +111,7 @@ describe('a major upgrade of PostgreSQL', {
     assert.equal(await sh(world.standby, `nsenter --target 1 --cgroup holdfast ${inBackup}`), '1');
     await sh(
       world.primary,
-      'echo kept >/var/lib/postgresql/note; holdfast backup restore db --yes',
+      'echo kept >/var/lib/postgresql/note; holdfast backup restore db --at latest --yes',
     );
     await world.until(async () => assert.equal(await served(), '15|1'));
     await sh(world.primary, 'test -e /var/lib/postgresql/note');
