@@ -111,7 +111,7 @@ describe('what the verdict rests on', { skip: lacksForSystemd('podman', 'busybox
     await untilRisk('box', /s2 lacks the container image box=\w{12}/);
     world.standby.writeFile('/srv/new.tar', readFileSync(world.primary.path('/srv/box.tar')));
     await sh(world.standby, 'podman load -i /srv/new.tar; holdfast risk accept HF-RISK-145 box');
-    assert.doesNotMatch(await world.inspected('box'), /container/);
+    assert.doesNotMatch(await world.inspected('box'), /nobody has seen|container image/);
     await holdfast('unprotect box');
   });
 
