@@ -23,7 +23,7 @@ const onStandby = (name: string, script: string) =>
 async function protect(
   name: string,
   number: number,
-  { hasData = true, settings = [] as string[] } = {},
+  { hasData = true, settings = [] as string[], flags = '' } = {},
 ): Promise<string> {
   const data = `/${hasData ? 'srv' : 'run'}/${name}`;
   const script = `DATA=${data}/live; [ ! -e /run/${name}.sh ] || . /run/${name}.sh
@@ -33,7 +33,7 @@ async function protect(
   await sh(world.primary, `systemctl enable --now ${name}`);
   await world.until(() => sh(world.primary, `${curl} 127.0.0.1:700${number}`));
   return holdfast(
-    `protect ${name} --vip 10.50.1.${number} --timing vm ${hasData ? `--dir ${data}` : ''}`,
+    `protect ${name} --vip 10.50.1.${number} --timing vm ${flags} ${hasData ? `--dir ${data}` : ''}`,
   );
 }
 
@@ -163,10 +163,11 @@ describe('a rehearsal of units', { skip: lacksForSystemd('busybox-static') }, ()
     await onStandby('mute', 'sleep 900');
     assertOutcome(await drill('mute'), 'failed', 'HF-DRILL-007');
     await holdfast('unprotect mute');
+    await sh(world.primary, 'systemctl disable --now mute');
   });
 
   test('fails long before its time limit if the only work is to answer with errors', async () => {
-    await protect('broken', 9);
+    await protect('broken', 9, { flags: '--health /' });
     const page = '/tmp/broken/cgi-bin/index.cgi';
     const work = 'i=0; while [ $i -lt 2000 ]; do i=$((i + 1)); done';
     await onStandby(

@@ -6,10 +6,10 @@ import { assertFound, inPrograms, type PlantedBug } from '../../support/planted.
 const outdated = /the outdated copy must not be served/;
 const bugs: readonly PlantedBug[] = [
   {
-    name: 'the code is only copied',
+    name: 'the boundary lies inside the application',
     edit: inPrograms('outermost([...narrow, ...wider])', 'narrow'),
     test: ['long/lab/releases', 'as soon as it is deployed'],
-    seen: /code and schema must belong together/,
+    seen: /the whole tree must be replicated/,
   },
   {
     name: 'a secondary that lacks data takes over',

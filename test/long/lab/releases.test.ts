@@ -43,6 +43,7 @@ async function pullDuring(n: number, step: number, afterMs: number): Promise<num
 }
 
 describe('releases', { skip: lacksForSystemd('busybox-static'), timeout: 1_800_000 }, () => {
+  let plan = '';
   before(async () => {
     await world.up();
     const start = [
@@ -59,11 +60,13 @@ describe('releases', { skip: lacksForSystemd('busybox-static'), timeout: 1_800_0
     await world.until(() =>
       sh(world.primary, 'curl -fs --noproxy "*" 127.0.0.1:8001/cgi-bin/state'),
     );
-    assert.match(await world.protect('shop --health /cgi-bin/state', 1), /shop is protected/);
+    plan = await world.protect('shop --health /cgi-bin/state', 1);
   });
   after(() => world.down());
 
   test('the other server has a release as soon as it is deployed', async () => {
+    assert.match(plan, /directories +\/srv\/shop \(/, 'the whole tree must be replicated');
+    assert.match(plan, /shop is protected/);
     await sh(world.primary, [pack(2), ...steps].join('\n'));
     await world.primary.power();
     [world.primary, world.standby] = [world.standby, world.primary];
