@@ -33,14 +33,14 @@ export const refusalErrors = {
     hint: 'The application does not run here. It moves to {node} as soon as the copy there is up to date; `holdfast why -m {module} -H {node}` shows what else may prevent that.',
     http: 409,
   },
-  'HF-MIRROR-106': {
-    sentence: 'not becoming primary without an order, because {reason}',
-    hint: 'Bring the other server back, which has that data. `holdfast primforce {module}` on this server serves the clients without it.',
-    http: 409,
-  },
   'HF-MIRROR-105': {
     sentence: 'not taking over ({cause}) because this server is waiting for an operator: {reason}',
     hint: 'Correct this, then run `holdfast start -m {module}` on this server.',
+    http: 409,
+  },
+  'HF-MIRROR-106': {
+    sentence: 'not becoming primary without an order, because {reason}',
+    hint: 'Bring the other server back, which has that data. `holdfast primforce {module}` on this server serves the clients without it.',
     http: 409,
   },
   // Why a secondary does not take over.

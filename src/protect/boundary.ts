@@ -16,12 +16,15 @@ const foldersIn = (dir: string): string[] =>
     .filter((one) => one.isDirectory())
     .map(({ name }) => `${dir}/${name}`);
 
-/** Returns a unit's working directory, its program, and the files that its command names. */
-export const codeOf = ({ words }: Unit): string[] => [
-  ...words('WorkingDirectory').map((word) => word.replace(/^!/, '')),
-  ...words('ExecStart')
+/** Returns the files that the command line of a unit names, such as its program and its configuration. */
+export const commandFilesOf = ({ words }: Unit): string[] =>
+  words('ExecStart')
     .map((word) => word.replace(/^[^/]*=/, ''))
-    .filter((path) => path.startsWith('/') && orNull(() => statSync(path).isFile())),
+    .filter((path) => path.startsWith('/') && orNull(() => statSync(path).isFile()));
+
+export const codeOf = (unit: Unit): string[] => [
+  ...unit.words('WorkingDirectory').map((word) => word.replace(/^!/, '')),
+  ...commandFilesOf(unit),
 ];
 
 /** Debian's web servers read a file in sites-available only if it is enabled. */

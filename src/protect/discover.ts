@@ -14,7 +14,7 @@ import type { Preset } from '../presets/preset.ts';
 import { safeRealPath } from '../system/safe-path.ts';
 import type { Attachments } from './attachments.ts';
 import { definitionOf, isOfServer, packagedConfiguration, packagesOf } from './belongings.ts';
-import { codeOf, sitesIn, widerThan } from './boundary.ts';
+import { codeOf, commandFilesOf, sitesIn, widerThan } from './boundary.ts';
 import { linesOf, readUnits, type Unit, unique } from './commands.ts';
 import {
   belongsToServer,
@@ -114,11 +114,8 @@ function chosenDirectories(
   return { all, given };
 }
 
-/** Returns the files that the command line of a unit names, such as its script and its configuration. */
 const filesOf = (unit: Unit): string[] =>
-  codeOf(unit).filter(
-    (path) => /^\/(?:etc|opt|usr)\//.test(path) && !unit.field('WorkingDirectory').endsWith(path),
-  );
+  commandFilesOf(unit).filter((path) => /^\/(?:etc|opt|usr)\//.test(path));
 
 /** Returns the configuration and the code that units and their packages name. */
 function configurationOf(units: readonly Unit[]): string[] {

@@ -8,7 +8,7 @@ import type { NodeContext } from '../node-parts.ts';
 import type { ProtectionPorts } from './service.ts';
 import { leaderOf } from '../../config/dependencies.ts';
 import { isLeaderHold } from '../../core/checks/dependency-holds.ts';
-import { refusesClaim } from '../../core/mirror/claim.ts';
+import { refusesOrder } from '../../core/mirror/claim.ts';
 import { isInSync } from '../../core/mirror/status.ts';
 import type { Why } from '../../messages/reason.ts';
 
@@ -22,13 +22,12 @@ export function protectionPorts(context: NodeContext): Omit<ProtectionPorts, 'st
   const refusalOf = (module: string): Why | null => {
     const own = mirror(module);
     if (own === null) return null;
-    const { config } = own;
-    // The risk from which that follows says it better.
-    const state = { ...own.state, durable: { ...own.state.durable, lacksData: undefined } };
+    const { state, config } = own;
     const leader = isLeaderHold(state.hold) ? mirror(leaderOf(config) ?? '') : null;
     const isComing =
       leader?.state.phase === 'second' && isInSync(leader.state) && refusalOf(leader.name) === null;
-    return refusesClaim(isComing ? { ...state, hold: null } : state);
+    // A lack of data is left out, because the risk that causes it is already shown.
+    return refusesOrder(isComing ? { ...state, hold: null } : state);
   };
   /** Otherwise, a failed rehearsal could never be repeated, and would count for ever. */
   const isRehearsable = (module: string): boolean => {
