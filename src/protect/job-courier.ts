@@ -53,7 +53,7 @@ export class JobCourier {
     if (dueMs === Infinity || (!changed?.length && performance.now() < dueMs)) return;
     const state = await ask(this.#team, agent.node, { step: 'state', module });
     const peer = servers.find((name) => name !== agent.node);
-    if (peer === undefined || !isPrimary(state)) return;
+    if (peer === undefined || !isPrimary(state) || state.status?.maintenance) return;
     this.#dueMs.set(module, Infinity);
     try {
       await deliverJobs(this.#team, module, peer);

@@ -1,6 +1,7 @@
 /** Tests that jobs, names and related units move with a service, on two servers with systemd and cron. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Host } from '../../../src/lab/host.ts';
 import {
   jobsOn,
@@ -59,7 +60,12 @@ describe('what moves with a service', { skip: lacksForSystemd('cron') }, () => {
     );
 
     await install(2);
+    await sh(s1, 'holdfast checker off press');
     await addJob(s1, 'press', '@yearly echo later');
+    await untilJobs(s1, 'press', /exit 0; echo later/);
+    await sleep(6000);
+    assert.doesNotMatch(await sh(s2, 'crontab -u press -l'), /later/, 'it follows in maintenance');
+    await sh(s1, 'holdfast checker on press');
     await untilJobs(s2, 'press', /exit 0; echo later/);
     assert.equal(await ofPackage(s1), 'table2 script2');
 
@@ -108,7 +114,7 @@ describe('what moves with a service', { skip: lacksForSystemd('cron') }, () => {
     await world.untilServed('10.50.0.1:8102/v', 'flour');
     await addJob(s1, 'mill', '* * * * * cp /etc/hostname /var/lib/mill/node@$(hostname)/job');
     await addJob(s1, 'mill', '@yearly echo ground');
-    assert.match(await world.protect('mill', 2), /host name s1 on both[^]*--copy \/etc\/mailname/);
+    assert.match(await world.protect('mill', 2), /host name s1 on both[^]*\/etc\/mailname differs/);
     assert.match(await said(s1, 'sync mill --copy /etc/mailname'), /mill is protected/);
     assert.equal(await sh(s2, 'cat /etc/mailname'), 's1');
     await s1.power();
@@ -174,7 +180,7 @@ describe('what moves with a service', { skip: lacksForSystemd('cron') }, () => {
       )} systemctl daemon-reload`;
     await world.onBoth(`${echo('')}; systemctl start echo`);
     await world.until(() => sh(s1, 'ss -uln | grep :3478'));
-    assert.match(await world.protect('echo', 4), /echo is at risk\n +nothing is replicated/);
+    assert.match(await world.protect('echo', 4), /echo is at risk\n.*nothing is replicated/);
     await sh(s1, 'holdfast risk accept HF-RISK-146 echo');
     assert.match(await said(s1, 'risk list echo'), /echo is protected[^]*from UDP port 3478/);
     await sh(s1, 'mv /usr/sbin/nft /usr/sbin/nft.away; nft.away flush ruleset');
