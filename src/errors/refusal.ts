@@ -165,8 +165,8 @@ export const refusalErrors = {
     http: 409,
   },
   'HF-MIRROR-127': {
-    sentence: 'waiting for `start`: its state cannot be saved',
-    hint: 'The disk with /var/lib/holdfast does not accept data that must be saved. Free up space or repair the disk, then run `holdfast start -m {module}`.',
+    sentence: 'waiting until its state can be saved',
+    hint: 'The disk with /var/lib/holdfast does not accept data that must be saved. Free up space or repair the disk; the module then continues automatically.',
     http: 409,
   },
   'HF-MIRROR-170': {
@@ -286,6 +286,11 @@ export const refusalErrors = {
     hint: '`holdfast failover on -m {module}` allows it to take over.',
     http: 409,
   },
+  'HF-MIRROR-189': {
+    sentence: 'the disk of this server is full, and the other server has room',
+    hint: 'Free up space in the file system of the replicated directories. Until then, the other server is preferred, unless failover is off or the module is in maintenance.',
+    http: 409,
+  },
   'HF-MIRROR-190': {
     sentence: 'this server is cut off from clients: it has {reason}',
     hint: 'Check the cable, the network card and the switch, or the BGP session. The other server takes over by itself if it has more links, is up to date and reaches the arbiter, unless failover is off or the module is in maintenance.',
@@ -364,7 +369,7 @@ export const refusalErrors = {
   },
   'HF-MIRROR-164': {
     sentence: 'its state cannot be saved: {reason}',
-    hint: 'Free up space on the disk with /var/lib/holdfast, or repair it, then run `holdfast start -m {module}`.',
+    hint: 'Free up space on the disk with /var/lib/holdfast, or repair it; the module then continues automatically.',
     http: 409,
   },
   'HF-MIRROR-165': {

@@ -111,7 +111,10 @@ export const formerSentences: Readonly<Record<string, string | readonly string[]
     'waits for `primforce`: this server alone had the data of epoch {epoch}, and {copy}',
   'HF-MIRROR-125': 'Failover-off configured: waits for `prim` or the primary',
   'HF-MIRROR-126': 'waits for `start`: swap nosync',
-  'HF-MIRROR-127': 'waits for `start`: its state cannot be kept',
+  'HF-MIRROR-127': [
+    'waits for `start`: its state cannot be kept',
+    'waiting for `start`: its state cannot be saved',
+  ],
   'HF-MIRROR-170': 'waits: another server that goes by the name of {node} serves (epoch {epoch})',
   'HF-MIRROR-171': 'waits: {node} serves (epoch {epoch}), and is not in reach',
   'HF-MIRROR-129': 'waits: {dir} is not the directory that this copy was in',

@@ -73,6 +73,7 @@ const codes = {
   failedHere: 'HF-MIRROR-183',
   awaitsTakeover: 'HF-MIRROR-184',
   cutOff: 'HF-MIRROR-190',
+  diskFull: 'HF-MIRROR-189',
   held: 'HF-MIRROR-191',
 } as const;
 

@@ -91,6 +91,7 @@ const phrases = {
   noLink: 'no link on {devices}',
   noSession: 'no steady BGP session',
   noOffer: 'no working health port or route',
+  noSpace: 'a full disk',
   deadPort: 'a dead switch port on {devices}',
   lacksLink: 'it has {reason}',
   copyBroken: 'its copy has failed',

@@ -77,6 +77,11 @@ export const engineFields = {
   ownFailed: flag,
   bypassed: flag,
   diskWaitMs: number,
+  /** These four describe the disk on which a primary's write has last failed for lack of space, if any has. */
+  enospcAgoMs: number,
+  diskSize: number,
+  diskFree: number,
+  peerDiskFree: number,
   baseEpoch: number,
   baseLsn: number,
   undoBytes: number,

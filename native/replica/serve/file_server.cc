@@ -40,7 +40,7 @@ void part_over(Pending* pending, int error) {
   const int final_error = pending->error.load();
   FileServer* file_server = pending->file_server;
   if (final_error != 0) {
-    pending->session->answer(pending->unique, final_error);
+    file_server->answer_error(*pending->session, pending->unique, final_error);
   } else {
     pending->session->answer(pending->unique, pending->kept->reply, pending->kept->reply_size);
   }
@@ -303,8 +303,16 @@ void FileServer::commit(const Call& call, Lsn lsn, Reply reply, Intent* intent) 
 }
 
 void FileServer::fail(Call& call, int error, Intent* intent) {
-  if (!put_off(call, error)) call.session->answer(call.head.unique, error);
+  if (!put_off(call, error)) answer_error(*call.session, call.head.unique, error);
   intents.end(intent);
+}
+
+void FileServer::answer_error(Session& session, uint64_t unique, int error) {
+  if (error == ENOSPC || error == EDQUOT) {
+    enospc_volume.store(session.volume());
+    enospc_ns.store(boot_ns());
+  }
+  session.answer(unique, error);
 }
 
 bool FileServer::put_off(Call& call, int error) const {

@@ -150,6 +150,8 @@ class FileServer {
   void acknowledge(const Call& call, Lsn lsn, Reply reply, Intent* intent);
   /** Answers with an error, unless the request is put off. Frees the intent. */
   void fail(Call& call, int error, Intent* intent = nullptr);
+  /** Passes an error to the application, and remembers a lack of space for the status. */
+  void answer_error(Session& session, uint64_t unique, int error);
   /**
    * Returns true if the request is put off because the disk is full and a file is about to be
    * freed.
@@ -340,6 +342,9 @@ class FileServer {
   std::atomic<bool> stopping{false};
   std::atomic<uint64_t> requests_read{0}, changes{0}, again{0}, finished{0}, parked{0},
       sync_failures{0}, waiting_answers{0};
+  /** When and where a request has last failed for lack of space. The time is 0 if none has. */
+  std::atomic<int64_t> enospc_ns{0};
+  std::atomic<uint8_t> enospc_volume{0};
 };
 
 }  // namespace holdfast::replica

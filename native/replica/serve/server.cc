@@ -4,6 +4,7 @@
 #include <sched.h>
 #include <signal.h>
 #include <sys/mount.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -457,6 +458,29 @@ Locks& Server::locks() {
 
 int64_t Server::change_p99_ns() const {
   return impl_->change_times.quantile(0.99, boot_ns());
+}
+
+std::optional<Shortage> Server::shortage() const {
+  FileServer& file_server = impl_->file_server;
+  const int64_t at_ns = file_server.enospc_ns.load();
+  const uint8_t volume = file_server.enospc_volume.load();
+  struct statvfs here {};
+  if (at_ns == 0 || fstatvfs(file_server.tree.root_fd(volume), &here) != 0) return std::nullopt;
+  // A free inode counts as this much, so that one figure covers both kinds of shortage.
+  constexpr uint64_t inode_bytes = 64 * 1024;
+  const auto usable = [](uint64_t bytes, uint64_t files, uint64_t free_files) {
+    return files > 0 && free_files < bytes / inode_bytes ? free_files * inode_bytes : bytes;
+  };
+  Shortage shortage;
+  shortage.ago_ms = static_cast<uint64_t>((boot_ns() - at_ns) / ns_per_ms);
+  shortage.size = here.f_blocks * here.f_frsize;
+  shortage.free = usable(here.f_bavail * here.f_frsize, here.f_files, here.f_favail);
+  uint64_t blocks = 0, free_blocks = 0, files = 0, free_files = 0;
+  uint32_t block_size = 0;
+  if (file_server.log.peer_space(volume, blocks, free_blocks, block_size, files, free_files)) {
+    shortage.peer_free = usable(free_blocks * block_size, files, free_files);
+  }
+  return shortage;
 }
 
 ServerStatus Server::status() const {

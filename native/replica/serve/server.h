@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -40,6 +41,14 @@ struct ServerOptions {
   /** Returns false if the topmost mount at the path is not this server's any more. May be empty. */
   std::function<bool(uint8_t volume)> is_mounted;
   std::shared_ptr<LinkCounts> link_counts = std::make_shared<LinkCounts>();
+};
+
+/** The disk on which a request has last failed for lack of space. Sizes are in bytes. */
+struct Shortage {
+  uint64_t ago_ms = 0;
+  uint64_t size = 0;
+  uint64_t free = 0;
+  std::optional<uint64_t> peer_free;
 };
 
 struct ServerStatus {
@@ -114,6 +123,8 @@ class Server {
   int identify_all(const std::atomic<bool>& stop);
 
   ServerStatus status() const;
+  /** Returns nothing if no request has failed for lack of space. */
+  std::optional<Shortage> shortage() const;
   /**
    * Returns the 99th percentile of how long the application waited for a change or a sync in the
    * last second, or 0 if there was none. Changes that waited for room in the log are not included.

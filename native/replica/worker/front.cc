@@ -247,6 +247,11 @@ void Front::status(Line& line) const {
   line.add("sync_failures", now.sync_failures).add("mounts_gone", now.mounts_gone);
   line.add("disk_wait_ms", now.disk_wait_ms);
   line.add("write_total_us", now.write_total_us).add("disk_total_us", now.disk_total_us);
+  if (const std::optional<Shortage> shortage = server->shortage()) {
+    line.add("enospc_ago_ms", shortage->ago_ms);
+    line.add("disk_size", shortage->size).add("disk_free", shortage->free);
+    if (shortage->peer_free) line.add("peer_disk_free", *shortage->peer_free);
+  }
 }
 
 }  // namespace holdfast::replica

@@ -39,7 +39,7 @@ export const isOffered = ({ float, offers = [] }: ModuleStatus): boolean =>
   float === undefined && offers.length > 0 && offers.every(({ active }) => active);
 
 /** The reasons for which a secondary refuses a swap although it is up to date. */
-const isUnfit = (why: Why): boolean => isReason(why, 'cutOff', 'held');
+const isUnfit = (why: Why): boolean => isReason(why, 'cutOff', 'diskFull', 'held');
 
 /** Returns why an automatic mirror would suffer, or null. */
 function automaticRisk(node: string, own: ModuleStatus, other?: ModuleStatus): string | null {

@@ -85,7 +85,11 @@ export class MirrorDriver {
     if (this.#ended) return;
     // Effects that follow from a state which is not durable must not be performed. All their answers are queued
     // together, because any events that they lead to must come after the last answer.
-    if (why !== null) this.#events.push(...undone(this.#effects.splice(0), why));
+    if (why !== null) {
+      const dropped = this.#effects.filter((effect) => !endsService(effect));
+      this.#effects = this.#effects.filter(endsService);
+      this.#events.push(...undone(dropped, why));
+    }
     this.#perform();
     this.#drain();
   }
@@ -169,8 +173,15 @@ function lastConsent(effects: readonly MirrorEffect[]): boolean | undefined {
   return last?.kind === 'announce' ? last.consent : undefined;
 }
 
+/** Stopping the application relies on nothing that is saved, and a full disk must not cost it its orderly stop. */
+function endsService(effect: MirrorEffect): boolean {
+  if (effect.kind === 'vip') return effect.vip === 'shut';
+  if (effect.kind === 'watch') return !effect.on;
+  return effect.kind === 'run' && effect.script === 'stop_prim';
+}
+
 /**
- * Returns failure answers to all effects behind a state that could not be made durable, and then `persistFailed`.
+ * Returns failure answers to the effects behind a state that could not be made durable, and then `persistFailed`.
  */
 function undone(effects: readonly MirrorEffect[], why: string): Untimed[] {
   const answers = effects.flatMap((effect): Untimed[] => {

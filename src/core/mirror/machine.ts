@@ -58,7 +58,6 @@ import { onLinks, onPeerLinks } from './links.ts';
 import { notePrimary } from './milestones.ts';
 import { onCopy, onHealth, onHold, onOrder, onStartLimit, onSwap } from './orders.ts';
 import {
-  goDown,
   onEngineClosed,
   onEngineOpened,
   onScriptDone,
@@ -89,6 +88,7 @@ import {
   setTimer,
   type Work,
 } from './state.ts';
+import { onPersistFailed, retrySave, scheduleSave } from './unsaved.ts';
 import { isCall } from './writer.ts';
 import { tellBeats, tellShown, tellStatus } from './reports.ts';
 import type { ArbiterRecord, MirrorEffect, MirrorEvent, MirrorState, TimerName } from './types.ts';
@@ -131,6 +131,7 @@ export function mirrorStep(
 function settle(work: Work): void {
   settleEngine(work);
   settleGate(work);
+  scheduleSave(work);
   for (let round = 0; round < roundsMax; round += 1) {
     const before = work.phase;
     const asked = work.asked;
@@ -203,15 +204,6 @@ function perform(work: Work, event: MirrorEvent): void {
   }
 }
 
-/** The effects after the failed one were not performed, so the latest announcements must be repeated. */
-function onPersistFailed(work: Work, why: string): void {
-  work.unsaved = true;
-  work.told = { ...work.told, status: '', announce: '' };
-  blame(work, reason('unsaved', { reason: why }));
-  work.parked = { why: reason('parkedUnsaved'), follow: false };
-  goDown(work, { after: 'wait', action: 'stopwait', forced: false }, why);
-}
-
 function onTick(work: Work): void {
   for (const [name, at] of Object.entries(work.timers)) {
     if (at > work.nowMs) continue;
@@ -220,6 +212,7 @@ function onTick(work: Work): void {
     if (name === 'answer') onStartLimit(work);
     if (name !== 'look') continue;
     work.read = false;
+    retrySave(work);
     // A register that is missing or was replaced is noticed before it is needed.
     if (isPrimary(work)) askRead(work);
   }

@@ -21,12 +21,18 @@ export const hasOnlyDeadPorts = ({ down, dead }: Links): boolean => dead?.length
 export const bgpLink = 'BGP session';
 /** The same for a health port or a route that cannot be offered. */
 export const offerLink = 'an offer';
+/** The same for a full disk, if the other server has room. */
+export const spaceLink = 'disk space';
 
-const isDevice = (name: string): boolean => name !== bgpLink && name !== offerLink;
+const isDevice = (name: string): boolean => ![bgpLink, offerLink, spaceLink].includes(name);
 
 export const lacksNoDevice = ({ down }: Links): boolean => down.length > 0 && !down.some(isDevice);
 
+export const lacksOnlySpace = ({ down }: Links): boolean =>
+  down.length === 1 && down[0] === spaceLink;
+
 export function noLink(links: Links): Why {
+  if (lacksOnlySpace(links)) return reason('noSpace');
   if (lacksNoDevice(links)) return reason(links.down.includes(bgpLink) ? 'noSession' : 'noOffer');
   const devices = [...new Set(links.down)].filter(isDevice).join(', ');
   return reason(hasOnlyDeadPorts(links) ? 'deadPort' : 'noLink', { devices });

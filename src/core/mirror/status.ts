@@ -1,5 +1,5 @@
 /** Names the state of a mirror, for people and scripts. */
-import { noLink } from './messages.ts';
+import { lacksOnlySpace, noLink } from './messages.ts';
 import { has, isAnswering, isPrimaryYet, isSecondaryYet, isWhole } from './state.ts';
 import type { MirrorAction, MirrorState, Phase, Readiness, ShownState } from './types.ts';
 import { failureOf, waitOf } from '../recovery/backoff.ts';
@@ -120,7 +120,7 @@ export function namesakeOf(state: MirrorState): Why | null {
 /** Returns the reason about the missing links of a running mirror, or null if none is missing. */
 export function linkWhy({ links, phase }: MirrorState): Why | null {
   if (links.down.length === 0 || phase === 'stopped') return null;
-  return reason('cutOff', { reason: noLink(links) });
+  return lacksOnlySpace(links) ? reason('diskFull') : reason('cutOff', { reason: noLink(links) });
 }
 
 /** Returns the reason about a secondary that a check keeps from the primary role, or null. */

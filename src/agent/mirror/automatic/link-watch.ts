@@ -3,7 +3,13 @@ import { isDeepStrictEqual } from 'node:util';
 import { whyNoDevice } from '../../../checkers/address.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
 import type { MirrorDriver } from '../../../core/mirror/driver.ts';
-import { allLinked, bgpLink, type Links, offerLink } from '../../../core/mirror/messages.ts';
+import {
+  allLinked,
+  bgpLink,
+  type Links,
+  offerLink,
+  spaceLink,
+} from '../../../core/mirror/messages.ts';
 import type { AutomaticPorts, MirrorAddress } from './ports.ts';
 import { linkless } from '../../network/interfaces.ts';
 import type { PortWatch } from '../../switch-port/faults.ts';
@@ -25,6 +31,7 @@ export class LinkWatch {
   #inMaintenance = false;
   #isUnrouted = false;
   #isUnoffered = false;
+  #lacksSpace = false;
   #vip: MirrorAddress | null = null;
   #switchPorts: PortWatch | undefined;
 
@@ -49,6 +56,12 @@ export class LinkWatch {
   setUnoffered(on: boolean): void {
     if (on === this.#isUnoffered) return;
     this.#isUnoffered = on;
+    this.look();
+  }
+
+  setLacksSpace(on: boolean): void {
+    if (on === this.#lacksSpace) return;
+    this.#lacksSpace = on;
     this.look();
   }
 
@@ -85,6 +98,7 @@ export class LinkWatch {
     const down = linkless(config(), vip()?.devices ?? []).concat(
       this.#isUnrouted ? bgpLink : [],
       this.#isUnoffered ? offerLink : [],
+      this.#lacksSpace ? spaceLink : [],
     );
     const { peer } = loop.state.config;
     const faults = (this.#switchPorts?.faults() ?? []).filter(

@@ -16,6 +16,7 @@ import {
   mirrorReasons,
   shownOf,
 } from '../../../core/mirror/machine.ts';
+import { spaceLink } from '../../../core/mirror/messages.ts';
 import { momentOf } from '../../../core/mirror/status.ts';
 import { runsMax } from '../../../core/mirror/writer.ts';
 import { HoldfastError } from '../../../errors.ts';
@@ -120,6 +121,7 @@ export class AutomaticMirror implements Hosted {
         const { phase } = this.#loop.state;
         this.#engine.mirror.checkAlerts(phase === 'prim' || phase === 'second');
         this.#followBacklog();
+        if (this.#former === null) this.#links.setLacksSpace(this.#engine.mirror.space.isWorse);
         this.#changed();
       },
       mayWait: () => followsPrimary(this.#loop.state),
@@ -260,6 +262,8 @@ export class AutomaticMirror implements Hosted {
     const state: MirrorState = { ...former, config: this.#coreConfig() };
     this.#loop.take({ kind: 'adopt', state, lapsed: !this.#ports.leaseHeld() });
     if (hasGoneSilent(former, this.#config.ready)) this.supervisor.assumeSilent();
+    if (former.links.down.includes(spaceLink)) this.#engine.mirror.space.assumeWorse();
+    this.#links.setLacksSpace(this.#engine.mirror.space.isWorse);
     this.#links.look();
     this.#hearPeer();
   }

@@ -171,7 +171,7 @@ export function tellAlerts(
   const link = linkWhy(state);
   alert(
     alertId('link', { module: name }),
-    // A dead switch port, a lost BGP session and a failed offer have alerts of their own.
+    // A dead switch port, a lost BGP session, a failed offer and a full disk have alerts of their own.
     link !== null && !hasOnlyDeadPorts(state.links) && !lacksNoDevice(state.links),
     'critical',
     `${name}: ${sentenceOf(link ?? '')}`,

@@ -13,6 +13,7 @@ import type { Alert, ReplicaStatus, ResyncSpeed, VerifyStatus } from '../../../c
 import { within } from '../../../system/time-limit.ts';
 import { BacklogAlert, backlogOf } from './backlog.ts';
 import { awaitBacklog, type BacklogPorts, type Handover } from './backlog-wait.ts';
+import { DiskSpace } from './disk-space.ts';
 import { DistantCopies } from './distant-copies.ts';
 import { apartError, errnoText, eventText, invariantErrno, peerText, toldText } from './events.ts';
 import { untilListening } from '../../network/late-addresses.ts';
@@ -62,6 +63,7 @@ export interface MirrorEngineHooks {
 export class MirrorEngine {
   /** How far this copy is behind, if it is a distant copy. */
   readonly lag: MirrorLag;
+  readonly space: DiskSpace;
   readonly #ports: MirrorPorts;
   readonly #distant: DistantCopies;
   readonly #holders: MirrorHolders;
@@ -98,6 +100,14 @@ export class MirrorEngine {
     this.#holders = new MirrorHolders(config, ports);
     this.#readdresser = new Readdresser(config, ports);
     this.lag = new MirrorLag(config, ports);
+    this.space = new DiskSpace({
+      nowMs: ports.nowMs,
+      dirs: () => config().rfs?.directories.map(({ dir }) => dir) ?? [],
+      changed: () => {
+        this.#lookAtSpace();
+        hooks.changed();
+      },
+    });
   }
 
   /** True if the engine's processes answer. */
@@ -338,6 +348,7 @@ export class MirrorEngine {
     this.#holders.end();
     const reason = (await this.#replica?.end(limitMs, guard)) ?? null;
     this.#replica = null;
+    this.#lookAtSpace();
     this.#verification?.fail('the module was stopped');
     await this.#ports.unmountLeft(this.#config(), guard ? 'served' : 'both');
     for (const what of ['peer', 'alone', 'bypassed', 'backlog'] as const)
@@ -460,6 +471,7 @@ export class MirrorEngine {
   }
 
   abandon(): void {
+    this.space.end();
     this.#holders.end();
     this.#replica?.abandon();
     this.#verification?.fail('the agent ended');
@@ -575,6 +587,7 @@ export class MirrorEngine {
     // This is only a record. The engine stores the epoch itself, and acts on that.
     if (epoch > this.#record.epoch) this.#record.raise(epoch).catch(() => undefined);
     if (this.#role === 'second') this.lag.look();
+    this.#lookAtSpace();
     const durable = waiters > 0 ? this.reported.durable : undefined;
     const nowMs = this.#ports.nowMs();
     const sinceMs =
@@ -582,6 +595,11 @@ export class MirrorEngine {
     this.#progress = { durable, sinceMs, isStuck: nowMs - sinceMs >= stuckMs };
     if (this.#replica !== null) void this.#readdresser.follow(this.#replica);
     this.#hooks.changed();
+  }
+
+  #lookAtSpace(): void {
+    this.space.look(this.reported);
+    this.#alert('full', this.space.isFull, 'writes have failed for lack of space on this server');
   }
 
   #onGone(): void {

@@ -533,7 +533,10 @@ describe('mirror: the application', () => {
     pair.pull(0);
     pair.pass(60_000);
     assert.equal(record(pair), '2: 0 of 0+1');
-    assert.match(pair.refusals(1).join(), /because this server takes no part: waiting for `start`/);
+    assert.match(
+      pair.refusals(1).join(),
+      /because this server takes no part: waiting until its state/,
+    );
     pair.order(1, 'start');
     pair.pass(timing.pollMs + timing.graceMs);
     assert.equal(pair.shown(1), 'ALONE Ready');

@@ -397,8 +397,7 @@ describe('mirror: what does not fit', () => {
     assert.equal(pair.at(1).durable.promised, 2);
     assert.ok(!pair.effects(1).includes('engine prim'));
     pair.at(1).full = false;
-    pair.order(1, 'start');
-    pair.pass(timing.askMs + timing.graceMs);
+    pair.pass(2 * timing.pollMs + timing.askMs + timing.graceMs);
     assert.equal(pair.shown(1), 'ALONE Ready');
     assert.deepEqual(pair.at(1).durable, pair.at(1).state.durable);
   });
