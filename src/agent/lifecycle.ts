@@ -1,5 +1,7 @@
 /** Which modules should run, and what holds them back: a removal from the cluster, a reboot or maintenance. */
+import { hostSystemd, isShuttingDown } from '../checkers/systemctl.ts';
 import { HoldfastError } from '../errors.ts';
+import { prepareShutdown } from './evacuation.ts';
 import { Admission } from './peers/admission.ts';
 import type { Exchange } from './peers/exchange.ts';
 import type { ModuleStatus } from '../contract/agent.ts';
@@ -65,8 +67,10 @@ export class Lifecycle {
   /** Stops every module, after it has given up its buckets. Modules that should run are still recorded as such. */
   async stopAll(): Promise<void> {
     this.starts.forgetAll();
-    const all = [...this.#context.table.values()];
-    await Promise.allSettled(all.map(async ({ hosted }) => hosted?.command('stop')));
+    const { table, nowMs } = this.#context;
+    const all = () => [...table.allHosted()].map(([, hosted]) => hosted);
+    if (await isShuttingDown(hostSystemd)) await prepareShutdown(all(), nowMs());
+    await Promise.allSettled(all().map(async (hosted) => hosted.command('stop')));
     await this.#reboots?.end();
   }
 

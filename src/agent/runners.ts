@@ -2,6 +2,7 @@
 import type { ModuleConfig } from '../config/model.ts';
 import { openCheckPorts } from './app/check-ports.ts';
 import type { CheckPorts } from './app/checks.ts';
+import { ShutdownDelay } from './app/shutdown-delay.ts';
 import type { Configured } from './configuration/active-config.ts';
 import type { Exchange } from './peers/exchange.ts';
 import { Notify } from './float/notify.ts';
@@ -42,6 +43,8 @@ export class Runners {
       ...openCheckPorts(ports, (module, by) => lifecycle.reboots?.want(module, by)),
       observation: ports.observation,
       startGate: ports.startGate,
+      openShutdownDelay: (module) =>
+        new ShutdownDelay(module, ports.paths, (text) => ports.logger.warn(text, { module })),
       members: new MemberHealth(ports.channel, (module) => servingMembers(ports, module)),
       whereabouts: new ModuleWhereabouts(ports),
       untilFollowersStop: (module, signal) => this.groups.untilFollowersStop(module, signal),

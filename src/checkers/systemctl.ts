@@ -146,6 +146,14 @@ export async function lastEnd(id: string, { journal }: Systemd): Promise<UnitEnd
   return end;
 }
 
+/** Returns whether systemd is about to reboot the server or to switch it off. */
+export async function isShuttingDown(systemd: Systemd): Promise<boolean> {
+  if (whyNoSystemd(systemd) !== null) return false;
+  const [file, ...before] = systemd.command;
+  const { stdout } = await execute(file, [...before, 'is-system-running'], { timeout: answerMs });
+  return stdout.trim() === 'stopping';
+}
+
 /** Returns why systemd cannot be asked at all, or null. */
 export function whyNoSystemd({ root }: Systemd): string | null {
   const isRunning = existsSync(join(root, 'run/systemd/system'));

@@ -38,6 +38,7 @@ import { changedChecks, momentOf, rulesOf } from './check-rules.ts';
 import { aliveAlert, sharedAddrs } from './health-gate.ts';
 import { careOf, withListedUnits } from './listed-units.ts';
 import type { StartGate } from './scripts.ts';
+import type { ShutdownDelay } from './shutdown-delay.ts';
 import type { Why } from '../../messages/reason.ts';
 
 /** What the checks of a module need from their node. */
@@ -54,6 +55,7 @@ export interface CheckPorts extends Omit<CheckerDeps, 'report' | 'state' | 'modu
   /** Resolves when the applications that run with a module have stopped. */
   readonly untilFollowersStop?: (module: string, signal: AbortSignal) => Promise<void>;
   readonly startGate?: StartGate | undefined;
+  readonly openShutdownDelay?: (module: string) => ShutdownDelay;
 }
 
 /** What the results of the checks lead to. */

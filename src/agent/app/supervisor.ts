@@ -9,6 +9,7 @@ import { HoldfastError } from '../../errors.ts';
 import { type CheckActs, type CheckPorts, ModuleChecks } from './checks.ts';
 import { type Gate, type HealthNews, patientGate, ReadyWatch, watchReady } from './health-gate.ts';
 import { ModuleScripts, type ScriptNews, type ScriptPorts, type ScriptRun } from './scripts.ts';
+import type { ShutdownDelay } from './shutdown-delay.ts';
 import type { Why } from '../../messages/reason.ts';
 
 export interface MonitorPorts {
@@ -38,6 +39,7 @@ export class Supervisor {
   readonly #observation: CheckPorts['observation'];
   readonly #beforeStop: (signal: AbortSignal) => Promise<void>;
   readonly #startGate: CheckPorts['startGate'];
+  readonly #shutdownDelay: ShutdownDelay | undefined;
   #leaving = new AbortController();
 
   constructor(
@@ -50,6 +52,7 @@ export class Supervisor {
     this.#members = checks.members;
     this.#observation = checks.observation;
     this.#startGate = checks.startGate;
+    this.#shutdownDelay = checks.openShutdownDelay?.(config().name);
     this.#beforeStop = async (signal) => checks.untilFollowersStop?.(config().name, signal);
     this.#scripts = new ModuleScripts(config, ports, tell);
     this.#checks = new ModuleChecks(config(), checks, {
@@ -91,7 +94,10 @@ export class Supervisor {
         const isOrderlyStop = effect.script === 'stop_prim' && !effect.force;
         const observe = async () => this.#observation?.beforeScript(this.#config(), effect.script);
         if (effect.script === 'start_prim') return this.#startPrim(effect, observe);
-        return this.#scripts.run(effect, isOrderlyStop ? this.#beforeStop : observe);
+        return this.#scripts.run(effect, async (signal) => {
+          await (isOrderlyStop ? this.#beforeStop(signal) : observe());
+          this.#shutdownDelay?.lift();
+        });
       }
       case 'cancel':
         return this.#scripts.cancel();
@@ -115,6 +121,7 @@ export class Supervisor {
   /** Takes the state of the module, with which monitors start and end. */
   follow(module: CheckedModule): void {
     if (module.leaving) this.#leaving.abort();
+    if (module.role === 'prim') this.#shutdownDelay?.impose(this.#config());
     this.#checks.follow(module);
   }
 

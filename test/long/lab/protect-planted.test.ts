@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { packageRoot } from '../../../src/system/version.ts';
 import { lacksForSystemd } from '../../support/lab/systemd-host.ts';
-import { assertFound, type PlantedBug } from '../../support/planted.ts';
+import { assertFound, inPrograms, type PlantedBug } from '../../support/planted.ts';
 
 const programs = readdirSync(join(packageRoot, 'dist/programs'));
 const protector = `dist/programs/${programs.find((name) => /^protector-.*\.js$/.test(name))}`;
@@ -19,6 +19,12 @@ const chunkOf = (source: string): string =>
 const localServer = chunkOf('protect/local-server');
 
 const bugs: readonly PlantedBug[] = [
+  {
+    name: 'a shutdown stops the application at once',
+    edit: inPrograms('this.#shutdownDelay?.impose(', 'void ('),
+    test: ['long/lab/orderly-reboot', 'ten reboots'],
+    seen: /refused: [1-9]/,
+  },
   {
     name: 'an alias is lost',
     edit: [

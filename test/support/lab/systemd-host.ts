@@ -166,6 +166,14 @@ export class SystemdHost extends Host {
     return new Error(`systemd did not boot on ${this.name}: ${why}\n${said.slice(-3000)}`);
   }
 
+  /** Installs holdfast.service for the programs of this checkout. */
+  installUnit(): void {
+    const unit = readFileSync(join(packageRoot, 'packaging/holdfast.service'), 'utf8')
+      .replaceAll('/opt/holdfast', packageRoot)
+      .replaceAll('/usr/bin/node', process.execPath);
+    this.writeFile('/etc/systemd/system/holdfast.service', unit);
+  }
+
   /** Returns one property of a unit, as `systemctl show` gives it. */
   async property(unit: string, name: string): Promise<string> {
     const argv = ['systemctl', 'show', '--value', '--property', name, unit];

@@ -54,8 +54,13 @@ export class World {
   #stored = 0;
 
   /** Builds the cluster, without a module. Further hosts stay outside it. With `front`, it also uses the clients' network. */
-  async up({ hosts = 3, front = false, system = SystemdHost as System } = {}): Promise<void> {
-    const lab = (this.lab = await Lab.up({ hosts, lans: 2, clients: 0 }));
+  async up({
+    hosts = 3,
+    front = false,
+    clients = 0,
+    system = SystemdHost as System,
+  } = {}): Promise<void> {
+    const lab = (this.lab = await Lab.up({ hosts, lans: 2, clients }));
     const s1 = (this.primary = await system.boot(lab.host('s1')));
     const s2 = (this.standby = await system.boot(lab.host('s2')));
     this.witness = lab.host('s3');
