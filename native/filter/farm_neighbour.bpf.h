@@ -208,6 +208,10 @@ static __always_inline int farm_answer_nd(void* ctx, const bool tc, void* data, 
   }
   a.nd.type = FARM_ND_NA;
   a.nd.flags = bpf_htonl(unspecified ? 0x20000000 : 0x60000000);
+  /* A link-local VIP is a gateway. Without the router flag, hosts drop it (RFC 4861, 7.2.5). */
+  if ((nd->target[0] & bpf_htonl(0xffc00000)) == bpf_htonl(0xfe800000)) {
+    a.nd.flags |= bpf_htonl(0x80000000);
+  }
   __builtin_memcpy(a.nd.target, nd->target, 16);
   a.nd.option = 2;
   a.nd.option_len = 1;

@@ -16,8 +16,9 @@ export function arrivesBy({ vip }: Pick<ModuleConfig, 'vip'>, way: Arrival): boo
 export const clientAddrsOf = ({ proxied, virtualInterface }: VipInterface): readonly string[] =>
   proxied ?? virtualInterface?.addrs.map(({ addr }) => addr) ?? [];
 
-export const allClientAddrsOf = ({ vip }: Pick<ModuleConfig, 'vip'>): readonly string[] =>
-  vip?.interfaces.flatMap(clientAddrsOf) ?? [];
+export const allClientAddrsOf = ({ vip }: Pick<ModuleConfig, 'vip'>): readonly string[] => [
+  ...new Set(vip?.interfaces.flatMap(clientAddrsOf)),
+];
 
 export function interfaceOf({ vip }: Pick<ModuleConfig, 'vip'>, addr: string) {
   return vip?.interfaces.find((iface) => clientAddrsOf(iface).includes(addr));

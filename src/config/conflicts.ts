@@ -2,6 +2,7 @@ import { HoldfastError } from '../errors.ts';
 import type { ModuleConfig, VirtualAddr } from './model.ts';
 import { sharedFloatingIps } from './provider.ts';
 import { nested } from './rfs.ts';
+import { isLinkLocal } from './values.ts';
 import { groupsMax, mirrorGroups, mirrorRules, rulesMax, vipsMax } from './vip.ts';
 
 /**
@@ -158,7 +159,8 @@ function sharedAddresses(
   for (const module of modules) {
     for (const { addr, line } of vipsOf(module, null)) {
       const owner = owners.get(addr);
-      if (owner === undefined) owners.set(addr, module.name);
+      // One module may have a link-local address on several devices.
+      if (owner === undefined || owner === module.name) owners.set(addr, module.name);
       else {
         const reason = `both have the virtual IP ${addr}`;
         const values = { name: owner, other: module.name, reason };
@@ -204,6 +206,14 @@ function crowdedDevices(all: readonly ModuleConfig[]): HoldfastError[] {
 
 function devicesOf(module: ModuleConfig): string[] {
   return (module.vip?.interfaces ?? []).map((one) => one.name ?? '');
+}
+
+/** Returns whether an address of a device is one of a module's. The same link-local one on another device is not. */
+export function isVipOf(
+  module: ModuleConfig,
+  { device, addr }: { readonly device: string; readonly addr: string },
+): boolean {
+  return vipsOf(module, isLinkLocal(addr) ? device : null).some((vip) => vip.addr === addr);
 }
 
 /** Returns a module's virtual IPs on one device, or on all devices if `device` is null. */

@@ -31,7 +31,7 @@ export function readFloat(
   const wrong = vip === undefined ? element : misfitOf(vip, fields);
   if (wrong !== undefined) fields.problems.error('HF-FLOATING-001', wrong.line);
   return {
-    vip: wrong === undefined ? readVip(vip, 'mirror', fields, cluster) : null,
+    vip: wrong === undefined ? readVip(vip, 'mirror', fields, cluster, true) : null,
     float: {
       priorities,
       preempt,

@@ -5,7 +5,7 @@
 import { arrivalOf } from './arrival.ts';
 import { HoldfastError } from '../errors.ts';
 import type { ClusterConfig, ModuleConfig, VipInterface } from './model.ts';
-import { edgeOfNetwork, parseAddress } from './values.ts';
+import { edgeOfNetwork, isLinkLocal, parseAddress } from './values.ts';
 
 /** An address of a network device, with the prefix length of its network. */
 export interface OwnAddress {
@@ -79,7 +79,8 @@ export function checkReach(
     for (const { addr, line } of iface.virtualInterface?.addrs ?? []) {
       const place = { file, line };
       const found = nearest(own, addr);
-      const taken = all.find((entry) => entry.addr === addr && isNear(entry, addr));
+      const rivals = isLinkLocal(addr) ? own : all;
+      const taken = rivals.find((entry) => entry.addr === addr && isNear(entry, addr));
       const address = parseAddress(addr);
       const what = found && address ? edgeOfNetwork(address, found.prefix) : null;
       if (taken !== undefined) {

@@ -138,18 +138,20 @@ function ipv6Bytes(text: string): number[] {
 
 /** Returns why an address cannot belong to a single host, or null if it can. */
 export function whyNotHost(address: Address): string | null {
-  const [first = 0, second = 0] = address.bytes;
+  const [first = 0] = address.bytes;
   if (address.bytes.every((byte) => byte === 0)) return 'it is the unspecified address';
   if (address.family === 'ipv6') {
     if (first === 255) return 'it is a multicast address';
-    if (first === 254 && (second & 0xc0) === 0x80) return 'a link-local address needs a zone';
-    return null;
+    return isLinkLocal(address.text) ? 'it is a link-local address' : null;
   }
   if (first === 0) return 'addresses that begin with 0 are reserved';
   if (first >= 224 && first < 240) return 'it is a multicast address';
   if (first >= 240) return 'addresses from 240.0.0.0 on are reserved';
   return null;
 }
+
+/** Returns whether an address is in fe80::/10, and so has a meaning only together with a network. */
+export const isLinkLocal = (addr: string): boolean => /^fe[89ab][0-9a-f]:/i.test(addr);
 
 export function isLoopback(address: Address): boolean {
   return address.family === 'ipv4' ? address.bytes[0] === 127 : address.text === '::1';

@@ -1,4 +1,4 @@
-import { readArrival } from './arrival.ts';
+import { arrivalOf, readArrival } from './arrival.ts';
 import { childOf, childrenOf, type Fields } from './fields.ts';
 import type {
   ClusterConfig,
@@ -15,6 +15,7 @@ import {
   type Address,
   defaultFarmMac,
   edgeOfNetwork,
+  isLinkLocal,
   isLoopback,
   parseAddress,
   parseDuration,
@@ -45,9 +46,10 @@ export function readVip(
   mode: Mode,
   fields: Fields,
   cluster: ClusterConfig,
+  isFloat = false,
 ): VipConfig | null {
   if (element === undefined) return null;
-  return new VipReader(mode, fields, cluster).read(element);
+  return new VipReader(mode, fields, cluster, isFloat).read(element);
 }
 
 /** Packets are noted for each 5 minutes, and a silence must cover two of them. */
@@ -86,8 +88,10 @@ class VipReader {
   readonly #cluster: ClusterConfig;
   readonly #vips = new Map<string, Vip>();
   readonly #rules: PlacedRule[] = [];
+  readonly #isFloat: boolean;
 
-  constructor(mode: Mode, fields: Fields, cluster: ClusterConfig) {
+  constructor(mode: Mode, fields: Fields, cluster: ClusterConfig, isFloat: boolean) {
+    this.#isFloat = isFloat;
     this.#mode = mode;
     this.#fields = fields;
     this.#cluster = cluster;
@@ -124,6 +128,8 @@ class VipReader {
     const real = childOf(element, 'real_interface');
     const virtual = childOf(element, 'virtual_interface');
     const cards = this.#cards(element);
+    const arrival = readArrival(element, fields);
+    const zone = this.#isFloat && arrivalOf(arrival) === 'arp' ? cards[0] : undefined;
     if (this.#mode === 'light' && fields.given(element, 'hook')) {
       fields.problems.warning('HF-CONFIG-239', fields.line(element, 'hook'));
     }
@@ -132,14 +138,14 @@ class VipReader {
       cards,
       check: fields.on(element, 'check'),
       hook: fields.oneOf(element, 'hook', ['auto', 'tc', 'xdp-native', 'xdp-generic']),
-      ...readArrival(element, fields),
+      ...arrival,
       arpreroute: fields.on(element, 'arpreroute'),
       arpIntervalMs: fields.msWithin(element, 'arpinterval', [1000, '1s'], [86_400_000, '1d']),
       arpElapseMs: fields.ms(element, 'arpelapse'),
       virtualInterface:
         this.#mode === 'farm'
           ? this.#farmInterface(real, virtual)
-          : this.#realInterface(real, virtual),
+          : this.#realInterface(real, virtual, zone),
     };
   }
 
@@ -172,12 +178,13 @@ class VipReader {
   #realInterface(
     real: Element | undefined,
     virtual: Element | undefined,
+    zone: string | undefined,
   ): VipInterface['virtualInterface'] {
     if (virtual !== undefined)
       this.#fields.problems.error('HF-CONFIG-106', virtual.line, { mode: this.#mode });
     if (real === undefined) return null;
     const addrs = childrenOf(real, 'virtual_addr')
-      .map((child) => this.#virtualAddr(child, 'vmac_directed'))
+      .map((child) => this.#virtualAddr(child, 'vmac_directed', zone))
       .filter((addr) => addr !== null);
     return { type: 'vmac_directed', mac: null, addrs };
   }
@@ -234,9 +241,23 @@ class VipReader {
     return mac;
   }
 
-  #virtualAddr(element: Element, type: VirtualInterface['type']): VirtualAddr | null {
+  /** @param zone the device, if the address may be link-local */
+  #address(element: Element, zone: string | undefined): Address | null {
     const fields = this.#fields;
-    const address = fields.address(element, 'addr');
+    const address = parseAddress(fields.text(element, 'addr'));
+    if (address === null || !isLinkLocal(address.text)) return fields.address(element, 'addr');
+    if (zone !== undefined) return address;
+    fields.problems.error('HF-FLOATING-005', fields.line(element, 'addr'), { addr: address.text });
+    return null;
+  }
+
+  #virtualAddr(
+    element: Element,
+    type: VirtualInterface['type'],
+    zone?: string,
+  ): VirtualAddr | null {
+    const fields = this.#fields;
+    const address = this.#address(element, zone);
     const where = this.#mode === 'farm' ? 'alias' : 'one_side_alias';
     const isOther = fields.given(element, 'where') && fields.text(element, 'where') !== where;
     // A light module has a single server, so that both values mean the same.
@@ -253,11 +274,12 @@ class VipReader {
       const reason = 'each server can reach only itself with it';
       fields.problems.warning('HF-CONFIG-031', line, { ...values, reason });
     }
-    const twin = this.#vips.get(addr);
+    const key = isLinkLocal(addr) ? `${addr}%${zone}` : addr;
+    const twin = this.#vips.get(key);
     const node = this.#nodeWith(addr);
     if (twin !== undefined)
       fields.problems.error('HF-CONFIG-080', line, { addr, first: twin.line });
-    else this.#vips.set(addr, { address, type, line });
+    else this.#vips.set(key, { address, type, line });
     if (node !== null) fields.problems.error('HF-CONFIG-081', line, { addr, node });
     return {
       addr,

@@ -16,6 +16,10 @@ export const floatingErrors = {
     sentence: 'without preempt="on", a track with a weight never moves the addresses',
     hint: 'Write preempt="on", or remove the weight so that a failure makes the server unfit.',
   },
+  'HF-FLOATING-005': {
+    sentence: '{addr} is link-local, so it can only be a floating address on a named device',
+    hint: 'Name the device, as in `holdfast float {addr}@eth0` or <interface name="eth0">, and leave out `arrival`. Farms, mirrors and light modules need a global or a unique local address.',
+  },
   'HF-FLOATING-010': {
     sentence: 'the track {name} of {module} is down: {reason}',
     hint: 'Repair what it checks on this server. Holdfast does not start it, and notices by itself when it works again.',

@@ -3,11 +3,12 @@
  * by a script that fails. What is special about an application is known to its module, in bin/prerequisites.
  */
 import { join } from 'node:path';
-import { arrivalOf, interfaceOf } from '../../config/arrival.ts';
+import { arrivalOf } from '../../config/arrival.ts';
 import { inSubprocess } from '../../system/subprocess.ts';
-import { vipsOf } from '../../config/conflicts.ts';
+import { isVipOf } from '../../config/conflicts.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import { nearest } from '../../config/reach.ts';
+import { isLinkLocal } from '../../config/values.ts';
 import { scriptEnvironment } from '../../module/environment.ts';
 import { moduleDirs } from '../../module/name.ts';
 import { readUserconfig } from '../../module/package.ts';
@@ -91,14 +92,19 @@ async function takenAddresses(
   config: ModuleConfig,
 ): Promise<readonly Prerequisite[]> {
   const present = modules.get(module)?.hosted?.config;
-  const known = present === undefined ? [] : vipsOf(present, null).map(({ addr }) => addr);
-  const wanted = vipsOf(config, null).filter(({ addr }) => !known.includes(addr));
-  const answers = wanted.map(async ({ addr }): Promise<readonly Prerequisite[]> => {
-    const near = nearest(fabric.link.addresses(), addr);
-    const named = interfaceOf(config, addr);
+  const wanted = (config.vip?.interfaces ?? []).flatMap((named) =>
+    (named.virtualInterface?.addrs ?? []).map(({ addr }) => ({ addr, named })),
+  );
+  const answers = wanted.map(async ({ addr, named }): Promise<readonly Prerequisite[]> => {
+    if (present !== undefined && isVipOf(present, { addr, device: named.name ?? '' })) return [];
     // A balancer or a provider's gateway answers for it by right.
-    if (named !== undefined && arrivalOf(named) !== 'arp') return [];
-    const device = near?.device ?? (config.float && named?.cards[0]);
+    if (arrivalOf(named) !== 'arp') return [];
+    const own = fabric.link.addresses();
+    const near = nearest(
+      isLinkLocal(addr) ? own.filter((one) => one.device === named.name) : own,
+      addr,
+    );
+    const device = near?.device ?? (config.float && named.cards[0]);
     // The review reports an address that is in no network of this server, or belongs to it.
     if (device === undefined || near?.addr === addr) return [];
     const mac = await fabric.link.probe(device, addr, probeMs).catch(() => null);

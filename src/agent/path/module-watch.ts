@@ -92,7 +92,10 @@ export class ModuleWatch {
     const { network, module } = this.#ports;
     const { name, vip } = this.config;
     const proxied = vip?.interfaces.flatMap((iface) => iface.proxied ?? []) ?? [];
-    const own = network.served(name);
+    // A link-local address may be on several devices.
+    const own = network
+      .served(name)
+      .filter(({ addr }, at, all) => all.findIndex((one) => one.addr === addr) === at);
     return proxied.length > 0 && module(name)?.intake?.().takesClients
       ? [...own, ...proxied.map(atProxy)]
       : own;

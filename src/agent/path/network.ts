@@ -2,6 +2,7 @@
 import { interfaceOf } from '../../config/arrival.ts';
 import type { ClusterNode, ModuleConfig } from '../../config/model.ts';
 import { probeOf } from '../../config/probe.ts';
+import { isLinkLocal } from '../../config/values.ts';
 import type { Service, ServicePort, Socket } from '../../core/checks/services.ts';
 import type { Carrier, Observation, Round } from '../../core/path/types.ts';
 import { isEphemeral, listeningSockets } from '../../system/sockets.ts';
@@ -22,7 +23,7 @@ import { ipBytes } from './wire.ts';
 export interface NetworkPorts
   extends Pick<
     NodeContext,
-    'me' | 'nowMs' | 'cluster' | 'channel' | 'fabric' | 'module' | 'paths'
+    'me' | 'nowMs' | 'cluster' | 'channel' | 'fabric' | 'module' | 'modules' | 'paths'
   > {
   readonly peer: (node: number, module: string) => { isLost: boolean; runs: boolean };
 }
@@ -159,7 +160,9 @@ export class ProbeNetwork {
     const { fabric, module } = this.#ports;
     const device = fabric.devices().find((one) => one.moduleOf(order.addr) !== undefined);
     const config = module(device?.moduleOf(order.addr) ?? '')?.config;
-    const origin = this.#around().originFor(order.addr, device?.name);
+    const zone = isLinkLocal(order.addr) ? this.#zoneOf(order.addr) : undefined;
+    const origin =
+      zone === null ? null : this.#around().originFor(order.addr, zone ?? device?.name);
     if (origin === null) return blind;
     const seen = await new Probe(order, {
       ...origin,
@@ -170,8 +173,15 @@ export class ProbeNetwork {
     }).run();
     // A server that has the address would only ask itself.
     if (order.datagrams === undefined || (config !== undefined && isShared(config))) return seen;
-    const asked = order.datagrams.map((port) => askDatagram(order.addr, port));
+    const addr = zone ? `${order.addr}%${zone}` : order.addr;
+    const asked = order.datagrams.map((port) => askDatagram(addr, port));
     return { ...seen, datagrams: await Promise.all(asked) };
+  }
+
+  /** Returns the first device on which a module has this link-local address, or null if none has it. */
+  #zoneOf(addr: string): string | null {
+    const all = [...this.#ports.modules()];
+    return all.flatMap(([, { config }]) => interfaceOf(config, addr)?.name ?? [])[0] ?? null;
   }
 
   #around(): Surroundings {

@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { probeGreeting } from '../../checkers/greetings.ts';
 import { probeHttp } from '../../checkers/probes.ts';
-import { duration } from '../../config/values.ts';
+import { duration, isLinkLocal } from '../../config/values.ts';
 import { type Observation, pingPort, type PortResult } from '../../core/path/types.ts';
 import { messageOf } from '../../errors.ts';
 import { Connection } from './connection.ts';
@@ -132,7 +132,10 @@ export class Probe {
     if (request.kind === 'connection') return holdConnection(addr, port, timeoutMs);
     const limit = new AbortController();
     const timer = setTimeout(() => limit.abort(), timeoutMs);
-    const place = { addr, port, stream: raw?.establish() };
+    // A link-local address needs a zone, which must not appear in the request.
+    const host = `${addr}%${this.#view.device.name}`;
+    const stream = raw?.establish() ?? (isLinkLocal(addr) ? connect({ host, port }) : undefined);
+    const place = { addr, port, stream };
     let status = 0;
     const onAnswer = (code: number): void => void (status = code);
     const asked =

@@ -123,7 +123,9 @@ function refuse(value: string, expected: string): never {
 }
 
 function addressOf(word: string): FloatAddress | null {
-  const [, text = '', device] = /^([^@]+)(?:@(.+))?$/.exec(word) ?? [];
+  // The zone of a link-local address, as in fe80::1%eth0/64, names the device too.
+  const plain = word.replace(/%([^/@]+)(\/\d+)?$/, '$2@$1');
+  const [, text = '', device] = /^([^@]+)(?:@(.+))?$/.exec(plain) ?? [];
   return floatAddress(text, device);
 }
 

@@ -1,5 +1,6 @@
 /** Translates the configuration of one server. Each sync group, and each instance outside one, is its share of a module. */
 import { isNear, networkOf } from '../../config/reach.ts';
+import { isLinkLocal } from '../../config/values.ts';
 import { type Float, type FloatAddress, floatAddress } from '../module.ts';
 import { type Finding, Ledger, named } from './ledger.ts';
 import { routesOf } from './routes.ts';
@@ -244,8 +245,10 @@ function addressOf(
     open(`This is not an IP address. ${form}`);
     return [];
   }
-  if (/^fe[89ab].:/.test(address.addr)) {
-    open('Holdfast moves no link-local address. Make sure that no host has it as its gateway.');
+  if (isLinkLocal(address.addr)) {
+    open(
+      'A link-local address is left out. If hosts use it as their gateway, add it to the module.',
+    );
     return [];
   }
   const words = [...entry.args];

@@ -24,6 +24,14 @@ test('<float> needs no arbiter or scripts, and its commands keep their blanks', 
   assert.equal(float?.tracks[0]?.target, "grep 'a  b' /run/broken");
 });
 
+test('a link-local address may float once on each named device', () => {
+  const on = (name: string) =>
+    `<interface name="${name}"><real_interface><virtual_addr addr="fe80::1"/></real_interface></interface>`;
+  assert.deepEqual(read('<interface>', `${on('eth0')}${on('eth1')}$&`).codes, []);
+  const twice = on('eth0').replace(/<virtual_addr.*?>/, '$&$&');
+  assert.deepEqual(read('<interface>', `${twice}$&`).codes, ['HF-CONFIG-080']);
+});
+
 test('each mistake in <float> gets one message', () => {
   for (const [from, to, code] of [
     [/<vip>[^]*<\/vip>/, '', 'HF-FLOATING-001'],
@@ -32,6 +40,7 @@ test('each mistake in <float> gets one message', () => {
     [/exec="[^"]*"/, '', 'HF-FLOATING-002'],
     ['"110"/>', '"0"/><host name="s2" priority="0"/>', 'HF-FLOATING-003'],
     ['<track', '$& weight="2"', 'HF-FLOATING-004'],
+    ['10.51.1.1', 'FE80::1', 'HF-FLOATING-005'],
     ['"s1"', '"s9"', 'HF-CONFIG-090'],
     [/<track.*/, '$&$&', 'HF-CONFIG-068'],
     ['"notify"', '"../notify"', 'HF-CONFIG-070'],

@@ -433,5 +433,5 @@ test('the link-local address of VRRP version 3 is named, and left out', () => {
     only(found).addresses.map(({ addr }) => addr),
     ['fd00::6'],
   );
-  assert.match(JSON.stringify(found.findings), /moves no link-local/);
+  assert.match(JSON.stringify(found.findings), /link-local address is left out/);
 });

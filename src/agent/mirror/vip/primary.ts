@@ -7,7 +7,7 @@
 import { arrivalTraits } from '../../network/arrival.ts';
 import { allClientAddrsOf, clientAddrsOf } from '../../../config/arrival.ts';
 import { alertId } from '../../../messages/alert-ids.ts';
-import { virtualAddrsOf } from '../../../config/conflicts.ts';
+import { isVipOf, virtualAddrsOf } from '../../../config/conflicts.ts';
 import type { ModuleConfig, VipInterface } from '../../../config/model.ts';
 import { replyPortsOf } from '../../../config/reply-ports.ts';
 import type { Link } from '../../../native/link.ts';
@@ -402,9 +402,8 @@ export function clearAddresses(
   link: Pick<Link, 'addresses' | 'removeAddress'>,
   record: MirrorVipPorts['record'],
 ): void {
-  const own = new Set(virtualAddrsOf(config));
   for (const { device, addr, prefix } of link.addresses()) {
-    if (!own.has(addr)) continue;
+    if (!isVipOf(config, { device, addr })) continue;
     link.removeAddress(device, addr, prefix);
     record(`${addr} was still on ${device}, and has been removed`, { device, addr });
   }
