@@ -96,23 +96,27 @@ class Task : public Napi::AsyncWorker {
 class Link : public Napi::ObjectWrap<Link> {
  public:
   static Napi::Function define(Napi::Env env) {
-    return DefineClass(
-        env, "Link",
-        {InstanceMethod<&Link::devices>("devices"), InstanceMethod<&Link::addresses>("addresses"),
-         InstanceMethod<&Link::add_address>("addAddress"),
-         InstanceMethod<&Link::remove_address>("removeAddress"),
-         InstanceMethod<&Link::allow_mac>("allowMac"),
-         InstanceMethod<&Link::disallow_mac>("disallowMac"),
-         InstanceMethod<&Link::announce>("announce"), InstanceMethod<&Link::probe>("probe"),
-         InstanceMethod<&Link::ask>("ask"),
-         InstanceMethod<&Link::reset_connections>("resetConnections"),
-         InstanceMethod<&Link::connections>("connections"), InstanceMethod<&Link::tickle>("tickle"),
-         InstanceMethod<&Link::switch_device>("switchDevice"),
-         InstanceMethod<&Link::forget_unresolved>("forgetUnresolved"),
-         InstanceMethod<&Link::routes>("routes"),
-         InstanceMethod<&Link::change_route>("changeRoute"),
-         InstanceMethod<&Link::change_rule>("changeRule"), InstanceMethod<&Link::watch>("watch"),
-         InstanceMethod<&Link::close>("close")});
+    return DefineClass(env, "Link",
+                       {InstanceMethod<&Link::devices>("devices"),
+                        InstanceMethod<&Link::addresses>("addresses"),
+                        InstanceMethod<&Link::add_address>("addAddress"),
+                        InstanceMethod<&Link::remove_address>("removeAddress"),
+                        InstanceMethod<&Link::add_idle_device>("addIdleDevice"),
+                        InstanceMethod<&Link::allow_mac>("allowMac"),
+                        InstanceMethod<&Link::disallow_mac>("disallowMac"),
+                        InstanceMethod<&Link::announce>("announce"),
+                        InstanceMethod<&Link::probe>("probe"),
+                        InstanceMethod<&Link::ask>("ask"),
+                        InstanceMethod<&Link::reset_connections>("resetConnections"),
+                        InstanceMethod<&Link::connections>("connections"),
+                        InstanceMethod<&Link::tickle>("tickle"),
+                        InstanceMethod<&Link::switch_device>("switchDevice"),
+                        InstanceMethod<&Link::forget_unresolved>("forgetUnresolved"),
+                        InstanceMethod<&Link::routes>("routes"),
+                        InstanceMethod<&Link::change_route>("changeRoute"),
+                        InstanceMethod<&Link::change_rule>("changeRule"),
+                        InstanceMethod<&Link::watch>("watch"),
+                        InstanceMethod<&Link::close>("close")});
   }
 
   explicit Link(const Napi::CallbackInfo& info) : Napi::ObjectWrap<Link>(info) {
@@ -190,6 +194,12 @@ class Link : public Napi::ObjectWrap<Link> {
     if (!address) return info.Env().Undefined();
     const auto prefix = static_cast<uint8_t>(info[2].As<Napi::Number>().Uint32Value());
     check(info.Env(), engine_.remove_address(text_of(info[0]), *address, prefix));
+    return info.Env().Undefined();
+  }
+
+  /** addIdleDevice(device) */
+  Napi::Value add_idle_device(const Napi::CallbackInfo& info) {
+    check(info.Env(), link::add_idle_device(text_of(info[0])));
     return info.Env().Undefined();
   }
 

@@ -1,8 +1,12 @@
 #include "link/engine.h"
 
+#include <fcntl.h>
+#include <linux/ethtool.h>
 #include <linux/if_addr.h>
 #include <linux/if_link.h>
+#include <linux/if_tun.h>
 #include <linux/rtnetlink.h>
+#include <linux/sockios.h>
 #include <net/if.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -41,7 +45,29 @@ Result<int> set_flag(const std::string& device, int flag, bool on, bool& changed
   return Result<int>::success(0);
 }
 
+bool is_bridge(const std::string& device) {
+  const Fd fd(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  ethtool_drvinfo info{};
+  info.cmd = ETHTOOL_GDRVINFO;
+  ifreq request{};
+  request.ifr_data = reinterpret_cast<char*>(&info);
+  return name_request(device, request) && ioctl(fd.get(), SIOCETHTOOL, &request) == 0 &&
+         std::strcmp(info.driver, "bridge") == 0;
+}
+
 }  // namespace
+
+Result<int> add_idle_device(const std::string& device) {
+  ifreq request{};
+  if (!name_request(device, request)) return Result<int>::failure(EINVAL, "TUNSETIFF");
+  request.ifr_flags = static_cast<short>(IFF_TUN | IFF_NO_PI | IFF_TUN_EXCL);
+  const Fd tun(open("/dev/net/tun", O_RDWR | O_CLOEXEC));
+  if (!tun.valid() || ioctl(tun.get(), TUNSETIFF, &request) != 0 ||
+      ioctl(tun.get(), TUNSETPERSIST, 1) != 0) {
+    return Result<int>::failure(errno, "TUNSETIFF");
+  }
+  return Result<int>::success(0);
+}
 
 Device device_from(const nlmsghdr* message) {
   const auto* info = static_cast<const ifinfomsg*>(NLMSG_DATA(message));
@@ -177,13 +203,20 @@ Result<int> Engine::change_fdb(int index, const Mac& mac, bool add) {
 Result<Allowed> Engine::allow_mac(const std::string& device, const Mac& mac) {
   const Result<int> index = route_.index_of(device);
   if (!index.ok()) return Result<Allowed>::failure(index.error, "RTM_NEWNEIGH");
-  const Result<int> added = change_fdb(index.value, mac, true);
-  if (added.ok()) return Result<Allowed>::success(Allowed::fdb);
-  if (added.error == EEXIST) return Result<Allowed>::success(Allowed::before);
+  // A bridge keeps the frames for such an entry to itself, so those of its guests and of this
+  // server's probes would never reach the other servers.
+  const bool floods = is_bridge(device);
+  if (!floods) {
+    const Result<int> added = change_fdb(index.value, mac, true);
+    if (added.ok()) return Result<Allowed>::success(Allowed::fdb);
+    if (added.error == EEXIST) return Result<Allowed>::success(Allowed::before);
+  }
   bool changed = false;
   const Result<int> result = set_flag(device, IFF_PROMISC, true, changed);
   if (!result.ok()) return Result<Allowed>::failure(result.error, result.call);
   if (changed || promiscuous_.contains(device)) promiscuous_[device].insert(mac);
+  // An agent of an older version may have left the entry.
+  if (floods) change_fdb(index.value, mac, false);
   return Result<Allowed>::success(changed ? Allowed::promiscuous : Allowed::before);
 }
 

@@ -48,8 +48,8 @@ class Engine {
 
   /**
    * Makes the card accept frames for an additional unicast or multicast MAC. Uses an fdb "self"
-   * entry (ndo_dflt_fdb_add in net/core/rtnetlink.c), or promiscuous mode if the driver does not
-   * support such entries. Both outlive this process.
+   * entry (ndo_dflt_fdb_add in net/core/rtnetlink.c), or promiscuous mode on a bridge and if the
+   * driver does not support such entries. Both outlive this process.
    */
   Result<Allowed> allow_mac(const std::string& device, const Mac& mac);
   /** Undoes allow_mac. Promiscuous mode ends with the last MAC for which this engine needed it. */
@@ -78,6 +78,9 @@ class Engine {
 Device device_from(const nlmsghdr* message);
 /** Returns the address that an RTM_NEWADDR or RTM_DELADDR message describes. */
 DeviceAddress address_from(const nlmsghdr* message);
+
+/** Creates a device that never has a carrier, and outlives this process. */
+Result<int> add_idle_device(const std::string& device);
 
 /** Returns the MAC of a device in this namespace. */
 Result<Mac> mac_of(const std::string& device);

@@ -73,7 +73,7 @@ export const routeErrors = {
   'HF-ROUTE-013': {
     sentence:
       'BGP is established, but BFD is down ({sessions}), so the router would keep the routes of a dead server for the hold time',
-    hint: 'Open UDP port 3784 in both directions, and enable BFD on the router. FRR also needs bfdd=yes. If the router has no BFD, delete the line `bfd on;` or `neighbor … bfd` on this server.',
+    hint: 'Open UDP port 3784 in both directions, and enable BFD on the router. FRR also needs bfdd=yes. Strict routers drop the packets of BIRD unless net.ipv4.ip_local_port_range begins at 49152, so set that, and restart BIRD. If the router has no BFD, delete the line `bfd on;` or `neighbor … bfd` on this server.',
   },
   'HF-ROUTE-014': {
     sentence:

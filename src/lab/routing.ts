@@ -17,6 +17,8 @@ export interface RoutingOptions {
   /** With 2, they have sessions on the second network as well. Default 1. */
   readonly uplinks?: number;
   readonly bfdIntervalMs?: number;
+  /** The root directory of another system, whose FRR is used instead of this machine's. */
+  readonly frrRoot?: string;
 }
 
 const [routerAs, serverAs] = [64512, 64513];
@@ -24,6 +26,14 @@ const waitMs = 30_000;
 /** BFD must not mistake a busy machine for a failure. */
 const promptly = ['chrt', '--rr', '1'];
 const daemonCommand = /^(bird |\/usr\/lib\/frr\/)/;
+
+/** Starts the FRR below the root directory `$0`, and changes nothing there. */
+const foreignFrr = `cd "$0"
+  for folder in run proc dev etc/frr; do mount --rbind /$folder $folder; done
+  for folder in var/lib/frr var/tmp; do mount -t tmpfs lab $folder; done
+  chmod 777 run/frr
+  for name in mgmtd zebra bfdd bgpd; do chroot . /usr/lib/frr/$name -d -P 0 >>/run/frr.log 2>&1 </dev/null; done
+  chroot . vtysh -f ${configFiles.frr}`;
 
 /** Returns the address that the router has in the subnet of a host. */
 export const gatewayOf = (host: Host, family: Family = 4, lan = 0): string =>
@@ -100,7 +110,7 @@ export class LabRouting {
    * which `edit` can change. Call it again after a boot.
    */
   async startDaemon(host: Host, edit = (lines: string) => lines): Promise<void> {
-    const { daemon = 'bird', bfdIntervalMs } = this.#options;
+    const { daemon = 'bird', bfdIntervalMs, frrRoot } = this.#options;
     const neighbours = this.#links.map(({ lan, family }) => ({
       addr: gatewayOf(host, family, lan),
       as: routerAs,
@@ -112,6 +122,11 @@ export class LabRouting {
     if (daemon === 'bird') {
       host.writeFile(configFiles.bird, readFileSync('/usr/share/bird2/bird.conf', 'utf8') + lines);
       await host.exec([...promptly, 'bird', '-u', 'bird', '-g', 'bird']);
+      return;
+    }
+    if (frrRoot !== undefined) {
+      host.writeFile(configFiles.frr, lines);
+      await host.exec([...promptly, 'unshare', '--mount', 'sh', '-ec', foreignFrr, frrRoot]);
       return;
     }
     const enabled = readFileSync('/etc/frr/daemons', 'utf8').replace(/^(bgpd|bfdd)=no/gm, '$1=yes');

@@ -1,9 +1,15 @@
 /** The typed interface to native/link: addresses, neighbours and announcements, through rtnetlink and raw frames. */
 import assert from 'node:assert';
+import { writeFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { getSystemErrorName } from 'node:util';
 import { HoldfastError } from '../errors.ts';
-import { offerDevice } from '../system/own-interfaces.ts';
+import {
+  isRoutingDevice,
+  needsParking,
+  offerDevice,
+  parkingDevice,
+} from '../system/own-interfaces.ts';
 import { loadAddon } from './load.ts';
 
 export interface LinkDevice {
@@ -143,6 +149,7 @@ interface NativeEvent {
 type Converted = 'devices' | 'addresses' | 'ask' | 'connections' | 'routes' | 'changeRoute';
 
 interface NativeLink extends Omit<Link, Converted | 'onEvents' | 'notify'> {
+  addIdleDevice(device: string): void;
   devices(): (LinkDevice & { readonly index: number })[];
   addresses(): { readonly index: number; readonly addr: string; readonly prefix: number }[];
   ask(...question: Required<Parameters<Link['ask']>>): Promise<string | null>;
@@ -204,13 +211,23 @@ class NetlinkLink implements Link {
     }
   }
 
-  devices(): readonly LinkDevice[] {
-    const all = this.call('to list the devices', () => this.native.devices());
-    return all.filter(({ name }) => name !== offerDevice);
+  private allDevices(): readonly LinkDevice[] {
+    return this.call('to list the devices', () => this.native.devices());
   }
 
+  devices(): readonly LinkDevice[] {
+    return this.allDevices().filter(({ name }) => !isRoutingDevice(name));
+  }
+
+  /** A parked address is listed with its card. */
   addresses(): readonly LinkAddress[] {
-    const names = new Map(this.devices().map((device) => [device.index, device.name]));
+    const all = this.allDevices();
+    const cards = all.filter(({ name }) => !isRoutingDevice(name));
+    const names = new Map(cards.map(({ index, name }) => [index, name]));
+    for (const parking of all.filter(({ name }) => isRoutingDevice(name))) {
+      const card = cards.find(({ index }) => parkingDevice(index) === parking.name);
+      if (card !== undefined) names.set(parking.index, card.name);
+    }
     const list = this.call('to list the addresses', () => this.native.addresses());
     return list.flatMap(({ index, addr, prefix }) => {
       const device = names.get(index);
@@ -218,19 +235,43 @@ class NetlinkLink implements Link {
     });
   }
 
-  /** @param isRouted gives it a dummy peer, so that routing daemons see only its offer */
+  /** @param isRouted gives it a dummy peer and may park it, so that routing daemons see only its offer */
   addAddress(device: string, addr: string, prefix: number, isRouted = false): void {
     checkAddress(addr, prefix);
-    this.call(`to add ${addr}/${prefix} to ${device}`, () =>
-      this.native.addAddress(device, addr, prefix, isRouted),
-    );
+    this.call(`to add ${addr}/${prefix} to ${device}`, () => {
+      const place = isRouted ? this.routedPlace(device, addr) : device;
+      this.native.addAddress(place, addr, prefix, isRouted);
+      if (place !== device) this.native.removeAddress(device, addr, prefix);
+    });
+  }
+
+  /** Returns the device for a routed address of a card, and prepares it. */
+  private routedPlace(card: string, addr: string): string {
+    const all = this.native.devices();
+    const index = all.find(({ name }) => name === card)?.index;
+    if (index === undefined) return card;
+    const parking = parkingDevice(index);
+    if (!all.some(({ name }) => name === parking)) {
+      if (!needsParking()) return card;
+      this.native.addIdleDevice(parking);
+    }
+    if (isIP(addr) === 6) writeFileSync(`/proc/sys/net/ipv6/conf/${parking}/disable_ipv6`, '0');
+    this.native.switchDevice(parking, true);
+    return parking;
   }
 
   removeAddress(device: string, addr: string, prefix: number): void {
     checkAddress(addr, prefix);
-    this.call(`to remove ${addr}/${prefix} from ${device}`, () =>
-      this.native.removeAddress(device, addr, prefix),
-    );
+    this.call(`to remove ${addr}/${prefix} from ${device}`, () => {
+      this.native.removeAddress(device, addr, prefix);
+      const all = this.native.devices();
+      // What was parked for a card that has been deleted since goes as well.
+      const kept = all.flatMap(({ name, index }) => (name === device ? [] : parkingDevice(index)));
+      for (const { name } of all) {
+        if (isRoutingDevice(name) && name !== offerDevice && !kept.includes(name))
+          this.native.removeAddress(name, addr, prefix);
+      }
+    });
   }
 
   allowMac(device: string, mac: string): Allowed {
@@ -357,7 +398,7 @@ class NetlinkLink implements Link {
   private translate(event: NativeEvent): LinkEvent | null {
     const { kind, device, addr, on, index } = event;
     if (kind === 'overrun') return { kind };
-    if (device === offerDevice) return null;
+    if (isRoutingDevice(device)) return null;
     if (kind === 'addr') return { kind, device, addr, added: on };
     if (kind === 'tc') return { kind, device };
     if (this.wasUp.get(index) === on) return null;

@@ -6,15 +6,18 @@ import type { Host } from '../../src/lab/host.ts';
 import { type Root, SystemdHost } from '../support/lab/systemd-host.ts';
 import { roots } from './roots.ts';
 
-const lower = join(roots, 'trixie-applications');
+export const trixieApplications = join(roots, 'trixie-applications');
 
 export class TrixieHost extends SystemdHost {
   static override boot(host: Host): Promise<TrixieHost> {
-    assert.ok(existsSync(lower), 'run these tests with `npm run test:package`');
+    assert.ok(existsSync(trixieApplications), 'run these tests with `npm run test:package`');
     return new TrixieHost(host).firstBoot();
   }
 
   protected override root(): Root {
-    return { lower, mounts: [...super.root().mounts, [process.execPath, process.execPath, 'ro']] };
+    return {
+      lower: trixieApplications,
+      mounts: [...super.root().mounts, [process.execPath, process.execPath, 'ro']],
+    };
   }
 }

@@ -81,7 +81,7 @@ mkdir -p "$apt/partial"
 echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $(mirror) trixie main" > "$apt.list"
 set -- -o "Dir::Etc::SourceList=$apt.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$apt"
 apt-get update -qq "$@" -o APT::Sandbox::User=root -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache=
-add_packages "$applications" "$@" apache2 busybox-static conntrackd dovecot-imapd haproxy libbpf1 \\
+add_packages "$applications" "$@" apache2 busybox-static conntrackd dovecot-imapd frr haproxy libbpf1 \\
   mariadb-server mosquitto mosquitto-clients nfs-kernel-server nftables podman postfix postgresql \\
   redis-server samba smbclient valkey-server
 rm -r "$apt" "$apt.list" "$applications/etc/dpkg/dpkg.cfg.d/unsafe"

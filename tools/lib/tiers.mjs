@@ -56,7 +56,7 @@ export function mentions(file, pattern, seen = new Set()) {
 export const releases = ['firstVersion', 'secondVersion', 'thirdVersion', 'fourthVersion'];
 export const needsRelease = (name) => (file) => mentions(file, new RegExp(`\\.${name}\\(`));
 export const needsFirstVersion = needsRelease('firstVersion');
-export const needsTrixieApplications = (file) => mentions(file, /\bTrixieHost\b/);
+export const needsTrixieApplications = (file) => mentions(file, /\/trixie-host\.ts'/);
 /** Returns the variant of the native build that a test file needs, if it needs one with a sanitizer. */
 export const sanitizerOf = (file) => /\/sanitized-(\w+)\.test\.ts$/.exec(file)?.[1];
 

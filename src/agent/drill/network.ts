@@ -4,7 +4,7 @@ import { isIPv6 } from 'node:net';
 import { hostname } from 'node:os';
 import { nearest } from '../../config/reach.ts';
 import { answerOf } from '../../system/answer.ts';
-import { offerDevice } from '../../system/own-interfaces.ts';
+import { isRoutingDevice } from '../../system/own-interfaces.ts';
 import { execute } from '../../system/spawn.ts';
 import { orNull, textOf } from '../inspection/places.ts';
 
@@ -37,7 +37,7 @@ const ip = async <T>(...words: string[]): Promise<T[]> =>
 export async function readNetwork(vips: readonly string[]): Promise<Network> {
   // A server with containers has one device for each.
   const devices = (await ip<Device>('address')).filter(
-    ({ ifname }) => !/^veth.{5}/.test(ifname) && ifname !== offerDevice,
+    ({ ifname }) => !/^veth.{5}/.test(ifname) && !isRoutingDevice(ifname),
   );
   const cards = devices.filter(({ ifname }) => ifname !== 'lo');
   const own = devices.flatMap(({ ifname: device, addr_info }) =>

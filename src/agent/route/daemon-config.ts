@@ -25,6 +25,7 @@ function birdConfig({ localAs, neighbours, routerId, bfdIntervalMs }: Peering): 
 `,
   );
   return `# Append this to ${configFiles.bird}, and run: birdc configure
+# Strict routers accept BFD only if BIRD was started with net.ipv4.ip_local_port_range = 49152 65535.
 router id ${routerId};
 ipv4 table holdfast_v4;
 ipv6 table holdfast_v6;
