@@ -193,6 +193,7 @@ function openReplacement(paths: Paths, node: HostNode, reports: Reports, isEndin
     paths,
     alerts,
     isEnding,
+    operations: node.table.operations,
     status: () => node.status(),
     record: (text) => journal?.append({ module: null, kind: 'transition', text, data: {} }),
     flush: () => flush(reports),
@@ -302,6 +303,7 @@ async function main(): Promise<void> {
     const api = await startApi(node, {
       keys,
       cluster: service,
+      operations: node.table.operations,
       ...{ servers, keyService, people, past, audit, trail, alerts, alertDesk },
       ...planned,
       ...{ replacement, ...setUp, tracer: new Tracer(node, fabric, paths.bpf) },
@@ -348,6 +350,7 @@ async function openSetUp(parts: Omit<SyncParts, 'local' | 'deployer'> & BackupPa
   const shared = {
     ...parts,
     deployer,
+    operations: parts.agent.table.operations,
     local: new LocalServer(parts.agent, parts.paths, parts.auditChange),
   };
   const sync = new SyncService(shared);

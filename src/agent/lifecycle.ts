@@ -82,7 +82,9 @@ export class Lifecycle {
     const status = hosted.status();
     const why = this.#reasons(hosted);
     const maintenance = this.maintenance.status(entry);
-    const { activity, record } = entry;
+    const { record } = entry;
+    const { operations: running } = this.#context.table;
+    const [activity, operations] = [running.activityOf(name), running.list(name)];
     const runsWith = leaderOf(hosted.config);
     const runsAfter = dependenciesOf(hosted.config).flatMap((one) =>
       one.run === 'after' ? one.name : [],
@@ -93,6 +95,7 @@ export class Lifecycle {
       ...(runsWith !== null && { runsWith }),
       ...(runsAfter.length > 0 && { runsAfter }),
       ...(activity && { activity }),
+      ...(operations.length > 0 && { operations }),
       ...(record.value.evacuated && { evacuated: true as const }),
     };
     return { ...status, ...whyFields(why), ...planned, maintenance, ...update };
@@ -108,7 +111,9 @@ export class Lifecycle {
   #reasons(hosted: Hosted): readonly Why[] {
     const { table, node } = this.#context;
     const entry = table.entry(hosted.name);
-    const isEvacuated = entry.record.value.evacuated !== undefined && entry.activity === undefined;
+    const isEvacuated =
+      entry.record.value.evacuated !== undefined &&
+      table.operations.activityOf(hosted.name) === undefined;
     return [
       ...(isEvacuated ? [reason(hosted.stopped ? 'evacuated' : 'halfEvacuated', { node })] : []),
       ...this.maintenance.why(entry),

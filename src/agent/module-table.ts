@@ -2,13 +2,17 @@
 import { HoldfastError } from '../errors.ts';
 import type { Entry } from './configuration/active-config.ts';
 import type { Hosted } from './hosted-module.ts';
+import { OperationTable } from './operation-table.ts';
 
 export class ModuleTable extends Map<string, Entry> {
+  /** What is under way for them. */
+  readonly operations: OperationTable;
   readonly #node: string;
 
   constructor(node: string) {
     super();
     this.#node = node;
+    this.operations = new OperationTable(node);
   }
 
   /** Throws HF-AGENT-003 if the module is not installed. */

@@ -221,6 +221,7 @@ export class HostNode implements Agent {
       modules,
       peers: this.#context.peerTable.status(this.#context.beat.stats()),
       alerts: this.#context.alerts.list(),
+      operations: this.#table.operations.list(),
       alertChannels: this.cluster().config.alerts?.channels.map(({ name }) => name) ?? [],
       ...(this.release.last === null ? {} : { release: this.release.last }),
     };

@@ -163,7 +163,7 @@ export function locationOf(route: Route, { id }: Operation): string {
 }
 
 /** Returns the last part of a route that is a word, or `uninstall`, which has none. */
-function verbOf({ method, path }: Route): string {
+export function verbOf({ method, path }: Route): string {
   const last = path.split('/').at(-1) ?? '';
   if (!last.startsWith(':')) return last;
   return method === 'DELETE' ? 'uninstall' : method.toLowerCase();

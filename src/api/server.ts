@@ -11,7 +11,8 @@ import { HoldfastError } from '../errors.ts';
 import type { Account } from '../system/accounts.ts';
 import type { Agent } from '../contract/agent.ts';
 import type { Operation } from '../contract/answers/operation.ts';
-import { auditedAdmit, carryOut } from './audit.ts';
+import type { OperationTable } from '../agent/operation-table.ts';
+import { auditedAdmit, carryOut, isAudited, isChange } from './audit.ts';
 import { Admittance, type Need, type Place } from './caller.ts';
 import { checked, errorAnswer } from './validation.ts';
 import { apiPort, handshakeMs, tlsIdentity } from '../cluster/transport/dial.ts';
@@ -26,7 +27,7 @@ import {
   specialRoutes,
   summaryStreamRoute,
 } from './openapi.ts';
-import { locationOf, type Operations, wantsOperation } from './operations.ts';
+import { locationOf, type Operations, verbOf, wantsOperation } from './operations.ts';
 import type { NodeKeys } from '../cluster/certificates/pki.ts';
 import { forward, type Forwarding, innerPath, localUrl } from './proxy.ts';
 import {
@@ -37,6 +38,7 @@ import {
   type Role,
   type Route,
   type RouteContext,
+  type RouteRequest,
 } from './route.ts';
 import { routes } from './routes.ts';
 import { openViews, type Views } from './views.ts';
@@ -44,6 +46,8 @@ import { EventStreams } from './journal-stream.ts';
 
 export interface ApiOptions extends Omit<RouteContext, 'agent' | 'views' | 'limitJoin'> {
   readonly keys: NodeKeys;
+  /** The agent's table, in which the orders are entered. By default, the API has one of its own. */
+  readonly operations?: OperationTable;
   /** Path of the unix socket for root, or null for none. */
   readonly socketPath: string | null;
   /** The socket for the console's process; none by default. */
@@ -93,7 +97,7 @@ const securityHeaders = {
 /** Starts the API. Rejects with HF-API-013 if the port or the socket cannot be opened. */
 export async function startApi(agent: Agent, options: ApiOptions): Promise<Api> {
   const streams = new EventStreams(agent);
-  const views = openViews(agent, options.keys, options.port ?? apiPort);
+  const views = openViews(agent, options.keys, options.port ?? apiPort, options.operations);
   const context = { agent, streams, views, limit: new JoinLimit(), ...options };
   const remote = buildApi({ ...context, place: 'https' });
   const local = options.socketPath === null ? null : buildApi({ ...context, place: 'root' });
@@ -187,10 +191,10 @@ export function buildApi(options: BuildOptions): FastifyInstance {
   const admit = auditedAdmit(admittance, options);
   const limitJoin = (from: string): void => limit.take(from);
   const table = routes({ ...options, limitJoin });
-  const { operations } = views;
+  const { operations, running } = views;
   for (const route of table) {
     if (place === 'console' || route.console !== true)
-      addRoute(app, route, { admit, audit, trail, operations });
+      addRoute(app, route, { admit, audit, trail, operations, running });
   }
   app.get(`${prefix}/openapi.json`, (request, reply) => {
     admit(request, openApiRoute);
@@ -263,6 +267,7 @@ function addNodes(
 interface Behind extends Pick<RouteContext, 'audit' | 'trail'> {
   readonly admit: (request: FastifyRequest, need: Need) => Caller;
   readonly operations: Operations;
+  readonly running: OperationTable;
 }
 
 function addRoute(app: FastifyInstance, route: Route, behind: Behind): void {
@@ -280,7 +285,7 @@ function addRoute(app: FastifyInstance, route: Route, behind: Behind): void {
 }
 
 function addHandler(scope: FastifyInstance, route: Route, behind: Behind): void {
-  const { admit, audit, trail, operations } = behind;
+  const { admit, operations } = behind;
   scope.route({
     method: route.method,
     url: `${prefix}${route.path}`,
@@ -297,16 +302,28 @@ function addHandler(scope: FastifyInstance, route: Route, behind: Behind): void 
       const caller = admit(request, { ...route, role });
       const order = { params, query, body, archive, from, caller };
       if (wantsOperation(route, request.headers['prefer'])) {
-        const run = async () => (await carryOut(route, order, audit, trail)).body;
+        const run = async () => (await answerTo(route, order, behind)).body;
         return acceptOrder(reply, route, operations.begin(route, order, caller.person, run));
       }
-      const answer = await carryOut(route, order, audit, trail);
+      const answer = await answerTo(route, order, behind);
       if (answer.type !== undefined) return reply.type(answer.type).send(answer.body);
       return reply
         .type('application/json; charset=utf-8')
         .send(JSON.stringify(answer.body ?? null));
     },
   });
+}
+
+/** Carries out a request. One that may change something is in the table of operations meanwhile, whoever has sent it. */
+async function answerTo(route: Route, request: RouteRequest, { audit, trail, running }: Behind) {
+  if (!isChange(route.method) || route.open === true || route.audit === 'never')
+    return carryOut(route, request, audit, trail);
+  const { caller, params } = request;
+  const operation = running.track(
+    { kind: 'order', modules: params['module'] === undefined ? null : [params['module']] },
+    { title: `the order ${verbOf(route)}`, caller, isShown: isAudited(route, caller) },
+  );
+  return carryOut(route, request, audit, trail).finally(operation.end);
 }
 
 /** Answers an order that goes on without its caller. */

@@ -16,6 +16,11 @@ import type { FloatStatus } from '../contract/float.ts';
 import { bucketCount } from '../core/farm/types.ts';
 import { bytesText } from '../config/values.ts';
 import { backupFacts, backupWorkText } from '../contract/backup-facts.ts';
+import {
+  operationText,
+  progressText,
+  type RunningOperation,
+} from '../contract/running-operations.ts';
 import { pairRows } from './pair-text.ts';
 import { risksText, verdictText } from './protection-text.ts';
 import { releaseText } from './release-text.ts';
@@ -168,6 +173,16 @@ function backupText({ name, backup }: ModuleStatus, nowMs: number, hasHints = fa
   return titled(title, lines.map((line) => `  ${line}\n`).join(''));
 }
 
+function operationsText(operations: readonly RunningOperation[] = [], nowMs = Date.now()): string {
+  const lines = operations.map((one) => {
+    const by = one.by === '' ? '' : ` by ${one.by}`;
+    const since = duration(Math.max(0, nowMs - one.startedWallMs));
+    const progress = one.progress === null ? '' : `: ${progressText(one.progress)}`;
+    return `  ${operationText(one)}, begun${by} ${since} ago${progress}\n`;
+  });
+  return titled('under way:', lines.join(''));
+}
+
 /** Returns the lines for a module that is older than its template. */
 function updateText({ name, updateAvailable, unsafeScripts }: ModuleStatus): string {
   const danger = unsafeScripts
@@ -212,6 +227,7 @@ export function nodeText(status: NodeStatus, nowMs: number, color: boolean): str
     modules === '' ? 'no module is installed\n' : modules,
     status.modules.map(({ name, protection }) => verdictText(name, protection, color)).join(''),
     status.modules.map((module) => backupText(module, nowMs)).join(''),
+    operationsText(status.operations, nowMs),
     titled('why:', whyText(status.modules)),
     status.modules.map(updateText).join(''),
     peers,
@@ -392,6 +408,7 @@ export function moduleText(module: ModuleStatus, color: boolean, detail = false)
     lines.join('') +
     risksText(module.name, module.protection, color) +
     backupText(module, Date.now(), true) +
+    operationsText(module.operations) +
     updateText(module)
   );
 }

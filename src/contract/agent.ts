@@ -5,6 +5,7 @@ import type { BackupStatus } from './backup.ts';
 import type { FloatStatus } from './float.ts';
 import type { Protection, ProtectionCommands } from './protection.ts';
 import type { ObservationCommands } from './observation.ts';
+import type { RunningOperation } from './running-operations.ts';
 import type { Activity } from './planned-work.ts';
 import type { ReleaseStatus } from './upgrade.ts';
 
@@ -279,6 +280,8 @@ export interface ModuleStatus {
   readonly backup?: BackupStatus;
   /** Present while a drill or an evacuation is under way on this server. */
   readonly activity?: Activity;
+  /** Present while something is under way for the module on this server. Older versions report only `activity`. */
+  readonly operations?: readonly RunningOperation[];
   /** Present from the beginning of an evacuation until the module is started again. */
   readonly evacuated?: true;
   /** The mirror with which this one runs, if there is one. */
@@ -352,6 +355,8 @@ export interface NodeStatus {
   readonly alertChannels?: readonly string[];
   /** What runs, and what is installed. Servers with older versions do not report it. */
   readonly release?: ReleaseStatus;
+  /** What is under way on this server, oldest first. Servers with older versions do not report it. */
+  readonly operations?: readonly RunningOperation[];
 }
 
 /** A record of the event journal, such as a transition, a refusal, an alert or a command. */

@@ -99,12 +99,14 @@ export interface ProtectProgress {
   readonly copy: { readonly sentBytes: number; readonly leftBytes: number } | null;
 }
 
-/** Picks the progress of one order. A server carries them out one after the other. */
+/** Picks the progress of one order. It waits for an earlier one only until that begins its first copy. */
 export function progressOf(
   module: string,
   all: readonly ProtectProgress[],
 ): ProtectProgress | undefined {
-  const now = all.find((one) => one.module === module) ?? all[0];
+  const now =
+    all.find((one) => one.module === module) ??
+    all.find(({ step }) => step !== 'copy' && step !== 'inspect');
   if (now === undefined || now.module === module) return now;
   const text = `waiting for the earlier order to protect ${now.module}`;
   return { module, step: 'prepare', text, copy: null };

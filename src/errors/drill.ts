@@ -38,7 +38,7 @@ export const liveDrillReasons = {
 export const drillErrors = {
   'HF-DRILL-050': {
     sentence: '{what} is under way for {module} on {node}',
-    hint: 'Wait for its end, which `holdfast events -H {node}` shows.',
+    hint: 'Wait for its end. `holdfast status -H {node}` shows its progress.',
     http: 409,
   },
   'HF-DRILL-051': {

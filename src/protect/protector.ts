@@ -2,6 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { randomUUID } from 'node:crypto';
 import type { Journal } from '../agent/history/journal.ts';
+import { type OperationHandle, OperationTable } from '../agent/operation-table.ts';
 import type { Servers } from '../cluster/modules/cluster-modules.ts';
 import { errorFrom } from '../cluster/modules/deploy-request.ts';
 import { Deployer, type Unfinished } from '../cluster/modules/deployer.ts';
@@ -46,15 +47,18 @@ export interface ProtectorParts extends Servers, Partial<Pick<Team, 'link' | 'lo
   readonly paths: Paths;
   readonly journal: Pick<Journal, 'append'>;
   readonly deployer?: Deployer;
+  readonly operations?: OperationTable;
 }
 
 export class Protector {
   readonly #team: Team;
   readonly #deployer: Deployer;
+  readonly #operations: OperationTable;
   readonly #turns = new Turns(Infinity);
-  readonly #running = new Map<string, { progress: ProtectProgress; abort: AbortController }>();
 
-  constructor({ agent, cluster, paths, journal, deployer, link, local, sync }: ProtectorParts) {
+  constructor(parts: ProtectorParts) {
+    const { agent, cluster, paths, journal, deployer, link, local, sync } = parts;
+    this.#operations = parts.operations ?? new OperationTable(agent.node);
     this.#team = { agent, cluster, link, sync, local: local ?? new LocalServer(agent, paths) };
     this.#deployer = deployer ?? new Deployer({ agent, paths, journal });
     new JobCourier(this.#team).start();
@@ -63,7 +67,13 @@ export class Protector {
   }
 
   progress(): ProtectProgress[] {
-    return [...this.#running.values()].map(({ progress }) => progress);
+    return this.#operations.list().flatMap(({ kind, modules, progress }) => {
+      const module = modules?.[0];
+      if (kind !== 'protect' || module === undefined || progress?.phase === undefined) return [];
+      const { phase, step: text, doneBytes: sentBytes, totalBytes } = progress;
+      const copy = totalBytes === null ? null : { sentBytes, leftBytes: totalBytes - sentBytes };
+      return { module, step: phase as ProtectProgress['step'], text, copy };
+    });
   }
 
   step(step: Step) {
@@ -102,28 +112,67 @@ export class Protector {
     const seen = await repetitionOf(this.#team, order).catch(() => null);
     const passed = await this.#passOn<Protected>(seen, '/protect', order);
     if (passed !== null) return passed;
-    let isRehearsed = false;
-    // Two plans that were made at the same time could choose the same name or address.
-    const plan = await this.#turns.take('', async () => {
-      const again = await repetitionOf(this.#team, order);
-      if (again !== null) {
-        const next = await this.#extend(again);
-        const drills = next.exists ? [] : elementsIn(spell(next.xml), 'drill');
-        isRehearsed = drills.some((one) => valueIn(one, 'proof') === 'on');
-        return next;
-      }
-      const planned = await planFor(this.#team, order);
-      const [error] = planned.plan.obstacles;
-      if (error !== undefined) throw errorFrom(error);
-      await this.#deployer.inTurn(planned.plan.module, () => this.#attempt(planned, order.units));
-      isRehearsed = needsProof(planned.design);
-      return planned.plan;
-    });
-    const { module, exists } = plan;
+    const wanted = { kind: 'protect', modules: [] } as const;
+    return this.#operations.run(wanted, (operation) => this.#protect(order, operation));
+  }
+
+  async #protect(order: ProtectOrder, operation: OperationHandle): Promise<Protected> {
+    const endTurn = await this.#takeTurn(order, operation);
+    const tell: Attempt['tell'] = (phase, step, copy = null) => {
+      // The module is installed on all servers by now, so the next plan will take it into account.
+      if (phase === 'copy') endTurn();
+      const totalBytes = copy && copy.sentBytes + copy.leftBytes;
+      operation.report({ phase, step, doneBytes: copy?.sentBytes ?? 0, totalBytes });
+    };
+    const attempt = { id: randomUUID(), names: order.units, signal: operation.signal, tell };
+    const { plan, isRehearsed } = await this.#setUp(order, attempt, operation).finally(endTurn);
+    const { module, exists, servers } = plan;
+    operation.report('waiting for the verdict');
     if (!exists) await this.#untilSettled(module);
-    if (isRehearsed) await this.#rehearse(plan);
+    if (isRehearsed) {
+      const standby = servers.find((name) => name !== this.#team.agent.node);
+      tell('inspect', `rehearsing a takeover on ${standby}`);
+      await rehearse(this.#team, plan);
+    }
     const protection = await this.#verdict(module).catch(() => null);
     return { changed: !exists, module, plan, protection: protection ?? null };
+  }
+
+  /**
+   * Two plans that were made at the same time could choose the same name or address. An order that has to wait for
+   * earlier work on its own module does so outside the turn.
+   */
+  async #takeTurn(order: ProtectOrder, { report }: OperationHandle): Promise<() => void> {
+    const words = [...order.units, order.module ?? ''];
+    const isMeant = (record: ProtectRecord): boolean =>
+      words.some((word) => hasUnit(record, word) || word === record.plan.module);
+    for (;;) {
+      report('waiting for an earlier order to protect');
+      const endTurn = await this.#turns.acquire('');
+      const records = await this.#team.local.records().catch(() => []);
+      const modules = records.filter(isMeant).map(({ plan }) => plan.module);
+      const busy = modules.find((module) => this.#deployer.isBusy(module));
+      if (busy === undefined) return endTurn;
+      endTurn();
+      report(`waiting for an earlier change of ${busy}`);
+      await this.#deployer.inTurn(busy, async () => null);
+    }
+  }
+
+  async #setUp(order: ProtectOrder, attempt: Attempt, operation: OperationHandle) {
+    operation.report('examining the servers');
+    const again = await repetitionOf(this.#team, order);
+    if (again !== null) {
+      const plan = await this.#extend(again, { ...attempt, names: again.order.units }, operation);
+      const drills = plan.exists ? [] : elementsIn(spell(plan.xml), 'drill');
+      return { plan, isRehearsed: drills.some((one) => valueIn(one, 'proof') === 'on') };
+    }
+    const planned = await planFor(this.#team, order);
+    const { plan, design } = planned;
+    if (plan.obstacles[0] !== undefined) throw errorFrom(plan.obstacles[0]);
+    await operation.claim([plan.module]);
+    await this.#deployer.inTurn(plan.module, () => this.#attempt(planned, attempt));
+    return { plan, isRehearsed: needsProof(design) };
   }
 
   /** On a slow server, the inspection's own load can make a health check late. */
@@ -133,14 +182,6 @@ export class Protector {
     if (!inspected?.risks.some(({ reason }) => reason.code === lateCheck)) return inspected;
     await this.#untilSettled(module, [lateCheck], recoverMs);
     return agent.status().modules.find(({ name }) => name === module)?.protection ?? inspected;
-  }
-
-  async #rehearse(plan: ProtectPlan): Promise<void> {
-    const { module, servers } = plan;
-    const text = `rehearsing a takeover on ${servers.find((name) => name !== this.#team.agent.node)}`;
-    const progress = { module, step: 'inspect', text, copy: null } as const;
-    this.#running.set(module, { abort: new AbortController(), progress });
-    await rehearse(this.#team, plan).finally(() => this.#running.delete(module));
   }
 
   /** The servers of a farm are ready a moment before they have shared out its clients. */
@@ -175,10 +216,19 @@ export class Protector {
     }
     const { module } = record.plan;
     const backup = agent.status().modules.find((one) => one.name === module)?.backup;
-    this.#running.get(module)?.abort.abort(new Error('`holdfast unprotect` has cancelled it'));
-    const { changed, server, notes } = await this.#deployer
-      .inTurn(module, () => undo(this.#team, record, force))
-      .finally(() => this.#deployer.settleSoon());
+    const wanted = { kind: 'unprotect', modules: [module] } as const;
+    const { changed, server, notes } = await this.#operations.run(wanted, async (operation) => {
+      // With force, servers that do not answer are not waited for.
+      if (!force) await operation.claim([module]);
+      this.#operations.cancel(
+        'protect',
+        module,
+        new Error('`holdfast unprotect` has cancelled it'),
+      );
+      return this.#deployer
+        .inTurn(module, () => undo(this.#team, record, force))
+        .finally(() => this.#deployer.settleSoon());
+    });
     this.#deployer.record(module, 'unprotect has given its services back to systemd');
     if (backup === undefined) return { changed, module, server, notes };
     const ended = [
@@ -188,20 +238,12 @@ export class Protector {
     return { changed, module, server, notes: [...notes, ...ended] };
   }
 
-  #begin(module: string, names: readonly string[]): Attempt {
-    const [id, abort] = [randomUUID(), new AbortController()];
-    const tell: Attempt['tell'] = (step, text, copy = null) => {
-      this.#running.set(module, { abort, progress: { module, step, text, copy } });
-    };
-    return { id, names, tell, signal: abort.signal };
-  }
-
-  async #extend(again: Repetition): Promise<ProtectPlan> {
+  async #extend(again: Repetition, attempt: Attempt, operation: OperationHandle) {
     const { plan, work } = await planExtension(this.#team, again);
     const { module, obstacles } = plan;
     if (work === null) return plan;
     if (obstacles[0] !== undefined) throw errorFrom(obstacles[0]);
-    const attempt = this.#begin(module, again.order.units);
+    await operation.claim([module]);
     const tell = (text: string): void => attempt.tell('prepare', text);
     try {
       await this.#deployer.inTurn(module, async () => {
@@ -209,16 +251,14 @@ export class Protector {
         await extend(this.#team, work.extension, attempt);
       });
     } finally {
-      this.#running.delete(module);
       this.#deployer.settleSoon();
     }
     this.#deployer.record(module, 'protect has added to the module');
     return plan;
   }
 
-  async #attempt(planned: Planned, names: readonly string[]): Promise<void> {
+  async #attempt(planned: Planned, attempt: Attempt): Promise<void> {
     const { module } = planned.plan;
-    const attempt = this.#begin(module, names);
     const { id, tell } = attempt;
     const takeBack = async (cause: unknown): Promise<HoldfastError> => {
       const reason = messageOf(cause);
@@ -232,12 +272,8 @@ export class Protector {
       this.#deployer.settleSoon();
       return error;
     };
-    try {
-      await apply(this.#team, planned, attempt, takeBack);
-      this.#deployer.record(module, 'protect is complete');
-    } finally {
-      this.#running.delete(module);
-    }
+    await apply(this.#team, planned, attempt, takeBack);
+    this.#deployer.record(module, 'protect is complete');
   }
 
   /** Returns what is left to do, or null. */

@@ -157,7 +157,14 @@ export class SyncService implements Synchroniser {
     const work = () => this.#syncAll(module, nodes, order);
     const servers = order.dryRun
       ? await work()
-      : await deployer.inTurn(module, () => this.#follower.pausedFor(module, work));
+      : await agent.table.operations.run({ kind: 'sync', modules: [module] }, async (operation) => {
+          await operation.claim([module]);
+          operation.report('waiting for an earlier change of the module');
+          return deployer.inTurn(module, () => {
+            operation.report(`bringing ${nodes.join(', ')} up to date`);
+            return this.#follower.pausedFor(module, work);
+          });
+        });
     const changed = servers.some(({ changes }) => changes.length > 0);
     const protection = order.dryRun ? null : await this.#verdict(module, changed).catch(() => null);
     return { changed, module, source, servers, protection };

@@ -11,6 +11,16 @@ export class Turns {
     this.#patienceMs = patienceMs;
   }
 
+  /** Returns whether an order for `key` is running or waiting. */
+  isTaken(key: string): boolean {
+    return this.#last.has(key);
+  }
+
+  /** Resolves, when all earlier orders for `key` have ended, with the function that ends the turn. */
+  acquire(key: string): Promise<() => void> {
+    return new Promise((resolve) => void this.take(key, () => new Promise<void>(resolve)));
+  }
+
   /** Does the work when all earlier orders for `key` have ended. */
   take<T>(key: string, work: () => Promise<T>): Promise<T> {
     const before = this.#last.get(key);

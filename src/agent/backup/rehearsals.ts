@@ -67,7 +67,7 @@ export class BackupRehearsals {
     if (everyMs === null || !this.#isFit(module)) return;
     const rests =
       this.#isStandby(module) &&
-      table.entry(module).activity === undefined &&
+      table.operations.activityOf(module) === undefined &&
       !table.hosted(module).status().maintenance;
     if (!rests || !this.#notBeforeMs.has(state)) this.#putOff(state, Math.min(restMs, everyMs / 4));
     if (this.#pending > 0 || performance.now() < (this.#notBeforeMs.get(state) ?? 0)) return;

@@ -20,14 +20,9 @@ import { HoldfastError, messageOf } from '../../errors.ts';
 import { withFollowers } from '../dependencies/plan.ts';
 import type { HostNode } from '../node.ts';
 import type { NodeContext } from '../node-parts.ts';
+import { checkIdle, type OperationTable } from '../operation-table.ts';
 import { serves } from '../protection/condition.ts';
-import {
-  askOthers,
-  checkIdle,
-  modulePath,
-  type MovePorts,
-  otherServers,
-} from '../upgrade/moves.ts';
+import { askOthers, modulePath, type MovePorts, otherServers } from '../upgrade/moves.ts';
 import type { RestoreGate } from './restore-gate.ts';
 import {
   hasStarted,
@@ -43,7 +38,8 @@ import type { Backups } from './service.ts';
 export interface RestoresPorts
   extends MovePorts,
     Pick<NodeContext, 'paths' | 'hosted' | 'cluster'> {
-  readonly backups: Pick<Backups, 'repository' | 'list' | 'savePresent' | 'during'>;
+  readonly backups: Pick<Backups, 'repository' | 'list' | 'savePresent'>;
+  readonly operations: OperationTable;
   readonly record: (module: string, text: string) => void;
   other(node: string): ReturnType<MovePorts['other']> & Pick<Agent, 'command' | 'second'>;
 }
@@ -64,6 +60,8 @@ const pathOf = (module: string): string => `${modulePath(module)}/restore`;
 export class Restores {
   readonly #gate: RestoreGate;
   readonly #ports: RestoresPorts;
+  /** The ids of the restores that are in the table of operations. */
+  readonly #shown = new Set<string>();
 
   constructor(gate: RestoreGate, ports: RestoresPorts) {
     this.#ports = ports;
@@ -101,7 +99,7 @@ export class Restores {
     await this.#ports.backups.repository(module);
     await this.#checkVersions(module);
     const nodes = [this.#ports.agent.status(), ...(await otherServers(this.#ports))];
-    checkIdle(nodes.map((one) => ({ ...one, modules: one.modules.filter(named(module)) })));
+    checkIdle(nodes, { kind: 'restore', modules: [module] });
     const others = await this.#others(module);
     const own = this.#own(module);
     const all = [own, ...others];
@@ -119,7 +117,12 @@ export class Restores {
   }
 
   /** Resolves when the order is accepted. The restore then continues without its caller. */
-  async begin(module: string, order: RestoreOrder, hops: number): Promise<RestoreStatus> {
+  begin(module: string, order: RestoreOrder, hops: number): Promise<RestoreStatus> {
+    const wanted = { kind: 'restore', modules: [module] } as const;
+    return this.#ports.operations.run(wanted, () => this.#accept(module, order, hops));
+  }
+
+  async #accept(module: string, order: RestoreOrder, hops: number): Promise<RestoreStatus> {
     const { isServing } = await this.plan(module);
     // The application is not stopped for a backup that this server cannot find.
     if (!(await this.#ports.backups.list(module)).some(({ id }) => id.startsWith(order.backup))) {
@@ -132,6 +135,7 @@ export class Restores {
       throw new HoldfastError('HF-BACKUP-403', { module, node, backup: backup.slice(0, 8) });
     }
     const status = this.#gate.expect(module, order);
+    void this.#show(status);
     void this.#approach(module, order, hops, isServing).catch((cause: unknown) => {
       if (this.#gate.withdraw(module)) this.#giveUp(module, cause);
     });
@@ -221,8 +225,8 @@ export class Restores {
     const text = `restore of ${backup.slice(0, 8)}: ${restoreText(status)}`;
     const undo = phase === 'removing' && saved !== null ? `, saved as ${saved.slice(0, 8)}` : '';
     this.#ports.record(module, text + undo);
-    // Without a repository, the restore itself fails and says so.
-    if (phase === 'checking') void this.#showProgress(status).catch(() => null);
+    // The gate also continues a restore that a crash has interrupted.
+    if (phase === 'checking') void this.#show(status);
     if (phase !== 'starting') return;
     void this.#awaitApplication(status).catch((cause: unknown) => {
       const error = new HoldfastError('HF-BACKUP-410', { module, reason: messageOf(cause) });
@@ -230,14 +234,18 @@ export class Restores {
     });
   }
 
-  #showProgress({ module, id }: RestoreStatus): Promise<void> {
-    return this.#ports.backups.during(module, 'restore', async (report) => {
-      for (; ; await delay(lookMs)) {
-        const now = this.#gate.status(module);
-        if (now?.id !== id || !isUnderWay(now)) return;
-        report({ step: restoreText(now), doneBytes: now.doneBytes, totalBytes: now.totalBytes });
-      }
-    });
+  /** Keeps a restore in the table of operations until it has ended or has been passed on. */
+  async #show({ module, id }: RestoreStatus): Promise<void> {
+    if (this.#shown.has(id)) return;
+    this.#shown.add(id);
+    const { report, end } = this.#ports.operations.track({ kind: 'restore', modules: [module] });
+    for (; ; await delay(lookMs)) {
+      const now = this.#gate.status(module);
+      if (now?.id !== id || !isUnderWay(now)) break;
+      report({ step: restoreText(now), doneBytes: now.doneBytes, totalBytes: now.totalBytes });
+    }
+    end();
+    this.#shown.delete(id);
   }
 
   async #awaitApplication(starting: RestoreStatus): Promise<void> {
@@ -309,8 +317,6 @@ interface GivenOrder {
   refusal: string | null;
 }
 
-const named = (module: string) => (status: ModuleStatus) => status.name === module;
-
 /** An application that never answers on the restored data must not prevent another restore. */
 const isBusy = (status: RestoreStatus): boolean =>
   isUnderWay(status) && status.phase !== 'starting';
@@ -332,6 +338,7 @@ export function openRestores(
 ): Restores {
   return new Restores(agent.restoreGate, {
     ...{ agent, paths, run: paths.run, backups, other },
+    operations: agent.table.operations,
     nowMs: () => performance.now(),
     hosted: (module) => agent.table.hosted(module),
     cluster: () => agent.cluster().config,

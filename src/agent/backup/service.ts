@@ -4,7 +4,7 @@ import { zonedTime } from '../../backup/human-time.ts';
 import type { Repository } from '../../backup/repository.ts';
 import { replicatedDirsOf } from '../../config/conflicts.ts';
 import type { Backup, BackupOrder, BackupProof, BackupSetup } from '../../contract/backup.ts';
-import type { BackupStatus, BackupWork } from '../../contract/backup.ts';
+import type { BackupStatus } from '../../contract/backup.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { alertId } from '../../messages/alert-ids.ts';
 import { Turns } from '../../system/keyed-queue.ts';
@@ -79,15 +79,6 @@ export class Backups {
       new BackupJob(this.#ports, state).list().finally(() => this.#listings.delete(key));
     this.#listings.set(key, listing);
     return listing;
-  }
-
-  /** Shows work in the status of all servers while it lasts. Pruning gives way to it. */
-  async during<T>(
-    module: string,
-    kind: BackupWork['kind'],
-    work: (report: ReportProgress) => Promise<T>,
-  ): Promise<T> {
-    return (await this.#state(module)).during(kind, work);
   }
 
   /** Has the secondary start the application on the latest backup. */

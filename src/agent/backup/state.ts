@@ -1,7 +1,12 @@
-/** Keeps the record and the running work of one module's backups, and shares both. */
+/** Keeps the record of one module's backups, and shares it and their running work with the other servers. */
 import { type Repository, repositoryOf } from '../../backup/repository.ts';
 import type { BackupConfig } from '../../config/model.ts';
-import type { BackupProgress, BackupStatus, BackupWork } from '../../contract/backup.ts';
+import {
+  type BackupProgress,
+  type BackupStatus,
+  type BackupWork,
+  backupWorkKinds,
+} from '../../contract/backup.ts';
 import { HoldfastError } from '../../errors.ts';
 import { DurableFile } from '../../system/store.ts';
 import { within } from '../../system/time-limit.ts';
@@ -17,6 +22,12 @@ const spreadMs = 3000;
 const exchangeMs = 60_000;
 /** Work is reported every second, and counts as ended if its server stops doing so. */
 const workLastsMs = 15_000;
+const operationKinds = {
+  backup: 'backup',
+  prune: 'prune',
+  rehearsal: 'backupRehearsal',
+  restore: 'restore',
+} as const;
 
 /** It belongs to one repository. Work that outlasts a change of that cannot affect the next one. */
 export class BackupState {
@@ -27,10 +38,10 @@ export class BackupState {
   readonly #ports: BackupPorts;
   readonly #file: DurableFile<BackupRecord>;
   readonly #closing = new AbortController();
-  readonly #work = new Map<symbol, BackupWork>();
   readonly #heard = new Map<string, { atMs: number; work: readonly BackupWork[] }>();
   #record: BackupRecord;
   #exchanges = 0;
+  #hasToldWork = false;
   #exchangedMs = Number.NEGATIVE_INFINITY;
 
   private constructor(
@@ -86,7 +97,17 @@ export class BackupState {
     const theirs = [...this.#heard].flatMap(([node, { atMs, work }]) =>
       performance.now() - atMs < workLastsMs && this.#ports.isConnected(node) ? work : [],
     );
-    return [...this.#work.values(), ...theirs];
+    return [...this.#ownWork, ...theirs];
+  }
+
+  get #ownWork(): BackupWork[] {
+    const { table, agent } = this.#ports;
+    return table.operations.list(this.module).flatMap((operation) => {
+      const kind = backupWorkKinds.find((one) => operationKinds[one] === operation.kind);
+      const progress = operation.progress ?? { step: 'preparing', doneBytes: 0, totalBytes: null };
+      const about = { node: agent.node, beganWallMs: operation.startedWallMs };
+      return kind === undefined ? [] : { kind, ...about, ...progress };
+    });
   }
 
   /** True while a backup runs or has only just ended. One that takes long has not been missed. */
@@ -122,21 +143,16 @@ export class BackupState {
 
   /** Shows work in the status of all servers while it lasts. */
   async during<T>(kind: BackupWork['kind'], work: (report: ReportProgress) => Promise<T>) {
-    const key = Symbol(kind);
-    const about = { kind, node: this.#ports.agent.node, beganWallMs: Date.now() };
-    this.#work.set(key, { ...about, step: 'preparing', doneBytes: 0, totalBytes: null });
+    const wanted = { kind: operationKinds[kind], modules: [this.module] };
     try {
-      return await work((progress) => {
-        if (this.#work.has(key)) this.#work.set(key, { ...about, ...progress });
-      });
+      return await this.#ports.table.operations.run(wanted, ({ report }) => work(report));
     } finally {
-      this.#work.delete(key);
       await this.exchange();
     }
   }
 
   news(): News {
-    return { node: this.#ports.agent.node, record: this.#record, work: [...this.#work.values()] };
+    return { node: this.#ports.agent.node, record: this.#record, work: this.#ownWork };
   }
 
   async hear({ node, record, work }: News): Promise<void> {
@@ -161,7 +177,10 @@ export class BackupState {
   }
 
   async exchangeIfDue(): Promise<void> {
-    const isDue = this.#work.size > 0 || performance.now() - this.#exchangedMs > exchangeMs;
-    if (isDue && this.#exchanges === 0) await this.exchange();
+    if (this.#exchanges > 0) return;
+    const hadWork = this.#hasToldWork;
+    this.#hasToldWork = this.#ownWork.length > 0;
+    const isLate = performance.now() - this.#exchangedMs > exchangeMs;
+    if (hadWork || this.#hasToldWork || isLate) await this.exchange();
   }
 }

@@ -13,7 +13,6 @@ import { checkReach, type OwnAddress } from '../../config/reach.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
 import type { BackupStatus } from '../../contract/backup.ts';
-import type { Activity } from '../../contract/planned-work.ts';
 import type { DrillReport } from '../../contract/protection.ts';
 import type { Hosted } from '../hosted-module.ts';
 import type { RecordFile } from '../state/module-record.ts';
@@ -32,7 +31,6 @@ export interface Entry {
   /** True if `module update` would bring something new. */
   updateAvailable?: boolean;
   unsafeScripts?: readonly string[];
-  activity?: Activity | undefined;
   /** The drills that count for the verdict. */
   lastDrills?: readonly DrillReport[];
   /** Missing until the record of the backups has been read. */

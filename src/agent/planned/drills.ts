@@ -12,12 +12,13 @@ import type { Entry } from '../configuration/active-config.ts';
 import { followerObstacle } from '../dependencies/plan.ts';
 import type { Proofs } from '../drill/proofs.ts';
 import type { RehearsalOptions } from '../drill/rehearsal.ts';
+import { checkIdle, conflicts, type OperationHandle, operationsOf } from '../operation-table.ts';
 import { swapBlocker } from '../protection/swap.ts';
-import { askOthers, checkIdle, modulePath } from '../upgrade/moves.ts';
+import { askOthers, modulePath } from '../upgrade/moves.ts';
 import { asServers, type Copies, isDue, isStandby, livePlan, standbyOf } from './drill-plan.ts';
 import { DrillReports, explained } from './drill-reports.ts';
 import { LiveDrill } from './live-drill.ts';
-import { checkNoUpgrade, during, inspectAgain, ownStatus, type PlannedPorts } from './ports.ts';
+import { checkNoUpgrade, inspectAgain, ownStatus, type PlannedPorts } from './ports.ts';
 
 export interface DrillPorts extends PlannedPorts {
   readonly rehearse: (module: string, options?: RehearsalOptions) => Promise<DrillReport>;
@@ -37,6 +38,9 @@ const restMs = 10 * 60_000;
 const spreadMs = 5000;
 /** Each drill has its own limits, which end long before this. */
 const drillMs = 24 * 3600_000;
+
+const drillOf = (module: string, live: boolean) =>
+  ({ kind: live ? 'liveDrill' : 'rehearsal', modules: [module] }) as const;
 
 export class Drills implements DrillCommands {
   readonly #ports: DrillPorts;
@@ -72,7 +76,7 @@ export class Drills implements DrillCommands {
     await this.#confirmBlocker(module);
     const copies = await this.#copies(module);
     try {
-      checkIdle(asServers(copies));
+      checkIdle(asServers(copies), drillOf(module, true));
       return {
         consequence: livePlan(module, copies).consequence,
         danger: 'confirm',
@@ -88,12 +92,12 @@ export class Drills implements DrillCommands {
     if (here) return live ? explained(await this.#turn(module)) : this.#rehearse(module);
     if (live) await this.#confirmBlocker(module);
     const copies = await this.#copies(module);
-    checkIdle(asServers(copies));
+    checkIdle(asServers(copies), drillOf(module, live));
     const node = live ? livePlan(module, copies).nodes[0] : standbyOf(module, copies);
     if (node !== this.#ports.agent.node) return this.#runOn(node, module, { live, here: !live });
     if (!live) return this.#rehearse(module);
-    return during(this.#ports, 'liveDrill', [module], async () =>
-      this.#keep(await this.#lead(module)),
+    return this.#ports.table.operations.run(drillOf(module, true), async ({ report }) =>
+      this.#keep(await this.#lead(module, report)),
     );
   }
 
@@ -137,7 +141,7 @@ export class Drills implements DrillCommands {
 
   async #rehearse(module: string): Promise<ExplainedDrill> {
     await this.#endAutomatic(module);
-    return during(this.#ports, 'rehearsal', [module], () => this.#prove(module));
+    return this.#ports.table.operations.run(drillOf(module, false), () => this.#prove(module));
   }
 
   async #prepare(module: string) {
@@ -180,7 +184,8 @@ export class Drills implements DrillCommands {
     work: (signal: AbortSignal) => Promise<ExplainedDrill>,
   ): Promise<ExplainedDrill> {
     const abort = new AbortController();
-    const done: Promise<ExplainedDrill> = during(this.#ports, 'rehearsal', [module], () => {
+    const { operations } = this.#ports.table;
+    const done: Promise<ExplainedDrill> = operations.run(drillOf(module, false), () => {
       const look = async () => (await this.#isBusy(module).catch(() => true)) && abort.abort();
       const timer = setInterval(() => void look(), scheduleMs);
       this.#automatic.set(module, { abort, ended: () => done.catch(() => null) });
@@ -200,21 +205,24 @@ export class Drills implements DrillCommands {
 
   /** Returns whether a move is under way, or a comparison, with which a rehearsal would share the disk. */
   async #isBusy(module: string): Promise<boolean> {
-    return (await this.#copies(module)).some(
-      ([, { activity = 'rehearsal', replica }]) =>
-        activity !== 'rehearsal' || replica?.verify?.running === true,
+    const copies = await this.#copies(module);
+    const running = asServers(copies).flatMap(operationsOf);
+    return (
+      running.some((one) => conflicts(drillOf(module, false), one)) ||
+      copies.some(([, { replica }]) => replica?.verify?.running === true)
     );
   }
 
   /** Has one server after the other give its clients away, until one of them does not pass. */
-  async #lead(module: string): Promise<DrillReport> {
+  async #lead(module: string, report: OperationHandle['report']): Promise<DrillReport> {
     // The new report must come after those that this server has missed, too.
     await this.reports(module, null);
     await checkNoUpgrade(this.#ports);
     const others = await this.#checkTurn(module, true);
-    let all = await new LiveDrill(this.#ports, module).run();
+    let all = await new LiveDrill(this.#ports, module).run(report);
     for (const node of others) {
       if (all.outcome !== 'passed') break;
+      report(`it is the turn of ${node}`);
       const turn = await this.#runOn(node, module, { live: true, here: true }).catch(
         (error: unknown) => {
           const why = reason('HF-DRILL-065', { node, reason: messageOf(error) });
@@ -234,9 +242,9 @@ export class Drills implements DrillCommands {
   }
 
   #turn(module: string): Promise<DrillReport> {
-    return during(this.#ports, 'liveDrill', [module], async () => {
+    return this.#ports.table.operations.run(drillOf(module, true), async ({ report }) => {
       await this.#checkTurn(module, false);
-      return new LiveDrill(this.#ports, module).run();
+      return new LiveDrill(this.#ports, module).run(report);
     });
   }
 
@@ -244,7 +252,8 @@ export class Drills implements DrillCommands {
   async #checkTurn(module: string, isLeading: boolean): Promise<readonly string[]> {
     const me = this.#ports.agent.node;
     const copies = await this.#copies(module);
-    if (isLeading) checkIdle(asServers(copies.filter(([node]) => node !== me)));
+    if (isLeading)
+      checkIdle(asServers(copies.filter(([node]) => node !== me)), drillOf(module, true));
     const { nodes } = livePlan(module, copies);
     if (nodes.includes(me)) return nodes.filter((node) => node !== me);
     throw new HoldfastError('HF-DRILL-054', { module, reason: `${me} does not serve it` });
@@ -330,7 +339,7 @@ export class Drills implements DrillCommands {
     const needsProof = entry.hosted?.config.drill?.proof === true;
     if (needsProof ? !this.#ports.proofs?.of(module)?.isDue : everyMs === null) return;
     const status = ownStatus(this.#ports, module);
-    const rests = isStandby(status) && !status.maintenance && entry.activity === undefined;
+    const rests = isStandby(status) && !status.maintenance && status.activity === undefined;
     if (needsProof || everyMs === null) return rests ? this.#rehearseUnasked(module) : undefined;
     const sinceMs = (rests ? this.#restsSinceMs.get(entry) : null) ?? nowMs();
     this.#restsSinceMs.set(entry, sinceMs);
@@ -341,8 +350,7 @@ export class Drills implements DrillCommands {
   }
 
   async #rehearseUnasked(module: string): Promise<void> {
-    if ((await this.#isBusy(module)) || this.#ports.table.entry(module).activity !== undefined)
-      return;
+    if ((await this.#isBusy(module)) || this.#ports.table.operations.activityOf(module)) return;
     await this.#givingWay(module, (signal) => this.#prove(module, signal));
   }
 }

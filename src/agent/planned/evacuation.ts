@@ -7,19 +7,13 @@ import type { EventRecord } from '../../contract/agent.ts';
 import type { EvacuationCommands, EvacuationPlan } from '../../contract/planned-work.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { hasNotStarted } from '../hosted-module.ts';
+import { checkIdle, type OperationHandle } from '../operation-table.ts';
 import { isPlannedSwap } from '../protection/swap.ts';
-import {
-  checkIdle,
-  drainFarms,
-  handOver,
-  lookMs,
-  otherServers,
-  runAsBefore,
-} from '../upgrade/moves.ts';
+import { drainFarms, handOver, lookMs, otherServers, runAsBefore } from '../upgrade/moves.ts';
 import { type Restart, restartOf, type Server } from '../upgrade/restart-plan.ts';
 import { lackOf, type Ran, ranOf } from '../upgrade/restart-record.ts';
 import type { Offline } from './offline.ts';
-import { checkNoUpgrade, during, inspectAgain, ownStatus, type PlannedPorts } from './ports.ts';
+import { checkNoUpgrade, inspectAgain, ownStatus, type PlannedPorts } from './ports.ts';
 
 /** How long the way back waits for a module to be ready. A copy that needs longer catches up by itself. */
 const readyMs = 60_000;
@@ -72,11 +66,12 @@ export class Evacuation implements EvacuationCommands {
   }
 
   leave(force: boolean, offline = false): Promise<EvacuationPlan> {
-    const { table } = this.#ports;
-    return during(this.#ports, 'evacuation', [...table.keys()], () => this.#leave(force, offline));
+    return this.#ports.table.operations.run({ kind: 'evacuation', modules: null }, ({ report }) =>
+      this.#leave(force, offline, report),
+    );
   }
 
-  async #leave(force: boolean, offline: boolean): Promise<EvacuationPlan> {
+  async #leave(force: boolean, offline: boolean, report: OperationHandle['report']) {
     const ports = this.#ports;
     const { agent, table, record } = ports;
     const { node } = agent;
@@ -105,11 +100,17 @@ export class Evacuation implements EvacuationCommands {
       await stored.change({ evacuated });
     }
     try {
+      report('draining the farms');
       const swaps = await drainFarms(ports, before, drains, risks);
-      for (const { module, to } of swaps) await handOver(ports, module, to);
+      for (const { module, to } of swaps) {
+        report(`moving ${module} to ${to}`);
+        await handOver(ports, module, to);
+      }
+      report('stopping the modules');
       await Promise.all(names.map((name) => agent.command(name, 'stop')));
       if (offline) await this.#offline.begin(mirrors);
     } catch (error) {
+      report('taking up the work again');
       const reason = [messageOf(error), ...(await this.#comeBack(names))].join('; ');
       record(null, `the evacuation is given up: ${reason}`);
       throw new HoldfastError('HF-EVACUATE-002', { node, reason });
@@ -121,7 +122,7 @@ export class Evacuation implements EvacuationCommands {
   undo(): Promise<readonly string[]> {
     const { agent, table, record } = this.#ports;
     const names = [...table].flatMap(([name, entry]) => (entry.record.value.evacuated ? name : []));
-    return during(this.#ports, 'return', names, async () => {
+    return table.operations.run({ kind: 'return', modules: names }, async () => {
       if (names.length > 0) record(null, 'the evacuation of this server ends');
       const blocked = await this.#offline.end(
         [...table.keys()].filter((name) => !names.includes(name)),
@@ -162,11 +163,13 @@ export class Evacuation implements EvacuationCommands {
 
   /** A module that an operator starts is no longer evacuated. The order alone is not enough, because it may be refused. */
   #onEvent({ kind, module, data }: EventRecord): void {
-    const entry = this.#ports.table.get(module ?? '');
-    if (kind === 'transition' && entry?.hosted?.stopped === false && entry.activity === undefined)
+    const { table } = this.#ports;
+    const entry = table.get(module ?? '');
+    if (entry === undefined || table.operations.activityOf(module ?? '') !== undefined) return;
+    if (kind === 'transition' && entry.hosted?.stopped === false)
       void this.#offline.end([entry.hosted.name]);
-    const ran = entry?.record.value.evacuated;
-    if (entry === undefined || ran === undefined || entry.activity !== undefined) return;
+    const ran = entry.record.value.evacuated;
+    if (ran === undefined) return;
     if (kind === 'command' && starts.test(String(data['order']))) this.#ordered.add(ran);
     if (entry.hosted?.stopped === false && this.#ordered.delete(ran))
       void entry.record.change({ evacuated: undefined });

@@ -50,6 +50,7 @@ export class LiveDrill {
   readonly #node: string;
   readonly #note: Kept<z.infer<typeof noteSchema>>;
   readonly #log: string[] = [];
+  #onStep: ((step: string) => void) | undefined;
   #recoveryMs: number | null = null;
   /** Whether the path probes were answered before the drill, and why they were not after the move. */
   #wasObserved = false;
@@ -82,7 +83,8 @@ export class LiveDrill {
   }
 
   /** Rejects only if nothing has been moved. */
-  async run(): Promise<DrillReport> {
+  async run(onStep?: (step: string) => void): Promise<DrillReport> {
+    this.#onStep = onStep;
     const { agent, run } = this.#ports;
     const before = this.#status();
     const [beganWallMs, ran] = [Date.now(), ranOf(before, this.#node, run)];
@@ -322,6 +324,7 @@ export class LiveDrill {
 
   #say(step: string): void {
     this.#log.push(step);
+    this.#onStep?.(step);
     this.#ports.record(this.#module, `live drill: ${step}`);
   }
 

@@ -1,6 +1,6 @@
-/** What drills and evacuations need of the agent, and how they keep out of each other's way. */
+/** What drills and evacuations need of the agent. */
 import type { ModuleStatus } from '../../contract/agent.ts';
-import { type Activity, activityNames } from '../../contract/planned-work.ts';
+import type { Activity } from '../../contract/planned-work.ts';
 import type { Protection } from '../../contract/protection.ts';
 import { isAway, type UpgradeStatus } from '../../contract/upgrade.ts';
 import { HoldfastError } from '../../errors.ts';
@@ -39,32 +39,14 @@ export function ownStatus({ agent }: MovePorts, module: string): ModuleStatus {
   return found;
 }
 
-/**
- * Shows an activity in the status of modules while it lasts. `work` asks the other servers only after that, so that of
- * two servers that begin at once, one sees the other. Rejects with HF-DRILL-050.
- */
-export async function during<T>(
-  { agent, table }: PlannedPorts,
-  activity: Activity,
+/** @deprecated Use `table.operations.run`. */
+export function during<T>(
+  { table }: PlannedPorts,
+  kind: Activity,
   modules: readonly string[],
   work: () => Promise<T>,
 ): Promise<T> {
-  const entries = modules.map((module) => {
-    const entry = table.entry(module);
-    const givesWay = entry.activity === 'rehearsal' && activity !== 'rehearsal';
-    if (entry.activity === undefined || givesWay) return entry;
-    throw new HoldfastError('HF-DRILL-050', {
-      module,
-      node: agent.node,
-      what: activityNames[entry.activity],
-    });
-  });
-  for (const entry of entries) entry.activity = activity;
-  try {
-    return await work();
-  } finally {
-    for (const entry of entries) if (entry.activity === activity) entry.activity = undefined;
-  }
+  return table.operations.run({ kind, modules }, work);
 }
 
 /** Rejects with HF-UPGRADE-102 while a server is away for its restart. */

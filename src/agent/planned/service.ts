@@ -2,6 +2,7 @@
 import { moduleDirs } from '../../module/name.ts';
 import type { Paths } from '../../system/paths.ts';
 import type { HostNode } from '../node.ts';
+import { otherServers } from '../upgrade/moves.ts';
 import { openRestart, type RestartParts } from '../upgrade/service.ts';
 import { Drills } from './drills.ts';
 import { Evacuation } from './evacuation.ts';
@@ -13,7 +14,7 @@ export function openPlannedWork(
   parts: RestartParts & { readonly paths: Paths; readonly node: HostNode },
 ) {
   const { paths, node, beat, service, journal } = parts;
-  const upgrade = openRestart(parts);
+  const upgrade = openRestart({ ...parts, operations: node.table.operations });
   const ports: PlannedPorts = {
     run: paths.run,
     agent: node,
@@ -25,6 +26,7 @@ export function openPlannedWork(
     other: (name) => service.client(name),
     record: (module, text) => void journal.append({ module, kind: 'command', text, data: {} }),
   };
+  node.table.operations.others = () => otherServers(ports);
   const folderOf = (module: string): string => moduleDirs(paths, module).state;
   const drills = new Drills({
     ...ports,

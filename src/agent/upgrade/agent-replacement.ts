@@ -4,19 +4,28 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { alertKinds } from '../../messages/alert-kinds.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { Paths } from '../../system/paths.ts';
+import { within } from '../../system/time-limit.ts';
 import { packageBase, packageRoot, version } from '../../system/version.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
 import type { NodeStatus } from '../../contract/agent.ts';
-import { busyWith, objectionOf } from './replacement-readiness.ts';
+import type { OperationTable } from '../operation-table.ts';
+import { busyWith, neededBy, objectionOf } from './replacement-readiness.ts';
 import { markWorked, nextAgent } from './release-links.ts';
 
 /** The alert of an agent that runs although another one is installed. */
 export const updateAlert = alertKinds.agentUpdate.id;
 /** An agent that has been ready for this long counts as one that has worked. */
 export const workedMs = 2000;
+/** What the progress of a replacement says before its reason. */
+export const waitingPrefix = 'waiting, because ';
 /** With this exit code, holdfastd starts the agent of the current release. */
 const exitReplace = 75;
 const lookMs = 100;
+/** A first copy may keep the replacement waiting for days, so it does not look often for long. */
+const slowLookMs = 1000;
+const eagerMs = 60_000;
+/** Servers that take longer to say what they are doing are not waited for. */
+const askMs = 5000;
 
 /** The words that holdfastd uses in HOLDFAST_GAVE_WAY. */
 const verdicts: Readonly<Record<string, string>> = {
@@ -38,6 +47,7 @@ export interface ReplacementPorts {
   readonly paths: Paths;
   readonly alerts: Alerts;
   readonly status: () => NodeStatus;
+  readonly operations?: OperationTable;
   readonly record: (text: string) => void;
   /** Returns whether the agent is stopping its modules in order to end. */
   readonly isEnding: () => boolean;
@@ -87,19 +97,32 @@ export class Replacement {
   }
 
   async #leave(order: ReplacementOrder): Promise<void> {
-    const { paths, status, record, isEnding, flush } = this.#ports;
-    const isGood = (): boolean =>
-      this.#order === order &&
-      !isEnding() &&
-      (order.now || (order.isOrdered?.() !== true && busyWith(paths, status()) === null));
+    const { paths, status, record, isEnding, flush, operations } = this.#ports;
+    const obstacle = (): string | null => {
+      if (this.#order !== order || isEnding()) return 'the agent is ending';
+      if (order.now) return null;
+      const isOrdered = order.isOrdered?.() ?? operations?.needsAgent;
+      return busyWith(paths, status()) ?? (isOrdered ? 'an order is being carried out' : null);
+    };
+    const elsewhere = async (): Promise<string | null> =>
+      order.now || operations === undefined
+        ? null
+        : neededBy(await within(askMs, operations.others(), () => []), status());
     record(`the agent of ${this.#name} is being replaced; the modules keep running`);
+    const operation = operations?.track({ kind: 'replacement', modules: null }, { caller: null });
+    const beganMs = performance.now();
     while (this.#order === order) {
       // The first pause also lets the answer reach the caller.
-      await delay(lookMs);
-      if (!isGood()) continue;
+      await delay(performance.now() - beganMs < eagerMs ? lookMs : slowLookMs);
+      const reason = obstacle() ?? (await elsewhere());
+      if (reason !== null) {
+        operation?.report(`${waitingPrefix}${reason}`);
+        continue;
+      }
       await flush();
-      if (isGood()) process.exit(exitReplace);
+      if (obstacle() === null) process.exit(exitReplace);
     }
+    operation?.end();
   }
 
   #raise(installed: string, reason: string): void {

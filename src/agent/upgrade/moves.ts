@@ -1,11 +1,13 @@
 /** The steps by which work leaves this server and returns. Upgrades, evacuations and live drills share them. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Agent, ModuleStatus, NodeStatus } from '../../contract/agent.ts';
-import { activityNames } from '../../contract/planned-work.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import type { Ran } from '../state/former-run.ts';
 import { isPrimary, type Restart, restartOf, type Server } from './restart-plan.ts';
 import { swapOrder } from '../dependencies/plan.ts';
+
+/** @deprecated It belongs to the table of operations. */
+export { checkIdle } from '../operation-table.ts';
 
 interface Call {
   readonly method: 'GET' | 'POST';
@@ -52,16 +54,6 @@ export async function askOthers<T>(
 
 export async function otherServers(ports: MovePorts): Promise<readonly Server[]> {
   return (await askOthers<NodeStatus>(ports, '/status')).map(([, status]) => status);
-}
-
-/** Throws HF-DRILL-050 if one of these servers is moving a module. A rehearsal does not count, because it gives way. */
-export function checkIdle(servers: readonly Server[]): void {
-  for (const { node, modules } of servers) {
-    for (const { name: module, activity } of modules) {
-      if (activity === undefined || activity === 'rehearsal') continue;
-      throw new HoldfastError('HF-DRILL-050', { module, node, what: activityNames[activity] });
-    }
-  }
 }
 
 /** Drains farms, and returns the mirrors that are to move next. Rejects if there is a new risk by then. */

@@ -3,6 +3,8 @@ import { leftRunning } from '../../module/scripts.ts';
 import type { Paths } from '../../system/paths.ts';
 import { execute } from '../../system/spawn.ts';
 import type { ModuleStatus, NodeStatus } from '../../contract/agent.ts';
+import { operationText } from '../../contract/running-operations.ts';
+import { isSetUp, needsAgent, operationsOf, type ServerOperations } from '../operation-table.ts';
 
 const checkMs = 60_000;
 
@@ -24,7 +26,9 @@ export async function objectionOf(
 }
 
 /** Returns why this is a bad moment to replace the agent, or null if it is a good one. */
-export function busyWith(paths: Paths, { modules }: NodeStatus): string | null {
+export function busyWith(paths: Paths, { modules, operations = [] }: NodeStatus): string | null {
+  const long = operations.find((one) => needsAgent(one) && one.kind !== 'order');
+  if (long !== undefined) return `${operationText(long)} is under way`;
   for (const module of modules) {
     const script = leftRunning(paths, module.name);
     if (script !== null) return `the script ${script.what} of ${module.name} is running`;
@@ -33,6 +37,16 @@ export function busyWith(paths: Paths, { modules }: NodeStatus): string | null {
     if (peer?.reach === 'both' && isChanging(peer)) {
       return `${module.name} is starting, stopping or changing its role on ${peer.node}`;
     }
+  }
+  return null;
+}
+
+/** Returns which set-up on another server counts on this agent, or null if none does. */
+export function neededBy(others: readonly ServerOperations[], own: NodeStatus): string | null {
+  const isHere = (module: string): boolean => own.modules.some(({ name }) => name === module);
+  for (const server of others) {
+    const found = operationsOf(server).find((one) => isSetUp(one) && one.modules?.some(isHere));
+    if (found !== undefined) return `${operationText(found)} is under way on ${server.node}`;
   }
   return null;
 }

@@ -13,10 +13,10 @@ import {
   type UpgradeStatus,
   type UpgradeStep,
 } from '../../contract/upgrade.ts';
+import { checkIdle, type OperationHandle, type OperationTable } from '../operation-table.ts';
 import { isLeadTaken } from './lock.ts';
 import {
   askOthers,
-  checkIdle,
   drainFarms,
   handOver,
   lookMs,
@@ -37,6 +37,7 @@ import type { OwnUnit } from './systemd-unit.ts';
 
 export interface RestartPorts extends MovePorts {
   readonly unit: OwnUnit;
+  readonly operations?: OperationTable | undefined;
   look(): Promise<void>;
   silence(forMs: number, by: string): Promise<void>;
   readonly record: (text: string) => void;
@@ -60,6 +61,8 @@ export class PlannedRestart implements UpgradeCommands {
   readonly #file: NoteFile;
   #note: Note | null = null;
   #step: UpgradeStep | null = null;
+  /** It lasts until this agent ends or gives up. The way back must not hold up a repair. */
+  #operation: OperationHandle | undefined;
   #by = '';
 
   constructor(ports: RestartPorts) {
@@ -103,9 +106,10 @@ export class PlannedRestart implements UpgradeCommands {
       for (const [other, { step }] of await askOthers<UpgradeStatus>(this.#ports, '/upgrade')) {
         if (isAway(step)) throw new HoldfastError('HF-UPGRADE-102', { node: other });
       }
+      this.#operation = this.#ports.operations?.begin({ kind: 'upgrade', modules: null });
       const others = await otherServers(this.#ports);
       const before = agent.status();
-      checkIdle([before, ...others]);
+      checkIdle(others);
       const { risks, drains } = restartOf(before, others);
       if (risks.length > 0 && !force) {
         throw new HoldfastError('HF-UPGRADE-104', { risks: risks.join('; ') });
@@ -119,16 +123,22 @@ export class PlannedRestart implements UpgradeCommands {
       );
     } catch (error) {
       this.#step = null;
+      this.#operation?.end();
       throw error;
     }
     return this.status();
   }
 
   async #leave(before: Server, drains: Restart['drains'], accepted: Restart['risks']) {
+    this.#operation?.report('draining the farms');
     const swaps = await drainFarms(this.#ports, before, drains, accepted);
     await this.#ports.silence(silenceMs, this.#by);
     this.#step = { phase: 'swapping', reasons: [] };
-    for (const { module, to } of swaps) await handOver(this.#ports, module, to);
+    for (const { module, to } of swaps) {
+      this.#operation?.report(`moving ${module} to ${to}`);
+      await handOver(this.#ports, module, to);
+    }
+    this.#operation?.report('restarting');
     this.#step = { phase: 'restarting', reasons: [] };
     if (this.#note !== null) this.#keep(this.#note);
     await this.#ports.unit.restart();
@@ -140,6 +150,7 @@ export class PlannedRestart implements UpgradeCommands {
    */
   async #comeBack(failure: string | null): Promise<void> {
     const { agent, record } = this.#ports;
+    this.#operation?.end();
     if (failure !== null) record(`the restart for an upgrade is given up: ${failure}`);
     /** For each module whose order has returned, why it was refused, or an empty text. */
     const ordered = new Map<string, string>();

@@ -16,6 +16,7 @@ export interface RestartParts {
   readonly service: { readonly client: RestartPorts['other'] };
   readonly alertDesk: AlertCommands;
   readonly journal: Journal;
+  readonly operations?: RestartPorts['operations'];
 }
 
 /** Call this once the modules are loaded. It continues a restart that a previous agent began. */
@@ -24,6 +25,7 @@ export function openRestart(parts: RestartParts): UpgradeCommands {
   const restart = new PlannedRestart({
     run: paths.run,
     agent: node,
+    operations: parts.operations,
     unit: ownUnit(),
     nowMs: () => beat.nowMs(),
     other: (name) => service.client(name),

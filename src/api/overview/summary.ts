@@ -42,6 +42,7 @@ export function summarise(
     })),
     // The result is a complete status, which does not fit into a cell.
     operations: operations.map((operation) => ({ ...operation, result: null })),
+    ...(status.operations?.length ? { running: status.operations } : {}),
   };
 }
 

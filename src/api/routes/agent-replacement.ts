@@ -3,11 +3,14 @@ import * as z from 'zod';
 import { json, type Route, route, type RouteContext } from '../route.ts';
 
 const Order = z.strictObject({
-  now: z.boolean().default(false).describe('Does not wait for scripts and changes of roles to end'),
+  now: z
+    .boolean()
+    .default(false)
+    .describe('Does not wait for operations, scripts and changes of roles to end'),
 });
 
 export function successionRoutes({ replacement, views }: RouteContext): Route[] {
-  const isOrdered = (): boolean => views.operations.list().some(({ state }) => state === 'running');
+  const isOrdered = (): boolean => views.running.needsAgent;
   return [
     route({
       method: 'POST',

@@ -8,7 +8,7 @@ import type { AgentClient } from '../../client/client.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { NodeStatus } from '../../contract/agent.ts';
 import { busyWith, objectionOf } from '../../agent/upgrade/replacement-readiness.ts';
-import { updateAlert, workedMs } from '../../agent/upgrade/agent-replacement.ts';
+import { updateAlert, waitingPrefix, workedMs } from '../../agent/upgrade/agent-replacement.ts';
 import type { Paths } from '../../system/paths.ts';
 import { version } from '../../system/version.ts';
 import type { Io } from '../io.ts';
@@ -30,7 +30,7 @@ export function upgradeAgentCommand(upgrade: Command, run: Run): void {
   const command = upgrade
     .command('agent')
     .description('replace the agent of this server with the installed one; nothing stops or moves')
-    .option('--now', 'do not wait for scripts and changes of roles to end');
+    .option('--now', 'do not wait for operations, scripts and changes of roles to end');
   act<Options>(run, withJson(command), async () => {
     // The parent command takes the options that both have.
     const options = command.optsWithGlobals<Options>();
@@ -103,7 +103,8 @@ async function successor(io: Io, client: AgentClient, before: NodeStatus): Promi
     const status = await client.status().catch(() => null);
     const nowMs = performance.now();
     if (status?.startedWallMs === before.startedWallMs) {
-      const reason = busyWith(io.paths, status);
+      const waiting = status.operations?.find(({ kind }) => kind === 'replacement')?.progress;
+      const reason = waiting?.step.replace(waitingPrefix, '') ?? busyWith(io.paths, status);
       if (reason !== null) tell(reason);
       if (nowMs > untilMs)
         throw new HoldfastError('HF-AGENT-062', {

@@ -47,6 +47,10 @@ export class Deployer {
     return this.#turns.take(module, work);
   }
 
+  isBusy(module: string): boolean {
+    return this.#turns.isTaken(module);
+  }
+
   /** Adds deployments that keep records of their own. */
   alsoSettle(source: () => Promise<readonly Unfinished[]>): void {
     this.#sources.push(source);

@@ -14,6 +14,7 @@ import type {
 import type { BackupStatus } from '../backup.ts';
 import type { FloatStatus } from '../float.ts';
 import type { Protection } from '../protection.ts';
+import type { RunningOperation } from '../running-operations.ts';
 import type { Activity } from '../planned-work.ts';
 import type { Operation } from './operation.ts';
 
@@ -49,6 +50,8 @@ export interface ServerSummary {
   readonly peers: readonly Pick<PeerStatus, 'node' | 'reach' | 'lans' | 'sameConfig'>[];
   /** The operations that are running, and those that ended in the last minute. */
   readonly operations: readonly Operation[];
+  /** Everything that is under way, however it was begun. Missing if there is nothing, and on older servers. */
+  readonly running?: readonly RunningOperation[];
 }
 
 /** The state of a module on one server in few words. */

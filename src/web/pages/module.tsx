@@ -12,6 +12,7 @@ import { Files } from '../parts/files.tsx';
 import { marked, upper } from '../parts/notice.tsx';
 import { Orders } from '../parts/order.tsx';
 import { Risks } from '../parts/risks.tsx';
+import { Running } from '../parts/running.tsx';
 import { Mark, toneOf, toneOfHealth } from '../parts/state.tsx';
 import { Since, Time } from '../parts/time.tsx';
 import { meaning, protectionOf, readinessWords, verdictOf, verdictWords } from '../words.ts';
@@ -85,6 +86,7 @@ export function ModulePage({
               <Side key={node} name={name} node={node} />
             ))}
           </div>
+          <Running module={name} />
           <Risks name={name} />
           <Drills name={name} />
           <Files key={name} name={name} />

@@ -17,6 +17,7 @@ import { AlertList, alertsOf } from '../parts/alerts.tsx';
 import { Evacuate } from '../parts/evacuate.tsx';
 import { marked } from '../parts/notice.tsx';
 import { ProtectionTable } from '../parts/protection-table.tsx';
+import { Running } from '../parts/running.tsx';
 import { Mark, toneOf, toneOfHealth } from '../parts/state.tsx';
 import { Since } from '../parts/time.tsx';
 import { headline, meaning, readinessWords } from '../words.ts';
@@ -32,6 +33,7 @@ export function Overview() {
     <>
       <Headline />
       <Alerts />
+      <Running />
       <Modules />
       <ProtectionTable />
       <Servers />

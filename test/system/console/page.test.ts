@@ -98,6 +98,46 @@ describe('the page of the console', { timeout: 120_000 }, () => {
     stand.showAll(smallOverview(false));
   });
 
+  test('shows what is under way on any server, with its progress', async () => {
+    const known = smallOverview(true);
+    const about = { by: 'ann', startedWallMs: Date.now() - 600_000 };
+    const step = 'copying to db2: 12 GiB sent, 36 GiB to go, 110 MiB/s';
+    const running = [
+      {
+        kind: 'protect',
+        title: 'an order to protect',
+        modules: ['crm'],
+        ...about,
+        progress: { step, doneBytes: 12, totalBytes: 48 },
+      },
+      {
+        kind: 'liveDrill',
+        title: 'a live drill',
+        modules: ['shop'],
+        ...about,
+        progress: { step: 'db1 is drained', doneBytes: 0, totalBytes: null },
+      },
+    ] as const;
+    const servers = known.servers.map((view) =>
+      view.node === 'db1' && view.summary
+        ? { ...view, summary: { ...view.summary, running } }
+        : view,
+    );
+    stand.showAll({ ...known, servers });
+    const page = await browser.newPage();
+    await open(page, '');
+    const shown = page.getByRole('region', { name: 'Under way' });
+    await shown.getByText('copying to db2: 12 GiB sent, 36 GiB to go, 110 MiB/s (25 %)').waitFor();
+    assert.equal(await shown.getByRole('listitem').count(), 2);
+    await assertLooksWell(page, 'running');
+    await open(page, 'modules/crm');
+    await page.getByRole('heading', { level: 1, name: 'crm' }).waitFor();
+    await shown.getByRole('progressbar', { name: 'An order to protect for crm on db1' }).waitFor();
+    assert.equal(await shown.getByRole('listitem').count(), 1);
+    await page.close();
+    stand.showAll(smallOverview(false));
+  });
+
   test('keeps what it knew of a dead server when another server answers that never heard it', async () => {
     const page = await browser.newPage();
     await open(page, '');

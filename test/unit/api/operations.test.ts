@@ -7,10 +7,13 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { Operation } from '../../../src/contract/answers/operation.ts';
 import type { ServerSummary } from '../../../src/contract/answers/overview.ts';
+import { OperationTable } from '../../../src/agent/operation-table.ts';
+import { startApi } from '../../../src/api/server.ts';
+import { connectAgent } from '../../../src/client/client.ts';
 import { Operations } from '../../../src/api/operations.ts';
 import type { Route, RouteRequest } from '../../../src/api/route.ts';
 import { HoldfastError } from '../../../src/errors.ts';
-import { coded, moduleStatus, TestCluster } from '../../support/api/fixture.ts';
+import { coded, contextOf, moduleStatus, TestCluster } from '../../support/api/fixture.ts';
 
 let cluster: TestCluster;
 before(async () => {
@@ -129,6 +132,29 @@ describe('an order that goes on without its caller', () => {
     const answer = await ask<{ error: { code: string } }>('GET', '/api/v1/operations/none');
     assert.deepEqual([answer.status, answer.body.error.code], [404, 'HF-API-020']);
   });
+});
+
+test('an order whose caller waits keeps the agent from being replaced until it has ended', async () => {
+  const { views: _views, limitJoin: _limit, ...context } = contextOf(cluster.node(0));
+  const { agent, keys, paths } = cluster.node(0);
+  const [operations, socketPath] = [new OperationTable('a'), `${paths.agentSocket}2`];
+  const where = { keys, socketPath, port: 0, listenAddr: '127.0.0.1' };
+  const api = await startApi(agent, { ...context, ...where, operations });
+  const open = hold();
+  try {
+    const stopped = connectAgent({ socketPath }).command('web', 'stop');
+    while (agent.calls.length === 0) await new Promise((resolve) => setImmediate(resolve));
+    assert.deepEqual(
+      [operations.needsAgent, operations.list('web')[0]?.title],
+      [true, 'the order stop'],
+    );
+    open();
+    await stopped;
+    assert.equal(operations.needsAgent, false);
+  } finally {
+    open();
+    await api.close();
+  }
 });
 
 describe('the kept operations', () => {
