@@ -245,11 +245,12 @@ export class HostNode implements Agent {
   readonly drain: Agent['drain'] = (...order) => this.#farms.drain(...order);
   readonly power: Agent['power'] = (...order) => this.#farms.power(...order);
   readonly second: Agent['second'] = (...order) => this.#mirrors.second(...order);
-  readonly swap: Agent['swap'] = (module, sync, force = false) =>
+  /** @see MovePorts.agent */
+  readonly swap = (module: string, sync: boolean, force = false, mayReturn = sync) =>
     this.#groups.swap(module, sync, force, {
       check: (name) => this.protection.checkSwap(name),
       prepare: (name) => this.#mirrors.prepareSwap(name),
-      swap: async (name) => this.#farms.swap(name) ?? this.#mirrors.swap(name, sync),
+      swap: async (name) => this.#farms.swap(name) ?? this.#mirrors.swap(name, sync, mayReturn),
       status: (name) => this.protection.added(this.#lifecycle.status(name)),
     });
   readonly failover: Agent['failover'] = (...order) => this.#mirrors.failover(...order);

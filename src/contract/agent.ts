@@ -189,6 +189,11 @@ export interface AutomaticStatus {
   readonly needsJournal?: boolean;
   /** Present if the application has data that this server would not serve, and says which. */
   readonly lacksData?: string;
+  /**
+   * How long the application may take to start after a planned move, judging by its starts on this server. Null if none
+   * has been measured. Older versions have no such limit.
+   */
+  readonly startLimitMs?: number | null;
   readonly arbiter: {
     /** A description such as "witness w1 (10.0.0.9:9530)". */
     readonly text: string;

@@ -104,7 +104,7 @@ export const riskErrors = {
   'HF-RISK-121': {
     sentence:
       '{node} is not yet proven, and the application cannot be confined for a rehearsal: {reason}',
-    hint: 'Run `holdfast drill --live {module}` at a quiet time. It moves the service there and back.',
+    hint: 'Run `holdfast drill --live {module}` at a quiet time, once no risk names data outside the mirror. It moves the service there and back.',
   },
   'HF-RISK-122': {
     sentence:

@@ -173,11 +173,11 @@ export class Mirrors {
     throw new HoldfastError('HF-MIRROR-057', { module: hosted.name, verb, later });
   }
 
-  async swap(module: string, sync: boolean): Promise<ModuleStatus> {
+  async swap(module: string, sync: boolean, mayReturn = sync): Promise<ModuleStatus> {
     const verb = sync ? 'swap' : 'swap nosync';
     const mirror = this.#automaticOne(module, verb);
     this.#options.record(module, 'command', verb, { event: 'order', order: verb, sync });
-    await mirror.swap(sync);
+    await mirror.swap(sync, mayReturn);
     return mirror.status();
   }
 

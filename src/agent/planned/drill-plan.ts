@@ -1,4 +1,5 @@
 /** Decides where and when a module is drilled. It is pure. */
+import { duration } from '../../config/values.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
 import type { DrillReport } from '../../contract/protection.ts';
 import { HoldfastError } from '../../errors.ts';
@@ -31,6 +32,19 @@ export interface LivePlan {
   readonly consequence: string;
 }
 
+type Pair = ModuleStatus['pair'] | undefined;
+
+function limitText(from: Pair, to: Pair, standby: string): string {
+  const [named, own] = [from?.startLimitMs, to?.startLimitMs];
+  if (typeof named === 'number' && own !== undefined)
+    return `If it does not answer on ${standby} within ${duration(Math.max(named, own ?? 0))}, it moves back.`;
+  const cause =
+    named === null && own !== undefined
+      ? 'None of its starts has been measured yet'
+      : 'A server has an earlier version';
+  return `${cause}, so if it hangs on ${standby}, it moves back only after start_timeout.`;
+}
+
 /** Throws HF-DRILL-052, -053, -054 or -057. */
 export function livePlan(module: string, copies: Copies): LivePlan {
   const standby = isFarm(copies) ? null : standbyOf(module, copies);
@@ -46,11 +60,12 @@ export function livePlan(module: string, copies: Copies): LivePlan {
     const consequence = `The addresses of ${module} move from ${holder} to a standby for a few seconds, and back. Both times, clients lose their connections.`;
     return { nodes: [holder], consequence };
   }
+  const pairOn = (name: string) => copies.find(([node]) => node === name)?.[1].pair;
   const nodes = [first, ...rest] as const;
   const consequence =
     standby === null
       ? `One server of ${module} after the other (${nodes.join(', ')}) gives its new clients to the others for a few seconds. Open connections stay.`
-      : `${module} moves from ${first} to ${standby}, and back. Both times, clients lose their connections and wait until the application has started. What they write to ${standby} returns with the service only if the application uses the replicated data there.`;
+      : `${module} moves from ${first} to ${standby}, and back. Both times, clients lose their connections and wait until the application has started. ${limitText(pairOn(first), pairOn(standby), standby)} What they write to ${standby} returns with the service only if the application uses the replicated data there.`;
   return { nodes, consequence };
 }
 

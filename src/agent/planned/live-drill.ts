@@ -122,7 +122,7 @@ export class LiveDrill {
     this.#say(`the service moves from ${node} to ${peer}`);
     try {
       // If this copy followed at once, `defaultprim` could bring the service back before it has been seen to answer.
-      await agent.swap(this.#module, !ran.isHome);
+      await agent.swap(this.#module, !ran.isHome, false, true);
       this.#recoveryMs = Math.round(nowMs() - this.#orderedMs);
       this.#say(`${peer} serves after ${duration(this.#recoveryMs)}`);
       await this.#observe(probeMs);

@@ -32,6 +32,8 @@ export interface ModuleRecord {
   readonly untriedManual: readonly string[] | null;
   /** How the module ran before this server was evacuated. While this is present, the module does not start by itself. */
   readonly evacuated?: Ran | undefined;
+  /** How long the last starts of a mirror's application took on this server, oldest first. */
+  readonly startsMs?: readonly number[] | undefined;
 }
 
 const maintenanceSchema: z.ZodType<Maintenance> = z.object({
@@ -57,6 +59,7 @@ export const recordKind: StoreKind<ModuleRecord> = {
         untried: z.array(z.string()).nullable().default(null),
         untriedManual: z.array(z.string()).nullable().default(null),
         evacuated: ranSchema.optional(),
+        startsMs: z.array(z.number().min(0)).optional().catch(undefined),
       })
       .parse(content),
 };

@@ -21,8 +21,16 @@ export interface MovePorts {
   readonly run: string;
   readonly agent: Pick<
     Agent,
-    'node' | 'status' | 'onEvent' | 'command' | 'drain' | 'swap' | 'prim' | 'second'
-  >;
+    'node' | 'status' | 'onEvent' | 'command' | 'drain' | 'prim' | 'second'
+  > & {
+    /** With `mayReturn`, the caller lets this copy follow again after a failure, even if `sync` is false. */
+    swap(
+      module: string,
+      sync: boolean,
+      force?: boolean,
+      mayReturn?: boolean,
+    ): Promise<ModuleStatus>;
+  };
   readonly nowMs: () => number;
   /** Returns a client for the API of another server. */
   other(node: string): { ask<T>(call: Call): Promise<T> };
@@ -81,7 +89,7 @@ export async function drainFarms(
 /** Moves a mirror, and waits until it serves there. This copy does not follow, or `defaultprim` would undo the move. */
 export async function handOver(ports: MovePorts, module: string, to: string): Promise<void> {
   const { agent, nowMs } = ports;
-  await agent.swap(module, false);
+  await agent.swap(module, false, false, true);
   const byMs = nowMs() + takeOverMs;
   for (;;) {
     const there = await ports

@@ -48,7 +48,12 @@ describe('planned work on a mirror', { skip, timeout: 900_000 }, () => {
     for (const host of [pair.a, pair.b]) {
       host.writeFile(
         script,
-        host.readFile(script).replace('\n', '\n[ -e /etc/holdfast/broken ] && exit 1\n'),
+        host
+          .readFile(script)
+          .replace(
+            '\n',
+            '\n[ -e /etc/holdfast/broken ] && exit 1\n[ -e /etc/holdfast/stuck ] && sleep 999\n',
+          ),
         0o755,
       );
     }
@@ -121,6 +126,19 @@ describe('planned work on a mirror', { skip, timeout: 900_000 }, () => {
     assert.match(await pair.shown(pair.a), /(PRIM|ALONE) Ready/);
     assert.equal((await pair.status(pair.a)).evacuated, undefined);
     await pair.sh(pair.b, 'rm /etc/holdfast/broken');
+  });
+
+  test('an evacuation is undone within its limit if the start hangs on the other server', async () => {
+    await preferFirst();
+    await cli(pair.b, 'stopstart');
+    await pair.settled();
+    pair.b.writeFile('/etc/holdfast/stuck', '');
+    const evacuation = pair.cluster
+      .client(pair.a)
+      .ask({ method: 'POST', path: '/evacuate', json: {}, timeoutMs: 200_000 });
+    await assert.rejects(evacuation, /no answer within \d+ s of its start/);
+    await until('its return', async () => /(PRIM|ALONE) Ready/.test(await pair.shown(pair.a)));
+    await pair.sh(pair.b, 'rm /etc/holdfast/stuck');
   });
 
   test('rehearsals run on the standby, by schedule and by a command on the primary', async () => {

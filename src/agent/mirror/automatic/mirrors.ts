@@ -132,6 +132,10 @@ export class AutomaticMirrors {
           read: () => module.value.untried ?? [],
           write: (untried) => void module.change({ untried }),
         },
+        startTimes: {
+          read: () => module.value.startsMs ?? [],
+          write: (startsMs) => void module.change({ startsMs }),
+        },
         peer: (node) => exchange.peerNews(node),
         leaseHeld: () => exchange.leaseHeld(name),
         detectMs: () => shortestSuspectMs(cluster()),

@@ -14,6 +14,7 @@ import { fixedOf, type MirrorPorts } from '../ports.ts';
 import type { MonitorPorts } from '../../app/supervisor.ts';
 import type { WatchPorts } from '../../switch-port/faults.ts';
 import type { PeerNews } from './peer-heartbeats.ts';
+import type { StartTimes } from './start-limit.ts';
 
 type Of<K extends MirrorEffect['kind']> = Extract<MirrorEffect, { kind: K }>;
 
@@ -60,6 +61,7 @@ export interface AutomaticPorts extends MonitorPorts {
   readonly clearVip: (config: ModuleConfig) => void;
   /** Returns this server's address on the network of the replication, or null if there is none. */
   readonly streamAddr: (config: ModuleConfig) => string | null;
+  readonly startTimes?: StartTimes;
   readonly watchPorts?: WatchPorts | undefined;
   /** Returns what the heartbeats have reported about a node, or null if nothing yet. */
   readonly peer: (node: number) => PeerNews | null;

@@ -53,11 +53,12 @@ import {
   tellAlerts,
 } from './status.ts';
 import { type AutomaticMemory, type AutomaticRecord, MemoryFile } from './state.ts';
+import { StartLimit } from './start-limit.ts';
 import { arbiterFault, untilArbiterIsAsked, untilSwapped } from './swap.ts';
 import { believed } from '../refusals.ts';
 import { hasGoneSilent } from '../../app/health-gate.ts';
 import { keepForNext } from '../../state/runtime.ts';
-import { isRefusedOrder, type Why } from '../../../messages/reason.ts';
+import { isRefusedOrder, reason as because, type Why } from '../../../messages/reason.ts';
 import { sentenceOf } from '../../../messages/wording.ts';
 import { errorOf } from '../../../messages/explain.ts';
 
@@ -93,6 +94,7 @@ export class AutomaticMirror implements Hosted {
   readonly #links: LinkWatch;
   readonly #waiter: StateWaiter;
   readonly #mark: PrimaryMark;
+  readonly #startLimit: StartLimit;
   #config: ModuleConfig;
   /** The state that a previous agent left, until it is taken over. */
   #former: AutomaticMemory | null = null;
@@ -114,6 +116,11 @@ export class AutomaticMirror implements Hosted {
     this.#waiter = new StateWaiter(mirror.nowMs);
     this.#runtime = new MemoryFile(mirror.paths.run, config.name);
     this.#mark = new PrimaryMark(mirror.paths.run, config.name);
+    this.#startLimit = new StartLimit({
+      nowMs: mirror.nowMs,
+      times: ports.startTimes,
+      giveUp: (limitMs) => this.#giveUpStart(limitMs),
+    });
     const current = (): ModuleConfig => this.#config;
     this.#engine = new AutomaticEngine(current, epochs, mirror, peer, {
       news: (event) => this.#loop.take(event),
@@ -129,6 +136,7 @@ export class AutomaticMirror implements Hosted {
     this.supervisor = new Supervisor(current, mirror, ports, (told) => {
       const event = believed(told, this.#hasData && !this.#engine.mirror.connected);
       if (event.kind === 'scriptDone') this.#engine.endWaits(false);
+      if (event.kind === 'health') this.#startLimit.setAlive(event.alive === true);
       this.#loop.take(event.kind === 'order' ? { ...event, auto: event.by } : event);
     });
     this.#followers = new Followers(current, mirror);
@@ -154,7 +162,7 @@ export class AutomaticMirror implements Hosted {
       nowMs: mirror.nowMs,
       persist: (durable) => this.#record.write(durable),
       arbiter: (question) => void this.#ask(question),
-      send: ({ message }) => ports.send(peer, message),
+      send: ({ message }) => ports.send(peer, this.#startLimit.outgoing(message)),
       engine: ({ id, order }) => {
         if (this.#hasData) this.#engine.order(id, order);
         else this.#loop.take({ kind: 'engineDone', id, ok: true, why: '' });
@@ -275,7 +283,11 @@ export class AutomaticMirror implements Hosted {
 
   /** Handles a message from the peer's agent. */
   onMessage(from: number, message: Message): void {
-    if (from === this.#peer && this.#former === null) this.#loop.take({ kind: 'message', message });
+    if (from !== this.#peer || this.#former !== null) return;
+    this.#startLimit.incoming(message);
+    const take = () => this.#loop.take({ kind: 'message', message });
+    if (message.kind === 'swap' && message.sync) this.#startLimit.planned(take);
+    else take();
   }
 
   /** Handles that the kernel's lease of the virtual IP is renewed again, or has expired. */
@@ -345,8 +357,11 @@ export class AutomaticMirror implements Hosted {
     return this.#engine.mirror.awaitBacklog(handover);
   }
 
-  /** @see Agent.swap */
-  async swap(sync: boolean): Promise<void> {
+  /**
+   * @see Agent.swap
+   * @param mayReturn this server works and stays, so a start that takes too long on the other one is given up
+   */
+  async swap(sync: boolean, mayReturn = false): Promise<void> {
     const nowMs = () => this.#ports.mirror.nowMs();
     const ports = { loop: this.#loop, waiter: this.#waiter, nowMs };
     const verb = sync ? 'swap' : 'swap nosync';
@@ -359,8 +374,22 @@ export class AutomaticMirror implements Hosted {
     const { phase } = this.#loop.state;
     if (!['prim', 'primGate', 'primResting', 'second'].includes(phase))
       throw this.#impossible(verb);
-    this.#order(sync ? 'swap' : 'swapNosync');
+    const order = () => this.#order(sync ? 'swap' : 'swapNosync');
+    if (mayReturn) this.#startLimit.planned(order);
+    else order();
     await untilSwapped(ports, this.#config, phase, verb);
+  }
+
+  #giveUpStart(limitMs: number): void {
+    const late = because('startLimit', { seconds: Math.round(limitMs / 1000) });
+    const isInScript = this.#loop.state.phase === 'primStarting';
+    this.#loop.take({
+      kind: 'order',
+      verb: 'stopstart',
+      auto: because('noAnswer', { reason: late }),
+    });
+    // The core would let the script finish first.
+    if (isInScript) this.supervisor.perform({ kind: 'cancel' });
   }
 
   get state(): MirrorState {
@@ -440,6 +469,7 @@ export class AutomaticMirror implements Hosted {
       replica: hasEngine ? mirror.status() : null,
       pair: {
         ...statusOf(state, this.#ports.register().text, this.#vip),
+        startLimitMs: this.#startLimit.limitMs,
         ...(needsJournal && { needsJournal }),
         ...(lacksData !== undefined && { lacksData }),
       },
@@ -457,6 +487,7 @@ export class AutomaticMirror implements Hosted {
     this.#followers.abandon();
     this.#data.end();
     this.#gate.end();
+    this.#startLimit.end();
     this.#links.end();
     this.supervisor.abandon();
     this.#vip?.abandon();
@@ -520,6 +551,7 @@ export class AutomaticMirror implements Hosted {
   }
 
   #keep(state: MirrorState): void {
+    this.#startLimit.follow(state);
     keepForNext(this.name, this.#ports.mirror.alert, () => {
       const { config: _, ...memory } = state;
       if (state.phase === 'stopped') this.#runtime.remove();

@@ -64,6 +64,8 @@ export const statusSchema: z.ZodType<StatusMessage> = z.object({
   failure: z.string().max(textMax).nullable().default(null),
   leaseMs: count.default(0),
   hello: z.boolean(),
+  // This is for the agent, not for the core; see start-limit.ts.
+  startLimitMs: count.optional(),
 });
 
 const messageSchema: z.ZodType<Message> = z.union([

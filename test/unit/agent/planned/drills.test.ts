@@ -5,7 +5,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { isDue, livePlan } from '../../../../src/agent/planned/drill-plan.ts';
 import { DrillReports } from '../../../../src/agent/planned/drill-reports.ts';
+import type { ModuleStatus } from '../../../../src/contract/agent.ts';
 import type { DrillReport } from '../../../../src/contract/protection.ts';
+import { mirrorStatus } from '../../../support/agent/protection-world.ts';
 import { farmStatus, moduleStatus } from '../../../support/cli/fake.ts';
 
 const report = (wallMs: number, outcome: DrillReport['outcome']): DrillReport => ({
@@ -73,6 +75,19 @@ test('a live drill leaves out drained servers, and needs two others', () => {
   assert.throws(() => livePlan('web', [['n1', moduleStatus({ mode: 'light', farm: null })]]), {
     code: 'HF-DRILL-052',
   });
+});
+
+test('a live drill of a mirror names its limit beforehand', () => {
+  const on = (node: string, state: 'PRIM' | 'SECOND', more: object) => {
+    const { pair, ...status } = mirrorStatus(state);
+    const peer = { ...pair?.peer, node: node === 'n1' ? 'n2' : 'n1' };
+    return [node, { ...status, pair: { ...pair, peer, ...more } } as ModuleStatus] as const;
+  };
+  const plan = (own: object, other: object) =>
+    livePlan('db', [on('n1', 'PRIM', own), on('n2', 'SECOND', other)]).consequence;
+  assert.match(plan({ startLimitMs: 48_000 }, { startLimitMs: null }), /on n2 within 48 s,/);
+  assert.match(plan({ startLimitMs: 48_000 }, { startLimitMs: 51_000 }), /on n2 within 51 s,/);
+  assert.match(plan({ startLimitMs: 48_000 }, {}), /earlier version/);
 });
 
 test('a report from the future hides no later one, on any server', async (t) => {
