@@ -95,7 +95,7 @@ export interface OperationHandle {
   readonly report: (progress: OperationProgress | string) => void;
   /** Names the modules, and rejects with HF-DRILL-050 if an operation on any server excludes this one there. */
   claim(modules: Claim['modules']): Promise<void>;
-  end(): void;
+  readonly end: () => void;
 }
 
 interface Row {
