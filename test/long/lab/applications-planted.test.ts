@@ -245,6 +245,22 @@ const bugs: readonly PlantedBug[] = [
     seen: /Missing expected rejection/,
   },
   {
+    name: 'a move begins during a set-up of its module',
+    edit: [
+      'dist/src/agent/operation-table.js',
+      "other === 'move' || other === 'setUp'",
+      "other === 'move'",
+    ],
+    test: ['unit/agent/operation-table', 'a move excludes'],
+    seen: /Missing expected exception/,
+  },
+  {
+    name: 'a start is given up although the former server is silent',
+    edit: ['dist/src/agent/mirror/automatic/start-limit.js', "reach !== 'both' ||", ''],
+    test: ['unit/agent/mirror/automatic/start-limit', 'only while the former server'],
+    seen: /48000/,
+  },
+  {
     name: 'a leader moves although its follower has failed on both servers',
     edit: ['dist/src/core/mirror/group.js', 'status.failure === null', 'true'],
     test: ['unit/agent/dependencies', 'a leader stays'],
