@@ -1,7 +1,6 @@
 /** The operations that are under way on any server, whoever has begun them. */
 import { operationText, progressText } from '../../contract/running-operations.ts';
 import { allServers } from '../lib/live.ts';
-import { upper } from './notice.tsx';
 import { Mark } from './state.tsx';
 import { Time } from './time.tsx';
 
@@ -20,7 +19,9 @@ export function Running({ module }: { readonly module?: string }) {
       <h2 id="running">Under way</h2>
       <ul class="list">
         {running.map(({ node, by, startedWallMs, progress, ...what }) => {
-          const title = `${upper(operationText(what))} on ${node}`;
+          const title = `${operationText(what)} on ${node}`.replace(/^./, (one) =>
+            one.toUpperCase(),
+          );
           return (
             <li key={`${title} ${startedWallMs}`}>
               <Mark tone="moving" />

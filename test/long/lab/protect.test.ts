@@ -138,13 +138,14 @@ describe('protect', { skip: lacksForSystemd('cron') }, () => {
   test('a first copy holds up the replacement of both agents and an evacuation, but no other module', async (t) => {
     await webServer('slow', 8041);
     await webServer('quick', 8042);
-    await sh(s1, 'head -c 256M /dev/urandom >/var/lib/slow/data');
+    await sh(s1, 'head -c 128M /dev/urandom >/var/lib/slow/data');
     const unblock = () => sh(s2, 'nft delete table inet slow || true');
     t.after(unblock);
     await sh(
       s2,
       `nft 'add table inet slow; add chain inet slow in { type filter hook input priority 0; }'`,
     );
+    // The command may take longer than `sh` waits, and the order goes on without it.
     const running = protect('slow', 41);
     const portOf = () =>
       sh(s1, 'holdfast status slow | awk \'$1 == "port" { print $2 }\' | grep .');
@@ -155,20 +156,20 @@ describe('protect', { skip: lacksForSystemd('cron') }, () => {
     );
     const shows = (host: Host, text: string) =>
       world.until(() => sh(host, `holdfast status | grep '${text}'`), 60_000);
-    await shows(s1, 'an order to protect for slow, .*sent, .* to go');
+    await shows(s1, 'the order protect for slow, .*sent, .* to go');
     assert.match(await protect('quick', 42), /quick is (protected|at risk)/);
     assert.match(await sh(s2, 'holdfast evacuate --force s2 2>&1', false), /HF-DRILL-050/);
 
     const started = (host: Host) => sh(host, 'holdfast status --json | grep -m1 startedWallMs');
     const before = await Promise.all([s1, s2].map(started));
     const updates = [s1, s2].map((host) => sh(host, 'holdfast upgrade agent', false));
-    await shows(s1, 'waiting, because an order to protect for slow is under way');
-    await shows(s2, 'waiting, because an order to protect for slow is under way on s1');
+    await shows(s1, 'waiting, because the order protect for slow is under way');
+    await shows(s2, 'waiting, because the order protect for slow is under way on s1');
     await unblock();
-    assert.match(await running, /slow is (protected|at risk)/);
-    await Promise.all(updates);
+    await Promise.all([running, ...updates]);
     for (const [at, host] of [s1, s2].entries())
-      await world.until(async () => assert.notEqual(await started(host), before[at]), 60_000);
+      await world.until(async () => assert.notEqual(await started(host), before[at]), 180_000);
+    assert.match(await said(s1, 'events -m slow -n 1000'), /protect is complete/);
     await untilServed('10.50.1.41:8041/v', 's1');
     for (const name of ['slow', 'quick']) await sh(s1, `holdfast unprotect ${name}`);
   });

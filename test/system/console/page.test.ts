@@ -105,7 +105,7 @@ describe('the page of the console', { timeout: 120_000 }, () => {
     const running = [
       {
         kind: 'protect',
-        title: 'an order to protect',
+        title: 'the order protect',
         modules: ['crm'],
         ...about,
         progress: { step, doneBytes: 12, totalBytes: 48 },
@@ -132,7 +132,7 @@ describe('the page of the console', { timeout: 120_000 }, () => {
     await assertLooksWell(page, 'running');
     await open(page, 'modules/crm');
     await page.getByRole('heading', { level: 1, name: 'crm' }).waitFor();
-    await shown.getByRole('progressbar', { name: 'An order to protect for crm on db1' }).waitFor();
+    await shown.getByRole('progressbar', { name: 'The order protect for crm on db1' }).waitFor();
     assert.equal(await shown.getByRole('listitem').count(), 1);
     await page.close();
     stand.showAll(smallOverview(false));

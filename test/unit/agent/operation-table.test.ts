@@ -72,7 +72,7 @@ test('the replacement of the agent waits for a set-up on any of its servers, but
     ...nodeStatus('n1', []),
     operations: tableWith(kind).list(),
   });
-  assert.equal(busyWith(paths(), status('protect')), 'an order to protect for db is under way');
+  assert.equal(busyWith(paths(), status('protect')), 'the order protect for db is under way');
   assert.equal(busyWith(paths(), status('backup')), null);
   const standby = nodeStatus('n2', [moduleStatus({ name: 'db' })]);
   assert.match(neededBy([status('protect')], standby) ?? '', /under way on n1/);
@@ -88,6 +88,6 @@ test('the status shows an operation once, with its progress and who has ordered 
   const text = nodeText({ ...nodeStatus('n1', []), operations: table.list() }, Date.now(), false);
   assert.match(
     text,
-    /under way:\n {2}an order to protect for db, begun by ann .* ago: copying to n2 \(25 %\)\n(\n|$)/,
+    /under way:\n {2}the order protect for db, begun by ann .* ago: copying to n2 \(25 %\)\n(\n|$)/,
   );
 });
