@@ -22,6 +22,7 @@ const months = [
   ...'august september october november december'.split(' '),
 ];
 const dateForms = [
+  /^(?<year>20\d\d)(?<month>\d\d)(?<day>\d\d)$/,
   /^(?<year>\d{4})[-/.](?<month>\d\d?)[-/.](?<day>\d\d?)$/,
   /^(?<day>\d\d?)\. ?(?<month>\d\d?)\. ?(?<year>\d{4})$/,
   /^(?<day>\d\d?)(?:st|nd|rd|th|\.)?[ -](?<month>[a-z]+)\.?(?:[ -](?<year>\d{4}))?$/,
@@ -29,6 +30,8 @@ const dateForms = [
 ];
 const clockForm =
   /(?:^| |(?<=\d)[t_])(?:at )?(\d\d?)(?=:| ?[ap]m)(?::(\d\d)(?::(\d\d)(?:[.,](\d+))?)?)?(?!\d)(?: ?([ap])m\b)?/;
+/** The end of `9:00-10:00` or `9am-10` would pass for a zone. */
+const rangeForm = /(?:^| )\d\d?(?::\d\d|(?::\d\d)? ?[ap]m)-\d\d?(?::\d\d)?(?: |$)/;
 const offsetForm = /^(?:z|(?:utc|gmt)?(?:([+-])(0?\d|1[0-4])(?::?([0-5]\d))?)?)$/;
 
 const indexOfName = (names: readonly string[], word: string): number =>
@@ -78,19 +81,38 @@ export function zonedTime(wallMs: number): string {
   return `${clock} UTC${offsetMs === 0 ? '' : `${offsetMs < 0 ? '-' : '+'}${size}`}`;
 }
 
-/** Reads `2h ago`, `an hour ago`, `1 day and 30 min ago` or `-2h`. A bare `14h` may be a clock. */
-function ageOf(text: string): number | null {
-  const [, before, after] = /^(?:(.+?) ?ago|- ?(.+))$/.exec(text) ?? [];
-  let ageMs = 0;
-  const rest = (before ?? after)?.replace(
+/** Reads `2h`, `1h30m`, `an hour` or `1 day and 30 min`, in lower case. Returns NaN for anything else. */
+export function spanOf(text: string): number {
+  let spanMs = 0;
+  const rest = text.replace(
     /(?:(\d+(?:\.\d+|,\d\d?)?) ?|an? )([a-z]+)(?: and)? ?/gy,
     (_whole, count: string | undefined, word: string) => {
       const unitMs = units.find(([form]) => form.test(word))?.[1] ?? Number.NaN;
-      ageMs += Number(count?.replace(',', '.') ?? 1) * unitMs;
+      spanMs += Number(count?.replace(',', '.') ?? 1) * unitMs;
       return '';
     },
   );
-  return rest === '' ? Math.round(ageMs) : null;
+  return rest === '' && text !== '' ? Math.round(spanMs) : Number.NaN;
+}
+
+/** In systemd and elsewhere, a capital M stands for months. */
+export const mayMeanMonths = (text: string): boolean => /^\W*(?:\d|1[0-2])\s*M\b/.test(text);
+
+/** Returns the same time of day so many months earlier. A shorter month ends with its last day. */
+function monthsBefore(nowMs: number, count: number): number {
+  const then = new Date(nowMs);
+  const day = then.getDate();
+  then.setMonth(then.getMonth() - count);
+  return then.getDate() === day ? then.getTime() : then.setDate(0);
+}
+
+/** Reads `2h ago`, `a month ago` or `-2h`, or returns NaN. A bare `14h` may be a clock. */
+function ageOf(text: string, nowMs: number): number {
+  const [, before, after = ''] = /^(?:(.+?) ?ago|- ?(.+))$/.exec(text) ?? [];
+  const span = before ?? after;
+  const [, count = 1, unit] = /^(?:(\d+) ?|an? )(mo|months?|y|yrs?|years?)$/.exec(span) ?? [];
+  if (unit === undefined) return spanOf(span);
+  return nowMs - monthsBefore(nowMs, Number(count) * (unit.startsWith('y') ? 12 : 1));
 }
 
 /** Returns the ms since midnight, or NaN if no clock shows that. */
@@ -156,9 +178,14 @@ function partsOf(text: string, nowMs: number) {
  */
 export function parseTime(given: string, nowMs: number): number {
   const time = given.trim();
-  const text = time.toLowerCase().replace(/,?\s+/g, ' ');
-  const ageMs = text === 'now' ? 0 : ageOf(text);
-  if (ageMs !== null && ageMs <= nowMs) return nowMs - ageMs;
+  const text = time
+    .toLowerCase()
+    .replace(/,?\s+/g, ' ')
+    .replace(/\b(?:12 )?noon\b/, '12:00');
+  if (mayMeanMonths(time) || rangeForm.test(text))
+    throw new HoldfastError('HF-BACKUP-301', { time });
+  const ageMs = text === 'now' ? 0 : ageOf(text, nowMs);
+  if (ageMs <= nowMs) return nowMs - ageMs;
   const { date, clockMs, zone } = partsOf(text, nowMs);
   const nowReading = nowMs + zone(nowMs);
   const today = nowReading - (nowReading % dayMs);

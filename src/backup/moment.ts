@@ -32,11 +32,12 @@ export function chooseBackup<Backup extends Dated>(
   const using = ({ id, wallMs }: Backup): string =>
     `Using backup ${id.slice(0, 8)} of ${zonedTime(wallMs)} (${duration(nowMs - wallMs)} ago).`;
   const word = text.trim().toLowerCase();
-  if (/^[\da-f]{8,64}$/.test(word)) {
-    const [backup, another] = backups.filter(({ id }) => id.startsWith(word));
-    if (backup === undefined || another !== undefined)
+  const [named, another] = backups.filter(({ id }) => id.startsWith(word));
+  const isDate = named === undefined && /^20\d\d(?:0[1-9]|1[0-2])[0-3]\d$/.test(word);
+  if (/^[\da-f]{8,64}$/.test(word) && !isDate) {
+    if (named === undefined || another !== undefined)
       throw new HoldfastError('HF-BACKUP-306', { module, id: word });
-    return { backup, echo: using(backup) };
+    return { backup: named, echo: using(named) };
   }
   const untilMs = word === 'latest' ? Infinity : parseTime(text, nowMs);
   const all = backups.filter((one) => !needsId(one)).sort((a, b) => a.wallMs - b.wallMs);

@@ -35,14 +35,22 @@ export const credentialsSecretOf = (secret: string): string => `${secret}.creden
 const allowedVariable =
   /^(?:(?:AWS|B2|AZURE|GOOGLE|OS|ST|SWIFT|RESTIC_(?:REST|AWS))_\w+|RESTIC_(?:CACERT|TLS_CLIENT_CERT|COMPRESSION|PACK_SIZE|FEATURES)|SSL_CERT_(?:FILE|DIR)|(?:HTTPS?|NO)_PROXY|TMPDIR|GOMAXPROCS)$/;
 
-/** Reads variables as shell scripts, systemd and the files of AWS have them. */
+/** Returns the name in capitals and the value as it is spelled, for each line that is no comment. */
+export function assignmentsIn(text: string): [name: string, value: string][] {
+  const lines = linesOf(text).map((line) => line.trim());
+  return lines
+    .filter((line) => !/^[#;[]/.test(line))
+    .map((line) => {
+      const [, name, value = ''] = /^(?:export\s+)?(\w+)\s*=\s*(.+)$/.exec(line) ?? [];
+      if (name === undefined) throw new SecretProblem('a line does not have the form NAME=VALUE');
+      return [name.toUpperCase(), value];
+    });
+}
+
+/** Reads stored credentials, whose values may be in quotes, but have no escapes. */
 export function credentialsIn(secret: string): Record<string, string> {
   const variables: Record<string, string> = {};
-  const lines = linesOf(secret).map((line) => line.trim());
-  for (const line of lines.filter((one) => !/^[#;[]/.test(one))) {
-    const [, key, value = ''] = /^(?:export\s+)?(\w+)\s*=\s*(.+)$/.exec(line) ?? [];
-    if (key === undefined) throw new SecretProblem('a line does not have the form NAME=VALUE');
-    const name = key.toUpperCase();
+  for (const [name, value] of assignmentsIn(secret)) {
     // A word without an underscore may be a key that was pasted by mistake.
     const shown = name.includes('_') ? name : 'a name';
     if (!allowedVariable.test(name)) throw new SecretProblem(`${shown} is not allowed there`);
@@ -52,14 +60,15 @@ export function credentialsIn(secret: string): Record<string, string> {
   return variables;
 }
 
-/** Blanks around it are dropped, as restic does with a password file. */
+/** As in a password file of restic, blanks around it are dropped, and line ends within it count. */
 export function passwordIn(secret: string): string {
-  const [password, ...others] = linesOf(secret);
-  if (others.length > 0) throw new SecretProblem('it has more than one line');
-  return password.trim();
+  // This refuses an empty text and control characters.
+  linesOf(secret);
+  return secret.trim();
 }
 
-function usable<T>(what: string, read: () => T): T {
+/** Turns a SecretProblem into HF-BACKUP-209. */
+export function usable<T>(what: string, read: () => T): T {
   try {
     return read();
   } catch (error) {

@@ -44,6 +44,12 @@ const lockRetry = /^Load\(<lock.* retrying after/;
 const confined = ['--pdeathsig', 'KILL', 'choom', '-n', '800', '--'];
 const yielding = ['nice', '-n', '19', 'ionice', '-t', '-c', '2', '-n', '7'];
 
+/** restic 0.14 has these options, but ignores their variables. */
+const optionsOf = ({ env }: Repository): string[] =>
+  Object.entries({ RESTIC_CACERT: '--cacert', RESTIC_TLS_CLIENT_CERT: '--tls-client-cert' })
+    .filter(([name]) => name in env)
+    .map(([name, option]) => `${option}=${env[name]}`);
+
 export const hasCode = (error: unknown, code: HoldfastError['code']): boolean =>
   error instanceof HoldfastError && error.code === code;
 
@@ -83,7 +89,14 @@ function failureOf(repository: Repository, command: string, stderr: readonly str
 async function runOnce(repository: Repository, args: readonly string[], options: ResticOptions) {
   const { signal, limitMs, isBackground = false, before = [] } = options;
   signal?.throwIfAborted();
-  const words = [...confined, ...(isBackground ? yielding : []), ...before, 'restic', ...args];
+  const words = [
+    ...confined,
+    ...(isBackground ? yielding : []),
+    ...before,
+    'restic',
+    ...optionsOf(repository),
+    ...args,
+  ];
   const surroundings = { cwd: '/', env: repository.env };
   const view = options.view && startInView(options.view, ['setpriv', ...words], surroundings);
   const child = view?.child ?? start('setpriv', words, surroundings);

@@ -11,6 +11,7 @@ import type { Repository } from './repository.ts';
 import { askRestic, messageIn, type ResticOptions, runRestic } from './restic.ts';
 import { foreignNames, skippedBy } from './restore-files.ts';
 import type { RestoreRepository, RestoreSource } from './restore.ts';
+import { copyToNowhere } from './sink.ts';
 import { listBackups, sizeOf } from './snapshots.ts';
 
 export interface ResticRestore {
@@ -57,8 +58,9 @@ async function savePresent(task: ResticRestore): Promise<string> {
   const { repository, signal } = task;
   const { id } = await unlessAborted(task.save(), signal);
   // restic does not store again what the repository seems to have, even if that is damaged.
-  const before = ['sh', '-c', 'exec "$@" >/dev/null', 'sh'];
-  await runWatched(repository, ['dump', id, '/'], { signal, before, onlyReads: true });
+  await copyToNowhere(repository, signal, (sink) =>
+    runWatched(sink, ['copy', '--quiet', id], { signal, onlyReads: true }),
+  );
   return id;
 }
 

@@ -16,6 +16,7 @@ const Snapshot = z.object({
   summary: z.object({ total_bytes_processed: z.number() }).optional(),
 });
 type Snapshot = z.infer<typeof Snapshot>;
+const Forgotten = z.array(z.object({ remove: z.array(Snapshot).nullish() }));
 
 const kindTags = { regular: 'holdfast', beforeRestore: 'holdfast-before-restore' } as const;
 /** Removing snapshots moves no data, but there may be thousands. */
@@ -141,12 +142,25 @@ export async function backupFrom(repository: Repository, attempt: string): Promi
   throw new HoldfastError('HF-BACKUP-203', values);
 }
 
+/** Some versions of restic exit with 0 although the repository has refused to remove anything. */
+async function checkGone(repository: Repository, forgotten: readonly Snapshot[]): Promise<void> {
+  if (forgotten.length === 0) return;
+  const ids = new Set(forgotten.map(({ id }) => id));
+  const { length } = (await snapshotsIn(repository)).filter(({ id }) => ids.has(id));
+  if (length === 0) return;
+  const { node, location } = repository;
+  const reason = `the repository still has ${length} of the snapshots that were to be removed`;
+  const values = { node, reason, command: 'forget', repository: location };
+  throw new HoldfastError('HF-BACKUP-203', values);
+}
+
 /** Removes the snapshots of failed attempts. */
 export async function forgetRejected(repository: Repository): Promise<void> {
   if (repository.rejected.length === 0) return;
   const left = (await snapshotsIn(repository)).filter((one) => isFrom(one, repository.rejected));
   if (left.length === 0) return;
   await runRestic(repository, ['forget', ...left.map(({ id }) => id)], { limitMs: forgetMs });
+  await checkGone(repository, left);
 }
 
 /** Applies `keep` to the regular backups of this module and cluster, whichever server made them. */
@@ -156,8 +170,14 @@ export async function forgetExpired(repository: Repository, cluster: string, kee
   if (keep === 'all') return;
   const own = `--tag=${kindTags.regular}=${repository.module},cluster=${cluster}`;
   const rules = keep.split(' ').map((rule) => `--keep-${rule}`);
-  const args = ['forget', '--quiet', '--group-by=', own, ...rules];
-  await runRestic(repository, args, { limitMs: forgetMs });
+  const args = ['forget', '--json', '--group-by=', own, ...rules];
+  const text = await runRestic(repository, args, { limitMs: forgetMs });
+  // Without any snapshots, restic prints no list.
+  const groups = Forgotten.parse(JSON.parse(/^\[\{.*/m.exec(text)?.[0] ?? '[]'));
+  await checkGone(
+    repository,
+    groups.flatMap(({ remove }) => remove ?? []),
+  );
 }
 
 /** Frees the space that no snapshot needs. */

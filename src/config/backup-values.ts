@@ -2,16 +2,24 @@
 import { resolve } from 'node:path';
 
 const countedRules = ['last', 'hourly', 'daily', 'weekly', 'monthly', 'yearly'];
-const daysIn: Readonly<Record<string, number>> = { d: 1, w: 7, mo: 31, y: 365 };
 
 export const keepForm =
   'an age such as 48h or 30d, counts such as "hourly=24 daily=7 monthly=12", or "all"';
 
-/** An age in `m` is refused, because that means months to restic and minutes to Holdfast. */
+/** A lone `m` is refused, because that means months to restic and minutes to Holdfast. */
+function ageIn(word: string): string | null {
+  const form = /^(?:(\d{1,5})y)?(?:(\d{1,5})mo?)?(?:(\d{1,5})w)?(?:(\d{1,5})d)?(?:(\d{1,5})h)?$/;
+  const counts = /^\d+m$/.test(word) ? null : form.exec(word);
+  const [years = 0, months = 0, weeks = 0, days = 0, hours = 0] =
+    counts?.slice(1).map((count) => Number(count ?? 0)) ?? [];
+  const allDays = years * 365 + months * 31 + weeks * 7 + days;
+  const age = hours > 0 ? `${allDays * 24 + hours}h` : `${allDays}d`;
+  return /^[1-9]\d{0,4}\D/.test(age) ? age : null;
+}
+
 function ruleIn(word: string): readonly [rule: string, value: string] | null {
-  const [, age, unit = 'h'] = /^(?:within=)?([1-9]\d{0,4})([hdwy]|mo)$/.exec(word) ?? [];
-  const days = daysIn[unit];
-  if (age !== undefined) return ['within', days ? `${Number(age) * days}d` : `${age}h`];
+  const age = ageIn(word.replace(/^within=/, ''));
+  if (age !== null) return ['within', age];
   const [, rule = 'last', count] = /^(?:([a-z]+)=)?([1-9]\d{0,5})$/.exec(word) ?? [];
   return count !== undefined && countedRules.includes(rule) ? [rule, count] : null;
 }

@@ -2,7 +2,7 @@
 export const backupRecoveryErrors = {
   'HF-BACKUP-301': {
     sentence: '"{time}" is neither a time with one clear meaning nor the id of a backup',
-    hint: 'Write 14:02, "2h ago", "yesterday 9:00", 2026-03-04, "2026-03-04 14:02 +01:00" or latest.',
+    hint: 'Write one moment, such as 14:02, "5 min ago", "2 months ago", "yesterday 9:00", 2026-03-04, "2026-03-04 14:02 +01:00" or latest.',
     exit: 64,
   },
   'HF-BACKUP-302': {
@@ -27,7 +27,7 @@ export const backupRecoveryErrors = {
   },
   'HF-BACKUP-306': {
     sentence: 'the id {id} does not identify a backup of {module}',
-    hint: '`holdfast backup list {module}` shows the ids. Write a date with hyphens, as in 2026-03-04.',
+    hint: '`holdfast backup list {module}` shows the ids. Write a date as in 2026-03-04.',
     http: 404,
   },
   'HF-BACKUP-307': {

@@ -42,7 +42,7 @@ export const backupErrors = {
   },
   'HF-BACKUP-209': {
     sentence: 'the {what} cannot be used: {reason}',
-    hint: 'A password is one line. Credentials are lines such as AWS_ACCESS_KEY_ID=…, with the variables of restic.',
+    hint: 'A password file contains only the password. Credentials are lines such as AWS_ACCESS_KEY_ID=…, with the variables of restic, or a file of keys from AWS.',
     exit: 64,
   },
   'HF-BACKUP-210': {

@@ -1,5 +1,6 @@
 /** Turns the order `backup set` into the text of a userconfig.xml. */
 import { unescape } from 'node:querystring';
+import { mayMeanMonths, spanOf } from '../../backup/human-time.ts';
 import { secretFor } from '../../backup/repository.ts';
 import {
   keepForm,
@@ -34,11 +35,10 @@ function refuse(value: string, expected: string): never {
 
 /** A bare number is refused, because nobody would guess that it means seconds. */
 function intervalIn(text: string): string {
-  const word = text.trim().toLowerCase();
-  const form = /^(\d+)\s*(s|sec|second|m|min|minute|h|hour|d|day|w|week)(?:(?<=[a-z]{3})s)?$/;
-  const [, count, unit = ''] = form.exec(intervalWords.get(word) ?? word) ?? [];
-  const plain = unit.startsWith('w') ? `${Number(count) * 7}d` : `${count}${unit[0]}`;
-  const parsed = parseDuration(plain, 's');
+  const word = text.trim().toLowerCase().replace(/\s+/g, ' ');
+  if (mayMeanMonths(text))
+    refuse(text, 'a clear interval: write 5m for minutes, or 30d for a month');
+  const parsed = parseDuration(`${spanOf(intervalWords.get(word) ?? word) / 1000}s`, 's');
   if (parsed.ok && parsed.ms === 0) return '0';
   if (parsed.ok && parsed.ms >= 60_000) return formatDuration(parsed.ms);
   return refuse(text, 'an interval from 1m to 365d, such as 15m or 6h, or "off"');

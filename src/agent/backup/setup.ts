@@ -1,5 +1,6 @@
 /** Gives a mirror a repository, once both of its servers have proved that they reach the same one. */
 import { randomBytes } from 'node:crypto';
+import { withPlainCredentials } from '../../backup/credentials-file.ts';
 import { credentialsSecretOf, type Repository, repositoryOf } from '../../backup/repository.ts';
 import { hasCode, hasRestic, idOf, questionMs, runRestic } from '../../backup/restic.ts';
 import { listBackups } from '../../backup/snapshots.ts';
@@ -44,7 +45,7 @@ export class Setup {
     const { config } = table.hosted(module);
     if (config.service.mode !== 'mirror' || replicatedDirsOf(config).length === 0)
       throw new HoldfastError('HF-BACKUP-212', { module });
-    const order = given && withoutLogin(given);
+    const order = given && withoutLogin(withPlainCredentials(given));
     const attributes = order && attributesFor(order, config.backup);
     const { repository = '', secret = '' } = { ...config.backup, ...attributes };
     if (order !== null && repository === '') throw new HoldfastError('HF-BACKUP-201', { module });

@@ -5,12 +5,14 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { after, before, beforeEach, describe, test } from 'node:test';
+import { after, before, beforeEach, describe, test, type TestContext } from 'node:test';
 import { findContents } from '../../../src/agent/backup/contents.ts';
 import { repositoryOf } from '../../../src/backup/repository.ts';
 import { askRestic, idOf, removeStaleLocks, runRestic } from '../../../src/backup/restic.ts';
+import { resticRestore } from '../../../src/backup/restore-repository.ts';
 import * as snapshots from '../../../src/backup/snapshots.ts';
 import { pathsBelow } from '../../../src/system/paths.ts';
+import { RestServer } from '../../support/backup/rest-server.ts';
 import { freeze } from '../../support/freeze.ts';
 import { eventually, skip } from '../../support/lab/support.ts';
 
@@ -116,6 +118,53 @@ describe('restic', { skip, timeout: 300_000 }, () => {
     await snapshots.forgetExpired(knowing, 'c', 'last=1');
     assert.deepEqual(stored('snapshots').sort(), [...others, good].sort(), 'the wrong ones stay');
     await snapshots.prune(repository);
+  });
+
+  /** Returns a new repository on a server with a certificate of its own. */
+  async function remote(t: TestContext) {
+    const server = await RestServer.start(root);
+    t.after(() => server.close());
+    const secrets = { s: 'two\nlines\n', 's.credentials': `RESTIC_CACERT=${server.certificate}` };
+    const secretOf = (name: string) => secrets[name as keyof typeof secrets];
+    const distant = repositoryOf(
+      { ...user, secretOf },
+      { repository: server.location, secret: 's' },
+    );
+    fs.writeFileSync(join(root, 'password'), secrets.s);
+    const { RESTIC_PASSWORD: _password, ...env } = distant.env;
+    await runRestic({ ...distant, env }, ['init', `--password-file=${root}/password`]);
+    return { server, distant };
+  }
+
+  test('retention fails if the repository refuses to remove anything', async (t) => {
+    const { server, distant } = await remote(t);
+    await snapshots.forgetExpired(distant, 'c', 'last=1');
+    for (const attempt of ['failed', 'good']) await save({ attempt }, distant);
+    server.isAppendOnly = true;
+    const failure = { code: 'HF-BACKUP-203' };
+    await assert.rejects(snapshots.forgetExpired(distant, 'c', 'last=1'), failure);
+    await assert.rejects(snapshots.forgetRejected({ ...distant, rejected: ['failed'] }), failure);
+  });
+
+  test('a restore reads back many small files with few requests', async (t) => {
+    const { server, distant } = await remote(t);
+    const dir = fs.mkdtempSync(join(root, 'mails-'));
+    for (let n = 0; n < 300; n++) fs.writeFileSync(join(dir, `${n}`), randomUUID());
+    await save({ attempt: 'present', dirs: [{ dir, path: dir }] }, distant);
+    const present = await snapshots.backupFrom(distant, 'present');
+    const task = { repository: distant, dirs: [dir], skip: [], mountPoint: '', onProgress() {} };
+    const saving = (id: string) =>
+      resticRestore({
+        ...task,
+        signal: t.signal,
+        save: async () => ({ ...present, id }),
+      }).savePresent();
+    const cached = () => fs.readdirSync(distant.env['RESTIC_CACHE_DIR'] ?? '');
+    const before = cached();
+    await saving(present.id);
+    assert.ok(server.dataReads > 0 && server.dataReads < 5, `${server.dataReads} requests`);
+    assert.deepEqual(cached(), before);
+    await assert.rejects(saving('0'.repeat(64)));
   });
 
   test('the lock of a running restic is respected, and that of a killed one is removed', async () => {

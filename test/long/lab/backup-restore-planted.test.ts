@@ -41,7 +41,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'the saved present is not read back',
-    edit: ['dist/src/backup/restore-repository.js', 'exec "$@" >/dev/null', 'true'],
+    edit: ['dist/src/backup/restore-repository.js', 'await copyToNowhere(', 'void ('],
     test: ['system/backup/restore', 'in a damaged repository'],
     seen: /the present is lost/,
   },

@@ -22,10 +22,19 @@ test('all spellings of a time mean the same', () => {
       ...['Wed 2026-11-04 14:02:00 CET', '88m ago', '1h28m ago', 'an hour and 28 minutes ago'],
     ],
     '2026-11-04 14:00:00 UTC+01:00': ['2pm', '1.5h ago', '1,5 Hours ago', '-90min'],
+    '2026-11-04 12:00:00 UTC+01:00': ['noon', 'today at noon', '6:00 -05:00', '210M ago'],
+    '2026-10-04 15:30:00 UTC+02:00': ['1 month ago', 'a month ago', '-1mo'],
+    '2024-11-04 15:30:00 UTC+01:00': ['2 years ago', '24 months ago'],
     '2026-11-04 00:00:00 UTC+01:00': ['12am', '0:00'],
     '2026-11-04 15:30:00 UTC+01:00': ['now', 'today', '2026-11-04', '15:30', '15:30:00'],
     '2026-11-03 15:31:00 UTC+01:00': ['15:31', 'yesterday 15:31', 'tue 15:31'],
-    '2026-11-03 23:59:59 UTC+01:00': ['yesterday', '2026-11-03', '3 November', 'Tuesday'],
+    '2026-11-03 23:59:59 UTC+01:00': [
+      'yesterday',
+      '2026-11-03',
+      '20261103',
+      '3 November',
+      'Tuesday',
+    ],
     '2026-11-04 00:59:59 UTC+01:00': ['2026-11-03 UTC'],
     '2026-10-28 15:30:00 UTC+01:00': ['a week ago', 'last Wednesday 15:30'],
     '2025-12-24 23:59:59 UTC+01:00': ['Dec 24', '24-Dec-2025'],
@@ -36,12 +45,18 @@ test('all spellings of a time mean the same', () => {
     for (const text of texts) assert.equal(zonedTime(parseTime(text, nowMs)), meant, text);
 });
 
+test('a month before the end of a long month is the end of the shorter one', () => {
+  const then = parseTime('1 month ago', Date.parse('2026-03-31T10:00:00+02:00'));
+  assert.equal(zonedTime(then), '2026-02-28 10:00:00 UTC+01:00');
+});
+
 test('nothing is guessed', () => {
   const refused = {
     'HF-BACKUP-301': [
       ...['', '14', '1402', '14.02', '14h', '24:00', '14:60', '14:2', '14:021', '13pm', 'UTC'],
+      ...['9:00-10:00', 'yesterday 9:00-10', '9am-10', '-1M', '99999 years ago', '20260230'],
       ...['03/04/2026', '2026-02-30', '2026-13-01', 'Mon 2026-11-03', '14:02 CST', '14:02 A/B'],
-      ...['2 ago', '2 months ago', '1,000 s ago', '99999 weeks ago', 'yesterday evening'],
+      ...['2 ago', '2M ago', '1,000 s ago', '99999 weeks ago', 'yesterday evening'],
     ],
     'HF-BACKUP-302': ['2026-03-29 02:30'],
     'HF-BACKUP-303': ['today 15:31', '2026-11-05', '2026-11-04 15:00Z'],
@@ -90,6 +105,7 @@ test('a backup after the time is never chosen, however near it is', () => {
   const chosen = ['Latest', 'now', 'CCCCCCCC'].map((text) => choose(text).backup.id[0]);
   assert.deepEqual(chosen, ['b', 'b', 'c']);
   assert.throws(() => choose('12:59'), { code: 'HF-BACKUP-305' });
-  assert.throws(() => choose('20261104'), { code: 'HF-BACKUP-306' });
+  assert.equal(choose('20261104').backup.id[0], 'b');
+  assert.throws(() => choose('20269904'), { code: 'HF-BACKUP-306' });
   assert.throws(() => chooseBackup([], 'latest', context), { code: 'HF-BACKUP-304' });
 });

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { attributesFor, withBackup, withoutLogin } from '../../../src/agent/backup/settings.ts';
+import { withPlainCredentials } from '../../../src/backup/credentials-file.ts';
 import { credentialsIn, repositoryOf } from '../../../src/backup/repository.ts';
 import { parseKeep, parseRepository } from '../../../src/config/backup-values.ts';
 import { parseClusterConfig, parseModuleConfig } from '../../../src/config/index.ts';
@@ -28,12 +29,18 @@ test('what to keep is read as people write it', () => {
     assert.equal(parseKeep(text), 'within=2d hourly=24 daily=7', text);
   const read = ['10', '10 daily=7', '2w', '48h', '1y', 'ALL'].map(parseKeep);
   assert.equal(parseKeep('6 Months, 12 monthly'), 'within=186d monthly=12');
+  assert.deepEqual(['1y6m', '--keep-within 1m2d', '1d12h'].map(parseKeep), [
+    'within=551d',
+    'within=33d',
+    'within=36h',
+  ]);
   const ages = ['within=14d', 'within=48h', 'within=365d'];
   assert.deepEqual(read, ['last=10', 'last=10 daily=7', ...ages, 'all']);
   for (const text of [
     '',
     '0',
     '6m',
+    '1d6m',
     'daily=0',
     'daily',
     'dayly=7',
@@ -47,10 +54,11 @@ test('what to keep is read as people write it', () => {
 
 test('so are intervals', () => {
   const every = (text: string) => attributesFor({ every: text }).every;
-  for (const text of ['1h', ' 1 H ', '60min', '60 minutes', 'hourly', '3600s'])
+  for (const text of ['1h', ' 1 H ', '1hr', '60M', '60min', '60 minutes', 'hourly', '3600s'])
     assert.equal(every(text), '1h', text);
+  assert.deepEqual(['1h30m', '1.5h', '1 hour and 30 min'].map(every), ['90m', '90m', '90m']);
   assert.deepEqual(['off', '0', '2 weeks'].map(every), ['0', '0', '14d']);
-  for (const text of ['', '90', '30s', '90ms', '1month', '400d', '1.5h'])
+  for (const text of ['', '90', '30s', '90ms', '1month', '400d', '1M', '12 M', '1h30'])
     assert.throws(() => every(text), { code: 'HF-BACKUP-216' }, text);
 });
 
@@ -90,6 +98,44 @@ test('credentials come in the usual forms, and cannot redirect restic', () => {
   for (const name of ['RESTIC_REPOSITORY', 'RESTIC_PASSWORD_COMMAND', 'LD_PRELOAD', 'PATH'])
     assert.throws(() => credentialsIn(`${name}=x`), /not allowed/);
   assert.throws(() => credentialsIn('B2_ACCOUNT_ID=1\nB2_ACCOUNT_ID=2'), /twice/);
+});
+
+const variablesOf = (credentials: string) =>
+  credentialsIn(withPlainCredentials({ credentials }).credentials ?? '');
+
+test('a file of credentials may be any that AWS hands out', () => {
+  const keys = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'a/b=' };
+  for (const text of [
+    '\ufeffAccess key ID,Secret access key\r\nid,a/b=\r\n',
+    '{"AccessKey": {"AccessKeyId": "id",\n"SecretAccessKey": "a/b="}}',
+    'export AWS_ACCESS_KEY_ID="id";\nexport AWS_SECRET_ACCESS_KEY=a/b= # ours',
+  ])
+    assert.deepEqual(variablesOf(text), keys, text);
+  const profile =
+    '[x]\naws_access_key_id = id\naws_secret_access_key = a/b=\nregion = r\noutput = json';
+  assert.deepEqual(variablesOf(profile), { ...keys, AWS_DEFAULT_REGION: 'r' });
+});
+
+test('its values mean what they mean to a shell, and what is stored keeps its meaning', () => {
+  const spellings = { '"a\\$b\\"\\n"': 'a$b"\\n', 'a\\$\\ b': 'a$ b', "'$(a)\\$'": '$(a)\\$' };
+  for (const [spelled, meant] of Object.entries(spellings))
+    assert.deepEqual(variablesOf(`B2_ACCOUNT_KEY=${spelled}`), { B2_ACCOUNT_KEY: meant });
+  for (const spelled of ['$(cat key)', '"`cat key`"', '$KEY'])
+    assert.throws(() => variablesOf(`B2_ACCOUNT_KEY=${spelled}`), /B2_ACCOUNT_KEY needs a shell/);
+  assert.deepEqual(credentialsIn('B2_ACCOUNT_KEY="a\\$(b)"'), { B2_ACCOUNT_KEY: 'a\\$(b)' });
+});
+
+test('the environment file of restic gives the repository and the password, unless they conflict', () => {
+  const credentials =
+    'RESTIC_REPOSITORY=b2:x\nRESTIC_PASSWORD=p\nRESTIC_CACHE_DIR=/c\nB2_ACCOUNT_ID=1';
+  const read = { repository: 'b2:x', password: 'p', credentials: 'B2_ACCOUNT_ID="1"' };
+  assert.deepEqual(withPlainCredentials({ credentials }), read);
+  assert.throws(() => withPlainCredentials({ credentials, repository: 'b2:y' }), /another repo/);
+  assert.throws(() => withPlainCredentials({ credentials, password: 'q' }), /differs/);
+  const file = { credentials: 'RESTIC_PASSWORD_FILE=/root/p' };
+  assert.throws(() => withPlainCredentials(file), /--password-file/);
+  const given = withPlainCredentials({ ...file, password: 'p' });
+  assert.deepEqual(credentialsIn(given.credentials ?? ''), {});
 });
 
 test('the element is added, changed and removed without touching the rest', () => {
