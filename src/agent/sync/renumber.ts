@@ -11,10 +11,11 @@ import { HoldfastError } from '../../errors.ts';
 import { makePrivateFolder, syncFolder, writeDurable } from '../../system/durable.ts';
 import { execute } from '../../system/spawn.ts';
 import { readUnits } from '../../system/units.ts';
-import { isWithin, needsNoCopy, orNull, readMounts, textOf } from '../inspection/places.ts';
+import { orNull, textOf } from '../inspection/places.ts';
 import { isAbsent, isUnsafe, withEntry } from '../../system/safe-path.ts';
 import { AccountDatabase, type AccountKind, databases, Renumbering } from './accounts.ts';
 import { chunksOf, withFile } from './entry.ts';
+import { listOwnedFiles } from './owned-files.ts';
 import { change, programOptions, query } from './programs.ts';
 
 export interface RenumberOrder {
@@ -39,10 +40,6 @@ const Journal = z.object({
 });
 type Journal = z.infer<typeof Journal>;
 
-/** Containers have accounts of their own. */
-const containers = ['docker', 'containerd', 'containers', 'lxc', 'lxd', 'incus', 'machines'].map(
-  (name) => `/var/lib/${name}`,
-);
 /** The agent starts its helpers again by itself. */
 const isHelper = ({ name }: Renumbering): boolean => /^holdfast-(?:console|alerts)$/.test(name);
 
@@ -111,39 +108,6 @@ async function activeUnits(): Promise<string[]> {
   );
 }
 
-/** Lists the files before any is changed, because afterwards a number may mean either account. */
-async function listFiles({ renumberings, replicas }: Journal, list: string): Promise<void> {
-  const mounts = [...new Map(readMounts().map((one) => [one.point, one])).values()];
-  const isOwn = ({ point, type, isWritable }: (typeof mounts)[number]): boolean =>
-    isWritable &&
-    (type === 'devtmpfs' || !(needsNoCopy(type) || /^(?:fuse|\w*fat)/.test(type))) &&
-    !isWithin(point, ['/proc', '/sys', ...replicas, ...containers]);
-  const either = (tests: readonly string[][]) => tests.flatMap((test) => ['-o', ...test]).slice(1);
-  const foreign = mounts.filter((one) => !isOwn(one)).map(({ point }) => point);
-  const pruned = [...replicas, ...containers, ...foreign].map((path) => [
-    '-path',
-    path.replace(/[\\*?[]/g, '\\$&'),
-  ]);
-  // A replica may be visible in a second place too, through a bind mount.
-  const aliases = replicas.filter((dir) => fs.existsSync(dir)).map((dir) => ['-samefile', dir]);
-  const owned = renumberings.map(({ kind, from }) => [`-${kind[0]}id`, String(from)]);
-  const { error, stderr } = await execute(
-    'find',
-    [
-      ...mounts.filter(isOwn).map(({ point }) => point),
-      ...['-xdev', '(', ...either([...pruned, ...aliases]), ')', '-prune', '-o'],
-      ...['(', ...either(owned), ')', '-fprintf', `${list}.new`, '%U %G %m %p\\0'],
-    ],
-    programOptions,
-  );
-  const harmless = /^$|No such file or directory$|Permission denied$|File system loop/;
-  const fault = stderr.split('\n').find((line) => !harmless.test(line));
-  if (fault !== undefined || (error !== null && error.code !== 1))
-    throw new HoldfastError('HF-SYNC-007', { command: 'find', reason: fault ?? 'it was ended' });
-  withFile(`${list}.new`, 0, fs.fsyncSync);
-  fs.renameSync(`${list}.new`, list);
-}
-
 function changeOwner(record: string, renumberings: readonly Renumbering[]): void {
   const [, user, group, bits = '', path = ''] = /^(\d+) (\d+) (\d+) (.*)$/s.exec(record) ?? [];
   const uid = renumbered(renumberings, 'user', Number(user));
@@ -189,7 +153,7 @@ function rewriteDatabase(kind: AccountKind, { renumberings, primaryGroups }: Jou
 
 async function changeNumbers(journal: Journal, folder: string): Promise<void> {
   const list = join(folder, 'files');
-  if (!fs.existsSync(list)) await listFiles(journal, list);
+  if (!fs.existsSync(list)) await listOwnedFiles(journal.renumberings, journal.replicas, list);
   syncFolder(folder);
   rewriteDatabase('group', journal);
   rewriteDatabase('user', journal);
