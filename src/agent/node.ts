@@ -135,6 +135,7 @@ export class HostNode implements Agent {
       ...judging,
       probes: this.#probes,
       proofs: this.proofs,
+      onOrder: (module) => this.#providers.doubt(module),
       inspect: async (module) => {
         const found = await this.inspect(module, (hasChanged) =>
           this.protection.noteRestart(module, hasChanged),

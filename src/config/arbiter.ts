@@ -191,7 +191,7 @@ function readBucket(
   const node = nodeAt(hostname.replace(/^\[|\]$/g, ''));
   if (node !== undefined) fields.problems.warning('HF-CONFIG-551', line, { node });
   const inName =
-    /^(?:.*\.)?s3(?:-fips)?[.-](?:dualstack\.)?([a-z]{2}-[a-z\d-]+)\.(?!s3\.)[^.]+\./.exec(
+    /^(?:.*\.)?s3(?:-fips)?[.-](?:dualstack\.)?((?:[a-z]{2}|eusc)-[a-z\d-]+)\.(?!s3\.)[^.]+\./.exec(
       hostname,
     );
   return {

@@ -97,6 +97,7 @@ function readAws(element: Element, fields: Fields) {
 
 function usualEndpoint(type: Type, region: string): string {
   if (type === 'hetzner') return 'https://api.hetzner.cloud/v1';
+  if (region.startsWith('eusc-')) return `https://ec2.${region}.amazonaws.eu`;
   return `https://ec2.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`;
 }
 

@@ -39,6 +39,8 @@ const families = {
     own: 'ipv6-addresses.ipv6-address',
   },
 };
+/** CloudTrail records a dry run like a change, so frequent ones would keep alarms for routes ringing. */
+const dryRunValidMs = 86_400_000;
 const familyOf = (addr: string) => (isIPv4(addr) ? families.ipv4 : families.ipv6);
 const destinationOf = (addr: string): string => `${addr}/${familyOf(addr).prefix}`;
 
@@ -72,6 +74,8 @@ export class AwsMover implements Mover {
   readonly #options: AwsOptions;
   /** By MAC address, as the last validation has found them. */
   readonly #interfaces = new Map<string, NetworkInterface>();
+  /** When each route has last been replaced, be it in a dry run. */
+  readonly #allowedMs = new Map<string, number>();
 
   constructor(api: ProviderApi, options: AwsOptions) {
     this.#api = api;
@@ -103,8 +107,11 @@ export class AwsMover implements Mover {
     await this.#replaceAll(call, true);
   }
 
+  doubt(): void {
+    this.#allowedMs.clear();
+  }
+
   #replaceAll(call: Call, isDry: boolean): Promise<void> {
-    const confirmation = isDry ? '<Code>DryRunOperation<' : '<ReplaceRouteResponse';
     return tryEach(this.#options.targets(), async (target) => {
       const { id, routes, lack } = await this.#survey(target, call);
       const fields = {
@@ -113,13 +120,21 @@ export class AwsMover implements Mover {
         ...(isDry && { DryRun: 'true' }),
       };
       // EC2 may describe an outdated state, so a route that seems right is replaced as well.
-      await tryEach(routes, ({ table }) =>
-        this.#ask('ReplaceRoute', { ...fields, RouteTableId: table }, call, (text) => {
-          if (!text.includes(confirmation)) throw new Error('no confirmation');
-        }),
-      );
+      await tryEach(routes, ({ table }) => this.#replace({ ...fields, RouteTableId: table }, call));
       if (lack !== null) throw lack;
     });
+  }
+
+  async #replace({ DryRun, ...route }: Fields, call: Call): Promise<void> {
+    const key = JSON.stringify(route);
+    const ageMs = performance.now() - (this.#allowedMs.get(key) ?? -Infinity);
+    if (DryRun && ageMs < dryRunValidMs) return;
+    this.#allowedMs.delete(key);
+    const confirmation = DryRun ? '<Code>DryRunOperation<' : '<ReplaceRouteResponse';
+    await this.#ask('ReplaceRoute', { ...route, ...(DryRun && { DryRun }) }, call, (text) => {
+      if (!text.includes(confirmation)) throw new Error('no confirmation');
+    });
+    this.#allowedMs.set(key, performance.now());
   }
 
   /** Finds this server's interface and the routes for an address, and says if any is missing. */

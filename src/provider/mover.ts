@@ -10,6 +10,8 @@ export interface Mover {
   check?(signal: AbortSignal, purpose?: Purpose): Promise<string | null>;
   /** Rejects if a move to this server would fail. It moves nothing. */
   validate?(signal: AbortSignal): Promise<void>;
+  /** Lets the next validation repeat what it otherwise asks only rarely. */
+  doubt?(): void;
 }
 
 /** A virtual IP, and the device of this server at which its packets should arrive. */

@@ -50,6 +50,8 @@ export interface ProtectionPorts extends InspectorPorts, RiskAlertPorts {
   readonly cluster: () => ClusterConfig;
   readonly probes?: Pick<PathProbes, 'modeOf' | 'evidence' | 'probe'> &
     Partial<Pick<PathProbes, 'moveDoubts'>>;
+  /** Called before an inspection that was ordered, as by a swap or `risk list`. */
+  readonly onOrder?: (module: string) => void;
   readonly proofs?: Pick<Proofs, 'of'>;
   /** Returns the names of the installed modules. */
   readonly names: () => readonly string[];
@@ -291,7 +293,10 @@ export class ProtectionService implements ProtectionCommands {
   }
 
   async #renewHere(module: string, onlyProbe: boolean): Promise<void> {
-    if (!onlyProbe) await this.#inspectHere(module);
+    if (!onlyProbe) {
+      this.#ports.onOrder?.(module);
+      await this.#inspectHere(module);
+    }
     await this.#ports.probes?.probe(module);
   }
 

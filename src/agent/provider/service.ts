@@ -83,6 +83,12 @@ export class Providers implements Movers {
     return [{ reason: { code, values }, blocksSwap: isStandby && code !== 'HF-PROVIDER-010' }];
   }
 
+  /** Makes the next inspection a thorough one, because somebody is about to rely on it. */
+  doubt(module: string): void {
+    const hosted = this.#ports.module(module);
+    if (hosted) this.#known.get(hosted.config)?.cloud?.doubt?.();
+  }
+
   async #validate(config: ModuleConfig, signal: AbortSignal): Promise<void> {
     const { paths, module } = this.#ports;
     if ((config.provider?.type ?? 'script') === 'script') needScript(paths, config.name);

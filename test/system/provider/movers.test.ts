@@ -107,6 +107,22 @@ test('AWS: only the right tables of the own VPC change', async (t) => {
   await assert.rejects(moverOf().validate(signal), { code: 'HF-PROVIDER-006', hint: /eni-2/ });
 });
 
+test('AWS: a dry run that has succeeded is repeated only on a doubt, or after a failed move', async (t) => {
+  const cloud = new AwsStandIn([s1], vips);
+  const mover = (await serve(t, cloud))();
+  await mover.validate(signal);
+  cloud.mayWrite = false;
+  await mover.validate(signal);
+  mover.doubt();
+  await assert.rejects(mover.validate(signal), /UnauthorizedOperation/);
+  await assert.rejects(mover.validate(signal), /UnauthorizedOperation/);
+  cloud.mayWrite = true;
+  await mover.validate(signal);
+  cloud.mayWrite = false;
+  await assert.rejects(mover.move(signal));
+  await assert.rejects(mover.validate(signal), /UnauthorizedOperation/);
+});
+
 test('AWS: an outdated description does not prevent a move', async (t) => {
   const cloud = new AwsStandIn([s1, s2], vips);
   const moverOf = await serve(t, cloud);

@@ -14,6 +14,7 @@ test('the URL of a bucket gets one form, and may name the region', () => {
   for (const [typed = '', region, url = typed] of [
     [' HTTPS://Store.Example:443//b/Site/ ', 'us-east-1', 'https://store.example/b/Site'],
     ['https://b.s3.eu-central-1.amazonaws.com', 'eu-central-1'],
+    ['https://b.s3.eusc-de-east-1.amazonaws.eu', 'eusc-de-east-1'],
     ['https://s3.dualstack.ap-south-1.amazonaws.com/b', 'ap-south-1'],
     ['https://s3-my-bucket.s3.amazonaws.com', 'us-east-1'],
     ['https://s3.my-company.example/b', 'us-east-1'],

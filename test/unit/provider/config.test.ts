@@ -16,6 +16,8 @@ test('the type and the region are enough, and lists take any separator', () => {
     [aws?.secret, aws?.endpoint, aws?.routeTables],
     ['aws', 'https://ec2.eu-central-1.amazonaws.com', ['rtb-a', 'rtb-b']],
   );
+  const sovereign = read('<provider type="aws" region="eusc-de-east-1"/>');
+  assert.equal(sovereign?.endpoint, 'https://ec2.eusc-de-east-1.amazonaws.eu');
   assert.equal(read('<provider type="hetzner"/>')?.secret, 'hetzner');
   assert.deepEqual(read('<provider pause="2m"/>')?.pauses, { firstMs: 120_000, lastMs: 120_000 });
 });
