@@ -62,7 +62,7 @@ export const pathErrors = {
   },
   'HF-PATH-030': {
     sentence: 'the {carrier} does not lead {observer} to {node} at {addr}',
-    hint: 'Check that it is set up for this address and server, that the firewalls admit {observer}, and that `arrival` in <interface> is right; see docs/operate/clouds.md. If it needs longer after a move, raise <probe settle>. If it has other ports than the application, name them in <probe ports>.',
+    hint: 'Check that it is set up for this address and server, that the firewalls admit {observer}, and that `arrival` in <interface> is right; see docs/operate/clouds.md. If it needs longer after a move, raise <probe settle>. If it has other ports than the application, name them in <probe ports>. A Network Load Balancer of AWS needs cross-zone load balancing, short health checks, and no preservation of client addresses.',
   },
   'HF-PATH-031': {
     sentence: '{observer} can connect to {addr}, but the {carrier} brings nothing to {node}',
@@ -90,5 +90,10 @@ export const pathErrors = {
     sentence:
       'a request from {observer} through the proxy at port {port} of {addr} fails: {reason}',
     hint: "Check the address and the application port of {node} and the other members in the proxy's backend, and that the firewalls admit the proxy there. Its checks of the health port show neither. If both are right, look at the application.",
+  },
+  'HF-PATH-037': {
+    sentence:
+      'the balancer at {addr} loses some connections from {observer}, which is one of its own targets',
+    hint: "If it preserves the addresses of clients, as a Network Load Balancer of AWS does by default, only the farm's own servers are affected: switch that off, or name another machine in <probe observer>. Otherwise, check that the firewall of each member admits the balancer at the application's port.",
   },
 } as const;

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { ModuleConfig } from '../../config/model.ts';
 import { probeOf, settleMsOf } from '../../config/probe.ts';
 import { replyPortsOf } from '../../config/reply-ports.ts';
-import { assess, isRouted, nothingProven, provenAfter } from '../../core/path/assess.ts';
+import { assess, isFailure, isRouted, nothingProven, provenAfter } from '../../core/path/assess.ts';
 import { evidenceOf, noSeries, seriesAfter, settlingCode } from '../../core/path/evidence.ts';
 import {
   type Carrier,
@@ -18,6 +18,7 @@ import type { ServedVip } from '../network/served-vips.ts';
 import { Arrivals } from './arrivals.ts';
 import { Carriage } from './carriage.ts';
 import { hasRequest, udpPortsAt } from './datagrams.ts';
+import { Handshakes } from './handshakes.ts';
 import type { Lookout } from './lookout.ts';
 import { portsMax, type ProbeOrder, requestMsMax } from './orders.ts';
 import { isShared, type PortFacts, targetsOf, usesUdp } from './targets.ts';
@@ -56,6 +57,7 @@ export class AddressWatch {
   readonly #ports: WatchPorts;
   #arrivals = new Arrivals();
   #carriage: Carriage;
+  readonly #handshakes = new Handshakes();
   #proven = nothingProven;
   #series = noSeries;
   /** The ports that are left alone for a while, or get only a handshake. */
@@ -112,6 +114,7 @@ export class AddressWatch {
       if (await this.#arrivals.contradict(evidence, nowMs()))
         evidence = { ...evidence, state: 'doubtful' };
       if (spell !== this.#spell) continue;
+      const wasSettling = this.#carriage.isSettling;
       this.#learn(round, evidence);
       const { node, addr, carrier } = round;
       if (carrier && this.#carriage.isSettling) {
@@ -120,6 +123,8 @@ export class AddressWatch {
         this.#series = { ...noSeries, settled: { evidence: pending, atMs: nowMs() } };
         return onResult(evidence, false, true);
       }
+      // The first failure that counts needs its confirmation, like any other.
+      if (wasSettling) this.#series = { ...this.#series, settled: null };
       this.#series = seriesAfter(this.#series, evidence, nowMs());
       if (this.#series.suspected === null)
         return onResult(
@@ -169,9 +174,10 @@ export class AddressWatch {
       ports: ports.slice(0, portsMax),
       timeoutMs: Math.min(timeoutMs, requestMsMax),
     };
-    const [{ observation, hasArrived }, routers] = await Promise.all([
+    const [{ observation, hasArrived }, routers, isErratic] = await Promise.all([
       this.#observe(vip, order, facts),
       probeOf(this.#config).pingsRouters ? pingRouters(vip, order) : null,
+      this.#isErratic(order),
     ]);
     const required = targets.filter((one) => one.isRequired).map(({ port }) => port);
     return {
@@ -179,6 +185,7 @@ export class AddressWatch {
       addr,
       carrier,
       hasArrived,
+      isErratic,
       farmMac: vip.farmMac,
       required,
       observation,
@@ -190,6 +197,17 @@ export class AddressWatch {
       }),
       seemsServed: false,
     };
+  }
+
+  /** Looks closer, beside the usual probe, while the members of a farm fail to reach it through its proxy. */
+  async #isErratic(order: ProbeOrder): Promise<boolean> {
+    const { observe, nowMs } = this.#ports;
+    const { suspected, settled } = this.#series;
+    const { state = 'pending' } = suspected ?? settled?.evidence ?? {};
+    const isByMember = isShared(this.#config) && probeOf(this.#config).observer === null;
+    if (order.carrier !== 'proxy' || !isByMember || !(isFailure(state) || state === 'doubtful'))
+      return false;
+    return this.#handshakes.areErratic(order, (bare) => observe(bare, this.#turn), nowMs());
   }
 
   /** Has the order carried out. Without ARP, also looks whether its packets come to this server. */

@@ -97,6 +97,7 @@ function carrierFinding(round: Round, seen: Seen, proven: Proven): Finding {
   const { node, addr, carrier = '', hasArrived } = round;
   const { observer, ports } = seen;
   const names = { node, addr, observer, carrier };
+  if (round.isErratic) return ['doubtful', reason('HF-PATH-037', names)];
   const isSilent = ports.every(({ outcome }) => outcome === 'silent');
   const hasPort = ports.some(({ port }) => port !== pingPort);
   const hasReply = round.udpPorts?.some(({ outcome }) => outcome === 'answered');

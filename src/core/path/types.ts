@@ -74,6 +74,8 @@ export interface Round {
   readonly carrier?: Carrier | undefined;
   /** Whether this server has seen packets arrive at the probed ports. Absent if it cannot tell. */
   readonly hasArrived?: boolean | undefined;
+  /** True if a proxy accepts some handshakes of a member of its farm, and loses others. */
+  readonly isErratic?: boolean;
   readonly node: string;
   readonly addr: string;
   readonly farmMac: string | null;

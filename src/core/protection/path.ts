@@ -16,7 +16,10 @@ export function pathRisks({ probes, reporting, unknown }: Evidence): JudgedRisk[
   const risks = [
     ...paths
       .filter(({ state }) => state !== 'answered')
-      .map(({ node, reason: { code, values } }) => risk(code, node, values, quiet)),
+      .map(({ node, reason: { code, values } }) =>
+        // Only some probes fail, which raises no alert of its own, but clients may fail too.
+        risk(code, node, values, code === 'HF-PATH-037' ? { alerts: 'late' } : quiet),
+      ),
     ...older.map(({ node }) => risk('HF-PATH-010', node, {}, quiet)),
   ];
   const isComplete = older.length === 0 && !unknown.some(({ serves }) => serves);

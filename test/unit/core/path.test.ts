@@ -71,6 +71,7 @@ const rows: readonly (readonly [string, Partial<Round>, atFirst: PathState, late
   ['the gateway of a cloud ignores the address', { carrier: 'provider', ...router('misled') }, 'answered', 'partial', 'HF-PATH-030'],
   ['a proxy accepts, and passes nothing on', { carrier: 'proxy', hasArrived: false, ...seen({ 80: 'accepted' }) }, 'doubtful', 'doubtful', 'HF-PATH-031'],
   ['a proxy answers for a farm', { carrier: 'proxy' }, 'answered', 'answered', 'probeProxied'],
+  ['a balancer loses some connections of its own targets', { carrier: 'proxy', isErratic: true, ...seen({ 80: 'silent' }) }, 'doubtful', 'doubtful', 'HF-PATH-037'],
   ['a proxy fails for a farm', { carrier: 'proxy', ...seen({ 80: 'failed' }) }, 'failed', 'failed', 'HF-PATH-036'],
   ['a proxy brings a request that fails here', { carrier: 'proxy', hasArrived: true, ...seen({ 80: 'failed' }) }, 'failed', 'failed', 'HF-PATH-002'],
   ['a balancer passes no ping, and no port is known', { carrier: 'balancer', ...seen({ 0: 'silent' }) }, 'unobserved', 'unobserved', 'HF-PATH-033'],
