@@ -3,7 +3,7 @@
  * and of the module, and output as text or JSON.
  */
 import { existsSync } from 'node:fs';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { AgentClient } from '../client/client.ts';
 import type { NodeAnswer } from '../cluster/modules/all-or-none.ts';
 import { HoldfastError } from '../errors.ts';
@@ -244,3 +244,11 @@ export const arrivalOption = [
   '--arrival <way>',
   'how clients arrive: arp (default), balancer[:PORT], route, aws:REGION, hetzner or provider',
 ] as const;
+
+export const timingOption = (): Option =>
+  new Option('--timing <profile>', 'how quickly a mirror takes over').choices([
+    'default',
+    'fast',
+    'vm',
+    'wan',
+  ]);

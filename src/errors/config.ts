@@ -363,7 +363,7 @@ export const configErrors = {
   'HF-CONFIG-123': {
     sentence:
       'suspect = {suspect} ms of <heart> is shorter than the detection time in cluster.xml: pulse {pulse} ms × slost_count {count} = {least} ms',
-    hint: 'Unless suspect is written in <heart>, it comes from the profile in timing. Choose a slower profile (the order is fast, default, vm, wan), or lower pulse or slost_count in cluster.xml. `holdfast timing` shows the resulting deadlines.',
+    hint: 'Unless suspect is written in <heart>, it comes from the profile in timing. Choose a slower profile there or with --timing (the order is fast, default, vm, wan), or lower pulse or slost_count in cluster.xml. `holdfast timing` shows the resulting deadlines.',
   },
   'HF-CONFIG-124': {
     sentence: 'the times in <heart> do not fit together: {reason}',

@@ -58,4 +58,10 @@ export const setupErrors = {
     exit: 64,
     http: 400,
   },
+  'HF-SETUP-013': {
+    sentence: '--timing applies only to a mirror',
+    hint: 'Leave it out. Farms and floating addresses follow the timeouts in cluster.xml; see docs/operate/timeouts.md.',
+    exit: 64,
+    http: 400,
+  },
 } as const;

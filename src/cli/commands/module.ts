@@ -8,7 +8,7 @@ import { ManyErrors } from '../../cluster/modules/all-or-none.ts';
 import { type ErrorRecord, HoldfastError } from '../../errors.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
 import { moduleDirs } from '../../module/name.ts';
-import { packagedConfig, packageFolder } from '../../module/package.ts';
+import { packagedConfig, packageFolder, withConfig } from '../../module/package.ts';
 import { firstSentence, templateFolder, templateNames } from '../../module/templates.ts';
 import type { Paths } from '../../system/paths.ts';
 import { moduleLine, stateCell, table } from '../format.ts';
@@ -22,6 +22,7 @@ import {
   onNodes,
   printJson,
   type Run,
+  timingOption,
   withModule,
   withModuleOnOneNode,
   withNodes,
@@ -34,6 +35,7 @@ interface InstallOptions extends CommonOptions {
   readonly replace?: boolean;
   readonly force?: boolean;
   readonly arrival?: string;
+  readonly timing?: string;
   readonly set?: readonly string[];
   readonly start?: boolean;
 }
@@ -93,6 +95,7 @@ function installCommand(module: Command, run: Run): void {
       (word, before: readonly string[] | undefined) => [...(before ?? []), word],
     )
     .option(...arrivalOption)
+    .addOption(timingOption())
     .option(
       '--start',
       'install it on all its servers, or those of -H, start it, and wait until it is ready',
@@ -104,7 +107,7 @@ function installCommand(module: Command, run: Run): void {
     );
   act(run, command, async (options: InstallOptions, source = '') => {
     const name = options.module ?? basename(source).replace(/\.safe$/, '');
-    const found = await sourceOf(name, source);
+    const found = await timed(await sourceOf(name, source), options.timing);
     const { set = [], start = false, arrival } = options;
     if (set.length === 0 && !start && arrival === undefined)
       return install(run, options, name, found.archive);
@@ -114,6 +117,14 @@ function installCommand(module: Command, run: Run): void {
     const filled = await filledIn(client, found, set, arrival);
     return start ? setUp(run, options, filled) : install(run, options, name, filled.archive);
   });
+}
+
+async function timed(source: Source, profile: string | undefined): Promise<Source> {
+  if (profile === undefined) return source;
+  const { withTiming } = await import('../../config/timing-option.ts');
+  const { name, archive } = source;
+  const xml = withTiming(packagedConfig(name, archive), profile);
+  return { ...source, archive: await withConfig(name, archive, xml) };
 }
 
 function copyCommand(module: Command, run: Run): void {

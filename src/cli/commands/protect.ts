@@ -1,7 +1,7 @@
 /** protect and unprotect: from running services to a mirror or a farm, and back. The agent does the work. */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
 import type { AgentClient } from '../../client/client.ts';
 import { ManyErrors } from '../../cluster/modules/all-or-none.ts';
 import {
@@ -17,7 +17,15 @@ import { Pace } from '../../system/pace.ts';
 import { within } from '../../system/time-limit.ts';
 import type { Io } from '../io.ts';
 import { risksText } from '../protection-text.ts';
-import { act, arrivalOption, type CommonOptions, printJson, type Run, withJson } from '../run.ts';
+import {
+  act,
+  arrivalOption,
+  type CommonOptions,
+  printJson,
+  type Run,
+  withJson,
+  timingOption,
+} from '../run.ts';
 
 interface ProtectOptions
   extends CommonOptions,
@@ -80,14 +88,7 @@ export function protectCommands(program: Command, run: Run): void {
     .option('--health <url>', 'the path or URL of a page that shows whether it is healthy')
     .option('--check <command>', 'a shell command that succeeds while it is healthy')
     .option('--preset <name>', 'use this preset, or "none" (default: recognised from the units)')
-    .addOption(
-      new Option('--timing <profile>', 'how quickly a mirror takes over').choices([
-        'default',
-        'fast',
-        'vm',
-        'wan',
-      ]),
-    )
+    .addOption(timingOption())
     .option('-m, --module <name>', 'a name for the new module (default: that of the first unit)')
     .option('--install', 'install the packages and locales that the other servers lack')
     .option('--dry-run', 'only print the plan');
