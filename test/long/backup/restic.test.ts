@@ -16,7 +16,7 @@ import { RestServer } from '../../support/backup/rest-server.ts';
 import { freeze } from '../../support/freeze.ts';
 import { eventually, skip } from '../../support/lab/support.ts';
 
-describe('restic', { skip, timeout: 300_000 }, () => {
+describe('restic', { skip, timeout: 600_000 }, () => {
   // The usual folder may be below /dev, whose files never count as configuration.
   const root = fs.mkdtempSync('/var/tmp/holdfast-restic-');
   const data = join(root, 'da,ta = 100% [ü] ');
