@@ -22,9 +22,12 @@ export class RestServer {
       -addext subjectAltName=IP:127.0.0.1`;
     execFileSync('openssl', words.split(/\s+/), { cwd: folder, stdio: 'ignore' });
     const tls = { key: readFileSync(join(folder, 'key')), cert: readFileSync(this.certificate) };
-    this.#server = createServer(tls, async (request, response) => {
-      const [status, content = Buffer.alloc(0)] = this.#answer(request, await buffer(request));
-      response.writeHead(status, { 'content-length': content.length }).end(content);
+    this.#server = createServer(tls, (request, response) => {
+      const reply = (body: Buffer): void => {
+        const [status, content = Buffer.alloc(0)] = this.#answer(request, body);
+        response.writeHead(status, { 'content-length': content.length }).end(content);
+      };
+      buffer(request).then(reply, () => response.destroy());
     });
   }
 
