@@ -66,6 +66,11 @@ export const refusalErrors = {
     http: 409,
   },
   // Why a waiting server does not become primary.
+  'HF-MIRROR-107': {
+    sentence: 'the arbiter does not answer, and {node} has not agreed to do without it',
+    hint: 'Give the order on one server only. Both must have this version, and know the record of this mirror. If {node} was replaced, or the mirror was a manual one, use `holdfast primforce -m {module}` on the server with the newest data.',
+    http: 409,
+  },
   'HF-MIRROR-110': {
     sentence:
       'waiting: no server has been primary yet; run `prim` on the server that has the right data',
@@ -86,7 +91,7 @@ export const refusalErrors = {
   'HF-MIRROR-113': {
     sentence:
       "waiting for the arbiter: the arbiter's register is an abandoned one (number {own}, the newest is {newest})",
-    hint: 'A former arbiter has come back. Remove it, and start the one that both servers used last.',
+    hint: 'A former arbiter has come back. Remove it, and start the one that both servers used last. If you gave an order while the arbiter was away, run `holdfast prim -m {module}` again.',
     http: 409,
   },
   'HF-MIRROR-114': {
@@ -103,7 +108,7 @@ export const refusalErrors = {
   },
   'HF-MIRROR-116': {
     sentence: 'waiting for the arbiter: {reason}',
-    hint: 'Restore the arbiter; Holdfast keeps asking it. Without it, no server becomes primary. If it is lost for good, name another <arbiter> in cluster.xml, or remove it and run the mirror manually.',
+    hint: 'Restore the arbiter; Holdfast keeps asking it. Until then, `holdfast prim -m {module}` starts the service if both servers are running; first make sure that no clone of either is. If the arbiter is lost for good, name another <arbiter> in cluster.xml, or remove it and run the mirror manually.',
     http: 503,
   },
   'HF-MIRROR-117': {

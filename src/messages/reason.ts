@@ -22,6 +22,7 @@ const codes = {
   noTakeover: 'HF-MIRROR-104',
   noTakeoverWithoutOperator: 'HF-MIRROR-105',
   awaitsOrder: 'HF-MIRROR-106',
+  noAgreement: 'HF-MIRROR-107',
   noPrimaryYet: 'HF-MIRROR-110',
   peerKnowsEpoch: 'HF-MIRROR-111',
   awaitsArbiter: 'HF-MIRROR-116',

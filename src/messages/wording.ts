@@ -91,6 +91,7 @@ const phrases = {
   noLink: 'no link on {devices}',
   noSession: 'no steady BGP session',
   noOffer: 'no working health port or route',
+  failedMonitors: 'a failure of {monitors}',
   noSpace: 'a full disk',
   deadPort: 'a dead switch port on {devices}',
   lacksLink: 'it has {reason}',
@@ -148,11 +149,14 @@ const phrases = {
   registerAbandoned: 'is an abandoned one (number {own}, the newest is {newest})',
   registerOutdated: 'is outdated: it has epoch {epoch}, but this server knows epoch {known}',
   registerChanged: 'was changed by a third party in epoch {epoch}',
+  registerUnwritten: 'it has not been told yet that this server is primary',
   registerSaysSo: 'the register says so',
   registerNamesMe: 'the register names this server',
   newRecord: 'epoch {epoch}: {node}; in sync: {members}',
   alone: 'continues alone from epoch {epoch} on: {reason}',
   joined: '{node} is in sync from epoch {epoch} on',
+  agreed: '{node} agrees that this server serves without the arbiter',
+  accepted: 'agrees that {node} serves without the arbiter',
   handedBack: '{node} may take over again, because nothing was written here',
 } as const;
 

@@ -5,10 +5,12 @@
  * I2 Two servers never acknowledge different changes: all acknowledged changes form one log, and each of them is in
  *    the log of the server that acknowledges it.
  * I3 Two servers never answer for the virtual IP at the same time, except just after the clock of one stood still.
- * I4 When all faults are over, there are one primary and one secondary in sync, without an operator.
+ * I4 When all faults are over, there are one primary and one secondary in sync, once what was stopped is started.
  * I5 If the application can run on only one server, and that one has the data or can get it, it serves in the end.
  * I6 After a server was restored from a snapshot, the other one keeps every acknowledged change until an operator
  *    gives them up. I1 and I2 begin anew then, because the restored server cannot know what it has lost.
+ * I7 When all faults are over and a current copy is left, clients are served within a bound, although nobody gives an
+ *    order. That also holds without the arbiter, unless a fault has taken a server's role by force.
  */
 import { shownOf } from '../core/mirror/status.ts';
 import { Violation } from './kit.ts';

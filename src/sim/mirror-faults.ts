@@ -40,7 +40,8 @@ export const mirrorFaults = [
  * other. copy: a copy of a server is switched on. Nothing can be guaranteed if the original stands still, or cannot
  * reach the arbiter, for longer than the copy waits. It is therefore combined with faults of the network between
  * the two servers. guestPause: a server freezes together with its clock, so that its lease can outlive a takeover.
- * cable: a server loses its link to the clients, and with it whatever else uses that cable.
+ * cable: a server loses its link to the clients, and with it whatever else uses that cable. monitor: a check fails
+ * once, and asks for an action. agreement: the arbiter is away, and an operator stops a server or makes one primary.
  */
 export type MirrorFault =
   | (typeof mirrorFaults)[number]
@@ -49,6 +50,8 @@ export type MirrorFault =
   | 'move'
   | 'copy'
   | 'cable'
+  | 'monitor'
+  | 'agreement'
   | 'guestPause';
 
 /** Plans one fault, which begins at fromMs and is over by untilMs. */
@@ -115,6 +118,20 @@ export function planMirrorFault(
     }
     case 'arbiterDown':
       return pair('', (on) => (world.register.down = on));
+    case 'agreement': {
+      const verbs: MirrorVerb[] = [chance.pick(['stop', 'stopstart']), 'prim', 'prim'];
+      let atMs = fromMs;
+      for (const verb of verbs) {
+        const ordered = world.node(chance.below(2));
+        atMs += chance.pick([50, 1200, 3000]) * chance.unit();
+        if (atMs < untilMs) world.at(atMs, () => ordered.order(verb));
+      }
+      const backMs = Math.min(atMs + lengthMs, untilMs);
+      world.at(backMs, () => (world.register.down = false));
+      // The new primary may be lost before it has replaced the register.
+      if (chance.is(0.5) && backMs < untilMs) planMirrorFault(world, 'power', backMs, untilMs);
+      return once('', () => (world.register.down = true));
+    }
     case 'arbiterSlow': {
       const ms = chance.pick([200, 900, 3000]);
       return pair(`${ms} ms`, (on) => (world.arbiterMs = on ? ms : 1));
@@ -261,6 +278,10 @@ function planWish(
     case 'swap': {
       const verb = chance.is(0.8) ? 'swap' : 'swapNosync';
       return once(`${name} ${verb}`, () => node.order(verb, chance.is(0.2) ? 'a rule' : null));
+    }
+    case 'monitor': {
+      const verb = chance.pick(['restart', 'restart', 'stopstart', 'swap'] as const);
+      return once(`${name} ${verb}`, () => node.order(verb, 'a check'));
     }
     case 'order': {
       const verb: MirrorVerb = chance.pick([

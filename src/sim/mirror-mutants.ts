@@ -4,7 +4,7 @@
  */
 import { type MirrorRule, without } from '../core/mirror/machine.ts';
 import type { MirrorFault } from './mirror-faults.ts';
-import { copyFaults, type MirrorSimOptions } from './mirror-run.ts';
+import { agreementFaults, copyFaults, type MirrorSimOptions } from './mirror-run.ts';
 
 export interface MirrorMutant {
   readonly name: string;
@@ -29,6 +29,8 @@ export interface MirrorMutant {
   readonly faults?: readonly MirrorFault[];
   /** The bug loses no data, but leaves the clients without service if one server cannot run the application. */
   readonly defect?: 'always' | 'swap' | 'engine';
+  /** The bug loses no data, but leaves the clients without service until somebody acts. */
+  readonly unattended?: 'withoutArbiter';
 }
 
 /** The moves by which a server takes over, up to the arbiter's answer. */
@@ -158,9 +160,28 @@ export const mirrorMutants: readonly MirrorMutant[] = [
     defect: 'engine',
   },
   { name: 'an epoch is given back after writes', rule: 'returnNeedsUnused', by: 'return' },
+  {
+    name: 'a server gives up a role that nobody can obtain',
+    rule: 'leaveNeedsSuccessor',
+    by: 'seeds',
+    unattended: 'withoutArbiter',
+  },
+  {
+    name: 'a server does without the arbiter before its peer has accepted',
+    rule: 'agreementNeedsPeer',
+    by: 'seeds',
+    faults: agreementFaults,
+  },
+  {
+    name: 'a server accepts, and still uses the former register',
+    rule: 'acceptanceIsKept',
+    by: 'seeds',
+    faults: agreementFaults,
+  },
 ];
 
-export function seedOptions({ rule, faults, defect }: MirrorMutant): MirrorSimOptions {
+export function seedOptions({ rule, faults, defect, unattended }: MirrorMutant): MirrorSimOptions {
+  if (unattended !== undefined) return { rules: without(rule), unattended };
   if (defect !== undefined) return { rules: without(rule), faults: [], defect };
   const options = { rules: without(rule), liveness: false };
   return faults === undefined ? options : { ...options, faults };

@@ -412,6 +412,8 @@ export class MirrorNode {
       if (this.agent.life !== life) return;
       // The kernel writes this whether the agent is running or not.
       if (!this.persistFails) this.durable = durable;
+      const { record, agreed } = this.durable;
+      if (record?.primary === this.id && record.incarnation === agreed) this.world.agreed(record);
       done(this.persistFails ? 'the disk is full' : null);
     });
   }

@@ -31,13 +31,34 @@ export interface MirrorSimOptions {
   readonly defect?: 'always' | 'swap' | 'engine';
   /** While the faults last, every other attempt to open an engine as primary fails. */
   readonly badMounts?: boolean;
+  /**
+   * The faults strike a whole mirror, and nobody gives an order afterwards (I7). `withoutArbiter`: the arbiter is lost
+   * for good before the first of them.
+   */
+  readonly unattended?: 'withArbiter' | 'withoutArbiter';
 }
+
+/** After these faults, no order is needed. Without the arbiter, they must not take a role away by force. */
+const passingFaults: Readonly<Record<'withArbiter' | 'withoutArbiter', readonly MirrorFault[]>> = {
+  withArbiter: [
+    ...mirrorFaults.filter((kind) => !['swap', 'order', 'failoverOff'].includes(kind)),
+    'monitor',
+    'cable',
+  ],
+  withoutArbiter: ['monitor', 'unhealthy', 'hold', 'veto', 'agentKill'],
+};
 
 /**
  * With these faults, a copy of a server must change nothing, because they affect neither the arbiter nor its
  * connection to the primary.
  */
 export const copyFaults: readonly MirrorFault[] = ['copy', 'pairCut', 'oneWay', 'planeCut', 'swap'];
+
+/** These faults disturb the servers while they replace the arbiter, and let writes to it arrive late. */
+export const agreementFaults: readonly MirrorFault[] = [
+  ...(['agreement', 'agreement', 'agreement', 'arbiterSlow', 'arbiterCut', 'pairCut'] as const),
+  ...(['power', 'bothPower', 'pullAtEffect', 'agentKill', 'persistFail'] as const),
+];
 
 /** The mirror must be whole within this time after the last fault. */
 export const calmMs = 40_000;
@@ -78,7 +99,8 @@ export function runMirrorSeed(seed: number, options: MirrorSimOptions = {}): Mir
   let rule: string | null = null;
   let text = 'ok';
   try {
-    play(world, options);
+    if (options.unattended === undefined) play(world, options);
+    else playUnattended(world, options.unattended);
     if (endsWithSwap(options) && !world.checks.isGone()) swapInVain(world, options);
   } catch (error) {
     if (!(error instanceof Violation)) throw error;
@@ -129,7 +151,7 @@ function makeWorld(seed: number, options: MirrorSimOptions): MirrorWorld {
       hasHealth,
       healthAction: isSwapper ? 'swap' : 'stopstart',
       maxloop,
-      keepsTrying: options.defect === 'always',
+      keepsTrying: options.defect === 'always' || options.unattended !== undefined,
       defaultPrim: typeof defaultPrim === 'number' ? { node: defaultPrim } : defaultPrim,
     }),
     ownWrites: options.ownWrites === true,
@@ -217,6 +239,31 @@ function play(world: MirrorWorld, options: MirrorSimOptions): void {
   throw new Violation('whole, then not', world.checks.unsettled() ?? 'now and then');
 }
 
+/** Checks I7. */
+function playUnattended(world: MirrorWorld, kind: keyof typeof passingFaults): void {
+  const { chance, checks, network } = world;
+  world.network = calmNetwork;
+  begin(world);
+  world.run(calmMs / 2, null);
+  if (kind === 'withArbiter') world.network = network;
+  else world.register.down = true;
+  const endMs = world.nowMs + chance.between(1500, 20_000);
+  for (let count = 1 + chance.below(8); count > 0; count--) {
+    const fromMs = chance.between(world.nowMs, endMs - 100);
+    planMirrorFault(world, chance.pick(passingFaults[kind]), fromMs, endMs);
+  }
+  world.run(endMs + 5, null);
+  if (checks.isGone()) return;
+  endFaults(world);
+  world.register.down = kind === 'withoutArbiter';
+  world.run(world.nowMs + calmMs, null);
+  const before = checks.acknowledgedCount;
+  world.run(world.nowMs + 1000, null);
+  const isServed = world.nodes.some(({ answers }) => answers) && checks.acknowledgedCount > before;
+  if (!isServed && !checks.isGone())
+    throw new Violation('not served', checks.unsettled() ?? 'late');
+}
+
 function breakApp(world: MirrorWorld, id: number): void {
   const { app, config } = world.node(id);
   app.defect = world.chance.pick(defects.filter((one) => one !== 'mute' || config.hasHealth));
@@ -246,8 +293,7 @@ function mustServe(world: MirrorWorld, id: number): void {
   }
 }
 
-/** Ends all faults. An operator starts once whatever was stopped. */
-function calm(world: MirrorWorld): void {
+function endFaults(world: MirrorWorld): void {
   world.record('fault', 'all over');
   world.network = calmNetwork;
   world.heal();
@@ -257,6 +303,13 @@ function calm(world: MirrorWorld): void {
     node.mend();
     node.app.mountFailure = 0;
     if (node.state.links.down.length > 0) pullCable(node, false, []);
+  }
+}
+
+/** Ends all faults. An operator starts once whatever was stopped. */
+function calm(world: MirrorWorld): void {
+  endFaults(world);
+  for (const node of world.nodes) {
     world.after(50, () => node.order('failoverOn'));
     startWhenStopped(world, node.id, looksMax);
   }
@@ -278,6 +331,10 @@ function startWhenStopped(world: MirrorWorld, id: number, looks: number): void {
     if (phase === 'waiting' && id === first && isBlank) {
       node.order(record === null ? 'prim' : 'primforce');
     }
+    // Its hint says so, if an agreement has been interrupted.
+    const { arbiterBad, durable } = node.state;
+    const isAbandoned = arbiterBad !== null && (record?.incarnation ?? 0) < durable.incarnation;
+    if (phase === 'waiting' && isAbandoned && looks % 10 === 1 + 5 * id) node.order('prim');
     startWhenStopped(world, id, looks - 1);
   });
 }

@@ -12,6 +12,7 @@ import type {
   MirrorConfig,
   MirrorRules,
 } from '../core/mirror/machine.ts';
+import { isLater } from '../core/mirror/state.ts';
 import { Agenda, Chance, Trace } from './kit.ts';
 import { MirrorChecks } from './mirror-checks.ts';
 import type { StreamMessage } from './mirror-engine.ts';
@@ -71,6 +72,7 @@ export class MirrorWorld {
   arbiterMs = 1;
   readonly trace = new Trace(160);
   readonly #cuts: Record<Plane, number[][]>;
+  #agreed: ArbiterRecord | null = null;
   #session = 0;
   #runs = 0;
   #connectAt = 0;
@@ -208,16 +210,18 @@ export class MirrorWorld {
     }
   }
 
-  /** The latest record that any register ever had. */
+  /** Notes a record that a server has made by agreement with its peer, and that is in no register. */
+  agreed(record: ArbiterRecord): void {
+    if (!isLater(record, this.#agreed)) return;
+    this.#agreed = record;
+    this.checks.recordChanged();
+  }
+
+  /** The latest record that any register ever had, or that the servers have agreed on. */
   get newest(): ArbiterRecord | null {
-    let newest: ArbiterRecord | null = null;
+    let newest = this.#agreed;
     for (const { newest: one } of this.#registers) {
-      if (one === null) continue;
-      const isLater =
-        newest === null ||
-        one.incarnation > newest.incarnation ||
-        (one.incarnation === newest.incarnation && one.epoch > newest.epoch);
-      if (isLater) newest = one;
+      if (one !== null && isLater(one, newest)) newest = one;
     }
     return newest;
   }

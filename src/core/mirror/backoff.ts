@@ -3,9 +3,12 @@
  *
  * A server that claims is at first the only one with current data. If it closed its engine as soon as its application
  * had failed, the other server could never take over again. It therefore *rests*: it stays primary without the
- * application and the address, and its engine brings the other copy up to date.
+ * application and the address, and its engine brings the other copy up to date. It also rests while no server could
+ * obtain the role again (successor.ts).
  */
+import { mirrorRules, type MirrorRules } from './rules.ts';
 import { has, isSecondary, isSet } from './state.ts';
+import { canTakeOver, hasSuccessor, whyStranded } from './successor.ts';
 import type { MirrorState } from './types.ts';
 import { waitOf } from '../recovery/backoff.ts';
 import type { Why } from '../../messages/reason.ts';
@@ -35,10 +38,18 @@ export function owesCopy(state: MirrorState): boolean {
 }
 
 /** Returns what a primary does whose application has been stopped: rest, close its engine, or start it again in place. */
-export function restStep(state: MirrorState): 'rest' | 'close' | 'retry' {
+export function restStep(
+  state: MirrorState,
+  rules: MirrorRules = mirrorRules,
+): 'rest' | 'close' | 'retry' {
   const { after, engine, durable, config, hold } = state;
   if (engine.role === 'none' || durable.record?.primary !== config.me) return 'close';
-  if (canTakeOver(state)) return 'close';
+  const mustWait = hold !== null || roleWait(state, 'prim') !== null;
+  if (after !== 'stop' && rules.leaveNeedsSuccessor) {
+    if (whyStranded(state) !== null) return mustWait ? 'rest' : 'retry';
+    if (state.asked !== null && !hasSuccessor(state)) return 'rest';
+  }
+  if (canTakeOver(state) || state.action === 'swap') return 'close';
   if (after === 'wait' && hold !== null && owesCopy(state)) return 'rest';
   const isComing = isPeerComing(state);
   const isCopying = isComing && engine.peer === 'connected' && engine.peerCopy !== 'none';
@@ -46,21 +57,10 @@ export function restStep(state: MirrorState): 'rest' | 'close' | 'retry' {
   const ends = after === 'stop' || (after === 'wait' && hold !== null);
   if (ends) return isAwaited || isCopying ? 'rest' : 'close';
   const isWilling = (state.peer.status?.refuses ?? null) === null;
-  if (hold !== null || roleWait(state, 'prim') !== null) return 'rest';
+  if (mustWait) return 'rest';
   if (after === 'start' && isAwaited && isWilling) return 'rest';
   // Closing the engine would interrupt a resynchronisation that takes longer than the pauses.
   return isCopying ? 'retry' : 'close';
-}
-
-/** Returns true if the other server would become primary. One that lacks data does so only in a swap. */
-export const isPeerWilling = ({ peer: { status }, handOver }: MirrorState): boolean =>
-  status?.refuses === null || (handOver && status?.awaitsOrder === true);
-
-function canTakeOver(state: MirrorState): boolean {
-  const { peer, durable, config, isOnTrial } = state;
-  const { reach, status } = peer;
-  if (reach !== 'both' || status?.role !== 'secondary' || !isPeerWilling(state)) return false;
-  return has(durable.record, config.peer) && (status.failover || isOnTrial);
 }
 
 /** Returns true if the other server is running, but cannot take over before its copy is up to date. */

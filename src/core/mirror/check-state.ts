@@ -1,6 +1,6 @@
 /** What the checks of a mirror need to know about it. */
 import type { CheckedModule } from '../checks/machine.ts';
-import { swapObstacle } from './primary.ts';
+import { automaticSwapObstacle } from './primary.ts';
 import { shownOf } from './status.ts';
 import type { MirrorState } from './types.ts';
 
@@ -16,6 +16,6 @@ export function checkedMirror(state: MirrorState): CheckedModule {
     leaving: state.pendingDown !== null,
     hold,
     veto,
-    swapObstacle: swapObstacle(state),
+    swapObstacle: automaticSwapObstacle(state),
   };
 }

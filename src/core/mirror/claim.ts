@@ -73,10 +73,10 @@ function makeAnew(work: Work, incarnation: number, inSync: readonly number[]): v
  */
 export function renew(work: Work, record: ArbiterRecord): void {
   const { peer } = work.config;
-  const wanted = record.incarnation + 1;
+  const { status, reach } = work.peer;
+  const wanted = Math.max(record.incarnation + 1, status?.incarnation ?? 0);
   // This includes a join that may have taken effect in the old register. Both servers abandon that register.
   const isNamed = [record, ...work.unsure].some((one) => one.inSync.includes(peer));
-  const { status, reach } = work.peer;
   if (isNamed && (reach !== 'both' || status?.role !== 'secondary')) return;
   if (isBusy(work)) return;
   persist(work, { incarnation: Math.max(wanted, work.durable.incarnation) });

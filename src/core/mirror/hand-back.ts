@@ -18,6 +18,7 @@ export function noteClaim(work: Work, before: ArbiterRecord | null, record: Arbi
   const { unused, peer, config } = work;
   work.unused = null;
   if (before === null || work.order === 'primforce' || record.epoch !== before.epoch + 1) return;
+  if (record.incarnation !== before.incarnation) return;
   if (unused !== null && isSame(unused.record, before)) work.unused = { ...unused, record };
   const isHandedOver = before.primary === config.peer && peer.status?.released === before.epoch;
   if (isHandedOver) work.unused = { record, peerBoot: peer.boot };

@@ -68,7 +68,7 @@ function isBetter(work: Work): boolean {
 
 /** Lets a secondary find out whether it could claim, before the primary stops the application for it. */
 export function prepareOffer(work: Work): void {
-  if (!isBetter(work)) return;
+  if (!isBetter(work) && primaryPeer(work)?.doubtsArbiter !== true) return;
   if (!work.read) askRead(work);
   else if (!isSet(work, 'look')) setTimer(work, 'look', work.config.timing.pollMs);
 }

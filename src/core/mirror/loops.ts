@@ -1,7 +1,9 @@
 /** Carries out the automatic actions of a mirror and counts them. */
 import { climb, type Fault, tryRepair } from '../recovery/ladder.ts';
 import { countingLoops } from '../recovery/loops.ts';
-import { blame, isSecondaryYet, say, type Work } from './state.ts';
+import { askRead } from './arbiter.ts';
+import { blame, isPrimary, isSecondaryYet, say, type Work } from './state.ts';
+import { isNeeded } from './successor.ts';
 import type { Down, MirrorAction, MirrorState } from './types.ts';
 import type { Why } from '../../messages/reason.ts';
 
@@ -38,7 +40,10 @@ export function repair(work: Work, by: Why): boolean {
 export function automatic(work: Work, wanted: AutoAction, by: Why, fault: Fault = {}): Down {
   const name = wanted === 'stopwait' ? 'wait' : wanted;
   const role = isSecondaryYet(work) ? 'second' : 'prim';
-  const climbed = climb(work, { role, ...fault, action: name, by }, work.config, work.nowMs);
+  const limits = { ...work.config, mustStay: isPrimary(work) && isNeeded(work) };
+  const climbed = climb(work, { role, ...fault, action: name, by }, limits, work.nowMs);
+  // By the time the application has stopped, the answer shows whether any server could obtain the role.
+  if (isPrimary(work) && climbed.action !== 'restart') askRead(work);
   const { action, cause, limit } = climbed;
   work.loops = climbed.loops;
   work.ladder = climbed.ladder;

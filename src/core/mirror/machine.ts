@@ -25,6 +25,7 @@
  *   degrade  {e, me, {me, peer}}  -> {e+1, me, {me}}          a primary whose peer is lost continues alone
  *   join     {e, me, {me}}        -> {e+1, me, {me, peer}}    the peer is up to date, and writes wait for it
  *                                                             (or nothing was written: hand-back.ts)
+ * On an operator's order, the two servers together replace a register that they cannot reach (agreement.ts).
  *
  * Invariants (sim checks them after every event):
  *  1. An acknowledged change is on every server in R.inSync. A change is acknowledged when all servers in
@@ -47,8 +48,10 @@
  * types.ts: types. state.ts: memory. rules.ts: guards. phase.ts: starting and
  * stopping. start.ts: waiting. claim.ts: becoming primary. secondary.ts, primary.ts: the
  * two roles. arbiter.ts: the register. orders.ts, loops.ts: operators and checkers.
+ * successor.ts, links.ts: whether to give up the role.
  * reports.ts: announcements. status.ts: display. docs/internals/mirror-core.md explains the reasons.
  */
+import { decideAcceptance } from './agreement.ts';
 import { askRead, type Found, isOvertaken, noteFound, onAnswer } from './arbiter.ts';
 import { onCalled, onForeign } from './clone-detection.ts';
 import { extendGrace, granted, outlastLease } from './claim.ts';
@@ -135,6 +138,7 @@ function settle(work: Work): void {
   for (let round = 0; round < roundsMax; round += 1) {
     const before = work.phase;
     const asked = work.asked;
+    decideAcceptance(work);
     decideReturn(work);
     decideWaiting(work);
     decideSecond(work);
@@ -274,6 +278,8 @@ function onMessage(work: Work, event: MirrorEvent & { kind: 'message' }): void {
   }
   notePrimary(work, work.peer.status, message);
   onPeerLinks(work, message);
+  // What this server has read before the question does not answer it.
+  if (message.doubtsArbiter === true && work.peer.status?.doubtsArbiter !== true) work.read = false;
   outlastLease(work, message.leaseMs);
   work.peer = { ...work.peer, status: message, leaseMs: message.leaseMs };
   if (message.hello) work.out.tell = true;

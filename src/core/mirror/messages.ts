@@ -15,7 +15,8 @@ export interface Links {
 
 export const allLinked: Links = { down: [], cutsStream: false, inMaintenance: false };
 
-export const hasOnlyDeadPorts = ({ down, dead }: Links): boolean => dead?.length === down.length;
+export const hasOnlyDeadPorts = (links: Links): boolean =>
+  links.dead?.length === withoutMonitors(links).down.length;
 
 /** Stands in `down` for a missing BGP session. No device has a blank in its name. */
 export const bgpLink = 'BGP session';
@@ -23,15 +24,26 @@ export const bgpLink = 'BGP session';
 export const offerLink = 'an offer';
 /** The same for a full disk, if the other server has room. */
 export const spaceLink = 'disk space';
+/** The same for a monitor with the action `swap` that fails. */
+export const monitorLink = (resource: string): string => `monitor ${resource}`;
 
-const isDevice = (name: string): boolean => ![bgpLink, offerLink, spaceLink].includes(name);
+const isDevice = (name: string): boolean => !name.includes(' ');
+
+export const withoutMonitors = (links: Links): Links => ({
+  ...links,
+  down: links.down.filter((name) => !name.startsWith(monitorLink(''))),
+});
 
 export const lacksNoDevice = ({ down }: Links): boolean => down.length > 0 && !down.some(isDevice);
 
 export const lacksOnlySpace = ({ down }: Links): boolean =>
   down.length === 1 && down[0] === spaceLink;
 
-export function noLink(links: Links): Why {
+export function noLink(all: Links): Why {
+  const links = withoutMonitors(all);
+  if (links.down.length === 0 && all.down.length > 0) {
+    return reason('failedMonitors', { monitors: all.down.join(', ') });
+  }
   if (lacksOnlySpace(links)) return reason('noSpace');
   if (lacksNoDevice(links)) return reason(links.down.includes(bgpLink) ? 'noSession' : 'noOffer');
   const devices = [...new Set(links.down)].filter(isDevice).join(', ');
@@ -74,6 +86,14 @@ export interface StatusMessage {
   readonly links: Links;
   /** The secondary has more links than the primary and reaches the arbiter, so it offers to take over. */
   readonly offers: boolean;
+  /** Present if the primary needs to know whether the secondary reaches the arbiter. */
+  readonly doubtsArbiter?: boolean | undefined;
+  /** Present if the secondary has just read the register for that reason. */
+  readonly reachesArbiter?: boolean | undefined;
+  /** The incarnation under which the sender wants to serve without the arbiter (agreement.ts). */
+  readonly proposes?: number | undefined;
+  /** The proposal that the sender has durably accepted. */
+  readonly accepts?: number | undefined;
   readonly home: number | null;
   readonly failover: boolean;
   /** Why the application did not run when this server was last primary; null if nothing is known against it. */

@@ -1,10 +1,11 @@
 /** Carries out the orders of operators, checkers and rules. */
-import { handOver, plannedSwapObstacle, swapObstacle } from './primary.ts';
+import { automaticSwapObstacle, handOver, plannedSwapObstacle } from './primary.ts';
 import { type Fault, noLadder } from '../recovery/ladder.ts';
 import { automatic, repair } from './loops.ts';
 import { noteAnswer } from './milestones.ts';
 import { goDown, isUp, primToGate, startAgain, toPrestart } from './phase.ts';
 import { shownOf } from './status.ts';
+import { isNeeded } from './successor.ts';
 import {
   blame,
   clearTimer,
@@ -88,6 +89,7 @@ function refuseOrder(
 
 function onStart(work: Work, order: StartOrder): void {
   const { phase } = work;
+  work.mayPropose = order === 'prim' || order === 'primforce';
   if (phase === 'stopped') {
     work.parked = null;
     work.order = order;
@@ -169,13 +171,24 @@ function onAutomatic(
   fault: Fault = {},
 ): void {
   if (!isUp(work) || work.phase === 'primResting' || (canRepair && repair(work, by))) return;
+  const staysSecond =
+    work.phase === 'second' && isNeeded(work) && work.out.rules.leaveNeedsSuccessor;
+  if (staysSecond && (verb === 'restart' || verb === 'stopstart')) {
+    say(work, 'check', reason('action', { action: 'restart', by }), {
+      event: 'action',
+      action: 'restart',
+      by,
+    });
+    return onRestart(work);
+  }
   switch (verb) {
     case 'swap': {
-      const obstacle = swapObstacle(work);
+      const obstacle = automaticSwapObstacle(work);
       if (obstacle !== null) return refuseOrder(work, verb, obstacle);
       const down = automatic(work, verb, by, fault);
-      if (down.action === 'swap') return handOver(work, by);
-      return goDown(work, down, work.why[0] ?? by);
+      if (down.action !== 'swap') return goDown(work, down, work.why[0] ?? by);
+      work.handOver = true;
+      return goDown(work, down, by);
     }
     case 'restart':
       if (work.phase !== 'prim' && work.phase !== 'primGate' && work.phase !== 'second') return;
@@ -235,7 +248,7 @@ function onSilent(work: Work, why: Why): void {
   blame(work, why);
   const { healthAction } = work.config;
   if (healthAction === 'noaction' || healthAction === 'wait') return;
-  const cannotSwap = healthAction === 'swap' && swapObstacle(work) !== null;
+  const cannotSwap = healthAction === 'swap' && automaticSwapObstacle(work) !== null;
   // After a swap, the clients do not wait for a second attempt: the application ran on the other server.
   const goesBack = healthAction === 'restart' && work.isOnTrial;
   onAutomatic(work, cannotSwap || goesBack ? 'stopstart' : healthAction, 'health', false, {

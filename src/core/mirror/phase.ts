@@ -56,6 +56,7 @@ function move<F extends Phase>(work: Work, from: F, to: (typeof ways)[F][number]
   if (work.phase !== from) throw new Error(`not in ${from}, but in ${work.phase}`);
   const before = shownOf(work);
   work.phase = to;
+  work.proposes = 0;
   work.out.cause = why;
   const epoch = work.durable.record?.epoch ?? 0;
   const shown = shownOf(work);
@@ -424,7 +425,7 @@ function primForced(work: Work): void {
 
 function restOrClose(work: Work, from: 'primOpening' | 'primForcing'): void {
   setTimer(work, 'leave', work.config.timing.handOverMs);
-  if (!work.mayRest || restStep(work) === 'close') return closePrim(work, work.action);
+  if (!work.mayRest || stepOfRest(work) === 'close') return closePrim(work, work.action);
   work.out.effects.push({ kind: 'vip', vip: 'off' });
   work.lapsed = false;
   move(work, from, 'primResting', work.action);
@@ -437,12 +438,15 @@ export function startAgain(work: Work): void {
   move(work, from, 'primStarting', work.action);
   clearTimer(work, 'leave');
   work.after = 'stop';
+  work.handOver = false;
   run(work, 'start_prim');
 }
 
+const stepOfRest = (work: Work) => restStep(work, work.out.rules);
+
 export function settleRest(work: Work): void {
   if (work.phase !== 'primResting') return;
-  const step = restStep(work);
+  const step = stepOfRest(work);
   if (step === 'close') closePrim(work, work.action);
   else if (step === 'retry') startAgain(work);
 }

@@ -2,7 +2,8 @@
  * The primary role. A primary continues alone only with a new epoch, names its peer again only when every
  * acknowledgement waits for it, and gives way to a newer record at once.
  */
-import { askRead, askSwap } from './arbiter.ts';
+import { isUnwritten, propose } from './agreement.ts';
+import { askRead, askSwap, mayNamePeer } from './arbiter.ts';
 import { preferred, renew } from './claim.ts';
 import { givesWay, hasOffer } from './links.ts';
 import { automatic } from './loops.ts';
@@ -13,6 +14,7 @@ import {
   has,
   isLater,
   isPrimary,
+  isSame,
   isSet,
   mayWrite,
   nameOf,
@@ -26,17 +28,23 @@ import {
   type Work,
 } from './state.ts';
 import { shownOf } from './status.ts';
+import { whyStranded } from './successor.ts';
 import type { ArbiterRecord, MirrorState } from './types.ts';
 import { reason, type Why } from '../../messages/reason.ts';
 
 export function decidePrimary(work: Work): void {
   const { record } = work.durable;
   if (!mayWrite(work) || record === null || record.primary !== work.config.me) return;
+  const { proposes } = work;
+  work.proposes = 0;
   const told = work.peer.status?.record ?? null;
   if (told !== null && told.primary !== work.config.me && isLater(told, record)) {
     noteRecord(work, told);
     return stepDown(work, told);
   }
+  // The peer has read a swap whose answer was lost, and follows no earlier record any more.
+  const own = work.unsure.find((one) => isSame(one, told));
+  if (own !== undefined && work.asked === null) return ownRecord(work, own);
   // This server's disk has failed, but the peer has everything. Hand over to it instead of continuing alone with a
   // broken copy. If no peer is in sync, continue with what is left.
   if (work.copy === 'failed' && has(record, work.config.peer)) {
@@ -45,9 +53,12 @@ export function decidePrimary(work: Work): void {
   }
   leaveIfUnfit(work);
   const gone = goneCause(work);
-  if (gone !== null && needsPeer(work, record)) return goAlone(work, record, gone);
+  if (gone !== null && needsPeer(work, record)) return goAlone(work, record, gone, proposes);
   if (work.asked !== null || work.pendingDown !== null || !isPrimary(work)) return;
-  if (work.arbiterBad !== null) return renew(work, record);
+  // The peer may have accepted a proposal that came to nothing, and has then abandoned the register.
+  const isAbandoned = (work.peer.status?.incarnation ?? 0) > record.incarnation;
+  if (work.arbiterBad !== null || isAbandoned) return renew(work, record);
+  if (isUnwritten(work)) return askRead(work);
   // Find out what became of an unanswered swap, or who has been serving while the lease was not running.
   if ((work.unsure.length > 0 || work.lapsed) && !work.read) askRead(work);
   if (wantsJoin(work, record)) {
@@ -127,7 +138,7 @@ function goneCause(work: Work): Why | null {
 }
 
 /** Requests an epoch without the peer. Acknowledgements wait for the peer until that swap has succeeded. */
-function goAlone(work: Work, record: ArbiterRecord, cause: Why): void {
+function goAlone(work: Work, record: ArbiterRecord, cause: Why, proposes: number): void {
   const { me } = work.config;
   const { rules } = work.out;
   work.out.cause = cause;
@@ -145,7 +156,19 @@ function goAlone(work: Work, record: ArbiterRecord, cause: Why): void {
     work.durable = { ...work.durable, record: { ...record, inSync: [me] } };
     return beAlone(work, record.epoch);
   }
+  // No register knows this incarnation, so its epochs are this server's own.
+  if (isUnwritten(work) && work.durable.incarnation === record.incarnation) {
+    return ownRecord(work, successor(work, record, [me]));
+  }
+  const { reach, status } = work.peer;
+  const isStopping = reach === 'both' && (status?.leaving === true || status?.state === 'STOP');
+  if (isStopping && work.arbiterWhy !== null) {
+    work.proposes = proposes;
+    const agreed = propose(work, record);
+    return agreed === null ? askRead(work) : ownRecord(work, agreed);
+  }
   if (work.asked !== null) return;
+  if (work.arbiterBad !== null && !mayNamePeer(work)) return renew(work, record);
   if (!rules.shrinkNeedsEpoch && !has(record, work.config.peer)) return askRead(work);
   askSwap(work, 'degrade', record, successor(work, record, [me]));
 }
@@ -213,10 +236,11 @@ export function swapObstacle(work: MirrorState, isOrdered = false): Why | null {
   return reason('peerRefuses', { node, reason: status.refuses });
 }
 
-/**
- * Returns why a swap that can wait should not begin, or null if it may. Without the arbiter, neither server could
- * serve afterwards. A swap by a rule is still tried, because the fault may be this server's own network.
- */
+/** Returns why a check or a rule cannot move the service at present, or null if it can. */
+export const automaticSwapObstacle = (work: MirrorState): Why | null =>
+  swapObstacle(work) ?? whyStranded(work);
+
+/** Returns why a swap that can wait should not begin, or null if it may. */
 export function plannedSwapObstacle(work: MirrorState, isOrdered = false): Why | null {
   const links = work.peer.status?.links ?? work.links;
   if (links.down.length > work.links.down.length) {

@@ -1,6 +1,7 @@
 /** What this server reports about itself: in its heartbeats, to the agent of the other server, and to scripts. */
 import { mayNamePeer } from './arbiter.ts';
 import { awaitsLeader, refusesClaim, refusesOrder } from './claim.ts';
+import { doubtsArbiter, reachesArbiter } from './successor.ts';
 import { offers, reportedLinks } from './links.ts';
 import { momentOf, shownOf } from './status.ts';
 import { isPrimaryYet, isSecondary, isSet, setTimer, type Work } from './state.ts';
@@ -31,6 +32,10 @@ function statusOf(work: Work): Omit<StatusMessage, 'hello'> {
     stalled: isLeader ? work.stalled : null,
     links: reportedLinks(work),
     offers: offers(work),
+    ...(isLeader && doubtsArbiter(work) && { doubtsArbiter: true }),
+    ...(reachesArbiter(work) && { reachesArbiter: true }),
+    ...(work.proposes !== 0 && { proposes: work.proposes }),
+    ...(work.accepts !== 0 && !work.unsaved && { accepts: work.accepts }),
     home: durable.home,
     failover: durable.failover,
     failure: work.ladder.setback?.role === 'second' ? null : failureOf(work.ladder.setback),

@@ -62,6 +62,12 @@ export interface MirrorRules {
   readonly unusedEpochReturns: boolean;
   /** Core: an epoch is given back only if the engine has never been open under it. */
   readonly returnNeedsUnused: boolean;
+  /** Core, for the service only: a primary keeps its role while no server could obtain it. */
+  readonly leaveNeedsSuccessor: boolean;
+  /** Core: a server serves without the arbiter only after its peer has accepted that. */
+  readonly agreementNeedsPeer: boolean;
+  /** Core: a server that has accepted never uses the former register again. */
+  readonly acceptanceIsKept: boolean;
 }
 
 export type MirrorRule = keyof MirrorRules;
@@ -94,6 +100,9 @@ export const mirrorRules: MirrorRules = {
   homeMustWork: true,
   unusedEpochReturns: true,
   returnNeedsUnused: true,
+  leaveNeedsSuccessor: true,
+  agreementNeedsPeer: true,
+  acceptanceIsKept: true,
 };
 
 /** Returns all rules with one of them switched off. */

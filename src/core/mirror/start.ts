@@ -2,16 +2,19 @@
  * Decides for a server without a role which server to follow, when to become primary, and what to wait for. Its
  * memory alone never makes it primary. Only a successful swap of the epoch does.
  */
+import { isUnwritten, propose } from './agreement.ts';
 import { askRead } from './arbiter.ts';
 import { mayClaim } from './clone-detection.ts';
-import { claim, create, preferred, waitsFor } from './claim.ts';
+import { claim, create, granted, preferred, waitsFor } from './claim.ts';
 import { waitingToSecondOpening } from './phase.ts';
-import { claimWait, isPeerWilling, owesCopy, roleWait } from './backoff.ts';
+import { claimWait, owesCopy, roleWait } from './backoff.ts';
+import { isPeerWilling } from './successor.ts';
 import {
   clearTimer,
   has,
   isSet,
   isWhole,
+  noteRecord,
   peerName,
   primaryPeer,
   promise,
@@ -26,6 +29,8 @@ import { reason, type Why } from '../../messages/reason.ts';
 export function decideWaiting(work: Work): void {
   if (work.phase !== 'waiting' || (work.asked !== null && work.asked.what !== 'read')) return;
   if (work.asked === null && work.unsure.length === 0) work.dissentMs = null;
+  const { proposes } = work;
+  work.proposes = 0;
   const held = work.data ?? (work.out.rules.heldServerFollows ? null : work.hold);
   if (held !== null) return refuse(work, reason('waiting', { reason: held }));
   // A primary whose heartbeats are silent would be lost again at once.
@@ -43,6 +48,8 @@ export function decideWaiting(work: Work): void {
     return refuse(work, reason('awaitsPrimary', { node: peerName(work) }));
   }
   if (!work.read) {
+    if (startsByAgreement(work, proposes)) return;
+    if (owesRegister(work)) return create(work);
     askRead(work);
     if (work.order === 'primforce' && work.arbiterBad !== null) return forceCreate(work);
     const trouble = work.arbiterBad ?? work.arbiterWhy;
@@ -81,6 +88,53 @@ function follow(work: Work, leader: StatusMessage): void {
   const epoch = leader.record?.epoch ?? 0;
   const why = reason('follows', { node: peerName(work), state: leader.state, epoch });
   waitingToSecondOpening(work, work.durable.promised, why);
+}
+
+/**
+ * Carries out `prim` or `primforce` with the peer, once the arbiter has failed to answer after that order. Returns true
+ * unless the arbiter is to be asked. `proposes` is the proposal under way.
+ */
+function startsByAgreement(work: Work, proposes: number): boolean {
+  const isOrdered = work.order === 'prim' || work.order === 'primforce';
+  // An agreement that was interrupted may have left both servers with an abandoned register.
+  const isAbandoned = (work.seen?.incarnation ?? Infinity) < work.durable.incarnation;
+  if (!isOrdered || (work.arbiterWhy === null && !(isAbandoned && work.order === 'prim')))
+    return false;
+  if (work.mayPropose && isSet(work, 'retry')) {
+    work.mayPropose = false;
+    setTimer(work, 'ask', work.config.timing.askMs);
+  } else if (proposes === 0) return false;
+  const { reach, status } = work.peer;
+  if (reach !== 'both' || status === null || status.role === 'primary') return false;
+  if (status.record !== null) noteRecord(work, status.record);
+  const { record, promised } = work.durable;
+  if (record === null) return false;
+  // The peer may have lost its record, or the mirror may have been a manual one since.
+  const isKnown = status.record !== null && Math.max(promised, status.promised) <= record.epoch;
+  const isOpen = isSet(work, 'ask') && (isKnown || work.order === 'primforce');
+  const refusal = obstacle(work, record);
+  if (refusal !== null || !isOpen) {
+    refuse(work, refusal ?? reason('noAgreement', { node: peerName(work) }));
+    work.order = 'start';
+    return true;
+  }
+  refuse(work, null);
+  work.proposes = proposes;
+  const agreed = propose(work, record);
+  if (agreed !== null) granted(work, agreed);
+  return true;
+}
+
+/**
+ * Returns true if this server has served by agreement, and now finds the register that the agreement replaced. A claim
+ * of the peer in it may have been made after a snapshot undid its promise, which an operator must judge.
+ */
+function owesRegister(work: Work): boolean {
+  const { seen, arbiterBad, config } = work;
+  const { record } = work.durable;
+  if (record === null || arbiterBad === null || !isUnwritten(work)) return false;
+  const isUnclaimed = seen === null || seen.primary === config.me || seen.epoch < record.epoch;
+  return isUnclaimed && obstacle(work, record) === null;
 }
 
 /** Creates the register on an operator's order, although its present content cannot be trusted. */

@@ -72,6 +72,9 @@ export function mirrorInit(config: MirrorConfig, run = 0): MirrorState {
     isCurrent: false,
     called: null,
     hasCalledEarly: false,
+    mayPropose: false,
+    proposes: 0,
+    accepts: 0,
     peer: {
       reach: 'unknown',
       boot: '',

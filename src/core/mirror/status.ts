@@ -1,5 +1,5 @@
 /** Names the state of a mirror, for people and scripts. */
-import { lacksOnlySpace, noLink } from './messages.ts';
+import { lacksOnlySpace, noLink, withoutMonitors } from './messages.ts';
 import { has, isAnswering, isPrimaryYet, isSecondaryYet, isWhole } from './state.ts';
 import type { MirrorAction, MirrorState, Phase, Readiness, ShownState } from './types.ts';
 import { failureOf, waitOf } from '../recovery/backoff.ts';
@@ -118,8 +118,10 @@ export function namesakeOf(state: MirrorState): Why | null {
 }
 
 /** Returns the reason about the missing links of a running mirror, or null if none is missing. */
-export function linkWhy({ links, phase }: MirrorState): Why | null {
-  if (links.down.length === 0 || phase === 'stopped') return null;
+export function linkWhy(state: MirrorState): Why | null {
+  // Monitors report their failures themselves.
+  const links = withoutMonitors(state.links);
+  if (links.down.length === 0 || state.phase === 'stopped') return null;
   return lacksOnlySpace(links) ? reason('diskFull') : reason('cutOff', { reason: noLink(links) });
 }
 

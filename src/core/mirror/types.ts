@@ -66,6 +66,8 @@ export interface Durable {
   readonly home: number | null;
   /** Why clients would not get the application's data here, so that only an order makes this server primary. */
   readonly lacksData?: string | undefined;
+  /** The incarnation that the peer last accepted from this server, in place of the arbiter (agreement.ts). */
+  readonly agreed?: number | undefined;
 }
 
 /**
@@ -430,6 +432,11 @@ export interface MirrorState extends Tries {
   readonly called: ArbiterRecord | null;
   /** This server has called again before callAgainMs was over, which it does only once. */
   readonly hasCalledEarly: boolean;
+  /** An operator has ordered this server to be primary, and it has not proposed that to its peer yet. */
+  readonly mayPropose: boolean;
+  /** As in StatusMessage; 0 means none. */
+  readonly proposes: number;
+  readonly accepts: number;
   readonly peer: PeerView;
   readonly engine: EngineView;
   readonly engineId: number;

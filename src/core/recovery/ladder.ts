@@ -46,6 +46,8 @@ export interface LadderOrder {
 export interface LadderLimit extends LoopLimit {
   /** automatic_reboot="on" */
   readonly mayReboot: boolean;
+  /** Nobody could serve during a reboot, or after it, so only a check that asks for one gets it. */
+  readonly mustStay?: boolean;
 }
 
 export const noLadder: Ladder = { readyMs: null, tried: {}, counts: {}, setback: null };
@@ -130,9 +132,11 @@ export function climb<A extends string>(
   }
   const { maxloop, loopIntervalMs, mayReboot, keepsTrying = false } = limit;
   const failed = { ...known, counts: { ...known.counts, [name]: count }, setback };
-  const next = nextStep(wanted.action, known.tried[name], mayReboot);
+  const isSpared = mayReboot && limit.mustStay === true && wanted.action !== 'reboot';
+  const next = nextStep(wanted.action, known.tried[name], mayReboot && !isSpared);
   const counted = [...countingLoops(loops, limit, nowMs), nowMs];
-  const isOver = !keepsTrying && loopIntervalMs > 0 && counted.length > maxloop;
+  const isLimited = !keepsTrying && loopIntervalMs > 0 && !(isSpared && next !== null);
+  const isOver = isLimited && counted.length > maxloop;
   const last = mayReboot && next !== null ? 'reboot' : 'stop';
   const action = isOver ? last : (next ?? wanted.action);
   const often = { count: maxloop, seconds: Math.round(loopIntervalMs / 1000) };

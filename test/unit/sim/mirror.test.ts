@@ -11,6 +11,7 @@ import { mirrorRules } from '../../../src/core/mirror/machine.ts';
 import type { MirrorFault } from '../../../src/sim/mirror-faults.ts';
 import { mirrorMutants, seedOptions } from '../../../src/sim/mirror-mutants.ts';
 import {
+  agreementFaults,
   type MirrorResult,
   type MirrorSimOptions,
   runMirrorSeed,
@@ -33,6 +34,9 @@ const variants = {
     ownWrites: true,
     faults: ['swap', 'order', 'power', 'agentKill', 'pairCut', 'arbiterCut'],
   },
+  unattended: { unattended: 'withArbiter' },
+  withoutArbiter: { unattended: 'withoutArbiter' },
+  agreement: { faults: agreementFaults, ownWrites: true },
   movedArbiter: withFaults('move', 'power', 'isolate', 'pairCut', 'arbiterCut', 'swap'),
   wipedArbiter: withFaults('wipe', 'power', 'keeperKill', 'pairCut', 'arbiterDown'),
   restoredArbiter: withFaults('restore', 'swap', 'order', 'agentKill', 'agentPause'),
@@ -101,6 +105,16 @@ if (replay !== undefined) {
 
     it('engines that often fail to open: nothing lost, one answer, whole again', () => {
       for (let seed = 1; seed <= Math.ceil(seeds / 40); seed++) mustHold(seed, 'badMounts');
+    });
+
+    it('after passing faults, clients are served without an order, also if the arbiter is gone', () => {
+      for (const variant of ['unattended', 'withoutArbiter'] as const) {
+        for (let seed = 1; seed <= Math.ceil(seeds / 16); seed++) mustHold(seed, variant);
+      }
+    });
+
+    it('orders while the arbiter is away: nothing lost, one answer, whole again', () => {
+      for (let seed = 1; seed <= Math.ceil(seeds / 8); seed++) mustHold(seed, 'agreement');
     });
 
     for (const { seed, found, variant = 'plain' } of regressions) {

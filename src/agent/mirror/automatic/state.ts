@@ -27,6 +27,7 @@ const durableSchema: z.ZodType<Durable> = z.object({
   failover: z.boolean(),
   home: node.nullable(),
   lacksData: text.optional(),
+  agreed: count.optional(),
 });
 
 export const pairKind: StoreKind<Durable> = {
@@ -173,6 +174,9 @@ const stateSchema = z.object({
   isCurrent: z.boolean().default(true),
   called: recordSchema.nullable().default(null),
   hasCalledEarly: z.boolean().default(false),
+  mayPropose: z.boolean().default(false),
+  proposes: count.default(0),
+  accepts: count.default(0),
   peer: z.object({
     reach: z.enum(['silent', 'heard', 'both', 'unknown']),
     boot: text,

@@ -37,7 +37,7 @@ describe('mirror: orders', () => {
 
   it('a secondary that gets no leave goes after leaveMs', () => {
     const pair = runningPair();
-    pair.reaches = [false, false];
+    pair.linked = false;
     pair.order(1, 'stop');
     assert.equal(pair.shown(1), 'SECOND Ready');
     pair.pass(timing.leaveMs);

@@ -211,7 +211,7 @@ describe('mirror: the primary loses its peer', () => {
     pair.pull(1);
     pair.boot(1);
     pair.order(1, 'start');
-    pair.deaf[0] = true;
+    pair.deaf = [true, true];
     pair.meet();
     pair.pull(1);
     pair.pass(timing.retryMs);
