@@ -1,10 +1,32 @@
-/** Pings several hosts as one check. */
+/** Turns pings into a check: of several hosts, and with several packets. */
 import { anyAnswer, type Names, probeHost, systemNames, unresolved } from '../system/names.ts';
 import type { Pinger } from './ping.ts';
 
 interface PingDeps {
   readonly names?: Names;
   readonly pinger: Pick<Pinger, 'ping'>;
+}
+
+/** Even the shortest time limit of a check, one second, leaves room for three requests. */
+const repeatMs = 300;
+
+/** Returns a pinger that repeats its request until one is answered, so that a lost packet is no failure. */
+export function repeating(pinger: PingDeps['pinger']): PingDeps['pinger'] {
+  return {
+    ping(addr, signal) {
+      const done = new AbortController();
+      let timer: NodeJS.Timeout | undefined;
+      return new Promise<string | null>((resolve) => {
+        const send = () =>
+          void pinger.ping(addr, AbortSignal.any([signal, done.signal])).then(resolve);
+        timer = setInterval(send, repeatMs).unref();
+        send();
+      }).finally(() => {
+        clearInterval(timer);
+        done.abort();
+      });
+    },
+  };
 }
 
 /** Returns null if at least one of the witnesses answers, otherwise the reason. */

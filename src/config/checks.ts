@@ -1,5 +1,6 @@
+import { resourcesOf, type Rule } from '../core/checks/failover-rules.ts';
 import { actions, belowBin, type Fields } from './fields.ts';
-import type { CheckBase, CheckConfig, CheckWhen } from './model.ts';
+import type { CheckBase, CheckConfig, CheckWhen, Mode } from './model.ts';
 import { atLeastOneSecond, isMonitor, readAction, readMonitor, readTiming } from './monitors.ts';
 import { readDevice, readServerCheck } from './server-checks.ts';
 import { hostName, parseAddress } from './values.ts';
@@ -8,7 +9,11 @@ import type { Element } from './xml.ts';
 const moments = ['both', 'pre', 'prim', 'second'] as const;
 
 /** Reads the checkers of a module. */
-export function readChecks(element: Element | undefined, fields: Fields): CheckConfig[] {
+export function readChecks(
+  element: Element | undefined,
+  fields: Fields,
+  canSwap = false,
+): CheckConfig[] {
   const lines = new Map<string, number>();
   const checks: CheckConfig[] = [];
   for (const child of element?.children ?? []) {
@@ -20,9 +25,39 @@ export function readChecks(element: Element | undefined, fields: Fields): CheckC
       const values = { element: child.name, name: check.ident, first };
       fields.problems.error('HF-CONFIG-068', child.line, values);
     } else lines.set(key, child.line);
-    checks.push(check);
+    checks.push(
+      isSwapping(child, fields, canSwap) ? { ...check, action: 'noaction', swaps: true } : check,
+    );
   }
   return checks;
+}
+
+/** Returns true if the action is `swap`, which is the default for pings and links wherever it is possible. */
+function isSwapping(element: Element, fields: Fields, canSwap: boolean): boolean {
+  if (!fields.given(element, 'action')) return canSwap && ['ping', 'intf'].includes(element.name);
+  if (fields.text(element, 'action') !== 'swap') return false;
+  const line = fields.line(element, 'action');
+  if (!canSwap) fields.problems.error('HF-CONFIG-147', line, { element: element.name });
+  return true;
+}
+
+/**
+ * Warns of checks that stop the application although its own state may be sound, whatever the other servers find. A farm's
+ * members fail a link or a disk one by one, so only their pings count.
+ */
+export function warnOfStops(
+  checks: readonly CheckConfig[],
+  rules: readonly Rule[],
+  mode: Mode,
+  { problems }: Fields,
+): void {
+  const kinds = mode === 'farm' ? ['ping'] : ['ping', 'intf', 'disk', 'filesystem'];
+  for (const check of checks.filter(({ kind }) => kinds.includes(kind))) {
+    const resource = `${check.kind}.${check.ident}`;
+    const ruled = rules.filter(({ when }) => resourcesOf(when, [resource]).includes(resource));
+    const { action } = [check, ...ruled].find((one) => ['wait', 'stop'].includes(one.action)) ?? {};
+    if (action !== undefined) problems.warning('HF-CONFIG-148', check.line, { resource, action });
+  }
 }
 
 function readCheck(element: Element, fields: Fields): CheckConfig | null {

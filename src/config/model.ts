@@ -299,6 +299,8 @@ export interface CheckBase {
   readonly ident: string;
   readonly when: CheckWhen;
   readonly action: AutomaticAction;
+  /** Present for `action="swap"`, which moves a mirror and has no action on this server. */
+  readonly swaps?: true;
   /** Consecutive failures after which the resource is down. */
   readonly failures: number;
   /** Time after the start of the application during which the check does not run. */

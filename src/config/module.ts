@@ -3,7 +3,7 @@ import { withArrivals } from './arrival-checks.ts';
 import { readBalancer } from './arrival.ts';
 import { readBackup } from './backup.ts';
 import { checkForm } from './check-form.ts';
-import { readChecks } from './checks.ts';
+import { readChecks, warnOfStops } from './checks.ts';
 import type { Parsed } from './cluster.ts';
 import { readDns } from './dns.ts';
 import { readDrill } from './drill.ts';
@@ -137,6 +137,9 @@ function readService(
   );
   // A manual mirror never reboots its server, and earlier versions accepted any rule in it.
   checkReboots(element, byHand ? null : failover, fields);
+  const canSwap = mode === 'mirror' && !byHand;
+  const checks = readChecks(childOf(element, 'check'), fields, canSwap);
+  if (canSwap || mode === 'farm') warnOfStops(checks, failover?.rules ?? [], mode, fields);
   const copies = [...servers, ...(rfs?.distant ?? []).map(({ node }) => node)];
   return {
     name: options.name,
@@ -156,7 +159,7 @@ function readService(
     ...readBalancer(childOf(element, 'balancer'), fields),
     ...readProvider(element, mode === 'mirror' || floats, fields, cluster),
     user: user === undefined ? null : readUser(user, fields),
-    checks: readChecks(childOf(element, 'check'), fields),
+    checks,
     errd: errd === undefined ? null : readErrd(errd, fields),
     failover,
     ...readInspect(childOf(element, 'inspect'), fields),

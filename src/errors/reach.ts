@@ -46,6 +46,15 @@ export const reachErrors = {
       'a server of the farm accepts clients before its application answers, because the module has no <ready>',
     hint: 'Write <ready kind="tcp" addr="{addr}" port="{port}"/> in <service>. The virtual IP then opens only when the application answers.',
   },
+  'HF-CONFIG-147': {
+    sentence: 'action="swap" of <{element}> needs a mirror with an arbiter',
+    hint: 'Choose another action. In a farm, let a <ready> with fail_open="on" make this check.',
+  },
+  'HF-CONFIG-148': {
+    sentence:
+      '{resource} stops the application with "{action}", even if no other server can do better',
+    hint: 'In a mirror, write action="swap", which hands over only to a server that passes this check. In a farm, let a <ready> with fail_open="on" make the check.',
+  },
   'HF-CONFIG-510': {
     sentence: 'arrival="balancer" needs a health port, by which the balancer chooses the server',
     hint: 'Write <balancer port="9010"/> in <service>, and let the balancer check that port.',

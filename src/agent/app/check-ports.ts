@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { alertId } from '../../messages/alert-ids.ts';
 import { Pinger } from '../../checkers/ping.ts';
+import { repeating } from '../../checkers/pings.ts';
 import { systemLoad } from '../../checkers/load.ts';
 import { systemTimers } from '../../checkers/poll.ts';
 import { ProcessTable } from '../../checkers/processes.ts';
@@ -20,7 +21,7 @@ export function openCheckPorts(
     paths,
     timers: systemTimers,
     links: fabric.links,
-    pinger: new Pinger(),
+    pinger: repeating(new Pinger()),
     processes: new ProcessTable(systemTimers),
     reboot,
     alert: (id, on, message) => alerts.set(id, on, 'warning', message),

@@ -34,6 +34,11 @@ const runOf = (check: CheckConfig) => (check.kind === 'module' ? check.run : und
 
 const isDown = (resource: string): Expression => ({ is: 'state', resource, state: 'down' });
 
+/** Servers share the faults of the machines that they ask, and do not ask them at the same moment. */
+function skewOf(check: CheckConfig): number {
+  return 'addr' in check && 'timeoutMs' in check ? check.intervalMs + check.timeoutMs : 0;
+}
+
 /** The administrator's rules, then those of the checks, unless `extends` leaves them out. */
 export function rulesOf({ checks, errd, failover }: ModuleConfig): readonly CheckRule[] {
   const rules: CheckRule[] = (failover?.rules ?? []).map((rule) => ({
@@ -46,9 +51,14 @@ export function rulesOf({ checks, errd, failover }: ModuleConfig): readonly Chec
     const run = runOf(check);
     const label = run ? runLabels[run] : labelOf[check.kind](check.ident);
     // A rule with the same label replaces that of the check.
-    if (check.action === 'noaction' || taken.has(label)) continue;
-    const when = isDown(checkResource(check));
-    rules.push({ label, when, action: check.action, repair: check.repair, forMs: 0 });
+    if (taken.has(label)) continue;
+    const rule = { label, when: isDown(checkResource(check)), forMs: 0 };
+    if (check.swaps === true) {
+      const isCompared = check.when === 'pre' || check.when === 'both';
+      rules.push({ ...rule, action: 'swap', ...(isCompared && { skewMs: skewOf(check) }) });
+    } else if (check.action !== 'noaction') {
+      rules.push({ ...rule, action: check.action, repair: check.repair });
+    }
   }
   for (const proc of errd?.procs ?? []) {
     if (proc.action === 'noaction') continue;

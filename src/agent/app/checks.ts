@@ -27,6 +27,7 @@ import {
   type ChecksState,
   checksDeadline,
   checksReasons,
+  handicapsOf,
   initialChecks,
   isDue,
   mayAct,
@@ -66,6 +67,8 @@ export interface CheckActs {
   readonly hold: (why: Why | null) => void;
   readonly veto: (why: Why | null) => void;
   readonly record: (text: string, data: Readonly<Record<string, unknown>>) => void;
+  /** Called after each event, with the result of `handicapsOf`. */
+  readonly handicaps?: ((resources: readonly string[]) => void) | undefined;
   /** Keeps the names of untried checks for the next agent; null stands for all. */
   readonly untried?: {
     readonly read: () => readonly string[] | null;
@@ -332,6 +335,7 @@ export class ModuleChecks {
     }
     this.#tellUntried();
     this.#arm();
+    this.#acts.handicaps?.(handicapsOf(this.#state));
   }
 
   /** Says which checks lead to no action, because they have not succeeded since they were configured. */

@@ -47,6 +47,7 @@ export class Supervisor {
     ports: ScriptPorts,
     { checks, untried, watch }: MonitorPorts,
     tell: (event: AppEvent) => void,
+    handicaps?: CheckActs['handicaps'],
   ) {
     this.#config = config;
     this.#members = checks.members;
@@ -62,6 +63,7 @@ export class Supervisor {
       veto: (why) => tell({ kind: 'veto', why }),
       record: (text, data) => ports.record('check', text, data),
       untried,
+      handicaps,
     });
     watch ??= (ready, module, report) => watchReady(ready, module, ports.node, checks, report);
     const gate = patientGate(watch, () => this.#checks.starts);

@@ -77,7 +77,8 @@ export async function unitsOrderFor(
   // The sandbox has no way to other machines, so it runs only the requests to this one.
   const own = ['localhost', '127.0.0.1', '::1', ...virtualAddrsOf(config)];
   const requests = config.checks.flatMap((one): Request[] => {
-    if (!['prim', 'both'].includes(one.when) || one.action === 'noaction') return [];
+    if (!['prim', 'both'].includes(one.when) || (one.action === 'noaction' && !one.swaps))
+      return [];
     if (one.kind === 'script')
       return one.exec.startsWith('presets/') ? [{ ...one, path: one.exec }] : [];
     const isRequest = one.kind === 'tcp' || one.kind === 'http' || one.kind === 'greeting';

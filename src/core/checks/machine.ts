@@ -2,9 +2,10 @@
  * Decides what follows from the checks of one module, whatever its mode. The host runs the checks and reports
  * their results and the state of the module; the results lead to orders, holds and vetoes:
  *
- *   order   an automatic action, such as `restart`, once for each run of the application
- *   hold    a rule with the action `wait` applies: the application is stopped, and waits until it no longer does
- *   veto    a check that must succeed first has not: the module does not start, but nothing that runs is stopped
+ *   order     an automatic action, such as `restart`, once for each run of the application
+ *   hold      a rule with the action `wait` applies: the application is stopped, and waits until it no longer does
+ *   handicap  a check that both servers of a mirror make fails here: the service moves if the other one does better
+ *   veto      a check that must succeed first has not: the module does not start, but nothing that runs is stopped
  *
  * This module is pure: the time arrives with the events, and everything that has an effect is returned as one.
  */
@@ -32,6 +33,11 @@ export interface CheckRule {
   readonly repair?: string | null;
   /** How long the condition must hold before the action follows. */
   readonly forMs: number;
+  /**
+   * Present if the rule gives no order, and is a handicap instead. It is how much later than this server the other one
+   * may notice a fault that both share, or its end.
+   */
+  readonly skewMs?: number;
 }
 
 /** When a check runs: while the application has this role, or `pre`, before it starts as well. */
@@ -69,6 +75,8 @@ export interface ChecksState {
   readonly module: CheckedModule;
   /** Since when the condition of a rule has held. Like the following fields, by the position of the rule. */
   readonly since: ReadonlyMap<number, number>;
+  /** When the condition of a handicap last ceased to hold. */
+  readonly ended: ReadonlyMap<number, number>;
   /** Rules that have acted during this run of the application. */
   readonly fired: ReadonlySet<number>;
   /** Rules whose script runs. */
@@ -149,6 +157,7 @@ export function initialChecks(
     checks: checks.map(({ resource, when }) => ({ resource, when, state: 'init', reason: '' })),
     module: unstarted,
     since: new Map(),
+    ended: new Map(),
     fired: new Set(),
     asking: new Set(),
     again: new Map(),
@@ -186,8 +195,13 @@ export function mayAct(state: ChecksState, resource: string): boolean {
 /** When the machine needs a tick; null: only after another event. */
 export function checksDeadline(state: ChecksState): number | null {
   const ripening = [...state.since].map(([rule, at]) => at + (state.rules[rule]?.forMs ?? 0));
+  const skews = [...state.since, ...state.ended].map(
+    ([rule, at]) => at + (state.rules[rule]?.skewMs ?? 0),
+  );
   // A time that has passed since the rules were applied still needs its tick.
-  const times = [...ripening, ...state.again.values()].filter((at) => at > state.judgedMs);
+  const times = [...ripening, ...skews, ...state.again.values()].filter(
+    (at) => at > state.judgedMs,
+  );
   return times.length === 0 ? null : Math.min(...times);
 }
 
@@ -226,6 +240,27 @@ export function resourceTable(state: ChecksState): ReadonlyMap<string, ResourceS
   return new Map(state.checks.map((one) => [one.resource, one.state]));
 }
 
+/**
+ * Returns the resources by which this server is worse off, unless the other one lacks them too. The service must not move
+ * merely because one server noticed something first. A primary therefore reports a fault late, whereas a secondary reports
+ * its end late, and counts a check as failed until its first result.
+ */
+export function handicapsOf(state: ChecksState): readonly string[] {
+  const { rules, checks, module, since, ended, judgedMs } = state;
+  return rules.flatMap((rule, index) => {
+    const { skewMs } = rule;
+    if (skewMs === undefined) return [];
+    const resources = lookedAt([rule], checks);
+    const own = checks.filter((one) => resources.has(one.resource) && isDue(one.when, module));
+    const applies =
+      module.role === 'second'
+        ? own.some((one) => one.state === 'down' || (one.state === 'init' && one.reason === '')) ||
+          judgedMs < (ended.get(index) ?? -Infinity) + skewMs
+        : judgedMs >= (since.get(index) ?? Infinity) + skewMs;
+    return applies ? own.map(({ resource }) => resource) : [];
+  });
+}
+
 /** What is wrong, and what cannot be checked. */
 export function checksReasons({ why, checks, rules, module }: ChecksState): readonly Why[] {
   // It is normal that the leader of a secondary serves on the other server.
@@ -252,7 +287,9 @@ function onModule(before: ChecksState, module: CheckedModule, nowMs: number): St
   const state = follow(before, module);
   const starts = module.role !== null && before.module.role === null;
   const old = starts ? [...before.since.keys()] : [];
-  const stale = old.filter((rule) => state.rules[rule]?.action !== 'wait');
+  const stale = old.filter(
+    (rule) => state.rules[rule]?.action !== 'wait' && state.rules[rule]?.skewMs === undefined,
+  );
   if (stale.length === 0) return judge(state, nowMs);
   const [fresh, again] = lookAgain(state, stale);
   const [judged, effects] = judge(fresh, nowMs);
@@ -357,7 +394,9 @@ function timed(state: ChecksState, nowMs: number): ChecksState {
     if (holds(one.when, table)) since.set(rule, state.since.get(rule) ?? nowMs);
   }
   const over = new Set([...state.again].filter(([, at]) => at <= nowMs).map(([rule]) => rule));
-  const judged = { ...state, since, why: [], judgedMs: nowMs };
+  const ended = new Map(state.ended);
+  for (const rule of state.since.keys()) if (!since.has(rule)) ended.set(rule, nowMs);
+  const judged = { ...state, since, ended, why: [], judgedMs: nowMs };
   if (over.size === 0) return judged;
   const fired = new Set([...state.fired].filter((rule) => !over.has(rule)));
   const again = new Map([...state.again].filter(([rule]) => !over.has(rule)));
@@ -420,7 +459,7 @@ function fire(state: ChecksState, due: readonly number[]): Step {
   let { why } = state;
   for (const index of due) {
     const rule = state.rules[index];
-    if (rule === undefined || rule.action === 'wait') continue;
+    if (rule === undefined || rule.action === 'wait' || rule.skewMs !== undefined) continue;
     const { action, label } = rule;
     const fired = new Set([...state.fired, index]);
     if (typeof action === 'object') {

@@ -22,7 +22,7 @@ const check = (monitor: string) => (xml: string) =>
 const side = (inner: string) => (xml: string) =>
   xml.replace('</interface_list>', `<interface name="side">${inner}</interface></interface_list>`);
 const edits = {
-  intf: check('<intf ident="front" name="eth0"/>'),
+  intf: check('<intf ident="front" name="eth0" action="wait"/>'),
   two: side('<real_interface><virtual_addr addr="10.60.0.13"/></real_interface>'),
   app: check('<module name="two"><to interval="1s"/></module>'),
   web: side(

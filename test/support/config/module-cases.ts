@@ -194,6 +194,10 @@ export const moduleCases: readonly Case[] = [
     end,
     checks('<custom ident="c" exec="a/../../b"/>'),
   ]),
+  one('147:45', /action="swap" of <ping> needs a mirror/, [
+    end,
+    checks('<ping ident="p" action="swap"><to addr="10.0.0.9"/></ping>'),
+  ]),
   one('170:45', /<intf ident="i"> must say which device to monitor/, [
     end,
     checks('<intf ident="i"/>'),

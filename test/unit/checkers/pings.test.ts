@@ -1,8 +1,9 @@
 /** Tests pings to several hosts as one check. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { test } from 'node:test';
 import { Names } from '../../../src/system/names.ts';
-import { pingHosts, pingWitnesses } from '../../../src/checkers/pings.ts';
+import { pingHosts, pingWitnesses, repeating } from '../../../src/checkers/pings.ts';
 
 const known: Readonly<Record<string, readonly string[]>> = { two: ['10.0.0.1', '10.0.0.8'] };
 const deps = {
@@ -47,4 +48,21 @@ test('one witness that answers is enough, even if another one is silent', async 
     await pingWitnesses(deps, '10.0.0.5 nowhere', signal),
     'no witness answers (cannot send to 10.0.0.5; the name nowhere is not resolved yet)',
   );
+});
+
+test('a lost packet is no failure, and silence is one', async () => {
+  let sent = 0;
+  const lossy = (lost: number) =>
+    repeating({
+      ping: async (addr, limit) => {
+        if ((sent += 1) > lost) return null;
+        await once(limit, 'abort');
+        return `${addr} does not answer`;
+      },
+    });
+  const limit = new AbortController();
+  const keepAlive = setInterval(() => sent > 5 && limit.abort(), 50);
+  assert.equal(await lossy(2).ping('10.0.0.1', signal), null);
+  assert.equal(await lossy(Infinity).ping('10.0.0.1', limit.signal), '10.0.0.1 does not answer');
+  clearInterval(keepAlive);
 });

@@ -162,6 +162,7 @@ describe('the registry of configuration errors', () => {
       '136',
       '551',
       '145',
+      '148',
       '210',
       '211',
       '231',

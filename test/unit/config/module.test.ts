@@ -389,7 +389,7 @@ describe('checks, processes and rules', () => {
   });
 
   it('is said not to act', () => {
-    assert.deepEqual(places(parsed.warnings), ['049:54', '067:55']);
+    assert.deepEqual(places(parsed.warnings), ['148:47', '049:54', '067:55']);
   });
 });
 

@@ -7,6 +7,7 @@ import {
   allLinked,
   bgpLink,
   type Links,
+  monitorLink,
   offerLink,
   spaceLink,
 } from '../../../core/mirror/messages.ts';
@@ -32,6 +33,7 @@ export class LinkWatch {
   #isUnrouted = false;
   #isUnoffered = false;
   #lacksSpace = false;
+  #handicaps: readonly string[] = [];
   #vip: MirrorAddress | null = null;
   #switchPorts: PortWatch | undefined;
 
@@ -62,6 +64,13 @@ export class LinkWatch {
   setLacksSpace(on: boolean): void {
     if (on === this.#lacksSpace) return;
     this.#lacksSpace = on;
+    this.look();
+  }
+
+  /** Takes the resources of the monitors that count as missing links. */
+  setHandicaps(resources: readonly string[]): void {
+    if (isDeepStrictEqual(resources, this.#handicaps)) return;
+    this.#handicaps = resources;
     this.look();
   }
 
@@ -99,6 +108,7 @@ export class LinkWatch {
       this.#isUnrouted ? bgpLink : [],
       this.#isUnoffered ? offerLink : [],
       this.#lacksSpace ? spaceLink : [],
+      this.#handicaps.map(monitorLink),
     );
     const { peer } = loop.state.config;
     const faults = (this.#switchPorts?.faults() ?? []).filter(

@@ -34,7 +34,7 @@ import { PrimaryMark } from '../../jobs/guard.ts';
 import { type Intake, primaryTakesClients } from '../../offers/rule.ts';
 import type { MirrorRecord } from '../state.ts';
 import { askRegister, probeRegister, type Question } from './arbiter-query.ts';
-import { Supervisor } from '../../app/supervisor.ts';
+import { type AppEvent, Supervisor } from '../../app/supervisor.ts';
 import { AutomaticData } from './directory-check.ts';
 import { AutomaticEngine } from './engine.ts';
 import { LinkWatch } from './link-watch.ts';
@@ -133,12 +133,15 @@ export class AutomaticMirror implements Hosted {
       },
       mayWait: () => followsPrimary(this.#loop.state),
     });
-    this.supervisor = new Supervisor(current, mirror, ports, (told) => {
+    const tell = (told: AppEvent): void => {
       const event = believed(told, this.#hasData && !this.#engine.mirror.connected);
       if (event.kind === 'scriptDone') this.#engine.endWaits(false);
       if (event.kind === 'health') this.#startLimit.setAlive(event.alive === true);
       this.#loop.take(event.kind === 'order' ? { ...event, auto: event.by } : event);
-    });
+    };
+    this.supervisor = new Supervisor(current, mirror, ports, tell, (resources) =>
+      this.#links.setHandicaps(resources),
+    );
     this.#followers = new Followers(current, mirror);
     this.#gate = new PeerGate({
       nowMs: mirror.nowMs,
