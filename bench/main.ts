@@ -64,6 +64,10 @@ const benches: Readonly<Record<string, Entry>> = {
     question: 'what do the path probes cost each server?',
     load: () => import('./probe-cost.ts'),
   },
+  rest: {
+    question: 'what does each whole server use while there are no clients?',
+    load: () => import('./rest.ts'),
+  },
   'observe-cost': {
     question: 'what does observing their files cost PostgreSQL and nginx?',
     load: () => import('./observe-cost.ts'),
@@ -116,6 +120,10 @@ const others: Readonly<Record<string, string>> = {
   report: 'FILE…: the page and the text of stored results',
 };
 
+/** These use the helpers of the tests, which a package does not contain. */
+const isMissing = (name: string): boolean =>
+  ['faults', 'rest'].includes(name) && !existsSync(join(packageRoot, 'dist/test'));
+
 function list(): string {
   const questions = Object.entries(benches).map(([name, { question }]) => [name, question]);
   return [...questions, ...Object.entries(others)]
@@ -133,7 +141,7 @@ async function main([name, ...args]: readonly string[]): Promise<number> {
   if (name === 'report') return report(args);
   if (name === 'all') {
     return runAll(
-      Object.keys(benches).filter((each) => each !== 'faults'),
+      Object.keys(benches).filter((each) => each !== 'faults' && !isMissing(each)),
       args,
     );
   }
@@ -142,9 +150,9 @@ async function main([name, ...args]: readonly string[]): Promise<number> {
     process.stderr.write(`there is no bench "${name}"; there are:\n${list()}`);
     return 2;
   }
-  if (name === 'faults' && !existsSync(join(packageRoot, 'dist/test'))) {
+  if (isMissing(name)) {
     process.stderr.write(
-      'the bench "faults" is made of tests, so it needs a checkout of the sources\n',
+      `the bench "${name}" is made of tests, so it needs a checkout of the sources\n`,
     );
     return 2;
   }

@@ -54,7 +54,7 @@ Each of its rows is compared with the keepalived that tolerates [about the same 
 ${excerpt(tableIn(result, 'longest wait'), 'product and heartbeat interval', { ...waits, 'clients hit %': 'clients affected, %' })}
 
 With the priority 198, keepalived tolerates almost the same stall as the shipped farm, whose clients then wait ${figureIn(result, 'farm-keepalived-equal')} times as long.
-At rest, the agent needs ${figureIn(result, 'agent-memory')} MiB of memory, and \`holdfastd\` ${figureIn(result, 'agent-heartbeats')} % of a core.`;
+The heartbeats alone take ${figureIn(result, 'agent-heartbeats')} % of a core, which is a small part of [the cost at rest](#at-rest).`;
 
 const requestCosts = {
   'CPU us': 'processor time, µs',
@@ -155,6 +155,12 @@ ${whole(result, 'product')}
 
 Take this as an example rather than a limit. PostgreSQL first replays its log since the last checkpoint, and the ready-made module gives a **new** database
 \`checkpoint_timeout = 30s\`. An existing database keeps its setting, 5 minutes by default, and can then need much longer.`;
+
+const rest = (result: Result) => `## At rest
+
+These figures are for ${result.title}. They cover everything on each server, including systemd and the applications, but the memory is only that of Holdfast's processes.
+
+${excerpt(result.tables[0], 'server', { '% of a core': 'processor, % of a core', 'the agent': 'of that, the agent', 'its programs': 'its checks and inspections', 'new tasks a second': 'new processes and threads a second', MiB: 'memory (PSS), MiB' })}`;
 
 const treeScale = (result: Result) => `## Many files
 
@@ -272,6 +278,7 @@ const sections = {
   'daily-work': dailyWork,
   resync,
   'tree-scale': treeScale,
+  rest,
   filter,
   detection,
 };
@@ -290,7 +297,7 @@ function summary(results: readonly Result[]): string {
   const pgbench = column('write-latency', 'ext4: PostgreSQL, pgbench TPC-B, 8 clients', 'per s');
   const unpack = (side: string) => column('daily-work', '', side)('unpack the small files, ms');
   const sent = column('resync', 'the way back,', 'sent x');
-  const cost = (id: string) => figureIn(of('farm-failover'), id);
+  const cost = (id: string) => figureIn(of('rest'), id);
   return `- After a power failure, [a farm](#farm-failover) answers again in ${farm('Holdfast 50 ms x 4')} ms, and keepalived in ${farm('keepalived 70 ms')} ms. Times are medians.
 - On a lasting connection, [a request through a farm](#farm-requests) costs ${request('Holdfast, invisible')} µs of processor time instead of ${request('nginx alone')} µs, and ${request('HAProxy, mode tcp')} µs behind HAProxy.
 - [A floating address](#floating-addresses) moves in ${float('Holdfast 32 ms x 4')} ms with shortened heartbeats, and that of keepalived in ${float('keepalived 50 ms')} ms.
@@ -301,7 +308,7 @@ function summary(results: readonly Result[]): string {
 - PostgreSQL with 8 clients commits ${pgbench('fsync')} transactions a second instead of ${pgbench('bare')}, and ${pgbench('PostgreSQL')} with its own replication.
 - Unpacking [many small files](#small-files-and-many-writers) takes ${unpack('fsync')} ms instead of ${unpack('bare')} ms.
 - [A returning secondary](#resynchronisation) that lacks a tenth of the data is sent ${sent('10.0 %')} times that amount.
-- At rest, the agent needs ${cost('agent-memory')} MiB of memory, and the heartbeats ${cost('agent-heartbeats')} % of a core.
+- [At rest](#at-rest), a server with a protected PostgreSQL and an nginx farm uses ${cost('rest-processor')} % of a core, and Holdfast ${cost('rest-memory')} MiB of memory.
 
 ![Failover times of Holdfast and its peers; the tables below have the same figures](failover.svg)
 

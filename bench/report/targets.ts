@@ -88,6 +88,11 @@ const goals: readonly Goal[] = [
     ids: ['probe-cost'],
   },
   {
+    what: 'a whole idle server with a protected PostgreSQL and an nginx farm',
+    toReach: '<= 2 % of a core, one new process a second and 180 MiB',
+    ids: ['rest-processor', 'rest-tasks', 'rest-memory'],
+  },
+  {
     what: 'observing the files of PostgreSQL and of a static nginx',
     toReach: '<= 2 % of their throughput',
     ids: ['observe-cost'],

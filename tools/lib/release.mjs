@@ -100,14 +100,19 @@ const launcher = (name) => `#!/bin/sh
 import './${name}.js';
 `;
 
-/** Bundles the benchmarks, which a checkout runs with all of node_modules. `faults` is made of tests, and stays out. */
+/** Bundles the benchmarks, which a checkout runs with all of node_modules. `faults` and `rest` are made of tests, and stay out. */
 function bundleBenchmarks(folder) {
   const scripts = readdirSync(join(root, 'dist/bench/resync')).filter((file) =>
     file.endsWith('.js'),
   );
   quietly('benchmarks', join(root, 'node_modules/.bin/esbuild'), [
     ...['dist/bench/main.js', ...scripts.map((file) => `dist/bench/resync/${file}`)],
-    ...[...bundleOptions, '--external:./dist/bench/faults.js', `--outdir=${folder}`],
+    ...[
+      ...bundleOptions,
+      '--external:./dist/bench/faults.js',
+      '--external:./dist/bench/rest.js',
+      `--outdir=${folder}`,
+    ],
   ]);
 }
 
