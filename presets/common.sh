@@ -474,14 +474,82 @@ expect_port() {
             "Set its port to $PORT again, or change the port in the module's userconfig.xml."
 }
 
+# stamp_of PID: sets stamp to a line that changes when the process ends, and every five minutes.
+# Like recall and remember, it starts no program, because health checks run all the time.
+stamp_of() {
+    {
+        read -r stamp_boot </proc/sys/kernel/random/boot_id &&
+            read -r stamp_now _ </proc/uptime &&
+            read -r _ stamp_name _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ stamp_start _ <"/proc/$1/stat"
+    } 2>/dev/null || return
+    stamp="$stamp_boot $((${stamp_now%.*} / 300)) $1 $stamp_name $stamp_start"
+}
+
+# remember NAME LINE...: keeps the lines for the next run of the script.
+remember() {
+    memory=$SAFEUSERVAR/remembered.$1
+    shift
+    [ ! -d "$SAFEUSERVAR" ] || { printf '%s\n' "$@" >"$memory"; } 2>/dev/null || :
+}
+
+# recall NAME VARIABLE...: reads these lines into the variables. Fails if one is missing.
+recall() {
+    memory=$SAFEUSERVAR/remembered.$1
+    shift
+    [ -d "$SAFEUSERVAR" ] && [ -f "$memory" ] || return
+    for memory_name in "$@"; do
+        IFS= read -r "${memory_name?}" || return
+    done <"$memory"
+}
+
+# stamp_instances PATTERN: sets all_stamps to a line that changes when one of $instances ends, and
+# when any unit starts or stops. Fails if systemd does not show that.
+stamp_instances() {
+    all_stamps="$1 $SERVICES"
+    for run in /run/systemd/units/invocation:*; do all_stamps="$all_stamps ${run##*:}"; done
+    [ -L "$run" ] || return
+    for one in $instances; do
+        stamp_of "${one%%:*}" || return
+        all_stamps="$all_stamps $stamp"
+    done
+}
+
+# find_instances PATTERN: sets instances to PID:UNIT for each unit that has such a process.
+find_instances() {
+    memory_key=${0%/*} known_stamps=
+    memory_key=${memory_key##*/}
+    recall "$memory_key" instances known_stamps && stamp_instances "$1" &&
+        [ "$all_stamps" = "$known_stamps" ] && return
+    instances='' is_complete=yes
+    stamp_instances "$1"
+    runs_before=$all_stamps
+    for unit in $(units_with_parts); do
+        if pid=$(unit_process "$unit" "$1"); then
+            instances="$instances $pid:$unit"
+        elif ! is_idle "$unit"; then
+            is_complete=
+        fi
+    done
+    [ -n "$instances" ] && [ -n "$is_complete" ] && stamp_instances "$1" || return 0
+    case $all_stamps in "$runs_before "*) remember "$memory_key" "$instances" "$all_stamps" ;; esac
+}
+
+# is_idle UNIT: succeeds if the unit gets no further process unless it is started.
+is_idle() {
+    case $(unit_property SubState "$1") in
+        exited | dead) ;;
+        *) return 1 ;;
+    esac
+}
+
 # all_answer PATTERN FUNCTION: for `ready`, calls the function with the process of each instance.
 # One that does not run is left to the monitor of its unit. One that does not answer is marked, so
 # that the next stop does not wait minutes for it.
 all_answer() {
-    found='' alive=''
-    for unit in $(units_with_parts); do
-        pid=$(unit_process "$unit" "$1") || continue
-        found=yes
+    alive=''
+    find_instances "$1"
+    for one in $instances; do
+        pid=${one%%:*} unit=${one#*:}
         said=$("$2" "$pid" 2>&1)
         code=$?
         mark=$SAFEUSERVAR/unresponsive.$unit
@@ -497,7 +565,7 @@ all_answer() {
                 ;;
         esac
     done
-    [ -n "$found" ] || { say "No process of $SERVICES has the name $1." && return 1; }
+    [ -n "$instances" ] || { say "No process of $SERVICES has the name $1." && return 1; }
     if [ -n "$PORT" ] && [ -z "$(ss -Hltn "sport = :$PORT")" ]; then
         echo "Nothing listens on port $PORT."
         return 1

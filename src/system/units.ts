@@ -44,3 +44,6 @@ export async function readProperty(
 ): Promise<string> {
   return (await readUnit(name, { properties: [property], timeoutMs })).field(property);
 }
+
+/** systemd links each run of a unit here, before it starts the first process. */
+export const runsFolder = '/run/systemd/units';

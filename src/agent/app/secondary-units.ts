@@ -10,15 +10,22 @@ import { HoldfastError } from '../../errors.ts';
 import type { MirrorPorts } from '../mirror/ports.ts';
 import type { MirrorRole } from '../mirror/state.ts';
 import { primaryUnits } from './listed-units.ts';
+import { UnitStarts } from './unit-starts.ts';
 
 const everyMs = 5000;
+/** While no unit starts, systemd is asked only this often, in case an event got lost. */
+const quietMs = 120_000;
 /** A service is killed if it takes longer to stop. On a secondary, it has nothing to save, and clients are waiting. */
 const stopMs = { onSecondary: 2000, otherwise: 30_000 };
 
 export class MirrorUnits {
   readonly #config: () => ModuleConfig;
   readonly #ports: Pick<MirrorPorts, 'alert' | 'record'>;
+  readonly #starts = new UnitStarts();
+  /** The services that were last seen to have ended, and until when that counts. */
+  #quiet: { readonly units: string; readonly untilMs: number } | null = null;
   #role: MirrorRole | null = null;
+  #looks = 0;
   #isAbandoned = false;
   #timer: NodeJS.Timeout | undefined;
 
@@ -32,6 +39,7 @@ export class MirrorUnits {
     if (role === this.#role || this.#isAbandoned) return;
     this.#tell([]);
     clearInterval(this.#timer);
+    this.#starts.close();
     this.#role = role;
     if (role !== null) this.#timer = setInterval(() => void this.#look(), everyMs).unref();
   }
@@ -39,12 +47,13 @@ export class MirrorUnits {
   abandon(): void {
     this.#isAbandoned = true;
     clearInterval(this.#timer);
+    this.#starts.close();
     this.#role = null;
   }
 
   /** Stops the services before the directories become writable. Throws HF-MIRROR-195 if one of them survives. */
   async stop(): Promise<void> {
-    const units = running(await this.#states());
+    const units = running((await this.#states()).filter(isKnown));
     if (units.length === 0) return;
     const text = `stopping ${units.join(', ')}, which was started before this server became primary`;
     this.#ports.record('check', text, { units });
@@ -58,18 +67,30 @@ export class MirrorUnits {
     });
   }
 
-  /** Returns the states of the services and of their workers, as far as systemd tells them. */
-  async #states(): Promise<readonly UnitState[]> {
+  /** Returns the states of the services and of their workers, or null for one that systemd does not tell. */
+  async #states(): Promise<readonly (UnitState | null)[]> {
     const units = primaryUnits(this.#config());
     if (units.length === 0 || whyNoSystemd(hostSystemd) !== null) return [];
     const listed = await statesOf(units);
-    return [...listed, ...(await statesOf(listed.flatMap(({ workers }) => workers)))];
+    return [...listed, ...(await statesOf(listed.flatMap((one) => one?.workers ?? [])))];
   }
 
   async #look(): Promise<void> {
     const role = this.#role;
-    const states = await this.#states();
-    if (role === this.#role) this.#tell(role === 'second' ? running(states) : missing(states));
+    const units = primaryUnits(this.#config()).join();
+    const mayHaveStarted = role !== 'second' || units === '' || this.#starts.take();
+    const quiet = this.#quiet;
+    if (!mayHaveStarted && quiet?.units === units && performance.now() < quiet.untilMs) return;
+    this.#quiet = null;
+    const look = ++this.#looks;
+    const all = await this.#states();
+    if (role !== this.#role) return;
+    // The start of another kind of unit, such as a socket, leaves no trace.
+    const isQuiet = all.every((one) => one?.id.endsWith('.service') && hasEnded(one));
+    if (isQuiet && look === this.#looks)
+      this.#quiet = { units, untilMs: performance.now() + quietMs };
+    const states = all.filter(isKnown);
+    this.#tell(role === 'second' ? running(states) : missing(states));
   }
 
   #tell(units: readonly string[]): void {
@@ -89,11 +110,13 @@ export class MirrorUnits {
   }
 }
 
-async function statesOf(units: readonly string[]): Promise<readonly UnitState[]> {
+const isKnown = (state: UnitState | null): state is UnitState => state !== null;
+
+function statesOf(units: readonly string[]): Promise<readonly (UnitState | null)[]> {
   const asked = units.map((unit) =>
     showUnit(unit, hostSystemd, new AbortController().signal).catch(() => null),
   );
-  return (await Promise.all(asked)).filter((state) => state !== null);
+  return Promise.all(asked);
 }
 
 function running(states: readonly UnitState[]): readonly string[] {

@@ -1,6 +1,7 @@
 /** Notices when an application is restarted or reloaded, and whether a compared file has changed. */
 import { watch } from 'node:fs';
 import { execute } from '../../system/spawn.ts';
+import { runsFolder } from '../../system/units.ts';
 import { orNull } from './places.ts';
 
 export interface Watched {
@@ -10,9 +11,6 @@ export interface Watched {
   readonly paths: readonly string[];
   readonly ignored: readonly string[];
 }
-
-/** systemd links each run of a unit here. */
-const runs = '/run/systemd/units';
 
 export function watchRestarts(
   { units, groups, paths, ignored }: Watched,
@@ -35,9 +33,10 @@ export function watchRestarts(
     const { stdout } = await execute('find', args, { cwd: '/', timeout: 60_000, signal });
     onRestart(stdout !== '' && !signal.aborted);
   };
-  for (const path of [runs, ...groups]) {
+  for (const path of [runsFolder, ...groups]) {
     const onEvent = (_: string, name: string | null): void => {
-      if (isQueued || (path === runs && units.every((one) => name !== `invocation:${one}`))) return;
+      if (isQueued || (path === runsFolder && units.every((one) => name !== `invocation:${one}`)))
+        return;
       isQueued = true;
       searches = searches.then(search);
     };

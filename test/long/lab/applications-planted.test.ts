@@ -204,7 +204,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'a service that runs on the secondary survives the promotion',
-    edit: [agent, 'running(await this.#states())', '[]'],
+    edit: [agent, 'running((await this.#states()).filter(isKnown))', '[]'],
     test: ['long/lab/listed-services', 'its old data after a swap'],
     seen: /expected: 'swap'\s+actual: ''/,
   },

@@ -49,7 +49,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'a reload leaves the proof in force',
-    edit: inPrograms('[runs, ...groups]', '[runs]'),
+    edit: inPrograms('[runsFolder, ...groups]', '[runsFolder]'),
     test: ['long/lab/in-force', 'ends the proof at once'],
     seen: /the proof must end/,
   },
