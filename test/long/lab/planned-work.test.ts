@@ -130,7 +130,8 @@ describe('planned work on a mirror', { skip, timeout: 900_000 }, () => {
 
   test('an evacuation is undone within its limit if the start hangs on the other server', async () => {
     await preferFirst();
-    await cli(pair.b, 'stopstart');
+    await configure('nicestoptimeout="20s"', 'nicestoptimeout="300s"');
+    await pair.becomes(pair.a, 'PRIM Ready');
     await pair.settled();
     pair.b.writeFile('/etc/holdfast/stuck', '');
     const evacuation = pair.cluster
