@@ -89,10 +89,12 @@ export class StartLimit {
       this.#measure(before, now);
       this.#name(before, now);
     }
-    if (!now.isOnTrial || !now.phase.startsWith('prim')) {
+    if (!now.phase.startsWith('prim')) this.#isAlive = false;
+    // A further attempt before the former server has caught up belongs to the same move, and gets no new time.
+    if (this.#heard === undefined || ['prim', 'second', 'stopped'].includes(now.phase)) {
       this.#sinceMs = null;
-      this.#isAlive = this.#hasGivenUp = false;
-    } else if (isStarting(now)) this.#sinceMs ??= now.nowMs;
+      this.#hasGivenUp = false;
+    } else if (now.isOnTrial && isStarting(now)) this.#sinceMs ??= now.nowMs;
     this.#arm(now);
   }
 
@@ -122,7 +124,7 @@ export class StartLimit {
     clearTimeout(this.#timer);
     if (this.#heard === undefined || this.#sinceMs === null || this.#isAlive) return;
     const isHeldUp = now.phase === 'primGate' ? !isAnswering(now) : now.phase === 'primStarting';
-    if (!isHeldUp || now.pendingDown !== null || !this.#canReturn(now)) return;
+    if (!isHeldUp || !now.isOnTrial || now.pendingDown !== null || !this.#canReturn(now)) return;
     const limitMs = Math.max(this.#heard, this.limitMs ?? 0);
     const leftMs = this.#sinceMs + limitMs - this.#ports.nowMs();
     this.#timer = setTimeout(

@@ -91,3 +91,16 @@ test('a start is given up only while the former server could take the service ba
   pass(1);
   assert.equal(gaveUp.length, 1);
 });
+
+test('a second attempt ends as soon as a former server that did not follow has caught up', (t) => {
+  const { to, peer, gaveUp, pass } = move(t, [1000]);
+  to.step({ peer: { ...peer, status: { ...following, state: 'WAIT', role: 'none' } } });
+  pass(48_000);
+  to.step({ phase: 'waiting' });
+  to.step({ phase: 'primStarting' });
+  pass(2000);
+  assert.equal(gaveUp.length, 1);
+  to.step({ peer });
+  pass(1);
+  assert.equal(gaveUp.length, 2);
+});
