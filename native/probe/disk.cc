@@ -108,12 +108,14 @@ void look(const char* folder, bool write) {
   const Failure failure = write ? check(folder) : Failure{nullptr, 0};
   struct statvfs space {};
   const int error = statvfs(folder, &space) == 0 ? 0 : errno;
+  struct statx place {};
+  statx(AT_FDCWD, folder, AT_STATX_DONT_SYNC, STATX_MNT_ID, &place);
   // `bavail` leaves out the blocks that only root may use, which is when applications stop.
-  printf("%s %d %d %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %d %d\n",
+  printf("%s %d %d %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %d %d %" PRIu64 "\n",
          failure.call == nullptr ? "ok" : failure.call, failure.error, error,
          uint64_t{space.f_blocks}, uint64_t{space.f_bfree}, uint64_t{space.f_bavail},
          uint64_t{space.f_files}, uint64_t{space.f_ffree}, (space.f_flag & ST_RDONLY) != 0 ? 1 : 0,
-         is_disk_fault(failure.error) ? 1 : 0);
+         is_disk_fault(failure.error) ? 1 : 0, uint64_t{place.stx_mnt_id});
   fflush(stdout);
 }
 

@@ -80,6 +80,8 @@ export interface CheckerDeps extends GateDeps {
   readonly whereabouts?: Whereabouts;
   /** Returns whether the application of the module runs on this server. */
   isRunning?(): boolean;
+  /** The directories that the module replicates. */
+  readonly replicatedDirs?: readonly string[];
 }
 
 export interface Checker {

@@ -1,40 +1,35 @@
 /** The monitors of disks, of file systems, and of user space as a whole. Processes of their own do the work. */
-import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { getSystemErrorName } from 'node:util';
 import type { ServerCheckConfig } from '../config/server-checks.ts';
 import { type Space, spaceAlert, mountAt } from '../core/checks/filesystem.ts';
 import { readMounts } from '../system/mounts.ts';
 import type { Checker, CheckerDeps } from './checker.ts';
+import { DiskAccess } from './disk-access.ts';
 import { type Access, type Answer, systemHelpers } from './helpers.ts';
 import { type Probe, startPolling } from './poll.ts';
 import { openWatchdog } from './watchdogs.ts';
 
-type Deps = Pick<CheckerDeps, 'timers' | 'report' | 'warn' | 'paths'>;
+type Deps = Pick<CheckerDeps, 'timers' | 'report' | 'warn' | 'paths' | 'replicatedDirs'>;
 type Config<Kind> = Extract<ServerCheckConfig, { kind: Kind }>;
 
 const filesystemTimeoutMs = 60_000;
 /** How long an alert about a late answer lasts. */
 const lateAlertMs = 3_600_000;
 
-/** The monitors of a directory share one process. Its lock must not be on the disk. */
-function openDisk(dir: string, { paths }: Deps): Access {
-  const key = createHash('sha256').update(dir).digest('hex').slice(0, 16);
-  return systemHelpers.open(['disk', dir, join(paths.run, `disk-${key}.lock`)]);
-}
-
 /** Starts the monitor of a disk: a block is written and read back in one of its directories. */
 export function startDisk(config: Config<'disk'>, resource: string, deps: Deps): Checker {
-  const { dir } = config;
+  const access = new DiskAccess(config.dir, deps);
   const judge = ({ failure }: Answer): string | null => {
     if (failure === null) return null;
     const { call, errno } = failure;
+    const { dir } = access;
     if (errno === '') return `${dir} returned other data than was written`;
     return `${call} in ${dir}: ${errno}`;
   };
   const isConclusive = ({ numbers }: Answer): boolean => numbers[7] === 1;
-  const access = openDisk(dir, deps);
-  return startHelped(config, { resource, deps, access, what: dir, judge, isConclusive });
+  const parts = { resource, deps, access, what: config.dir, judge, isConclusive };
+  return startHelped(config, { ...parts, known: () => access.look() });
 }
 
 /** Starts the monitor of user space: a process with ordinary priority starts a program, which does a little work. */
@@ -69,6 +64,8 @@ interface Helped {
   readonly judge: (answer: Answer) => string | null;
   /** Returns false for a failure that may have another cause. It only leads to an alert. */
   readonly isConclusive?: (answer: Answer) => boolean;
+  /** Returns the result if it is known without asking the helper. */
+  readonly known?: DiskAccess['look'];
   /** Returns the text of a further alert, or null. */
   readonly alert?: () => string | null;
 }
@@ -77,6 +74,11 @@ function startHelped(config: Config<'disk' | 'userspace'>, helped: Helped): Chec
   const { resource, deps, access, what, judge } = helped;
   let late: { readonly text: string; readonly atMs: number } | null = null;
   const probe: Probe = async (signal) => {
+    const known = helped.known?.() ?? null;
+    if (known !== null) {
+      deps.warn(resource, known.fault);
+      return known.fault;
+    }
     let answer: Answer | null;
     const other = helped.alert?.() ?? null;
     try {
@@ -110,15 +112,20 @@ export function startFilesystem(
   deps: Deps,
 ): Checker {
   const { dir } = config;
-  const access = openDisk(dir, deps);
+  const access = new DiskAccess(dir, deps);
   let isWarning = false;
   let wasWritable = false;
-  const isClosed = async ({ readOnly }: Space): Promise<boolean> => {
+  const isClosed = ({ readOnly }: Space): boolean => {
     if (!readOnly) wasWritable = true;
     else if (wasWritable) return true;
-    return mountAt(readMounts(), dir)?.wasMadeReadOnly ?? false;
+    return mountAt(readMounts(), access.dir)?.wasMadeReadOnly ?? false;
   };
   const probe: Probe = async (signal) => {
+    const known = access.look();
+    if (known !== null && known.fault !== null) {
+      deps.warn(resource, known.fault);
+      return known.fault;
+    }
     const answer = await access.ask('s', signal).catch(() => null);
     // Without an answer, the fault is that of the disk.
     if (answer === null) return undefined;
@@ -128,7 +135,8 @@ export function startFilesystem(
       return undefined;
     }
     const space = spaceOf(answer);
-    const why = (await isClosed(space)) ? `${dir} has become read-only` : null;
+    // A replicated directory with its own disk is read-only on the secondary.
+    const why = known === null && isClosed(space) ? `${dir} has become read-only` : null;
     const text = spaceAlert(space, config.warnPercent, isWarning);
     isWarning = text !== null;
     deps.warn(resource, why ?? text);

@@ -258,6 +258,7 @@ export class ModuleChecks {
       care: (resource) => careOf(this.#config, resource, mayAct(this.#state, resource)),
       isRunning: () => this.#state.module.role === 'prim',
       sharedAddrs: sharedAddrs(this.#config),
+      replicatedDirs: this.#config.rfs?.directories.map(({ dir }) => dir) ?? [],
       module: this.#module,
       state: () => this.#state.module.shown,
       report,

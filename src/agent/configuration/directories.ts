@@ -1,11 +1,9 @@
 /** Looks at the directories that a mirror will replicate, in a process of its own (system/subprocess.ts). */
-import { readdir, readFile } from 'node:fs/promises';
-import { resolve } from 'node:path';
-import { unescapePath } from '../../core/checks/filesystem.ts';
+import { readdir } from 'node:fs/promises';
 import { messageOf } from '../../errors.ts';
-import { errnoOf, ifMissing } from '../../system/durable.ts';
+import { errnoOf } from '../../system/durable.ts';
 import type { Prerequisite } from '../../contract/configuration.ts';
-import { readMounts } from '../../system/mounts.ts';
+import { readFstab, readMounts } from '../../system/mounts.ts';
 import { inFolder, isUnsafe, makeFolders } from '../../system/safe-path.ts';
 
 export interface Place {
@@ -28,7 +26,7 @@ export function lookAtDirectories({ dirs, doIt }: DirectoriesOrder): Promise<rea
 /** Looks at a directory that will be replicated. */
 async function lookAt(dir: string, doIt: boolean): Promise<Place> {
   const none = (prerequisite: Prerequisite): Place => ({ prerequisite, hasFiles: false });
-  const absent = await unmountedAbove(dir);
+  const absent = unmountedAbove(dir);
   if (absent !== null) {
     const text = `The file system of ${absent} is not mounted, although /etc/fstab names it.`;
     return none({ state: 'missing', text, command: `mount ${absent}` });
@@ -58,12 +56,9 @@ async function lookAt(dir: string, doIt: boolean): Promise<Place> {
 }
 
 /** Returns the mount point above a directory at which a file system of /etc/fstab is missing, or null. */
-async function unmountedAbove(dir: string): Promise<string | null> {
+function unmountedAbove(dir: string): string | null {
   const mounted = readMounts().map(({ point }) => point);
-  const fstab = await ifMissing(readFile('/etc/fstab', 'utf8'), '');
-  const wanted = Array.from(fstab.matchAll(/^[ \t]*[^#\s]\S*[ \t]+(\/\S+)/gm), ([, point = '']) =>
-    resolve(unescapePath(point)),
-  );
+  const wanted = readFstab().map(({ point }) => point);
   const isAbove = (point: string): boolean => dir === point || dir.startsWith(`${point}/`);
   return wanted.find((point) => isAbove(point) && !mounted.includes(point)) ?? null;
 }

@@ -1,14 +1,12 @@
 /** Tells from a path and from the table of mounts whether data in that place would survive a takeover. */
 import { readFileSync, realpathSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { type Mount, mountAt } from '../../core/checks/filesystem.ts';
+import { type Mount, mountAt, replicatedType } from '../../core/checks/filesystem.ts';
 import { readMounts as readTable } from '../../system/mounts.ts';
 import { readRegular } from '../../system/safe-path.ts';
 import { isWithin } from '../../system/within.ts';
 
-export { isWithin, type Mount };
-
-export const replicatedType = 'fuse.holdfast';
+export { isWithin, type Mount, replicatedType };
 
 /** Files and processes come and go during an inspection. Returns null for one that cannot be read. */
 export function orNull<T>(read: () => T): T | null {

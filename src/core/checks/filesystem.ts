@@ -35,6 +35,9 @@ export function spaceAlert(space: Space, warnPercent: number, isWarning: boolean
   return full.map(({ what, percent }) => `${percent} % of its ${what} is used`).join(', ');
 }
 
+/** The type of a primary's replicated directories in the mount table. */
+export const replicatedType = 'fuse.holdfast';
+
 export interface Mount {
   readonly id: string;
   readonly parent: string;

@@ -6,6 +6,7 @@ import {
   linkSync,
   mkdirSync,
   openSync,
+  readdirSync,
   readFileSync,
   rmSync,
   symlinkSync,
@@ -14,6 +15,7 @@ import {
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { CheckerDeps, CheckReport } from '../../../src/checkers/checker.ts';
 import { systemTimers } from '../../../src/checkers/poll.ts';
 import { ProcessTable } from '../../../src/checkers/processes.ts';
@@ -147,6 +149,29 @@ describe('disks with a fault', { skip: cannotMount, timeout: 60_000 }, () => {
     const alert = `cannot be checked: open in ${link}: EXDEV`;
     await eventually(() => alerts.at(-1) === alert, alert);
     assert.equal(reports.length, 1);
+  });
+
+  test('an unmounted disk is down until it is back, and its empty mount point is left alone', async (t) => {
+    const { dir, start, mount } = world(t);
+    const link = join(dirname(dir), 'link');
+    symlinkSync(dir, link);
+    mount(['-t', 'tmpfs', 'disk']);
+    const monitors = [
+      start({ kind: 'disk', timeoutMs: 60_000 }),
+      start({ kind: 'disk', dir: link, timeoutMs: 60_000 }),
+      start({ kind: 'filesystem', warnPercent: 90 }),
+    ];
+    for (const { next } of monitors) assert.equal(await next(1), 'up: answers');
+    execFileSync('umount', ['-l', dir]);
+    for (const { next } of monitors) {
+      assert.equal(await next(2), `down: the file system of ${dir} is not mounted`);
+    }
+    // A check may have been under way.
+    rmSync(join(dir, '.holdfast-check'), { force: true });
+    await delay(10 * base.intervalMs);
+    assert.deepEqual(readdirSync(dir), []);
+    mount(['-t', 'tmpfs', 'disk']);
+    for (const { next } of monitors) assert.equal(await next(3), 'up: answers');
   });
 
   test('a full file system is no fault of user space', (t) => {

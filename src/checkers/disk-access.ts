@@ -1,0 +1,69 @@
+/** Gives a monitor access to the file system of its directory, and never to another one that lies below or above it. */
+import { createHash } from 'node:crypto';
+import { join, resolve } from 'node:path';
+import { mountAt } from '../core/checks/filesystem.ts';
+import { diskTarget, isBelow, realMounts } from '../core/checks/watched-disk.ts';
+import { readFstab, readMounts } from '../system/mounts.ts';
+import type { CheckerDeps } from './checker.ts';
+import { type Access, systemHelpers } from './helpers.ts';
+
+/** The place of the mount's id among the numbers that native/probe/disk.cc reports. */
+const mountIdAt = 8;
+
+export class DiskAccess implements Access {
+  /** The directory that is tested. */
+  dir: string;
+  readonly #configured: string;
+  readonly #run: string;
+  readonly #replicated: readonly string[];
+  /** The mount points on which the directory has been seen to lie, or should lie. */
+  readonly #expected: Set<string>;
+  #access: Access | null = null;
+  #hasAnswered = false;
+
+  constructor(dir: string, deps: Pick<CheckerDeps, 'paths' | 'replicatedDirs'>) {
+    this.dir = this.#configured = resolve(dir);
+    this.#run = deps.paths.run;
+    this.#replicated = (deps.replicatedDirs ?? []).map((one) => resolve(one));
+    const listed = readFstab().filter(({ point, isAuto }) => isAuto && isBelow(this.dir, point));
+    this.#expected = new Set(listed.map(({ point }) => point));
+  }
+
+  /** Returns the verdict if the mount table decides, or null if `ask` has to. */
+  look(): { readonly fault: string | null } | null {
+    const mounts = this.#mounts();
+    this.#expect(mountAt(mounts, this.#configured)?.point);
+    const target = diskTarget(this.#configured, mounts, [...this.#expected], this.#replicated);
+    if ('fault' in target) return target;
+    if (target.dir !== this.dir) this.close();
+    this.dir = target.dir;
+    return null;
+  }
+
+  async ask(request: string, signal: AbortSignal): ReturnType<Access['ask']> {
+    // The monitors of a directory share one process. Its lock must not be on the disk.
+    const key = createHash('sha256').update(this.dir).digest('hex').slice(0, 16);
+    this.#access ??= systemHelpers.open(['disk', this.dir, join(this.#run, `disk-${key}.lock`)]);
+    const answer = await this.#access.ask(request, signal);
+    const id = answer?.numbers[mountIdAt] ?? 0;
+    // Only the first answer shows where symbolic links lead, because others than root may change them later.
+    if (id !== 0 && !this.#hasAnswered) {
+      this.#hasAnswered = true;
+      this.#expect(this.#mounts().find((mount) => mount.id === String(id))?.point);
+    }
+    return answer;
+  }
+
+  close(): void {
+    this.#access?.close();
+    this.#access = null;
+  }
+
+  #mounts() {
+    return realMounts(readMounts(), this.#replicated);
+  }
+
+  #expect(point: string | undefined): void {
+    if (point !== undefined) this.#expected.add(point);
+  }
+}
