@@ -207,7 +207,35 @@ export async function powerOff(
     return [`${which}: off: ${before}; status: ${after === 'done' ? 'it is on' : after}`];
   });
   if (targets.length === 0) return 'it has no power switch';
-  return faults.length === 0 ? null : faults.join('; ');
+  return faults.length === 0 ? null : withoutSecrets(faults.join('; '), targets);
+}
+
+/** Asks all power supplies of a server for their state, and switches nothing. `fault` says why one did not tell it. */
+export async function powerStatus(
+  targets: readonly PowerSwitch[],
+  limitMs: number,
+  signal?: AbortSignal,
+): Promise<{ readonly fault: string | null; readonly isOff: boolean }> {
+  const outcomes = await runAll(targets, 'status', limitMs, signal);
+  const faults = outcomes.flatMap((outcome, n) =>
+    outcome.code === isOn || outcome.code === isOff
+      ? []
+      : [`${targets[n]?.program} at line ${targets[n]?.line}: status: ${outcomeOf(outcome)}`],
+  );
+  return {
+    fault: faults.length === 0 ? null : withoutSecrets(faults.join('; '), targets),
+    isOff: outcomes.every(({ code }) => code === isOff),
+  };
+}
+
+/** Agents quote their command lines, and every user of the console reads the result of an inspection. */
+function withoutSecrets(text: string, targets: readonly PowerSwitch[]): string {
+  let told = text;
+  for (const option of targets.flatMap(({ options }) => options)) {
+    const [, key = '', value = ''] = /^([^=]*)=(.*)$/.exec(option) ?? [];
+    if (isSecret.test(key) && value !== '') told = told.replaceAll(value, '…');
+  }
+  return told;
 }
 
 /** Returns null if all agents report that their power supplies are on. */
@@ -231,13 +259,14 @@ async function runAll(
   targets: readonly PowerSwitch[],
   action: string,
   limitMs: number,
+  signal?: AbortSignal,
 ): Promise<Outcome[]> {
   const queues = new Map<string, Promise<Outcome>>();
   const runs = targets.map((target) => {
     const place = target.options.find((line) => isAddress.test(line)) ?? '';
     const key = place.slice(place.indexOf('=') + 1);
     const before = queues.get(key) ?? Promise.resolve();
-    const own = before.then(() => run(target, action, limitMs));
+    const own = before.then(() => run(target, action, limitMs, signal));
     queues.set(key, own);
     return own;
   });
@@ -256,7 +285,13 @@ function outcomeOf({ code, said }: Outcome): string {
   return said === '' ? how : `${how}, ${said}`;
 }
 
-function run(target: PowerSwitch, action: string, limitMs: number): Promise<Outcome> {
+function run(
+  target: PowerSwitch,
+  action: string,
+  limitMs: number,
+  signal?: AbortSignal,
+): Promise<Outcome> {
+  if (signal?.aborted === true) return Promise.resolve({ code: null, said: 'it was cancelled' });
   return new Promise((resolve) => {
     // The program gets its own process group, so that everything it has started ends with it.
     const child = start(target.program, [], {
@@ -277,8 +312,11 @@ function run(target: PowerSwitch, action: string, limitMs: number): Promise<Outc
       kill();
       settle(null, text);
     };
+    const cancel = (): void => end('it was cancelled');
+    signal?.addEventListener('abort', cancel);
     const settle = (code: number | null, text: string): void => {
       clearTimeout(timer);
+      signal?.removeEventListener('abort', cancel);
       child.stdout?.destroy();
       child.stderr?.destroy();
       resolve({ code, said: (text === '' ? said.trim() : text).replaceAll(/\s+/g, ' ') });
@@ -289,7 +327,7 @@ function run(target: PowerSwitch, action: string, limitMs: number): Promise<Outc
       });
     }
     child.once('error', (error) => settle(null, error.message));
-    child.once('exit', (code, signal) => settle(code, signal === null ? '' : `ended by ${signal}`));
+    child.once('exit', (code, by) => settle(code, by === null ? '' : `ended by ${by}`));
     // An agent that reads nothing closes the pipe. Its exit code tells the result.
     child.stdin?.on('error', () => undefined);
     child.stdin?.end([...target.options, `action=${action}`, ''].join('\n'));

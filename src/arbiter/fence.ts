@@ -9,6 +9,7 @@ import type { ArbiterConfig } from '../config/index.ts';
 import type { ArbiterAnswer, ArbiterRecord } from '../core/mirror/types.ts';
 import { type PowerSwitch, powerOff, powerOn, switchesOf } from './fence-agent.ts';
 import { FenceMember, type MemberState } from './fence-member.ts';
+import { FenceStatus } from './fence-status.ts';
 import { moduleForm, recordForm, type RegisterQuestion, whyNotAsked } from './record.ts';
 import type { Register, RegisterPorts } from './register.ts';
 import { replaceFile } from '../system/durable.ts';
@@ -42,6 +43,7 @@ export class FenceRegister implements Register {
   readonly #peer: number;
   readonly #file: string;
   readonly #marker: string;
+  readonly #status: FenceStatus;
   #member: FenceMember | null = null;
   #failed: { readonly atMs: number; readonly why: string } | null = null;
   #isClosed = false;
@@ -55,6 +57,12 @@ export class FenceRegister implements Register {
     this.#marker = join(ports.runFolder, 'fence-spoken');
     this.limitMs = config.delayMs + config.timeoutMs;
     this.text = `fencing of ${ports.nameOf(this.#peer)}`;
+    this.#status = new FenceStatus({
+      node: this.#name,
+      timeoutMs: config.timeoutMs,
+      switches: () => this.#switches(),
+      isSilent: () => ports.isSilent(this.#peer),
+    });
     this.#meeting = setInterval(() => this.#meet(), meetMs);
     this.#meeting.unref();
   }
@@ -67,6 +75,16 @@ export class FenceRegister implements Register {
     return this.#ask({ kind: 'swap', module, from, to }, this.limitMs);
   }
 
+  inspect(): Promise<string | null> {
+    return this.#isClosed ? Promise.resolve(null) : this.#status.check();
+  }
+
+  /** See Register.fault. */
+  get fault(): string | null {
+    const isNeeded = this.#ports.isSilent(this.#peer) && this.#member?.solo !== true;
+    return isNeeded ? (this.#failed?.why ?? this.#status.fault) : this.#status.fault;
+  }
+
   /** See Register.serve. */
   async serve(message: unknown): Promise<unknown> {
     if (this.#isClosed) return { outcome: 'unreachable', why: 'it is closed' };
@@ -76,13 +94,17 @@ export class FenceRegister implements Register {
   close(): Promise<void> {
     this.#isClosed = true;
     clearInterval(this.#meeting);
+    this.#status.end();
     this.#ports.staysOff?.(this.#peer, null);
     return Promise.resolve();
   }
 
   /** Contacts the other server. A file that cannot be read is reported when a question is asked. */
   #meet(): void {
-    if (!this.#ports.isSilent(this.#peer)) this.#ports.staysOff?.(this.#peer, null);
+    if (!this.#ports.isSilent(this.#peer)) {
+      this.#ports.staysOff?.(this.#peer, null);
+      if (performance.now() - (this.#failed?.atMs ?? 0) >= againMs) this.#failed = null;
+    }
     try {
       void this.#open().meet(performance.now() + meetMs);
     } catch {
@@ -148,7 +170,7 @@ export class FenceRegister implements Register {
     if (failed !== null && performance.now() - failed.atMs < againMs) return failed.why;
     let why: string | null;
     try {
-      why = await powerOff(this.#switches(), this.#config.timeoutMs);
+      why = await this.#status.yieldTo(() => powerOff(this.#switches(), this.#config.timeoutMs));
     } catch (error) {
       why = messageOf(error);
     }
@@ -168,7 +190,7 @@ export class FenceRegister implements Register {
   async #switchOn(): Promise<void> {
     let why: string | null;
     try {
-      why = await powerOn(this.#switches(), this.#config.timeoutMs);
+      why = await this.#status.yieldTo(() => powerOn(this.#switches(), this.#config.timeoutMs));
     } catch (error) {
       why = messageOf(error);
     }

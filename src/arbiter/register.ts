@@ -32,6 +32,8 @@ export interface Register {
   prepare?(): void;
   /** Tests what a read does not show. Resolves with why the register cannot be used, or null. */
   inspect?(): Promise<string | null>;
+  /** Why the loss of the other server would not be survived although reads succeed, as far as that is known. */
+  readonly fault?: string | null;
   /** Replaces connections from an address that this server no longer has. They would stay open, but get no answers. */
   leaveAddress?(addr: string): void;
   /** One line for the status, e.g. "witness w1 (10.0.0.9:9530)". */

@@ -13,6 +13,8 @@ export interface Surroundings {
   readonly refusal: Why | null;
   /** Why the last probe of the arbiter has failed. */
   readonly probeFault: string | null;
+  /** A swap needs no power switch, and may be the way to get one repaired. */
+  readonly isFenced?: boolean;
 }
 
 export function conditionOf(status: ModuleStatus, around: Surroundings): Condition {
@@ -31,7 +33,7 @@ export function conditionOf(status: ModuleStatus, around: Surroundings): Conditi
     maintenance: (status.maintenance ?? null) !== null,
     obstacle: obstacle === null ? null : asReason(obstacle),
     arbiterFault: hasFault ? pair.arbiter.why : around.probeFault,
-    probeFailed: around.probeFault !== null,
+    probeFailed: around.probeFault !== null && around.isFenced !== true,
     failedChecks: failedChecks(status),
     alerts: around.alerts.flatMap(({ id, message }) => {
       const alert = parseAlertId(id, around.modules);

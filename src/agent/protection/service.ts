@@ -334,6 +334,7 @@ export class ProtectionService implements ProtectionCommands {
       modules: names(),
       refusal: refusalOf(status.name),
       probeFault: inspector.arbiterFault,
+      isFenced: cluster().arbiter?.type === 'fence',
     });
     const proof = this.#ports.proofs?.of(status.name);
     const lastDrills = this.#ports

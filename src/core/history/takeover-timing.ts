@@ -246,7 +246,11 @@ function onMirrorPhase(reading: Reading, event: PastEvent, phase: HoldfastEvent<
   if (to === 'secondStopping') mark(course, bootMs, 'other', 'the scripts of the secondary ended');
   if (to === 'primOpening') mark(course, bootMs, 'data', 'the replicated directories were opened');
   if (to === 'primStarting') mark(course, bootMs, 'application', 'the application started');
-  if (to === 'prim') {
+  // A primary that still depends on a silent secondary answers no client, although its application runs again.
+  const isStuck = phase.shown?.state === 'PRIM' && phase.shown.readiness === 'Transient';
+  if (to === 'prim' && isStuck && [...reading.seen.values()].some(({ silent }) => silent)) {
+    reading.course = null;
+  } else if (to === 'prim') {
     mark(course, bootMs, 'address', 'the virtual IP was opened');
     reading.ready = event;
   }

@@ -457,7 +457,20 @@ export class AutomaticMirror implements Hosted {
   why(): readonly Why[] {
     if (this.#former !== null) return [];
     const { obstacles } = this.#engine.mirror;
-    return [...obstacles, ...mirrorReasons(this.#loop.state), ...this.supervisor.why()];
+    const fault = this.#registerFault;
+    return [
+      ...obstacles,
+      ...mirrorReasons(this.#loop.state),
+      ...(fault === null ? [] : [because('arbiterUnusable', { reason: fault })]),
+      ...this.supervisor.why(),
+    ];
+  }
+
+  /** What the state machine does not know: a swap that waits for a power switch has no answer for a long time. */
+  get #registerFault(): string | null {
+    const { arbiterBad, arbiterWhy } = this.#loop.state;
+    if (this.stopped || (arbiterBad ?? arbiterWhy) !== null) return null;
+    return this.#ports.register().fault ?? null;
   }
 
   status(): ModuleStatus {
@@ -471,7 +484,7 @@ export class AutomaticMirror implements Hosted {
       ...summaryOf(this.#config, state, this.why(), this.supervisor.resources(state.health)),
       replica: hasEngine ? mirror.status() : null,
       pair: {
-        ...statusOf(state, this.#ports.register().text, this.#vip),
+        ...statusOf(state, this.#ports.register().text, this.#vip, this.#registerFault),
         startLimitMs: this.#startLimit.limitMs,
         ...(needsJournal && { needsJournal }),
         ...(lacksData !== undefined && { lacksData }),

@@ -111,6 +111,7 @@ export function statusOf(
   state: MirrorState,
   arbiterText: string,
   vip: MirrorAddress | null,
+  registerFault: string | null = null,
 ): AutomaticStatus {
   const { config, durable, peer, phase } = state;
   const name = (node: number): string => config.names[node] ?? `node ${node}`;
@@ -131,7 +132,7 @@ export function statusOf(
           },
     promised: durable.promised,
     copy: state.copy,
-    arbiter: { text: arbiterText, ...arbiterState(state) },
+    arbiter: { text: arbiterText, ...arbiterState(state, registerFault) },
     lease: { rule, held: rule !== 'off' && !state.lapsed },
     peer: {
       node: name(config.peer),
@@ -146,10 +147,14 @@ export function statusOf(
   };
 }
 
-function arbiterState(state: MirrorState): Pick<AutomaticStatus['arbiter'], 'state' | 'why'> {
+function arbiterState(
+  state: MirrorState,
+  fault: string | null,
+): Pick<AutomaticStatus['arbiter'], 'state' | 'why'> {
   const { arbiterBad, arbiterWhy, arbiterId, asked } = state;
   if (arbiterBad !== null) return { state: 'bad', why: sentenceOf(arbiterBad) };
   if (arbiterWhy !== null) return { state: 'silent', why: arbiterWhy };
+  if (fault !== null) return { state: 'bad', why: fault };
   const isAsked = arbiterId > 1 || (arbiterId === 1 && asked === null);
   return { state: isAsked ? 'ok' : 'unknown', why: '' };
 }

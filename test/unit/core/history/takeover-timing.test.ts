@@ -172,6 +172,18 @@ describe('takeovers of a mirror', () => {
     assert.match(found?.text ?? '', /does not answer: refused\); clients waited 0\.3 s$/);
   });
 
+  test('a restart is not said to have restored the service while the primary waits for a silent peer', () => {
+    const shown = { state: 'PRIM', readiness: 'Transient' };
+    const back = event(4000, 'transition', '', {
+      event: 'phase',
+      from: 'primGate',
+      to: 'prim',
+      why: '',
+      shown,
+    });
+    assert.deepEqual(read([suspect, move(3000, 'prim', 'primStopping', 'restart'), back]), []);
+  });
+
   test('a start, a stop, and what a reboot has interrupted are no takeovers', () => {
     const start = [
       move(10, 'stopped', 'prestart', 'start'),
