@@ -2,7 +2,14 @@
  * The agent of a node, as the API sees it. The state belongs to ModuleTable, ActiveCluster, Lifecycle, Runners and
  * Installer. This class connects them, and orders the steps that concern several of them.
  */
-import { bucketSecretUsers, checkNewBucket, type Tester } from '../arbiter/bucket-setup.ts';
+import { endRace } from '../arbiter/bucket-race.ts';
+import {
+  accessTo,
+  bucketSecretUsers,
+  checkNewBucket,
+  joinRace,
+  type Tester,
+} from '../arbiter/bucket-setup.ts';
 import { parseClusterConfig } from '../config/cluster.ts';
 import type { ClusterConfig, ModuleConfig } from '../config/model.ts';
 import { moduleDirs } from '../module/name.ts';
@@ -351,6 +358,17 @@ export class HostNode implements Agent {
   }
 
   readonly retestArbiter = (): Promise<void> => this.#mirrors.retestArbiter();
+
+  readonly raceForArbiter = (xml: string, id: string) =>
+    joinRace(parseClusterConfig(xml).config, this.#tester(), id);
+
+  async endArbiterRace(xml: string, id: string): Promise<void> {
+    try {
+      await endRace(accessTo(parseClusterConfig(xml).config, this.#tester()), id);
+    } catch {
+      // Without credentials, the tiny object stays.
+    }
+  }
 
   #tester(): Tester {
     const { node, fabric, secretOf } = this.#context;

@@ -2,6 +2,7 @@
  * What the routes of the API answer, by the names that the table of routes uses. The compiler checks the handlers
  * against these types, and tools/docs-answers.mjs writes their JSON schemas to schema/answers.json.
  */
+import type { BucketRace } from '../core/bucket-race.ts';
 import type { ErrorRecord } from '../errors.ts';
 import type {
   Alert,
@@ -93,7 +94,10 @@ export interface ChangedModule extends ModuleStatus, Changed {}
 export interface ChangedDrain extends DrainedModule, Changed {}
 
 /** The cluster after a change of its cluster.xml. */
-export interface ChangedCluster extends ClusterStatus, Changed {}
+export interface ChangedCluster extends ClusterStatus, Changed {
+  /** What the tests of a bucket have shown, if one was set as the arbiter. */
+  readonly warnings?: readonly ErrorRecord[];
+}
 
 /** A configuration that was in force before. */
 export interface FormerText extends FormerConfiguration {
@@ -183,6 +187,7 @@ export interface JsonAnswers {
   readonly Removal: Removal;
   readonly RenameView: RenameView;
   readonly Renaming: Renaming;
+  readonly BucketRace: BucketRace;
   readonly ChangedCluster: ChangedCluster;
   readonly ChangedDrain: ChangedDrain;
   readonly ChangedModule: ChangedModule;

@@ -7,6 +7,7 @@ import { isUnsafe } from '../arbiter/bucket-setup.ts';
 import { witnessLimitMs } from '../arbiter/register.ts';
 import { WitnessRegister } from '../arbiter/witness.ts';
 import type { ClusterStatus } from '../client/client.ts';
+import type { ErrorRecord } from '../errors.ts';
 import { keyFiles } from '../cluster/certificates/pki.ts';
 import { paths } from '../system/paths.ts';
 import { retestEverywhere } from './bucket-form.ts';
@@ -116,7 +117,7 @@ export async function setArbiter(
   editor: ClusterEditor,
   type: string,
   values: Readonly<Record<string, string>>,
-): Promise<ClusterStatus & Changed> {
+): Promise<ClusterStatus & Changed & { readonly warnings?: readonly ErrorRecord[] }> {
   const wanted = type === 'operator' ? null : { type, ...values };
   let changed = true;
   // The same text is applied too, because a server may have missed it.
@@ -131,18 +132,20 @@ export async function setArbiter(
   // Setting the same bucket again says that its store has been repaired. A takeover may be waiting
   // for that, so it must not need the other server.
   if (next?.type === 'bucket' && isDeepStrictEqual(present, next)) {
-    await retestEverywhere(editor);
+    const warnings = await retestEverywhere(editor);
     const status = editor.cluster.status();
     const isAgreed = status.nodes.every((one) => one.sameConfig !== false);
-    if (isAgreed) return { changed: false, ...status };
+    if (isAgreed) return { changed: false, ...status, warnings };
   }
   const status = await editCluster(editor, change, call);
   // A server may still distrust this store from an earlier use. The change has been made by now, so
   // a mere outage is left to the inspections.
   if (next?.type === 'bucket' && status.node === editor.agent.node) {
-    await retestEverywhere(editor).catch((error: unknown) => {
+    const warnings = await retestEverywhere(editor).catch((error: unknown) => {
       if (isUnsafe(error)) throw error;
+      return [];
     });
+    return { changed, ...status, warnings };
   }
   // If another server has made the change, its answer counts.
   return { changed, ...status };

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { checkBucket } from '../arbiter/bucket-setup.ts';
 import { type ArbiterValues, withArbiter } from '../config/arbiter-text.ts';
 import type { ClusterConfig } from '../config/model.ts';
-import { HoldfastError, messageOf } from '../errors.ts';
+import { type ErrorRecord, HoldfastError, messageOf } from '../errors.ts';
 import { credentialsIn } from '../system/aws.ts';
 import { type ClusterEditor, validCluster } from './cluster-edit.ts';
 import type { RouteContext } from './route.ts';
@@ -47,12 +47,16 @@ export async function storeCredentials(
   return named(name);
 }
 
-/** Lets all servers that are connected test the bucket in force. Rejects with HF-BUCKET-…. */
-export async function retestEverywhere({ agent, cluster }: ClusterEditor): Promise<void> {
-  await agent.retestArbiter?.();
-  const call = { method: 'POST', path: '/cluster/arbiter/retest', json: {} } as const;
+/** Lets all servers that are connected test the bucket in force. Resolves with warnings. Rejects with HF-BUCKET-…. */
+export async function retestEverywhere({ agent, cluster }: ClusterEditor): Promise<ErrorRecord[]> {
   const others = cluster
     .status()
     .nodes.filter(({ reach, connected }) => reach === 'both' && connected);
+  // The race comes first, because the other tests restore the trust in the store.
+  const isThere = (name: string): boolean => others.some(({ node }) => node === name);
+  const warnings = await cluster.raceForBucket(agent.cluster().xml, isThere);
+  await agent.retestArbiter?.();
+  const call = { method: 'POST', path: '/cluster/arbiter/retest', json: {} } as const;
   await Promise.all(others.map(({ node }) => cluster.client(node).ask(call)));
+  return warnings.map((warning) => warning.toRecord());
 }

@@ -2,9 +2,12 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { BucketConfig, ClusterConfig } from '../config/model.ts';
-import { HoldfastError } from '../errors.ts';
+import { HoldfastError, messageOf } from '../errors.ts';
 import { credentialsIn } from '../system/aws.ts';
 import type { SecretUser } from '../system/secret.ts';
+import { raceForBucket } from './bucket-race.ts';
+import type { BucketRace } from '../core/bucket-race.ts';
+import type { BucketAccess } from './bucket-store.ts';
 import { testBucket, type TestResult } from './bucket-test.ts';
 import { whyMisplaced } from './place.ts';
 
@@ -32,12 +35,34 @@ export function mustHavePassed(result: TestResult, { url }: BucketConfig, node: 
 export async function checkBucket(cluster: ClusterConfig, tester: Tester): Promise<void> {
   const { arbiter: config } = cluster;
   if (config?.type !== 'bucket') return;
-  const { node, clusterId, secretOf } = tester;
+  const result = await testBucket(accessTo(cluster, tester));
+  const why = whyMisplaced(cluster);
+  mustHavePassed(why === null ? result : { outcome: 'failed', why }, config, tester.node);
+}
+
+/** Returns this server's access to the bucket of a configuration. Throws HF-BUCKET-003 or -009. */
+export function accessTo(
+  cluster: ClusterConfig | null,
+  { node, clusterId, secretOf }: Tester,
+): BucketAccess {
+  const config = cluster?.arbiter;
+  if (config?.type !== 'bucket') throw new HoldfastError('HF-BUCKET-009');
   const secret = secretOf(config.secret);
   if (secret === null) throw new HoldfastError('HF-BUCKET-003', { node, name: config.secret });
-  const result = await testBucket({ config, clusterId, secret: () => secret });
-  const why = whyMisplaced(cluster);
-  mustHavePassed(why === null ? result : { outcome: 'failed', why }, config, node);
+  return { config, clusterId, secret: () => secret };
+}
+
+/** Takes part in a race for the bucket of a configuration. Rejects with HF-BUCKET-002, -003 or -009. */
+export async function joinRace(
+  cluster: ClusterConfig | null,
+  tester: Tester,
+  id: string,
+): Promise<BucketRace> {
+  const access = accessTo(cluster, tester);
+  return raceForBucket(access, id).catch((error: unknown) => {
+    const values = { url: access.config.url, node: tester.node, reason: messageOf(error) };
+    throw new HoldfastError('HF-BUCKET-002', values);
+  });
 }
 
 /** Tests a bucket only if it is new, so that a store that is down prevents no other change. */

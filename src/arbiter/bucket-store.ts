@@ -16,6 +16,8 @@ export interface StoredObject {
   readonly tag: string;
   /** A rule of the bucket that would delete or copy it, or null. */
   readonly rule: string | null;
+  /** True if the bucket keeps its former versions. */
+  readonly isVersioned?: boolean;
 }
 
 /** HTTP wants quotes around a tag, but some versions of Ceph then never find it equal. */
@@ -64,7 +66,9 @@ export class BucketStore {
     if (answer.status === 404 && answer.code === 'NoSuchKey') return null;
     const { etag } = answer.headers;
     if (answer.status !== 200 || etag === undefined) throw this.#failure(answer);
-    return { text: answer.text, tag: etag.replace(/^"|"$/g, ''), rule: ruleIn(answer) };
+    const isVersioned = (answer.headers['x-amz-version-id'] ?? 'null') !== 'null';
+    const tag = etag.replace(/^"|"$/g, '');
+    return { text: answer.text, tag, rule: ruleIn(answer), isVersioned };
   }
 
   async put(key: string, body: string, condition: Condition, byMs: number): Promise<Written> {

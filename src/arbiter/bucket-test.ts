@@ -6,6 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../errors.ts';
+import { NoAnswer } from '../system/http-client.ts';
 import {
   type BucketAccess,
   BucketStore,
@@ -110,7 +111,12 @@ class BucketTest {
     if (result === 'busy') await delay(busyMs).then(() => this.#mustRefuse(condition, flaw));
   }
 
+  /** A single server error is worth no alert. If the write has landed all the same, the second one is refused. */
   #put(text: string, condition: Condition) {
-    return this.#store.put(this.#key, text, condition, this.#byMs);
+    const put = () => this.#store.put(this.#key, text, condition, this.#byMs);
+    return put().catch((error: unknown) => {
+      if (!(error instanceof NoAnswer && error.mayLand)) throw error;
+      return put().catch(() => Promise.reject(error));
+    });
   }
 }

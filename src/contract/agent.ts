@@ -1,4 +1,5 @@
 /** The interface of the agent. The API, the command line and the lab share these types. */
+import type { BucketRace } from '../core/bucket-race.ts';
 import type { ClusterConfig } from '../config/model.ts';
 import type { ErrorRecord } from '../errors.ts';
 import type { BackupStatus } from './backup.ts';
@@ -496,6 +497,10 @@ export interface Agent extends ConfigurationCommands {
   checkArbiter?(xml: string): Promise<void>;
   /** Tests the bucket in force, and trusts it again if it passes. Rejects with HF-BUCKET-…. */
   retestArbiter?(): Promise<void>;
+  /** Competes with the other servers for an object in the bucket of a cluster.xml. Rejects with HF-BUCKET-…. */
+  raceForArbiter?(xml: string, id: string): Promise<BucketRace>;
+  /** Removes the object of that race. Never rejects. */
+  endArbiterRace?(xml: string, id: string): Promise<void>;
   /**
    * Checks a cluster.xml, stores it durably and applies it without a restart. If it is refused,
    * nothing changes.

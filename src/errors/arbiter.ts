@@ -73,4 +73,21 @@ export const arbiterErrors = {
     sentence: 'the text with the credentials cannot be used: {reason}',
     hint: 'Give the access key ID and the secret key with a space between them, or the file that the provider has handed out.',
   },
+  'HF-BUCKET-006': {
+    sentence:
+      'a read and a write in the bucket take {ms} ms, but the default timing of a mirror leaves {roomMs} ms for them',
+    hint: 'The loss of a secondary would then silence the virtual IP for a moment. Choose a nearer store, or a profile for which `holdfast timing` shows enough "room to go alone".',
+  },
+  'HF-BUCKET-007': {
+    sentence: 'the bucket {url} keeps versions, and the inspections add hundreds every day',
+    hint: 'Suspend its versioning, or use another bucket.',
+  },
+  'HF-BUCKET-008': {
+    sentence: 'the servers have not all raced for the bucket: {nodes} took no part',
+    hint: 'Repeat the command when all servers run, reach the bucket and have this version. Only that race shows a store whose gateways disagree.',
+  },
+  'HF-BUCKET-009': {
+    sentence: 'this is not a valid cluster.xml with a bucket as its arbiter',
+    hint: 'Use `holdfast cluster arbiter bucket`, which lets the servers race by itself.',
+  },
 } as const;

@@ -32,6 +32,7 @@ const CheckBody = z.strictObject({
   xml: xml.nullable().default(null),
   nodes,
 });
+const RaceBody = z.strictObject({ xml, id: z.uuid() });
 const ConfigBody = z.strictObject({ xml, nodes, force: z.boolean().default(false) });
 const DeployBody = z.strictObject({
   archives: z.array(z.string()).max(64).default([]),
@@ -172,6 +173,19 @@ function arbiterRoutes(servers: Pick<RouteContext, 'agent' | 'cluster' | 'alertD
       handle: async () => {
         await servers.agent.retestArbiter?.();
         return json(arbiterForm(servers));
+      },
+    }),
+    route({
+      method: 'POST',
+      path: '/cluster/arbiter/race',
+      summary:
+        'Competes for a test object in the bucket of a cluster.xml with the servers that get the same id at the same time',
+      answer: 'BucketRace',
+      body: RaceBody,
+      audit: 'never',
+      handle: async ({ body }) => {
+        if (servers.agent.raceForArbiter === undefined) throw new HoldfastError('HF-BUCKET-009');
+        return json(await servers.agent.raceForArbiter(body.xml, body.id));
       },
     }),
     route({

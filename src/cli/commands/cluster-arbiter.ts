@@ -1,8 +1,9 @@
 /** cluster arbiter: show or set the arbiter without editing cluster.xml. */
 import type { Command } from 'commander';
 import type { ArbiterAnswer } from '../../contract/answers/configuration.ts';
-import { HoldfastError } from '../../errors.ts';
+import { type ErrorRecord, HoldfastError } from '../../errors.ts';
 import { assignments } from '../assignments.ts';
+import { warningLines } from '../exit.ts';
 import { readText } from '../files.ts';
 import { act, type CommonOptions, oneAgent, printJson, type Run, withOneNode } from '../run.ts';
 import { secretIn } from './alert.ts';
@@ -12,6 +13,8 @@ const path = '/cluster/arbiter';
 const timeoutMs = 10 * 60_000;
 
 type Options = CommonOptions & { readonly credentials?: string };
+
+type Outcome = { readonly changed?: boolean; readonly warnings?: readonly ErrorRecord[] };
 
 export function arbiterCommand(cluster: Command, run: Run): void {
   const command = withOneNode(
@@ -26,7 +29,7 @@ export function arbiterCommand(cluster: Command, run: Run): void {
   act(run, command, async (options: Options, typed) => {
     const client = oneAgent(run, options, 'cluster arbiter');
     const { kinds, ...present } = await client.ask<ArbiterAnswer>({ method: 'GET', path });
-    const tell = (result: typeof present & { readonly changed?: boolean }): void => {
+    const tell = (result: typeof present & Outcome): void => {
       const words = Object.entries(result.values).map(([name, value]) => ` ${name}=${value}`);
       const already = result.changed === false ? 'already ' : '';
       if (options.json === true) printJson(run.io, result);
@@ -49,8 +52,9 @@ export function arbiterCommand(cluster: Command, run: Run): void {
     const credentials = isBucket ? await readCredentials(run, options) : undefined;
     const call = { method: 'PUT', path, json: { ...json, credentials }, timeoutMs } as const;
     // An older server does not tell.
-    const { changed = true } = await client.ask<{ readonly changed?: boolean }>(call);
-    return tell({ ...json, changed });
+    const { changed = true, warnings = [] } = await client.ask<Outcome>(call);
+    if (options.json !== true) run.io.err(warnings.map(warningLines).join(''));
+    return tell({ ...json, changed, ...(warnings.length > 0 && { warnings }) });
   });
 }
 

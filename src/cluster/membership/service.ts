@@ -4,6 +4,8 @@
  * different signature, so a node that was away catches up automatically. If an operator has edited the file on
  * another node more recently (config-age.ts), this node first accepts that version.
  */
+import { isDeepStrictEqual } from 'node:util';
+import { raceEverywhere } from './bucket-race.ts';
 import { parseClusterConfig, renderClusterXml } from '../../config/cluster.ts';
 import { renamed, withIdsOf } from '../../config/ids.ts';
 import type { ClusterConfig, Lan } from '../../config/model.ts';
@@ -38,7 +40,14 @@ import type { WitnessAnswer, WitnessRequest } from './witness-join.ts';
 export interface ClusterOptions {
   readonly agent: Pick<
     Agent,
-    'node' | 'status' | 'cluster' | 'checkCluster' | 'checkArbiter' | 'applyCluster'
+    | 'node'
+    | 'status'
+    | 'cluster'
+    | 'checkCluster'
+    | 'checkArbiter'
+    | 'raceForArbiter'
+    | 'endArbiterRace'
+    | 'applyCluster'
   >;
   readonly keys: NodeKeys;
   /** Lists the keys of new members. */
@@ -226,15 +235,31 @@ export class ClusterService {
     await agent.checkArbiter?.(xml);
     if (scope === 'node') return { losses: own, unchecked: [] };
     // Nodes that are removed will not run modules of this cluster.
-    const stay = new Set(parseClusterConfig(xml).config?.nodes.map(({ name }) => name));
+    const { config } = parseClusterConfig(xml);
+    const stay = new Set(config?.nodes.map(({ name }) => name));
     const others = otherNodes(agent.cluster().config, agent.node).filter(({ name }) =>
       stay.has(name),
     );
     const answers = await Promise.all(others.map((node) => this.#ask(node, xml)));
+    const unchecked = others.filter((_node, at) => answers[at] === null).map(({ name }) => name);
+    if (!isDeepStrictEqual(config?.arbiter, agent.cluster().config.arbiter)) {
+      await this.raceForBucket(xml, (name) => !unchecked.includes(name));
+    }
     return {
       losses: [...own, ...answers.flatMap((losses) => losses ?? [])],
-      unchecked: others.filter((_node, index) => answers[index] === null).map(({ name }) => name),
+      unchecked,
     };
+  }
+
+  /** Has the servers that are there race for the bucket of a cluster.xml, if it has one. @see raceEverywhere */
+  async raceForBucket(xml: string, isThere: (node: string) => boolean): Promise<HoldfastError[]> {
+    const { agent } = this.#options;
+    const { arbiter, nodes = [] } = parseClusterConfig(xml).config ?? {};
+    if (arbiter?.type !== 'bucket') return [];
+    const others = otherNodes(agent.cluster().config, agent.node)
+      .filter(({ name }) => nodes.some((node) => node.name === name))
+      .map(({ name }) => ({ name, client: isThere(name) ? this.client(name) : null }));
+    return raceEverywhere({ xml, url: arbiter.url, agent, others });
   }
 
   /**

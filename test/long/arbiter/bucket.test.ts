@@ -5,6 +5,9 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, beforeEach, describe, test, type TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
+import { raceForBucket } from '../../../src/arbiter/bucket-race.ts';
+import type { AgentClient } from '../../../src/client/client.ts';
+import { raceEverywhere } from '../../../src/cluster/membership/bucket-race.ts';
 import { BucketStore, ifUnchanged } from '../../../src/arbiter/bucket-store.ts';
 import { testBucket } from '../../../src/arbiter/bucket-test.ts';
 import type { HttpAnswer } from '../../../src/system/http-client.ts';
@@ -159,6 +162,52 @@ describe('a bucket of MinIO', { skip: noStores }, () => {
     const errors = [refusal(500, 'InternalError')];
     const proxy = await proxied(t, ({ pass }) => errors.pop() ?? pass());
     await says(proxy.open().read('db'), /^record/);
+  });
+
+  test('a single server error spoils no test', async (t) => {
+    for (const failing of [1, 9, 10]) {
+      let count = 0;
+      const once = onWrites(({ pass }) =>
+        ++count === failing ? refusal(503, 'SlowDown') : pass(),
+      );
+      world.nextCluster();
+      await says(testBucket((await proxied(t, once)).access, '.test-0'), /^passed/);
+    }
+  });
+
+  test('only a race of two servers shows gateways that each have a lock of their own', async (t) => {
+    const gateway = (): Behaviour => {
+      let lock: Promise<unknown> = Promise.resolve();
+      return onWrites((exchange) => {
+        const isNew = exchange.headers['if-match'] === undefined;
+        const answer = lock.then(() => (isNew ? exchange.pass() : racy(exchange)));
+        lock = answer.catch(() => null);
+        return answer;
+      });
+    };
+    const race = async (behaviours: readonly Behaviour[]) => {
+      const proxies = await Promise.all(behaviours.map((one) => proxied(t, one)));
+      const [own, other] = proxies.map(({ access }) => access);
+      assert.ok(own !== undefined && other !== undefined);
+      await says(testBucket(own), /^passed/);
+      const ask = ({ json }: { json: { id: string } }) => raceForBucket(other, json.id);
+      const agent = {
+        node: 's1',
+        raceForArbiter: (_: string, id: string) => raceForBucket(own, id),
+      };
+      const others = [
+        { name: 's2', client: { ask } as unknown as AgentClient },
+        { name: 's3', client: null },
+      ];
+      const warnings = await raceEverywhere({ xml: '', url: own.config.url, agent, others });
+      return warnings.map(({ code }) => code);
+    };
+    await assert.rejects(race([gateway(), gateway()]), { code: 'HF-BUCKET-001' });
+    const slow = gateway();
+    assert.deepEqual(await race([slow, slow]), ['HF-BUCKET-006', 'HF-BUCKET-008']);
+    assert.ok(
+      (await race([adding({ 'x-amz-version-id': '1' }), healthy])).includes('HF-BUCKET-007'),
+    );
   });
 
   test('a write that arrives late fails', async (t) => {

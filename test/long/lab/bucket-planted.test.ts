@@ -34,6 +34,12 @@ const bugs: readonly PlantedBug[] = [
     seen: /passed: /,
   },
   {
+    name: 'two winners of the race between the servers go unnoticed',
+    edit: ['dist/src/core/bucket-race.js', 'size < all.length', 'size < 0'],
+    test: [tests, 'only a race of two servers'],
+    seen: /Missing expected rejection/,
+  },
+  {
     name: 'a swap relies on a store that has not passed',
     edit: [register, 'tested.outcome !==', 'false && tested.outcome !=='],
     test: [tests, 'rclone is refused'],

@@ -75,6 +75,12 @@ describe('a mirror with a bucket', { skip: skip || noStores, timeout: 600_000 },
     await risksAre(/^$/);
   });
 
+  test('both servers race for a bucket that is set again', async () => {
+    const said = await holdfast(a, `cluster arbiter bucket url=${good.url}`);
+    assert.match(said, /^0 the arbiter is already bucket/);
+    assert.doesNotMatch(said, /HF-BUCKET-00[78]/);
+  });
+
   test('a store that only one server reaches is refused', async (t) => {
     const former = await inForce();
     const rule = 'chain out { type filter hook output priority 0; tcp dport 9000 reject; }';
