@@ -2,7 +2,7 @@ import { link, mkdir, readFile, rename, rm, unlink } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { HoldfastError } from '../errors.ts';
-import { errnoOf, ifMissing, replaceFile } from './durable.ts';
+import { errnoOf, ifMissing, replaceFile, syncDirectory } from './durable.ts';
 
 /*
  * Small durable JSON files. Each consists of a header line {"kind","version","crc32"} and the JSON
@@ -170,9 +170,15 @@ export class DurableFile<T> {
         crc32: checksum(body),
       };
       if (!this.#currentWhole) await mkdir(dirname(this.#path), { recursive: true, mode: 0o711 });
-      await replaceFile(this.#path, `${JSON.stringify(header)}\n${body}`, 0o600, {
+      const text = `${JSON.stringify(header)}\n${body}`;
+      await replaceFile(this.#path, text, 0o600, {
         temporary: `${this.#path}.new`,
         beforeRename: () => this.#keepPrevious(),
+      }).catch(async (error: unknown) => {
+        // A new agent saves its state again. On a full disk, it is enough to make the present file durable.
+        const present = isNoSpace(error) ? await readFile(this.#path, 'utf8').catch(() => '') : '';
+        if (present !== text) throw error;
+        await syncDirectory(dirname(this.#path));
       });
       this.#currentWhole = true;
       return { ok: true };
@@ -193,7 +199,7 @@ export class DurableFile<T> {
     const reason = errnoOf(cause);
     const values = { file: this.#path, reason };
     const error = new HoldfastError('HF-AGENT-100', values, null, cause);
-    return { ok: false, noSpace: reason === 'ENOSPC' || reason === 'EDQUOT', error };
+    return { ok: false, noSpace: isNoSpace(cause), error };
   }
 
   #damaged(reason: string): HoldfastError {
@@ -206,6 +212,8 @@ interface Header {
   readonly version: number;
   readonly crc32: string;
 }
+
+const isNoSpace = (error: unknown): boolean => ['ENOSPC', 'EDQUOT'].includes(errnoOf(error));
 
 function checksum(text: string): string {
   return crc32(text).toString(16).padStart(8, '0');

@@ -118,6 +118,7 @@ test('a full disk is a result, the former value stays, and writes go on when the
   await file.write({ epoch: 1 });
   const filler = join(state, 'filler');
   fill(filler);
+  assert.deepEqual(await file.write({ epoch: 1 }), { ok: true }, 'what it holds needs no room');
   const outcome = await file.write({ epoch: 2 });
   assert.ok(!outcome.ok && outcome.noSpace);
   assert.equal(outcome.error.code, 'HF-AGENT-100');
