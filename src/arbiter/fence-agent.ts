@@ -296,7 +296,8 @@ function run(
     // The program gets its own process group, so that everything it has started ends with it.
     const child = start(target.program, [], {
       detached: true,
-      env: { PATH: searchPath, LANG: 'C' },
+      // Python's warnings about Debian's agents would bury their error messages.
+      env: { PATH: searchPath, LANG: 'C', PYTHONWARNINGS: 'ignore' },
       stdio: ['pipe', 'pipe', 'pipe'],
     });
     let said = '';

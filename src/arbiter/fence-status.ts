@@ -44,6 +44,17 @@ export class FenceStatus {
     return this.fault;
   }
 
+  /** Checks again if the file has changed since the last check, so that a mistake shows while its author is there. */
+  followFile(): void {
+    try {
+      if (this.#last === null || this.#last.key === JSON.stringify(this.#ports.switches())) return;
+    } catch {
+      // A file that cannot be used has an alert of its own, and the next inspection reports it too.
+      return;
+    }
+    void this.check();
+  }
+
   /** Ends a check, and begins none while `work` needs the switches. */
   async yieldTo<T>(work: () => Promise<T>): Promise<T> {
     this.end();

@@ -25,6 +25,8 @@ const agentMs = 10_000;
 const againMs = 5000;
 /** How often a server that was started tries to contact the other one. */
 const meetMs = 1000;
+/** How often the file of the other server's power switches is compared with the one that was last tried. */
+const fileMs = 15_000;
 const bootIdFile = '/proc/sys/kernel/random/boot_id';
 
 const fileForm = z.strictObject({
@@ -48,6 +50,7 @@ export class FenceRegister implements Register {
   #failed: { readonly atMs: number; readonly why: string } | null = null;
   #isClosed = false;
   readonly #meeting: NodeJS.Timeout;
+  readonly #following: NodeJS.Timeout;
 
   constructor(config: FenceConfig, ports: RegisterPorts) {
     this.#config = config;
@@ -65,6 +68,7 @@ export class FenceRegister implements Register {
     });
     this.#meeting = setInterval(() => this.#meet(), meetMs);
     this.#meeting.unref();
+    this.#following = setInterval(() => this.#status.followFile(), fileMs).unref();
   }
 
   read(module: string): Promise<ArbiterAnswer> {
@@ -94,6 +98,7 @@ export class FenceRegister implements Register {
   close(): Promise<void> {
     this.#isClosed = true;
     clearInterval(this.#meeting);
+    clearInterval(this.#following);
     this.#status.end();
     this.#ports.staysOff?.(this.#peer, null);
     return Promise.resolve();

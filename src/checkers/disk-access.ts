@@ -1,7 +1,7 @@
 /** Gives a monitor access to the file system of its directory, and never to another one that lies below or above it. */
 import { createHash } from 'node:crypto';
 import { join, resolve } from 'node:path';
-import { mountAt } from '../core/checks/filesystem.ts';
+import { type MountEntry, mountAt } from '../core/checks/filesystem.ts';
 import { diskTarget, isBelow, realMounts } from '../core/checks/watched-disk.ts';
 import { readFstab, readMounts } from '../system/mounts.ts';
 import type { CheckerDeps } from './checker.ts';
@@ -19,6 +19,7 @@ export class DiskAccess implements Access {
   /** The mount points on which the directory has been seen to lie, or should lie. */
   readonly #expected: Set<string>;
   #access: Access | null = null;
+  #mounts: readonly MountEntry[] = [];
   #hasAnswered = false;
 
   constructor(dir: string, deps: Pick<CheckerDeps, 'paths' | 'replicatedDirs'>) {
@@ -31,10 +32,12 @@ export class DiskAccess implements Access {
 
   /** Returns the verdict if the mount table decides, or null if `ask` has to. */
   look(): { readonly fault: string | null } | null {
-    const mounts = this.#mounts();
-    this.#expect(mountAt(mounts, this.#configured)?.point);
+    const mounts = (this.#mounts = realMounts(readMounts(), this.#replicated));
     const target = diskTarget(this.#configured, mounts, [...this.#expected], this.#replicated);
-    if ('fault' in target) return target;
+    if ('fault' in target) {
+      if (target.fault === null) this.#expect(mountAt(mounts, this.#configured));
+      return target;
+    }
     if (target.dir !== this.dir) this.close();
     this.dir = target.dir;
     return null;
@@ -45,11 +48,11 @@ export class DiskAccess implements Access {
     const key = createHash('sha256').update(this.dir).digest('hex').slice(0, 16);
     this.#access ??= systemHelpers.open(['disk', this.dir, join(this.#run, `disk-${key}.lock`)]);
     const answer = await this.#access.ask(request, signal);
-    const id = answer?.numbers[mountIdAt] ?? 0;
-    // Only the first answer shows where symbolic links lead, because others than root may change them later.
-    if (id !== 0 && !this.#hasAnswered) {
+    const mount = this.#mounts.find(({ id }) => Number(id) === answer?.numbers[mountIdAt]);
+    // Only the first answer counts for where symbolic links lead, because others than root may change them later.
+    if (mount !== undefined && (!this.#hasAnswered || isBelow(this.dir, mount.point))) {
       this.#hasAnswered = true;
-      this.#expect(this.#mounts().find((mount) => mount.id === String(id))?.point);
+      this.#expect(mount);
     }
     return answer;
   }
@@ -59,11 +62,7 @@ export class DiskAccess implements Access {
     this.#access = null;
   }
 
-  #mounts() {
-    return realMounts(readMounts(), this.#replicated);
-  }
-
-  #expect(point: string | undefined): void {
-    if (point !== undefined) this.#expected.add(point);
+  #expect(mount: MountEntry | undefined): void {
+    if (mount !== undefined) this.#expected.add(mount.point);
   }
 }

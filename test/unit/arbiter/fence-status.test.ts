@@ -40,6 +40,9 @@ test('a wrong password is reported but not quoted, is not tried again and again,
   assert.equal(actions(), 'status\nstatus\n');
   setPassword('right');
   assert.equal(await status.check(), null);
+  setPassword('former');
+  status.followFile();
+  await eventually(() => status.fault !== null, 'the changed file to be tried');
 });
 
 test('"off" is a fault only if the server runs', async (t) => {
