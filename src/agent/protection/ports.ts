@@ -44,9 +44,10 @@ export function protectionPorts(context: NodeContext): Omit<ProtectionPorts, 'st
       ),
     refusalOf,
     setLacksData: (module, why) => mirror(module)?.setLacksData(why),
-    // With fencing, the register is the other server, and a mere probe must never lead to switching it off.
     probeArbiter: async (module) => {
-      const own = cluster().arbiter?.type === 'fence' ? null : mirror(module);
+      const own = mirror(module);
+      // With fencing, the register is the other server, and a mere probe must never lead to switching it off.
+      if (cluster().arbiter?.type === 'fence') return own && own.inspectArbiter();
       return own && ((await own.probeArbiter()) ?? whyMisplaced(cluster()));
     },
     peer: (node, module) => {

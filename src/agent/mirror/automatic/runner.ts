@@ -411,6 +411,11 @@ export class AutomaticMirror implements Hosted {
     return probeRegister(this.#ports.register(), this.name, this.#loop.state.durable.record);
   }
 
+  /** The same, without a question to the register. */
+  async inspectArbiter(): Promise<string | null> {
+    return (await this.#ports.register().inspect?.()) ?? null;
+  }
+
   /** @see Agent.failover */
   async failover(on: boolean): Promise<void> {
     this.#order(on ? 'failoverOn' : 'failoverOff');
