@@ -222,8 +222,10 @@ export async function powerStatus(
       ? []
       : [`${targets[n]?.program} at line ${targets[n]?.line}: status: ${outcomeOf(outcome)}`],
   );
+  // The same fault must have the same text each time.
+  const text = faults.join('; ').replace(/\d{4}-\d\d-\d\d [\d:,]+ /g, '');
   return {
-    fault: faults.length === 0 ? null : withoutSecrets(faults.join('; '), targets),
+    fault: faults.length === 0 ? null : withoutSecrets(text, targets),
     isOff: outcomes.every(({ code }) => code === isOff),
   };
 }

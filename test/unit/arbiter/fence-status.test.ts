@@ -32,7 +32,8 @@ function setup(t: TestContext, script: string, isSilent = false) {
 }
 
 test('a wrong password is reported but not quoted, is not tried again and again, and its repair counts at once', async (t) => {
-  const script = 'case $all in *=right*) exit 0;; esac; echo "cannot log in:" $all; exit 1';
+  const script =
+    'case $all in *=right*) exit 0;; esac; echo "2026-01-03 17:48:02,753 cannot log in:" $all; exit 1';
   const { status, setPassword, actions } = setup(t, script);
   for (const why of [await status.check(), await status.check(), status.fault]) {
     assert.match(why ?? '', /^it cannot fence s2: .*status: exit 1, cannot log in: password=… /);
