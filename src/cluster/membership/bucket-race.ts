@@ -24,7 +24,7 @@ export async function raceEverywhere({ xml, url, agent, others }: Race): Promise
     [
       agent.raceForArbiter?.(xml, id),
       ...others.map(({ client }) => client?.ask<BucketRace>(call)),
-    ].map((asked) => asked?.catch(() => undefined)),
+    ].map(async (asked) => asked?.catch(() => undefined)),
   );
   await agent.endArbiterRace?.(xml, id);
   const races = results.filter((result) => result !== undefined);

@@ -170,7 +170,7 @@ describe('a bucket of MinIO', { skip: noStores }, () => {
       const once = onWrites(({ pass }) =>
         ++count === failing ? refusal(503, 'SlowDown') : pass(),
       );
-      world.nextCluster();
+      await world.nextCluster();
       await says(testBucket((await proxied(t, once)).access, '.test-0'), /^passed/);
     }
   });
