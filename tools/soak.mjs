@@ -6,6 +6,7 @@
  *   --mirror       an automatic mirror with plain files as its application (test/support/lab/pair-nemesis.ts)
  *   --postgresql   the same with PostgreSQL
  *   --bucket       like --mirror, with MinIO as the arbiter
+ *   --half-away    like --mirror, with the arbiter away for half of the time
  *   --durability   generated programs, whose confirmed changes must be on both servers (test/support/durability)
  *   --calm         loads that must not cause a takeover (test/long/lab/pair-calm.test.ts), each for that
  *                  long
@@ -24,6 +25,7 @@ const switches = {
   '--mirror': { file: mirror, workload: 'files' },
   '--postgresql': { file: mirror, workload: 'postgresql' },
   '--bucket': { file: mirror, workload: 'bucket' },
+  '--half-away': { file: mirror, workload: 'half-away' },
   '--durability': { file: 'dist/test/long/replica/durability.test.js' },
   '--calm': { file: 'dist/test/long/lab/pair-calm.test.js' },
   '--path': { file: 'dist/test/long/lab/path-nemesis.test.js' },

@@ -2,7 +2,7 @@
  * Random tests of an automatic mirror (pair-nemesis.ts): after any combination of faults it must
  * recover, without losing acknowledged data and with only one server answering. By default, there
  * are two short runs of each workload, always with the same seeds. HOLDFAST_SOAK_MINUTES repeats
- * runs for that long (`npm run soak -- MINUTES --mirror`, --postgresql or --bucket), HOLDFAST_SEED
+ * runs for that long (`npm run soak -- MINUTES --mirror`, --postgresql, --bucket or --half-away), HOLDFAST_SEED
  * sets the first seed, and HOLDFAST_STEPS the length of a run. pair-planted.test.ts shows that the same
  * checks find planted bugs.
  */
@@ -31,6 +31,7 @@ const workloads: readonly (readonly [name: string, make: () => Workload, lacks?:
   ['files', () => new FilesWorkload()],
   ['postgresql', () => new PostgresWorkload(), '/usr/lib/postgresql'],
   ['bucket', () => new FilesWorkload()],
+  ['half-away', () => new FilesWorkload()],
 ];
 
 describe('nemesis of a mirror that decides', { skip }, () => {
@@ -49,6 +50,7 @@ describe('nemesis of a mirror that decides', { skip }, () => {
         const result = await pairNemesisRun(firstSeed + runs, {
           workload: make(),
           ...(name === 'bucket' && { arbiter: name }),
+          isHalfAway: name === 'half-away',
           steps,
           ...(isSoak ? {} : { forMs: shortMs }),
           say: (text) => t.diagnostic(text),

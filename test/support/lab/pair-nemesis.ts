@@ -44,6 +44,8 @@ export interface PairNemesisOptions {
   readonly workload: Workload;
   /** Puts MinIO in the place of the witness, and adds the faults of an object store. */
   readonly arbiter?: 'bucket';
+  /** Keeps the arbiter away for half of the time, during which an operator orders `prim` after each step. */
+  readonly isHalfAway?: boolean;
   /** The number of steps, unless `forMs` ends the run earlier. */
   readonly steps: number;
   readonly forMs?: number;
@@ -95,6 +97,9 @@ class PairNemesis {
   readonly #say: (text: string) => void;
   /** The faults that have not been undone yet, with their servers. */
   #open: Open[] = [];
+  #isAway = false;
+  /** How long the arbiter has been kept away. */
+  awayMs = 0;
 
   constructor(pair: Pair, random: Random, options: PairNemesisOptions) {
     this.#pair = pair;
@@ -283,7 +288,10 @@ class PairNemesis {
   async #any(): Promise<void> {
     const { a, b } = this.#pair;
     const host = this.#random(2) === 0 ? a : b;
-    await this.#begin(this.#pick(this.#faults()), host);
+    const faults = this.#faults().filter(
+      ({ name }) => !this.#isAway || !name.startsWith('witness'),
+    );
+    await this.#begin(this.#pick(faults), host);
   }
 
   /** Skips faults that are already active, and those of processes on a server without power. */
@@ -339,7 +347,30 @@ class PairNemesis {
     }
     await delay(this.#pick(heldMs));
     await this.heal();
-    if (this.#random(3) > 0) await this.settled();
+    if (!this.#isAway && this.#random(3) > 0) await this.settled();
+  }
+
+  /** Takes three steps without the arbiter. The order after each may reach either server, whatever its state. */
+  async stepsWithoutArbiter(): Promise<void> {
+    const { a, b, cluster } = this.#pair;
+    const beganMs = performance.now();
+    this.#note('the arbiter is away');
+    this.#pair.stopWitness();
+    this.#isAway = true;
+    for (let i = 0; i < 3; i++) {
+      await this.step();
+      await delay(2000);
+      const host = this.#pick([a, b]);
+      await this.#order(cluster.client(host).prim(module, false));
+      const before = this.#workload.acknowledged;
+      await delay(1500);
+      this.#note(`prim on ${host.name}, then ${this.#workload.acknowledged - before} writes`);
+    }
+    this.#isAway = false;
+    await this.#pair.startWitness();
+    this.awayMs += performance.now() - beganMs;
+    this.#note(`the arbiter is back, after ${Math.round(this.awayMs / 1000)} s away in all`);
+    await this.settled();
   }
 
   /** Returns the errors in the data that the primary currently has. */
@@ -416,8 +447,12 @@ export async function pairNemesisRun(
     const sniffer = await pair.lab.sniff();
     await nemesis.clients();
     await nemesis.planned(planted?.plan ?? []);
-    const untilMs = performance.now() + forMs;
-    for (let i = 0; i < options.steps && performance.now() < untilMs; i++) await nemesis.step();
+    const beganMs = performance.now();
+    const passedMs = () => performance.now() - beganMs;
+    for (let i = 0; i < options.steps && passedMs() < forMs; i++) {
+      const isDue = options.isHalfAway === true && nemesis.awayMs <= passedMs() / 2;
+      await (isDue ? nemesis.stepsWithoutArbiter() : nemesis.step());
+    }
     const seen = twoAnswerers(workload.answers);
     if (seen.length > 0) throw new Error('two primaries');
     await nemesis.heal();
