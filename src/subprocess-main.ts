@@ -3,20 +3,14 @@ import { writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
 import type { Answer, Task, TaskName } from './system/subprocess.ts';
 import { HoldfastError, messageOf } from './errors.ts';
-import { lookAtDirectories } from './agent/configuration/directories.ts';
-import { examineScripts } from './agent/float/script-faults.ts';
-import { inspectFiles } from './agent/inspection/files.ts';
-import { searchLinks } from './agent/inspection/links.ts';
-import { restoreFiles, viewQuarantine } from './agent/mirror/quarantine/listing.ts';
-import { usageOf } from './agent/observation/usage.ts';
 
-// Loading the library for certificates takes longer than a whole inspection.
+const listing = () => import('./agent/mirror/quarantine/listing.ts');
 const pki = () => import('./cluster/certificates/pki.ts');
 const selfSigned = () => import('./cluster/users/self-signed.ts');
 
+/** Each task loads only its own code, because loading takes longer than most of them. */
 const tasks: Readonly<Record<TaskName, Task>> = {
   certificate: async (input) => (await selfSigned()).signCertificate(input),
-  // The doctor's tasks need the XML library, for which the others should not wait.
   bundle: async (order) => (await import('./doctor/collect.ts')).collectFiles(order),
   doctor: async (order) => (await import('./doctor/server.ts')).checkServer(order),
   discovery: async (order) => (await import('./protect/attachments.ts')).discoverAll(order),
@@ -24,19 +18,20 @@ const tasks: Readonly<Record<TaskName, Task>> = {
   survey: async (order) => (await import('./protect/survey.ts')).survey(order),
   backupContents: async (order) => (await import('./agent/backup/contents.ts')).findContents(order),
   backupPlace: async (order) => (await import('./agent/backup/place.ts')).examinePlace(order),
-  directories: lookAtDirectories,
-  inspection: inspectFiles,
+  directories: async (order) =>
+    (await import('./agent/configuration/directories.ts')).lookAtDirectories(order),
+  inspection: async (order) => (await import('./agent/inspection/files.ts')).inspectFiles(order),
   keys: async (order) => (await pki()).signKeys(order),
-  links: searchLinks,
-  quarantine: viewQuarantine,
+  links: async (order) => (await import('./agent/inspection/links.ts')).searchLinks(order),
+  quarantine: async (order) => (await listing()).viewQuarantine(order),
   reader: async (input) => (await pki()).signReader(input),
   rename: async (input) => (await pki()).signRenamed(input),
-  restore: restoreFiles,
+  restore: async (order) => (await listing()).restoreFiles(order),
   restoreStep: async (step) => (await import('./backup/restore-files.ts')).carryOutStep(step),
-  scripts: examineScripts,
+  scripts: async (order) => (await import('./agent/float/script-faults.ts')).examineScripts(order),
   sync: async (order) => (await import('./agent/sync/tasks.ts')).carryOutTask(order),
   trace: async (order) => (await import('./trace/capture.ts')).capture(order),
-  observation: async (order) => usageOf(order, []),
+  observation: async (order) => (await import('./agent/observation/usage.ts')).usageOf(order, []),
   use: async (order) => (await import('./agent/drill/data-use.ts')).examineUse(order),
 };
 

@@ -2,35 +2,18 @@
  * Warns about a firewall that keeps strays from the kernel (firewall.ts). After a server has died, its clients
  * would then hang instead of reconnecting at once. The alert shows the rule that lets the packets in.
  */
-import { readFile } from 'node:fs/promises';
 import { isIPv4 } from 'node:net';
 import { alertId } from '../../messages/alert-ids.ts';
 import { hasArbiter } from '../../config/heart.ts';
 import type { ClusterConfig, ModuleConfig } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
-import { answerOf, type NoAnswer } from '../../system/answer.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
 import { isDropped, mayTranslate, type Stray } from './firewall.ts';
 import { readIptables } from './iptables.ts';
 import { readNft } from './nftables.ts';
+import { readRulesets, type Rulesets } from './rulesets.ts';
 
-const looseFile = '/proc/sys/net/netfilter/nf_conntrack_tcp_loose';
-/** Without the program, or without support in the kernel, there are no rules of that kind. */
-const absent = /not installed|not supported|(?:generation id|initialization failed): Invalid arg/;
-
-/** The current rules of the firewall; empty if there are none of that kind. */
-export interface Rulesets {
-  readonly nft: string;
-  readonly iptables: string;
-  readonly ip6tables: string;
-  /**
-   * The setting nf_conntrack_tcp_loose. With it, a packet from the middle of an unknown connection
-   * is `new`, otherwise `invalid`.
-   */
-  readonly isLoose: boolean;
-  /** Why some of the rules could not be read. */
-  readonly failure?: string;
-}
+export { readRulesets, type Rulesets };
 
 /** A virtual IP with the TCP ports of its rules. An empty list means all ports. */
 export interface Service {
@@ -101,25 +84,6 @@ function missingFor(
     }
     return found;
   });
-}
-
-export async function readRulesets(): Promise<Rulesets> {
-  const unread: { failure?: string } = {};
-  const output = (program: string, args: readonly string[]): Promise<string> =>
-    answerOf(program, args, { maxBuffer: 64 << 20, env: { ...process.env, LC_ALL: 'C' } }).catch(
-      ({ reason, message }: NoAnswer) => {
-        if (!absent.test(reason)) unread.failure ??= message;
-        return '';
-      },
-    );
-  const [nft, iptables, ip6tables, loose] = await Promise.all([
-    // Leaves out the members of sets, because a list of blocked addresses may have a million.
-    output('nft', ['-j', '-t', 'list', 'ruleset']),
-    output('iptables-save', []),
-    output('ip6tables-save', []),
-    readFile(looseFile, 'utf8').catch(() => '1'),
-  ]);
-  return { nft, iptables, ip6tables, isLoose: loose.trim() !== '0', ...unread };
 }
 
 /**

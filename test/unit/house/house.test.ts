@@ -62,6 +62,12 @@ describe('import directions', () => {
     assert.ok(!loadedBy('src/cli/main.ts', product).has('libxml2-wasm'));
   });
 
+  test('the tasks that a server repeats at rest do not load the XML library', () => {
+    const tasks = ['inspection/files', 'observation/usage', 'drill/data-use', 'sync/tasks'];
+    const files = ['src/subprocess-main.ts', ...tasks.map((task) => `src/agent/${task}.ts`)];
+    none(files.filter((file) => loadedBy(file, product).has('libxml2-wasm')));
+  });
+
   test('src: no two files load each other', () => none(circles(product)));
 
   test('src: no cycle crosses folders, types included', () => none(cyclesAcrossFolders(product)));
