@@ -24,7 +24,9 @@ export class Packages {
 
   /** Returns the files and directories of a package. */
   pathsOf(name: string): string[] {
-    return (textOf(`${this.#folder}/info/${name}.list`).match(/[^\n]+/g) ?? []).map(merged);
+    // Only root can change these lists. Opening each name by name would take five times as long.
+    const list = orNull(() => readFileSync(`${this.#folder}/info/${name}.list`, 'utf8'));
+    return (list?.match(/[^\n]+/g) ?? []).map(merged);
   }
 
   /** Returns the packages that contain each path. This reads all lists, so ask for many at once. */

@@ -26,12 +26,22 @@ const deleted = ' (deleted)';
 
 const textOf = (file: string): Promise<string | null> => readFile(file, 'utf8').catch(() => null);
 
+/** The last release that was read in each folder, with the identity of its package.json. */
+const known = new Map<string, { readonly stamp: string; readonly release: Release }>();
+
 /** Returns the release in a folder, or null if there is none. */
 async function releaseAt(root: string): Promise<Release | null> {
   try {
-    const found = JSON.parse(await readFile(join(root, 'package.json'), 'utf8')) as Release;
+    const file = join(root, 'package.json');
+    const { dev, ino, size, ctimeNs } = await stat(file, { bigint: true });
+    const stamp = [dev, ino, size, ctimeNs].join();
+    const last = known.get(root);
+    const found =
+      last?.stamp === stamp ? last.release : (JSON.parse(await readFile(file, 'utf8')) as Release);
     const id = (await textOf(join(root, 'release')))?.trim() ?? found.version;
-    return { version: found.version, id };
+    const release = { version: found.version, id };
+    known.set(root, { stamp, release });
+    return release;
   } catch {
     return null;
   }
