@@ -20,7 +20,11 @@ is_planning() {
 
 # say WORD TEXT...: prints one line, whatever the text contains.
 say() {
-    printf '%s\n' "$*" | paste -sd ' '
+    case $* in
+        *'
+'*) printf '%s\n' "$*" | paste -sd ' ' ;;
+        *) printf '%s\n' "$*" ;;
+    esac
 }
 
 # problem SENTENCE...: makes `protect` refuse, and puts a module that exists at risk.
@@ -121,6 +125,7 @@ unit_variable() {
 unit_words() {
     unit_property ExecStart "$1" | sed 's/.* argv\[\]=//; s/ ; ignore_errors=.*//' | tr ' ' '\n' |
         while read -r word; do
+            case $word in *'$'*) ;; *) printf '%s\n' "$word" && continue ;; esac
             for name in $(printf '%s\n' "$word" | grep -oE '^\$\w+$|\$\{\w+\}'); do
                 value=$(unit_variable "$1" "$(echo "$name" | tr -d '{$}')")
                 word=${word%%"$name"*}$value${word#*"$name"}
