@@ -8,19 +8,28 @@ const tickMs = 10;
 /** A loop that only waits for something uses a smaller share of a core. */
 const workingShare = 0.02;
 
+/** Returns the processor time of a process itself, and that of the children which it has waited for. */
+function timesOf(pid: number | string) {
+  const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
+  const ticks = stat.slice(stat.lastIndexOf(')') + 2).split(' ', 15);
+  const msAt = (at: number): number => (Number(ticks[at]) + Number(ticks[at + 1])) * tickMs;
+  return { ownMs: msAt(11), endedMs: msAt(13) };
+}
+
 /** Returns the processor time of a process and its descendants, including those that have ended. */
-function processorMs(pid: number | string): number {
-  let sum = 0;
+function processorMs(pid: number | string, tries = 3): number {
   try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    for (const ticks of fields.slice(11, 15)) sum += Number(ticks) * tickMs;
+    const { ownMs, endedMs } = timesOf(pid);
     const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8');
-    for (const child of children.match(/\d+/g) ?? []) sum += processorMs(child);
+    let runningMs = 0;
+    for (const child of children.match(/\d+/g) ?? []) runningMs += processorMs(child);
+    // A child that has ended during the count is in neither figure.
+    if (tries > 1 && timesOf(pid).endedMs !== endedMs) return processorMs(pid, tries - 1);
+    return ownMs + endedMs + runningMs;
   } catch {
     // It has ended.
+    return 0;
   }
-  return sum;
 }
 
 /** Like `within`, but extends the limit by half at a time while the process uses the processor. */
