@@ -1,7 +1,7 @@
 /**
  * Makes a shutdown of the server wait with the units of a module until the agent stops that module.
  *
- * A transient unit is ordered after them, so systemd stops it first, and its stop lasts for as long as a flag exists.
+ * A transient unit is ordered after them, so systemd stops it first, and its stop lasts until its script is emptied.
  * holdfast.service itself cannot have that order: the `systemctl stop` of a script would wait for the end of the agent.
  */
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -34,16 +34,22 @@ function servingUnits(config: ModuleConfig): readonly string[] {
   return [...new Set(names.map(fullUnitName))];
 }
 
-/** Returns the command that waits. It ends holdfastd itself, because systemd would first wait for a unit that is ordered after it. */
-function waitCommand(flag: string, daemon: number): string {
-  const isWanted = `[ -e "${flag}" ] && grep -qsx holdfastd /proc/${daemon}/comm`;
-  const isShutdown = 'systemctl is-system-running | grep -qx stopping';
-  return `/bin/sh -c 'if ${isWanted} && ${isShutdown}; then kill ${daemon}; while ${isWanted}; do sleep 0.1; done; fi'`;
+/**
+ * Returns the script that waits. It ends holdfastd itself, because systemd would first wait for a unit that is ordered after
+ * it. It cannot be part of the unit's command, whose semicolons systemd 252 garbles when it is reloaded.
+ */
+const waitScript = (daemon: number): string => `is_wanted() {
+    [ -s "$0" ] && grep -qsx holdfastd /proc/${daemon}/comm
 }
+if is_wanted && systemctl is-system-running | grep -qx stopping; then
+    kill ${daemon}
+    while is_wanted; do sleep 0.1; done
+fi
+`;
 
 export class ShutdownDelay {
   readonly #unit: string;
-  readonly #flag: string;
+  readonly #script: string;
   readonly #warn: (text: string) => void;
   /** Null while nothing is delayed, and undefined while the unit of a previous agent may exist. */
   #config: ModuleConfig | null | undefined;
@@ -51,7 +57,7 @@ export class ShutdownDelay {
 
   constructor(module: string, paths: Paths, warn: (text: string) => void) {
     this.#unit = `holdfast-shutdown-${module}.service`;
-    this.#flag = join(paths.run, 'shutdown', module);
+    this.#script = join(paths.run, 'shutdown', module);
     this.#warn = warn;
   }
 
@@ -71,7 +77,7 @@ export class ShutdownDelay {
     if (whyNoSystemd(hostSystemd) !== null) return;
     this.#changes = this.#changes
       .then(async () => {
-        if (existsSync(this.#flag)) await this.#remove();
+        if (existsSync(this.#script)) await this.#remove();
         if (config !== null) await this.#create(config);
       })
       .catch((error: unknown) =>
@@ -80,8 +86,14 @@ export class ShutdownDelay {
   }
 
   async #remove(): Promise<void> {
-    rmSync(this.#flag, { force: true });
+    this.#write('');
     await orderUnits(['stop'], [this.#unit], hostSystemd, answerMs);
+    rmSync(this.#script, { force: true });
+  }
+
+  #write(text: string): void {
+    mkdirSync(dirname(this.#script), { recursive: true });
+    writeFileSync(this.#script, text, { mode: 0o600 });
   }
 
   async #create(config: ModuleConfig): Promise<void> {
@@ -96,13 +108,12 @@ export class ShutdownDelay {
       RemainAfterExit: 'yes',
       IgnoreOnIsolate: 'yes',
       After: after.join(' '),
-      ExecStop: waitCommand(this.#flag, daemon),
+      ExecStop: `/bin/sh "${this.#script}"`,
       TimeoutStopSec: `${limitMs + noticeMsOf(config)}ms`,
     };
-    // A previous agent may have ended after it removed the flag.
+    // The unit may be left although its script is gone.
     await this.#remove();
-    mkdirSync(dirname(this.#flag), { recursive: true });
-    writeFileSync(this.#flag, '');
+    this.#write(waitScript(daemon));
     const settings = Object.entries(properties).map((one) => `--property=${one.join('=')}`);
     const args = ['--quiet', '--collect', '--no-block', `--unit=${this.#unit}`, ...settings];
     await answerOf('systemd-run', [...args, '/bin/true'], { timeout: answerMs });

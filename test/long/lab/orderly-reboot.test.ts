@@ -18,7 +18,8 @@ describe('an orderly reboot', { skip: lacksForSystemd('busybox-static'), timeout
   /** In a pid namespace, a reboot only ends process 1. It must not take until systemd gives up waiting. */
   async function shutDown(host: SystemdHost): Promise<void> {
     const init = host.process;
-    await sh(host, 'systemctl reboot', false);
+    // Installing any package reloads systemd, which then reads its transient units again.
+    await sh(host, 'systemctl daemon-reload; systemctl reboot', false);
     await until(() => !isAlive(init), 55_000);
     assert.ok(!isAlive(init), `${host.name} has not shut down`);
     await host.power();
