@@ -82,6 +82,8 @@ export interface CheckerDeps extends GateDeps {
   isRunning?(): boolean;
   /** The directories that the module replicates. */
   readonly replicatedDirs?: readonly string[];
+  /** The mount points on which each directory has been found. They outlast a change of roles. */
+  readonly mountPoints?: Map<string, Set<string>>;
 }
 
 export interface Checker {

@@ -22,12 +22,14 @@ export class DiskAccess implements Access {
   #mounts: readonly MountEntry[] = [];
   #hasAnswered = false;
 
-  constructor(dir: string, deps: Pick<CheckerDeps, 'paths' | 'replicatedDirs'>) {
+  constructor(dir: string, deps: Pick<CheckerDeps, 'paths' | 'replicatedDirs' | 'mountPoints'>) {
     this.dir = this.#configured = resolve(dir);
     this.#run = deps.paths.run;
     this.#replicated = (deps.replicatedDirs ?? []).map((one) => resolve(one));
     const listed = readFstab().filter(({ point, isAuto }) => isAuto && isBelow(this.dir, point));
-    this.#expected = new Set(listed.map(({ point }) => point));
+    this.#expected = deps.mountPoints?.get(this.dir) ?? new Set();
+    deps.mountPoints?.set(this.dir, this.#expected);
+    for (const { point } of listed) this.#expected.add(point);
   }
 
   /** Returns the verdict if the mount table decides, or null if `ask` has to. */

@@ -10,7 +10,10 @@ import { type Access, type Answer, systemHelpers } from './helpers.ts';
 import { type Probe, startPolling } from './poll.ts';
 import { openWatchdog } from './watchdogs.ts';
 
-type Deps = Pick<CheckerDeps, 'timers' | 'report' | 'warn' | 'paths' | 'replicatedDirs'>;
+type Deps = Pick<
+  CheckerDeps,
+  'timers' | 'report' | 'warn' | 'paths' | 'replicatedDirs' | 'mountPoints'
+>;
 type Config<Kind> = Extract<ServerCheckConfig, { kind: Kind }>;
 
 const filesystemTimeoutMs = 60_000;

@@ -166,6 +166,7 @@ export class ModuleChecks {
   readonly #acts: CheckActs;
   readonly #scripts = new Set<AbortController>();
   readonly #queue: ChecksEvent[] = [];
+  readonly #mountPoints = new Map<string, Set<string>>();
   #config: ModuleConfig;
   #running: readonly Running[] = [];
   /** Checks of earlier configurations that have not ended yet. */
@@ -217,6 +218,8 @@ export class ModuleChecks {
     if (on === this.#state.maintenance) return;
     if (!on) {
       this.#maybeStarted();
+      // The administrator may have removed a file system on purpose.
+      this.#mountPoints.clear();
       for (const one of this.#running) one.want(false);
     }
     this.#take({ kind: 'maintenance', on });
@@ -259,6 +262,7 @@ export class ModuleChecks {
       isRunning: () => this.#state.module.role === 'prim',
       sharedAddrs: sharedAddrs(this.#config),
       replicatedDirs: this.#config.rfs?.directories.map(({ dir }) => dir) ?? [],
+      mountPoints: this.#mountPoints,
       module: this.#module,
       state: () => this.#state.module.shown,
       report,

@@ -40,11 +40,13 @@ function world(t: TestContext) {
   mkdirSync(paths.run, { recursive: true });
   const dir = join(paths.run, 'disk');
   mkdirSync(dir);
+  const mountPoints = new Map();
   const start = (config: Partial<ServerCheckConfig>) => {
     const reports: CheckReport[] = [];
     const alerts: (string | null)[] = [];
     const deps = {
       paths,
+      mountPoints,
       timers: systemTimers,
       report: (report: CheckReport) => void reports.push(report),
       warn: (_: string, text: string | null) => {
@@ -166,6 +168,9 @@ describe('disks with a fault', { skip: cannotMount, timeout: 60_000 }, () => {
     for (const { next } of monitors) {
       assert.equal(await next(2), `down: the file system of ${dir} is not mounted`);
     }
+    // A change of roles starts the monitors anew.
+    const successor = start({ kind: 'disk', timeoutMs: 60_000 });
+    assert.equal(await successor.next(1), `down: the file system of ${dir} is not mounted`);
     // A check may have been under way.
     rmSync(join(dir, '.holdfast-check'), { force: true });
     await delay(10 * base.intervalMs);
