@@ -160,7 +160,9 @@ const rest = (result: Result) => `## At rest
 
 These figures are for ${result.title}. They cover everything on each server, including systemd and the applications, but the memory is only that of Holdfast's processes. The servers share the pages of Node.js, so a real one needs up to 50 MiB more.
 
-${excerpt(result.tables[0], 'server', { '% of a core': 'processor, % of a core', 'the agent': 'of that, the agent', 'its programs': 'its checks and inspections', 'new tasks a second': 'new processes and threads a second', MiB: 'memory (PSS), MiB' })}`;
+${excerpt(result.tables[0], 'server', { '% of a core': 'processor, % of a core', 'the agent': 'of that, the agent', 'its programs': 'its checks and inspections', 'new tasks a second': 'new processes and threads a second', MiB: 'memory (PSS), MiB' })}
+
+With ten mirrors of small web servers, a server uses ${figureIn(result, 'rest-mirrors')} times as much processor time as with one.`;
 
 const treeScale = (result: Result) => `## Many files
 

@@ -93,6 +93,11 @@ const goals: readonly Goal[] = [
     ids: ['rest-processor', 'rest-tasks', 'rest-memory'],
   },
   {
+    what: 'ten idle mirrors',
+    toReach: '<= 4 x the processor time of one',
+    ids: ['rest-mirrors'],
+  },
+  {
     what: 'observing the files of PostgreSQL and of a static nginx',
     toReach: '<= 2 % of their throughput',
     ids: ['observe-cost'],
