@@ -53,7 +53,7 @@ export const reachErrors = {
   'HF-CONFIG-148': {
     sentence:
       '{resource} stops the application with "{action}", even if no other server can do better',
-    hint: 'In a mirror, write action="swap", which hands over only to a server that passes this check. In a farm, let a <ready> with fail_open="on" make the check.',
+    hint: 'In a mirror, write action="swap", which hands over only to a server that passes this check. In a farm, write action="noaction", which only alerts, or make the check in the script of a <ready kind="script"> with fail_open="on".',
   },
   'HF-CONFIG-510': {
     sentence: 'arrival="balancer" needs a health port, by which the balancer chooses the server',

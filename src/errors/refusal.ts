@@ -119,13 +119,13 @@ export const refusalErrors = {
   'HF-MIRROR-118': {
     sentence:
       'waiting for {node}, which has the up-to-date data (epoch {epoch}); `primforce` would discard changes that only the other server has',
-    hint: 'Start {node}. If it is lost for good, run `holdfast primforce -m {module}` here: it shows which data would be discarded, and asks for confirmation.',
+    hint: 'Start {node}; if it is running, `holdfast why -m {module}` there says what it needs. If it is lost for good, run `holdfast primforce -m {module}` here: it shows which data would be discarded, and asks for confirmation.',
     http: 409,
   },
   'HF-MIRROR-119': {
     sentence:
       'waiting for {node}, which has the up-to-date data (epoch {epoch}): this server {copy}',
-    hint: 'Start {node}, which then brings this copy up to date. If it is lost for good, run `holdfast primforce -m {module}` here.',
+    hint: 'Start {node}, which then brings this copy up to date; if it is running, `holdfast why -m {module}` there says what it needs. If it is lost for good, run `holdfast primforce -m {module}` here.',
     http: 409,
   },
   'HF-MIRROR-120': {
@@ -283,7 +283,7 @@ export const refusalErrors = {
   },
   'HF-MIRROR-145': {
     sentence: 'this copy is not yet up to date with {node}',
-    hint: 'Wait; `holdfast status -m {module} -H {node}` shows the progress. If the resynchronisation does not begin, `holdfast why -m {module} -H {node}` shows what an operator must decide.',
+    hint: 'Wait; `holdfast status -m {module} -H {node}` shows the progress, and only the arbiter can confirm its end. If the resynchronisation does not begin, `holdfast why -m {module} -H {node}` shows what an operator must decide.',
     http: 409,
   },
   'HF-MIRROR-146': {

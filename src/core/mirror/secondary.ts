@@ -152,6 +152,7 @@ function obstacle(work: Work, record: ArbiterRecord, cause: Why): Why | null {
   if (work.hold !== null) return because(work.hold);
   if (work.parked !== null) return because(reason('takesNoPart', { reason: work.parked.why }));
   if (work.veto !== null) return because(work.veto);
+  if (work.data !== null) return because(work.data);
   const { lacksData } = work.durable;
   if (lacksData !== undefined && !isHandedOver(work, record))
     return reason('awaitsOrder', { reason: lacksData });

@@ -125,10 +125,11 @@ export function linkWhy(state: MirrorState): Why | null {
   return lacksOnlySpace(links) ? reason('diskFull') : reason('cutOff', { reason: noLink(links) });
 }
 
-/** Returns the reason about a secondary that a check keeps from the primary role, or null. */
-export function holdWhy({ hold, phase, refusal }: MirrorState): Why | null {
-  if (hold === null || isLeaderHold(hold) || phase !== 'second' || refusal !== null) return null;
-  return reason('held', { reason: hold });
+/** Returns the reason about a secondary that a check or its disk keeps from the primary role, or null. */
+export function holdWhy({ hold, data, phase, refusal }: MirrorState): Why | null {
+  const cause = hold === null || isLeaderHold(hold) ? data : hold;
+  if (cause === null || phase !== 'second' || refusal !== null) return null;
+  return reason('held', { reason: cause });
 }
 
 /** Explains the state for `holdfast why`, most important reason first. Empty if all is well. */
@@ -137,6 +138,7 @@ export function mirrorReasons(state: MirrorState): readonly Why[] {
   const { arbiterBad, arbiterWhy, phase } = state;
   const why: Why[] = [];
   const isPeerSilent = state.peer.reach === 'silent';
+  const isPeerIdle = state.suspecting && state.peer.status?.role === 'none';
   if (state.refusal !== null) why.push(state.refusal);
   for (const one of [linkWhy(state), holdWhy(state)]) if (one !== null) why.push(one);
   if (isPrimaryYet(state)) {
@@ -149,8 +151,8 @@ export function mirrorReasons(state: MirrorState): readonly Why[] {
   }
   if (phase === 'second' && state.refusal === null) {
     if (state.copy === 'failed') why.push(reason('needsRepair'));
-    // A complete copy does not become outdated because the other server died.
-    else if (!isInSync(state) && !(isPeerSilent && hasAll(state))) {
+    // A complete copy does not become outdated because the other server has died or stopped.
+    else if (!isInSync(state) && !((isPeerSilent || isPeerIdle) && hasAll(state))) {
       why.push(reason('catchingUp', { node: peer }));
     }
     if (!state.durable.failover) why.push(reason('willNotTakeOver', { node: peer }));
@@ -169,9 +171,13 @@ export function mirrorReasons(state: MirrorState): readonly Why[] {
   const arbiter =
     arbiterBad ?? (arbiterWhy === null ? null : reason('arbiterSilent', { reason: arbiterWhy }));
   if (arbiter !== null && !why.some(quotesArbiter)) {
-    const isServing = isPrimaryYet(state) || isSecondaryYet(state);
+    const primary = isSecondaryYet(state) ? state.peer.status : shownOf(state);
+    const isServing =
+      (isPrimaryYet(state) || isSecondaryYet(state)) && primary?.readiness !== 'NotReady';
     if (isSecondaryYet(state) && isPeerSilent) {
       why.push(reason('serviceUnknown', { reason: arbiter, node: peer }));
+    } else if (isSecondaryYet(state) && isPeerIdle) {
+      why.push(reason('awaitsArbiter', { reason: arbiterBad ?? arbiterWhy ?? arbiter }));
     } else if (isServing && !state.lapsed) {
       why.push(reason('unprotected', { reason: arbiter }));
     } else {

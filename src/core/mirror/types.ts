@@ -181,7 +181,7 @@ export type MirrorEvent =
   | (At & LadderOrder & { readonly verb: MirrorVerb | 'reboot'; readonly auto: Why | null })
   /** A checker or rule asks to `wait`. This server is not primary until the hold is lifted, with null as `why`. */
   | (At & { readonly kind: 'hold'; readonly why: Why | null })
-  /** The directories are not those of this server's copy, so it takes no role. null: they are again. */
+  /** The directories are not those of this server's copy, or it lacks room, so it takes no new role. null lifts that. */
   | (At & { readonly kind: 'data'; readonly why: Why | null })
   /** This server must not claim, for example because a ping target is unreachable. null lifts the veto. */
   | (At & { readonly kind: 'veto'; readonly why: Why | null })

@@ -35,6 +35,12 @@ const bugs: readonly PlantedBug[] = [
     seen: /deep-equal/,
   },
   {
+    name: 'a secondary without room claims the role',
+    edit: ['dist/src/core/mirror/secondary.js', 'work.data !== null', 'false'],
+    test: ['unit/core/mirror/full-disk', 'a secondary without room'],
+    seen: /it must not claim|SECOND NotReady/,
+  },
+  {
     name: 'a repeated save ends `swap nosync`',
     edit: [unsaved, 'work.parked?.follow !== false', 'true'],
     test: savesAgain,

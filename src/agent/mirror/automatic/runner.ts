@@ -54,9 +54,11 @@ import {
 } from './status.ts';
 import { type AutomaticMemory, type AutomaticRecord, MemoryFile } from './state.ts';
 import { StartLimit } from './start-limit.ts';
+import { watchStateRoom } from './state-room.ts';
 import { arbiterFault, untilArbiterIsAsked, untilSwapped } from './swap.ts';
 import { believed } from '../refusals.ts';
 import { hasGoneSilent } from '../../app/health-gate.ts';
+import { moduleDirs } from '../../../module/name.ts';
 import { keepForNext } from '../../state/runtime.ts';
 import { isRefusedOrder, reason as because, type Why } from '../../../messages/reason.ts';
 import { sentenceOf } from '../../../messages/wording.ts';
@@ -91,6 +93,7 @@ export class AutomaticMirror implements Hosted {
   readonly #gate: PeerGate;
   readonly #loop: MirrorDriver;
   readonly #data: AutomaticData;
+  readonly #endRoomWatch: () => void;
   readonly #links: LinkWatch;
   readonly #waiter: StateWaiter;
   readonly #mark: PrimaryMark;
@@ -191,6 +194,11 @@ export class AutomaticMirror implements Hosted {
     this.#data = new AutomaticData(
       () => this.#openVip(),
       async (force, probe) => (this.#hasData ? this.#engine.look(force, probe) : null),
+      () => this.#loop.state,
+      (why) => this.#loop.take({ kind: 'data', why }),
+    );
+    this.#endRoomWatch = watchStateRoom(
+      moduleDirs(mirror.paths, config.name).state,
       () => this.#loop.state,
       (why) => this.#loop.take({ kind: 'data', why }),
     );
@@ -507,6 +515,7 @@ export class AutomaticMirror implements Hosted {
     this.#loop.end();
     this.#followers.abandon();
     this.#data.end();
+    this.#endRoomWatch();
     this.#gate.end();
     this.#startLimit.end();
     this.#links.end();

@@ -1,6 +1,7 @@
 /** The waits of the command `swap` of an automatic mirror, before and after its order. */
 import type { ModuleConfig } from '../../../config/model.ts';
 import { refusesClaim } from '../../../core/mirror/claim.ts';
+import { noLink } from '../../../core/mirror/messages.ts';
 import { swapObstacle } from '../../../core/mirror/primary.ts';
 import { isPrimaryYet, nameOf } from '../../../core/mirror/state.ts';
 import { type ArbiterAnswer, type MirrorState, shownOf } from '../../../core/mirror/machine.ts';
@@ -143,7 +144,11 @@ export async function untilMoved(
 
 /** Returns why this server, if it is the secondary, would not take the primary role. */
 function ownRefusal(state: MirrorState): string | null {
-  const reason = state.phase === 'second' ? refusesClaim(state) : null;
+  if (state.phase !== 'second') return null;
+  const isWorse = state.links.down.length > (state.peer.status?.links?.down.length ?? 0);
+  const reason = isWorse
+    ? because('lacksLink', { reason: noLink(state.links) })
+    : refusesClaim(state);
   if (reason === null) return null;
   return sentenceOf(because('peerRefuses', { node: nameOf(state, state.config.me), reason }));
 }

@@ -21,6 +21,19 @@ it('a primary with a full disk hands over, and follows by itself once it can sav
   assert.doesNotMatch(mirrorWhy(pair.at(0).state).join(), /saved/);
 });
 
+it('a secondary without room claims nothing, until it has room again', () => {
+  const pair = runningPair();
+  pair.event(1, { kind: 'data', why: 'the disk is full' });
+  const { record } = pair.at(1).state.durable;
+  pair.pull(0);
+  pair.pass(60_000);
+  assert.equal(pair.shown(1), 'SECOND NotReady');
+  assert.deepEqual(pair.at(1).state.durable.record, record, 'it must not claim');
+  pair.event(1, { kind: 'data', why: null });
+  pair.pass(5000);
+  assert.equal(pair.shown(1), 'ALONE Ready');
+});
+
 it('a save that succeeds again overrides neither `swap nosync` nor `failover off`', () => {
   const kept = runningPair();
   kept.order(0, 'swapNosync');

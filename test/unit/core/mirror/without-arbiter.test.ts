@@ -1,6 +1,7 @@
 /** Tests what two servers do while their arbiter does not answer. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { mirrorWhy } from '../../../../src/core/mirror/machine.ts';
 import { mark, type Pair, runningPair } from '../../../support/core/mirror-pair.ts';
 
 function withoutArbiter(config: Parameters<typeof runningPair>[0] = {}): Pair {
@@ -40,6 +41,7 @@ describe('a primary gives up its role only for a successor', () => {
     pair.event(0, { kind: 'hold', why: 'a check' });
     pair.pass(60_000);
     assert.equal(pair.at(0).vip, 'off');
+    for (const id of [0, 1]) assert.doesNotMatch(mirrorWhy(pair.at(id).state).join(), /continues/);
     pair.event(0, { kind: 'hold', why: null });
     assert.equal(pair.both, 'PRIM Ready, SECOND Ready');
   });
@@ -93,6 +95,16 @@ describe('an order replaces the arbiter', () => {
       assert.equal(pair.shown(1 - id), 'ALONE Ready');
     });
   }
+
+  it('the secondary of a stopped primary says what it waits for, and serves on an order', () => {
+    const pair = withoutArbiter();
+    pair.order(0, 'stop');
+    pair.pass(10_000);
+    assert.deepEqual(mirrorWhy(pair.at(1).state), ['waiting for the arbiter: timed out']);
+    pair.order(1, 'prim');
+    pair.pass(5000);
+    assert.equal(pair.both, 'STOP NotReady, ALONE Ready');
+  });
 
   it('only primforce starts a server that has missed writes', () => {
     const pair = runningPair();
