@@ -159,6 +159,7 @@ class Story {
       // A start that is given up hands the service over too, but not for the cause of the handover before.
       this.#handoverCause = this.#cause(why);
       this.#isRelayed = false;
+      this.last &&= { ...this.last, handoverCause: this.#handoverCause, isRelayed: false };
     }
   }
 

@@ -150,6 +150,16 @@ describe('the last change of a mirror', () => {
     assertBothTell(s1, s2, `s1 handed the service over to s2 at 12: ${why}; clients waited 2.0 s`);
   });
 
+  test('a start that is given up is not blamed on the cause of the handover before', () => {
+    const [s1, s2] = pair();
+    s1.move(4, 'primStopping waiting secondOpening second', 'it has a full disk', 2);
+    s1.move(8, 'secondStopping primOpening primStarting', '', 2);
+    const why = 'Action stopstart called by start_prim';
+    handOver(s1, s2, why);
+    s1.move(13, 'waiting secondOpening second', '', 3);
+    assertBothTell(s1, s2, `s1 handed the service over to s2 at 12: ${why}; clients waited 2.0 s`);
+  });
+
   test('a stop of the secondary is told while it lasts', () => {
     const [s1, s2] = pair();
     s2.order(9, 'stop').move(9, 'secondStopping poststop stopped', 'stop', 2);
