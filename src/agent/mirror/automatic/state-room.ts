@@ -18,7 +18,11 @@ async function isFull(folder: string): Promise<boolean> {
   try {
     const { bavail, bsize, files, ffree } = await statfs(folder);
     if (bavail * bsize >= 2 * neededBytes && (files === 0 || ffree > 0)) return false;
-    await writeFile(trial, Buffer.alloc(neededBytes)).finally(() => rm(trial, { force: true }));
+    try {
+      await writeFile(trial, Buffer.alloc(neededBytes));
+    } finally {
+      await rm(trial, { force: true });
+    }
     return false;
   } catch (error) {
     return ['ENOSPC', 'EDQUOT'].includes(errnoOf(error));
