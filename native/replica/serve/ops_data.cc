@@ -311,8 +311,14 @@ Handled FileServer::op_fsync(Call& call) {
 }
 
 Handled FileServer::op_fallocate(Call& call) {
-  const auto* in = call.in<fuse_fallocate_in>();
-  if (in == nullptr) return fail(call, EINVAL), Handled::yes;
+  const auto* asked = call.in<fuse_fallocate_in>();
+  if (asked == nullptr) return fail(call, EINVAL), Handled::yes;
+  fuse_fallocate_in changed = *asked;
+  // A loop device punches holes for zeros and discards, which a full disk could not fill again.
+  if ((changed.mode & FALLOC_FL_PUNCH_HOLE) != 0 &&
+      (options.reserved >> call.session->volume() & 1))
+    changed.mode = FALLOC_FL_KEEP_SIZE | FALLOC_FL_ZERO_RANGE;
+  const fuse_fallocate_in* in = &changed;
   constexpr uint32_t known = FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE;
   if ((in->mode & ~known) != 0) return fail(call, EOPNOTSUPP), Handled::yes;
   FileRef f;

@@ -27,6 +27,7 @@ struct ServerOptions {
   std::vector<std::string> skip;  // rules for what is not replicated (skip.h)
   Marks* marks = nullptr;         // marks what may differ from the peer; null = not replicated
   bool exported = false;          // NFS may export the directories (exported.cc)
+  uint32_t reserved = 0;          // a bit for each directory whose files never give blocks back
   /**
    * The kernel opens and closes regular files without a request. It then cannot be told to refuse
    * an open, so this is not for directories with append-only or immutable files.

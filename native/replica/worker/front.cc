@@ -97,6 +97,7 @@ Failure Front::make_server(Log& log, Marks* marks, bool anew) {
   options.skip = line_.skip;
   options.marks = marks;
   options.exported = line_.exported;
+  options.reserved = line_.reserved;
   options.silent_opens = tree_.protection().has_none() && is_safe_from_reclaim();
   options.keep = [this](FileId id, int fd) {
     if (context_.store.keep(StoreKind::open_file, id, fd) != 0) not_kept_.fetch_add(1);

@@ -10,6 +10,7 @@
 #include "replica/worker/guard.h"
 #include "replica/worker/holder.h"
 #include "replica/worker/holders.h"
+#include "replica/worker/image.h"
 #include "replica/worker/journal_place.h"
 #include "replica/worker/sandbox.h"
 #include "replica/worker/viewing.h"
@@ -47,6 +48,10 @@
  * holdfast-replica --sandbox LINE PROGRAM ARGUMENT...
  *
  * Runs a program on a disposable view of this server (sandbox.h).
+ *
+ * holdfast-replica --volume LINE [PROGRAM ARGUMENT...]
+ *
+ * Creates, mounts or flushes a volume (image.h).
  */
 namespace {
 
@@ -145,6 +150,8 @@ int main(int count, char** arguments) {
     return run_in_view(arguments[2], arguments + 3);
   if (count > 3 && strcmp(arguments[1], "--sandbox") == 0)
     return run_sandbox(arguments[2], arguments + 3);
+  if (count > 2 && strcmp(arguments[1], "--volume") == 0)
+    return image::run_command(arguments[2], arguments + 3);
   Options options;
   const std::string wrong = parse_options(count, arguments, options);
   if (!wrong.empty()) {

@@ -58,7 +58,7 @@ bool known_key(std::string_view key) {
       "listen",   "cert",    "key",         "ca",          "async",   "ack",     "ring",
       "journal",  "skip",    "sendtimeout", "locktimeout", "threads", "tocheck", "resyncrate",
       "fullsync", "discard", "force",       "marks",       "distant", "decided", "from",
-      "context",  "watch",   "export",      "journaldir"};
+      "context",  "watch",   "export",      "journaldir",  "reserved"};
   for (const auto& known : keys)
     if (key == known) return true;
   return false;
@@ -163,6 +163,7 @@ Failure parse_open(const Request& request, OpenLine& out) {
       read_number(request, "locktimeout", 1, 3'600'000, out.locktimeout_ms),
       read_number(request, "threads", 1, 64, out.threads),
       read_number(request, "marks", 64, 1u << 20, out.marks),
+      read_number(request, "reserved", 0, UINT16_MAX, out.reserved),
       read_number(request, "resyncrate", 0, 1024 * gib, out.resyncrate),
       read_choice(request, "fullsync", "0", "1", out.fullsync),
       read_choice(request, "discard", "0", "1", out.discard),

@@ -53,6 +53,7 @@ struct OpenLine {
   bool async_second = false;      // async="second": received is enough
   bool strict = false;            // ack="strict"
   bool exported = false;          // export="on"
+  uint32_t reserved = 0;          // see ServerOptions
   uint64_t ring = 0;              // bytes, 0 = the size that the holder was started with
   uint64_t journal = 256u << 20;  // bytes
   uint32_t sendtimeout_ms = 30'000;
